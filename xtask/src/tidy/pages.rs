@@ -55,10 +55,19 @@ fn commands_of_the_readme_exist() {
             assert!(exists, "no package for `{command}`");
         }
     }
-    assert!(
-        read("Cargo.toml").contains("default-members = [\"crates/bin/skald\"]"),
-        "`cargo run` starts another program"
-    );
+}
+
+/// Another selection of packages has other features, and compiles a hundred crates again.
+#[test]
+fn pages_for_users_share_one_build() {
+    assert!(read("Cargo.toml").contains(r#"default-members = ["crates/bin/skald", "crates/bin/skaldctl"]"#));
+    assert!(read("crates/bin/skald/Cargo.toml").contains(r#"default-run = "skald""#));
+    let pages = std::fs::read_dir(root().join("docs")).expect("pages").map(|entry| entry.expect("a page").path());
+    for page in pages.filter(|path| path.is_file()).chain([root().join("README.md")]) {
+        for line in read(&page).lines().filter(|line| line.contains("--release") && line.contains(" -p ")) {
+            assert!(line.contains("-p skald -p skaldctl"), "{}: {line}", page.display());
+        }
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@
 //! there are no globals, and no algorithm lives here.
 //!
 //! The program `skald` plays every role, or those of `-target`. Each role also has a program of its
-//! own (`skald-distributor` …) that names only its own function in `assemble/`, so that the linker
+//! own, in the crate `skald-roles`, that names only its own function in `assemble/`, so that the linker
 //! leaves everything else out.
 
 mod api;
