@@ -1,17 +1,18 @@
-//! Lines as columns of their fields and as text: both give the same lines.
+//! Lines as columns of their fields and as text: both give the same lines and the same answers.
 
 use bytes::Bytes;
+use skald_logql::{FieldQuery, LineConditions, MetricEvaluator, MetricParams};
 use skald_model::{CommitVector, Labels, RowsBuilder, TenantId, Timestamp};
 use skald_segment::{
-    Columns, Directory, Level, Located, ObjectWriter, SectionIndex, SectionKey, WriterOptions, plan_read,
+    Columns, Directory, Level, Located, ObjectWriter, PageRead, SectionIndex, SectionKey, WriterOptions, plan_read,
 };
 
 /// More lines would make runs slow, and find nothing else.
-const LINES_MAX: usize = 2000;
+const LINES_MAX: usize = 400;
 /// Shapes that few lines have get no columns.
-const COPIES: usize = 3;
+const COPIES: usize = 8;
 
-/// Writes the lines of the input to a folded object, and reads them back.
+/// Writes the lines of the input to a folded object, reads them back, and queries them.
 pub fn fields(data: &[u8]) {
     let lines: Vec<&[u8]> = data.split(|&byte| byte == b'\n').take(LINES_MAX).collect();
     let labels = Labels::from_pairs([("service_name", "api")]);
@@ -37,9 +38,45 @@ pub fn fields(data: &[u8]) {
     for page in plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages {
         let fetched: Vec<Bytes> = page.ranges.iter().map(cut).collect();
         let rows = page.decode(&fetched).expect("our own page");
+        for query in QUERIES {
+            let mut by_line = evaluator(query);
+            by_line.push(0, &rows).expect("errors are filtered");
+            if let Some(by_group) = grouped(query, &page, &object) {
+                assert_eq!(format!("{:?}", by_group.finish()), format!("{:?}", by_line.finish()), "{query}");
+            }
+        }
         read.extend(rows.lines.iter().map(<[u8]>::to_vec));
     }
     assert!(read.iter().eq(rows.lines.iter()), "other lines came back");
+}
+
+/// Queries that search, compare, sample and measure columns.
+pub(crate) const QUERIES: [&str; 5] = [
+    r#"sum by (status, a_b) (count_over_time({a="b"} | json | __error__="" [1h]))"#,
+    r#"max_over_time({a="b"} | logfmt | unwrap duration(took) | __error__="" [1h]) without (id)"#,
+    r#"sum(bytes_over_time({a="b"} |= "0" != "l=w" [1h]))"#,
+    r#"sum by (c) (count_over_time({a="b"} | pattern "<_> <b> <c> <_>" | b=~"2.*" [1h]))"#,
+    r#"sum by (level) (count_over_time({a="b"} |> "<_>=<_>1<_>" | json | logfmt | drop __error__ [1h]))"#,
+];
+
+fn evaluator(query: &str) -> MetricEvaluator {
+    let end = Timestamp(1_700_003_500_000_000_000);
+    let params = MetricParams { start: end, end, step_ns: 0, max_series: usize::MAX };
+    MetricEvaluator::new(&skald_logql::parse(query).expect("a good query"), params).expect("a good query")
+}
+
+/// An evaluator that has taken the groups of a page; `None` where the page is text or damaged.
+pub(crate) fn grouped(query: &str, page: &PageRead, object: &Bytes) -> Option<MetricEvaluator> {
+    let (mut evaluator, mut page) = (evaluator(query), page.clone());
+    let need = &evaluator.needs()[0];
+    let mut readers = [FieldQuery::new(need.fields.clone().expect("it reads fields")).expect("a good query")];
+    page.narrow_to_fields(&mut readers);
+    let parts = page.ranges.iter().map(|range| object.get(range.start as usize..range.end as usize));
+    let fetched: Vec<Bytes> = parts.map(|part| object.slice_ref(part.unwrap_or_default())).collect();
+    let condition = LineConditions::of(&need.selector).given(&|_| false);
+    let rows = page.open(&fetched).ok()??.groups(&condition, &mut readers[0]).ok()?;
+    evaluator.push_groups(0, &rows).ok()?;
+    Some(evaluator)
 }
 
 /// Lines that have columns, and some that are nearly like them.

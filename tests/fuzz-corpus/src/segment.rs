@@ -46,7 +46,7 @@ fn read(object: Bytes) {
     indexes.iter().for_each(|index| ask(index, &object));
 }
 
-/// Asks what is answered without reading pages.
+/// Asks what is answered without restoring lines.
 fn ask(index: &SectionIndex, object: &Bytes) {
     if let Ok(Some(histogram)) = index.histogram() {
         for group in 0..histogram.groups() {
@@ -55,6 +55,9 @@ fn ask(index: &SectionIndex, object: &Bytes) {
     }
     let streams = index.labels().select(&[("app", &|value| value.is_empty())]);
     let pages = plan_streams(index, &streams, &TimeSet::union([(Timestamp::MIN, Timestamp::MAX)]), &Columns::ALL).pages;
+    for page in &pages {
+        crate::fields::QUERIES.iter().for_each(|query| drop(crate::fields::grouped(query, page, object)));
+    }
     let condition = LineCondition::literal(*b"started 0123456789abcdef");
     let Some(plan) = FilterPlan::new(index, &condition, &pages) else { return };
     let part = |range: &Range<u64>| object.get(range.start as usize..range.end as usize).unwrap_or_default();

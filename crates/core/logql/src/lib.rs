@@ -8,6 +8,7 @@
 //! - [`Pipeline`]: the stages of a log query over a batch of rows with a selection; one file per stage
 //!   in `stage/`.
 //! - [`LineConditions`]: what a line must contain for a pipeline to keep it, for whoever stores lines.
+//! - [`FieldPlan`], [`FieldQuery`]: the fields that a query reads of lines that are stored as columns.
 //! - [`LogEvaluator`], [`MetricEvaluator`]: rows in, the answer of a query out; `metric/` holds the
 //!   families of range aggregations, vector aggregations and binary operators.
 //! - [`LogEntries`]: the answer of a log query in columns, and as bytes between services.
@@ -24,6 +25,7 @@ mod answer;
 mod budget;
 mod error;
 pub mod eval;
+mod fields;
 mod matcher;
 mod metric;
 mod pipeline;
@@ -45,9 +47,9 @@ pub use answer::{LogEntries, LogEntry, Pairs};
 pub use budget::Budget;
 pub use error::{QueryError, StatusClass};
 pub use eval::{
-    LikeRows, LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, RangeNeed, RowCounts, Sample,
-    Series,
+    LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, RangeNeed, RowCounts, Sample, Series,
 };
+pub use fields::{FieldPlan, FieldQuery};
 pub use matcher::{MatchOp, Matcher};
 pub use metric::Counted;
 pub use pipeline::{Pipeline, Step, StepKind};

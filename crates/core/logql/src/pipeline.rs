@@ -174,23 +174,6 @@ impl Program {
         }
     }
 
-    /// Where nothing reads lines but one parser of fields: the labels that are used behind it.
-    pub(crate) fn fields_used(&self) -> Option<Vec<Arc<str>>> {
-        let parsed = match &self.stages[..] {
-            [StageExec::Json(_) | StageExec::JsonExpressions(_), parsed @ ..] => parsed,
-            [StageExec::Logfmt(stage), parsed @ ..] if !stage.is_strict() => parsed,
-            _ => return None,
-        };
-        let at_labels =
-            |stage: &StageExec| matches!(stage, StageExec::LabelFilter(_) | StageExec::Drop(_) | StageExec::Keep(_));
-        match &self.used {
-            Needed::Some { labels, .. } if self.leading.is_empty() && parsed.iter().all(at_labels) => {
-                Some(labels.iter().map(|name| self.names.text(*name).clone()).collect())
-            }
-            _ => None,
-        }
-    }
-
     /// True when rows that pass the line filters pass, with the labels they came with.
     pub(crate) fn only_line_filters(&self) -> bool {
         self.stages.is_empty()
@@ -215,15 +198,20 @@ impl Program {
         self.tally = tally;
     }
 
+    /// Counts each row of the next batch as so many; without weights, as one.
+    pub(crate) fn weigh(&mut self, weights: &[u32]) {
+        weights.clone_into(&mut self.tally.weights);
+    }
+
     /// Narrows an ascending selection by the line filters that run over columns.
     pub(crate) fn filter_lines(&mut self, rows: &Rows, selection: &mut Vec<u32>) {
-        self.tally.left(0, selection.len());
+        self.tally.left(0, selection);
         for (i, filter) in self.leading.iter().enumerate() {
             if selection.is_empty() {
                 return;
             }
             filter.select(&rows.lines, selection);
-            self.tally.left(i + 1, selection.len());
+            self.tally.left(i + 1, selection);
         }
         if self.hints.is_empty() {
             return;
@@ -235,7 +223,7 @@ impl Program {
             part.extend_from_slice(selected);
             for (i, hint) in self.hints.iter_mut().enumerate() {
                 hint.select(rows, labels, &mut part);
-                self.tally.left(self.leading.len() + i + 1, part.len());
+                self.tally.left(self.leading.len() + i + 1, &part);
             }
             selection.extend_from_slice(&part);
         }
@@ -256,7 +244,7 @@ impl Program {
         selection: &[u32],
         mut passed: impl FnMut(Passed<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
-        self.tally.entered += selection.len() as u64;
+        self.tally.entered += self.tally.weight(selection);
         for &row in selection {
             let i = row as usize;
             self.labels.reset(i);
@@ -273,7 +261,7 @@ impl Program {
                 scratch: &mut self.scratch,
             };
             match self.stages.iter_mut().position(|stage| !stage.run(&mut context)) {
-                Some(stage) => self.tally.dropped[stage] += 1,
+                Some(stage) => self.tally.dropped[stage] += self.tally.weight(&[row]),
                 None => {
                     let line = self.line.get(original);
                     passed(Passed { row: i, view, line, labels: &mut self.labels, names: &mut self.names })?;

@@ -11,6 +11,7 @@
 //! - [`StreamBatch`]: rows of one stream as the bytes that travel from the distributor through the
 //!   write-ahead log into the memtable without being re-encoded.
 //! - [`LineCondition`]: what a line must contain to be wanted, which prunes pages before they are read.
+//! - [`FieldReader`], [`LineShape`]: the fields of lines that a query reads, where these are stored as columns.
 //! - [`StreamRange`]: neighbouring streams, in which large queries are divided.
 //! - [`Writer`], [`CommitVector`]: positions in the ingesters' logs, which readers and the catalog exchange.
 //!
@@ -19,6 +20,7 @@
 mod batch;
 mod commit;
 mod condition;
+mod fields;
 mod label_texts;
 mod labels;
 mod lines;
@@ -35,6 +37,7 @@ pub mod varint;
 pub use batch::{BatchEncoder, BatchError, BatchId, StreamBatch, StreamBatchBuilder};
 pub use commit::{CommitVector, LogPosition, Writer};
 pub use condition::LineCondition;
+pub use fields::{ExampleLine, ExampleValue, FieldReader, GroupedRows, LineKind, LineShape, ShapeUse};
 pub use label_texts::LabelTexts;
 pub use labels::{Labels, LabelsBuilder, is_label_name, write_pairs};
 pub use lines::{ColumnBuilder, LineColumn};

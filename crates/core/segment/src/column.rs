@@ -2,6 +2,8 @@
 //! that later ones are added beside these; numbers stand in `numbers`, typed metadata in `typed`, lines
 //! without their identifiers in `apart`.
 
+mod metadata;
+
 use bytes::Bytes;
 use hashbrown::HashMap;
 use skald_model::{
@@ -11,11 +13,13 @@ use skald_model::{
 
 use crate::{
     error::Fault,
-    format::{EXPANDED_BYTES_MAX, VALUE_BYTES_MAX},
+    format::EXPANDED_BYTES_MAX,
     numbers::{self, CONSTANT},
     page::ValueRange,
     typed,
 };
+
+pub(crate) use metadata::{Dictionary, MetadataValues};
 
 /// Line bytes side by side, nothing else.
 pub(crate) const RAW: u8 = 0;
@@ -176,7 +180,7 @@ pub(crate) fn take_values(encoding: u8, bytes: &Bytes, rows: usize) -> Result<Li
             }
             lines(bytes.slice(reader.position()..), ends)
         }
-        DICTIONARY => take_dictionary(&mut reader, rows),
+        DICTIONARY => Dictionary::take(bytes, rows)?.expand(0..rows),
         typed => typed::take(typed, bytes, rows),
     }
 }
@@ -184,32 +188,6 @@ pub(crate) fn take_values(encoding: u8, bytes: &Bytes, rows: usize) -> Result<Li
 /// Lines and where they end.
 pub(crate) fn lines(bytes: Bytes, ends: Vec<u32>) -> Result<LineColumn, Fault> {
     LineColumn::new(bytes, ends).ok_or(Fault::Malformed("values and their lengths disagree"))
-}
-
-fn take_dictionary(reader: &mut Reader<'_>, rows: usize) -> Result<LineColumn, Fault> {
-    let count = reader.count().filter(|&n| (1..=DICTIONARY_VALUES_MAX).contains(&n)).ok_or(CUT)?;
-    let mut distinct: Vec<&[u8]> = Vec::with_capacity(count);
-    for _ in 0..count {
-        distinct.push(reader.bytes().filter(|v| v.len() <= VALUE_BYTES_MAX).ok_or(CUT)?);
-    }
-    let codes = if count > 1 { reader.take(rows).ok_or(CUT)? } else { &[] };
-    if reader.remaining() > 0 {
-        return Err(LONG);
-    }
-    let of_row = |row: usize| codes.get(row).map_or(0, |&code| code as usize);
-    // The expansion is known before anything is allocated for it.
-    let mut ends = Vec::with_capacity(rows);
-    let mut total = 0usize;
-    for row in 0..rows {
-        total += distinct.get(of_row(row)).ok_or(Fault::Malformed("code beyond the dictionary"))?.len();
-        if total > EXPANDED_BYTES_MAX {
-            return Err(Fault::Malformed("dictionary expands too far"));
-        }
-        ends.push(total as u32);
-    }
-    let mut values = Vec::with_capacity(total);
-    (0..rows).for_each(|row| values.extend_from_slice(distinct[of_row(row)]));
-    lines(values.into(), ends)
 }
 
 /// A hasher for short-lived tables of byte strings.

@@ -22,16 +22,31 @@ impl Joined {
         self.at
     }
 
+    /// The bytes so far.
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.bytes[..self.at]
+    }
+
     /// Drops all but the first `len` bytes.
     pub(crate) fn cut(&mut self, len: usize) {
         self.at = self.at.min(len);
     }
 
-    /// Makes room for as much again, up to `most` bytes; false where there is so much already.
-    pub(crate) fn grow(&mut self, most: usize) -> bool {
-        let before = self.bytes.len();
-        self.bytes.resize((before * 2).min(most + SHORT).max(before), 0);
-        self.bytes.len() > before
+    /// Calls `write`, again with twice the room while it fails, up to `most` bytes in all.
+    #[inline(always)]
+    pub(crate) fn growing(&mut self, most: usize, mut write: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
+        let start = self.at;
+        while write(self).is_none() {
+            self.at = start;
+            self.grow(most)?;
+        }
+        Some(())
+    }
+
+    #[cold]
+    fn grow(&mut self, most: usize) -> Option<()> {
+        let room = (self.bytes.len() * 2).min(most + SHORT);
+        (room > self.bytes.len()).then(|| self.bytes.resize(room, 0))
     }
 
     /// Appends `from[start..end]`; `None` where there is no room, or `from` is shorter.

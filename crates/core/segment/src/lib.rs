@@ -6,7 +6,7 @@
 //! - [`ObjectWriter`]: sorted rows in, an object out, one page in memory.
 //! - [`Directory`], [`SectionEntry`]: what an object holds; kept by the catalog, pushed by RPC.
 //! - [`SectionIndex`], [`plan_read`], [`PageRead`]: which byte ranges a query needs, and rows from them.
-//! - [`PageRead::alike`]: rows that agree in the fields a query looks at, without their lines.
+//! - [`ColumnPage`]: rows searched and grouped by the fields of their lines, without restoring these.
 //! - [`FilterPlan`]: which of these pages can hold a line that meets a condition.
 //! - [`Histogram`]: rows and bytes by stream, minute and level, from the index alone.
 //! - [`sort_rows`], [`merge`]: how rows become sorted and copies of one row become one.
@@ -51,7 +51,7 @@ pub use describe::{ColumnShare, Description, describe};
 pub use directory::{CommitInfo, Directory, Located, Receipt};
 pub use entry::{Level, SectionEntry, SectionKey};
 pub use error::{Fault, Place, SegmentError, WriteError};
-pub use fields::{LineKind, LineShape, Matters};
+pub use fields::Selection;
 pub use filter::{FilterAnswer, FilterPlan, TextFilters};
 pub use histogram::{Histogram, HistogramCell};
 pub use index::SectionIndex;
@@ -60,7 +60,7 @@ pub use labels::{LabelTable, LabelTest};
 pub use merge::{Merge, MergeStats, RowSource, merge};
 pub use page::{Chunk, Column, PageMeta, Prefix, ValueRange};
 pub use plan::{Columns, LinesWanted, MetadataWanted, ReadPlan, plan_read, plan_streams};
-pub use read::{AlikeRows, PageRead};
+pub use read::{ColumnPage, PageRead};
 pub use sort::{SortedRows, sort_rows};
 pub use streams::StreamMeta;
 pub use verify::{Verification, verify};

@@ -145,7 +145,7 @@ fn select(
     (selection, span)
 }
 
-/// The byte ranges that hold the wanted columns, and where in them each chunk lies.
+/// The byte ranges that hold the wanted columns, and their chunks.
 fn ranges(index: &SectionIndex, page: &PageMeta, columns: &Columns) -> (Vec<Range<u64>>, Vec<PlannedChunk>) {
     let mut ranges: Vec<Range<u64>> = Vec::new();
     let mut chunks = Vec::new();
@@ -156,18 +156,11 @@ fn ranges(index: &SectionIndex, page: &PageMeta, columns: &Columns) -> (Vec<Rang
             Some(last) if start - last.end <= JOIN_GAP_BYTES => last.end = end,
             _ => ranges.push(start..end),
         }
-        let range = ranges.len() - 1;
         let key = match chunk.column {
             Column::Metadata(key) => Some(index.keys[key as usize].clone()),
             _ => None,
         };
-        chunks.push(PlannedChunk {
-            chunk: *chunk,
-            key,
-            range,
-            at: (start - ranges[range].start) as usize,
-            offset: start,
-        });
+        chunks.push(PlannedChunk { chunk: *chunk, key, offset: start });
     }
     (ranges, chunks)
 }

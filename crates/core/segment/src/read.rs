@@ -1,30 +1,26 @@
 //! Rows from the bytes of one page.
 
-mod alike;
+mod columns;
+mod narrow;
+mod text;
 
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use skald_model::{
-    Labels, LineColumn, LineCondition, MetadataCollector, MetadataColumn, Rows, StreamRun, TimeSet, Timestamp,
-};
+use skald_model::{Labels, LineCondition, Rows, StreamRun, TimeSet, Timestamp};
 
 use crate::{
-    apart,
     append::RowsAppender,
-    codec, column,
+    codec,
     entry::{SectionKey, is_before},
     error::{Fault, SegmentError},
     fields::PlannedFields,
-    format::VALUE_BYTES_MAX,
     numbers,
     page::{Chunk, Column, PAGE_FIELDS, PAGE_PLAIN},
 };
 
-pub use alike::AlikeRows;
-
-/// More bytes of lines than a page can have: it is cut at 64 MiB, and a line has at most 1 GiB.
-const BLANK_BYTES_MAX: usize = VALUE_BYTES_MAX + (64 << 20);
+pub use columns::ColumnPage;
+use text::TextPage;
 
 const NO_TIMESTAMPS: Fault = Fault::Malformed("no timestamps");
 
@@ -57,14 +53,12 @@ pub struct PageRead {
     pub(crate) chunks: Vec<PlannedChunk>,
 }
 
-/// A chunk and where it lies in the fetched ranges.
+/// A chunk and its position in the object.
 #[derive(Clone, Debug)]
 pub(crate) struct PlannedChunk {
     pub(crate) chunk: Chunk,
     /// The key of a metadata column.
     pub(crate) key: Option<Arc<str>>,
-    pub(crate) range: usize,
-    pub(crate) at: usize,
     /// Where the chunk begins in the object.
     pub(crate) offset: u64,
 }
@@ -73,6 +67,11 @@ impl PageRead {
     /// Bytes to fetch.
     pub fn bytes(&self) -> u64 {
         self.ranges.iter().map(|r| r.end - r.start).sum()
+    }
+
+    /// Bytes of the planned chunks, before any narrowing: a request that joins the ranges of neighbours reads them all.
+    pub fn planned_bytes(&self) -> u64 {
+        self.chunks.iter().map(|planned| planned.chunk.stored_len).sum()
     }
 
     /// How many rows of the wanted streams the page has, whatever their time, and about how many bytes of lines.
@@ -93,15 +92,24 @@ impl PageRead {
 
     /// Like [`PageRead::decode`]; `None` where no line of the page can meet `condition`. Most such pages tell by
     /// the text of their lines alone, and nothing else of them is looked at. Where lines are columns of their fields, those
-    /// that cannot meet it may come empty.
+    /// that cannot meet it may be left out.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn decode_matching(&self, fetched: &[Bytes], condition: &LineCondition) -> Result<Option<Rows>, SegmentError> {
-        self.check_encoding()?;
-        let mut columns = PageColumns::default();
-        let take = |columns: &mut PageColumns, planned: &PlannedChunk| {
-            columns.take(planned, fetched, self.rows).map_err(|fault| self.fail(fault, planned))
+        if let Some(mut page) = self.open(fetched)? {
+            // Lengths alone meet no condition.
+            if !self.blank_lines && *condition != LineCondition::Always {
+                page.search(condition)?;
+                if page.selection.is_empty() {
+                    return Ok(None);
+                }
+            }
+            return page.rows().map(Some);
+        }
+        let mut columns = TextPage::default();
+        let take = |columns: &mut TextPage, planned: &PlannedChunk| {
+            columns.take(planned, self.raw(planned, fetched)?, self.rows).map_err(|fault| self.fail(fault, planned))
         };
         let is_text = |planned: &&PlannedChunk| planned.chunk.column == Column::Lines;
         let first = self.chunks.iter().find(is_text).filter(|_| *condition != LineCondition::Always);
@@ -114,10 +122,6 @@ impl PageRead {
         for planned in self.chunks.iter().filter(|planned| first.is_none() || !is_text(planned)) {
             take(&mut columns, planned)?;
         }
-        let has_fields = columns.restore(self, condition).map_err(|fault| self.fail_whole(fault))?;
-        if has_fields && !columns.may_meet(condition) {
-            return Ok(None);
-        }
         let page = columns.finish(self.rows, self.blank_lines).map_err(|fault| self.fail_whole(fault))?;
         Ok(Some(self.pick(page)))
     }
@@ -128,17 +132,44 @@ impl PageRead {
     /// As [`PageRead::decode`].
     pub fn timestamps(&self, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
         self.check_encoding()?;
-        let mut columns = PageColumns::default();
-        for planned in self.chunks.iter().filter(|planned| planned.chunk.column == Column::Timestamps) {
-            columns.take(planned, fetched, self.rows).map_err(|fault| self.fail(fault, planned))?;
-        }
-        let all = columns.timestamps.ok_or_else(|| self.fail_whole(NO_TIMESTAMPS))?;
+        let all = self.all_timestamps(fetched)?;
         Ok(self.wanted(&all).into_iter().flat_map(|(_, range)| &all[range]).copied().collect())
     }
 
     /// Leaves out rows outside of `times`.
     pub fn narrow(&mut self, times: &TimeSet) {
         self.times = self.times.intersection(times).into();
+    }
+
+    fn chunk(&self, column: Column) -> Option<&PlannedChunk> {
+        self.chunks.iter().find(|planned| planned.chunk.column == column)
+    }
+
+    /// The bytes of a chunk, checked and decompressed.
+    fn raw(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Result<Bytes, SegmentError> {
+        let chunk = &planned.chunk;
+        let range = self.ranges.partition_point(|range| range.start <= planned.offset).saturating_sub(1);
+        let stored = self.ranges.get(range).zip(fetched.get(range)).and_then(|(range, bytes)| {
+            let start = planned.offset.checked_sub(range.start)? as usize;
+            let end = start + chunk.stored_len as usize;
+            (end <= bytes.len()).then(|| bytes.slice(start..end))
+        });
+        let raw = match stored {
+            None => Err(Fault::Malformed("fewer bytes than planned")),
+            Some(stored) if crc32fast::hash(&stored) != chunk.crc => Err(Fault::Checksum),
+            Some(stored) => codec::decompress(chunk.codec, &stored, chunk.raw_len),
+        };
+        raw.map_err(|fault| self.fail(fault, planned))
+    }
+
+    /// The numbers of a chunk, one for each row of the page.
+    fn numbers(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
+        let raw = self.raw(planned, fetched)?;
+        numbers::take(planned.chunk.encoding, &raw, self.rows).map_err(|fault| self.fail(fault, planned))
+    }
+
+    fn all_timestamps(&self, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
+        self.numbers(self.chunk(Column::Timestamps).ok_or_else(|| self.fail_whole(NO_TIMESTAMPS))?, fetched)
     }
 
     fn check_encoding(&self) -> Result<(), SegmentError> {
@@ -213,111 +244,5 @@ impl PageRead {
             lines: page.lines.slice(all.clone()),
             metadata: page.metadata.slice(all),
         }
-    }
-}
-
-/// Columns of a page as they are decoded.
-#[derive(Default)]
-struct PageColumns {
-    timestamps: Option<Vec<i64>>,
-    arrivals: Option<Vec<u64>>,
-    line_ends: Option<Vec<u32>>,
-    line_bytes: Option<Bytes>,
-    /// Lines without identifiers and numbers, and these.
-    line_text: Option<Bytes>,
-    identifiers: Option<Bytes>,
-    numbers: Option<Bytes>,
-    /// Lines as columns of their fields.
-    fields: Option<Bytes>,
-    metadata: MetadataCollector,
-}
-
-impl PageColumns {
-    fn take(&mut self, planned: &PlannedChunk, fetched: &[Bytes], rows: usize) -> Result<(), Fault> {
-        let chunk = &planned.chunk;
-        let end = planned.at + chunk.stored_len as usize;
-        let range = fetched.get(planned.range).filter(|bytes| bytes.len() >= end);
-        let stored = range.ok_or(Fault::Malformed("fewer bytes than planned"))?.slice(planned.at..end);
-        if crc32fast::hash(&stored) != chunk.crc {
-            return Err(Fault::Checksum);
-        }
-        let raw = codec::decompress(chunk.codec, &stored, chunk.raw_len)?;
-        match chunk.column {
-            Column::Timestamps => self.timestamps = Some(numbers::take(chunk.encoding, &raw, rows)?),
-            Column::Arrivals => {
-                let arrivals = numbers::take(chunk.encoding, &raw, rows)?;
-                self.arrivals = Some(arrivals.into_iter().map(|n| n as u64).collect());
-            }
-            Column::LineLengths => self.line_ends = Some(column::take_lengths(chunk.encoding, &raw, rows)?),
-            Column::Lines if chunk.encoding == column::RAW => self.line_bytes = Some(raw),
-            Column::Lines if matches!(chunk.encoding, column::APART | column::NUMBERS_APART) => {
-                self.line_text = Some(raw)
-            }
-            Column::Identifiers if chunk.encoding == column::RAW => self.identifiers = Some(raw),
-            Column::Numbers if chunk.encoding == column::RAW => self.numbers = Some(raw),
-            Column::Fields if chunk.encoding == column::FIELDS => self.fields = Some(raw),
-            Column::Lines | Column::Identifiers | Column::Numbers | Column::Fields => {
-                return Err(Fault::UnknownEncoding(chunk.encoding.into()));
-            }
-            Column::Metadata(_) => {
-                let name = planned.key.clone().ok_or(Fault::Malformed("a metadata column without key"))?;
-                self.metadata.push(MetadataColumn { name, values: column::take_values(chunk.encoding, &raw, rows)? });
-            }
-            Column::Other(_) => {}
-        }
-        Ok(())
-    }
-
-    /// Whether a line may meet `condition`, as far as the text of lines tells.
-    fn may_meet(&self, condition: &LineCondition) -> bool {
-        match (&self.line_bytes, &self.line_text) {
-            (Some(lines), _) => apart::may_meet(lines, condition, false),
-            (None, Some(text)) => apart::may_meet(text, condition, true),
-            (None, None) => true,
-        }
-    }
-
-    /// Puts lines together out of their fields: those of wanted rows, others are empty. False where lines are text.
-    fn restore(&mut self, page: &PageRead, condition: &LineCondition) -> Result<bool, Fault> {
-        let Some(data) = self.fields.take() else { return Ok(false) };
-        let timestamps = self.timestamps.as_ref().ok_or(NO_TIMESTAMPS)?;
-        let fields = page.fields.as_ref().ok_or(Fault::Malformed("fields that the index does not know"))?;
-        let wanted: Vec<Range<usize>> = page.wanted(timestamps).into_iter().map(|(_, range)| range).collect();
-        // An empty line has no length that anybody could ask for.
-        let condition = if page.blank_lines { &LineCondition::Always } else { condition };
-        let (bytes, ends) = fields.page().restore(data, timestamps, &wanted, page.line_bytes, condition)?;
-        self.line_bytes = (!page.blank_lines).then_some(bytes);
-        self.line_ends = Some(ends);
-        Ok(true)
-    }
-
-    /// All rows of the page, without runs. With `blank_lines`, lines are zeros where only lengths are known.
-    fn finish(self, rows: usize, blank_lines: bool) -> Result<Rows, Fault> {
-        let timestamps = self.timestamps.ok_or(NO_TIMESTAMPS)?;
-        let mut line_bytes = self.line_bytes;
-        if let (Some(text), Some(ends)) = (self.line_text, &self.line_ends) {
-            let (ids, numbers) = (self.identifiers.unwrap_or_default(), self.numbers.unwrap_or_default());
-            line_bytes = Some(apart::join(&text, &ids, &numbers, ends.last().map_or(0, |&end| end as usize))?);
-        }
-        if let (None, Some(ends), true) = (&line_bytes, &self.line_ends, blank_lines) {
-            let len = ends.last().map_or(0, |&end| end as usize);
-            if len > BLANK_BYTES_MAX {
-                return Err(Fault::Malformed("lines longer than a page may hold"));
-            }
-            line_bytes = Some(vec![0; len].into());
-        }
-        let lines = match (line_bytes, self.line_ends) {
-            (Some(bytes), Some(ends)) => column::lines(bytes, ends)?,
-            (None, None) => LineColumn::blank(rows),
-            _ => return Err(Fault::Malformed("lines without lengths or lengths without lines")),
-        };
-        let metadata = self.metadata.finish(rows).ok_or(Fault::Malformed("a metadata key twice"))?;
-        Ok(Rows {
-            runs: Vec::new(),
-            timestamps,
-            arrivals: self.arrivals.unwrap_or_else(|| vec![0; rows]),
-            lines,
-            metadata,
-        })
     }
 }

@@ -47,7 +47,7 @@ impl Default for CompactorConfig {
             policy: FoldPolicy::default(),
             merge: MergePolicy::default(),
             retention_enabled: false,
-            field_columns: false,
+            field_columns: true,
             directory: None,
             retention_interval: Duration::from_secs(600),
             delete_cancel_period: Duration::from_secs(24 * 3600),

@@ -1,6 +1,6 @@
 //! Rows on their way to a merge: fetched by tasks, decoded by the thread that merges.
 //!
-//! A merge pulls from all its sources at once, so each source keeps at most [`FETCHES_AHEAD`] fetches
+//! A merge pulls from all its sources at once, so each source keeps only a few fetches
 //! beside the one being read: memory is bounded by the number of sections, not by their rows.
 //! The fetching tasks live in a [`Fetching`]; dropping it ends them and tells the merging thread, which
 //! begins no further page: that is how a task is cancelled.
@@ -27,10 +27,10 @@ use crate::{
     prune::Left,
 };
 
-/// Fetched pages that wait to be read, per source: enough to overlap fetching with reading.
-const PAGES_AHEAD: usize = 1;
+/// Fetches and messages that wait to be read, per source: enough to overlap fetching with reading.
+const ITEMS_AHEAD: usize = 1;
 
-/// Fetches of one section under way or waiting to be read: hides the latency of a bucket.
+/// Fetches of one section under way: hides the latency of a bucket.
 pub(crate) const FETCHES_AHEAD: usize = 2;
 
 /// Pieces of a log query that are fetched and decoded at a time: hides the latency of a bucket, and gives each core of a
@@ -42,8 +42,8 @@ const FETCH_BYTES: u64 = 1 << 20;
 
 /// What a fetching task hands over. A channel that closes without `End` was cancelled.
 enum Item {
-    /// A page, what was fetched for it, and what a line that is kept contains.
-    Page(PageRead, Vec<Bytes>, Arc<LineCondition>),
+    /// The pages of one fetch: waking a thread for each would cost more than reading a column of it.
+    Pages(Vec<FetchedPage>),
     Rows(Rows),
     End,
 }
@@ -52,10 +52,20 @@ enum Item {
 pub(crate) struct FetchedPage {
     pub(crate) page: PageRead,
     pub(crate) fetched: Vec<Bytes>,
-    condition: Arc<LineCondition>,
+    /// The condition that every line meets which the query keeps.
+    pub(crate) condition: Arc<LineCondition>,
 }
 
 impl FetchedPage {
+    /// A page with the next of the ranges that were `fetched`.
+    pub(crate) fn take(
+        page: PageRead,
+        fetched: &mut impl Iterator<Item = Bytes>,
+        condition: &Arc<LineCondition>,
+    ) -> Self {
+        Self { fetched: fetched.take(page.ranges.len()).collect(), page, condition: condition.clone() }
+    }
+
     /// Its wanted rows, none where no line can be kept.
     pub(crate) fn decode(&self, counters: &Counters) -> Result<Rows, Failure> {
         let _timer = Timer::start(&counters.times.decode);
@@ -106,23 +116,11 @@ impl Chain {
     }
 }
 
-impl RowSource for Chain {
-    type Error = Failure;
-
-    fn next(&mut self) -> Result<Option<Rows>, Failure> {
-        while let Some(source) = self.0.front_mut() {
-            match source.next()? {
-                Some(rows) => return Ok(Some(rows)),
-                None => self.0.pop_front(),
-            };
-        }
-        Ok(None)
-    }
-}
-
 /// The receiving end of a fetching task.
 pub(crate) struct FetchedSource {
     items: mpsc::Receiver<Result<Item, Failure>>,
+    /// The rest of the last fetch.
+    pages: VecDeque<FetchedPage>,
     counters: Arc<Counters>,
     content: Content,
     workers: Workers,
@@ -183,6 +181,10 @@ impl FetchedSource {
         if self.cancelled.is_cancelled() {
             return Err(Failure::Cancelled);
         }
+        if let Some(page) = self.pages.pop_front() {
+            add(&self.counters.pages_read, 1);
+            return Ok(Some(Piece::Page(Box::new(page))));
+        }
         let item = match self.items.try_recv() {
             Ok(item) => Some(item),
             Err(TryRecvError::Disconnected) => None,
@@ -199,9 +201,9 @@ impl FetchedSource {
                 Ok(None)
             }
             Some(Ok(Item::Rows(rows))) => Ok(Some(Piece::Rows(rows))),
-            Some(Ok(Item::Page(page, fetched, condition))) => {
-                add(&self.counters.pages_read, 1);
-                Ok(Some(Piece::Page(Box::new(FetchedPage { page, fetched, condition }))))
+            Some(Ok(Item::Pages(pages))) => {
+                self.pages = pages.into();
+                self.next_piece()
             }
         }
     }
@@ -227,6 +229,7 @@ impl Fetching {
     fn receiver(&self, items: mpsc::Receiver<Result<Item, Failure>>, counters: &Arc<Counters>) -> Source {
         Source::Fetched(FetchedSource {
             items,
+            pages: VecDeque::new(),
             counters: counters.clone(),
             content: self.content,
             workers: self.workers.clone(),
@@ -243,7 +246,7 @@ impl Fetching {
         tenant: &TenantId,
         left: Left<'_>,
     ) -> Source {
-        let (sender, items) = mpsc::channel(PAGES_AHEAD);
+        let (sender, items) = mpsc::channel(ITEMS_AHEAD);
         let (fetcher, tenant, object) = (fetcher.clone(), tenant.clone(), left.section.object.clone());
         let (task_counters, condition) = (counters.clone(), left.condition);
         let mut pages = VecDeque::from(left.pages);
@@ -270,11 +273,9 @@ impl Fetching {
                         return;
                     }
                 };
-                for page in together {
-                    let parts = fetched.by_ref().take(page.ranges.len()).collect();
-                    if sender.send(Ok(Item::Page(page, parts, condition.clone()))).await.is_err() {
-                        return;
-                    }
+                let pages = together.into_iter().map(|page| FetchedPage::take(page, &mut fetched, &condition));
+                if sender.send(Ok(Item::Pages(pages.collect()))).await.is_err() {
+                    return;
                 }
             }
             let _ = sender.send(Ok(Item::End)).await;
@@ -284,7 +285,7 @@ impl Fetching {
 
     /// The rows of one ingester as they arrive.
     pub(crate) fn ingester(&mut self, counters: &Arc<Counters>, id: &str, rows: IngesterRows) -> Source {
-        let (sender, items) = mpsc::channel(PAGES_AHEAD);
+        let (sender, items) = mpsc::channel(ITEMS_AHEAD);
         let (task_counters, id) = (counters.clone(), id.to_owned());
         self.tasks.spawn(async move {
             let mut parts = futures::stream::iter([Ok(rows.first)]).chain(rows.rest);
@@ -319,9 +320,9 @@ pub(crate) fn decode_part(
 
 /// Moves pages to those that are fetched `together`, as many as make sense.
 pub(crate) fn next_fetch(together: &mut Vec<PageRead>, pages: &mut VecDeque<PageRead>) {
-    let mut bytes: u64 = together.iter().map(PageRead::bytes).sum();
-    while let Some(page) = pages.pop_front_if(|page| bytes + page.bytes() <= FETCH_BYTES) {
-        bytes += page.bytes();
+    let mut bytes: u64 = together.iter().map(PageRead::planned_bytes).sum();
+    while let Some(page) = pages.pop_front_if(|page| bytes + page.planned_bytes() <= FETCH_BYTES) {
+        bytes += page.planned_bytes();
         together.push(page);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skald_model::{Labels, Rows, Timestamp};
+use skald_model::{GroupedRows, Labels, Rows, Timestamp};
 
 use super::{
     metric_result::{MetricResult, Sample, Series},
@@ -12,6 +12,7 @@ use super::{
 use crate::{
     budget::Budget,
     error::QueryError,
+    fields::FieldPlan,
     metric::{Counted, Grid, StepSeries, Steps, aggregate, is_absent},
     pipeline::Step,
     syntax::ast::{Expr, Grouping, LogExpr, MetricExpr, RangeAggregation, RangeOp, VectorAggregation, VectorOp},
@@ -54,13 +55,23 @@ pub struct RangeNeed {
     pub labels: Option<Vec<Arc<str>>>,
     /// True where rows that agree in these labels may come counted: [`MetricEvaluator::push_counts`].
     pub takes_counts: bool,
-    /// Where nothing reads lines but one parser of fields, `json` or `logfmt`: the labels that are used behind it. Rows
-    /// whose lines agree in their values may come together: [`MetricEvaluator::push_alike`].
-    pub fields: Option<Vec<Arc<str>>>,
+    /// The fields that are read, where whole lines are not needed. Rows that agree in them may come in groups:
+    /// [`MetricEvaluator::push_groups`].
+    pub fields: Option<Arc<FieldPlan>>,
     pub(super) grid: Grid,
 }
 
 impl RangeNeed {
+    /// True when steps are longer than the range, so that some instants lie in no window.
+    pub fn has_gaps(&self) -> bool {
+        self.grid.has_gaps()
+    }
+
+    /// True when an instant between `from` and `to` lies in a window.
+    pub fn is_in_window(&self, timestamp: i64) -> bool {
+        self.grid.locate(timestamp).is_some()
+    }
+
     /// For which steps rows with `after < timestamp <= until` count.
     pub fn counted(&self, after: Timestamp, until: Timestamp) -> Counted {
         self.grid.counted(after.0, until.0)
@@ -74,17 +85,6 @@ pub struct RowCounts {
     pub rows: u64,
     /// Bytes of their lines.
     pub line_bytes: u64,
-}
-
-/// Rows of which many are like one another to a query, in the runs of the lines that come with them.
-#[derive(Clone, Copy, Debug)]
-pub struct LikeRows<'a> {
-    /// Where the rows of each run end.
-    pub ends: &'a [u32],
-    /// In time order within a run.
-    pub timestamps: &'a [i64],
-    /// Which line each row is like.
-    pub like: &'a [u32],
 }
 
 /// Evaluates one metric query.
@@ -192,15 +192,13 @@ impl MetricEvaluator {
         }
     }
 
-    /// Takes rows of a need that names [`RangeNeed::fields`]: each counts as the one of `lines` that it is like.
+    /// Takes rows that were grouped by [`RangeNeed::fields`]. All of them must lie in a window of the need.
     ///
     /// # Errors
     /// As [`MetricEvaluator::push`].
-    pub fn push_alike(&mut self, need: usize, lines: &Rows, rows: LikeRows<'_>) -> Result<(), QueryError> {
+    pub fn push_groups(&mut self, need: usize, rows: &GroupedRows) -> Result<(), QueryError> {
         match self.ranges.get_mut(need) {
-            Some(state) if self.needs[need].fields.is_some() && rows.like.len() == rows.timestamps.len() => {
-                state.push_alike(lines, rows)
-            }
+            Some(state) if self.needs[need].fields.is_some() => state.push_groups(rows),
             _ => Err(QueryError::Internal(format!("range selector {need} looks at whole lines"))),
         }
     }

@@ -12,7 +12,7 @@ mod range_state;
 mod series;
 
 pub use log::{LogEvaluator, LogParams};
-pub use metric::{LikeRows, MetricEvaluator, MetricParams, RangeNeed, RowCounts};
+pub use metric::{MetricEvaluator, MetricParams, RangeNeed, RowCounts};
 pub(crate) use metric::{answer, millis, steps_of};
 pub use metric_result::{MetricResult, Sample, Series};
 pub(crate) use operators::{Operands, evaluate};

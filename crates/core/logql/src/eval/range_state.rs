@@ -1,16 +1,21 @@
 //! One range aggregation while its rows come in: which series a row belongs to and what it counts as.
 
+mod groups;
+
+use std::sync::Arc;
+
 use skald_model::{Labels, LabelsBuilder, MetadataColumn, Rows, Timestamp};
 use smallvec::SmallVec;
 
 use super::{
     by_column,
-    metric::{LikeRows, RangeNeed, RowCounts},
+    metric::{RangeNeed, RowCounts},
     series::{Identities, Keying, SeriesTable},
 };
 use crate::{
     budget::{Account, Budget},
     error::QueryError,
+    fields::FieldPlan,
     metric::{ABSENT, Grid, RangeStore, RunSeries, RunValues, StepSeries, is_absent, new_store},
     pipeline::{Passed, Program, Step, selected_runs},
     row::{ERROR, NameId, Names},
@@ -43,8 +48,8 @@ enum Samples<'a> {
     Each,
     /// As many as these say.
     Counted(&'a [RowCounts]),
-    /// Series and value are kept, from the row with this number on.
-    Kept(usize, &'a mut [Option<(u32, f64)>]),
+    /// Series and value are kept for each row.
+    Kept(&'a mut [Option<(u32, f64)>]),
 }
 
 /// One range aggregation while its rows come in.
@@ -52,6 +57,7 @@ enum Samples<'a> {
 pub(super) struct RangeState {
     program: Program,
     keying: Keying,
+    fields: Option<Arc<FieldPlan>>,
     kind: SampleKind,
     /// Rows with errors make samples instead of failing the query.
     keeps_errors: bool,
@@ -107,6 +113,7 @@ impl RangeState {
             keeps_errors: matches!(&keying, Keying::By(labels) if labels.contains(&ERROR)),
             program: Program::compile(&aggregation.range.selector, names, needed, now)?,
             keying,
+            fields: FieldPlan::of_aggregation(aggregation, grouping).map(Arc::new),
             kind,
             grid,
             identities: Identities::default(),
@@ -158,11 +165,7 @@ impl RangeState {
             takes_counts: counts
                 && self.program.only_looks_at_labels()
                 && !matches!(self.kind, SampleKind::Unwrapped(_)),
-            // Between windows nobody looks at lines, be they wrong.
-            fields: self
-                .program
-                .fields_used()
-                .filter(|_| !matches!(self.kind, SampleKind::LineBytes) && !grid.has_gaps()),
+            fields: self.fields.clone(),
             grid,
         }
     }
@@ -202,54 +205,6 @@ impl RangeState {
             }
         }
         self.selection = selection;
-        self.end_batch();
-        Ok(())
-    }
-
-    /// Rows that stand for others; for aggregations that count.
-    pub(super) fn push_counts(&mut self, rows: &Rows, counts: &[RowCounts]) -> Result<(), QueryError> {
-        // The steps count rows, and these are none.
-        let tally = self.program.tally();
-        for (labels, range) in rows.streams() {
-            let selected: Vec<u32> = range.map(|row| row as u32).collect();
-            self.push_rows(rows, labels, &selected, Samples::Counted(counts))?;
-        }
-        self.program.set_tally(tally);
-        self.end_batch();
-        Ok(())
-    }
-
-    /// Rows that count as the lines that they are like.
-    pub(super) fn push_alike(&mut self, lines: &Rows, rows: LikeRows<'_>) -> Result<(), QueryError> {
-        // The steps count rows, and these are few of them.
-        let tally = self.program.tally();
-        let (mut start, mut kept) = (0, Vec::new());
-        for ((labels, range), &end) in lines.streams().zip(rows.ends) {
-            let (first, end) = (range.start, end as usize);
-            kept.clear();
-            kept.resize(range.len(), None);
-            let selected: Vec<u32> = range.map(|row| row as u32).collect();
-            self.push_rows(lines, labels, &selected, Samples::Kept(first, &mut kept))?;
-            let sample = |row: usize| *kept.get((rows.like[row] as usize).wrapping_sub(first))?;
-            if matches!(self.kind, SampleKind::Line) {
-                let passed: Vec<u32> =
-                    (start..end).filter(|row| sample(*row).is_some()).map(|row| row as u32).collect();
-                let numbers: Vec<u32> = passed.iter().map(|row| rows.like[*row as usize] - first as u32).collect();
-                let series: Vec<u32> = kept.iter().map(|sample| sample.map_or(0, |(series, _)| series)).collect();
-                let series = RunSeries::Several { series: &series, numbers: &numbers };
-                let grown = self.store.add_run(series, rows.timestamps, &passed, RunValues::Ones);
-                self.account.add(grown)?;
-            } else {
-                for row in start..end {
-                    if let Some((series, value)) = sample(row) {
-                        let grown = self.store.add(series, rows.timestamps[row], value);
-                        self.account.add(grown)?;
-                    }
-                }
-            }
-            start = end;
-        }
-        self.program.set_tally(tally);
         self.end_batch();
         Ok(())
     }
@@ -331,8 +286,8 @@ impl RangeState {
             let timestamp = rows.timestamps[row];
             let mut add = |series: u32| match &mut samples {
                 Samples::Each => store.add(series, timestamp, value),
-                Samples::Kept(first, kept) => {
-                    kept[row - *first] = Some((series, value));
+                Samples::Kept(kept) => {
+                    kept[row] = Some((series, value));
                     0
                 }
                 Samples::Counted(counts) => {

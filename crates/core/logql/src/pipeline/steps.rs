@@ -36,17 +36,27 @@ pub(crate) struct Tally {
     pub(super) entered: u64,
     /// Rows that each of those dropped.
     pub(super) dropped: Vec<u64>,
+    /// The number of rows that each row of the batch stands for; empty: one each.
+    pub(super) weights: Vec<u32>,
 }
 
 impl Tally {
     /// For so many steps over columns and so many row by row.
     pub(super) fn new(columns: usize, rows: usize) -> Self {
-        Self { columns: vec![0; columns + 1], entered: 0, dropped: vec![0; rows] }
+        Self { columns: vec![0; columns + 1], entered: 0, dropped: vec![0; rows], weights: Vec::new() }
     }
 
     /// Counts rows that are left after `steps` steps over columns.
-    pub(super) fn left(&mut self, steps: usize, rows: usize) {
-        self.columns[steps] += rows as u64;
+    pub(super) fn left(&mut self, steps: usize, rows: &[u32]) {
+        self.columns[steps] += self.weight(rows);
+    }
+
+    #[inline]
+    pub(super) fn weight(&self, rows: &[u32]) -> u64 {
+        match self.weights.is_empty() {
+            true => rows.len() as u64,
+            false => rows.iter().map(|&row| u64::from(self.weights[row as usize])).sum(),
+        }
     }
 
     /// Rows that were offered, then those left after each step.

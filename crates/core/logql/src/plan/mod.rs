@@ -21,6 +21,7 @@ pub use distribute::{Distribution, Leaf, Merge, MergedLeaf};
 pub use explain::{Explanation, Part};
 pub(crate) use line_filters::with_filters_first;
 pub(crate) use required::equivalent_condition;
+pub(crate) use values::value_prefixes;
 pub use values::{only_values, required_values};
 
 #[cfg(test)]

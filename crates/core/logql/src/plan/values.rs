@@ -1,8 +1,11 @@
 //! Which values rows and streams must come with.
 
+use regex_syntax::hir::literal::Extractor;
+
 use super::required::only_texts;
 use crate::{
     matcher::{MatchOp, Matcher},
+    regex_dialect::tree,
     row::{ERROR_DETAILS_NAME, ERROR_NAME, EXTRACTED_SUFFIX},
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };
@@ -29,6 +32,20 @@ pub fn only_values(matcher: &Matcher) -> Option<Vec<String>> {
         MatchOp::Ne | MatchOp::NotRe => return None,
     };
     (!matcher.matches_empty()).then_some(values)
+}
+
+/// Texts of which every value that passes `matcher` begins with one, where they are known.
+pub(crate) fn value_prefixes(matcher: &Matcher) -> Option<Vec<Vec<u8>>> {
+    /// Longer expressions are lists of values, too many to compare with each shape.
+    const REGEX_BYTES_MAX: usize = 1024;
+    match matcher.op() {
+        MatchOp::Eq => Some(vec![matcher.value().into()]),
+        MatchOp::Re if matcher.value().len() <= REGEX_BYTES_MAX => {
+            let prefixes = Extractor::new().extract(&tree(matcher.value())?);
+            Some(prefixes.literals()?.iter().map(|prefix| prefix.as_bytes().to_vec()).collect())
+        }
+        _ => None,
+    }
 }
 
 fn collect<'a>(filter: &'a LabelFilter, found: &mut Vec<&'a Matcher>) {

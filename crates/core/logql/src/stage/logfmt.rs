@@ -38,11 +38,6 @@ impl Logfmt {
         Ok(Self { strict, keep_empty, wanted, needed, keys: Keys::of_text() })
     }
 
-    /// Whether a bad pair ends the reading of a line.
-    pub(crate) fn is_strict(&self) -> bool {
-        self.strict
-    }
-
     pub(super) fn run(&mut self, row: &mut RowContext<'_>) {
         if self.wanted.is_empty() { self.run_all(row) } else { self.run_wanted(row) }
     }

@@ -31,7 +31,7 @@ mod words;
 pub(crate) use label_filter::LabelFilterExec;
 pub(crate) use line_filter::{DENSE_SHARE, LineFilterExec};
 pub(crate) use needed::Needed;
-pub(crate) use pattern::literals as pattern_literals;
+pub(crate) use pattern::{Piece as PatternPiece, literals as pattern_literals, pieces as pattern_pieces};
 pub use pattern_filter::PatternFilter;
 pub(crate) use prefilter::{Prefilter, TEXT_BYTES_MIN, TEXTS_MAX, keep};
 

@@ -42,7 +42,7 @@ impl Needed {
     }
 
     /// The labels by name; `None` for all there are.
-    pub(super) fn texts(&self, names: &Names) -> Option<Vec<String>> {
+    pub(crate) fn texts(&self, names: &Names) -> Option<Vec<String>> {
         match self {
             Self::All => None,
             Self::Some { labels, .. } => Some(labels.iter().map(|label| names.text(*label).to_string()).collect()),
@@ -55,7 +55,7 @@ impl Needed {
     }
 
     /// From what is needed after `stage` to what is needed before it.
-    pub(super) fn before(&mut self, stage: &Stage, names: &mut Names) -> Result<(), String> {
+    pub(crate) fn before(&mut self, stage: &Stage, names: &mut Names) -> Result<(), String> {
         match stage {
             Stage::LabelFilter(filter) => self.add_filter(filter, names),
             Stage::LineFormat(template) => self.add_template(&Template::parse(line_format::FILE, template, names)?),
@@ -106,7 +106,7 @@ impl Needed {
         }
     }
 
-    fn add_filter(&mut self, filter: &LabelFilter, names: &mut Names) {
+    pub(crate) fn add_filter(&mut self, filter: &LabelFilter, names: &mut Names) {
         match filter {
             LabelFilter::Matcher(matcher) => self.add(names.id(matcher.name())),
             LabelFilter::Number(c) => self.add(names.id(&c.name)),

@@ -11,14 +11,14 @@ use crate::{
 
 /// A piece of a pattern.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Piece {
+pub(crate) enum Piece {
     Literal(Vec<u8>),
     /// `<name>`; `None` for `<_>`.
     Capture(Option<String>),
 }
 
 /// Splits a pattern. Something in angle brackets that is no name is literal.
-pub(super) fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
+pub(crate) fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
     let mut out: Vec<Piece> = Vec::new();
     let mut rest = pattern;
     while !rest.is_empty() {

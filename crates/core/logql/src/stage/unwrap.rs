@@ -37,15 +37,22 @@ impl UnwrapExec {
     /// read is 0 and marks the row.
     pub(crate) fn value(&self, view: &StreamView<'_>, labels: &mut RowLabels) -> Option<f64> {
         let text = labels.get_text(view, self.label).filter(|text| !text.is_empty())?;
-        let value = match self.conversion {
-            Conversion::Number => read_number(&text),
-            Conversion::Bytes => bytes::read(&text).map(|bytes| bytes as f64),
-            Conversion::Duration | Conversion::DurationSeconds => duration::read_go(&text).map(duration::seconds),
-        };
-        let value = value.unwrap_or_else(|details| {
+        let value = convert(self.conversion, &text).unwrap_or_else(|details| {
             labels.replace_error(ERROR_VALUE, details);
             0.0
         });
         self.filters.iter().all(|filter| filter.matches(view, labels)).then_some(value)
+    }
+}
+
+/// The number that `text` stands for.
+///
+/// # Errors
+/// The details of the sample's error.
+pub(crate) fn convert(conversion: Conversion, text: &str) -> Result<f64, String> {
+    match conversion {
+        Conversion::Number => read_number(text),
+        Conversion::Bytes => bytes::read(text).map(|bytes| bytes as f64),
+        Conversion::Duration | Conversion::DurationSeconds => duration::read_go(text).map(duration::seconds),
     }
 }

@@ -4,6 +4,7 @@
 
 mod budget;
 mod cases;
+mod columns;
 mod compare;
 mod counts;
 mod foreign;

@@ -1,4 +1,6 @@
-//! What the head of a page says of one column, and the values that this leads to.
+//! The head of one column: its encoding, its dictionary or shared texts, and its payloads.
+
+use std::ops::Range;
 
 use super::{
     column::{ADDRESSES, CONSTANT, DICTIONARY, DICTIONARY_VALUES_MAX, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS},
@@ -15,7 +17,7 @@ use crate::{
 
 const BROKEN: Fault = Fault::Malformed("a column of fields");
 
-/// What the head of a page says of a column.
+/// The head of a column.
 #[derive(Clone, Debug)]
 pub(super) enum ColumnHead<'a> {
     Constant(Text),
@@ -64,15 +66,64 @@ impl<'a> ColumnHead<'a> {
         })
     }
 
-    /// Bytes of the texts around each value.
-    pub(super) fn text_len(&self) -> usize {
-        let len = |text: &Text| text.end - text.start;
+    /// The prefix and the suffix that all values share.
+    pub(super) fn around(&self) -> (Text, Text) {
         match self {
-            Self::Constant(text) => len(text),
-            Self::Numbers { before, behind, .. } => len(before) + len(behind),
-            Self::Instants { behind, .. } => len(behind),
-            Self::Identifiers { before, .. } => len(before),
-            Self::Dictionary { .. } | Self::Addresses(_) | Self::Texts { .. } => 0,
+            Self::Constant(text) => (*text, Text::EMPTY),
+            Self::Numbers { before, behind, .. } => (*before, *behind),
+            Self::Instants { behind, .. } => (Text::EMPTY, *behind),
+            Self::Identifiers { before, .. } => (*before, Text::EMPTY),
+            Self::Dictionary { .. } | Self::Addresses(_) | Self::Texts { .. } => (Text::EMPTY, Text::EMPTY),
+        }
+    }
+
+    /// Bytes of prefix and suffix.
+    pub(super) fn text_len(&self) -> usize {
+        let (before, behind) = self.around();
+        before.len() + behind.len()
+    }
+
+    /// True when the prefix is the whole value.
+    pub(super) fn is_constant(&self) -> bool {
+        matches!(self, Self::Constant(_))
+    }
+
+    /// The length between prefix and suffix, where it is the same for all values.
+    pub(super) fn fixed_len(&self) -> Option<usize> {
+        match self {
+            Self::Constant(_) => Some(0),
+            Self::Instants { clock, .. } => Some(clock.len()),
+            Self::Identifiers { kind: ids::UUID, .. } => Some(ids::UUID_LEN),
+            Self::Identifiers { kind, .. } => Some(ids::packed_len(*kind) * 2),
+            _ => None,
+        }
+    }
+
+    /// A text for a value that is not read. It touches no literal that the column cannot touch.
+    pub(super) fn placeholder<'h>(&self, head: &'h [u8]) -> &'h [u8] {
+        match self {
+            Self::Constant(_) => b"",
+            Self::Dictionary { texts, .. } => {
+                texts.iter().min_by_key(|text| text.len()).map_or(b"", |text| text.of(head))
+            }
+            _ => b"0",
+        }
+    }
+
+    /// The bytes of its payloads in the page's chunk.
+    pub(super) fn range(&self) -> Option<Range<usize>> {
+        match self {
+            Self::Constant(_) => None,
+            Self::Dictionary { codes: payload, .. }
+            | Self::Numbers { numbers: payload, .. }
+            | Self::Instants { differences: payload, .. }
+            | Self::Addresses(payload)
+            | Self::Identifiers { digits: payload, .. } => payload.range(),
+            Self::Texts { lengths, parts, .. } => [lengths]
+                .into_iter()
+                .chain(parts)
+                .filter_map(Payload::range)
+                .reduce(|first, next| first.start..next.end),
         }
     }
 
@@ -82,33 +133,32 @@ impl<'a> ColumnHead<'a> {
             packed::take(&payloads.load(payload)?, count).ok_or(BROKEN)
         };
         Ok(match self {
-            Self::Constant(text) => Column::Constant(*text),
+            Self::Constant(_) => Column::Constant,
             Self::Dictionary { texts, codes } => {
                 let codes = payloads.load(codes)?;
-                if codes.len() != count || codes.iter().any(|&code| usize::from(code) >= texts.len()) {
+                if codes.len() != count
+                    || usize::from(codes.iter().fold(0, |greatest, &code| code.max(greatest))) >= texts.len()
+                {
                     return Err(BROKEN);
                 }
                 Column::Dictionary { texts: texts.clone(), codes }
             }
-            Self::Numbers { before, behind, fraction, numbers: all } => Column::Numbers {
-                before: *before,
-                behind: *behind,
-                fraction: *fraction,
-                numbers: numbers(payloads, all)?,
-            },
-            Self::Instants { clock, behind, differences: Payload::Inline([]) } => {
-                Column::Instants { clock: *clock, behind: *behind, differences: Vec::new() }
+            Self::Numbers { fraction, numbers: all, .. } => {
+                Column::Numbers { fraction: *fraction, numbers: numbers(payloads, all)? }
             }
-            Self::Instants { clock, behind, differences } => {
-                Column::Instants { clock: *clock, behind: *behind, differences: numbers(payloads, differences)? }
+            Self::Instants { clock, differences: Payload::Inline([]), .. } => {
+                Column::Instants { clock: *clock, differences: Vec::new() }
+            }
+            Self::Instants { clock, differences, .. } => {
+                Column::Instants { clock: *clock, differences: numbers(payloads, differences)? }
             }
             Self::Addresses(all) => Column::Addresses(numbers(payloads, all)?),
-            Self::Identifiers { before, kind, digits } => {
+            Self::Identifiers { kind, digits, .. } => {
                 let digits = payloads.load(digits)?;
                 if digits.len() != count * ids::packed_len(*kind) {
                     return Err(BROKEN);
                 }
-                Column::Identifiers { before: *before, kind: *kind, digits }
+                Column::Identifiers { kind: *kind, digits }
             }
             Self::Texts { lengths, encoding, parts } => {
                 let mut end = 0u32;

@@ -141,10 +141,25 @@ impl Clock {
         out.put(&text.bytes, 0, text.len)
     }
 
-    /// Whether an instant may have `byte`.
-    pub(super) fn may_write(self, byte: u8) -> bool {
-        let between = [self.between, self.point, b':', b'-', b'/'].contains(&byte);
-        byte.is_ascii_digit() || between || self.date == Date::Log && byte.is_ascii_alphabetic()
+    /// The length of every instant.
+    pub(super) fn len(self) -> usize {
+        let digits = usize::from(self.digits);
+        let time = 8 + usize::from(digits > 0) + digits;
+        match self.date {
+            Date::Epoch => 10 + digits,
+            Date::Missing => time,
+            Date::Iso => 11 + time,
+            Date::Log => 12 + time,
+        }
+    }
+
+    /// False when no instant contains `part`, in any case of letters.
+    pub(super) fn may_write(self, part: &[u8]) -> bool {
+        let signs = [self.between, self.point, b':', b'-', b'/'];
+        let is_sign = |byte: &u8| self.date != Date::Epoch && signs.iter().any(|sign| sign.eq_ignore_ascii_case(byte));
+        let others = part.iter().filter(|byte| !byte.is_ascii_digit() && !is_sign(byte));
+        let month_letters = if self.date == Date::Log { 3 } else { 0 };
+        others.clone().count() <= month_letters && others.clone().all(u8::is_ascii_alphabetic)
     }
 
     pub(super) fn encode(self, out: &mut Vec<u8>) {

@@ -5,26 +5,35 @@
 //! - `parse`, `ending`: the values of a line, and where each ends.
 //! - `encode`: a page of lines as columns, where that is worth it.
 //! - `column`, `typed`, `instant`, `packed`: how values of one key are written.
-//! - `heads`, `values`, `restore`: the same bytes again.
-//! - `alike`: rows that agree in the fields a query looks at.
-//! - `search`: which lines need not be put together, since they do not meet a condition.
+//! - `page_head`, `heads`, `values`: heads and columns as they are read.
+//! - `open`, `selection`: a page whose columns are loaded on demand, and the rows that are still wanted of it.
+//! - `template`, `restore`: the same bytes again, or only their length.
+//! - `literal`, `search`: the rows that may contain a text, found without restoring them.
+//! - `projection`, `group`, `partition`: the columns that a query reads, and rows that agree in them.
 //! - `directory`: what the index of a section says of all this.
 //!
 //! Odd lines are kept whole, and pages of prose are left to `apart`. Whoever writes a page restores it before it counts.
 
-mod alike;
 mod column;
 mod directory;
 mod encode;
 mod ending;
+mod group;
 mod heads;
 mod instant;
+mod literal;
+mod open;
 mod packed;
+mod page_head;
 mod parse;
+mod partition;
 mod payload;
+mod projection;
 mod restore;
 mod search;
+mod selection;
 mod shapes;
+mod template;
 #[cfg(test)]
 mod tests;
 mod typed;
@@ -33,11 +42,12 @@ mod values;
 use hashbrown::HashMap;
 
 use crate::column::rapid;
-pub use alike::{LineShape, Matters};
 pub(crate) use directory::{FieldsDirectory, PlannedFields};
 pub(crate) use encode::Encoder;
-pub use parse::Kind as LineKind;
-pub(crate) use restore::PageFields;
+pub(crate) use open::OpenPage;
+pub(crate) use page_head::PageFields;
+pub(crate) use partition::Partition;
+pub use selection::Selection;
 pub(crate) use shapes::SectionShapes;
 
 /// Shapes of one page; lines of others are kept as they are.

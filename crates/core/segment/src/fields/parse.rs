@@ -1,29 +1,8 @@
 //! Finds the values of a line whose shape is not known yet.
 
+pub(super) use skald_model::LineKind as Kind;
+
 use super::ending::{Ending, is_between, is_control};
-
-/// What a line is to the parsers of queries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[repr(u8)]
-pub enum Kind {
-    /// One JSON object.
-    Json = 1,
-    /// Pairs of `key=value`.
-    Logfmt = 2,
-    /// Anything else.
-    Text = 3,
-}
-
-impl Kind {
-    pub(super) fn from_code(code: u8) -> Option<Self> {
-        Some(match code {
-            1 => Self::Json,
-            2 => Self::Logfmt,
-            3 => Self::Text,
-            _ => return None,
-        })
-    }
-}
 
 /// A value in a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -57,6 +57,16 @@ pub(super) enum Payload<'a> {
     Stored { codec: u8, raw_len: u64, range: Range<usize>, crc: u32 },
 }
 
+impl Payload<'_> {
+    /// Its bytes in the page's chunk; `None` where it lies in the head.
+    pub(super) fn range(&self) -> Option<Range<usize>> {
+        match self {
+            Self::Inline(_) => None,
+            Self::Stored { range, .. } => Some(range.clone()),
+        }
+    }
+}
+
 /// A text in the head of a page.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Text {
@@ -66,6 +76,10 @@ pub(super) struct Text {
 
 impl Text {
     pub(super) const EMPTY: Self = Self { start: 0, end: 0 };
+
+    pub(super) fn len(self) -> usize {
+        self.end - self.start
+    }
 
     /// The text in `head`, which it was read from.
     pub(super) fn of(self, head: &[u8]) -> &[u8] {
@@ -111,13 +125,14 @@ impl<'a> Head<'a> {
 
 /// The payloads of a page, and how much more they may expand to.
 pub(super) struct Payloads {
-    data: Bytes,
+    /// The fetched parts of the chunk, each with its offset.
+    parts: Vec<(usize, Bytes)>,
     room: u64,
 }
 
 impl Payloads {
-    pub(super) fn new(data: Bytes) -> Self {
-        Self { data, room: EXPANDED_BYTES_MAX as u64 }
+    pub(super) fn new(parts: Vec<(usize, Bytes)>) -> Self {
+        Self { parts, room: EXPANDED_BYTES_MAX as u64 }
     }
 
     pub(super) fn load(&mut self, payload: &Payload<'_>) -> Result<Bytes, Fault> {
@@ -125,10 +140,10 @@ impl Payloads {
             Payload::Inline(bytes) => Ok(Bytes::copy_from_slice(bytes)),
             Payload::Stored { codec, raw_len, range, crc } => {
                 self.room = self.room.checked_sub(*raw_len).ok_or(Fault::Malformed("fields expand too far"))?;
-                if range.end > self.data.len() {
-                    return Err(Fault::Malformed("fields end early"));
-                }
-                let stored = self.data.slice(range.clone());
+                let part =
+                    self.parts.iter().find(|(start, part)| *start <= range.start && range.end <= start + part.len());
+                let (start, part) = part.ok_or(Fault::Malformed("fields end early"))?;
+                let stored = part.slice(range.start - start..range.end - start);
                 if crc32fast::hash(&stored) != *crc {
                     return Err(Fault::Checksum);
                 }

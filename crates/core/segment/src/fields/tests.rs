@@ -6,7 +6,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{ColumnBuilder, LineCondition, varint::Reader};
 
-use super::{Encoder, PageFields, SectionShapes};
+use super::{Encoder, OpenPage, PageFields, SectionShapes, Selection};
 use crate::{
     apart::Apart,
     codec::{Codec, Compressor},
@@ -50,12 +50,16 @@ fn store(pages: &[(&[Vec<u8>], &[i64])], codec: Codec) -> Vec<Option<Stored>> {
 }
 
 impl Stored {
+    fn open(&self, rows: usize) -> OpenPage<'_> {
+        OpenPage::whole(PageFields { shapes: &self.shapes, head: &self.head }, self.data.clone(), rows, self.line_bytes)
+            .unwrap()
+    }
+
     fn restore(&self, timestamps: &[i64], wanted: &[Range<usize>]) -> Result<Vec<Vec<u8>>, Fault> {
-        let fields = PageFields { shapes: &self.shapes, head: &self.head };
-        let (bytes, ends) =
-            fields.restore(self.data.clone(), timestamps, wanted, self.line_bytes, &LineCondition::Always)?;
-        let starts = [0].into_iter().chain(ends.iter().copied());
-        Ok(starts.zip(&ends).map(|(start, &end)| bytes[start as usize..end as usize].to_vec()).collect())
+        let selection = Selection::of(timestamps.to_vec(), wanted);
+        let lines = self.open(timestamps.len()).lines(&selection)?;
+        assert_eq!(self.open(timestamps.len()).blank_lines(&selection)?.ends(), lines.ends());
+        Ok((0..lines.len()).map(|row| lines.get(row).to_vec()).collect())
     }
 }
 
@@ -66,32 +70,22 @@ fn check(lines: &[Vec<u8>], timestamps: &[i64]) -> Option<Stored> {
     assert!(stored.restore(timestamps, std::slice::from_ref(&all)).unwrap() == lines);
     let (from, to) = (lines.len() / 3, lines.len() / 2);
     let some = stored.restore(timestamps, &[0..from.min(1), from.max(1)..to.max(1)]).unwrap();
-    for (row, line) in some.iter().enumerate() {
-        let is_wanted = row < from.min(1) || (from.max(1)..to.max(1)).contains(&row);
-        assert!(*line == if is_wanted { lines[row].clone() } else { Vec::new() }, "row {row}");
-    }
+    assert!(some == [&lines[..from.min(1)], &lines[from.max(1)..to.max(1)]].concat());
     check_search(lines, timestamps, &stored);
     Some(stored)
 }
 
 /// Lines that have a literal come back whatever else is left out.
 fn check_search(lines: &[Vec<u8>], timestamps: &[i64], stored: &Stored) {
-    let fields = PageFields { shapes: &stored.shapes, head: &stored.head };
     let part =
         |line: &Vec<u8>, from: usize, len: usize| line[from.min(line.len())..(from + len).min(line.len())].to_vec();
     let some = lines.iter().step_by(lines.len() / 3 + 1);
     for literal in some.flat_map(|line| [part(line, 0, 3), part(line, 9, 4), part(line, 12, 9), part(line, 20, 2)]) {
         let condition = LineCondition::literal(&*literal);
-        let data = stored.data.clone();
-        let (bytes, ends) = fields
-            .restore(data, timestamps, std::slice::from_ref(&(0..lines.len())), stored.line_bytes, &condition)
-            .unwrap();
-        let mut start = 0;
-        for (line, end) in lines.iter().zip(ends) {
-            let found = &bytes[start..end as usize];
-            start = end as usize;
-            let has = memchr::memmem::find(line, &literal).is_some();
-            assert!(found == line || found.is_empty() && !has, "{} in {}", literal.escape_ascii(), line.escape_ascii());
+        let mut selection = Selection::all(timestamps.to_vec());
+        stored.open(lines.len()).search(&mut selection, &condition, None).unwrap();
+        for (line, row) in lines.iter().zip(0..).filter(|(line, _)| condition.matches(line)) {
+            assert!(selection.rows().binary_search(&row).is_ok(), "{condition} in {}", line.escape_ascii());
         }
     }
 }
@@ -253,9 +247,12 @@ proptest! {
         let Some(shapes) = SectionShapes::decode(&mut Reader::new(&shapes)) else { return Ok(()) };
         let fields = PageFields { shapes: &shapes, head: &head };
         for line_bytes in [stored.line_bytes, line_bytes.into(), u64::MAX] {
-            if let Ok((bytes, ends)) = fields.restore(stored.data.clone(), &timestamps, std::slice::from_ref(&(0..lines.len())), line_bytes, &LineCondition::Always) {
-                prop_assert_eq!(ends.last().map_or(0, |&end| end as usize), bytes.len());
+            let Ok(mut page) = OpenPage::whole(fields, stored.data.clone(), lines.len(), line_bytes) else { continue };
+            let mut all = Selection::all(timestamps.clone());
+            for restored in [page.lines(&all), page.blank_lines(&all)].into_iter().flatten() {
+                prop_assert!(restored.len() == lines.len() && restored.buffer().len() as u64 <= line_bytes);
             }
+            let _ = page.search(&mut all, &LineCondition::literal(*b"1"), None);
         }
     }
 }

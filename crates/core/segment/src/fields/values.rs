@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use skald_model::varint::unzigzag;
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     instant::{Clock, decimal},
@@ -10,29 +9,25 @@ use super::{
 };
 use crate::{apart::ids, joined::Joined};
 
-/// The values of a column.
+/// The values of a column, without the prefix and suffix that they share.
 #[derive(Debug)]
 pub(super) enum Column {
-    Constant(Text),
+    Constant,
     Dictionary {
         texts: Vec<Text>,
         codes: Bytes,
     },
     Numbers {
-        before: Text,
-        behind: Text,
         fraction: u8,
         numbers: Vec<u64>,
     },
     /// No differences: all instants are those of their rows.
     Instants {
         clock: Clock,
-        behind: Text,
         differences: Vec<u64>,
     },
     Addresses(Vec<u64>),
     Identifiers {
-        before: Text,
         kind: u8,
         digits: Bytes,
     },
@@ -43,49 +38,20 @@ pub(super) enum Column {
 }
 
 impl Column {
-    /// The least of its numbers, and how many there are from it to the greatest; `None` where values are no numbers.
-    pub(super) fn span(&self) -> Option<(u64, u64)> {
-        match self {
-            Self::Constant(_) => Some((0, 1)),
-            Self::Dictionary { texts, .. } => Some((0, texts.len() as u64)),
-            Self::Numbers { numbers, .. } | Self::Addresses(numbers) => {
-                let (least, greatest) = (numbers.iter().min()?, numbers.iter().max()?);
-                Some((*least, (greatest - least).saturating_add(1)))
-            }
-            Self::Instants { .. } | Self::Identifiers { .. } | Self::Texts { .. } => None,
-        }
-    }
-
-    /// Value `at` as a number that no other value of the column has, where it has a [`Column::span`].
+    /// Value `at` as a number that no other value has; `None` for identifiers and texts.
     #[inline(always)]
-    pub(super) fn number(&self, at: usize) -> Option<u64> {
+    pub(super) fn number(&self, at: usize, timestamp: i64) -> Option<u64> {
         match self {
-            Self::Constant(_) => Some(0),
+            Self::Constant => Some(0),
             Self::Dictionary { codes, .. } => codes.get(at).map(|&code| code.into()),
             Self::Numbers { numbers, .. } | Self::Addresses(numbers) => numbers.get(at).copied(),
-            Self::Instants { .. } | Self::Identifiers { .. } | Self::Texts { .. } => None,
+            Self::Instants { clock, differences } => Some(instant(*clock, differences, at, timestamp)? as u64),
+            Self::Identifiers { .. } | Self::Texts { .. } => None,
         }
     }
 
-    /// A number that value `at` of a row with this timestamp has, and few others.
-    pub(super) fn hash(&self, at: usize, timestamp: i64) -> Option<u64> {
-        match self {
-            Self::Instants { clock, differences, .. } => Some(instant(*clock, differences, at, timestamp)? as u64),
-            Self::Identifiers { .. } | Self::Texts { .. } => self.bytes(at).map(xxh3_64),
-            _ => self.number(at),
-        }
-    }
-
-    /// Whether two values, each with the timestamp of its row, are the same.
-    pub(super) fn same(&self, a: (usize, i64), b: (usize, i64)) -> bool {
-        match self {
-            Self::Identifiers { .. } | Self::Texts { .. } => self.bytes(a.0) == self.bytes(b.0),
-            _ => self.hash(a.0, a.1) == self.hash(b.0, b.1),
-        }
-    }
-
-    /// What tells an identifier or a text from others.
-    fn bytes(&self, at: usize) -> Option<&[u8]> {
+    /// The stored bytes of an identifier or a text.
+    pub(super) fn bytes(&self, at: usize) -> Option<&[u8]> {
         match self {
             Self::Identifiers { kind, digits, .. } => {
                 let len = ids::packed_len(*kind);
@@ -99,28 +65,28 @@ impl Column {
         }
     }
 
-    /// The texts of the page's head that stand before and behind each value.
-    pub(super) fn around(&self) -> (Text, Text) {
+    /// The length of value `at`; `None` where the head gives the length of all values.
+    #[inline(always)]
+    pub(super) fn len(&self, at: usize) -> Option<usize> {
+        let digits = |number: u64| number.checked_ilog10().unwrap_or(0) as usize + 1;
         match self {
-            Self::Constant(text) => (*text, Text::EMPTY),
-            Self::Numbers { before, behind, .. } => (*before, *behind),
-            Self::Instants { behind, .. } => (Text::EMPTY, *behind),
-            Self::Identifiers { before, .. } => (*before, Text::EMPTY),
-            Self::Dictionary { .. } | Self::Addresses(_) | Self::Texts { .. } => (Text::EMPTY, Text::EMPTY),
+            Self::Dictionary { texts, codes } => Some(texts.get(usize::from(*codes.get(at)?))?.len()),
+            Self::Numbers { fraction: 0, numbers } => Some(digits(*numbers.get(at)?)),
+            Self::Numbers { fraction, numbers } => Some(digits(*numbers.get(at)?).max(usize::from(*fraction) + 1) + 1),
+            Self::Addresses(addresses) => {
+                let parts = (*addresses.get(at)? as u32).to_be_bytes();
+                Some(7 + parts.iter().map(|&part| usize::from(part > 9) + usize::from(part > 99)).sum::<usize>())
+            }
+            Self::Texts { .. } => self.bytes(at).map(<[u8]>::len),
+            Self::Constant | Self::Instants { .. } | Self::Identifiers { .. } => None,
         }
     }
 
-    /// Whether nothing stands between these texts.
-    pub(super) fn is_constant(&self) -> bool {
-        matches!(self, Self::Constant(_))
-    }
-
-    /// Appends what value `at` has between the texts [around](Column::around) it, in a row with this `timestamp`; `head`
-    /// is that of the page.
+    /// Appends value `at` of a row with this `timestamp`; `head` is that of the page.
     #[inline(always)]
     pub(super) fn write(&self, at: usize, timestamp: i64, head: &[u8], out: &mut Joined) -> Option<()> {
         match self {
-            Self::Constant(_) => Some(()),
+            Self::Constant => Some(()),
             Self::Dictionary { texts, codes } => {
                 let text = texts.get(usize::from(*codes.get(at)?))?;
                 out.put(head, text.start, text.end)

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use bytes::Bytes;
-use skald_model::{LineCondition, Timestamp};
+use skald_model::Timestamp;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_64_with_seed};
 
 use super::{Arrivals, ObjectWriter};
@@ -15,7 +15,7 @@ use crate::{
     column,
     entry::Level,
     error::WriteError,
-    fields::{Encoder, PageFields, SectionShapes},
+    fields::{Encoder, OpenPage, PageFields, SectionShapes, Selection},
     page::{Column, PAGE_FIELDS, PAGE_PLAIN, PageMeta},
 };
 
@@ -132,10 +132,11 @@ fn put_text<W: Write>(
 /// cost a byte.
 fn are_restored(encoded: &Encoder, shapes: &SectionShapes, page: &RowsAppender) -> bool {
     let fields = PageFields { shapes, head: &encoded.head };
-    let (data, all) = (Bytes::copy_from_slice(&encoded.data), 0..page.timestamps.len());
+    let data = Bytes::copy_from_slice(&encoded.data);
+    let all = Selection::all(page.timestamps.clone());
     let restored =
-        fields.restore(data, &page.timestamps, &[all], page.lines.bytes.len() as u64, &LineCondition::Always);
-    restored.is_ok_and(|(bytes, ends)| bytes == page.lines.bytes && ends == page.lines.ends)
+        OpenPage::whole(fields, data, all.len(), page.lines.bytes.len() as u64).and_then(|mut open| open.lines(&all));
+    restored.is_ok_and(|lines| lines.buffer()[..] == page.lines.bytes && lines.ends() == page.lines.ends)
 }
 
 /// Sets arrivals to 0 where neither neighbour in the stream has the same timestamp.

@@ -1,8 +1,10 @@
 //! Objects whose structured lines are columns: everybody who reads rows gets what text gives.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use proptest::prelude::*;
-use skald_model::{Labels, LineCondition, Rows, TimeSet, Timestamp};
+use skald_model::{FieldReader, Labels, LineCondition, LineKind, LineShape, Rows, ShapeUse, TimeSet, Timestamp};
 use skald_segment::*;
 
 use crate::support::*;
@@ -105,48 +107,47 @@ proptest! {
     }
 }
 
+/// A query that compares the status of JSON, and nothing of other lines.
+struct ByStatus;
+
+impl FieldReader for ByStatus {
+    fn begin_page(&mut self, _: &dyn Fn(&str) -> bool) {}
+
+    fn reads_metadata(&self, _: &str) -> bool {
+        false
+    }
+
+    fn reads_lengths(&self) -> bool {
+        false
+    }
+
+    fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
+        let compared = if shape.kind() == LineKind::Json { vec![0] } else { vec![] };
+        Some(Arc::new(ShapeUse { compared, sampled: None, class: Some(0) }))
+    }
+
+    fn sample(&self, _: &[u8]) -> Option<f64> {
+        None
+    }
+}
+
 #[test]
-fn rows_are_like_lines_that_agree_in_what_matters() {
+fn rows_are_grouped_by_one_column_without_fetching_the_others() {
     let rows = structured_rows(3000);
     let object = folded(&[to_rows(&rows)], 1 << 20, true);
     let index = index(&object, &directory(&object).sections[0]);
-    let times = TimeSet::union([(Timestamp(rows[100].timestamp), Timestamp(rows[2000].timestamp))]);
-    let all = vec![true; index.streams().len()];
-    let page = plan_streams(&index, &all, &times, &Columns::ALL).pages.remove(0);
+    let (from, to) = (Timestamp(rows[100].timestamp), Timestamp(rows[2000].timestamp));
+    let mut page = plan_read(&index, &|_| true, from, to, &Columns::ALL).pages.remove(0);
+    page.narrow_to_fields(&mut [ByStatus]);
+    assert!(page.bytes() * 10 < page.planned_bytes(), "{} of {}", page.bytes(), page.planned_bytes());
     let fetched: Vec<Bytes> = page.ranges.iter().map(|range| cut(&object, range)).collect();
-    let wanted = from_rows(&page.decode(&fetched).unwrap());
-    let read = |matters: &mut Matters<'_>| {
-        let alike = page.alike(&fetched, matters).unwrap().expect("columns");
-        assert!(alike.timestamps.iter().eq(wanted.iter().map(|row| &row.timestamp)));
-        assert_eq!(
-            alike.ends.iter().zip(&alike.lines.runs).map(|(&end, run)| (end, &run.labels)).collect::<Vec<_>>(),
-            {
-                let last = |i: &usize| wanted.get(i + 1).is_none_or(|next| next.labels != wanted[*i].labels);
-                (0..wanted.len()).filter(last).map(|i| (i as u32 + 1, &wanted[i].labels)).collect::<Vec<_>>()
-            }
-        );
-        let lines: Vec<Vec<u8>> =
-            alike.like.iter().map(|&line| alike.lines.lines.get(line as usize).to_vec()).collect();
-        (lines, alike.lines.len())
-    };
-    let (lines, _) = read(&mut |_, shape| Some(vec![true; shape.values()]));
-    assert!(lines.iter().eq(wanted.iter().map(|row| &row.line)), "all values matter");
-    let status = |line: &[u8]| {
-        let text = String::from_utf8_lossy(line).into_owned();
-        text.split_once("\"status\":").map(|(_, rest)| rest[..3].to_owned())
-    };
-    let (lines, count) = read(&mut |_, shape| match shape.kind() {
-        LineKind::Text => None,
-        _ => Some(
-            (0..shape.values())
-                .map(|place| {
-                    let line = shape.line(|other, _| if other == place { "777".to_owned() } else { "0".to_owned() });
-                    status(&line).as_deref() == Some("777")
-                })
-                .collect(),
-        ),
-    });
-    assert!(lines.iter().map(|line| status(line)).eq(wanted.iter().map(|row| status(&row.line))));
-    assert!(count < 200, "{count} lines for {} rows", wanted.len());
-    assert!(page.alike(&fetched, &mut |_, _| None).unwrap().is_none(), "lines matter as a whole");
+    let grouped = page.open(&fetched).unwrap().unwrap().groups(&LineCondition::Always, &mut ByStatus).unwrap();
+    let status =
+        |row: &Row| (row.labels.clone(), row.line.strip_prefix(b"{\"status\":").map(|rest| rest[..3].to_vec()));
+    let examples = from_rows(&grouped.examples);
+    assert!(
+        grouped.groups.iter().map(|&group| status(&examples[group as usize])).eq(rows[100..2000].iter().map(status))
+    );
+    assert!(grouped.timestamps.iter().eq(rows[100..2000].iter().map(|row| &row.timestamp)));
+    assert_eq!(examples.len(), 2 * 6, "five statuses and none, in two streams");
 }

@@ -107,13 +107,10 @@ pub(crate) fn read_pages(object: &Bytes, plan: &ReadPlan) -> Vec<Row> {
         assert!(page.timestamps(&fetched).unwrap().into_iter().eq(rows.iter().map(|row| row.timestamp)));
         if let Some(row) = rows.last() {
             let found = page.decode_matching(&fetched, &LineCondition::literal(&*row.line)).unwrap();
-            // Lines that cannot meet the condition may come empty.
+            // Lines that cannot meet the condition may be left out.
             let has = |other: &&Row| memchr::memmem::find(&other.line, &row.line).is_some();
             let found = found.map(|found| from_rows(&found)).unwrap_or_default();
-            assert!(
-                found.len() == rows.len() && found.iter().filter(has).eq(rows.iter().filter(has)),
-                "{row:?} is denied"
-            );
+            assert!(found.iter().filter(has).eq(rows.iter().filter(has)), "{row:?} is denied");
         }
         assert!(rows.iter().all(|row| (page.span.0.0..=page.span.1.0).contains(&row.timestamp)), "{:?}", page.span);
         rows

@@ -17,9 +17,9 @@ pub struct CompactorConfig {
     /// Default `24h`. For so long a delete request can be taken back; then its lines are removed. Queries
     /// hide them at once.
     pub delete_request_cancel_period: Period,
-    /// Default `false`. On: lines of JSON, `logfmt` and the like are stored as columns of their fields, which take a third
-    /// less, and queries that look at few fields read only these. Switch it on when every process runs this version:
-    /// older ones, also after a rollback, cannot read what is written then.
+    /// Default `true`. Lines of JSON, `logfmt` and the like are stored as columns of their fields, which take a third less,
+    /// and queries that look at few fields read only these. Switch it off while processes run, or may come back, that are
+    /// too old to know this setting: they cannot read columns.
     pub field_columns: bool,
 }
 
@@ -29,7 +29,7 @@ impl Default for CompactorConfig {
             compaction_interval: Period::minutes(1),
             retention_enabled: false,
             delete_request_cancel_period: Period::hours(24),
-            field_columns: false,
+            field_columns: true,
         }
     }
 }

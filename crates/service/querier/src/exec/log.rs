@@ -4,6 +4,8 @@
 //! most that many entries, and sections pass through piece by piece in the query's direction (`pieces`), until
 //! nothing that is still unread can enter the answer.
 
+mod columns;
+mod decode;
 mod pieces;
 mod read;
 
@@ -26,6 +28,7 @@ use crate::{
     source::decode_part,
     window::{self, Span},
 };
+use columns::ColumnFilter;
 use pieces::Horizon;
 use read::{Evaluation, Query};
 
@@ -112,16 +115,17 @@ fn begin(
     }
     let mut evaluator = LogEvaluator::new(&expr, params)?.with_budget(&a.budget);
     evaluator.set_now(Timestamp((a.cluster.clock)()));
-    let shows_all = takes_every_row(&expr) && limit <= PROMISED_MAX && visible.shows_all(params.start, params.end);
+    let may_promise = limit <= PROMISED_MAX && visible.shows_all(params.start, params.end);
     let query = Query {
         needles: Arc::new(Needles::of(&expr)),
+        filter: ColumnFilter::of(&expr),
         a,
         expr,
         limit,
         bytes_max,
         in_memory,
         horizon: Horizon::new(params.direction, params.limit),
-        shows_all,
+        may_promise,
     };
     Ok((Arc::new(query), Evaluation { evaluator, visible }))
 }

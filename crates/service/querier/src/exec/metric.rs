@@ -5,7 +5,7 @@ use skald_model::{StreamRange, Timestamp};
 use skald_server::Turn;
 use skald_wire::pb;
 
-use super::{Attempt, on_thread, range};
+use super::{Attempt, on_thread, range, scan};
 use crate::{counters::Timer, error::Failure};
 
 /// Runs a metric task.
@@ -54,7 +54,7 @@ async fn run(
         };
         let mut evaluator = MetricEvaluator::new(&expr, params)?.with_budget(&attempt.budget);
         evaluator.set_now(Timestamp((attempt.cluster.clock)()));
-        let scans = range::scans(evaluator.needs(), &streams, asked.without_metadata);
+        let scans = scan::scans(evaluator.needs(), &streams, asked.without_metadata);
         Ok((evaluator, scans))
     };
     let (mut evaluator, scans) = on_thread(&a.workers, begin).await?;

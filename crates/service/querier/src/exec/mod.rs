@@ -5,6 +5,7 @@ mod freshness;
 mod log;
 mod metric;
 mod range;
+mod scan;
 mod shards;
 mod streams;
 

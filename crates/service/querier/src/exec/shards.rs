@@ -14,7 +14,7 @@ use skald_server::Turn;
 
 use super::{
     Attempt, on_thread,
-    range::Scan,
+    scan::Scan,
     streams::{Size, share},
 };
 use crate::{

@@ -6,9 +6,11 @@ mod extremes;
 mod moments;
 mod order;
 mod quantile;
+mod run;
 mod store;
 
-pub(crate) use store::{RangeStore, RunSeries, RunValues};
+pub(crate) use run::{RunSeries, RunValues};
+pub(crate) use store::RangeStore;
 
 use super::Grid;
 use crate::syntax::ast::{RangeAggregation, RangeOp};

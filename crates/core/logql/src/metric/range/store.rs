@@ -1,51 +1,9 @@
 //! Buckets of all series of one aggregation, and how they become values of steps.
 
-use skald_model::LineColumn;
+use skald_model::GroupedRows;
 
-use super::{Bucket, Finish};
+use super::{Bucket, Finish, RunSeries, RunValues};
 use crate::metric::{ABSENT, Grid, grid::Bucket as Bounds};
-
-/// Whose rows a run has.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum RunSeries<'a> {
-    One(u32),
-    /// The series of each row: its number's place in `series`.
-    Several {
-        numbers: &'a [u32],
-        series: &'a [u32],
-    },
-}
-
-/// What the rows of a run count as.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum RunValues<'a> {
-    /// One each.
-    Ones,
-    /// The length of their lines.
-    LineBytes(&'a LineColumn),
-}
-
-impl RunValues<'_> {
-    #[inline]
-    fn of(self, row: u32) -> u64 {
-        match self {
-            Self::Ones => 1,
-            Self::LineBytes(lines) => lines.get(row as usize).len() as u64,
-        }
-    }
-
-    /// The sum over ascending rows, of which there is one.
-    fn sum(self, rows: &[u32]) -> u64 {
-        let (first, last) = (rows[0] as usize, rows[rows.len() - 1] as usize);
-        match self {
-            Self::Ones => rows.len() as u64,
-            Self::LineBytes(lines) if last - first + 1 == rows.len() => {
-                (lines.ends()[last] as usize - lines.start(first)) as u64
-            }
-            Self::LineBytes(_) => rows.iter().map(|row| self.of(*row)).sum(),
-        }
-    }
-}
 
 /// Collects samples of many series; series are numbers from 0 on.
 pub(crate) trait RangeStore: Send + std::fmt::Debug {
@@ -59,6 +17,21 @@ pub(crate) trait RangeStore: Send + std::fmt::Debug {
 
     /// Adds selected rows; only for aggregations that count. Answers as [`RangeStore::add`] does.
     fn add_run(&mut self, series: RunSeries<'_>, timestamps: &[i64], selected: &[u32], values: RunValues<'_>) -> usize;
+
+    /// Adds the rows of those groups that have a series and a value in `kept`. Answers as [`RangeStore::add`] does.
+    fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
+        let mut grown = 0;
+        for (row, (&timestamp, &group)) in rows.timestamps.iter().zip(&rows.groups).enumerate() {
+            if let Some((series, value)) = kept[group as usize] {
+                let own = rows.samples.get(row).copied().filter(|sample| !sample.is_nan());
+                grown += self.add(series, timestamp, own.unwrap_or(value));
+            }
+        }
+        grown
+    }
+
+    /// The same where each row counts as one; only for aggregations that count.
+    fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize;
 
     /// Takes the values of a series out, one per step.
     fn take(&mut self, series: u32) -> Vec<f64>;
@@ -214,6 +187,7 @@ impl<B: Bucket> Store<B> {
 }
 
 impl<B: Bucket> RangeStore for Store<B> {
+    #[inline]
     fn add(&mut self, series: u32, timestamp: i64, value: f64) -> usize {
         if timestamp <= self.last.after || timestamp > self.last.until {
             let Some(bucket) = self.grid.locate(timestamp) else { return 0 };
@@ -271,6 +245,35 @@ impl<B: Bucket> RangeStore for Store<B> {
                 }
             }
             start = end;
+        }
+        self.grow(0)
+    }
+
+    fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
+        // The rows of each group in the bucket at hand, and the groups that have some.
+        let (mut counts, mut seen) = (vec![0u32; kept.len()], vec![0u32; kept.len() + 1]);
+        let mut row = 0;
+        while let Some(&first) = rows.timestamps.get(row) {
+            let Some(bucket) = self.grid.locate(first) else {
+                row += 1;
+                continue;
+            };
+            let mut distinct = 0;
+            let rest = rows.timestamps[row..].iter().zip(&rows.groups[row..]);
+            for (_, &group) in rest.take_while(|&(&timestamp, _)| {
+                timestamp == first || timestamp > bucket.after && timestamp <= bucket.until
+            }) {
+                seen[distinct] = group;
+                distinct += usize::from(counts[group as usize] == 0);
+                counts[group as usize] += 1;
+                row += 1;
+            }
+            for &group in &seen[..distinct] {
+                let count = std::mem::take(&mut counts[group as usize]).into();
+                if let Some((series, _)) = kept[group as usize] {
+                    self.count(series, bucket.id, count, count);
+                }
+            }
         }
         self.grow(0)
     }

@@ -12,6 +12,15 @@ pub struct LogExpr {
     pub stages: Vec<Stage>,
 }
 
+impl LogExpr {
+    /// The query up to its last filter: later stages change rows, but drop none.
+    #[must_use]
+    pub fn filtering(&self) -> Self {
+        let last = self.stages.iter().rposition(|stage| matches!(stage, Stage::LineFilter(_) | Stage::LabelFilter(_)));
+        Self { matchers: self.matchers.clone(), stages: self.stages[..last.map_or(0, |last| last + 1)].to_vec() }
+    }
+}
+
 /// One step of a pipeline.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Stage {

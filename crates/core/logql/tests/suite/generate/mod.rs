@@ -3,6 +3,7 @@
 
 mod coverage;
 mod data;
+pub(crate) mod forms;
 mod metric;
 mod stages;
 mod words;

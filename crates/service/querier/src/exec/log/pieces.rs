@@ -6,7 +6,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BinaryHeap, VecDeque},
+    collections::VecDeque,
     sync::{
         Arc,
         atomic::{AtomicI64, Ordering},
@@ -35,7 +35,7 @@ pub(super) struct Horizon {
     last: AtomicI64,
     limit: usize,
     /// The best timestamps that were promised, at most `limit`, turned so that the worst of them is the greatest.
-    promised: Mutex<BinaryHeap<i64>>,
+    promised: Mutex<Vec<i64>>,
 }
 
 impl Horizon {
@@ -57,6 +57,11 @@ impl Horizon {
         }
     }
 
+    /// True when a row with this timestamp can still enter the answer.
+    pub(super) fn shows(&self, timestamp: i64) -> bool {
+        self.direction.compare(timestamp, self.last.load(Ordering::Relaxed)).is_le()
+    }
+
     /// Moves it nearer, if `last` is.
     pub(super) fn set(&self, last: Timestamp) {
         match self.direction {
@@ -73,14 +78,10 @@ impl Horizon {
             Direction::Backward => !timestamp,
         };
         let mut best = self.promised.lock();
-        for timestamp in timestamps.iter().map(|&timestamp| turned(timestamp)) {
-            if best.len() < self.limit {
-                best.push(timestamp);
-            } else if let Some(mut worst) = best.peek_mut().filter(|worst| timestamp < **worst) {
-                *worst = timestamp;
-            }
-        }
-        if let Some(&worst) = best.peek().filter(|_| best.len() >= self.limit) {
+        best.extend(timestamps.iter().map(|&timestamp| turned(timestamp)));
+        if (1..=best.len()).contains(&self.limit) {
+            let worst = *best.select_nth_unstable(self.limit - 1).1;
+            best.truncate(self.limit);
             self.set(Timestamp(turned(worst)));
         }
     }

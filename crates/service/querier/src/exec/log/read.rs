@@ -3,16 +3,19 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures::{StreamExt, stream};
 use skald_logql::{LogEvaluator, LogExpr};
-use skald_model::{LineCondition, Rows, StreamRange, TimeSet, Timestamp};
+use skald_model::{Rows, StreamRange, TimeSet, Timestamp};
 use skald_retention::Visible;
-use skald_segment::{Columns, PageRead, RowSource, merge};
+use skald_segment::{Columns, RowSource, merge};
 use skald_server::Turn;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::pieces::{Content, Horizon, Piece};
+use super::{
+    columns::{Candidates, ColumnFilter},
+    decode::Decoded,
+    pieces::{Content, Horizon, Piece},
+};
 use crate::{
     counters::{Timer, add},
     error::Failure,
@@ -23,7 +26,10 @@ use crate::{
     window::Span,
 };
 
-/// What takes the rows in.
+/// Memory of pages whose rows wait to be restored, since later pages may push them out of the answer.
+const WAITING_BYTES_MAX: u64 = 8 << 20;
+
+/// The evaluator, and the rows that it may be given.
 pub(super) struct Evaluation {
     pub(super) evaluator: LogEvaluator,
     pub(super) visible: Visible,
@@ -31,7 +37,7 @@ pub(super) struct Evaluation {
 
 /// What has been read.
 enum Begun {
-    Rows(Vec<Rows>),
+    Pages(Decoded),
     /// A merge of some time whose pages are on their way. The fetching lives until it is done: dropping it earlier would cancel
     /// it.
     Merge(Vec<Source>, TimeSet, Fetching),
@@ -48,8 +54,9 @@ pub(super) struct Query {
     /// Of each ingester that has any.
     pub(super) in_memory: Vec<Rows>,
     pub(super) horizon: Horizon,
-    /// Every row of the selection can be part of the answer.
-    pub(super) shows_all: bool,
+    /// True when rows that pass the filters may move the horizon before they are evaluated: none of them is hidden.
+    pub(super) may_promise: bool,
+    pub(super) filter: Option<ColumnFilter>,
 }
 
 impl Query {
@@ -82,73 +89,32 @@ impl Query {
             async move { (span, begun.await) }
         };
         let mut begun = stream::iter(pieces).map(begin).buffered(ahead);
+        let (mut waiting, mut waiting_bytes) = (Vec::new(), 0);
         while let Some((span, begun)) = begun.next().await {
             if self.horizon.hides(span) {
                 break;
             }
-            let begun = begun.map_err(|error| Failure::internal(error.to_string()))??;
-            evaluation = self.evaluate(begun, evaluation).await?;
-            if let Some(bound) = evaluation.evaluator.bound() {
-                self.horizon.set(bound);
+            let mut begun = begun.map_err(|error| Failure::internal(error.to_string()))??;
+            if let Begun::Pages(Decoded { candidates, .. }) = &mut begun {
+                waiting_bytes += candidates.iter().map(Candidates::bytes).sum::<u64>();
+                waiting.append(candidates);
+                if waiting_bytes > WAITING_BYTES_MAX {
+                    (*candidates, waiting_bytes) = (std::mem::take(&mut waiting), 0);
+                }
             }
+            evaluation = self.evaluate(begun, evaluation).await?;
         }
-        Ok(evaluation)
+        self.evaluate(Begun::Pages(Decoded { rows: Vec::new(), candidates: waiting }), evaluation).await
     }
 
     async fn begin(self: &Arc<Self>, span: Span, content: Content, sections: &[Selected]) -> Result<Begun, Failure> {
         match content {
-            _ if self.horizon.hides(span) => Ok(Begun::Rows(Vec::new())),
+            _ if self.horizon.hides(span) => Ok(Begun::Pages(Decoded::default())),
             Content::Pages { object, pages, condition } => {
-                self.decode(&object, pages, condition).await.map(Begun::Rows)
+                self.decode(&object, pages, condition).await.map(Begun::Pages)
             }
             Content::Merged(times) => self.begin_merge(&times, sections).await,
         }
-    }
-
-    /// The rows of pages that are fetched together.
-    async fn decode(
-        self: &Arc<Self>,
-        object: &str,
-        pages: Vec<(Span, PageRead)>,
-        condition: Arc<LineCondition>,
-    ) -> Result<Vec<Rows>, Failure> {
-        let a = &self.a;
-        let ranges: Vec<_> = pages.iter().flat_map(|(_, page)| page.ranges.iter().cloned()).collect();
-        let fetching = Timer::start(&a.counters.times.fetch);
-        let mut fetched = a.fetcher.pages(&a.counters, &a.tenant, object, &ranges).await?.into_iter();
-        drop(fetching);
-        let query = self.clone();
-        on_thread(&a.workers, move |turn| {
-            let (counters, mut all) = (&query.a.counters, Vec::new());
-            for (span, mut page) in pages {
-                turn.check()?;
-                let parts: Vec<Bytes> = fetched.by_ref().take(page.ranges.len()).collect();
-                if query.horizon.hides(span) {
-                    continue;
-                }
-                let _timer = Timer::start(&counters.times.decode);
-                if query.shows_all {
-                    let timestamps = page.timestamps(&parts)?;
-                    query.horizon.promise(&timestamps);
-                    let visible = query.horizon.visible();
-                    if !timestamps.into_iter().map(Timestamp).any(|instant| visible.overlaps(instant, instant)) {
-                        continue;
-                    }
-                    page.narrow(&visible);
-                }
-                add(&counters.pages_read, 1);
-                match page.decode_matching(&parts, &condition)? {
-                    Some(rows) => all.push(rows),
-                    None => {
-                        let (rows, bytes) = page.size();
-                        count(counters, &query.a.limits, rows, bytes, 0)?;
-                    }
-                }
-            }
-            all.retain(|rows| !rows.is_empty());
-            Ok(all)
-        })
-        .await
     }
 
     /// Begins to fetch what is merged of `times`.
@@ -183,10 +149,17 @@ impl Query {
     async fn evaluate(self: &Arc<Self>, begun: Begun, mut evaluation: Evaluation) -> Result<Evaluation, Failure> {
         let query = self.clone();
         match begun {
-            Begun::Rows(rows) if rows.is_empty() => Ok(evaluation),
-            Begun::Rows(rows) => {
+            Begun::Pages(Decoded { rows, candidates }) if rows.is_empty() && candidates.is_empty() => Ok(evaluation),
+            Begun::Pages(Decoded { rows, candidates }) => {
                 on_thread(&self.a.workers, move |turn| {
-                    query.push_all(&mut Source::Memory(rows.into()), &mut evaluation, turn)?;
+                    let restored = candidates.into_iter().map(|candidates| {
+                        let _timer = Timer::start(&query.a.counters.times.decode);
+                        candidates.restore(&query.horizon)
+                    });
+                    rows.into_iter()
+                        .map(Ok)
+                        .chain(restored)
+                        .try_for_each(|rows| query.push(rows?, &mut evaluation, turn))?;
                     Ok(evaluation)
                 })
                 .await
@@ -195,7 +168,10 @@ impl Query {
                 on_thread(&self.a.workers, move |turn| {
                     sources.extend(query.in_memory(&times));
                     let mut merged = merge(sources);
-                    query.push_all(&mut merged, &mut evaluation, turn)?;
+                    while let Some(rows) = query.a.counters.times.reading(|| merged.next())? {
+                        query.count(&rows)?;
+                        query.push(rows, &mut evaluation, turn)?;
+                    }
                     add(&query.a.counters.duplicates, merged.stats().duplicates);
                     Ok(evaluation)
                 })
@@ -204,19 +180,18 @@ impl Query {
         }
     }
 
-    fn push_all(
-        &self,
-        source: &mut impl RowSource<Error = Failure>,
-        evaluation: &mut Evaluation,
-        turn: &Turn,
-    ) -> Result<(), Failure> {
-        let (counters, limits) = (&*self.a.counters, &*self.a.limits);
-        while let Some(rows) = counters.times.reading(|| source.next())? {
-            turn.check()?;
-            count(counters, limits, rows.len() as u64, rows.raw_bytes(), rows.metadata.value_bytes() as u64)?;
-            let _timer = Timer::start(&counters.times.evaluate);
-            let rows = evaluation.visible.keep(rows)?;
-            in_pieces(&rows, turn, |rows| evaluation.evaluator.push(rows))?;
+    /// Counts rows as processed.
+    pub(super) fn count(&self, rows: &Rows) -> Result<(), Failure> {
+        count(&self.a.counters, &self.a.limits, rows.len() as u64, rows.raw_bytes(), rows.metadata.value_bytes() as u64)
+    }
+
+    fn push(&self, rows: Rows, evaluation: &mut Evaluation, turn: &Turn) -> Result<(), Failure> {
+        turn.check()?;
+        let _timer = Timer::start(&self.a.counters.times.evaluate);
+        let rows = evaluation.visible.keep(rows)?;
+        in_pieces(&rows, turn, |rows| evaluation.evaluator.push(rows))?;
+        if let Some(bound) = evaluation.evaluator.bound() {
+            self.horizon.set(bound);
         }
         Ok(())
     }

@@ -1,0 +1,102 @@
+//! Queries over lines that are stored as columns of their fields: the slots of a shape that can change an answer.
+//!
+//! Nothing is evaluated here. Storage groups rows by these slots, and the ordinary stages run on one line a group. Naming
+//! a slot too many only costs time.
+//!
+//! - `plan`: the literals, parsers and labels of a query.
+//! - `probe`: the slots that `json` and `logfmt` turn into used labels.
+//! - `captures`: the same for `pattern`.
+
+mod captures;
+mod plan;
+mod probe;
+
+use std::sync::Arc;
+
+use skald_model::{FieldReader, LineKind, LineShape, ShapeUse};
+
+pub use plan::FieldPlan;
+use probe::Probe;
+
+use crate::{error::QueryError, stage::unwrap, syntax::ast::Stage};
+
+/// The [`FieldReader`] of a query.
+#[derive(Debug)]
+pub struct FieldQuery {
+    plan: Arc<FieldPlan>,
+    /// Those of the plan's renamable names that the page at hand has as labels or metadata.
+    taken: Vec<String>,
+    probe: Probe,
+}
+
+impl FieldQuery {
+    /// A reader for one thread.
+    ///
+    /// # Errors
+    /// A parser of the query does not compile.
+    pub fn new(plan: Arc<FieldPlan>) -> Result<Self, QueryError> {
+        Ok(Self { probe: Probe::new(&plan)?, taken: Vec::new(), plan })
+    }
+}
+
+impl FieldReader for FieldQuery {
+    fn begin_page(&mut self, is_taken: &dyn Fn(&str) -> bool) {
+        let taken = || self.plan.renamable().filter(|name| is_taken(name));
+        if !taken().eq(&self.taken) {
+            self.taken = taken().map(str::to_owned).collect();
+            self.probe.forget();
+        }
+    }
+
+    fn reads_metadata(&self, key: &str) -> bool {
+        self.plan.role(key, &self.taken).is_some()
+    }
+
+    fn reads_lengths(&self) -> bool {
+        self.plan.reads_lengths
+    }
+
+    fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
+        let plan = &*self.plan;
+        let parsed = self.probe.uses(plan, &self.taken, shape)?;
+        if !plan.parsers.iter().all(|parser| follows_shape(parser, shape)) {
+            return None;
+        }
+        if plan.literals.is_empty() && plan.patterns.is_empty() {
+            return Some(parsed);
+        }
+        let mut used = ShapeUse { class: None, ..ShapeUse::clone(&parsed) };
+        for pattern in &plan.patterns {
+            if captures::add(pattern, plan, &self.taken, shape, &mut used).is_break() {
+                return Some(Arc::default());
+            }
+        }
+        for (literal, case_insensitive) in &plan.literals {
+            used.compared.extend(shape.slots_touching(literal, *case_insensitive));
+        }
+        if plan.has_gaps {
+            used.compared.extend((0..shape.slots()).filter(|&slot| shape.may_be_empty(slot)));
+        }
+        used.compared.sort_unstable();
+        used.compared.dedup();
+        used.sampled = used.sampled.filter(|slot| !used.compared.contains(slot));
+        Some(Arc::new(used))
+    }
+
+    fn sample(&self, value: &[u8]) -> Option<f64> {
+        // No number has a backslash, so a value that converts needs no unescaping.
+        let text = str::from_utf8(value).ok().filter(|text| !text.is_empty())?;
+        unwrap::convert(self.plan.unwrapped.as_ref()?.1, text).ok()
+    }
+}
+
+/// False when values in this page can make `logfmt` see other pairs than the shape shows: a bad escape ends a strict
+/// parser, and an equals sign makes a pair in a line of another syntax.
+fn follows_shape(parser: &Stage, shape: &dyn LineShape) -> bool {
+    let lacks = |byte: u8| shape.slots_touching(&[byte], false).is_empty() && !shape.example().text.contains(&byte);
+    match parser {
+        Stage::Logfmt { strict, .. } if shape.kind() == LineKind::Logfmt => !strict || lacks(b'\\'),
+        Stage::Logfmt { strict, keep_empty, .. } => !strict && !keep_empty && lacks(b'='),
+        _ => true,
+    }
+}

@@ -1,0 +1,193 @@
+//! The literals, parsers and labels through which a query looks at lines.
+
+use std::collections::BTreeSet;
+
+use skald_model::LineCondition;
+
+use crate::{
+    plan::{decided_by, value_prefixes},
+    row::{EXTRACTED_SUFFIX, Names},
+    stage::{Needed, PatternPiece, pattern_literals, pattern_pieces},
+    syntax::ast::{
+        Conversion, Grouping, LabelFilter, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, LogExpr,
+        NameOrMatcher, RangeAggregation, RangeOp, Stage,
+    },
+};
+
+/// Bounds of the work for each shape of each page. Larger queries read whole lines.
+const LITERALS_MAX: usize = 16;
+const STAGES_MAX: usize = 32;
+
+/// The part that a label has in an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// It decides whether a row passes, or its series.
+    Compared,
+    /// It only gives the value of the sample.
+    Sampled,
+}
+
+/// The view that a query has of lines, where it is less than the whole line.
+#[derive(Debug, Default)]
+pub struct FieldPlan {
+    /// Texts whose occurrences decide the line filters; true where case is ignored.
+    pub(super) literals: Vec<(Box<[u8]>, bool)>,
+    /// True with a filter `|>`, whose gaps must not be empty.
+    pub(super) has_gaps: bool,
+    /// The `json` and `logfmt` stages.
+    pub(super) parsers: Vec<Stage>,
+    pub(super) patterns: Vec<Vec<PatternPiece>>,
+    /// Captures that are filtered right behind the only parser, with the texts of which each must begin with one.
+    pub(super) prefixes: Vec<(String, Vec<Vec<u8>>)>,
+    /// Labels that stages or series use.
+    named: BTreeSet<String>,
+    /// The exceptions, where all labels tell series apart.
+    all_but: Option<BTreeSet<String>>,
+    pub(super) unwrapped: Option<(String, Conversion)>,
+    pub(super) reads_lengths: bool,
+}
+
+impl FieldPlan {
+    /// The plan of the decision whether a row passes `log`; `None` where that takes whole lines.
+    pub fn of_filters(log: &LogExpr) -> Option<Self> {
+        if log.stages.len() > STAGES_MAX {
+            return None;
+        }
+        let (mut plan, mut names) = (Self::default(), Names::new());
+        for stage in &log.stages {
+            match stage {
+                Stage::LineFilter(filter) => plan.add_line_filter(filter)?,
+                Stage::Json(_) | Stage::Logfmt { .. } => plan.parsers.push(stage.clone()),
+                Stage::Pattern(pattern) => plan.patterns.push(pattern_pieces(pattern).ok()?),
+                Stage::LabelFilter(_) | Stage::Drop(_) | Stage::Keep(_) => {}
+                // Templates can read the line and the timestamp.
+                Stage::LabelFormat(formats)
+                    if formats.iter().all(|format| matches!(format.source, LabelFormatSource::Label(_))) =>
+                {
+                    formats.iter().for_each(|format| plan.name(&format.label));
+                }
+                _ => return None,
+            }
+            let mut needed = Needed::none();
+            needed.before(stage, &mut names).ok()?;
+            needed.texts(&names)?.iter().for_each(|label| plan.name(label));
+        }
+        if plan.parsers.is_empty() && plan.patterns.len() == 1 {
+            let mut stages = log.stages.iter().filter(|stage| !matches!(stage, Stage::LineFilter(_)));
+            if let Some(Stage::Pattern(_)) = stages.next() {
+                while let Some(Stage::LabelFilter(filter)) = stages.next() {
+                    plan.add_prefixes(filter);
+                }
+            }
+        }
+        (plan.literals.len() <= LITERALS_MAX).then_some(plan)
+    }
+
+    /// The plan of a range aggregation whose series are told apart by `grouping`.
+    pub(crate) fn of_aggregation(aggregation: &RangeAggregation, grouping: Option<&Grouping>) -> Option<Self> {
+        let log = &aggregation.range.selector;
+        let mut plan = Self::of_filters(log)?;
+        match grouping {
+            Some(Grouping { without: false, labels }) => labels.iter().for_each(|label| plan.name(label)),
+            _ => plan.all_but = removed(log, grouping.map_or(&[], |grouping| &grouping.labels)),
+        }
+        let Some(unwrap) = &aggregation.range.unwrap else {
+            plan.reads_lengths = matches!(aggregation.op, RangeOp::BytesOverTime | RangeOp::BytesRate);
+            return Some(plan);
+        };
+        let (mut needed, mut names) = (Needed::none(), Names::new());
+        unwrap.filters.iter().for_each(|filter| needed.add_filter(filter, &mut names));
+        needed.texts(&names)?.iter().for_each(|label| plan.name(label));
+        if plan.parsers.len() + plan.patterns.len() == 1 && !unwrap.label.ends_with(EXTRACTED_SUFFIX) {
+            plan.unwrapped = Some((unwrap.label.clone(), unwrap.conversion));
+        } else {
+            plan.name(&unwrap.label);
+        }
+        Some(plan)
+    }
+
+    /// The role of a field or metadata key, in a page whose streams or metadata have the names `taken`.
+    pub(super) fn role(&self, name: &str, taken: &[String]) -> Option<Role> {
+        // A field whose name is taken goes on as `…_extracted`, which is not removed with it.
+        let is_renamed = taken.iter().any(|taken| taken == name);
+        if self.named.contains(name) || is_renamed {
+            return Some(Role::Compared);
+        }
+        if self.unwrapped.as_ref().is_some_and(|(label, _)| label == name) {
+            return Some(Role::Sampled);
+        }
+        // So do fields with the names of errors.
+        self.all_but
+            .as_ref()
+            .filter(|removed| !removed.contains(name) || name.starts_with("__error"))
+            .map(|_| Role::Compared)
+    }
+
+    /// The names whose role changes when a stream or its metadata has them.
+    pub(super) fn renamable(&self) -> impl Iterator<Item = &str> {
+        let unwrapped = self.unwrapped.iter().map(|(label, _)| label);
+        let filtered = self.prefixes.iter().map(|(label, _)| label);
+        self.all_but.iter().flatten().chain(unwrapped).chain(filtered).map(String::as_str)
+    }
+
+    /// Marks a label as used, and the fields that can be renamed to it.
+    fn name(&mut self, label: &str) {
+        let names = std::iter::successors(Some(label), |name| name.strip_suffix(EXTRACTED_SUFFIX));
+        // Metadata is renamed once, and a field that meets it once more.
+        self.named.extend(names.take(3).map(str::to_owned));
+    }
+
+    /// `None` where the filter needs more than the places of literals.
+    fn add_line_filter(&mut self, filter: &LineFilter) -> Option<()> {
+        if !matches!(filter.op, LineFilterOp::Pattern | LineFilterOp::NotPattern) {
+            self.add_literals(decided_by(filter)?);
+            return Some(());
+        }
+        self.has_gaps = true;
+        for alternative in &filter.alternatives {
+            let LineFilterText::Text(pattern) = alternative else { return None };
+            self.literals.extend(pattern_literals(pattern).into_iter().map(|literal| (literal.into(), false)));
+        }
+        Some(())
+    }
+
+    fn add_literals(&mut self, condition: LineCondition) {
+        match condition {
+            LineCondition::Always => {}
+            LineCondition::Literal { bytes, case_insensitive } => self.literals.push((bytes, case_insensitive)),
+            LineCondition::All(parts) | LineCondition::Any(parts) => {
+                parts.into_iter().for_each(|part| self.add_literals(part))
+            }
+        }
+    }
+
+    fn add_prefixes(&mut self, filter: &LabelFilter) {
+        match filter {
+            LabelFilter::Matcher(matcher)
+                if !matcher.name().ends_with(EXTRACTED_SUFFIX) && !matcher.name().starts_with("__error") =>
+            {
+                self.prefixes.extend(value_prefixes(matcher).map(|prefixes| (matcher.name().to_owned(), prefixes)));
+            }
+            LabelFilter::And(filters) => filters.iter().take(LITERALS_MAX).for_each(|filter| self.add_prefixes(filter)),
+            _ => {}
+        }
+    }
+}
+
+/// The labels that are in no series: `without`, and those dropped behind the last parser. `None` where a `keep` names
+/// the others.
+fn removed(log: &LogExpr, without: &[String]) -> Option<BTreeSet<String>> {
+    let mut removed: BTreeSet<String> = without.iter().cloned().collect();
+    for stage in log.stages.iter().rev() {
+        match stage {
+            Stage::Json(_) | Stage::Logfmt { .. } | Stage::Pattern(_) => break,
+            Stage::Keep(_) => return None,
+            Stage::Drop(items) => removed.extend(items.iter().filter_map(|item| match item {
+                NameOrMatcher::Name(name) => Some(name.clone()),
+                NameOrMatcher::Matcher(_) => None,
+            })),
+            _ => {}
+        }
+    }
+    Some(removed)
+}

@@ -1,0 +1,175 @@
+//! Generated queries over generated lines: rows that a page of columns selects and groups, against the rows themselves.
+
+use std::{cell::Cell, ops::Range, sync::Arc};
+
+use bytes::Bytes;
+use skald_logql::{
+    Expr, FieldPlan, FieldQuery, LineConditions, LogEvaluator, LogExpr, LogParams, MetricEvaluator, MetricParams,
+    Pipeline, QueryError, parse,
+};
+use skald_model::{CommitVector, Direction, LineCondition, Rows, TenantId, Timestamp};
+use skald_segment::{Columns, Level, ObjectWriter, PageRead, SectionIndex, SectionKey, WriterOptions, plan_read};
+
+use crate::{
+    compare::{SECOND, Seed, cases, run},
+    generate::{self, Choices, Coverage, forms},
+};
+
+/// Rows as a folded object.
+struct Stored {
+    object: Bytes,
+    index: SectionIndex,
+}
+
+fn cut(object: &Bytes, range: &Range<u64>) -> Bytes {
+    object.slice(range.start as usize..range.end as usize)
+}
+
+impl Stored {
+    fn new(rows: &Rows, page_bytes: usize) -> Self {
+        let mut writer =
+            ObjectWriter::new(Vec::new(), WriterOptions { fields: true, page_bytes, ..WriterOptions::default() })
+                .unwrap();
+        let key = SectionKey {
+            shard: 0,
+            tenant: TenantId::new("t").unwrap(),
+            window_start: Timestamp(0),
+            window_len: u64::MAX,
+        };
+        writer.begin_section(key, Level::FOLDED, 1, CommitVector::new()).unwrap();
+        writer.push(rows).unwrap();
+        let (object, directory) = writer.finish(None).unwrap();
+        let (object, entry) = (Bytes::from(object), &directory.sections[0]);
+        Self { index: SectionIndex::decode(entry, &cut(&object, &entry.index)).unwrap(), object }
+    }
+
+    fn pages(&self, from: Timestamp, to: Timestamp) -> Vec<PageRead> {
+        plan_read(&self.index, &|_| true, from, to, &Columns::ALL).pages
+    }
+
+    fn fetch(&self, page: &PageRead) -> Vec<Bytes> {
+        page.ranges.iter().map(|range| cut(&self.object, range)).collect()
+    }
+
+    fn condition(&self, log: &LogExpr) -> LineCondition {
+        let names = || self.index.labels().names().iter().chain(self.index.metadata_keys());
+        LineConditions::of(log).given(&|name| names().any(|known| **known == *name))
+    }
+}
+
+/// Rows, stored rows, and the syntax of most lines.
+fn data(seed: &Seed, coverage: &mut Coverage) -> (Rows, Stored, usize) {
+    let numbers = seed.rows.concat();
+    let mut choices = Choices::new(&numbers, coverage);
+    let (syntax, page_bytes) = (choices.below(3), choices.pick(&[1 << 20, 1 << 20, 8000]));
+    let rows = forms::rows(&mut choices, syntax);
+    let stored = Stored::new(&rows, page_bytes);
+    (rows, stored, syntax)
+}
+
+fn difference(query: &str, rows: &Rows, expect: &str, got: &str) -> Result<(), String> {
+    if expect == got {
+        return Ok(());
+    }
+    let lines: Vec<_> = (0..8).map(|row| String::from_utf8_lossy(rows.lines.get(row))).collect();
+    Err(format!("{query}\n{}\nexpected {expect:.900}\ngot      {got:.900}", lines.join("\n")))
+}
+
+/// Pushes `stored` as a querier does. Counts the pages whose groups saved most of the work.
+fn push_stored(stored: &Stored, evaluator: &mut MetricEvaluator, saved: &Cell<u32>) -> Result<(), QueryError> {
+    for need in evaluator.needs().to_vec() {
+        let condition = stored.condition(&need.selector);
+        let mut reader = need.fields.clone().map(|plan| FieldQuery::new(plan).unwrap());
+        for mut page in stored.pages(need.from, need.to) {
+            page.narrow_to_fields(reader.as_mut_slice());
+            let fetched = stored.fetch(&page);
+            let Some((mut columns, reader)) = page.open(&fetched).unwrap().zip(reader.as_mut()) else {
+                evaluator.push(need.index, &page.decode_matching(&fetched, &condition).unwrap().unwrap_or_default())?;
+                continue;
+            };
+            columns.selection.retain(|_, timestamp| need.is_in_window(timestamp));
+            let rows = columns.groups(&condition, reader).unwrap();
+            saved.set(saved.get() + u32::from(rows.sizes.len() * 4 < rows.groups.len()));
+            evaluator.push_groups(need.index, &rows)?;
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn groups_count_as_their_rows_do() {
+    let (count, saved) = (cases(4_000), Cell::new(0));
+    run(count, |seed, coverage| {
+        let (rows, stored, syntax) = data(seed, coverage);
+        let mut choices = Choices::new(&seed.query, coverage);
+        let start = Timestamp(choices.pick(&[10, 30]) * SECOND);
+        let query = match choices.once_in(5) {
+            true => Expr::Metric(generate::metric(&mut choices, 1, true)).to_string(),
+            false => forms::metric(&mut choices, &rows, syntax),
+        };
+        let expr = parse(&query).map_err(|error| format!("{query}\n{error}"))?;
+        let answer = |push: &dyn Fn(&mut MetricEvaluator) -> Result<(), QueryError>| {
+            let params = MetricParams { start, end: Timestamp(50 * SECOND), step_ns: 10 * SECOND, max_series: 10_000 };
+            let mut evaluator = MetricEvaluator::new(&expr, params).unwrap();
+            match push(&mut evaluator) {
+                Ok(()) => format!("{:?} {:?}", evaluator.rows_left(0).pop(), evaluator.finish()),
+                // The series that an error names has only the labels that were read.
+                Err(QueryError::Pipeline { kind, .. }) => kind,
+                Err(error) => error.to_string(),
+            }
+        };
+        let expect = answer(&|evaluator| (0..evaluator.needs().len()).try_for_each(|need| evaluator.push(need, &rows)));
+        difference(&query, &rows, &expect, &answer(&|evaluator| push_stored(&stored, evaluator, &saved)))
+    });
+    assert!(saved.get() > count / 4, "groups saved work in only {} pages", saved.get());
+}
+
+/// Timestamp and line of the rows that a log query finds.
+fn found(log: &LogExpr, batches: &[Rows]) -> Vec<(i64, String)> {
+    let params = LogParams {
+        start: Timestamp(SECOND),
+        end: Timestamp(45 * SECOND),
+        direction: Direction::Forward,
+        limit: 1000,
+        interval_ns: 0,
+    };
+    let mut evaluator = LogEvaluator::new(log, params).unwrap();
+    batches.iter().for_each(|rows| evaluator.push(rows).unwrap());
+    evaluator.finish().iter().map(|entry| (entry.timestamp().0, entry.line().escape_ascii().to_string())).collect()
+}
+
+#[test]
+fn filters_select_exactly_the_rows_that_pass() {
+    let (count, selective) = (cases(4_000), Cell::new(0));
+    run(count, |seed, coverage| {
+        let (rows, stored, syntax) = data(seed, coverage);
+        let mut choices = Choices::new(&seed.query, coverage);
+        let query = match choices.once_in(5) {
+            true => generate::log(&mut choices, 3).to_string(),
+            false => forms::log(&mut choices, &rows, syntax),
+        };
+        let Ok(Expr::Log(log)) = parse(&query) else { return Err(format!("{query} does not parse")) };
+        let (filters, condition) = (log.filtering(), stored.condition(&log));
+        let mut reader = FieldPlan::of_filters(&filters).map(|plan| FieldQuery::new(Arc::new(plan)).unwrap());
+        let mut batches = Vec::new();
+        for page in stored.pages(Timestamp(SECOND), Timestamp(45 * SECOND)) {
+            let fetched = stored.fetch(&page);
+            let Some((mut columns, reader)) = page.open(&fetched).unwrap().zip(reader.as_mut()) else {
+                batches.extend(page.decode_matching(&fetched, &condition).unwrap());
+                continue;
+            };
+            let before = columns.selection.len();
+            let (grouped, mut passed) = (columns.groups(&condition, reader).unwrap(), Vec::new());
+            Pipeline::compile(&filters, Timestamp(0)).unwrap().select(&grouped.examples, &mut passed).unwrap();
+            columns.selection.retain(|row, _| passed.contains(&grouped.groups[row]));
+            let selected = [columns.rows().unwrap()];
+            selective.set(selective.get() + u32::from((1..before).contains(&selected[0].len())));
+            // A row too many would move the horizon of a query past rows of its answer.
+            difference(&query, &rows, &found(&log, &selected).len().to_string(), &selected[0].len().to_string())?;
+            batches.extend(selected);
+        }
+        let expect = found(&log, std::slice::from_ref(&rows));
+        difference(&query, &rows, &format!("{expect:?}"), &format!("{:?}", found(&log, &batches)))
+    });
+    assert!(selective.get() > count / 5, "filters told rows apart in only {} pages", selective.get());
+}

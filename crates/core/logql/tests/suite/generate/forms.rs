@@ -1,0 +1,186 @@
+//! Many lines of few forms, so that their values become columns of every type; and queries made of their own pieces.
+
+use skald_logql::syntax::quote;
+use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
+
+use super::{Choices, words::VALUES};
+
+/// Keys of lines, and labels of queries.
+const KEYS: [&str; 9] = ["n", "level", "dur", "msg", "app", "app_extracted", "a.b", "size", "__error__"];
+const NAMES: [&str; 10] = ["n", "level", "dur", "n", "msg", "app", "app_extracted", "n_extracted", "o_n", "__error__"];
+
+/// A line in which `#` and a digit stand for a value of the key with that number.
+fn form(choices: &mut Choices<'_>, syntax: usize) -> String {
+    const JSON: [&str; 9] =
+        ["\"#\"", "\"#\"", "\"#\"", "\"#\"", "#", "[#,\"#\"]", "null", "\"\"", "0,\"o\":{\"n\":\"#\"}"];
+    const LOGFMT: [&str; 6] = ["#", "\"#\"", "\"#\"", "#", "", "\"\""];
+    const TEXT: [&str; 5] =
+        ["took #0 of #2", "[#1] \"#3\" (#0)", "#0", "I0614 #2  main.go:#0] \"#1\" n=#0", "\"#1\"#0 \"#3\""];
+    let mut pairs = Vec::new();
+    for _ in 0..2 + choices.below(4) {
+        let key = choices.below(KEYS.len()).min(choices.below(KEYS.len()));
+        let pair = match syntax {
+            0 => format!("\"{}\":{}", KEYS[key], choices.pick(&JSON)),
+            1 => format!("{}={}", KEYS[key], choices.pick(&LOGFMT)),
+            _ => return choices.pick(&TEXT).to_owned(),
+        };
+        pairs.push(pair.replace('#', &format!("#{key}")));
+    }
+    if syntax == 0 { format!("{{{}}}", pairs.join(",")) } else { pairs.join(" ") }
+}
+
+const TYPES: usize = 16;
+
+fn value(kind: usize, random: u64) -> String {
+    let pick = |list: &[&str]| list[random as usize % list.len()].to_owned();
+    match kind {
+        0 => pick(&["200", "404", "500"]),
+        1 => (random % 3000).to_string(),
+        2 => format!("{}.{}", random % 200, pick(&["25", "50", "75"])),
+        3 => format!("{}ms", random % 900),
+        4 => pick(&["info", "error", "ERROR", "err"]),
+        5 => format!("10.0.{}.{}", random % 3, random % 251),
+        6 => format!("id-{:08x}", random as u32),
+        7 => format!("2026-12-25T10:{:02}:{:02}.{:03}Z", random % 60, random % 59, random % 997),
+        8 => format!("25/Mar/2026:10:{:02}:{:02}", random % 60, random % 59),
+        9 => format!("{} {} a=b", pick(&["disk", "Di\u{17f}\u{212a}", "timeout after"]), random % 1000),
+        10 => pick(&["", "a b", "7", "\\x", "\\u0037", "x level=warn y"]),
+        11 => "7".to_owned(),
+        12 => format!("{:08x}-0000-4000-8000-00000000{:04x}", random as u32, random % 9973),
+        13 => (100 + random % 60).to_string(),
+        14 => format!("{}{}", random % 500, pick(&["", ".5", "s", "x"])),
+        _ => pick(VALUES),
+    }
+}
+
+/// Sorted rows of two streams within 50 seconds, mostly of one `syntax`.
+pub(crate) fn rows(choices: &mut Choices<'_>, syntax: usize) -> Rows {
+    let mut state = choices.below(60_000) as u64;
+    let mut random = move || {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        state >> 24
+    };
+    let types = KEYS.map(|_| choices.below(TYPES));
+    let (metadata_key, metadata_type) = (choices.pick(&["trace", "trace", "n", "level", "app"]), choices.below(TYPES));
+    let (label, is_damaged) = (choices.pick(&["env", "env", "level", "n"]), choices.once_in(3));
+    let mut forms = Vec::new();
+    for _ in 0..=choices.below(4) {
+        let syntax = if choices.once_in(6) { choices.below(3) } else { syntax };
+        forms.push(form(choices, syntax));
+    }
+    let mut rows = RowsBuilder::new();
+    for stream in [Labels::from_pairs([("app", "a")]), Labels::from_pairs([("app", "b"), (label, "3")])] {
+        for row in 0..200 {
+            let mut parts = forms[random() as usize % forms.len()].split('#');
+            let mut line = parts.next().unwrap().as_bytes().to_vec();
+            for part in parts {
+                line.extend(
+                    value(types[usize::from(part.as_bytes()[0] - b'0')], random()).bytes().chain(part[1..].bytes()),
+                );
+            }
+            match (random() % 100, random() as usize % (line.len() + 1)) {
+                (0, at) if is_damaged => line.truncate(at),
+                (1, at) if is_damaged => line.insert(at, random() as u8),
+                _ => {}
+            }
+            let metadata = (random() % 3 == 0).then(|| value(metadata_type, random()));
+            let metadata = metadata.as_ref().map(|value| (metadata_key, value.as_bytes()));
+            rows.push(&stream, Timestamp(row * 250_000_000), row as u64, &line, metadata);
+        }
+    }
+    rows.finish()
+}
+
+fn some_line(choices: &mut Choices<'_>, rows: &Rows) -> Vec<char> {
+    String::from_utf8_lossy(rows.lines.get(choices.below(rows.len()))).chars().collect()
+}
+
+fn piece(choices: &mut Choices<'_>, rows: &Rows) -> String {
+    let line = some_line(choices, rows);
+    line.iter().skip(choices.below(line.len().max(1))).take(choices.pick(&[1, 2, 3, 5, 9, 20])).collect()
+}
+
+/// A pattern that some line matches, with these captures. Its literals mostly begin at punctuation.
+fn pattern(choices: &mut Choices<'_>, rows: &Rows, captures: &[&str]) -> String {
+    let mut line = some_line(choices, rows).into_iter().peekable();
+    let mut pattern: String = line.by_ref().take(choices.pick(&[0, 0, 1, 5])).collect();
+    for capture in captures {
+        pattern += &format!("<{capture}>");
+        line.nth(choices.below(4));
+        let is_exact = !choices.once_in(4);
+        while line.next_if(|next| is_exact && !" \"=,])".contains(*next)).is_some() {}
+        if line.peek().is_none() {
+            return pattern;
+        }
+        pattern.extend(line.by_ref().take(choices.pick(&[1, 1, 2, 4])));
+    }
+    pattern + "<_>"
+}
+
+/// A log query over `rows`.
+pub(crate) fn log(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> String {
+    let mut query = "{app=~\".+\"}".to_owned();
+    query += &match choices.below(10) {
+        5 | 6 => format!(" {} {}", choices.pick(&["|=", "!="]), quote(&piece(choices, rows))),
+        7 => format!(" |= {} or {}", quote(&piece(choices, rows)), quote(&piece(choices, rows))),
+        8 => format!(
+            " {} {}",
+            choices.pick(&["|~", "!~"]),
+            quote(&format!("(?i){}", regex::escape(&piece(choices, rows).to_uppercase())))
+        ),
+        9 => format!(" {} {}", choices.pick(&["|>", "!>"]), quote(&pattern(choices, rows, &["_", "_"]))),
+        _ => String::new(),
+    };
+    query += &match if choices.once_in(3) { choices.below(5) } else { syntax } {
+        0 => choices
+            .pick(&[" | json", " | json", " | json n, level=\"o\", dur=\"n[1]\"", " | json n=\"o.n\", msg"])
+            .to_owned(),
+        1 => " | logfmt ".to_owned() + choices.pick(&["", "", "--strict", "--keep-empty", "n, level=\"msg\""]),
+        2 => {
+            let captures = choices.pick(&[["n", "level", "dur"], ["level", "_", "n"], ["msg", "n", "app"]]);
+            format!(" | pattern {}", quote(&pattern(choices, rows, &captures)))
+        }
+        3 => " | json | logfmt | drop __error__, __error_details__".to_owned(),
+        _ => String::new(),
+    };
+    for _ in 0..choices.below(3) {
+        let name = choices.pick(&NAMES);
+        query += &match choices.below(9) {
+            0 => format!(" | {name} {}", choices.pick(&["> 130", "< 500ms", "!= ip(\"10.0.1.0/24\")"])),
+            1 => format!(" | {name} {} {}", choices.pick(&["=", "!="]), quote(&value(choices.below(TYPES), 1))),
+            2 | 3 => format!(
+                " | {name} =~ {}",
+                quote(&format!("{}{}.*", choices.pick(&["", ".*"]), regex::escape(&piece(choices, rows))))
+            ),
+            4 => format!(" | drop {}", choices.some(&NAMES, 5).join(",")),
+            5 => format!(" | keep {}", choices.some(&NAMES, 3).join(",")),
+            6 => format!(" | label_format {}={name}", choices.pick(&["level", "n", "other"])),
+            _ => format!(" | {name} != \"\""),
+        };
+    }
+    query
+}
+
+/// A metric query over `rows`.
+pub(crate) fn metric(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> String {
+    let grouping = match choices.once_in(3) {
+        true => format!("without ({})", choices.some(&NAMES, 9).join(",")),
+        false => format!("by ({})", choices.some(&NAMES, 2).join(",")),
+    };
+    let (range, errors) = (choices.pick(&["20s", "3s"]), choices.pick(&["| __error__=\"\"", ""]));
+    let log = log(choices, rows, syntax);
+    let unwrap = format!("| unwrap {} {errors} [{range}]", choices.pick(&["n", "n", "duration(n)", "bytes(level)"]));
+    match choices.below(6) {
+        0 => format!("topk(2, sum {grouping} (rate({log} {errors} [{range}])))"),
+        1 | 2 => format!("sum {grouping} ({}_over_time({log} {errors} [{range}]))", choices.pick(&["count", "bytes"])),
+        3 => format!(
+            "sum {grouping} ({}({log} {unwrap}))",
+            choices.pick(&["sum_over_time", "rate", "rate_counter", "absent_over_time"])
+        ),
+        4 => format!("quantile_over_time(0.9, {log} {unwrap}) {grouping}"),
+        _ => format!(
+            "{}_over_time({log} {unwrap}) {grouping}",
+            choices.pick(&["avg", "min", "max", "first", "last", "stddev", "stdvar"])
+        ),
+    }
+}

@@ -1,0 +1,120 @@
+//! The contract between storage that keeps the fields of lines as columns and a query that reads few of them.
+//!
+//! Storage shows each [`LineShape`] of a page to the query's [`FieldReader`], which names the values that can change its
+//! answer. Rows that agree in those values form a group ([`GroupedRows`]), and the query runs its ordinary stages on one
+//! example line a group. So storage knows no query language, and parsers and filters exist once.
+
+use std::{ops::Range, sync::Arc};
+
+use crate::Rows;
+
+/// The syntax of a line. The numbers are stored in segments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[repr(u8)]
+pub enum LineKind {
+    /// One JSON object.
+    Json = 1,
+    /// Pairs of `key=value`.
+    Logfmt = 2,
+    /// Anything else.
+    Text = 3,
+}
+
+impl LineKind {
+    /// The kind with this number.
+    pub fn from_code(code: u8) -> Option<Self> {
+        [Self::Json, Self::Logfmt, Self::Text].into_iter().find(|kind| *kind as u8 == code)
+    }
+}
+
+/// The text that some lines of a page share, with slots for their values. These lines are valid UTF-8.
+pub trait LineShape {
+    /// The syntax of its lines.
+    fn kind(&self) -> LineKind;
+
+    /// Bytes that identify the shape, in every page.
+    fn id(&self) -> &[u8];
+
+    /// The number of slots.
+    fn slots(&self) -> usize;
+
+    /// True when the value of a slot stands in quotes, where it may have escapes.
+    fn is_quoted(&self, slot: usize) -> bool;
+
+    /// A line in which `write` fills each slot. Digits are valid in every slot.
+    fn line(&self, write: &mut dyn FnMut(usize, &mut Vec<u8>)) -> Vec<u8>;
+
+    /// A line that this page could hold.
+    fn example(&self) -> ExampleLine;
+
+    /// The slots whose values may decide, in this page, where a line contains `literal`.
+    fn slots_touching(&self, literal: &[u8], case_insensitive: bool) -> Vec<usize>;
+
+    /// True when a slot may be empty in some rows of this page and filled in others.
+    fn may_be_empty(&self, slot: usize) -> bool;
+}
+
+/// A line of a shape, and the positions of its values.
+#[derive(Clone, Debug, Default)]
+pub struct ExampleLine {
+    /// The line.
+    pub text: Vec<u8>,
+    /// The slots whose values differ from row to row, in their order.
+    pub values: Vec<ExampleValue>,
+}
+
+/// The position of a value in an [`ExampleLine`].
+#[derive(Clone, Debug)]
+pub struct ExampleValue {
+    /// Its slot.
+    pub slot: usize,
+    /// The whole value.
+    pub whole: Range<usize>,
+    /// The value without the prefix and suffix that all rows share, such as a unit.
+    pub varying: Range<usize>,
+}
+
+/// The slots of a shape that a query reads.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ShapeUse {
+    /// Slots in which the rows of a group must agree, ascending.
+    pub compared: Vec<usize>,
+    /// A further slot that only gives the row's sample: see [`FieldReader::sample`].
+    pub sampled: Option<usize>,
+    /// A number shared by shapes that give the same answer for the same values in these slots, whatever other keys they
+    /// have.
+    pub class: Option<u32>,
+}
+
+/// A query as storage sees it.
+pub trait FieldReader {
+    /// Begins a page. `is_taken` tells the names that its streams have as labels or its rows as metadata.
+    fn begin_page(&mut self, is_taken: &dyn Fn(&str) -> bool);
+
+    /// True when the rows of a group must agree in the metadata under `key`.
+    fn reads_metadata(&self, key: &str) -> bool;
+
+    /// True when the sample of a row is the length of its line.
+    fn reads_lengths(&self) -> bool;
+
+    /// The slots that the query reads; `None`: it needs whole lines.
+    fn uses(&mut self, shape: &dyn LineShape) -> Option<Arc<ShapeUse>>;
+
+    /// The sample that the value of a [sampled](ShapeUse::sampled) slot gives; `None`: the value must be compared.
+    fn sample(&self, value: &[u8]) -> Option<f64>;
+}
+
+/// Rows in groups that a query cannot tell apart, except by timestamp and sample.
+#[derive(Clone, Debug, Default)]
+pub struct GroupedRows {
+    /// One row a group, with the metadata that is read, and with placeholders in the slots that are not.
+    pub examples: Rows,
+    /// The number of rows in each group.
+    pub sizes: Vec<u32>,
+    /// The timestamp of each row, ascending within a stream.
+    pub timestamps: Vec<i64>,
+    /// The group of each row.
+    pub groups: Vec<u32>,
+    /// The sample of each row. Where it is NaN or the list is empty, the sample of the example counts.
+    pub samples: Vec<f64>,
+}

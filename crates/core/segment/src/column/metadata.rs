@@ -1,0 +1,86 @@
+//! A metadata column as it is read. Dictionaries stay coded until the wanted rows are known.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use skald_model::{LineColumn, varint::Reader};
+
+use crate::{
+    column::{self, CUT, DICTIONARY_VALUES_MAX, LONG},
+    error::Fault,
+    format::EXPANDED_BYTES_MAX,
+    joined::{Joined, SHORT},
+};
+
+/// The distinct values of a column, and a code a row.
+pub(crate) struct Dictionary {
+    texts: Vec<u8>,
+    /// The position of each value in `texts`.
+    values: Vec<Range<usize>>,
+    /// Empty where there is one value.
+    codes: Bytes,
+}
+
+impl Dictionary {
+    /// Reads the dictionary of a column with `rows` rows.
+    pub(crate) fn take(bytes: &Bytes, rows: usize) -> Result<Self, Fault> {
+        let mut reader = Reader::new(bytes);
+        let count = reader.count().filter(|count| (1..=DICTIONARY_VALUES_MAX).contains(count)).ok_or(CUT)?;
+        let mut values = Vec::with_capacity(count);
+        for _ in 0..count {
+            let len = reader.bytes().ok_or(CUT)?.len();
+            values.push(reader.position() - len..reader.position());
+        }
+        let texts = [&bytes[..reader.position()], &[0; SHORT]].concat();
+        let codes = bytes.slice_ref(reader.take(if count > 1 { rows } else { 0 }).ok_or(CUT)?);
+        if reader.remaining() > 0 {
+            return Err(LONG);
+        }
+        if usize::from(codes.iter().fold(0, |greatest, &code| code.max(greatest))) >= count {
+            return Err(Fault::Malformed("code beyond the dictionary"));
+        }
+        Ok(Self { texts, values, codes })
+    }
+
+    /// The number of distinct values.
+    pub(crate) fn len(&self) -> usize {
+        self.values.len()
+    }
+
+    #[inline]
+    pub(crate) fn code(&self, row: usize) -> u8 {
+        self.codes.get(row).copied().unwrap_or(0)
+    }
+
+    /// The values of `rows`.
+    pub(crate) fn expand(&self, rows: impl ExactSizeIterator<Item = usize> + Clone) -> Result<LineColumn, Fault> {
+        let values = rows.map(|row| &self.values[usize::from(self.code(row))]);
+        let total = values.clone().map(Range::len).sum();
+        if total > EXPANDED_BYTES_MAX {
+            return Err(Fault::Malformed("dictionary expands too far"));
+        }
+        let (mut out, mut ends) = (Joined::new(total), Vec::with_capacity(values.len()));
+        for value in values {
+            out.put(&self.texts, value.start, value.end).ok_or(CUT)?;
+            ends.push(out.len() as u32);
+        }
+        column::lines(out.finish(total).ok_or(CUT)?.into(), ends)
+    }
+}
+
+/// The values of one metadata key in a page.
+pub(crate) enum MetadataValues {
+    Coded(Dictionary),
+    Plain(LineColumn),
+}
+
+impl MetadataValues {
+    /// The values of `rows`, which ascend.
+    pub(crate) fn gather(self, rows: &[u32]) -> Result<LineColumn, Fault> {
+        match self {
+            Self::Coded(dictionary) => dictionary.expand(rows.iter().map(|&row| row as usize)),
+            Self::Plain(values) if values.len() == rows.len() => Ok(values),
+            Self::Plain(values) => Ok(rows.iter().map(|&row| values.get(row as usize)).collect()),
+        }
+    }
+}

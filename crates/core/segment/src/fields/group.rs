@@ -1,0 +1,158 @@
+//! Rows grouped by the fields that a query reads. Other columns are not decoded.
+
+use hashbrown::HashMap;
+use skald_model::{FieldReader, ShapeUse};
+
+use super::{
+    open::{Cells, OpenPage},
+    page_head::BROKEN,
+    partition::Partition,
+    projection::Projection,
+    selection::Selection,
+    values::Column,
+};
+use crate::{error::Fault, joined::Joined};
+
+impl OpenPage<'_> {
+    /// Splits the groups of the selected rows by shape and by compared values. Returns the samples of the rows.
+    pub(crate) fn split(
+        &mut self,
+        selection: &Selection,
+        projection: &Projection,
+        reader: &dyn FieldReader,
+        partition: &mut Partition,
+    ) -> Result<Vec<f64>, Fault> {
+        let codes = self.codes_of(selection);
+        self.split_by_shape(selection, &codes, projection, partition);
+        let compared = self.varying(&codes, projection, |used| &used.compared);
+        for (column, cells) in self.cells(selection, compared)? {
+            split_by_value(self.column(column)?, &cells, selection, partition)?;
+        }
+        if codes.iter().any(|&code| projection.0[code].is_none()) {
+            let rows = selection.rows();
+            partition.isolate((0..rows.len()).filter(|&index| projection.0[self.code(rows[index])].is_none()));
+        }
+        if reader.reads_lengths() {
+            return Ok(self.lengths(selection)?.into_iter().map(|len| len as f64).collect());
+        }
+        let mut samples = Vec::new();
+        let sampled = self.varying(&codes, projection, |used| used.sampled.as_slice());
+        for (column, cells) in self.cells(selection, sampled)? {
+            samples.resize(selection.len(), f64::NAN);
+            let unread = self.sample(column, &cells, selection, reader, &mut samples)?;
+            split_by_value(self.column(column)?, &unread, selection, partition)?;
+        }
+        Ok(samples)
+    }
+
+    /// Each code with the columns of its `slots`, except constant ones.
+    fn varying(
+        &self,
+        codes: &[usize],
+        projection: &Projection,
+        slots: impl Fn(&ShapeUse) -> &[usize],
+    ) -> Vec<(usize, Vec<usize>)> {
+        let columns = |code: usize| {
+            let slots = projection.0[code].as_deref().map_or(&[][..], &slots);
+            let columns = slots.iter().map(|&slot| self.head.places[code][slot]);
+            columns.filter(|&column| !self.head.columns[column].is_constant()).collect()
+        };
+        codes.iter().map(|&code| (code, columns(code))).collect()
+    }
+
+    /// Splits rows of different shapes, unless these are of one class and are read in the same columns.
+    fn split_by_shape(
+        &self,
+        selection: &Selection,
+        codes: &[usize],
+        projection: &Projection,
+        partition: &mut Partition,
+    ) {
+        let (mut keys, mut count) = (vec![0; projection.0.len()], 0);
+        let mut classes = HashMap::new();
+        for &code in codes {
+            keys[code] = match projection.0[code].as_deref() {
+                Some(ShapeUse { compared, sampled, class: Some(class) }) => {
+                    let columns: Vec<usize> =
+                        compared.iter().chain(sampled).map(|&slot| self.head.places[code][slot]).collect();
+                    *classes.entry((*class, columns)).or_insert(count)
+                }
+                _ => count,
+            };
+            count = count.max(keys[code] + 1);
+        }
+        if count > 1 {
+            partition.split_all(count as usize, selection.rows().iter().map(|&row| keys[self.code(row)]));
+        }
+    }
+
+    /// Writes the samples of a column's cells. Returns the cells that give none.
+    fn sample(
+        &self,
+        column: usize,
+        cells: &Cells,
+        selection: &Selection,
+        reader: &dyn FieldReader,
+        samples: &mut [f64],
+    ) -> Result<Cells, Fault> {
+        let (values, head) = (self.column(column)?, self.head.fields.head);
+        let (prefix, suffix) = self.head.columns[column].around();
+        // The samples of small numbers and of the codes of dictionaries, which repeat.
+        let mut known = vec![f64::NAN; self.column_rows[column].min(selection.len())];
+        let (mut text, mut unread) = (Joined::new(64), Vec::new());
+        cells.each(selection, |index, place| {
+            let timestamp = selection.timestamps()[index];
+            let mut unknown = f64::NAN;
+            let sample = values
+                .number(place, timestamp)
+                .and_then(|number| known.get_mut(number as usize))
+                .unwrap_or(&mut unknown);
+            if sample.is_nan() {
+                text.cut(0);
+                text.growing(self.line_bytes, |out| {
+                    out.put(head, prefix.start, prefix.end)?;
+                    values.write(place, timestamp, head, out)?;
+                    out.put(head, suffix.start, suffix.end)
+                })?;
+                *sample = reader.sample(text.bytes()).unwrap_or(f64::NAN);
+                unread.extend(sample.is_nan().then_some((index as u32, place as u32)));
+            }
+            samples[index] = *sample;
+            Some(())
+        })?;
+        Ok(Cells::Some(unread))
+    }
+}
+
+fn split_by_value(
+    values: &Column,
+    cells: &Cells,
+    selection: &Selection,
+    partition: &mut Partition,
+) -> Result<(), Fault> {
+    let rows = selection.rows().iter().map(|&row| row as usize);
+    let key = |index: usize, place: usize| (values.number(place, selection.timestamps()[index]), values.bytes(place));
+    match (values, cells) {
+        (Column::Dictionary { texts, codes }, Cells::All) => {
+            let codes = &codes[..];
+            partition.split_all(texts.len(), rows.map(|row| codes[row].into()));
+        }
+        (Column::Dictionary { texts, codes }, Cells::Some(listed)) if listed.len() * 8 > selection.len() => {
+            let mut keys = vec![0; selection.len()];
+            cells.each(selection, |index, place| codes.get(place).map(|&code| keys[index] = u32::from(code) + 1))?;
+            partition.split_all(texts.len() + 1, keys.into_iter());
+        }
+        (Column::Numbers { numbers, .. } | Column::Addresses(numbers), Cells::All) => {
+            let (least, greatest) = numbers.iter().min().zip(numbers.iter().max()).ok_or(BROKEN)?;
+            match u16::try_from(greatest - least) {
+                Ok(span) => partition.split_all(usize::from(span) + 1, rows.map(|row| (numbers[row] - least) as u32)),
+                Err(_) => partition.split(rows.map(|row| numbers[row]).enumerate()),
+            }
+        }
+        (_, Cells::All) => partition.split(rows.enumerate().map(|(index, row)| (index, key(index, row)))),
+        (_, Cells::Some(listed)) => {
+            partition.split(listed.iter().map(|&(index, place)| (index as usize, key(index as usize, place as usize))));
+        }
+    }
+    Ok(())
+}

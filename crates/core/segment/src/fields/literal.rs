@@ -1,0 +1,184 @@
+//! The ways in which a literal can lie in a line of a template.
+//!
+//! An occurrence lies within one text of the template, or it *touches* a value: it lies within the value, or goes on over
+//! one of its ends. A value that touches no occurrence can be replaced by another such value without changing any of them.
+
+use std::borrow::Cow;
+
+use memchr::memmem::{self, Finder};
+
+use super::{heads::ColumnHead, template::Template};
+
+/// The longest literal: [`Cuts`] have a bit for each of its positions.
+pub(super) const LITERAL_BYTES_MAX: usize = 127;
+
+/// The Kelvin sign and the long s: the only other characters that are ASCII letters in another case.
+const ODD_CASES: [&str; 2] = ["\u{212a}", "\u{17f}"];
+
+/// A text that is searched for.
+pub(super) struct Literal {
+    /// In lower case where case is ignored.
+    pub(super) finder: Finder<'static>,
+    case_insensitive: bool,
+}
+
+/// Positions within a literal at which a value may begin and end, as far as the texts around it tell; a bit for each.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Cuts {
+    starts: u128,
+    ends: u128,
+}
+
+impl Cuts {
+    pub(super) fn add(&mut self, other: Self) {
+        self.starts |= other.starts;
+        self.ends |= other.ends;
+    }
+
+    pub(super) fn is_empty(self) -> bool {
+        self == Self::default()
+    }
+}
+
+fn positions(mut bits: u128) -> impl Iterator<Item = usize> {
+    std::iter::from_fn(move || {
+        let position = bits.trailing_zeros() as usize;
+        bits &= bits.checked_sub(1)?;
+        Some(position)
+    })
+}
+
+/// The places that a literal may have in the lines of a template.
+pub(super) struct Placement {
+    /// True when one of the texts contains it.
+    pub(super) in_text: bool,
+    /// The cuts of each step.
+    pub(super) cuts: Vec<Cuts>,
+}
+
+impl Literal {
+    /// `None` for literals that are too long, or whose case only Unicode's tables can ignore.
+    pub(super) fn new(bytes: &[u8], case_insensitive: bool) -> Option<Self> {
+        if !(1..=LITERAL_BYTES_MAX).contains(&bytes.len()) || case_insensitive && !bytes.is_ascii() {
+            return None;
+        }
+        let bytes = if case_insensitive { Cow::Owned(bytes.to_ascii_lowercase()) } else { Cow::Borrowed(bytes) };
+        Some(Self { finder: Finder::new(&bytes).into_owned(), case_insensitive })
+    }
+
+    /// `text` in the case of the literal; `None` where that would change its length.
+    pub(super) fn fold<'t>(&self, text: &'t [u8]) -> Option<Cow<'t, [u8]>> {
+        if !self.case_insensitive {
+            return Some(text.into());
+        }
+        let is_plain = text.is_ascii() || ODD_CASES.iter().all(|odd| memmem::find(text, odd.as_bytes()).is_none());
+        is_plain.then(|| text.to_ascii_lowercase().into())
+    }
+
+    /// `None` where the literal may be anywhere.
+    pub(super) fn place(&self, template: &Template) -> Option<Placement> {
+        let all = self.fold(&template.text)?;
+        let text = |at: usize| &all[template.before(at)];
+        let steps = template.steps.len();
+        let in_text = self.finder.find(&all).is_some() && (0..=steps).any(|at| self.finder.find(text(at)).is_some());
+        let cuts = (0..steps)
+            .map(|at| Cuts { starts: self.starts(text(at), at > 0), ends: self.ends(text(at + 1), at + 1 < steps) });
+        Some(Placement { in_text, cuts: cuts.collect() })
+    }
+
+    /// The positions at which a value may begin behind the text `before`, which may itself follow a value.
+    fn starts(&self, before: &[u8], follows_value: bool) -> u128 {
+        let literal = self.finder.needle();
+        let near = (1..literal.len()).filter(|&cut| before.last().is_none_or(|&last| last == literal[cut - 1]));
+        let fitting =
+            near.filter(|&cut| before.ends_with(&literal[..cut]) || follows_value && literal[..cut].ends_with(before));
+        fitting.fold(0, |bits, cut| bits | 1 << cut)
+    }
+
+    /// The positions at which a value may end before the text `behind`, which may itself precede a value.
+    fn ends(&self, behind: &[u8], precedes_value: bool) -> u128 {
+        let literal = self.finder.needle();
+        let near = (1..literal.len()).filter(|&cut| behind.first().is_none_or(|&first| first == literal[cut]));
+        let fitting = near
+            .filter(|&cut| behind.starts_with(&literal[cut..]) || precedes_value && literal[cut..].starts_with(behind));
+        fitting.fold(0, |bits, cut| bits | 1 << cut)
+    }
+
+    /// True when the literal may go on over an end of `value`, which is [folded](Literal::fold).
+    #[inline]
+    pub(super) fn crosses(&self, value: &[u8], cuts: Cuts) -> bool {
+        let literal = self.finder.needle();
+        let enters = |cut: usize| {
+            let rest = &literal[cut..];
+            value.starts_with(rest) || rest.starts_with(value) && cuts.ends >> (cut + value.len()) & 1 == 1
+        };
+        positions(cuts.starts).any(enters) || positions(cuts.ends).any(|cut| value.ends_with(&literal[..cut]))
+    }
+
+    /// True when the literal may touch `value`.
+    pub(super) fn touches(&self, value: &[u8], cuts: Cuts) -> bool {
+        self.fold(value).is_none_or(|value| self.finder.find(&value).is_some() || self.crosses(&value, cuts))
+    }
+
+    /// True when the literal may touch a value of the column, as far as the `head` of its page tells.
+    pub(super) fn may_touch(&self, column: &ColumnHead<'_>, head: &[u8], cuts: Cuts) -> bool {
+        match column {
+            ColumnHead::Constant(_) => false,
+            ColumnHead::Dictionary { texts, .. } => texts.iter().any(|text| self.touches(text.of(head), cuts)),
+            ColumnHead::Numbers { fraction: 0, .. } => self.has_part(cuts, |part| part.iter().all(u8::is_ascii_digit)),
+            ColumnHead::Numbers { .. } | ColumnHead::Addresses(_) => {
+                self.has_part(cuts, |part| part.iter().all(|&byte| byte.is_ascii_digit() || byte == b'.'))
+            }
+            ColumnHead::Identifiers { .. } => {
+                self.has_part(cuts, |part| part.iter().all(|&byte| byte.is_ascii_hexdigit() || byte == b'-'))
+            }
+            ColumnHead::Instants { clock, .. } => self.has_part(cuts, |part| clock.may_write(part)),
+            ColumnHead::Texts { .. } => true,
+        }
+    }
+
+    /// True when a part of the literal between its ends or cuts `fits` into a typed value. These are never empty.
+    fn has_part(&self, cuts: Cuts, fits: impl Fn(&[u8]) -> bool) -> bool {
+        let literal = self.finder.needle();
+        positions(cuts.starts | 1).any(|start| {
+            let end = positions(cuts.ends).find(|&end| end > start).unwrap_or(literal.len());
+            fits(&literal[start..end])
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn literals_touch_values_within_and_over_their_ends() {
+        // literal, text before, value, text behind
+        let cases = [
+            ("timeout", "msg=\"", "a timeout", "\"", true),
+            ("timeout", "msg=\"", "time", "\"", false),
+            ("level=error", " level=", "error", " ", true),
+            ("level=error", " level=", "err", " ", false),
+            ("level=error", " other=", "error", " ", false),
+            ("5,\"a", ":", "45", ",\"a\":", true),
+            (":500,", "\":", "500", ",", true),
+            (":500,", "\":", "5000", ",", false),
+            (":,", "\":", "", ",", true),
+            ("a 5 b 7", "a ", "5", " b ", true),
+        ];
+        for (text, before, value, behind, expect) in cases {
+            let literal = Literal::new(text.as_bytes(), false).unwrap();
+            let cuts =
+                Cuts { starts: literal.starts(before.as_bytes(), true), ends: literal.ends(behind.as_bytes(), true) };
+            assert_eq!(literal.touches(value.as_bytes(), cuts), expect, "{text} in {before}{value}{behind}");
+        }
+    }
+
+    #[test]
+    fn case_is_ignored_as_unicode_has_it() {
+        let literal = Literal::new(b"Disk", true).unwrap();
+        for (value, expect) in [("DISK", true), ("di\u{17f}\u{212a}", true), ("désk", false)] {
+            assert_eq!(literal.touches(value.as_bytes(), Cuts::default()), expect, "{value}");
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! A page whose columns are loaded on demand, and the places of a row's values in them.
+//!
+//! A column has values only for rows whose shape has its key. So the place of a row's value is the number of such rows
+//! before it, which is the row's own number where all shapes have the key.
+
+use bytes::Bytes;
+
+use super::{
+    CELLS_MAX,
+    page_head::{BROKEN, PageFields, PageHead},
+    payload::Payloads,
+    selection::Selection,
+    values::Column,
+};
+use crate::{error::Fault, format::EXPANDED_BYTES_MAX};
+
+/// The head and the codes of a page, and the columns that were loaded so far.
+pub(crate) struct OpenPage<'a> {
+    pub(super) head: PageHead<'a>,
+    pub(super) rows: usize,
+    /// Bytes of all lines.
+    pub(super) line_bytes: usize,
+    /// The code of each row; empty where all have the same.
+    codes: Vec<u16>,
+    /// The number of rows with each code.
+    pub(super) code_rows: Vec<usize>,
+    /// The number of values in each column.
+    pub(super) column_rows: Vec<usize>,
+    payloads: Payloads,
+    pub(super) columns: Vec<Option<Column>>,
+}
+
+/// The selected rows that have a value in a column.
+pub(super) enum Cells {
+    /// All of them, each at the place of its row number.
+    All,
+    /// Some: the index in the selection, and the place in the column.
+    Some(Vec<(u32, u32)>),
+}
+
+impl Cells {
+    /// Calls `visit` with the index in the selection and the place in the column.
+    #[inline(always)]
+    pub(super) fn each(
+        &self,
+        selection: &Selection,
+        mut visit: impl FnMut(usize, usize) -> Option<()>,
+    ) -> Result<(), Fault> {
+        match self {
+            Self::All => selection.rows().iter().enumerate().try_for_each(|(index, &row)| visit(index, row as usize)),
+            Self::Some(cells) => cells.iter().try_for_each(|&(index, place)| visit(index as usize, place as usize)),
+        }
+        .ok_or(BROKEN)
+    }
+}
+
+impl<'a> OpenPage<'a> {
+    /// Opens a page of which `parts` were fetched, each with its offset in a chunk of `data_len` bytes.
+    pub(crate) fn new(
+        fields: PageFields<'a>,
+        parts: Vec<(usize, Bytes)>,
+        data_len: usize,
+        rows: usize,
+        line_bytes: u64,
+    ) -> Result<Self, Fault> {
+        let line_bytes = usize::try_from(line_bytes).ok().filter(|&len| len <= EXPANDED_BYTES_MAX).ok_or(BROKEN)?;
+        let head = PageHead::read(fields, data_len).ok_or(BROKEN)?;
+        let mut payloads = Payloads::new(parts);
+        let codes = head.codes(rows, &mut payloads)?.unwrap_or_default();
+        let mut code_rows = vec![0; head.shapes.len()];
+        code_rows[head.only()] = rows - codes.len();
+        for &code in &codes {
+            *code_rows.get_mut(usize::from(code)).ok_or(BROKEN)? += 1;
+        }
+        if code_rows[0] > 0 && head.places[0].is_empty() {
+            return Err(BROKEN);
+        }
+        let mut column_rows = vec![0; head.columns.len()];
+        for (places, rows) in head.places.iter().zip(&code_rows) {
+            places.iter().for_each(|&column| column_rows[column] += rows);
+        }
+        if column_rows.iter().sum::<usize>() > CELLS_MAX {
+            return Err(Fault::Malformed("more fields than a page may have"));
+        }
+        let columns = head.columns.iter().map(|_| None).collect();
+        Ok(Self { head, rows, line_bytes, codes, code_rows, column_rows, payloads, columns })
+    }
+
+    /// Opens a page with its whole chunk.
+    pub(crate) fn whole(fields: PageFields<'a>, data: Bytes, rows: usize, line_bytes: u64) -> Result<Self, Fault> {
+        let data_len = data.len();
+        Self::new(fields, vec![(0, data)], data_len, rows, line_bytes)
+    }
+
+    #[inline(always)]
+    pub(super) fn code(&self, row: u32) -> usize {
+        self.codes.get(row as usize).map_or(self.head.only(), |&code| code.into())
+    }
+
+    /// The codes that selected rows have, ascending.
+    pub(super) fn codes_of(&self, selection: &Selection) -> Vec<usize> {
+        let all = 0..self.code_rows.len();
+        if self.codes.is_empty() || selection.len() == self.rows {
+            return all.filter(|&code| self.code_rows[code] > 0).collect();
+        }
+        let mut is_there = vec![false; all.len()];
+        selection.rows().iter().for_each(|&row| is_there[self.code(row)] = true);
+        all.filter(|&code| is_there[code]).collect()
+    }
+
+    /// Decodes a column unless it is decoded already.
+    pub(super) fn load(&mut self, column: usize) -> Result<(), Fault> {
+        if self.columns[column].is_none() {
+            self.columns[column] = Some(self.head.columns[column].load(&mut self.payloads, self.column_rows[column])?);
+        }
+        Ok(())
+    }
+
+    /// A column that was loaded.
+    pub(super) fn column(&self, column: usize) -> Result<&Column, Fault> {
+        self.columns[column].as_ref().ok_or(BROKEN)
+    }
+
+    /// True when every row has a value in the column.
+    pub(super) fn is_dense(&self, column: usize) -> bool {
+        self.column_rows[column] == self.rows
+    }
+
+    /// Loads columns and finds their cells. `wanted` has each of [`OpenPage::codes_of`] with the columns to read in its rows.
+    pub(super) fn cells(
+        &mut self,
+        selection: &Selection,
+        wanted: Vec<(usize, Vec<usize>)>,
+    ) -> Result<Vec<(usize, Cells)>, Fault> {
+        let mut users = vec![0; self.columns.len()];
+        for &column in wanted.iter().flat_map(|(_, columns)| columns) {
+            users[column] += 1;
+            self.load(column)?;
+        }
+        let codes = wanted.len();
+        let is_listed = |column: usize| users[column] > 0 && !(users[column] == codes && self.is_dense(column));
+        let mut lists = vec![Vec::new(); users.len()];
+        if (0..users.len()).any(is_listed) {
+            let mut by_code = vec![Vec::new(); self.code_rows.len()];
+            for (code, mut columns) in wanted {
+                columns.retain(|&column| is_listed(column));
+                by_code[code] = columns;
+            }
+            let mut cursor = Cursor::new(self, is_listed);
+            for (&row, index) in selection.rows().iter().zip(0..) {
+                cursor.seek(row);
+                by_code[self.code(row)].iter().for_each(|&column| lists[column].push((index, cursor.places[column])));
+            }
+        }
+        let used = lists.into_iter().enumerate().filter(|(column, _)| users[*column] > 0);
+        Ok(used
+            .map(|(column, list)| (column, if is_listed(column) { Cells::Some(list) } else { Cells::All }))
+            .collect())
+    }
+}
+
+/// The places of one row's values in some columns, for rows in ascending order.
+pub(super) struct Cursor<'p> {
+    page: &'p OpenPage<'p>,
+    /// The followed columns of each code; empty where no column is followed.
+    followed: Vec<Vec<usize>>,
+    row: u32,
+    pub(super) places: Vec<u32>,
+}
+
+impl<'p> Cursor<'p> {
+    pub(super) fn new(page: &'p OpenPage<'p>, follows: impl Fn(usize) -> bool) -> Self {
+        let mut followed = Vec::new();
+        if (0..page.columns.len()).any(&follows) {
+            let of_code = |columns: &Vec<usize>| columns.iter().copied().filter(|&column| follows(column)).collect();
+            followed = page.head.places.iter().map(of_code).collect();
+        }
+        Self { page, followed, row: 0, places: vec![0; page.columns.len()] }
+    }
+
+    /// Moves forward to `row`.
+    #[inline(always)]
+    pub(super) fn seek(&mut self, row: u32) {
+        if self.followed.is_empty() {
+            return;
+        }
+        while self.row < row {
+            let (code, start) = (self.page.code(self.row), self.row);
+            self.row = (start + 1..row).find(|&next| self.page.code(next) != code).unwrap_or(row);
+            self.followed[code].iter().for_each(|&column| self.places[column] += self.row - start);
+        }
+    }
+}

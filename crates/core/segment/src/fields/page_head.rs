@@ -1,0 +1,94 @@
+//! The head of a page: its shapes, and the columns that hold their values.
+
+use super::{
+    CELLS_MAX, ColumnNumbers, SHAPES_MAX,
+    heads::ColumnHead,
+    payload::{Head, Payload, Payloads},
+    shapes::{SectionShapes, Shape},
+};
+use crate::{error::Fault, format::EXPANDED_BYTES_MAX};
+
+pub(super) const BROKEN: Fault = Fault::Malformed("fields of a page");
+
+/// The index's part of a page of columns.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PageFields<'a> {
+    /// Those of the section.
+    pub(crate) shapes: &'a SectionShapes,
+    pub(crate) head: &'a [u8],
+}
+
+/// The head of a page, read.
+pub(super) struct PageHead<'a> {
+    pub(super) fields: PageFields<'a>,
+    /// By code: the number of a shape in the section. Code 0, whole lines, has none.
+    pub(super) shapes: Vec<Option<usize>>,
+    /// The column of each value of each code's lines.
+    pub(super) places: Vec<Vec<usize>>,
+    pub(super) codes: Vec<Payload<'a>>,
+    pub(super) columns: Vec<ColumnHead<'a>>,
+}
+
+impl<'a> PageHead<'a> {
+    /// Reads the head of a page whose payloads take `data_len` bytes.
+    pub(super) fn read(fields: PageFields<'a>, data_len: usize) -> Option<Self> {
+        let mut head = Head::new(fields.head);
+        let count = head.reader.count().filter(|&count| count <= SHAPES_MAX)?;
+        let (mut shapes, mut places) = (vec![None], vec![Vec::new()]);
+        let mut numbers = ColumnNumbers::default();
+        let mut cells = CELLS_MAX;
+        for _ in 0..count {
+            let shape = head.reader.usize().filter(|&shape| shape < fields.shapes.len())?;
+            cells = cells.checked_sub(fields.shapes.keys(shape).len())?;
+            shapes.push(Some(shape));
+            places.push(fields.shapes.keys(shape).iter().map(|&key| numbers.number(key)).collect());
+        }
+        let has_whole = head.reader.u8().filter(|&flag| flag <= 1)? == 1;
+        let mut codes = Vec::new();
+        if count + usize::from(has_whole) > 1 {
+            codes.push(head.payload()?);
+            if count > 255 {
+                codes.push(head.payload()?);
+            }
+        }
+        // Whole lines come first, and are a column like the others.
+        if has_whole {
+            places.iter_mut().flatten().for_each(|column| *column += 1);
+            places[0].push(0);
+        }
+        let columns = (0..numbers.len() + usize::from(has_whole)).map(|_| ColumnHead::take(&mut head));
+        let columns: Vec<ColumnHead<'_>> = columns.collect::<Option<_>>()?;
+        // Each code has a line with its texts, so these are no longer than the lines of a page.
+        let mut room = EXPANDED_BYTES_MAX;
+        for (shape, places) in shapes.iter().zip(&places) {
+            let own = shape.map_or(0, |shape| fields.shapes.text_len(shape));
+            let around: usize = places.iter().map(|&column| columns[column].text_len()).sum();
+            room = room.checked_sub(own + around)?;
+        }
+        (head.finish()? == data_len).then_some(Self { fields, shapes, places, codes, columns })
+    }
+
+    /// The code of each row, not checked against the shapes; `None` where all have the same.
+    pub(super) fn codes(&self, rows: usize, payloads: &mut Payloads) -> Result<Option<Vec<u16>>, Fault> {
+        let planes = self.codes.iter().map(|plane| payloads.load(plane)).collect::<Result<Vec<_>, _>>()?;
+        if planes.iter().any(|plane| plane.len() != rows) {
+            return Err(BROKEN);
+        }
+        let codes: Vec<u16> = match &planes[..] {
+            [] => return Ok(None),
+            [low] => low.iter().map(|&low| low.into()).collect(),
+            [low, high, ..] => low.iter().zip(high).map(|(&low, &high)| u16::from_le_bytes([low, high])).collect(),
+        };
+        Ok(Some(codes))
+    }
+
+    /// The code that all rows have where they have no codes.
+    pub(super) fn only(&self) -> usize {
+        self.shapes.len() - 1
+    }
+
+    /// The shape of rows with this code; whole lines have none.
+    pub(super) fn shape(&self, code: usize) -> Option<Shape<'a>> {
+        self.fields.shapes.get(self.shapes[code]?)
+    }
+}

@@ -1,0 +1,107 @@
+//! Rows in groups that are split column by column.
+
+use std::hash::Hash;
+
+use hashbrown::HashMap;
+
+/// Up to this many groups are numbered by arithmetic, whether they have rows or not. Beyond it a hash table is cheaper
+/// than going through the empty ones.
+const COMPUTED_MAX: usize = 1 << 14;
+
+/// The group of each row.
+pub(crate) struct Partition {
+    groups: Vec<u32>,
+    /// A bound of the numbers in `groups`.
+    count: usize,
+    /// True when each row is a group of its own.
+    is_finest: bool,
+}
+
+/// Groups numbered in the order of their first rows.
+pub(crate) struct Groups {
+    pub(crate) of_rows: Vec<u32>,
+    pub(crate) firsts: Vec<u32>,
+    pub(crate) sizes: Vec<u32>,
+}
+
+impl Partition {
+    /// One group for each run of rows, given where these end.
+    pub(crate) fn of_runs(ends: impl Iterator<Item = usize>) -> Self {
+        let (mut groups, mut count) = (Vec::new(), 0);
+        for end in ends {
+            groups.resize(end, count as u32);
+            count += 1;
+        }
+        Self { groups, count, is_finest: false }
+    }
+
+    /// Splits by a key for every row; all keys are less than `bound`.
+    pub(crate) fn split_all(&mut self, bound: usize, keys: impl Iterator<Item = u32>) {
+        if self.is_finest || self.count.saturating_mul(bound) > COMPUTED_MAX {
+            return self.split(keys.enumerate());
+        }
+        self.groups.iter_mut().zip(keys).for_each(|(group, key)| *group = *group * bound as u32 + key);
+        self.count *= bound;
+    }
+
+    /// Splits some rows from the others, and from one another by their keys.
+    pub(crate) fn split<K: Hash + Eq>(&mut self, keys: impl Iterator<Item = (usize, K)>) {
+        if self.is_finest {
+            return;
+        }
+        let mut numbers = HashMap::with_capacity(keys.size_hint().0 / 2);
+        for (row, key) in keys {
+            let next = (self.count + numbers.len()) as u32;
+            self.groups[row] = *numbers.entry((self.groups[row], key)).or_insert(next);
+        }
+        self.count += numbers.len();
+        // Where most rows differ, hashing further columns costs more than the few larger groups save.
+        if numbers.len() * 4 > self.groups.len() * 3 {
+            self.isolate(0..self.groups.len());
+            self.is_finest = true;
+        }
+    }
+
+    /// Gives each of `rows` a group of its own.
+    pub(super) fn isolate(&mut self, rows: impl Iterator<Item = usize>) {
+        for row in rows {
+            self.groups[row] = self.count as u32;
+            self.count += 1;
+        }
+    }
+
+    pub(crate) fn finish(mut self) -> Groups {
+        // Number and size of each group.
+        let mut seen = vec![(0u32, 0u32); self.count];
+        let mut firsts = Vec::new();
+        for (group, row) in self.groups.iter_mut().zip(0..) {
+            let (number, size) = &mut seen[*group as usize];
+            if *size == 0 {
+                *number = firsts.len() as u32;
+                firsts.push((row, *group));
+            }
+            *size += 1;
+            *group = *number;
+        }
+        let (firsts, sizes) = firsts.into_iter().map(|(row, group)| (row, seen[group as usize].1)).unzip();
+        Groups { of_rows: self.groups, firsts, sizes }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_stay_together_while_all_keys_agree() {
+        for bound in [3, COMPUTED_MAX] {
+            let mut partition = Partition::of_runs([5, 8].into_iter());
+            partition.split_all(bound, [2, 0, 2, 2, 0, 2, 2, 2].into_iter());
+            partition.split([(0, "a"), (3, "a")].into_iter());
+            partition.isolate([6].into_iter());
+            let Groups { of_rows, firsts, sizes } = partition.finish();
+            assert_eq!(of_rows, [0, 1, 2, 0, 1, 3, 4, 3]);
+            assert_eq!((firsts, sizes), (vec![0, 1, 2, 5, 6], vec![2, 2, 1, 2, 1]));
+        }
+    }
+}

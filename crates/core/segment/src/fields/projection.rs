@@ -1,0 +1,179 @@
+//! The slots of a page that a query reads. They follow from the head alone, so they are known before the page is fetched.
+
+use std::{
+    cell::{OnceCell, RefCell},
+    ops::Range,
+    sync::Arc,
+};
+
+use skald_model::{ExampleLine, ExampleValue, FieldReader, LineKind, LineShape, ShapeUse, varint::Reader};
+
+use super::{
+    ending::Ending,
+    heads::ColumnHead,
+    literal::{Cuts, Literal},
+    open::OpenPage,
+    page_head::{PageFields, PageHead},
+    payload::Payload,
+    shapes::Shape,
+    template::Template,
+};
+
+/// Pages with more shapes are fetched whole: going through all of them twice costs more than the bytes.
+const PLANNED_SHAPES_MAX: usize = 64;
+
+/// The use that a query makes of each code's lines; `None`: it reads them whole.
+pub(crate) struct Projection(pub(super) Vec<Option<Arc<ShapeUse>>>);
+
+impl Projection {
+    fn new(head: &PageHead<'_>, reader: &mut dyn FieldReader) -> Self {
+        let searched = RefCell::default();
+        let uses = (0..head.shapes.len()).map(|code| {
+            reader.uses(&PageShape {
+                head,
+                code,
+                shape: head.shape(code)?,
+                template: OnceCell::new(),
+                searched: &searched,
+            })
+        });
+        Self(uses.collect())
+    }
+
+    pub(super) fn reads(&self, code: usize, slot: usize) -> bool {
+        self.0[code]
+            .as_ref()
+            .is_none_or(|used| used.sampled == Some(slot) || used.compared.binary_search(&slot).is_ok())
+    }
+}
+
+impl OpenPage<'_> {
+    /// The slots that `reader` reads.
+    pub(crate) fn project(&self, reader: &mut dyn FieldReader) -> Projection {
+        Projection::new(&self.head, reader)
+    }
+}
+
+impl PageFields<'_> {
+    /// The payloads that `reader` needs of a chunk of `data_len` bytes; `None`: all.
+    pub(crate) fn payloads_read(self, data_len: usize, reader: &mut dyn FieldReader) -> Option<Vec<Range<usize>>> {
+        Reader::new(self.head).count().filter(|&shapes| shapes <= PLANNED_SHAPES_MAX)?;
+        let head = PageHead::read(self, data_len)?;
+        let projection = Projection::new(&head, reader);
+        let mut ranges: Vec<_> = head.codes.iter().filter_map(Payload::range).collect();
+        for (code, columns) in head.places.iter().enumerate() {
+            for (slot, column) in columns.iter().map(|&column| &head.columns[column]).enumerate() {
+                if projection.reads(code, slot) || reader.reads_lengths() && column.fixed_len().is_none() {
+                    ranges.extend(column.range());
+                }
+            }
+        }
+        Some(ranges)
+    }
+}
+
+/// A literal, and the last answer of each column about it: most shapes ask the same of the columns that they share.
+struct Searched {
+    bytes: Vec<u8>,
+    case_insensitive: bool,
+    literal: Option<Literal>,
+    answers: Vec<Option<(Cuts, bool)>>,
+}
+
+/// A shape in a page.
+struct PageShape<'p> {
+    head: &'p PageHead<'p>,
+    code: usize,
+    shape: Shape<'p>,
+    template: OnceCell<Template>,
+    searched: &'p RefCell<Vec<Searched>>,
+}
+
+impl PageShape<'_> {
+    fn template(&self) -> &Template {
+        self.template.get_or_init(|| Template::new(self.head, self.code, |_| true))
+    }
+}
+
+impl LineShape for PageShape<'_> {
+    fn kind(&self) -> LineKind {
+        self.shape.kind
+    }
+
+    fn id(&self) -> &[u8] {
+        self.head.shapes[self.code].map_or(&[], |number| self.head.fields.shapes.shapes.written(number))
+    }
+
+    fn slots(&self) -> usize {
+        self.shape.slots.len()
+    }
+
+    fn is_quoted(&self, slot: usize) -> bool {
+        matches!(self.shape.slots[slot].ending, Ending::Quoted | Ending::Filled)
+    }
+
+    fn line(&self, write: &mut dyn FnMut(usize, &mut Vec<u8>)) -> Vec<u8> {
+        let mut line = Vec::new();
+        for slot in 0..self.slots() {
+            line.extend_from_slice(self.shape.before(slot));
+            write(slot, &mut line);
+        }
+        line.extend_from_slice(self.shape.behind());
+        line
+    }
+
+    fn example(&self) -> ExampleLine {
+        let (template, mut line) = (self.template(), ExampleLine::default());
+        for step in &template.steps {
+            let column = &self.head.columns[step.column];
+            line.text.extend_from_slice(&template.text[step.before.clone()]);
+            let start = line.text.len();
+            line.text.extend_from_slice(column.placeholder(self.head.fields.head));
+            let (end, (prefix, suffix)) = (line.text.len(), column.around());
+            line.values.push(ExampleValue {
+                slot: step.slot,
+                whole: start - prefix.len()..end + suffix.len(),
+                varying: start..end,
+            });
+        }
+        line.text.extend_from_slice(&template.text[template.tail.clone()]);
+        line
+    }
+
+    fn slots_touching(&self, bytes: &[u8], case_insensitive: bool) -> Vec<usize> {
+        let mut searched = self.searched.borrow_mut();
+        let known =
+            searched.iter().position(|known| known.bytes == bytes && known.case_insensitive == case_insensitive);
+        let known = known.unwrap_or_else(|| {
+            let (literal, answers) = (Literal::new(bytes, case_insensitive), vec![None; self.head.columns.len()]);
+            searched.push(Searched { bytes: bytes.to_vec(), case_insensitive, literal, answers });
+            searched.len() - 1
+        });
+        let Searched { literal, answers, .. } = &mut searched[known];
+        let template = self.template();
+        let Some((literal, placement)) = literal.as_ref().and_then(|literal| Some((literal, literal.place(template)?)))
+        else {
+            return template.steps.iter().map(|step| step.slot).collect();
+        };
+        let touching =
+            template.steps.iter().zip(placement.cuts).filter(|(step, cuts)| match &mut answers[step.column] {
+                Some((asked, answer)) if asked == cuts => *answer,
+                other => {
+                    other
+                        .insert((
+                            *cuts,
+                            literal.may_touch(&self.head.columns[step.column], self.head.fields.head, *cuts),
+                        ))
+                        .1
+                }
+            });
+        touching.map(|(step, _)| step.slot).collect()
+    }
+
+    fn may_be_empty(&self, slot: usize) -> bool {
+        match &self.head.columns[self.head.places[self.code][slot]] {
+            ColumnHead::Dictionary { texts, .. } => texts.iter().any(|text| text.len() == 0),
+            column => matches!(column, ColumnHead::Texts { .. }),
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! The rows of a page that are still wanted.
+
+use std::ops::Range;
+
+/// Ascending rows of a page, with their timestamps.
+#[derive(Clone, Debug, Default)]
+pub struct Selection {
+    rows: Vec<u32>,
+    timestamps: Vec<i64>,
+}
+
+impl Selection {
+    /// All rows of a page with these timestamps.
+    pub(crate) fn all(timestamps: Vec<i64>) -> Self {
+        Self { rows: (0..timestamps.len() as u32).collect(), timestamps }
+    }
+
+    /// The rows in `ranges`, which ascend, of a page with these timestamps.
+    pub(crate) fn of(mut timestamps: Vec<i64>, ranges: &[Range<usize>]) -> Self {
+        let mut rows = Vec::with_capacity(ranges.iter().map(Range::len).sum());
+        for range in ranges {
+            if range.start != rows.len() {
+                timestamps.copy_within(range.clone(), rows.len());
+            }
+            rows.extend(range.start as u32..range.end as u32);
+        }
+        timestamps.truncate(rows.len());
+        Self { rows, timestamps }
+    }
+
+    /// The number of rows.
+    pub fn len(&self) -> usize {
+        self.rows.len()
+    }
+
+    /// True when no row is left.
+    pub fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
+    pub(crate) fn rows(&self) -> &[u32] {
+        &self.rows
+    }
+
+    /// The timestamp of each row.
+    pub fn timestamps(&self) -> &[i64] {
+        &self.timestamps
+    }
+
+    /// Keeps the rows for which `keep`, given the index in the selection and the timestamp, is true.
+    pub fn retain(&mut self, mut keep: impl FnMut(usize, i64) -> bool) {
+        let (mut indexes, mut kept) = (vec![0; self.len()], 0);
+        // No branch on the answer: filters make it unpredictable.
+        for (index, &timestamp) in self.timestamps.iter().enumerate() {
+            indexes[kept] = index as u32;
+            kept += usize::from(keep(index, timestamp));
+        }
+        if kept < self.len() {
+            *self = self.gather(&indexes[..kept]);
+        }
+    }
+
+    /// The rows at these ascending indexes of the selection.
+    pub(crate) fn gather(&self, indexes: &[u32]) -> Self {
+        Self {
+            rows: indexes.iter().map(|&index| self.rows[index as usize]).collect(),
+            timestamps: indexes.iter().map(|&index| self.timestamps[index as usize]).collect(),
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! A page whose lines are columns of their fields: rows are selected first, and restored last or never.
+
+use bytes::Bytes;
+use skald_model::{
+    FieldReader, GroupedRows, LineColumn, LineCondition, MetadataCollector, MetadataColumn, Rows, StreamRun,
+};
+
+use super::{PageRead, PlannedChunk};
+use crate::{
+    column::{self, Dictionary, MetadataValues},
+    error::{Fault, SegmentError},
+    fields::{OpenPage, Partition, Selection},
+    page::Column,
+};
+
+/// An opened page of columns.
+pub struct ColumnPage<'a> {
+    pub(super) read: &'a PageRead,
+    pub(super) fetched: &'a [Bytes],
+    /// The chunk of the fields.
+    chunk: &'a PlannedChunk,
+    pub(super) fields: OpenPage<'a>,
+    /// The rows that are still wanted.
+    pub selection: Selection,
+}
+
+impl PageRead {
+    /// The page with the rows of [`PageRead::decode`] selected; `None` where its lines are text or not read.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn open<'a>(&'a self, fetched: &'a [Bytes]) -> Result<Option<ColumnPage<'a>>, SegmentError> {
+        self.check_encoding()?;
+        if self.chunk(Column::Fields).is_none() {
+            return Ok(None);
+        }
+        let timestamps = self.all_timestamps(fetched)?;
+        let wanted: Vec<_> = self.wanted(&timestamps).into_iter().map(|(_, rows)| rows).collect();
+        self.reopen(fetched, Selection::of(timestamps, &wanted)).map(Some)
+    }
+
+    /// The page with a `selection` that was made of it before.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn reopen<'a>(&'a self, fetched: &'a [Bytes], selection: Selection) -> Result<ColumnPage<'a>, SegmentError> {
+        let (Some(chunk), Some(fields)) = (self.chunk(Column::Fields), &self.fields) else {
+            return Err(self.fail_whole(Fault::Malformed("fields that the index does not know")));
+        };
+        if chunk.chunk.encoding != column::FIELDS {
+            return Err(self.fail(Fault::UnknownEncoding(chunk.chunk.encoding.into()), chunk));
+        }
+        // Each payload has a checksum of its own, so parts of the chunk are enough.
+        let parts =
+            self.ranges.iter().zip(fetched).filter(|(range, _)| range.end > chunk.offset).map(|(range, bytes)| {
+                let before = bytes.len().min(chunk.offset.saturating_sub(range.start) as usize);
+                (range.start.saturating_sub(chunk.offset) as usize, bytes.slice(before..))
+            });
+        let data_len = chunk.chunk.stored_len as usize;
+        let fields = OpenPage::new(fields.page(), parts.collect(), data_len, self.rows, self.line_bytes);
+        Ok(ColumnPage {
+            read: self,
+            fetched,
+            chunk,
+            fields: fields.map_err(|fault| self.fail(fault, chunk))?,
+            selection,
+        })
+    }
+}
+
+impl<'a> ColumnPage<'a> {
+    /// Deselects rows whose lines cannot meet `condition`.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn search(&mut self, condition: &LineCondition) -> Result<(), SegmentError> {
+        self.fields.search(&mut self.selection, condition, None).map_err(|fault| self.fail(fault))
+    }
+
+    /// The selected rows, grouped by stream and by the fields and metadata that `reader` reads. Rows that cannot meet
+    /// `condition`, which must follow from the reader's query, are deselected first.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn groups(
+        &mut self,
+        condition: &LineCondition,
+        reader: &mut dyn FieldReader,
+    ) -> Result<GroupedRows, SegmentError> {
+        self.read.begin(reader);
+        let projection = self.fields.project(reader);
+        self.fields.search(&mut self.selection, condition, Some(&projection)).map_err(|fault| self.fail(fault))?;
+        if self.selection.is_empty() {
+            return Ok(GroupedRows::default());
+        }
+        let rows = self.selection.rows();
+        let mut partition = Partition::of_runs(self.runs(rows).iter().map(|run| run.end as usize));
+        let metadata = self.metadata(|key| reader.reads_metadata(key))?;
+        for (_, values) in &metadata {
+            let rows = rows.iter().map(|&row| row as usize);
+            match values {
+                MetadataValues::Coded(coded) => {
+                    partition.split_all(coded.len(), rows.map(|row| coded.code(row).into()))
+                }
+                MetadataValues::Plain(plain) => partition.split(rows.map(|row| plain.get(row)).enumerate()),
+            }
+        }
+        let samples = self.fields.split(&self.selection, &projection, reader, &mut partition);
+        let samples = samples.map_err(|fault| self.fail(fault))?;
+        let groups = partition.finish();
+        let firsts = self.selection.gather(&groups.firsts);
+        let lines = self.fields.examples(&firsts, &projection).map_err(|fault| self.fail(fault))?;
+        Ok(GroupedRows {
+            examples: self.assemble(&firsts, lines, metadata)?,
+            sizes: groups.sizes,
+            timestamps: self.selection.timestamps().to_vec(),
+            groups: groups.of_rows,
+            samples,
+        })
+    }
+
+    /// Restores the selected rows.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn rows(&mut self) -> Result<Rows, SegmentError> {
+        if self.selection.is_empty() {
+            return Ok(Rows::default());
+        }
+        let lines = match self.read.blank_lines {
+            true => self.fields.blank_lines(&self.selection),
+            false => self.fields.lines(&self.selection),
+        };
+        let lines = lines.map_err(|fault| self.fail(fault))?;
+        let mut rows = self.assemble(&self.selection, lines, self.metadata(|_| true)?)?;
+        if let Some(chunk) = self.read.chunk(Column::Arrivals) {
+            let all = self.read.numbers(chunk, self.fetched)?;
+            rows.arrivals = self.selection.rows().iter().map(|&row| all[row as usize] as u64).collect();
+        }
+        Ok(rows)
+    }
+
+    pub(super) fn fail(&self, fault: Fault) -> SegmentError {
+        self.read.fail(fault, self.chunk)
+    }
+
+    /// The metadata columns with `wanted` keys.
+    pub(super) fn metadata(
+        &self,
+        wanted: impl Fn(&str) -> bool,
+    ) -> Result<Vec<(&'a PlannedChunk, MetadataValues)>, SegmentError> {
+        let mut columns = Vec::new();
+        for planned in self.read.chunks.iter().filter(|planned| planned.key.as_deref().is_some_and(&wanted)) {
+            let raw = self.read.raw(planned, self.fetched)?;
+            let values = match planned.chunk.encoding {
+                column::DICTIONARY => Dictionary::take(&raw, self.read.rows).map(MetadataValues::Coded),
+                encoding => column::take_values(encoding, &raw, self.read.rows).map(MetadataValues::Plain),
+            };
+            columns.push((planned, values.map_err(|fault| self.read.fail(fault, planned))?));
+        }
+        Ok(columns)
+    }
+
+    /// The streams of `rows`.
+    fn runs(&self, rows: &[u32]) -> Vec<StreamRun> {
+        let mut runs: Vec<StreamRun> = Vec::new();
+        for (labels, range) in &self.read.selection {
+            let end = rows.partition_point(|&row| (row as usize) < range.end) as u32;
+            if end > runs.last().map_or(0, |run| run.end) {
+                runs.push(StreamRun { labels: labels.clone(), end });
+            }
+        }
+        runs
+    }
+
+    /// The rows of `selection`, without arrivals.
+    fn assemble(
+        &self,
+        selection: &Selection,
+        lines: LineColumn,
+        columns: Vec<(&PlannedChunk, MetadataValues)>,
+    ) -> Result<Rows, SegmentError> {
+        let mut metadata = MetadataCollector::default();
+        for (planned, values) in columns {
+            let values = values.gather(selection.rows()).map_err(|fault| self.read.fail(fault, planned))?;
+            metadata.push(MetadataColumn { name: planned.key.clone().unwrap_or_default(), values });
+        }
+        let metadata = metadata.finish(selection.len());
+        Ok(Rows {
+            runs: self.runs(selection.rows()),
+            timestamps: selection.timestamps().to_vec(),
+            arrivals: vec![0; selection.len()],
+            lines,
+            metadata: metadata.ok_or_else(|| self.read.fail_whole(Fault::Malformed("a metadata key twice")))?,
+        })
+    }
+}

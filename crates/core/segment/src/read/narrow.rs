@@ -1,0 +1,53 @@
+//! The byte ranges of a page of columns that a query needs.
+
+use std::ops::Range;
+
+use skald_model::FieldReader;
+
+use super::PageRead;
+use crate::page::Column;
+
+/// Ranges into which a page is cut at most: each is an entry of the caches.
+const RANGES_MAX: usize = 8;
+
+impl PageRead {
+    /// Narrows [`PageRead::ranges`] to the columns that `readers` read, where that is at most half of the page. Each
+    /// column is a range of its own, so that queries share it in the caches. Afterwards the page serves only
+    /// [`groups`](super::ColumnPage::groups) with these readers.
+    pub fn narrow_to_fields<R: FieldReader>(&mut self, readers: &mut [R]) {
+        let Some(mut ranges) = self.ranges_read(readers) else { return };
+        ranges.sort_unstable_by_key(|range| (range.start, range.end));
+        ranges.dedup();
+        let bytes: u64 = ranges.iter().map(|range| range.end - range.start).sum();
+        if (1..=RANGES_MAX).contains(&ranges.len()) && bytes * 2 <= self.bytes() {
+            self.ranges = ranges;
+        }
+    }
+
+    fn ranges_read<R: FieldReader>(&self, readers: &mut [R]) -> Option<Vec<Range<u64>>> {
+        let (fields, chunk) = (self.fields.as_ref()?, self.chunk(Column::Fields)?);
+        let mut ranges = Vec::new();
+        for reader in readers {
+            self.begin(reader);
+            let payloads = fields.page().payloads_read(chunk.chunk.stored_len as usize, reader)?;
+            ranges.extend(
+                payloads.iter().map(|range| chunk.offset + range.start as u64..chunk.offset + range.end as u64),
+            );
+            for planned in &self.chunks {
+                let is_read = planned.key.as_deref().is_some_and(|key| reader.reads_metadata(key));
+                if is_read || planned.chunk.column == Column::Timestamps {
+                    ranges.push(planned.offset..planned.offset + planned.chunk.stored_len);
+                }
+            }
+        }
+        Some(ranges)
+    }
+
+    /// Tells `reader` the names of the page's labels and metadata.
+    pub(super) fn begin(&self, reader: &mut dyn FieldReader) {
+        reader.begin_page(&|name| {
+            self.chunks.iter().any(|planned| planned.key.as_deref() == Some(name))
+                || self.selection.iter().any(|(labels, _)| labels.get(name).is_some())
+        });
+    }
+}

@@ -1,0 +1,92 @@
+//! The chunks of a page whose lines are text.
+
+use bytes::Bytes;
+use skald_model::{LineColumn, LineCondition, MetadataCollector, MetadataColumn, Rows};
+
+use super::{NO_TIMESTAMPS, PlannedChunk};
+use crate::{apart, column, error::Fault, format::VALUE_BYTES_MAX, numbers, page::Column};
+
+/// More bytes of lines than a page can have: it is cut at 64 MiB, and a line has at most 1 GiB.
+const BLANK_BYTES_MAX: usize = VALUE_BYTES_MAX + (64 << 20);
+
+/// Columns of a page as they are decoded.
+#[derive(Default)]
+pub(super) struct TextPage {
+    timestamps: Option<Vec<i64>>,
+    arrivals: Option<Vec<u64>>,
+    line_ends: Option<Vec<u32>>,
+    line_bytes: Option<Bytes>,
+    /// Lines without identifiers and numbers, and these.
+    line_text: Option<Bytes>,
+    identifiers: Option<Bytes>,
+    numbers: Option<Bytes>,
+    metadata: MetadataCollector,
+}
+
+impl TextPage {
+    pub(super) fn take(&mut self, planned: &PlannedChunk, raw: Bytes, rows: usize) -> Result<(), Fault> {
+        let chunk = &planned.chunk;
+        match chunk.column {
+            Column::Timestamps => self.timestamps = Some(numbers::take(chunk.encoding, &raw, rows)?),
+            Column::Arrivals => {
+                let arrivals = numbers::take(chunk.encoding, &raw, rows)?;
+                self.arrivals = Some(arrivals.into_iter().map(|n| n as u64).collect());
+            }
+            Column::LineLengths => self.line_ends = Some(column::take_lengths(chunk.encoding, &raw, rows)?),
+            Column::Lines if chunk.encoding == column::RAW => self.line_bytes = Some(raw),
+            Column::Lines if matches!(chunk.encoding, column::APART | column::NUMBERS_APART) => {
+                self.line_text = Some(raw)
+            }
+            Column::Identifiers if chunk.encoding == column::RAW => self.identifiers = Some(raw),
+            Column::Numbers if chunk.encoding == column::RAW => self.numbers = Some(raw),
+            Column::Lines | Column::Identifiers | Column::Numbers | Column::Fields => {
+                return Err(Fault::UnknownEncoding(chunk.encoding.into()));
+            }
+            Column::Metadata(_) => {
+                let name = planned.key.clone().ok_or(Fault::Malformed("a metadata column without key"))?;
+                self.metadata.push(MetadataColumn { name, values: column::take_values(chunk.encoding, &raw, rows)? });
+            }
+            Column::Other(_) => {}
+        }
+        Ok(())
+    }
+
+    /// True when a line may meet `condition`, as far as the text of lines tells.
+    pub(super) fn may_meet(&self, condition: &LineCondition) -> bool {
+        match (&self.line_bytes, &self.line_text) {
+            (Some(lines), _) => apart::may_meet(lines, condition, false),
+            (None, Some(text)) => apart::may_meet(text, condition, true),
+            (None, None) => true,
+        }
+    }
+
+    /// All rows of the page, without runs. With `blank_lines`, lines are zeros where only lengths are known.
+    pub(super) fn finish(self, rows: usize, blank_lines: bool) -> Result<Rows, Fault> {
+        let timestamps = self.timestamps.ok_or(NO_TIMESTAMPS)?;
+        let mut line_bytes = self.line_bytes;
+        if let (Some(text), Some(ends)) = (self.line_text, &self.line_ends) {
+            let (ids, numbers) = (self.identifiers.unwrap_or_default(), self.numbers.unwrap_or_default());
+            line_bytes = Some(apart::join(&text, &ids, &numbers, ends.last().map_or(0, |&end| end as usize))?);
+        }
+        if let (None, Some(ends), true) = (&line_bytes, &self.line_ends, blank_lines) {
+            let len = ends.last().map_or(0, |&end| end as usize);
+            if len > BLANK_BYTES_MAX {
+                return Err(Fault::Malformed("lines longer than a page may hold"));
+            }
+            line_bytes = Some(vec![0; len].into());
+        }
+        let lines = match (line_bytes, self.line_ends) {
+            (Some(bytes), Some(ends)) => column::lines(bytes, ends)?,
+            (None, None) => LineColumn::blank(rows),
+            _ => return Err(Fault::Malformed("lines without lengths or lengths without lines")),
+        };
+        let metadata = self.metadata.finish(rows).ok_or(Fault::Malformed("a metadata key twice"))?;
+        Ok(Rows {
+            runs: Vec::new(),
+            timestamps,
+            arrivals: self.arrivals.unwrap_or_else(|| vec![0; rows]),
+            lines,
+            metadata,
+        })
+    }
+}

@@ -1,0 +1,164 @@
+//! Range selectors that read the same rows, and the parts of these rows that they need.
+
+use std::{collections::HashMap, sync::Arc};
+
+use skald_logql::{FieldPlan, MetricEvaluator, RangeNeed};
+use skald_model::{MetadataColumns, Rows, StreamRange};
+use skald_retention::Visible;
+use skald_segment::{Columns, LinesWanted, MetadataWanted};
+use skald_server::Turn;
+use skald_wire::pb;
+
+use super::{Attempt, count, in_pieces, takes_every_row};
+use crate::{counters::Timer, error::Failure, prune::Needles, source::Content};
+
+/// Range selectors that read the same rows.
+pub(super) struct Scan {
+    /// The needs of all of them together.
+    pub(super) need: RangeNeed,
+    /// The conditions of the query's stages on stored rows.
+    pub(super) needles: Arc<Needles>,
+    /// The numbers of all of them.
+    pub(super) indexes: Vec<usize>,
+    /// The fields that each of them reads; `None` where one needs whole lines.
+    pub(super) fields: Option<Vec<Arc<FieldPlan>>>,
+    /// The streams that are read; an ingester of an older version sends all.
+    pub(super) streams: StreamRange,
+    /// True when lines and metadata decide which rows were deleted.
+    pub(super) deleted_by_line: bool,
+    pub(super) deleted_by_metadata: bool,
+}
+
+/// One scan of `streams` for all range selectors that read the same rows. `without_metadata`: structured metadata does
+/// not become labels.
+pub(super) fn scans(needs: &[RangeNeed], streams: &StreamRange, without_metadata: bool) -> Vec<Scan> {
+    let mut scans: Vec<Scan> = Vec::new();
+    let mut places = HashMap::new();
+    for need in needs {
+        let place = *places.entry((need.selector.to_string(), need.from, need.to)).or_insert(scans.len());
+        let Some(scan) = scans.get_mut(place) else {
+            scans.push(Scan {
+                need: need.clone(),
+                needles: Arc::new(Needles::of(&need.selector)),
+                indexes: vec![need.index],
+                fields: need.fields.clone().map(|plan| vec![plan]),
+                streams: streams.clone(),
+                deleted_by_line: false,
+                deleted_by_metadata: false,
+            });
+            continue;
+        };
+        scan.indexes.push(need.index);
+        let all = &mut scan.need;
+        all.only_lengths &= need.only_lengths;
+        all.needs_lines |= need.needs_lines;
+        all.needs_metadata |= need.needs_metadata;
+        all.takes_counts &= need.takes_counts;
+        match (&mut scan.fields, &need.fields) {
+            (Some(plans), Some(plan)) => plans.push(plan.clone()),
+            _ => scan.fields = None,
+        }
+        all.labels = match (all.labels.take(), &need.labels) {
+            (Some(mut labels), Some(more)) => {
+                labels.extend(more.iter().cloned());
+                Some(labels)
+            }
+            _ => None,
+        };
+    }
+    if without_metadata {
+        scans.iter_mut().for_each(|scan| scan.need.needs_metadata = false);
+    }
+    scans
+}
+
+impl Scan {
+    /// The columns that are read of rows that have no copies.
+    pub(super) fn columns(&self) -> Columns {
+        let lines = match (self.need.needs_lines, self.need.only_lengths) {
+            _ if self.deleted_by_line => LinesWanted::Whole,
+            (false, _) => LinesWanted::None,
+            (true, true) => LinesWanted::Lengths,
+            (true, false) => LinesWanted::Whole,
+        };
+        let metadata = match &self.need.labels {
+            _ if self.deleted_by_metadata => MetadataWanted::All,
+            _ if !self.need.needs_metadata => MetadataWanted::None,
+            Some(labels) => MetadataWanted::Keys(labels.iter().map(|label| label.to_string()).collect()),
+            None => MetadataWanted::All,
+        };
+        // Rows of one section are in their order already.
+        Columns { lines, metadata, arrivals: false }
+    }
+
+    /// The content of rows that are compared with others.
+    pub(super) fn compared(&self) -> Content {
+        match self.deleted_by_line || self.need.needs_lines && !self.need.only_lengths {
+            true => Content::Whole,
+            false => Content::Stubs { metadata: self.reads_metadata() },
+        }
+    }
+
+    pub(super) fn reads_metadata(&self) -> bool {
+        self.need.needs_metadata || self.deleted_by_metadata
+    }
+
+    /// Rows that hold `content` as the evaluator takes them.
+    pub(super) fn for_evaluator(&self, mut rows: Rows, content: Content) -> Rows {
+        if self.need.needs_lines && content != Content::Whole {
+            rows = rows.blank_lines();
+        }
+        if !self.need.needs_metadata {
+            // It was read for deletions, and must not become labels.
+            rows.metadata = MetadataColumns::default();
+        }
+        rows
+    }
+
+    pub(super) fn request(&self, a: &Attempt) -> pb::QueryRows {
+        let selector = &self.need.selector;
+        let selection = pb::Selection {
+            tenant: a.tenant.as_str().to_owned(),
+            matchers: super::selector(&selector.matchers),
+            from_ns: self.need.from.0,
+            to_ns: self.need.to.0,
+            labels: None,
+        };
+        pb::QueryRows {
+            selection: Some(selection),
+            query: if takes_every_row(selector) { String::new() } else { selector.to_string() },
+            limit: 0,
+            backward: false,
+            lines: self.compared() == Content::Whole,
+            metadata: self.reads_metadata(),
+            streams: Some((&self.streams).into()),
+        }
+    }
+
+    /// Gives rows that hold `content` to the evaluator, those that may be seen.
+    pub(super) fn push(
+        &self,
+        a: &Attempt,
+        turn: &Turn,
+        (rows, content): (Rows, Content),
+        visible: &mut Visible,
+        evaluator: &mut MetricEvaluator,
+    ) -> Result<(), Failure> {
+        turn.check()?;
+        let rows = self.streams.narrow(rows);
+        let (lines, metadata) = match content {
+            Content::Whole => (rows.lines.buffer().len() as u64, rows.metadata.value_bytes() as u64),
+            Content::Stubs { .. } => rows.stubbed_bytes(),
+        };
+        count(&a.counters, &a.limits, rows.len() as u64, lines + metadata, metadata)?;
+        let _timer = Timer::start(&a.counters.times.evaluate);
+        let rows = self.for_evaluator(visible.keep(rows)?, content);
+        if rows.is_empty() {
+            return Ok(());
+        }
+        for &index in &self.indexes {
+            in_pieces(&rows, turn, |rows| evaluator.push(index, rows))?;
+        }
+        Ok(())
+    }
+}
