@@ -136,6 +136,14 @@ impl Tables {
         self.inner.read().frozen.iter().cloned().collect()
     }
 
+    /// True when several memtables wait to be encoded, more than a large one holds. Pushes then wait, too: the CPU is the
+    /// limit, and a longer queue would only take memory.
+    pub(crate) fn is_sealer_behind(&self) -> bool {
+        let waiting = self.frozen().into_iter().filter(|frozen| frozen.file().is_none());
+        let (count, bytes) = waiting.fold((0, 0), |(count, bytes), frozen| (count + 1, bytes + frozen.memory_bytes()));
+        count > 1 && bytes > ROWS_BYTES_MAX
+    }
+
     pub(crate) fn snapshot(&self) -> Snapshot {
         let inner = self.inner.read();
         Snapshot {

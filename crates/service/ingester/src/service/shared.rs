@@ -149,7 +149,7 @@ impl Shared {
         let (memory, bytes) = (self.tables.memory.share(Part::Rows), bytes as u64);
         let room = async {
             let permit = self.push_room.acquire_many(share).await;
-            self.tables.until(|t| t.frozen_bytes() <= max).await;
+            self.tables.until(|t| t.frozen_bytes() <= max && !t.is_sealer_behind()).await;
             if memory.hold(bytes).is_err() {
                 self.flush_early().await;
                 memory.wait_for(bytes).await;
