@@ -14,9 +14,9 @@ use skald_model::{Labels, LineCondition, Rows, Timestamp};
 use crate::{
     error::QueryError,
     plan::{self, Hint},
-    row::{EXTRACTED_SUFFIX, LineBuffer, Names, RowLabels, StreamView},
+    row::{ERROR, EXTRACTED_SUFFIX, LineBuffer, Names, RowLabels, StreamView},
     stage::{self, DENSE_SHARE, LineFilterExec, Needed, Prefilter, RowContext, StageExec, keep},
-    syntax::ast::LogExpr,
+    syntax::ast::{LogExpr, Stage},
 };
 
 use steps::Tally;
@@ -303,7 +303,12 @@ impl Pipeline {
     /// What is wrong with a pattern, template or regular expression.
     pub fn compile(log: &LogExpr, now: Timestamp) -> Result<Self, QueryError> {
         // Only the decision is asked for, no label of the result.
-        let program = Program::compile(log, Names::new(), Needed::none(), now)?;
+        let mut needed = Needed::none();
+        // Rows with errors pass filters of addresses, so parsers must read on to an error as they do for a whole answer.
+        if log.stages.iter().any(|stage| matches!(stage, Stage::LabelFilter(filter) if filter.tests_addresses())) {
+            needed.add(ERROR);
+        }
+        let program = Program::compile(log, Names::new(), needed, now)?;
         let needs_metadata = !program.only_line_filters();
         Ok(Self { program, needs_metadata })
     }

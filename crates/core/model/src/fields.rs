@@ -102,6 +102,31 @@ pub trait FieldReader {
 
     /// The sample that the value of a [sampled](ShapeUse::sampled) slot gives; `None`: the value must be compared.
     fn sample(&self, value: &[u8]) -> Option<f64>;
+
+    /// A place where storage may keep samples from page to page.
+    fn known_samples(&mut self) -> Option<&mut KnownSamples> {
+        None
+    }
+}
+
+/// The samples of small numbers, such as latencies in milliseconds, which every page has again.
+#[derive(Debug, Default)]
+pub struct KnownSamples(Vec<(Box<[u8]>, Vec<f64>)>);
+
+impl KnownSamples {
+    const NOTATIONS_MAX: usize = 8;
+    const NUMBER_MAX: u64 = (1 << 15) - 1;
+
+    /// The samples by number, up to `greatest` or a bound, of numbers in one `notation`. NaN: not known yet.
+    pub fn of(&mut self, notation: &[u8], greatest: u64) -> &mut [f64] {
+        let at = self.0.iter().position(|(known, _)| **known == *notation).unwrap_or(self.0.len());
+        if at == self.0.len() && at < Self::NOTATIONS_MAX {
+            self.0.push((notation.into(), Vec::new()));
+        }
+        let Some((_, samples)) = self.0.get_mut(at) else { return &mut [] };
+        samples.resize(samples.len().max(greatest.min(Self::NUMBER_MAX) as usize + 1), f64::NAN);
+        samples
+    }
 }
 
 /// Rows in groups that a query cannot tell apart, except by timestamp and sample.

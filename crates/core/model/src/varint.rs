@@ -73,8 +73,14 @@ impl<'a> Reader<'a> {
     /// A variable-length `u64`; `None` also for an encoding longer than ten bytes or out of range.
     #[inline]
     pub fn u64(&mut self) -> Option<u64> {
-        let mut value = 0u64;
-        let mut shift = 0;
+        match self.u8()? {
+            only @ ..0x80 => Some(only.into()),
+            first => self.longer_u64(first),
+        }
+    }
+
+    fn longer_u64(&mut self, first: u8) -> Option<u64> {
+        let (mut value, mut shift) = (u64::from(first & 0x7f), 7);
         loop {
             let byte = self.u8()?;
             let low = u64::from(byte & 0x7f);

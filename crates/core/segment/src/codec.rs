@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 
 use bytes::Bytes;
+use zstd::zstd_safe::CParameter;
 
 use crate::error::{Fault, WriteError};
 
@@ -63,6 +64,7 @@ pub(crate) fn name(tag: u8) -> &'static str {
 pub(crate) struct Compressor {
     zstd: zstd::bulk::Compressor<'static>,
     level: i32,
+    codes: zstd::bulk::Compressor<'static>,
     snappy: snap::raw::Encoder,
     out: Vec<u8>,
 }
@@ -75,8 +77,12 @@ impl std::fmt::Debug for Compressor {
 
 impl Compressor {
     pub(crate) fn new() -> Result<Self, WriteError> {
-        let zstd = zstd::bulk::Compressor::new(NUMBERS_LEVEL).map_err(|e| WriteError::Compress(e.to_string()))?;
-        Ok(Self { zstd, level: NUMBERS_LEVEL, snappy: snap::raw::Encoder::new(), out: Vec::new() })
+        let zstd = zstd::bulk::Compressor::new(NUMBERS_LEVEL).map_err(failed)?;
+        let mut codes = zstd::bulk::Compressor::new(NUMBERS_LEVEL).map_err(failed)?;
+        for parameter in [CParameter::MinMatch(7), CParameter::HashLog(6)] {
+            codes.set_parameter(parameter).map_err(failed)?;
+        }
+        Ok(Self { zstd, codes, level: NUMBERS_LEVEL, snappy: snap::raw::Encoder::new(), out: Vec::new() })
     }
 
     /// The tag and bytes to store for `raw`: those of `codec`, or `raw` itself where that is no longer.
@@ -107,8 +113,16 @@ impl Compressor {
         if self.out.len() < raw.len() { Ok((tag, &self.out)) } else { Ok((NONE, raw)) }
     }
 
+    /// The same with zstd for codes of a dictionary, looking only for long, near repetitions. Short ones are chance: they
+    /// take more bits than entropy coding alone, and several times as long to decode.
+    pub(crate) fn compress_codes<'a>(&'a mut self, raw: &'a [u8]) -> Result<(u8, &'a [u8]), WriteError> {
+        self.out.clear();
+        self.out.reserve(zstd::zstd_safe::compress_bound(raw.len()));
+        self.codes.compress_to_buffer(raw, &mut self.out).map_err(failed)?;
+        Ok(if self.out.len() < raw.len() { (ZSTD, &self.out) } else { (NONE, raw) })
+    }
+
     fn zstd(&mut self, level: i32, raw: &[u8]) -> Result<(), WriteError> {
-        let failed = |e: std::io::Error| WriteError::Compress(e.to_string());
         if level != self.level {
             self.zstd.set_compression_level(level).map_err(failed)?;
             self.level = level;
@@ -118,6 +132,10 @@ impl Compressor {
         self.zstd.compress_to_buffer(raw, &mut self.out).map_err(failed)?;
         Ok(())
     }
+}
+
+fn failed(error: std::io::Error) -> WriteError {
+    WriteError::Compress(error.to_string())
 }
 
 thread_local! {

@@ -2,10 +2,10 @@
 //! that later ones are added beside these; numbers stand in `numbers`, typed metadata in `typed`, lines
 //! without their identifiers in `apart`.
 
+mod distinct;
 mod metadata;
 
 use bytes::Bytes;
-use hashbrown::HashMap;
 use skald_model::{
     ColumnBuilder, LineColumn,
     varint::{self, Reader},
@@ -19,6 +19,7 @@ use crate::{
     typed,
 };
 
+pub(crate) use distinct::Distinct;
 pub(crate) use metadata::{Dictionary, MetadataValues};
 
 /// Line bytes side by side, nothing else.
@@ -134,29 +135,12 @@ fn put_dictionary(out: &mut Vec<u8>, values: &ColumnBuilder) -> Option<()> {
     if values.bytes.len() > EXPANDED_BYTES_MAX {
         return None;
     }
-    let mut distinct: Vec<&[u8]> = Vec::new();
-    let mut code_of: HashMap<&[u8], u8, rapid::Build> = HashMap::default();
-    let mut codes = Vec::with_capacity(rows);
-    let mut start = 0;
-    let mut last: (&[u8], u8) = (&[], 0);
-    for (row, &end) in values.ends.iter().enumerate() {
-        let value = &values.bytes[start..end as usize];
+    let (mut distinct, mut codes, mut start) = (Distinct::new(), Vec::with_capacity(rows), 0);
+    for &end in &values.ends {
+        codes.push(distinct.code(&values.bytes[start..end as usize])?);
         start = end as usize;
-        if row == 0 || value != last.0 {
-            let code = match code_of.get(value) {
-                Some(&code) => code,
-                None if distinct.len() == DICTIONARY_VALUES_MAX => return None,
-                None => {
-                    let code = distinct.len() as u8;
-                    distinct.push(value);
-                    code_of.insert(value, code);
-                    code
-                }
-            };
-            last = (value, code);
-        }
-        codes.push(last.1);
     }
+    let distinct = distinct.values;
     if distinct.len() > 1 && distinct.len() * 2 > rows {
         return None;
     }

@@ -19,6 +19,7 @@
 
 mod apart;
 mod append;
+mod bits;
 mod chunks;
 mod civil;
 mod codec;

@@ -3,6 +3,7 @@
 use skald_model::varint::{self, Reader};
 
 use crate::{
+    bits::{self, BLOCK, Unpacker},
     column::{CUT, LONG},
     error::Fault,
 };
@@ -17,8 +18,6 @@ pub(crate) const PACKED: u8 = 6;
 
 /// Clients send whole seconds, milliseconds or microseconds more often than nanoseconds.
 const SCALE_MAX: i64 = 1_000_000_000;
-/// Differences that share a width.
-const BLOCK: usize = 128;
 
 /// Encodes numbers of any sign whose differences are smaller than themselves.
 pub(crate) fn put(out: &mut Vec<u8>, values: &[i64]) -> u8 {
@@ -55,19 +54,7 @@ pub(crate) fn put_packed(out: &mut Vec<u8>, values: &[i64]) -> u8 {
         varint::put_i64(out, least);
         out.push(width as u8);
         out.push(block[..len].iter().filter(|&&delta| upper(delta) > 0).count() as u8);
-        let (mut bits, mut filled) = (0u128, 0);
-        for &delta in &block[..len] {
-            bits |= u128::from(above(delta) & low) << filled;
-            filled += width;
-            while filled >= 8 {
-                out.push(bits as u8);
-                bits >>= 8;
-                filled -= 8;
-            }
-        }
-        if filled > 0 {
-            out.push(bits as u8);
-        }
+        bits::pack(out, width, block[..len].iter().map(|&delta| above(delta) & low));
         for (place, &delta) in block[..len].iter().enumerate().filter(|(_, delta)| upper(**delta) > 0) {
             out.push(place as u8);
             varint::put_u64(out, upper(delta));
@@ -155,56 +142,37 @@ fn take_from(encoding: u8, reader: &mut Reader<'_>, rows: usize) -> Result<Vec<i
     }
     let scale = reader.u64().ok_or(CUT)? as i64;
     let mut last = reader.i64().ok_or(CUT)?;
-    let mut next = |delta: i64| {
-        last = last.wrapping_add(delta.wrapping_mul(scale));
-        last
-    };
     let mut values = Vec::with_capacity(rows);
-    values.push(next(0));
+    values.push(last);
     let rest = rows.saturating_sub(1);
     if encoding == DELTAS {
         for _ in 0..rest {
-            values.push(next(reader.i64().ok_or(CUT)?));
+            last = last.wrapping_add(reader.i64().ok_or(CUT)?.wrapping_mul(scale));
+            values.push(last);
         }
         return Ok(values);
     }
-    let (mut padded, mut above) = ([0; PADDED], [0; BLOCK]);
+    let mut unpacker = Unpacker::new();
     for start in (0..rest).step_by(BLOCK) {
-        let above = &mut above[..BLOCK.min(rest - start)];
+        let count = BLOCK.min(rest - start);
         let least = reader.i64().ok_or(CUT)?;
         let width = usize::from(reader.u8().filter(|&width| width <= 64).ok_or(CUT)?);
         let beyond = reader.u8().ok_or(CUT)?;
-        let bytes = reader.take((above.len() * width).div_ceil(8)).ok_or(CUT)?;
-        padded[..bytes.len()].copy_from_slice(bytes);
-        unpack(&padded, width, above);
+        let bytes = reader.take((count * width).div_ceil(8)).ok_or(CUT)?;
+        let above = unpacker.unpack(bytes, width, count);
         for _ in 0..beyond {
             let place = usize::from(reader.u8().ok_or(CUT)?);
             let upper = reader.u64().ok_or(CUT)?;
             *above.get_mut(place).ok_or(CUT)? |= upper.checked_shl(width as u32).unwrap_or(0);
         }
-        values.extend(above.iter().map(|&above| next(least.wrapping_add(above as i64))));
+        // The sum is the closure's own, so that it stays in a register.
+        let mut sum = values.last().copied().unwrap_or(last);
+        values.extend(above.iter().map(move |&above| {
+            sum = sum.wrapping_add(least.wrapping_add(above as i64).wrapping_mul(scale));
+            sum
+        }));
     }
     Ok(values)
-}
-
-/// The bits of a block, and so many bytes behind them that a word can be read wherever a number begins.
-const PADDED: usize = BLOCK * 8 + 16;
-
-/// Reads numbers of `width` bits that stand side by side. What follows the last one may be anything.
-fn unpack(padded: &[u8; PADDED], width: usize, numbers: &mut [u64]) {
-    let mask = u64::MAX.checked_shr(64 - width as u32).unwrap_or(0);
-    let places = numbers.iter_mut().enumerate().map(|(at, number)| (at * width, number));
-    if width + 7 <= 64 {
-        for (bit, number) in places {
-            let word = padded[bit / 8..].first_chunk().map_or(0, |word| u64::from_le_bytes(*word));
-            *number = word >> (bit % 8) & mask;
-        }
-    } else {
-        for (bit, number) in places {
-            let words = padded[bit / 8..].first_chunk().map_or(0, |words| u128::from_le_bytes(*words));
-            *number = (words >> (bit % 8)) as u64 & mask;
-        }
-    }
 }
 
 #[cfg(test)]

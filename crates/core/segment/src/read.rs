@@ -69,6 +69,11 @@ impl PageRead {
         self.ranges.iter().map(|r| r.end - r.start).sum()
     }
 
+    /// True when its lines are columns of their fields.
+    pub fn has_columns(&self) -> bool {
+        self.fields.is_some()
+    }
+
     /// Bytes of the planned chunks, before any narrowing: a request that joins the ranges of neighbours reads them all.
     pub fn planned_bytes(&self) -> u64 {
         self.chunks.iter().map(|planned| planned.chunk.stored_len).sum()

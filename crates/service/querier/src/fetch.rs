@@ -156,9 +156,9 @@ impl Fetcher {
         for (i, bytes) in missing.into_iter().zip(slice_joined(&wanted, &requests, &fetched)) {
             counters.page_cache.stored(bytes.len() as u64);
             // A part of a joined range would keep all of it in the cache's memory.
-            let alone = if wanted.len() == 1 { bytes.clone() } else { Bytes::copy_from_slice(&bytes) };
-            self.cache.put(&keys[i], alone).await;
-            found[i] = Some(bytes);
+            let alone = if wanted.len() == 1 { bytes } else { Bytes::copy_from_slice(&bytes) };
+            self.cache.put(&keys[i], alone.clone()).await;
+            found[i] = Some(alone);
         }
         found
             .into_iter()

@@ -39,6 +39,8 @@ pub(crate) const PIECES_AHEAD: usize = 4;
 
 /// Pages of one section are fetched together up to this many bytes.
 const FETCH_BYTES: u64 = 1 << 20;
+/// A request for single columns may be this many times larger with the bytes between them, which are dropped at once.
+const GAPS_FACTOR: u64 = 4;
 
 /// What a fetching task hands over. A channel that closes without `End` was cancelled.
 enum Item {
@@ -320,9 +322,10 @@ pub(crate) fn decode_part(
 
 /// Moves pages to those that are fetched `together`, as many as make sense.
 pub(crate) fn next_fetch(together: &mut Vec<PageRead>, pages: &mut VecDeque<PageRead>) {
-    let mut bytes: u64 = together.iter().map(PageRead::planned_bytes).sum();
-    while let Some(page) = pages.pop_front_if(|page| bytes + page.planned_bytes() <= FETCH_BYTES) {
-        bytes += page.planned_bytes();
+    let weight = |page: &PageRead| page.bytes().max(page.planned_bytes() / GAPS_FACTOR);
+    let mut bytes: u64 = together.iter().map(weight).sum();
+    while let Some(page) = pages.pop_front_if(|page| bytes + weight(page) <= FETCH_BYTES) {
+        bytes += weight(page);
         together.push(page);
     }
 }

@@ -13,7 +13,7 @@ mod probe;
 
 use std::sync::Arc;
 
-use skald_model::{FieldReader, LineKind, LineShape, ShapeUse};
+use skald_model::{FieldReader, KnownSamples, LineKind, LineShape, ShapeUse};
 
 pub use plan::FieldPlan;
 use probe::Probe;
@@ -27,6 +27,7 @@ pub struct FieldQuery {
     /// Those of the plan's renamable names that the page at hand has as labels or metadata.
     taken: Vec<String>,
     probe: Probe,
+    samples: KnownSamples,
 }
 
 impl FieldQuery {
@@ -35,7 +36,7 @@ impl FieldQuery {
     /// # Errors
     /// A parser of the query does not compile.
     pub fn new(plan: Arc<FieldPlan>) -> Result<Self, QueryError> {
-        Ok(Self { probe: Probe::new(&plan)?, taken: Vec::new(), plan })
+        Ok(Self { probe: Probe::new(&plan)?, taken: Vec::new(), samples: KnownSamples::default(), plan })
     }
 }
 
@@ -87,6 +88,10 @@ impl FieldReader for FieldQuery {
         // No number has a backslash, so a value that converts needs no unescaping.
         let text = str::from_utf8(value).ok().filter(|text| !text.is_empty())?;
         unwrap::convert(self.plan.unwrapped.as_ref()?.1, text).ok()
+    }
+
+    fn known_samples(&mut self) -> Option<&mut KnownSamples> {
+        Some(&mut self.samples)
     }
 }
 

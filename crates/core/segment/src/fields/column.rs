@@ -1,16 +1,17 @@
 //! One column as it is written: the values behind one key, by whichever encoding is the shortest for them.
 
-use hashbrown::HashMap;
+use std::borrow::Cow;
+
 use skald_model::varint::{self, zigzag};
 
-use super::{instant::Clock, packed, payload::Output, typed};
+use super::{dictionary::Dictionary, instant::Clock, packed, payload::Output, typed};
 use crate::{
     apart::{
         Apart, Parts,
         ids::{pack_one, packed_len},
     },
     codec::Codec,
-    column::{APART, NUMBERS_APART, RAW, rapid},
+    column::{APART, NUMBERS_APART, RAW},
     error::WriteError,
 };
 
@@ -31,7 +32,7 @@ pub(super) const TEXTS: u8 = 6;
 
 pub(super) const DICTIONARY_VALUES_MAX: usize = 256;
 /// Constants and dictionaries lie in the index, which every query reads: longer ones, such as stack traces, are texts.
-const INDEXED_BYTES_MAX: usize = 16 << 10;
+pub(super) const INDEXED_BYTES_MAX: usize = 16 << 10;
 /// Dictionaries smaller than this are not worth a comparison with anything else.
 const SMALL: usize = 64;
 /// Shorter texts gain nothing from taking identifiers and numbers out of them.
@@ -40,14 +41,7 @@ const APART_BYTES_MIN: usize = 4 << 10;
 /// Values of a column, and the timestamps of their rows.
 pub(super) struct Values<'a> {
     pub(super) texts: Vec<&'a [u8]>,
-    pub(super) timestamps: Vec<i64>,
-}
-
-/// Distinct values, a code for each value, and about how many bytes that takes.
-struct Dictionary<'a> {
-    distinct: Vec<&'a [u8]>,
-    codes: Vec<u8>,
-    size: usize,
+    pub(super) timestamps: Cow<'a, [i64]>,
 }
 
 impl Values<'_> {
@@ -59,7 +53,7 @@ impl Values<'_> {
             varint::put_bytes(out.head, first);
             return Ok(0);
         }
-        let dictionary = self.dictionary();
+        let dictionary = Dictionary::of(&self.texts);
         let size = dictionary.as_ref().map_or(usize::MAX, |dictionary| dictionary.size);
         if size > SMALL && self.put_typed(size, out)? {
             return Ok(0);
@@ -68,46 +62,10 @@ impl Values<'_> {
             out.head.push(DICTIONARY);
             varint::put_u64(out.head, distinct.len() as u64);
             distinct.iter().for_each(|text| varint::put_bytes(out.head, text));
-            out.put_numbers(&codes)?;
+            out.put_codes(&codes)?;
             return Ok(0);
         }
         self.put_texts(out, apart)
-    }
-
-    /// `None` where there are many distinct values.
-    fn dictionary(&self) -> Option<Dictionary<'_>> {
-        let mut code_of: HashMap<&[u8], u8, rapid::Build> = HashMap::default();
-        let (mut distinct, mut counts) = (Vec::new(), [0u32; DICTIONARY_VALUES_MAX]);
-        let mut codes = Vec::with_capacity(self.texts.len());
-        let mut last: Option<(&[u8], u8)> = None;
-        for text in &self.texts {
-            let code = match last {
-                Some((before, code)) if before == *text => code,
-                _ => match code_of.get(text) {
-                    Some(&code) => code,
-                    None if distinct.len() == DICTIONARY_VALUES_MAX => return None,
-                    None => {
-                        let code = distinct.len() as u8;
-                        distinct.push(*text);
-                        code_of.insert(text, code);
-                        code
-                    }
-                },
-            };
-            last = Some((text, code));
-            counts[usize::from(code)] += 1;
-            codes.push(code);
-        }
-        let rows = codes.len();
-        let texts: usize = distinct.iter().map(|text| text.len() + 1).sum();
-        if distinct.len() * 2 >= rows.max(8) || texts > INDEXED_BYTES_MAX {
-            return None;
-        }
-        // What an ideal codec makes of the codes; ours needs at least a bit or so for each.
-        let bits = |&count: &u32| -f64::from(count) * (f64::from(count) / rows as f64).log2();
-        let entropy: f64 = counts[..distinct.len()].iter().map(bits).sum();
-        let size = (entropy as usize / 8).max(rows / 10) + texts / 2;
-        Some(Dictionary { distinct, codes, size })
     }
 
     /// Writes values that are all of one type, if that takes less than `most` bytes.
@@ -126,7 +84,7 @@ impl Values<'_> {
             let instant = clock.read(text.strip_suffix(behind)?)?;
             Some(zigzag(instant.wrapping_sub(clock.own(*timestamp))))
         };
-        let differences: Option<Vec<u64>> = self.texts.iter().zip(&self.timestamps).map(difference).collect();
+        let differences: Option<Vec<u64>> = all(self.texts.iter().zip(self.timestamps.iter()).map(difference));
         let Some(differences) = differences.filter(|all| packed::size(all) < most) else { return Ok(false) };
         out.head.push(INSTANTS);
         clock.encode(out.head);
@@ -143,7 +101,7 @@ impl Values<'_> {
             let (number, digits) = typed::number(text.get(before..text.len().checked_sub(behind)?)?)?;
             (*fraction.get_or_insert(digits) == digits).then_some(number)
         };
-        let numbers: Option<Vec<u64>> = self.texts.iter().map(number).collect();
+        let numbers: Option<Vec<u64>> = all(self.texts.iter().map(number));
         let Some(numbers) = numbers.filter(|all| packed::size(all) < most) else { return Ok(false) };
         out.head.push(NUMBERS);
         varint::put_bytes(out.head, &first[..before]);
@@ -154,7 +112,7 @@ impl Values<'_> {
     }
 
     fn put_addresses(&self, most: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
-        let addresses: Option<Vec<u64>> = self.texts.iter().map(|text| typed::ipv4(text)).collect();
+        let addresses: Option<Vec<u64>> = all(self.texts.iter().map(|text| typed::ipv4(text)));
         let Some(addresses) = addresses.filter(|all| packed::size(all) < most) else { return Ok(false) };
         out.head.push(ADDRESSES);
         put_packed(&addresses, out)?;
@@ -215,6 +173,15 @@ impl Values<'_> {
         }
         Ok(out.data.len() - before)
     }
+}
+
+/// The numbers, if each value is one. Unlike `collect` it allocates once.
+fn all(numbers: impl ExactSizeIterator<Item = Option<u64>>) -> Option<Vec<u64>> {
+    let mut all = Vec::with_capacity(numbers.len());
+    for number in numbers {
+        all.push(number?);
+    }
+    Some(all)
 }
 
 fn put_packed(numbers: &[u64], out: &mut Output<'_>) -> Result<(), WriteError> {

@@ -1,5 +1,7 @@
 //! A page of lines taken apart into columns.
 
+use std::borrow::Cow;
+
 use skald_model::{ColumnBuilder, varint};
 
 use super::{
@@ -7,6 +9,7 @@ use super::{
     column::Values,
     parse::{Found, Kind, parse},
     payload::Output,
+    sample::{Sampled, sample},
     shapes::{SectionShapes, Shapes, write_shape},
 };
 use crate::{
@@ -21,8 +24,8 @@ const RECENT: usize = 4;
 /// Longer lines, and those with more values, are kept as they are.
 const LINE_BYTES_MAX: usize = 64 << 10;
 const VALUES_MAX: usize = 512;
-/// After so many bytes a page tells whether it is one of structured lines.
-const SAMPLE_BYTES: usize = 64 << 10;
+/// Formats of plain text that are remembered as not worth columns.
+const DECLINED_MAX: usize = 256;
 /// So many shapes of plain text count as structured, the most frequent ones.
 const TEXT_SHAPES: usize = 30;
 
@@ -43,6 +46,8 @@ pub(crate) struct Encoder {
     whole: Vec<u32>,
     found: Vec<Found>,
     written: Vec<u8>,
+    /// Formats of plain text whose columns were mostly text again, as those of access logs are: they are tried once.
+    declined: Vec<u64>,
     /// What the index says of the page.
     pub(crate) head: Vec<u8>,
     /// The payloads of its columns.
@@ -60,6 +65,11 @@ impl Encoder {
         (codec, compressor): (Codec, &mut Compressor),
         apart: &mut Apart,
     ) -> Result<bool, WriteError> {
+        let format = match sample(lines.ends.len(), |row| line(lines, row)) {
+            Sampled::Keyed => None,
+            Sampled::Formatted(format) if !self.declined.contains(&format) => Some(format),
+            Sampled::Formatted(_) | Sampled::Prose => return Ok(false),
+        };
         if lines.bytes.len() > EXPANDED_BYTES_MAX || !self.sort(lines) {
             return Ok(false);
         }
@@ -79,23 +89,26 @@ impl Encoder {
             for (&(shape, _), code) in kept.iter().zip(1..) {
                 self.members[shape].rows.iter().for_each(|&row| codes[row as usize] = code);
             }
-            out.put_numbers(&codes.iter().map(|&code| code as u8).collect::<Vec<_>>())?;
+            out.put_codes(&codes.iter().map(|&code| code as u8).collect::<Vec<_>>())?;
             if kept.len() > 255 {
-                out.put_numbers(&codes.iter().map(|&code| (code >> 8) as u8).collect::<Vec<_>>())?;
+                out.put_codes(&codes.iter().map(|&code| (code >> 8) as u8).collect::<Vec<_>>())?;
             }
         }
         let mut text_bytes = 0;
         if !self.whole.is_empty() {
             let texts = self.whole.iter().map(|&row| line(lines, row as usize)).collect();
-            text_bytes += Values { texts, timestamps: vec![0; self.whole.len()] }.put(&mut out, apart)?;
+            text_bytes += Values { texts, timestamps: vec![0; self.whole.len()].into() }.put(&mut out, apart)?;
         }
         let columns = columns(&kept, section);
         for users in &columns {
             text_bytes += values(&self.members, users, lines, timestamps).put(&mut out, apart)?;
         }
         // Types always gain; texts, which are compressed apart from what is around them, may not.
-        Ok(text_bytes * 2 <= self.data.len()
-            || self.data.len() + self.head.len() < plain_size(lines, (codec, compressor), apart)?)
+        if text_bytes * 2 <= self.data.len() {
+            return Ok(true);
+        }
+        self.declined.extend(format.filter(|_| self.declined.len() < DECLINED_MAX));
+        Ok(format.is_none() && self.data.len() + self.head.len() < plain_size(lines, (codec, compressor), apart)?)
     }
 
     /// Sorts rows by the shapes of their lines; false where too few lines are structured.
@@ -105,15 +118,8 @@ impl Encoder {
         self.whole.clear();
         let is_ascii = lines.bytes.is_ascii();
         let mut recent = [usize::MAX; RECENT];
-        let mut is_sampled = false;
         for row in 0..lines.ends.len() {
             let (start, end) = (start(lines, row), lines.ends[row] as usize);
-            if !is_sampled && start >= SAMPLE_BYTES {
-                is_sampled = true;
-                if !self.is_structured(row) {
-                    return false;
-                }
-            }
             let line = &lines.bytes[start..end];
             let fits = !line.is_empty() && line.len() <= LINE_BYTES_MAX && (is_ascii || str::from_utf8(line).is_ok());
             let shape = if fits { self.shape_of(line, start as u32, &mut recent) } else { None };
@@ -155,7 +161,7 @@ impl Encoder {
         Some(number)
     }
 
-    /// Whether nearly all of the first `rows` rows are JSON, `logfmt`, or of few other shapes.
+    /// True when nearly all `rows` are JSON, `logfmt`, or of few other shapes.
     fn is_structured(&self, rows: usize) -> bool {
         let (mut structured, mut texts) = (0, Vec::new());
         for (number, members) in self.members.iter().enumerate() {
@@ -214,24 +220,25 @@ fn values<'a>(
     members: &[Members],
     users: &[(usize, usize)],
     lines: &'a ColumnBuilder,
-    timestamps: &[i64],
+    timestamps: &'a [i64],
 ) -> Values<'a> {
     let of_user = |&(shape, slot): &(usize, usize)| {
         let Members { rows, values } = &members[shape];
         let width = values.len() / rows.len();
-        rows.iter().zip(values.iter().skip(slot).step_by(width))
+        rows.iter().zip(values.chunks_exact(width).map(move |values| &values[slot]))
     };
     let text = |&(start, end): &(u32, u32)| &lines.bytes[start as usize..end as usize];
-    if let [only] = users {
-        let (texts, timestamps) = of_user(only).map(|(&row, value)| (text(value), timestamps[row as usize])).unzip();
-        return Values { texts, timestamps };
+    if users.iter().map(|&(shape, _)| members[shape].rows.len()).sum::<usize>() == timestamps.len() {
+        let mut texts = vec![&[][..]; timestamps.len()];
+        users.iter().flat_map(of_user).for_each(|(&row, value)| texts[row as usize] = text(value));
+        return Values { texts, timestamps: timestamps.into() };
     }
-    let mut all: Vec<(u32, &(u32, u32))> =
-        users.iter().flat_map(|user| of_user(user).map(|(&row, value)| (row, value))).collect();
+    let mut all = Vec::new();
+    users.iter().for_each(|user| all.extend(of_user(user).map(|(&row, value)| (row, value))));
     // Runs of ascending rows, one a shape: a merge sort takes them as they are.
     all.sort_by_key(|&(row, _)| row);
     let (texts, timestamps) = all.into_iter().map(|(row, value)| (text(value), timestamps[row as usize])).unzip();
-    Values { texts, timestamps }
+    Values { texts, timestamps: Cow::Owned(timestamps) }
 }
 
 fn start(lines: &ColumnBuilder, row: usize) -> usize {

@@ -1,8 +1,6 @@
 //! How a value of a line ends. Parsers of queries must find the same end, so each rule admits no more than what all
 //! of them agree on; anything else makes a line that is kept whole.
 
-use memchr::memchr2;
-
 /// What tells where a value ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -85,16 +83,7 @@ impl Ending {
                 is_bare(&line[start..end]).then_some(end)
             }
             Self::Word => {
-                let mut end = start;
-                while let Some(&byte) = line.get(end) {
-                    if is_control(byte) {
-                        break;
-                    }
-                    if matches!(byte, b'"' | b'=') {
-                        return None;
-                    }
-                    end += 1;
-                }
+                let end = first(line, start, |word| below(word, b' ' + 1) | equal(word, b'"') | equal(word, b'='));
                 (end > start && matches!(line.get(end), None | Some(b' '))).then_some(end)
             }
             Self::Digits => {
@@ -118,22 +107,41 @@ fn until(line: &[u8], start: usize, classes: u8) -> (usize, u8) {
     (line.len(), seen)
 }
 
+/// A one in each byte of a word.
+const ONES: u64 = u64::MAX / 255;
+
+/// Flags the first byte of `word` that is less than `bound` (at most 128), and perhaps later ones.
+#[inline(always)]
+fn below(word: u64, bound: u8) -> u64 {
+    word.wrapping_sub(ONES * u64::from(bound)) & !word & ONES << 7
+}
+
+#[inline(always)]
+fn equal(word: u64, byte: u8) -> u64 {
+    below(word ^ (ONES * u64::from(byte)), 1)
+}
+
+/// The first byte from `start` on that `flags` finds, or the end of the line. Eight bytes at a time: most values are too
+/// short for a call of `memchr`.
+#[inline(always)]
+fn first(line: &[u8], start: usize, flags: impl Fn(u64) -> u64) -> usize {
+    let mut at = start;
+    while let Some(word) = line[at..].first_chunk() {
+        match flags(u64::from_le_bytes(*word)) {
+            0 => at += 8,
+            found => return at + found.trailing_zeros() as usize / 8,
+        }
+    }
+    at + line[at..].iter().take_while(|&&byte| flags(byte.into()) & 0x80 == 0).count()
+}
+
 /// The quote that ends a string.
 #[inline(always)]
 fn quote(line: &[u8], start: usize) -> Option<usize> {
-    /// Most strings are shorter than what a search costs to begin.
-    const NEAR: usize = 12;
     let mut at = start;
     loop {
-        let near = line[at..].iter().take(NEAR).position(|&byte| byte == b'"' || byte == b'\\');
-        at = match near {
-            Some(steps) => at + steps,
-            None => {
-                at = line.len().min(at + NEAR);
-                at + memchr2(b'"', b'\\', &line[at..])?
-            }
-        };
-        if line[at] == b'"' {
+        at = first(line, at, |word| equal(word, b'"') | equal(word, b'\\'));
+        if *line.get(at)? == b'"' {
             return Some(at);
         }
         at += 2;

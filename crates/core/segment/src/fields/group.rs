@@ -19,7 +19,7 @@ impl OpenPage<'_> {
         &mut self,
         selection: &Selection,
         projection: &Projection,
-        reader: &dyn FieldReader,
+        reader: &mut dyn FieldReader,
         partition: &mut Partition,
     ) -> Result<Vec<f64>, Fault> {
         let codes = self.codes_of(selection);
@@ -92,13 +92,20 @@ impl OpenPage<'_> {
         column: usize,
         cells: &Cells,
         selection: &Selection,
-        reader: &dyn FieldReader,
+        reader: &mut dyn FieldReader,
         samples: &mut [f64],
     ) -> Result<Cells, Fault> {
         let (values, head) = (self.column(column)?, self.head.fields.head);
         let (prefix, suffix) = self.head.columns[column].around();
-        // The samples of small numbers and of the codes of dictionaries, which repeat.
-        let mut known = vec![f64::NAN; self.column_rows[column].min(selection.len())];
+        let mut remembered = reader.known_samples().map(std::mem::take).unwrap_or_default();
+        let known = match values {
+            Column::Numbers { fraction, numbers } => {
+                let greatest = numbers.iter().fold(0, |bits, number| bits | number);
+                remembered.of(&[prefix.of(head), &[0xff, *fraction], suffix.of(head)].concat(), greatest)
+            }
+            Column::Dictionary { texts, .. } => &mut vec![f64::NAN; texts.len()][..],
+            _ => &mut [],
+        };
         let (mut text, mut unread) = (Joined::new(64), Vec::new());
         cells.each(selection, |index, place| {
             let timestamp = selection.timestamps()[index];
@@ -120,6 +127,9 @@ impl OpenPage<'_> {
             samples[index] = *sample;
             Some(())
         })?;
+        if let Some(known) = reader.known_samples() {
+            *known = remembered;
+        }
         Ok(Cells::Some(unread))
     }
 }

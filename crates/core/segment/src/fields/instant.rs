@@ -2,9 +2,10 @@
 
 use skald_model::varint::Reader;
 
+use super::decimal::{decimal, last_digits};
 use crate::{
     civil::{civil_from_days, days_from_civil},
-    joined::{Joined, SHORT},
+    joined::Joined,
 };
 
 const DAY: i64 = 86_400;
@@ -68,16 +69,16 @@ impl Clock {
 
     /// Units in a second.
     fn units(self) -> i64 {
-        10i64.pow(self.digits.into())
+        [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000, NANOS][usize::from(self.digits)]
     }
 
     /// The timestamp of a row in units of this clock.
     #[inline]
     pub(super) fn own(self, timestamp: i64) -> i64 {
-        let unit = NANOS / self.units();
+        let unit = 9 - self.digits;
         match self.date {
-            Date::Missing => timestamp.rem_euclid(DAY * NANOS) / unit,
-            _ => timestamp.div_euclid(unit),
+            Date::Missing => shifted(timestamp.rem_euclid(DAY * NANOS), unit),
+            _ => shifted(timestamp, unit),
         }
     }
 
@@ -120,7 +121,8 @@ impl Clock {
         if self.date == Date::Epoch {
             return decimal(instant as u64, 0, out);
         }
-        let (seconds, fraction) = (instant.div_euclid(self.units()), instant.rem_euclid(self.units()));
+        let seconds = shifted(instant, self.digits);
+        let fraction = instant.wrapping_sub(seconds.wrapping_mul(self.units()));
         let (days, second) = (seconds.div_euclid(DAY), seconds.rem_euclid(DAY));
         let mut text = Text { bytes: [0; 48], len: 0 };
         if self.date != Date::Missing {
@@ -180,11 +182,26 @@ impl Clock {
     }
 }
 
+/// `number` without its last `digits` digits, rounded down. The usual divisors are constants, which need no division.
+#[inline(always)]
+fn shifted(number: i64, digits: u8) -> i64 {
+    match digits {
+        0 => number,
+        3 => number.div_euclid(1_000),
+        6 => number.div_euclid(1_000_000),
+        9 => number.div_euclid(NANOS),
+        _ => number.div_euclid(10i64.pow(digits.into())),
+    }
+}
+
+/// A number of at most 19 digits.
+#[inline]
 fn number(text: &[u8]) -> Option<i64> {
-    text.iter().try_fold(0i64, |number, byte| {
+    let number = text.iter().try_fold(0u64, |number, byte| {
         let digit = byte.wrapping_sub(b'0');
-        (digit < 10).then(|| number.checked_mul(10)?.checked_add(digit.into()))?
-    })
+        (digit < 10).then(|| number * 10 + u64::from(digit))
+    });
+    number?.try_into().ok()
 }
 
 /// The day since the epoch of a date that exists.
@@ -211,51 +228,11 @@ impl Text {
     }
 
     #[inline(always)]
-    fn digits(&mut self, mut number: i64, width: usize) -> &mut Self {
-        for place in self.bytes[self.len..self.len + width].iter_mut().rev() {
-            *place = b'0' + (number % 10).unsigned_abs() as u8;
-            number /= 10;
-        }
+    fn digits(&mut self, number: i64, width: usize) -> &mut Self {
+        last_digits(number.unsigned_abs(), &mut self.bytes[self.len..self.len + width]);
         self.len += width;
         self
     }
-}
-
-/// Writes `number` in decimals, the last `fraction` (at most 18) digits behind a point.
-#[inline(always)]
-pub(super) fn decimal(mut number: u64, fraction: u8, out: &mut Joined) -> Option<()> {
-    const PAIRS: [[u8; 2]; 100] = {
-        let mut pairs = [[0; 2]; 100];
-        let mut value = 0;
-        while value < 100 {
-            pairs[value] = [b'0' + (value / 10) as u8, b'0' + (value % 10) as u8];
-            value += 1;
-        }
-        pairs
-    };
-    // Digits end here; behind them is room for a short copy.
-    const END: usize = 24;
-    let mut text = [b'0'; END + SHORT];
-    let mut at = END;
-    if fraction > 0 {
-        for _ in 0..fraction {
-            at -= 1;
-            text[at] = b'0' + (number % 10) as u8;
-            number /= 10;
-        }
-        at -= 1;
-        text[at] = b'.';
-    }
-    while number >= 10 {
-        at -= 2;
-        text[at..at + 2].copy_from_slice(&PAIRS[(number % 100) as usize]);
-        number /= 100;
-    }
-    if number > 0 || at == END || text[at] == b'.' {
-        at -= 1;
-        text[at] = b'0' + number as u8;
-    }
-    out.put(&text, at, END)
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 //!
 //! - `shapes`: lines without their values. Each is stored once a section, and says which column has each value.
 //! - `parse`, `ending`: the values of a line, and where each ends.
-//! - `encode`: a page of lines as columns, where that is worth it.
-//! - `column`, `typed`, `instant`, `packed`: how values of one key are written.
+//! - `sample`, `encode`: a page of lines as columns, where that is worth it.
+//! - `column`, `dictionary`, `typed`, `instant`, `decimal`, `packed`: how values of one key are written.
 //! - `page_head`, `heads`, `values`: heads and columns as they are read.
 //! - `open`, `selection`: a page whose columns are loaded on demand, and the rows that are still wanted of it.
 //! - `template`, `restore`: the same bytes again, or only their length.
@@ -15,6 +15,8 @@
 //! Odd lines are kept whole, and pages of prose are left to `apart`. Whoever writes a page restores it before it counts.
 
 mod column;
+mod decimal;
+mod dictionary;
 mod directory;
 mod encode;
 mod ending;
@@ -30,6 +32,7 @@ mod partition;
 mod payload;
 mod projection;
 mod restore;
+mod sample;
 mod search;
 mod selection;
 mod shapes;

@@ -148,8 +148,10 @@ impl<'a> OpenPage<'a> {
             }
             let mut cursor = Cursor::new(self, is_listed);
             for (&row, index) in selection.rows().iter().zip(0..) {
-                cursor.seek(row);
-                by_code[self.code(row)].iter().for_each(|&column| lists[column].push((index, cursor.places[column])));
+                for &column in &by_code[self.code(row)] {
+                    cursor.seek(row);
+                    lists[column].push((index, cursor.places[column]));
+                }
             }
         }
         let used = lists.into_iter().enumerate().filter(|(column, _)| users[*column] > 0);
@@ -184,10 +186,11 @@ impl<'p> Cursor<'p> {
         if self.followed.is_empty() {
             return;
         }
-        while self.row < row {
-            let (code, start) = (self.page.code(self.row), self.row);
+        while let Some(start) = (self.row..row).find(|&next| !self.followed[self.page.code(next)].is_empty()) {
+            let code = self.page.code(start);
             self.row = (start + 1..row).find(|&next| self.page.code(next) != code).unwrap_or(row);
             self.followed[code].iter().for_each(|&column| self.places[column] += self.row - start);
         }
+        self.row = row;
     }
 }

@@ -3,8 +3,7 @@
 
 use skald_model::varint::{self, Reader};
 
-/// Numbers that share a width.
-const BLOCK: usize = 128;
+use crate::bits::{self, BLOCK, Unpacker};
 
 fn width(block: &[u64]) -> (u64, u32) {
     let (least, greatest) = block.iter().fold((u64::MAX, 0), |(a, b), &n| (a.min(n), b.max(n)));
@@ -26,19 +25,7 @@ pub(super) fn put(out: &mut Vec<u8>, numbers: &[u64]) {
         let (least, width) = width(block);
         varint::put_u64(out, least);
         out.push(width as u8);
-        let (mut bits, mut filled) = (0u128, 0);
-        for number in block {
-            bits |= u128::from(number - least) << filled;
-            filled += width;
-            while filled >= 8 {
-                out.push(bits as u8);
-                bits >>= 8;
-                filled -= 8;
-            }
-        }
-        if filled > 0 {
-            out.push(bits as u8);
-        }
+        bits::pack(out, width, block.iter().map(|number| number - least));
     }
 }
 
@@ -46,33 +33,13 @@ pub(super) fn put(out: &mut Vec<u8>, numbers: &[u64]) {
 pub(super) fn take(bytes: &[u8], count: usize) -> Option<Vec<u64>> {
     let mut reader = Reader::new(bytes);
     let mut numbers = Vec::with_capacity(count);
-    // Words are read whole, up to eight bytes behind the last number.
-    let mut padded = [0u8; BLOCK * 8 + 16];
+    let mut unpacker = Unpacker::new();
     while numbers.len() < count {
         let len = BLOCK.min(count - numbers.len());
         let least = reader.u64()?;
         let width = usize::from(reader.u8().filter(|&width| width <= 64)?);
         let packed = reader.take((len * width).div_ceil(8))?;
-        if width == 0 {
-            numbers.resize(numbers.len() + len, least);
-            continue;
-        }
-        padded[..packed.len()].copy_from_slice(packed);
-        let mask = u64::MAX >> (64 - width);
-        // Seven bits before a number and its own fit into a word up to this width.
-        if width <= 57 {
-            numbers.extend((0..len).map(|i| {
-                let bit = i * width;
-                let word = padded[bit / 8..].first_chunk().map_or(0, |word| u64::from_le_bytes(*word));
-                least.wrapping_add(word >> (bit % 8) & mask)
-            }));
-        } else {
-            numbers.extend((0..len).map(|i| {
-                let bit = i * width;
-                let words = padded[bit / 8..].first_chunk().map_or(0, |words| u128::from_le_bytes(*words));
-                least.wrapping_add((words >> (bit % 8)) as u64 & mask)
-            }));
-        }
+        numbers.extend(unpacker.unpack(packed, width, len).iter().map(|&above| least.wrapping_add(above)));
     }
     (reader.remaining() == 0).then_some(numbers)
 }

@@ -35,22 +35,34 @@ impl Output<'_> {
             varint::put_bytes(self.head, raw);
             return Ok(());
         }
-        let (tag, stored) = self.compressor.compress(codec, raw)?;
-        self.head.push(STORED + tag);
-        varint::put_u64(self.head, raw.len() as u64);
-        varint::put_u64(self.head, stored.len() as u64);
-        self.head.extend_from_slice(&crc32fast::hash(stored).to_le_bytes());
-        self.data.extend_from_slice(stored);
+        put_stored(self.head, self.data, self.compressor.compress(codec, raw)?, raw.len());
         Ok(())
     }
 
-    /// Numbers and codes, which gain from one codec only.
+    /// Adds a byte for each row.
+    pub(super) fn put_codes(&mut self, raw: &[u8]) -> Result<(), WriteError> {
+        if raw.len() <= INLINE_MAX || self.codec == Codec::None {
+            return self.put(raw, Codec::None);
+        }
+        put_stored(self.head, self.data, self.compressor.compress_codes(raw)?, raw.len());
+        Ok(())
+    }
+
+    /// Adds numbers, which gain from one codec only.
     pub(super) fn put_numbers(&mut self, raw: &[u8]) -> Result<(), WriteError> {
         self.put(raw, self.codec.for_numbers())
     }
 }
 
-/// Where a payload is.
+fn put_stored(head: &mut Vec<u8>, data: &mut Vec<u8>, (tag, stored): (u8, &[u8]), raw_len: usize) {
+    head.push(STORED + tag);
+    varint::put_u64(head, raw_len as u64);
+    varint::put_u64(head, stored.len() as u64);
+    head.extend_from_slice(&crc32fast::hash(stored).to_le_bytes());
+    data.extend_from_slice(stored);
+}
+
+/// The position of a payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Payload<'a> {
     Inline(&'a [u8]),

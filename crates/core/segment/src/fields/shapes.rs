@@ -79,7 +79,7 @@ impl<'a> Shape<'a> {
         let mut at = 0;
         for slot in self.slots {
             let before = text(slot.start, slot.end);
-            if !line[at..].starts_with(before) {
+            if !begins(&line[at..], &self.text[slot.start as usize..], before.len()) {
                 return None;
             }
             at += before.len();
@@ -88,6 +88,17 @@ impl<'a> Shape<'a> {
             at = end;
         }
         (line[at..] == *text(self.tail.0, self.tail.1)).then_some(())
+    }
+}
+
+/// True when `line` begins with the first `len` bytes of `text`. Short ones are compared as one number.
+#[inline(always)]
+fn begins(line: &[u8], text: &[u8], len: usize) -> bool {
+    match (line.first_chunk(), text.first_chunk()) {
+        (Some(line), Some(text)) if len <= 16 => {
+            (u128::from_le_bytes(*line) ^ u128::from_le_bytes(*text)).trailing_zeros() as usize >= len * 8
+        }
+        _ => line.starts_with(&text[..len]),
     }
 }
 

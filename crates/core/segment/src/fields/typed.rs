@@ -50,7 +50,9 @@ pub(super) fn identifier_kind(text: &[u8]) -> Option<u8> {
         return Some(UUID);
     }
     let bytes = text.len() / 2;
-    let is_hex = text.len().is_multiple_of(2) && text.iter().all(|&byte| ids::is_digit(byte));
+    // Without table and early exit, so that the loop is vectorised.
+    let is_digit = |byte: u8| (byte.wrapping_sub(b'0') < 10) | (byte.wrapping_sub(b'a') < 6);
+    let is_hex = text.len().is_multiple_of(2) && text.iter().fold(true, |all, &byte| all & is_digit(byte));
     if is_hex && bytes >= HEX_BYTES_MIN { u8::try_from(bytes).ok() } else { None }
 }
 

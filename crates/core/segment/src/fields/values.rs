@@ -4,7 +4,8 @@ use bytes::Bytes;
 use skald_model::varint::unzigzag;
 
 use super::{
-    instant::{Clock, decimal},
+    decimal::{decimal, decimal_len},
+    instant::Clock,
     payload::Text,
 };
 use crate::{apart::ids, joined::Joined};
@@ -68,11 +69,9 @@ impl Column {
     /// The length of value `at`; `None` where the head gives the length of all values.
     #[inline(always)]
     pub(super) fn len(&self, at: usize) -> Option<usize> {
-        let digits = |number: u64| number.checked_ilog10().unwrap_or(0) as usize + 1;
         match self {
             Self::Dictionary { texts, codes } => Some(texts.get(usize::from(*codes.get(at)?))?.len()),
-            Self::Numbers { fraction: 0, numbers } => Some(digits(*numbers.get(at)?)),
-            Self::Numbers { fraction, numbers } => Some(digits(*numbers.get(at)?).max(usize::from(*fraction) + 1) + 1),
+            Self::Numbers { fraction, numbers } => Some(decimal_len(*numbers.get(at)?, *fraction)),
             Self::Addresses(addresses) => {
                 let parts = (*addresses.get(at)? as u32).to_be_bytes();
                 Some(7 + parts.iter().map(|&part| usize::from(part > 9) + usize::from(part > 99)).sum::<usize>())
@@ -125,13 +124,15 @@ fn address(address: u64, out: &mut Joined) -> Option<()> {
         }
         numbers
     };
-    let (mut text, mut len) = ([0; 48], 0);
-    for shift in [24, 16, 8, 0] {
-        let (number, digits) = NUMBERS[(address >> shift & 0xff) as usize];
-        text[len..len + 4].copy_from_slice(&number);
-        len += usize::from(digits);
-    }
-    out.put(&text, 0, len - 1)
+    out.put_with(|room| {
+        let (text, mut len) = (room.first_chunk_mut::<16>()?, 0);
+        for shift in [24, 16, 8, 0] {
+            let (number, digits) = NUMBERS[(address >> shift & 0xff) as usize];
+            text[len..len + 4].copy_from_slice(&number);
+            len += usize::from(digits);
+        }
+        Some(len - 1)
+    })
 }
 
 /// Instant `at` of a column, in a row with this timestamp.

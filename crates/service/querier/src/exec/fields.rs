@@ -16,6 +16,10 @@ use crate::{
     source::{Chain, Content, FetchedPage, Piece},
 };
 
+/// Reading a few fields of a page costs about this many times less than parsing its lines. Tasks count that when they decide
+/// whether to be divided along time, which makes every part read the same pages again.
+pub(super) const COLUMNS_GAIN: u64 = 32;
+
 /// True when no row of a page is expired or deleted. Other pages are read as lines.
 pub(super) fn is_all_visible(page: &PageRead, visible: &Visible) -> bool {
     visible.shows_all(page.span.0, page.span.1.saturating_add(1))

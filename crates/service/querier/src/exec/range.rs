@@ -63,7 +63,7 @@ pub(super) async fn read(
         move |turn: &Turn| section::select(sections, &selecting.need.selector.matchers, &selecting.streams, turn);
     let sections = Arc::new(on_thread(&a.workers, select).await?);
     if task.bytes_max > 0
-        && let Some(shards) = shards::divide(a, &scan, &sections, task.bytes_max).await?
+        && let Some(shards) = shards::divide(a, &scan, &sections, task).await?
         && (task.divisible || shards.len() > 1)
     {
         let streams = shards.iter().map(Into::into).collect();

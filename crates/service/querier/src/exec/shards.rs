@@ -11,9 +11,12 @@ use skald_model::{Labels, StreamRange, TimeSet};
 use skald_retention::Visible;
 use skald_segment::{Columns, Level, PageRead};
 use skald_server::Turn;
+use skald_wire::pb;
 
 use super::{
-    Attempt, on_thread,
+    Attempt,
+    fields::COLUMNS_GAIN,
+    on_thread,
     scan::Scan,
     streams::{Size, share},
 };
@@ -31,13 +34,15 @@ const ROW_BYTES: u64 = 16;
 const SHARDS_MAX: u64 = 256;
 
 /// The shards in which the streams of `scan` are to be read, a single one where they cannot be divided; `None` where
-/// at most `bytes_max` bytes have to be read.
+/// at most the `bytes_max` of the task have to be read.
 pub(super) async fn divide(
     a: &Attempt,
     scan: &Arc<Scan>,
     sections: &Arc<Vec<Selected>>,
-    bytes_max: u64,
+    task: &pb::MetricTask,
 ) -> Result<Option<Vec<StreamRange>>, Failure> {
+    let bytes_max = task.bytes_max;
+    let gain = if task.divisible && scan.fields.is_some() && scan.need.needs_lines { COLUMNS_GAIN } else { 1 };
     let (attempt, scanned, all) = (a.clone(), scan.clone(), sections.clone());
     let measure = move |turn: &Turn| {
         let visible = attempt.visible()?;
@@ -52,7 +57,7 @@ pub(super) async fn divide(
         Ok((total > bytes_max).then_some(measured))
     };
     let Some(sizes) = on_thread(&a.workers, measure).await? else { return Ok(None) };
-    let passing = passing(a, scan, sections).await?;
+    let passing = passing(a, scan, sections, gain).await?;
     let divide = move |_: &Turn| {
         let mut weights: BTreeMap<Labels, u64> = BTreeMap::new();
         for (sizes, (passing, all)) in sizes.into_iter().zip(passing) {
@@ -89,12 +94,13 @@ fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> Vec<(Label
     size.collect()
 }
 
-/// Of each section the stored bytes of pages that text filters let pass, and of all its pages that count.
-async fn passing(a: &Attempt, scan: &Scan, sections: &[Selected]) -> Result<Vec<(u64, u64)>, Failure> {
+/// Of each section the stored bytes of pages that text filters let pass, and of all its pages that count. Pages of
+/// columns that pass count `gain` times less.
+async fn passing(a: &Attempt, scan: &Scan, sections: &[Selected], gain: u64) -> Result<Vec<(u64, u64)>, Failure> {
     let times = TimeSet::union([(scan.need.from, scan.need.to)]);
     let parts = sections.iter();
     let parts = parts.map(|s| Part { section: &s.section, wanted: s.wanted.clone(), times: times.clone() });
     let passing = prune::passing(a, &scan.needles, parts.collect(), &Columns::ALL).await?;
-    let bytes = |pages: &[PageRead]| pages.iter().map(PageRead::bytes).sum::<u64>();
-    Ok(passing.iter().map(|left| (bytes(&left.pages), left.planned_bytes)).collect())
+    let cost = |page: &PageRead| page.bytes() / if page.has_columns() { gain } else { 1 };
+    Ok(passing.iter().map(|left| (left.pages.iter().map(cost).sum(), left.planned_bytes)).collect())
 }

@@ -59,7 +59,14 @@ struct Buckets<B> {
 }
 
 impl<B: Bucket> Buckets<B> {
+    #[inline]
     fn at(&mut self, id: usize) -> &mut B {
+        let at = id.wrapping_sub(self.base);
+        if at < self.list.len() { &mut self.list[at] } else { self.extend_to(id) }
+    }
+
+    #[cold]
+    fn extend_to(&mut self, id: usize) -> &mut B {
         if self.list.is_empty() {
             self.base = id;
         }

@@ -81,3 +81,13 @@ impl CompareOp {
         }
     }
 }
+
+impl LabelFilter {
+    /// True when a part of it is an `ip(…)`.
+    pub(crate) fn tests_addresses(&self) -> bool {
+        match self {
+            Self::And(filters) | Self::Or(filters) => filters.iter().any(Self::tests_addresses),
+            other => matches!(other, Self::Ip { .. }),
+        }
+    }
+}

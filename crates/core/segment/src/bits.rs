@@ -1,0 +1,69 @@
+//! Blocks of numbers that stand side by side with the same number of bits, the lowest bit first.
+
+/// Numbers that share a width.
+pub(crate) const BLOCK: usize = 128;
+
+/// The bits of a block, and enough bytes behind them to read whole words wherever a number begins.
+const PADDED: usize = BLOCK * 8 + 16;
+
+/// Appends numbers of at most `width` bits, and zero bits up to a whole byte.
+#[inline]
+pub(crate) fn pack(out: &mut Vec<u8>, width: u32, numbers: impl Iterator<Item = u64>) {
+    let (mut word, mut filled) = (0u64, 0);
+    for number in numbers {
+        word |= number << filled;
+        filled += width;
+        if filled >= 64 {
+            out.extend_from_slice(&word.to_le_bytes());
+            filled -= 64;
+            word = number.checked_shr(width - filled).unwrap_or(0);
+        }
+    }
+    out.extend_from_slice(&word.to_le_bytes()[..filled.div_ceil(8) as usize]);
+}
+
+/// The memory in which blocks are unpacked.
+pub(crate) struct Unpacker {
+    padded: [u8; PADDED],
+    numbers: [u64; BLOCK],
+}
+
+impl Unpacker {
+    pub(crate) fn new() -> Self {
+        Self { padded: [0; PADDED], numbers: [0; BLOCK] }
+    }
+
+    /// The `count` numbers of a block, of `width` bits each (at most 64).
+    pub(crate) fn unpack(&mut self, bytes: &[u8], width: usize, count: usize) -> &mut [u64] {
+        self.padded[..bytes.len()].copy_from_slice(bytes);
+        macro_rules! by_width {
+            ($($width:literal)*) => {
+                match width {
+                    $($width => self.unpack_narrow::<$width>(),)*
+                    _ => self.unpack_wide(width),
+                }
+            };
+        }
+        by_width!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31 32 33 34 35 36);
+        &mut self.numbers[..count]
+    }
+
+    /// Eight numbers fill whole bytes, so with a constant width every offset and shift among them is a constant.
+    #[inline(never)]
+    fn unpack_narrow<const WIDTH: usize>(&mut self) {
+        for (group, numbers) in self.numbers.as_chunks_mut::<8>().0.iter_mut().enumerate() {
+            let bytes = &self.padded[group * WIDTH..][..WIDTH + 8];
+            for (at, number) in numbers.iter_mut().enumerate() {
+                let word = bytes[at * WIDTH / 8..].first_chunk().map_or(0, |word| u64::from_le_bytes(*word));
+                *number = word >> (at * WIDTH % 8) & ((1 << WIDTH) - 1);
+            }
+        }
+    }
+
+    fn unpack_wide(&mut self, width: usize) {
+        for (at, number) in self.numbers.iter_mut().enumerate() {
+            let words = self.padded[at * width / 8..].first_chunk().map_or(0, |words| u128::from_le_bytes(*words));
+            *number = (words >> (at * width % 8)) as u64 & u64::MAX >> (64 - width);
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! The dictionary of a column as it is written.
+
+use super::column::{DICTIONARY_VALUES_MAX, INDEXED_BYTES_MAX};
+use crate::column::Distinct;
+
+/// Distinct values, a code for each value, and about how many bytes that takes.
+pub(super) struct Dictionary<'a> {
+    pub(super) distinct: Vec<&'a [u8]>,
+    pub(super) codes: Vec<u8>,
+    pub(super) size: usize,
+}
+
+impl<'a> Dictionary<'a> {
+    /// `None` where there are many distinct values.
+    pub(super) fn of(texts: &[&'a [u8]]) -> Option<Self> {
+        let (mut distinct, mut counts) = (Distinct::new(), [0u32; DICTIONARY_VALUES_MAX]);
+        let mut codes = Vec::with_capacity(texts.len());
+        for text in texts {
+            let code = distinct.code(text)?;
+            counts[usize::from(code)] += 1;
+            codes.push(code);
+        }
+        let distinct = distinct.values;
+        let rows = codes.len();
+        let texts: usize = distinct.iter().map(|text| text.len() + 1).sum();
+        if distinct.len() * 2 >= rows.max(8) || texts > INDEXED_BYTES_MAX {
+            return None;
+        }
+        // The size of the codes with an ideal codec; ours needs at least a bit or so for each.
+        let bits = |&count: &u32| -f64::from(count) * (f64::from(count) / rows as f64).log2();
+        let entropy: f64 = counts[..distinct.len()].iter().map(bits).sum();
+        let size = (entropy as usize / 8).max(rows / 10) + texts / 2;
+        Some(Self { distinct, codes, size })
+    }
+}

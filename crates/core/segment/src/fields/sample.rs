@@ -1,0 +1,58 @@
+//! A look at a few lines that tells pages of prose from structured ones, before any work is spent on columns. Prose in
+//! columns is a little smaller at best, but takes two to four times as long to write and to search.
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{
+    parse::{Kind, parse},
+    shapes::write_shape,
+};
+
+/// Lines that are looked at, from all over the page.
+const LINES: usize = 48;
+/// Shapes of plain text that count as structured: the most frequent ones.
+const TEXT_SHAPES: usize = 3;
+
+/// The kind of most lines of a page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Sampled {
+    /// JSON or `logfmt`.
+    Keyed,
+    /// Text in a fixed format, with the hash of its most frequent shape.
+    Formatted(u64),
+    Prose,
+}
+
+/// Samples a page of `rows` lines.
+pub(super) fn sample<'l>(rows: usize, line: impl Fn(usize) -> &'l [u8]) -> Sampled {
+    let lines = rows.min(LINES);
+    let (mut found, mut written, mut hashes) = (Vec::new(), Vec::new(), Vec::new());
+    for line in (0..lines).map(|at| line(at * rows / lines)) {
+        if parse(line, &mut found) == Kind::Text {
+            write_shape(Kind::Text, line, &found, &mut written);
+            hashes.push(xxh3_64(&written));
+        }
+    }
+    hashes.sort_unstable();
+    let mut shapes: Vec<&[u64]> = hashes.chunk_by(u64::eq).collect();
+    shapes.sort_by_key(|lines| std::cmp::Reverse(lines.len()));
+    let others: usize = shapes.iter().skip(TEXT_SHAPES).map(|lines| lines.len()).sum();
+    match shapes.first() {
+        _ if others * 16 > lines => Sampled::Prose,
+        Some(most) if hashes.len() * 2 > lines => Sampled::Formatted(most[0]),
+        _ => Sampled::Keyed,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_of_many_shapes_is_prose() {
+        let of = |lines: &[&str]| sample(1009, |row| lines[row % lines.len()].as_bytes());
+        assert_eq!(of(&["a=1 b=2", "{\"a\":1}", "b=1 c=2", "took 5"]), Sampled::Keyed);
+        assert!(matches!(of(&["took 5", "took 77", "[1] \"x\"", "a=1 b=2"]), Sampled::Formatted(_)));
+        assert_eq!(of(&["took 5", "moved 5", "lost 5", "found 5", "gone"]), Sampled::Prose);
+    }
+}
