@@ -46,6 +46,8 @@ pub struct Matcher {
 enum Test {
     /// Equal to the matcher's value.
     Equal,
+    /// At least so many bytes: `.*` and `.+`, which most dashboards use and every service would compile.
+    AnyText(usize),
     OneOf(TextSet),
     Regex(Arc<Regex>),
 }
@@ -58,6 +60,7 @@ impl Matcher {
     pub fn new(name: &str, op: MatchOp, value: &str) -> Result<Self, String> {
         let test = match op {
             MatchOp::Eq | MatchOp::Ne => Test::Equal,
+            MatchOp::Re | MatchOp::NotRe if matches!(value, ".*" | ".+") => Test::AnyText(usize::from(value == ".+")),
             MatchOp::Re | MatchOp::NotRe => match TextSet::of(value) {
                 Some(texts) => Test::OneOf(texts),
                 // `.` matches newlines in matchers.
@@ -86,6 +89,7 @@ impl Matcher {
     pub fn matches_value(&self, value: &str) -> bool {
         let found = match &self.test {
             Test::Equal => *self.value == *value,
+            Test::AnyText(least) => value.len() >= *least,
             Test::OneOf(texts) => texts.contains(value.as_bytes()),
             Test::Regex(regex) => regex.find(value).is_some(),
         };

@@ -116,11 +116,9 @@ impl FieldPlan {
         if self.unwrapped.as_ref().is_some_and(|(label, _)| label == name) {
             return Some(Role::Sampled);
         }
-        // So do fields with the names of errors.
-        self.all_but
-            .as_ref()
-            .filter(|removed| !removed.contains(name) || name.starts_with("__error"))
-            .map(|_| Role::Compared)
+        // So do fields with the name of an error, or of metadata that was renamed itself.
+        let may_be_renamed = name.starts_with("__error") || name.ends_with(EXTRACTED_SUFFIX);
+        self.all_but.as_ref().filter(|removed| !removed.contains(name) || may_be_renamed).map(|_| Role::Compared)
     }
 
     /// The names whose role changes when a stream or its metadata has them.

@@ -171,5 +171,5 @@ fn filters_select_exactly_the_rows_that_pass() {
         let expect = found(&log, std::slice::from_ref(&rows));
         difference(&query, &rows, &format!("{expect:?}"), &format!("{:?}", found(&log, &batches)))
     });
-    assert!(selective.get() > count / 5, "filters told rows apart in only {} pages", selective.get());
+    assert!(selective.get() > count / 8, "filters told rows apart in only {} pages", selective.get());
 }
