@@ -17,7 +17,7 @@ impl Run {
         let count = |prefix: &str| objects.iter().filter(|(key, _)| key.starts_with(prefix)).count();
         let segments = || objects.iter().filter(|(key, _)| live.contains(key.as_str()));
         let bytes: u64 = segments().map(|(_, size)| size).sum();
-        at_most("bytes stored for each byte of lines", bytes as f64 / self.bytes as f64, 0.21);
+        at_most("bytes stored for each byte of lines", bytes as f64 / self.bytes as f64, 0.15);
         let shares = shares(segments().filter_map(|(key, _)| self.store.handle.object(BUCKET, key)))?;
         for (column, bytes) in &shares {
             println!("  {column:<48} {:>10.4}", *bytes as f64 / self.bytes as f64);

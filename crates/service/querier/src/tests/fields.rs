@@ -1,8 +1,11 @@
 //! Queries that look at fields: lines in memory, as text and as columns give the same answer.
 
+use skald_wire::pb;
+
 use super::{
     counting::{MINUTE, ask},
     fakes::{Place, Row, WINDOW, World, row},
+    journey, lines, log_task,
 };
 
 /// Lines with fields, and some that are nearly like them.
@@ -31,16 +34,21 @@ fn line(i: usize) -> (&'static str, String) {
     }
 }
 
-fn rows(place: Place) -> Vec<(Row, Vec<Place>)> {
+fn rows(place: impl Fn(usize) -> Vec<Place>) -> Vec<(Row, Vec<Place>)> {
     let one = |i: usize| {
         let (app, line) = line(i);
         let time = WINDOW + MINUTE + i as i64 * 4_321_234_567;
         Row { note: ["", "", "x"][i % 3 * (i / 3 % 2)].into(), ..row(app, time, i as u64, &line) }
     };
-    (0..2_400).map(|i| (one(i), vec![place])).collect()
+    (0..2_400).map(|i| (one(i), place(i))).collect()
 }
 
-const QUERIES: [&str; 18] = [
+const QUERIES: [&str; 23] = [
+    "sum by (detected_level) (count_over_time({app=~\".+\"} |= \"level=e\" or \":404\" [RANGE]))",
+    "sum without (msg, took) (bytes_rate({app=\"b\"} != \"warn\" | logfmt [RANGE]))",
+    "sum by (l) (count_over_time({app=\"b\"} | pattern \"level=<l> <_>\" [RANGE]))",
+    "sum by (level, status) (count_over_time({app=\"c\"} | json | logfmt | drop __error__, __error_details__ [RANGE]))",
+    "sum by (level) (bytes_over_time({app=\"b\"} | logfmt [RANGE])) / on () group_left sum(count_over_time({app=\"b\"} | logfmt [RANGE]))",
     "sum by (status) (count_over_time({app=\"a\"} | json | status >= 400 | __error__=\"\" [RANGE]))",
     "sum by (path, app) (rate({app=~\".+\"} | json | __error__=\"\" [RANGE]))",
     "sum by (path) (count_over_time({app=\"a\"} | json | drop __error__, __error_details__ [RANGE]))",
@@ -61,10 +69,16 @@ const QUERIES: [&str; 18] = [
     "sum by (level) (count_over_time({app=\"b\"} | logfmt | took > 1s | __error__=\"\" [RANGE])) / sum by (level) (count_over_time({app=\"b\"} | logfmt [RANGE]))",
 ];
 
+/// The same rows in memory; and as text, as columns, and with copies in all of these.
+async fn worlds() -> (World, [World; 3]) {
+    let only = async |place: Place| World::new(&rows(|_| vec![place])).await;
+    let mixed = World::new(&rows(|i| if i < 2_000 { vec![Place::Folded] } else { journey(i) })).await;
+    (only(Place::Memory(0)).await, [only(Place::Flushed(0)).await, only(Place::Folded).await, mixed])
+}
+
 #[tokio::test]
 async fn columns_text_and_memory_give_the_same_answer() {
-    let in_memory = World::new(&rows(Place::Memory(0))).await;
-    let others = [World::new(&rows(Place::Flushed(0))).await, World::new(&rows(Place::Folded)).await];
+    let (in_memory, others) = worlds().await;
     let end = WINDOW + 175 * MINUTE;
     for query in QUERIES {
         for range in ["3h", "7m", "90s"] {
@@ -76,5 +90,35 @@ async fn columns_text_and_memory_give_the_same_answer() {
                 }
             }
         }
+    }
+}
+
+#[tokio::test]
+async fn log_queries_find_the_same_lines_before_and_after_a_delete_request() {
+    let (in_memory, others) = worlds().await;
+    let stages = [
+        "",
+        r#"|= "level=error""#,
+        r#"|~ "took=.5" != "warn""#,
+        r#"| json | status >= 404 | detected_level="info" | line_format "{{.path}}""#,
+        r#"| json | path = ip("10.0.0.1")"#,
+        r#"| pattern "level=<l> <_>" | l=~"w.*""#,
+    ];
+    for is_deleted in [false, true] {
+        for world in others.iter().chain([&in_memory]).filter(|_| is_deleted) {
+            world.delete(r#"{app=~".+"} |= "3""#, WINDOW, WINDOW + 60 * MINUTE);
+        }
+        for stages in stages {
+            for (backward, limit) in [(true, 1), (true, 150), (false, 40), (false, 20_000)] {
+                let task = pb::LogTask { query: format!(r#"{{app=~".+"}} {stages}"#), ..log_task(backward, limit) };
+                let expect = lines(&in_memory, task.clone()).await;
+                assert!(!expect.is_empty(), "{stages}");
+                for world in &others {
+                    assert!(lines(world, task.clone()).await == expect, "{task:?}, deleted: {is_deleted}");
+                }
+            }
+        }
+        let (query, end) = (QUERIES[0].replace("RANGE", "3h"), WINDOW + 175 * MINUTE);
+        assert_eq!(ask(&others[1], &query, (end, end, 0)).await.0, ask(&in_memory, &query, (end, end, 0)).await.0);
     }
 }
