@@ -23,7 +23,7 @@ impl Run {
             println!("  {column:<48} {:>10.4}", *bytes as f64 / self.bytes as f64);
         }
         let filters = shares.iter().filter(|(column, _)| column.starts_with("text filter")).map(|(_, bytes)| bytes);
-        at_most("text filters, of stored bytes", filters.sum::<u64>() as f64 / bytes as f64, 0.06);
+        at_most("text filters, of lines", filters.sum::<u64>() as f64 / self.bytes as f64, 0.0126);
         at_most("segment objects per GB", live.len() as f64 / self.gigabytes(), 20.0);
         let (merged, folded) = (count("seg/") - live.len(), count("log/"));
         // Readers with an older view may still want them.

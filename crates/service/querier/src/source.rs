@@ -325,7 +325,7 @@ pub(crate) fn next_fetch(together: &mut Vec<PageRead>, pages: &mut VecDeque<Page
     let weight = |page: &PageRead| page.bytes().max(page.planned_bytes() / GAPS_FACTOR);
     let mut bytes: u64 = together.iter().map(weight).sum();
     while let Some(page) = pages.pop_front_if(|page| bytes + weight(page) <= FETCH_BYTES) {
-        bytes += weight(page);
+        bytes += weight(&page);
         together.push(page);
     }
 }
