@@ -10,7 +10,7 @@ use crate::{
     error::of_output,
     labels::path_segment,
     output::Mode,
-    query::nanos_param,
+    query::{nanos_param, say_beside},
     session::Session,
     table::{self, Align, Cell},
 };
@@ -33,6 +33,7 @@ struct Field {
 struct Detected {
     fields: Option<Vec<Field>>,
     values: Option<Vec<String>>,
+    warnings: Vec<String>,
 }
 
 /// Runs `detected-fields`.
@@ -53,6 +54,7 @@ pub(crate) async fn run(session: &Session, args: &DetectedFieldsArgs) -> anyhow:
         None => "loki/api/v1/detected_fields".to_owned(),
     };
     let found: Detected = session.client.get(&path, params).await?;
+    say_beside(session, &found.warnings, None);
     let mut fields = found.fields.unwrap_or_default();
     fields.sort_by(|a, b| a.label.cmp(&b.label));
     let mut values = found.values.unwrap_or_default();

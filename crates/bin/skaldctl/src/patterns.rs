@@ -14,7 +14,7 @@ use crate::{
     response::Envelope,
     session::Session,
     table::{self, Align, Cell},
-    time::seconds,
+    time::{Range, seconds},
 };
 
 /// A pattern, with the keys of the API.
@@ -26,11 +26,33 @@ struct Pattern {
     /// Seconds since the epoch, and lines from there to the next step.
     #[serde(default)]
     samples: Vec<(i64, u64)>,
+    /// Its lines in the range before, where that is compared.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    before: Option<u64>,
+}
+
+/// The answer to an instant query.
+#[derive(Debug, Default, Deserialize)]
+struct Vector {
+    result: Vec<Sample>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Sample {
+    value: (f64, String),
 }
 
 impl Pattern {
     fn lines(&self) -> u64 {
         self.samples.iter().map(|(_, lines)| lines).sum()
+    }
+
+    fn change(&self, before: u64) -> String {
+        match (before, self.lines()) {
+            (0, _) => "new".to_owned(),
+            (_, 0) => "gone".to_owned(),
+            (_, lines) => format!("{:+.0}%", (lines as f64 / before as f64 - 1.0) * 100.0),
+        }
     }
 }
 
@@ -40,18 +62,33 @@ impl Pattern {
 /// When the server cannot be asked, refuses, or the output takes no more.
 pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
-    let mut params =
-        vec![("query", args.query.clone()), ("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
-    params.extend(args.step.map(|step| ("step", seconds(step))));
-    let answer: Envelope<Vec<Pattern>> = session.client.get("loki/api/v1/patterns", params).await?;
-    say_beside(session, &answer.warnings, None);
-    let mut patterns = answer.data;
-    patterns.sort_by_key(|pattern| std::cmp::Reverse(pattern.lines()));
-    if args.limit > 0 {
-        patterns.truncate(args.limit);
+    let mut patterns = ask(session, args, &range).await?;
+    let limit = if args.limit == 0 { usize::MAX } else { args.limit };
+    let hidden = patterns.split_off(limit.min(patterns.len()));
+    if args.compare {
+        let before =
+            Range { start: range.start.saturating_sub_unsigned(range.end.abs_diff(range.start)), end: range.start };
+        let mut earlier = ask(session, args, &before).await?;
+        // The same lines can have patterns of different texts in two ranges, so only a count proves that there are none.
+        for pattern in &mut patterns {
+            pattern.before = Some(match earlier.iter().find(|old| old.pattern == pattern.pattern) {
+                Some(old) => old.lines(),
+                None => count(session, &args.query, Some(pattern), &before).await?,
+            });
+        }
+        earlier.retain(|old| patterns.iter().chain(&hidden).all(|pattern| pattern.pattern != old.pattern));
+        for old in earlier.into_iter().take(limit) {
+            if count(session, &args.query, Some(&old), &range).await? == 0 {
+                patterns.push(Pattern { before: Some(old.lines()), samples: Vec::new(), ..old });
+            }
+        }
     }
     let text = match session.mode {
-        Mode::Default => in_columns(&patterns, session.palette.heading()),
+        Mode::Default => {
+            // A line can have several patterns, so their sum is not the number of lines.
+            let total = count(session, &args.query, None, &range).await?;
+            in_columns(&patterns, total, args.compare, session.palette.heading())
+        }
         Mode::Raw => patterns.iter().map(|pattern| format!("{}\n", quote(&pattern.pattern))).collect(),
         Mode::Jsonl => {
             let lines = patterns.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
@@ -62,11 +99,47 @@ pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Resul
     Ok(())
 }
 
-fn in_columns(patterns: &[Pattern], heading: Style) -> String {
+/// The patterns of a range, those of most lines first.
+async fn ask(session: &Session, args: &PatternsArgs, range: &Range) -> anyhow::Result<Vec<Pattern>> {
+    let mut params =
+        vec![("query", args.query.clone()), ("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
+    params.extend(args.step.map(|step| ("step", seconds(step))));
+    let mut answer: Envelope<Vec<Pattern>> = session.client.get("loki/api/v1/patterns", params).await?;
+    say_beside(session, &answer.warnings, None);
+    answer.data.sort_by_key(|pattern| std::cmp::Reverse(pattern.lines()));
+    Ok(answer.data)
+}
+
+/// The number of lines of `query` in a range, or of those that `pattern` finds.
+async fn count(session: &Session, query: &str, pattern: Option<&Pattern>, range: &Range) -> anyhow::Result<u64> {
+    let mut stages = pattern.map_or_else(String::new, |pattern| format!("|> {} ", quote(&pattern.pattern)));
+    // Lines in which a stage fails count as well. A bare selector stays one, which the index answers.
+    if !query.trim_end().ends_with('}') {
+        stages.push_str("| drop __error__, __error_details__ ");
+    }
+    let millis = range.end.abs_diff(range.start).div_ceil(1_000_000);
+    // The line break ends a comment in the query.
+    let query = format!("sum(count_over_time({query}\n{stages}[{millis}ms]))");
+    let params = vec![("query", query), ("time", nanos_param(range.end - 1))];
+    let answer: Envelope<Vector> = session.client.get("loki/api/v1/query", params).await?;
+    Ok(answer.data.result.first().map_or(Ok(0.0), |sample| sample.value.1.parse::<f64>())? as u64)
+}
+
+/// A table in which shares are those of `total` lines.
+fn in_columns(patterns: &[Pattern], total: u64, compares: bool, heading: Style) -> String {
     let row = |pattern: &Pattern| -> Vec<Cell> {
-        let cells = [pattern.lines().to_string(), pattern.level.clone(), quote(&pattern.pattern)];
+        let share = 100.0 * pattern.lines() as f64 / total.max(1) as f64;
+        let mut cells = vec![pattern.lines().to_string(), format!("{share:.1}%")];
+        if let Some(before) = pattern.before {
+            cells.extend([before.to_string(), pattern.change(before)]);
+        }
+        cells.extend([pattern.level.clone(), quote(&pattern.pattern)]);
         cells.into_iter().map(|cell| (cell, Style::new())).collect()
     };
-    let heads = [("Lines", Align::Right), ("Level", Align::Left), ("Pattern", Align::Left)];
+    let mut heads = vec![("Lines", Align::Right), ("Share", Align::Right)];
+    if compares {
+        heads.extend([("Before", Align::Right), ("Change", Align::Right)]);
+    }
+    heads.extend([("Level", Align::Left), ("Pattern", Align::Left)]);
     table::render(&heads, &patterns.iter().map(row).collect::<Vec<_>>(), heading)
 }

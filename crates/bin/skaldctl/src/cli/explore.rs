@@ -58,7 +58,7 @@ pub(crate) struct DetectedFieldsArgs {
     /// How many fields or values to list at most
     #[arg(long, value_name = "N", default_value_t = 1000)]
     pub(crate) limit: u64,
-    /// How many lines to look at, the newest ones
+    /// How many of the newest lines are looked at in any case, however large the range
     #[arg(long, value_name = "N", default_value_t = 1000)]
     pub(crate) line_limit: u64,
     #[command(flatten)]
@@ -72,6 +72,9 @@ pub(crate) struct PatternsArgs {
     /// How many patterns to show at most, those of most lines; 0 for all
     #[arg(long, value_name = "N", default_value_t = 30)]
     pub(crate) limit: usize,
+    /// Compare with the range of the same length before: which patterns are new, which are gone
+    #[arg(long)]
+    pub(crate) compare: bool,
     /// Distance of the points in time for which jsonl has counts
     #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
     pub(crate) step: Option<Duration>,

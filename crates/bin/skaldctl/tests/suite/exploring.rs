@@ -3,6 +3,8 @@
 use crate::support::Server;
 
 const RANGE: [&str; 4] = ["--from", "1700000000", "--to", "1700000010"];
+/// The answer to the count of all lines, which `patterns` asks for last.
+const TOTAL: &str = r#"{"data":{"result":[{"value":[1,"15"]}]}}"#;
 
 #[tokio::test]
 async fn answers_are_shown_in_each_mode() {
@@ -65,7 +67,7 @@ async fn answers_are_shown_in_each_mode() {
         (
             &["patterns", "{}", "--step", "5s"],
             patterns,
-            "Lines  Level  Pattern\n   12         \"say \\\"<_>\\\"\"\n    3  info   \"job <_>\\n\"\n",
+            "Lines  Share  Level  Pattern\n   12  80.0%         \"say \\\"<_>\\\"\"\n    3  20.0%  info   \"job <_>\\n\"\n",
             "warning: of a sample\n",
             "&step=5",
         ),
@@ -78,7 +80,7 @@ async fn answers_are_shown_in_each_mode() {
         ),
     ];
     for (args, answer, stdout, stderr, uri) in cases {
-        let server = Server::start([(200, *answer)]).await;
+        let server = Server::start([(200, *answer), (200, TOTAL)]).await;
         let run = server.run(&[args, &RANGE[..]].concat(), b"").await;
         assert_eq!((run.code, &*run.stdout, &*run.stderr), (Some(0), *stdout, *stderr), "{args:?}");
         assert!(server.seen()[0].uri.contains(uri), "{args:?}: {}", server.seen()[0].uri);
@@ -97,4 +99,27 @@ async fn queries_are_laid_out_by_the_server() {
         let run = server.run(args, input.as_bytes()).await;
         assert_eq!((run.code, &*run.stderr), (Some(1), "error: parse error at line 1, col 2\n"));
     }
+}
+
+#[tokio::test]
+async fn patterns_are_new_or_gone_only_where_their_filter_finds_nothing() {
+    let now = r#"{"data":[{"pattern":"ok","samples":[[1,6]]},{"pattern":"job <_>","samples":[[1,3]]},
+        {"pattern":"panic","samples":[[1,1]]}]}"#;
+    let before = r#"{"data":[{"pattern":"ok","samples":[[1,4]]},{"pattern":"job 7","samples":[[1,3]]},
+        {"pattern":"backup","samples":[[1,2]]}]}"#;
+    let (three, none) = (r#"{"data":{"result":[{"value":[1,"3"]}]}}"#, r#"{"data":{"result":[]}}"#);
+    let server = Server::start([now, before, three, none, three, none, TOTAL].map(|body| (200, body))).await;
+    let run = server.run(&[&["patterns", "{}", "--compare"], &RANGE[..]].concat(), b"").await;
+    let expect = [
+        r#"Lines  Share  Before  Change  Level  Pattern"#,
+        r#"    6  40.0%       4    +50%         "ok""#,
+        r#"    3  20.0%       3     +0%         "job <_>""#,
+        r#"    1   6.7%       0     new         "panic""#,
+        r#"    0   0.0%       2    gone         "backup""#,
+    ];
+    assert_eq!(run.stdout.lines().collect::<Vec<_>>(), expect, "{}", run.stderr);
+    let seen = server.seen();
+    assert!(seen[1].uri.ends_with("start=1699999990000000000&end=1700000000000000000"));
+    assert!(seen[3].uri.contains("panic") && seen[3].uri.ends_with("time=1699999999999999999"));
+    assert!(seen[5].uri.contains("backup") && seen[5].uri.ends_with("time=1700000009999999999"));
 }
