@@ -26,6 +26,7 @@ const PAGES: u64 = 2;
 const FIELDS: u64 = 3;
 const HISTOGRAM: u64 = 129;
 const FILTERS: u64 = 131;
+const VALUE_FILTERS: u64 = 132;
 /// Text filters with more word keys than are looked up today, and otherwise the same.
 const FILTERS_WITH_MORE_KEYS: u64 = 130;
 
@@ -59,7 +60,7 @@ impl SectionIndex {
         let fail = |fault: Fault, part: &str| fault.within(&entry.key, part, entry.index.start);
         let blocks = blocks(bytes).map_err(|fault| fail(fault, "index region"))?;
         let (mut streams, mut pages, mut fields, mut filters, mut histogram) = (None, None, None, None, None);
-        let mut damage = Vec::new();
+        let (mut damage, mut values) = (Vec::new(), None);
         for block in blocks {
             let raw = || block.content().map_err(|fault| fail(fault, "index block"));
             match block.tag {
@@ -67,10 +68,11 @@ impl SectionIndex {
                 // Without its text filters a section is slower to search, and whole in all else.
                 FILTERS | FILTERS_WITH_MORE_KEYS => {
                     match block.content().and_then(|content| FilterDirectory::decode(&content)) {
-                        Ok(directory) => filters = Some(Arc::new(directory)),
+                        Ok(directory) => filters = Some(directory),
                         Err(fault) => damage.push(fail(fault, "text filters")),
                     }
                 }
+                VALUE_FILTERS => values = Some(block),
                 STREAMS => {
                     streams = Some(streams::decode_streams(&raw()?).map_err(|fault| fail(fault, "streams table"))?)
                 }
@@ -85,6 +87,10 @@ impl SectionIndex {
         let (Some((streams, labels)), Some((keys, pages))) = (streams, pages) else {
             return Err(fail(Fault::Malformed("a table is missing"), "index region"));
         };
+        if let Some((filters, block)) = filters.as_mut().zip(values) {
+            let add = |content: Bytes| filters.decode_values(&content).ok_or(Fault::Malformed("tables"));
+            damage.extend(block.content().and_then(add).err().map(|fault| fail(fault, "filter of metadata values")));
+        }
         let mut keys_by_name: Vec<u32> = (0..keys.len() as u32).collect();
         keys_by_name.sort_unstable_by(|a, b| keys[*a as usize].cmp(&keys[*b as usize]));
         let index = Self {
@@ -96,7 +102,7 @@ impl SectionIndex {
             keys,
             keys_by_name,
             labels,
-            filters,
+            filters: filters.map(Arc::new),
             fields,
             histogram,
             index_offset: entry.index.start,
@@ -148,12 +154,16 @@ impl SectionIndex {
     /// Whether rows of `page` may have `value` for the metadata key `key`; false proves that none has.
     /// An empty value is that of rows without the key.
     pub fn may_hold(&self, page: &PageMeta, key: &str, value: &[u8]) -> bool {
-        let place = self.keys_by_name.binary_search_by(|number| (*self.keys[*number as usize]).cmp(key));
-        let Ok(place) = place else { return value.is_empty() };
-        let column = Column::Metadata(self.keys_by_name[place]);
+        let Some(column) = self.key_number(key).map(Column::Metadata) else { return value.is_empty() };
         let chunk = page.chunks.iter().find(|chunk| chunk.column == column);
         let Some(chunk) = chunk else { return value.is_empty() };
         value.is_empty() || chunk.range.is_none_or(|range| range.may_hold(value))
+    }
+
+    /// The number by which pages name a metadata key.
+    pub(crate) fn key_number(&self, key: &str) -> Option<u32> {
+        let place = self.keys_by_name.binary_search_by(|number| (*self.keys[*number as usize]).cmp(key));
+        Some(self.keys_by_name[place.ok()?])
     }
 
     /// What a reader of `page` needs to know of its fields; `None` where its lines are text.
@@ -324,6 +334,9 @@ pub(crate) fn encode_index(
     }
     if let Some(filters) = tables.filters {
         add(FILTERS, &|out| filters.encode(out));
+        if filters.value_bytes() > 0 {
+            add(VALUE_FILTERS, &|out| filters.encode_values(out));
+        }
     }
     if let Some(histogram) = tables.histogram {
         add(HISTOGRAM, &|out| out.extend_from_slice(histogram));

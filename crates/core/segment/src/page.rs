@@ -35,7 +35,7 @@ pub enum Column {
     Fields,
     /// The values of the section's metadata key with this number.
     Metadata(u32),
-    /// A column of a later version, which a reader of whole pages may skip.
+    /// A column without rows, or of a later version: a reader of whole pages skips it.
     Other(u32),
 }
 
@@ -47,6 +47,9 @@ pub(crate) const PAGE_PLAIN: u8 = 0;
 pub(crate) const PAGE_FIELDS: u8 = 1;
 
 impl Column {
+    /// The filter of the metadata values of a whole section, in its last page.
+    pub const VALUE_FILTER: Self = Self::Other(7);
+
     fn code(self) -> u64 {
         match self {
             Self::Timestamps => 0,
@@ -87,6 +90,7 @@ impl fmt::Display for Column {
             Self::Numbers => f.write_str("numbers"),
             Self::Fields => f.write_str("fields"),
             Self::Metadata(key) => write!(f, "metadata {key}"),
+            &Self::VALUE_FILTER => f.write_str("filter of metadata values"),
             Self::Other(code) => write!(f, "column {code}"),
         }
     }

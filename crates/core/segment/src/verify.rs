@@ -72,7 +72,7 @@ pub fn verify(object: &Bytes) -> Verification {
 /// Checks the checksums of a section's text filters.
 fn check_filters(object: &Bytes, entry: &SectionEntry, index: &SectionIndex, faults: &mut Vec<SegmentError>) {
     let Some(filters) = &index.filters else { return };
-    let base = entry.data.start + filters.offset;
+    let base = entry.data.start;
     for (part, range, crc) in filters.stripes() {
         let (start, end) = (base + range.start, base + range.end);
         if crc32fast::hash(&object[start as usize..end as usize]) != crc {

@@ -182,7 +182,8 @@ impl<W: Write> ObjectWriter<W> {
         let Some(section) = self.open.take().filter(|section| !section.streams.is_empty()) else {
             return Ok(());
         };
-        let OpenSection { key, level, run_id, sources, data_start, streams, pages, keys, shapes, heads, .. } = section;
+        let OpenSection { key, level, run_id, sources, data_start, streams, mut pages, keys, shapes, heads, .. } =
+            section;
         let filters = match &mut self.filters {
             Some(filters) => filters.finish(self.position - data_start, |stripe| {
                 self.out.write_all(stripe)?;
@@ -191,6 +192,9 @@ impl<W: Write> ObjectWriter<W> {
             })?,
             None => None,
         };
+        if let Some((page, filters)) = pages.last_mut().zip(filters.as_ref()) {
+            page.chunks.extend(filters.value_chunk());
+        }
         let histogram = match &mut self.cells {
             Some(cells) => {
                 let (codec, compressor) = (self.options.codec.for_numbers(), &mut self.compressor);

@@ -1,5 +1,5 @@
 //! What is read of sections: the pages with wanted streams and times, without those that hold no wanted row, as the
-//! ranges of their metadata values and their text filters show.
+//! ranges of their metadata values and their filters of lines and of metadata show.
 //!
 //! The pages of a damaged filter are read: answers never depend on filters.
 
@@ -141,8 +141,12 @@ impl Needles {
         let planned = read.pages.len();
         let planned_bytes = read.pages.iter().map(PageRead::bytes).sum();
         let condition = Arc::new(self.condition(index));
-        let pages = self.by_values(index, read.pages);
-        let filters = FilterPlan::new(index, &condition, &pages);
+        let (metadata, mut pages) = (self.metadata(index), read.pages);
+        pages.retain(|read| {
+            let page = &index.pages()[read.page as usize];
+            metadata.iter().all(|(key, value)| index.may_hold(page, key, value.as_bytes()))
+        });
+        let filters = FilterPlan::with_values(index, &condition, &metadata, &pages);
         let skipped = Skipped {
             by_time: read.skipped_by_time,
             by_labels: read.skipped_by_labels,
@@ -152,16 +156,11 @@ impl Needles {
         Planned { pages, condition, planned_bytes, skipped, filters }
     }
 
-    /// The pages whose statistics allow the metadata values that rows must have.
-    fn by_values(&self, index: &SectionIndex, mut pages: Vec<PageRead>) -> Vec<PageRead> {
-        for value in &self.values {
-            // Where streams have a label of that name, rows may have the value without metadata.
-            if !index.labels().names().iter().any(|name| **name == *value.name()) {
-                let page = |page: &PageRead| &index.pages()[page.page as usize];
-                pages.retain(|read| index.may_hold(page(read), value.name(), value.value().as_bytes()));
-            }
-        }
-        pages
+    /// The metadata keys and values that wanted rows of a section have.
+    fn metadata(&self, index: &SectionIndex) -> Vec<(&str, &str)> {
+        // Where streams have a label of that name, rows may have the value without metadata.
+        let is_label = |name: &str| index.labels().names().iter().any(|label| **label == *name);
+        self.values.iter().map(|value| (value.name(), value.value())).filter(|(name, _)| !is_label(name)).collect()
     }
 
     /// The condition on lines of a section. Its streams and its metadata tell which labels need not come from the line.

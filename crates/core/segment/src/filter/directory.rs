@@ -11,9 +11,15 @@ use skald_model::varint::{self, Reader};
 
 use super::{
     grams::{ID_KEY_BITS, WORD_KEY_BITS},
-    ribbon::{PLANES_MAX, Shape},
+    ribbon::{PLANES_MAX, Shape, VALUE_PLANES},
+    values::VALUE_KEY_BITS,
 };
-use crate::{error::Fault, format};
+use crate::{
+    codec, column,
+    error::Fault,
+    format,
+    page::{Chunk, Column},
+};
 
 /// More stripes than this would cost more in checksums than they save in reading.
 pub(super) const STRIPES_MAX: usize = 1024;
@@ -28,6 +34,7 @@ pub(super) struct PageTables {
     /// How many of 256 identifier keys are in the table: a page that has too many keeps those with the
     /// smallest lower bytes.
     pub(super) ids_kept: u16,
+    pub(super) values: Shape,
 }
 
 impl PageTables {
@@ -37,18 +44,30 @@ impl PageTables {
     }
 }
 
-/// Which of a page's two tables.
+/// One of a page's tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Table {
     Words,
     Ids,
+    Values,
 }
 
 impl Table {
+    /// The name of a stripe in messages.
+    pub(super) fn stripe_name(self, number: usize) -> String {
+        let name = match self {
+            Self::Words => "words",
+            Self::Ids => "identifiers",
+            Self::Values => "values",
+        };
+        format!("{name} filter stripe {number}")
+    }
+
     pub(super) fn key_bits(self) -> u32 {
         match self {
             Self::Words => WORD_KEY_BITS,
             Self::Ids => ID_KEY_BITS,
+            Self::Values => VALUE_KEY_BITS,
         }
     }
 
@@ -56,6 +75,7 @@ impl Table {
         match self {
             Self::Words => page.words,
             Self::Ids => page.ids,
+            Self::Values => page.values,
         }
     }
 }
@@ -117,10 +137,35 @@ pub(crate) struct FilterDirectory {
     pub(super) pages: Vec<PageTables>,
     pub(super) words: Stripes,
     pub(super) ids: Stripes,
+    /// These end at `offset`, as a chunk of the last page: readers that do not know them find the data filled.
+    pub(super) values: Stripes,
+    /// For each page the metadata keys that its values table covers, ascending; empty without such tables.
+    pub(super) covered: Vec<Vec<u32>>,
 }
 
 impl FilterDirectory {
-    /// Bytes of all filters.
+    /// Bytes of the values tables.
+    pub(crate) fn value_bytes(&self) -> u64 {
+        self.values.bounds.last().copied().unwrap_or(0)
+    }
+
+    /// The stripes of the values tables as a chunk; `None` where there are none.
+    pub(crate) fn value_chunk(&self) -> Option<Chunk> {
+        let mut crc = crc32fast::Hasher::new();
+        for (bounds, &stripe) in self.values.bounds.windows(2).zip(&self.values.crcs) {
+            crc.combine(&crc32fast::Hasher::new_with_initial_len(stripe, bounds[1] - bounds[0]));
+        }
+        let (offset, len) = (self.origin(Table::Values), self.value_bytes());
+        let (column, encoding, codec, crc) = (Column::VALUE_FILTER, column::RAW, codec::NONE, crc.finalize());
+        (len > 0).then_some(Chunk { column, encoding, codec, offset, stored_len: len, raw_len: len, crc, range: None })
+    }
+
+    /// The position in the section's data from which the stripes of `table` count.
+    pub(super) fn origin(&self, table: Table) -> u64 {
+        if table == Table::Values { self.offset - self.value_bytes() } else { self.offset }
+    }
+
+    /// Bytes of the filters of lines.
     pub(crate) fn bytes(&self) -> u64 {
         let last = self.ids.bounds.last().or(self.words.bounds.last());
         last.copied().unwrap_or(0)
@@ -140,22 +185,24 @@ impl FilterDirectory {
     /// About how much memory this takes.
     pub(crate) fn heap_bytes(&self) -> usize {
         let stripes = |s: &Stripes| s.bounds.len() * size_of::<u64>() + s.crcs.len() * size_of::<u32>();
-        self.pages.len() * size_of::<PageTables>() + stripes(&self.words) + stripes(&self.ids)
+        let covered: usize = self.covered.iter().map(|keys| size_of_val(keys) + size_of_val(&keys[..])).sum();
+        size_of_val(&self.pages[..]) + stripes(&self.words) + stripes(&self.ids) + stripes(&self.values) + covered
     }
 
-    /// Every stripe: its name, its bytes within the filters, and its checksum.
+    /// Every stripe: its name, its bytes within the section's data, and its checksum.
     pub(crate) fn stripes(&self) -> impl Iterator<Item = (String, Range<u64>, u32)> {
-        let of = |name: &'static str, stripes: &Stripes| {
-            let named = stripes.bounds.windows(2).zip(stripes.crcs.clone()).enumerate();
-            named.map(|(n, (w, crc))| (format!("{name} filter stripe {n}"), w[0]..w[1], crc)).collect::<Vec<_>>()
-        };
-        of("words", &self.words).into_iter().chain(of("identifiers", &self.ids))
+        [Table::Values, Table::Words, Table::Ids].into_iter().flat_map(move |table| {
+            let (stripes, origin) = (self.table(table), self.origin(table));
+            let numbered = stripes.bounds.windows(2).zip(&stripes.crcs).enumerate();
+            numbered.map(move |(n, (w, &crc))| (table.stripe_name(n), origin + w[0]..origin + w[1], crc))
+        })
     }
 
     pub(super) fn table(&self, table: Table) -> &Stripes {
         match table {
             Table::Words => &self.words,
             Table::Ids => &self.ids,
+            Table::Values => &self.values,
         }
     }
 
@@ -174,6 +221,33 @@ impl FilterDirectory {
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Fault> {
         decode(&mut Reader::new(bytes)).ok_or(Fault::Malformed("text filters"))
     }
+
+    /// The block of the values tables.
+    pub(crate) fn encode_values(&self, out: &mut Vec<u8>) {
+        for (page, covered) in self.pages.iter().zip(&self.covered) {
+            put_shape(out, page.values);
+            varint::put_u64(out, covered.len() as u64);
+            covered.iter().for_each(|&key| varint::put_u64(out, key.into()));
+        }
+        self.values.encode(out);
+    }
+
+    /// Adds the block of the values tables; `None`, and no change, where it is malformed.
+    pub(crate) fn decode_values(&mut self, bytes: &[u8]) -> Option<()> {
+        let mut reader = Reader::new(bytes);
+        let (mut pages, mut covered) = (self.pages.clone(), Vec::new());
+        for page in &mut pages {
+            page.values = take_shape(&mut reader, VALUE_PLANES)?;
+            covered.push((0..reader.count()?).map(|_| reader.u32()).collect::<Option<_>>()?);
+        }
+        let total = pages.iter().map(|page| page.values.bytes()).sum();
+        let values = Stripes::decode(&mut reader, 0, total)?;
+        if reader.remaining() > 0 || total > self.offset {
+            return None;
+        }
+        (self.pages, self.covered, self.values) = (pages, covered, values);
+        Some(())
+    }
 }
 
 fn put_shape(out: &mut Vec<u8>, shape: Shape) {
@@ -183,8 +257,8 @@ fn put_shape(out: &mut Vec<u8>, shape: Shape) {
     }
 }
 
-fn take_shape(reader: &mut Reader<'_>) -> Option<Shape> {
-    let bits = reader.u8().filter(|&bits| bits <= PLANES_MAX)?;
+fn take_shape(reader: &mut Reader<'_>, planes_max: u8) -> Option<Shape> {
+    let bits = reader.u8().filter(|&bits| bits <= planes_max)?;
     if bits == 0 {
         return Some(Shape::default());
     }
@@ -197,12 +271,12 @@ fn decode(reader: &mut Reader<'_>) -> Option<FilterDirectory> {
     let offset = reader.u64()?;
     let mut pages = Vec::new();
     for _ in 0..reader.count()? {
-        let (words, ids) = (take_shape(reader)?, take_shape(reader)?);
+        let (words, ids) = (take_shape(reader, PLANES_MAX)?, take_shape(reader, PLANES_MAX)?);
         let ids_kept = u16::try_from(reader.u64()?).ok()?;
-        pages.push(PageTables { words, ids, ids_kept });
+        pages.push(PageTables { words, ids, ids_kept, values: Shape::default() });
     }
     let total = |table: Table| pages.iter().map(|page| table.of(page).bytes()).sum();
     let words = Stripes::decode(reader, 0, total(Table::Words))?;
     let ids = Stripes::decode(reader, total(Table::Words), total(Table::Ids))?;
-    (reader.remaining() == 0).then_some(FilterDirectory { offset, pages, words, ids })
+    (reader.remaining() == 0).then_some(FilterDirectory { offset, pages, words, ids, ..FilterDirectory::default() })
 }

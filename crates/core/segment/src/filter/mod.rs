@@ -12,6 +12,8 @@
 //! gives is in the page's tables; these answer yes for every key that was put in (`ribbon`), and for
 //! others mostly no. A needle without such stretches proves nothing and passes every page.
 //!
+//! A third table, **values**, holds the identifiers among the values of structured metadata (`values`).
+//!
 //! The tables of all pages lie stripe by stripe, so that asking all pages of a section for one key
 //! reads a few KB (`region`); `needles` turns a condition into keys, `probe` these into the
 //! stripes to read and the pages that pass.
@@ -27,6 +29,7 @@ mod probe;
 mod region;
 mod ribbon;
 mod scan;
+mod values;
 
 pub(crate) use directory::FilterDirectory;
 pub use probe::{FilterAnswer, FilterPlan};
@@ -38,9 +41,9 @@ pub enum TextFilters {
     /// None: every page of a time range is read. For flushed objects, which are folded within minutes.
     #[default]
     None,
-    /// The words table: a fortieth of both, and the cheap part to build.
+    /// The words table: a fortieth of those for lines, and the cheap part to build.
     Words,
-    /// Both tables.
+    /// All tables.
     Full,
 }
 

@@ -23,6 +23,11 @@ pub(super) enum Test {
         words: Vec<u32>,
         ids: Vec<u32>,
     },
+    /// The key of a value, and the number of its metadata key.
+    Value {
+        column: u32,
+        key: u32,
+    },
     All(Vec<Test>),
     Any(Vec<Test>),
 }
@@ -74,21 +79,26 @@ impl Test {
             Self::Literal { words, ids } => match table {
                 Table::Words => words.iter().for_each(|&key| f(key)),
                 Table::Ids => ids.iter().filter(|&&key| tables.keeps(key)).for_each(|&key| f(key)),
+                Table::Values => {}
             },
+            Self::Value { key, .. } if table == Table::Values => f(*key),
+            Self::Value { .. } => {}
             Self::All(tests) | Self::Any(tests) => tests.iter().for_each(|t| t.for_each_key(table, tables, f)),
         }
     }
 
-    /// Whether a page with `tables` can hold a line that meets the condition; `may_have` says what these hold.
-    pub(super) fn passes(&self, tables: &PageTables, may_have: &impl Fn(Table, u32) -> bool) -> bool {
+    /// Whether a page with `tables` can hold a line that meets the condition; `may_have` says what these hold,
+    /// and `covered` which metadata keys they know.
+    pub(super) fn passes(&self, tables: &PageTables, covered: &[u32], may_have: &impl Fn(Table, u32) -> bool) -> bool {
         match self {
             Self::Maybe => true,
+            Self::Value { column, key } => covered.binary_search(column).is_err() || may_have(Table::Values, *key),
             Self::Literal { words, ids } => {
                 words.iter().all(|&key| may_have(Table::Words, key))
                     && ids.iter().all(|&key| !tables.keeps(key) || may_have(Table::Ids, key))
             }
-            Self::All(tests) => tests.iter().all(|test| test.passes(tables, may_have)),
-            Self::Any(tests) => tests.iter().any(|test| test.passes(tables, may_have)),
+            Self::All(tests) => tests.iter().all(|test| test.passes(tables, covered, may_have)),
+            Self::Any(tests) => tests.iter().any(|test| test.passes(tables, covered, may_have)),
         }
     }
 }

@@ -10,6 +10,7 @@ use super::{
     directory::{FilterDirectory, Table},
     needles::{Proof, Test},
     ribbon::Place,
+    values,
 };
 use crate::{
     entry::SectionKey,
@@ -30,7 +31,7 @@ pub struct FilterPlan {
     /// Where all text filters of the section lie in the object: other conditions need other ranges of it.
     pub area: Range<u64>,
     section: SectionKey,
-    /// Where the filters begin in the object.
+    /// The start of the section's data in the object.
     base: u64,
     directory: Arc<FilterDirectory>,
     test: Test,
@@ -38,6 +39,7 @@ pub struct FilterPlan {
     pages: Vec<u32>,
     words: Vec<PlannedStripe>,
     ids: Vec<PlannedStripe>,
+    values: Vec<PlannedStripe>,
 }
 
 /// Which pages can hold a wanted line.
@@ -65,16 +67,31 @@ impl FilterPlan {
     /// `index`) can hold lines that meet `condition`. `None` where the filters cannot tell, or where
     /// asking them costs more than they can save.
     pub fn new(index: &SectionIndex, condition: &LineCondition, pages: &[PageRead]) -> Option<Self> {
+        Self::with_values(index, condition, &[], pages)
+    }
+
+    /// Like [`FilterPlan::new`], for rows that also have all these metadata keys and values.
+    pub fn with_values(
+        index: &SectionIndex,
+        condition: &LineCondition,
+        metadata: &[(&str, &str)],
+        pages: &[PageRead],
+    ) -> Option<Self> {
         let directory = index.filters.clone()?;
-        let test = Test::new(condition, &Proof::new(&directory, pages));
+        let mut test = Test::new(condition, &Proof::new(&directory, pages));
+        for (name, value) in metadata.iter().filter(|_| directory.value_bytes() > 0) {
+            if let Some((column, key)) = index.key_number(name).zip(values::key(name, value.as_bytes())) {
+                test = Test::All(vec![Test::Value { column, key }, test]);
+            }
+        }
         if matches!(test, Test::Maybe) {
             return None;
         }
-        let base = index.data_offset + directory.offset;
+        let base = index.data_offset;
         let numbers = pages.iter().map(|page| page.page).collect();
         let mut plan = Self {
             ranges: Vec::new(),
-            area: base..base + directory.bytes(),
+            area: base + directory.origin(Table::Values)..base + directory.offset + directory.bytes(),
             section: index.key.clone(),
             base,
             directory,
@@ -82,7 +99,9 @@ impl FilterPlan {
             pages: numbers,
             words: Vec::new(),
             ids: Vec::new(),
+            values: Vec::new(),
         };
+        plan.values = plan.stripes(Table::Values);
         plan.words = plan.stripes(Table::Words);
         plan.ids = plan.stripes(Table::Ids);
         let at_stake: u64 = pages.iter().map(PageRead::bytes).sum();
@@ -100,6 +119,7 @@ impl FilterPlan {
         let tables = [
             self.open(Table::Words, &self.words, fetched, &mut faults),
             self.open(Table::Ids, &self.ids, fetched, &mut faults),
+            self.open(Table::Values, &self.values, fetched, &mut faults),
         ];
         let passes = self.pages.iter().map(|&page| can_pass(&self.test, &tables, &self.directory, page)).collect();
         FilterAnswer { passes, faults }
@@ -123,9 +143,9 @@ impl FilterPlan {
                 }
             });
         }
-        let mut planned = Vec::new();
+        let (mut planned, origin) = (Vec::new(), self.base + self.directory.origin(table));
         for (number, bounds) in stripes.bounds.windows(2).enumerate().filter(|(number, _)| needed[*number]) {
-            let (start, end) = (self.base + bounds[0], self.base + bounds[1]);
+            let (start, end) = (origin + bounds[0], origin + bounds[1]);
             match self.ranges.last_mut() {
                 Some(last) if start == last.end => last.end = end,
                 _ => self.ranges.push(start..end),
@@ -158,13 +178,7 @@ impl FilterPlan {
             };
             match checked {
                 Ok(stripe) => open.stripes[number] = Some(stripe),
-                Err(fault) => {
-                    let part = match table {
-                        Table::Words => format!("words filter stripe {number}"),
-                        Table::Ids => format!("identifiers filter stripe {number}"),
-                    };
-                    faults.push(fault.within(&self.section, part, stripe.offset));
-                }
+                Err(fault) => faults.push(fault.within(&self.section, table.stripe_name(number), stripe.offset)),
             }
         }
         open
@@ -188,11 +202,13 @@ impl FilterPlan {
 }
 
 /// Whether `page` can hold a line that meets the condition of `test`.
-fn can_pass(test: &Test, [words, ids]: &[OpenTable; 2], directory: &FilterDirectory, page: u32) -> bool {
+fn can_pass(test: &Test, [words, ids, values]: &[OpenTable; 3], directory: &FilterDirectory, page: u32) -> bool {
     let Some(tables) = directory.pages.get(page as usize) else { return true };
-    test.passes(tables, &|table, key| match table {
+    let covered = directory.covered.get(page as usize).map_or(&[][..], Vec::as_slice);
+    test.passes(tables, covered, &|table, key| match table {
         Table::Words => words.may_have(directory, page, key),
         Table::Ids => ids.may_have(directory, page, key),
+        Table::Values => values.may_have(directory, page, key),
     })
 }
 
@@ -249,6 +265,7 @@ pub(super) fn oracle(directory: FilterDirectory, bytes: Vec<u8>) -> Oracle {
         pages: Vec::new(),
         words: Vec::new(),
         ids: Vec::new(),
+        values: Vec::new(),
     };
     let all = |table: Table| {
         let bounds = plan.directory.table(table).bounds.windows(2).enumerate();
@@ -259,7 +276,7 @@ pub(super) fn oracle(directory: FilterDirectory, bytes: Vec<u8>) -> Oracle {
     (plan.words, plan.ids) = (all(Table::Words), all(Table::Ids));
     let mut faults = Vec::new();
     let fetched = [Bytes::from(bytes)];
-    let tables = [(Table::Words, &plan.words), (Table::Ids, &plan.ids)]
+    let tables = [(Table::Words, &plan.words), (Table::Ids, &plan.ids), (Table::Values, &plan.values)]
         .map(|(table, planned)| plan.open(table, planned, &fetched, &mut faults));
     Oracle { directory: plan.directory, tables }
 }
@@ -267,7 +284,7 @@ pub(super) fn oracle(directory: FilterDirectory, bytes: Vec<u8>) -> Oracle {
 #[cfg(test)]
 pub(super) struct Oracle {
     directory: Arc<FilterDirectory>,
-    tables: [OpenTable; 2],
+    tables: [OpenTable; 3],
 }
 
 #[cfg(test)]

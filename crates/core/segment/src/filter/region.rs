@@ -6,8 +6,9 @@ use super::{
     TextFilters,
     blocks::{Lanes, Portable},
     directory::{FilterDirectory, PageTables, STRIPES_MAX, Stripes, Table, cut},
-    ribbon::{Builder, PLANES_MAX},
+    ribbon::{Builder, PLANES_MAX, VALUE_PLANES},
     scan::Scanner,
+    values::ValueKeys,
 };
 use crate::error::WriteError;
 
@@ -36,6 +37,9 @@ pub(crate) struct FilterWriter {
     /// The tables of all pages one after the other.
     words: Vec<u8>,
     ids: Vec<u8>,
+    values: Vec<u8>,
+    value_keys: ValueKeys,
+    covered: Vec<Vec<u32>>,
 }
 
 impl FilterWriter {
@@ -49,7 +53,15 @@ impl FilterWriter {
             pages: Vec::new(),
             words: Vec::new(),
             ids: Vec::new(),
+            values: Vec::new(),
+            value_keys: ValueKeys::default(),
+            covered: Vec::new(),
         })
+    }
+
+    /// The collector for the metadata of the next page; `None` where it gets no table.
+    pub(crate) fn value_keys(&mut self) -> Option<&mut ValueKeys> {
+        (self.kinds == TextFilters::Full).then_some(&mut self.value_keys)
     }
 
     /// Adds the tables of the next page.
@@ -82,6 +94,12 @@ impl FilterWriter {
                 tables.ids = self.builder.build(&self.keys, Table::Ids.key_bits(), ID_BITS, &mut self.ids);
             }
         }
+        let ValueKeys { mut keys, mut covered } = std::mem::take(&mut self.value_keys);
+        keys.sort_unstable();
+        keys.dedup();
+        covered.sort_unstable();
+        tables.values = self.builder.build(&keys, Table::Values.key_bits(), VALUE_PLANES, &mut self.values);
+        self.covered.push(covered);
         self.pages.push(tables);
     }
 
@@ -92,12 +110,21 @@ impl FilterWriter {
         offset: u64,
         mut write: impl FnMut(&[u8]) -> Result<(), WriteError>,
     ) -> Result<Option<FilterDirectory>, WriteError> {
-        let pages = std::mem::take(&mut self.pages);
+        let mut pages = std::mem::take(&mut self.pages);
         let (words, ids) = (std::mem::take(&mut self.words), std::mem::take(&mut self.ids));
-        if pages.iter().all(|page| page.words.bits == 0 && page.ids.bits == 0) {
+        let (values, covered) = (std::mem::take(&mut self.values), std::mem::take(&mut self.covered));
+        if values.is_empty() {
+            pages.iter_mut().for_each(|page| page.values.bits = 0);
+        }
+        if values.is_empty() && pages.iter().all(|page| page.words.bits == 0 && page.ids.bits == 0) {
             return Ok(None);
         }
         let mut directory = FilterDirectory { offset, pages, ..FilterDirectory::default() };
+        if !values.is_empty() {
+            directory.values = stripe(&directory.pages, Table::Values, &values, 0, &mut write)?;
+            directory.offset += directory.value_bytes();
+            directory.covered = covered;
+        }
         directory.words = stripe(&directory.pages, Table::Words, &words, 0, &mut write)?;
         directory.ids = stripe(&directory.pages, Table::Ids, &ids, words.len() as u64, &mut write)?;
         Ok(Some(directory))

@@ -20,6 +20,11 @@ const SLOTS_PER_100_KEYS: u64 = 105;
 /// With so many one stranger in 64 is found.
 pub(super) const PLANES_MAX: u8 = 6;
 
+/// Planes of a table that is asked for a single key: one stranger in 65 536 is found.
+pub(super) const VALUE_PLANES: u8 = 16;
+/// Slots for 100 keys there: a crowded stretch would let more strangers in than all others together.
+const VALUE_SLOTS_PER_100_KEYS: u64 = 116;
+
 /// What has to be known of a table to look into it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Shape {
@@ -97,14 +102,15 @@ struct Row {
 }
 
 impl Builder {
-    /// The table of `keys`, which nearly ascend, with `bits` planes, 1 to 3 or [`PLANES_MAX`]; its words are
-    /// appended to `out`.
+    /// The table of `keys`, which nearly ascend, with `bits` planes, 1 to 3, [`PLANES_MAX`] or [`VALUE_PLANES`];
+    /// its words are appended to `out`.
     #[inline(always)]
     pub(super) fn build(&mut self, keys: &[u32], key_bits: u32, bits: u8, out: &mut Vec<u8>) -> Shape {
         if keys.is_empty() {
             return Shape { bits, groups: 0 };
         }
-        let slots = keys.len() as u64 * SLOTS_PER_100_KEYS / 100;
+        let per_100_keys = if bits == VALUE_PLANES { VALUE_SLOTS_PER_100_KEYS } else { SLOTS_PER_100_KEYS };
+        let slots = keys.len() as u64 * per_100_keys / 100;
         let shape = Shape { bits, groups: (slots / u64::from(WIDTH)) as u32 + 2 };
         self.rows.clear();
         self.rows.extend(keys.iter().map(|&key| Row { pattern: pattern(key), slot: shape.slot(key, key_bits) }));
@@ -114,6 +120,7 @@ impl Builder {
             2 => self.solve::<2>(shape, out),
             3 => self.solve::<3>(shape, out),
             PLANES_MAX => self.solve::<{ PLANES_MAX as usize }>(shape, out),
+            VALUE_PLANES => self.solve::<{ VALUE_PLANES as usize }>(shape, out),
             other => unreachable!("no table has {other} planes"),
         }
         shape

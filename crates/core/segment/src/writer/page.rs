@@ -16,6 +16,7 @@ use crate::{
     entry::Level,
     error::WriteError,
     fields::{Encoder, OpenPage, PageFields, SectionShapes, Selection},
+    filter::FilterWriter,
     page::{Column, PAGE_FIELDS, PAGE_PLAIN, PageMeta},
 };
 
@@ -75,7 +76,11 @@ impl<W: Write> ObjectWriter<W> {
         for (name, values) in page.metadata.columns() {
             scratch.clear();
             let encoded = column::put_values(scratch, values);
-            chunks.put_values(Column::Metadata(section.key_number(name)), encoded, codec, scratch)?;
+            let number = section.key_number(name);
+            if let Some(keys) = self.filters.as_mut().and_then(FilterWriter::value_keys) {
+                keys.add((number, name), values, encoded, scratch);
+            }
+            chunks.put_values(Column::Metadata(number), encoded, codec, scratch)?;
         }
         if has_fields {
             chunks.put(Column::Fields, column::FIELDS, Codec::None, &self.fields.data)?;

@@ -9,3 +9,4 @@ mod histogram;
 mod order;
 mod round_trip;
 mod support;
+mod values;

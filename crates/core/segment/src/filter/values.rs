@@ -1,0 +1,74 @@
+//! The keys of the values table: identifiers in structured metadata, such as trace ids.
+//!
+//! Label filters compare whole values, so one key with many planes is enough, and a lookup reads one stripe.
+
+use skald_model::{ColumnBuilder, varint::Reader};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use crate::{column, page::ValueRange, typed};
+
+/// Bits of a key: among the 10 000 of a page, one absent value in 400 000 finds its own.
+pub(super) const VALUE_KEY_BITS: u32 = 32;
+/// Keys of a page beyond which further columns stay out of its table.
+const KEYS_MAX: usize = 1 << 20;
+/// Integers that differ by less than this part of their size are clocks or counters, which their range prunes.
+const NARROW: u64 = 1000;
+
+/// The key of `value` under the metadata key `name`; `None` where it is no identifier.
+pub(super) fn key(name: &str, value: &[u8]) -> Option<u32> {
+    seeded_key(xxh3_64(name.as_bytes()), value)
+}
+
+fn seeded_key(seed: u64, value: &[u8]) -> Option<u32> {
+    let is_identifier = (8..=128).contains(&value.len())
+        && value.iter().any(u8::is_ascii_digit)
+        && value.iter().all(u8::is_ascii_graphic);
+    is_identifier.then(|| (xxh3_64_with_seed(value, seed) >> (64 - VALUE_KEY_BITS)) as u32)
+}
+
+/// The keys of the page being written.
+#[derive(Debug, Default)]
+pub(crate) struct ValueKeys {
+    pub(super) keys: Vec<u32>,
+    /// The numbers of the metadata keys whose identifiers are all among them.
+    pub(super) covered: Vec<u32>,
+}
+
+impl ValueKeys {
+    /// Adds a metadata column, given its `values` and the bytes that they were `encoded` as.
+    pub(crate) fn add(
+        &mut self,
+        (number, name): (u32, &str),
+        values: &ColumnBuilder,
+        (encoding, range): (u8, Option<ValueRange>),
+        encoded: &[u8],
+    ) {
+        let is_clock = match (encoding, range) {
+            (typed::INTEGERS, Some(ValueRange::Integers { min, max })) => {
+                max.abs_diff(min) < min.unsigned_abs() / NARROW
+            }
+            _ => encoding == typed::INSTANTS,
+        };
+        if is_clock || self.keys.len() >= KEYS_MAX {
+            return;
+        }
+        let seed = xxh3_64(name.as_bytes());
+        if encoding == column::DICTIONARY {
+            // Levels and the like cost nothing for each row.
+            let Some(distinct) = dictionary(encoded) else { return };
+            self.keys.extend(distinct.into_iter().filter_map(|value| seeded_key(seed, value)));
+        } else {
+            let mut start = 0;
+            for &end in &values.ends {
+                self.keys.extend(seeded_key(seed, &values.bytes[start..end as usize]));
+                start = end as usize;
+            }
+        }
+        self.covered.push(number);
+    }
+}
+
+fn dictionary(encoded: &[u8]) -> Option<Vec<&[u8]>> {
+    let mut reader = Reader::new(encoded);
+    (0..reader.count()?).map(|_| reader.bytes()).collect()
+}
