@@ -2,6 +2,7 @@
 
 mod columns;
 mod narrow;
+mod summary;
 mod text;
 
 use std::{ops::Range, sync::Arc};
@@ -20,6 +21,7 @@ use crate::{
 };
 
 pub use columns::ColumnPage;
+pub use summary::PageFeatures;
 use text::TextPage;
 
 const NO_TIMESTAMPS: Fault = Fault::Malformed("no timestamps");

@@ -36,6 +36,7 @@ mod sample;
 mod search;
 mod selection;
 mod shapes;
+mod summary;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -52,6 +53,7 @@ pub(crate) use page_head::PageFields;
 pub(crate) use partition::Partition;
 pub use selection::Selection;
 pub(crate) use shapes::SectionShapes;
+pub use summary::ValueSink;
 
 /// Shapes of one page; lines of others are kept as they are.
 const SHAPES_MAX: usize = 4000;

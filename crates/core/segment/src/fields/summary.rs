@@ -1,0 +1,166 @@
+//! The contents of a page without its lines: the features that its head shows, and the values of its columns.
+//!
+//! A *feature* is the hash of a shape, or of a key with a value of its dictionary. Equal features of two pages mean the
+//! same, so the heads tell which pages have something that others lack.
+
+use std::sync::Arc;
+
+use skald_model::{Labels, LineKind};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::{
+    heads::ColumnHead,
+    open::OpenPage,
+    page_head::{PageFields, PageHead},
+    selection::Selection,
+    values::Column,
+};
+use crate::{error::Fault, joined::Joined};
+
+/// Numbers below this, and all codes of dictionaries, are reported once a page.
+const REPEATING: usize = 1 << 13;
+
+/// A collector of the values of fields, which it numbers itself.
+pub trait ValueSink {
+    /// The field of each value between the `texts` of a shape, in streams with the names of `labels`; `None`: it needs
+    /// these lines whole.
+    fn slots(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>>;
+
+    /// The field of a metadata key.
+    fn metadata(&mut self, labels: &Labels, key: &str) -> Option<u32>;
+
+    /// Takes a value as it is stored; false: it needs the row whole.
+    fn value(&mut self, field: u32, value: &[u8]) -> bool;
+}
+
+impl PageHead<'_> {
+    fn shape_feature(&self, code: usize) -> Option<u64> {
+        Some(xxh3_64(self.fields.shapes.shapes.written(self.shapes[code]?)))
+    }
+
+    /// For each column the features of its dictionary by code, or the one of the text that its values share.
+    fn value_features(&self) -> Vec<Vec<u64>> {
+        let mut features = vec![Vec::new(); self.columns.len()];
+        for (code, columns) in self.places.iter().enumerate() {
+            for (slot, &column) in columns.iter().enumerate() {
+                if !features[column].is_empty() {
+                    continue;
+                }
+                let key = self.shape(code).map_or(0, |shape| xxh3_64(shape.before(slot)));
+                let head = self.fields.head;
+                features[column] = match &self.columns[column] {
+                    ColumnHead::Dictionary { texts, .. } => {
+                        texts.iter().map(|text| xxh3_64_with_seed(text.of(head), key)).collect()
+                    }
+                    other => {
+                        let (prefix, suffix) = other.around();
+                        vec![xxh3_64_with_seed(&[prefix.of(head), suffix.of(head)].concat(), key)]
+                    }
+                };
+            }
+        }
+        features
+    }
+}
+
+impl PageFields<'_> {
+    /// The features of the shapes and those of the values, given the length of the page's chunk.
+    pub(crate) fn features(self, data_len: usize) -> Option<(Vec<u64>, Vec<u64>)> {
+        let head = PageHead::read(self, data_len)?;
+        let mut shapes: Vec<u64> = (0..head.shapes.len()).filter_map(|code| head.shape_feature(code)).collect();
+        // Whole lines are those of rare shapes, of which the head says nothing.
+        shapes.extend((!head.places[0].is_empty()).then(|| xxh3_64(self.head)));
+        Some((shapes, head.value_features().concat()))
+    }
+}
+
+impl OpenPage<'_> {
+    /// Marks the selected rows that are whole lines, or the first with a feature that `is_new`.
+    pub(crate) fn novel(
+        &mut self,
+        selection: &Selection,
+        is_new: &mut dyn FnMut(u64) -> bool,
+    ) -> Result<Vec<bool>, Fault> {
+        let mut met = vec![false; self.head.shapes.len()];
+        let is_novel = |&row: &u32| {
+            let code = self.code(row);
+            code == 0
+                || !std::mem::replace(&mut met[code], true) && self.head.shape_feature(code).is_some_and(&mut *is_new)
+        };
+        let mut novel: Vec<bool> = selection.rows().iter().map(is_novel).collect();
+        let is_listed = |&column: &usize| {
+            matches!(self.head.columns[column], ColumnHead::Dictionary { .. } | ColumnHead::Constant(_))
+        };
+        let listed = |code: usize| (code, self.head.places[code].iter().copied().filter(is_listed).collect());
+        let (wanted, features) =
+            (self.codes_of(selection).into_iter().map(listed).collect(), self.head.value_features());
+        for (column, cells) in self.cells(selection, wanted)? {
+            let (values, mut met) = (self.column(column)?, vec![false; features[column].len()]);
+            cells.each(selection, |index, place| {
+                let code = values.number(place, 0)? as usize;
+                if !std::mem::replace(met.get_mut(code)?, true) {
+                    novel[index] |= is_new(features[column][code]);
+                }
+                Some(())
+            })?;
+        }
+        Ok(novel)
+    }
+
+    /// Gives the values of the selected rows to `sink`, and marks in `whole` the rows of the page that it needs whole.
+    pub(crate) fn values(
+        &mut self,
+        selection: &Selection,
+        labels: &Labels,
+        sink: &mut dyn ValueSink,
+        whole: &mut [bool],
+    ) -> Result<(), Fault> {
+        // For each column the codes that read it, ascending, with their fields.
+        let mut fields: Vec<Vec<(usize, u32)>> = vec![Vec::new(); self.columns.len()];
+        let (mut is_named, mut wanted) = (vec![false; self.head.shapes.len()], Vec::new());
+        for code in self.codes_of(selection) {
+            let named = self.head.shape(code).and_then(|shape| {
+                let texts = (0..shape.slots.len()).map(|slot| shape.before(slot)).chain([shape.behind()]);
+                sink.slots(labels, shape.kind, &texts.collect::<Vec<_>>())
+            });
+            is_named[code] = named.is_some();
+            let mut columns = Vec::new();
+            for (&column, field) in self.head.places[code].iter().zip(named.as_deref().unwrap_or_default()) {
+                fields[column].extend(field.map(|field| (code, field)));
+                columns.extend(field.map(|_| column));
+            }
+            wanted.push((code, columns));
+        }
+        selection.rows().iter().for_each(|&row| whole[row as usize] |= !is_named[self.code(row)]);
+        let mut text = Joined::new(64);
+        for (column, cells) in self.cells(selection, wanted)? {
+            let (values, head, fields) = (self.column(column)?, self.head.fields.head, &fields[column]);
+            let (prefix, suffix) = self.head.columns[column].around();
+            let repeating = match values {
+                Column::Dictionary { texts, .. } => texts.len(),
+                Column::Numbers { .. } => REPEATING.min(self.column_rows[column] * 8),
+                _ => 1,
+            };
+            // The field to which each of these values was given last.
+            let mut given = vec![u32::MAX; repeating];
+            cells.each(selection, |index, place| {
+                let (row, timestamp) = (selection.rows()[index], selection.timestamps()[index]);
+                let field = fields[fields.binary_search_by_key(&self.code(row), |(code, _)| *code).ok()?].1;
+                let last =
+                    values.number(place, timestamp).and_then(|number| given.get_mut(usize::try_from(number).ok()?));
+                if last.is_some_and(|last| std::mem::replace(last, field) == field) {
+                    return Some(());
+                }
+                text.cut(0);
+                text.growing(self.line_bytes, |out| {
+                    out.put(head, prefix.start, prefix.end)?;
+                    values.write(place, timestamp, head, out)?;
+                    out.put(head, suffix.start, suffix.end)
+                })?;
+                whole[row as usize] |= !sink.value(field, text.bytes());
+                Some(())
+            })?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,101 @@
+//! A page for readers that ask which shapes, fields and values there are.
+
+use std::collections::BTreeMap;
+
+use skald_model::Labels;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{ColumnPage, PageRead};
+use crate::{column::MetadataValues, error::SegmentError, fields::ValueSink, page::Column};
+
+/// Hashes of the things that the index shows of a page. They may stem from rows that are not wanted or deleted, so they
+/// serve to choose pages and never enter an answer.
+#[derive(Clone, Debug, Default)]
+pub struct PageFeatures {
+    /// Shapes of lines and metadata keys.
+    pub shapes: Vec<u64>,
+    /// Values in dictionaries; for a page of text, its wanted streams.
+    pub values: Vec<u64>,
+}
+
+impl PageRead {
+    /// Bytes of the lines of all its rows, wanted or not.
+    pub fn line_bytes(&self) -> u64 {
+        self.line_bytes
+    }
+
+    /// The features of the page, known without fetching it.
+    pub fn features(&self) -> PageFeatures {
+        let head = self.fields.as_ref().zip(self.chunk(Column::Fields));
+        let (mut shapes, values) = head
+            .and_then(|(fields, planned)| fields.page().features(planned.chunk.stored_len as usize))
+            .unwrap_or_else(|| (Vec::new(), self.selection.iter().map(|(labels, _)| labels.hash64()).collect()));
+        shapes.extend(self.chunks.iter().filter_map(|planned| Some(xxh3_64(planned.key.as_ref()?.as_bytes()))));
+        PageFeatures { shapes, values }
+    }
+}
+
+impl ColumnPage<'_> {
+    /// Keeps about one in `stride` of the selected rows, all whole lines, and the first row with each feature that
+    /// `is_new`.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn thin(&mut self, stride: u64, is_new: &mut dyn FnMut(u64) -> bool) -> Result<(), SegmentError> {
+        let novel = self.fields.novel(&self.selection, is_new).map_err(|fault| self.fail(fault))?;
+        // By chance, since programs write their lines in cycles.
+        let bound = u64::MAX / stride.max(1);
+        self.selection
+            .retain(|index, timestamp| novel[index] || xxh3_64(&(timestamp ^ index as i64).to_le_bytes()) <= bound);
+        Ok(())
+    }
+
+    /// Gives the fields and metadata of the selected rows to `sink`. The rows that it needs whole stay selected.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
+        let rows = self.selection.rows().to_vec();
+        // A label renames a field of the same name, so streams go together where they have the same names.
+        let mut alike: BTreeMap<Vec<&str>, (&Labels, Vec<u32>)> = BTreeMap::new();
+        for (labels, range) in &self.read.selection {
+            let [start, end] =
+                [range.start, range.end].map(|at| rows.partition_point(|&row| (row as usize) < at) as u32);
+            if start < end {
+                let names = labels.iter().map(|(name, _)| name).collect();
+                alike.entry(names).or_insert((labels, Vec::new())).1.extend(start..end);
+            }
+        }
+        let (metadata, mut whole) = (self.metadata(|_| true)?, vec![false; self.read.rows]);
+        for (labels, indexes) in alike.into_values() {
+            let selection = self.selection.gather(&indexes);
+            self.fields.values(&selection, labels, sink, &mut whole).map_err(|fault| self.fail(fault))?;
+            for (planned, values) in &metadata {
+                let mut field = None;
+                let mut give = |row: usize, value: &[u8]| {
+                    let name = || sink.metadata(labels, planned.key.as_deref()?);
+                    if !value.is_empty()
+                        && let Some(field) = *field.get_or_insert_with(name)
+                    {
+                        whole[row] |= !sink.value(field, value);
+                    }
+                };
+                let rows = selection.rows().iter().map(|&row| row as usize);
+                match values {
+                    MetadataValues::Plain(values) => rows.for_each(|row| give(row, values.get(row))),
+                    MetadataValues::Coded(coded) => {
+                        let mut met = [false; 256];
+                        let firsts: Vec<usize> = rows
+                            .filter(|&row| !std::mem::replace(&mut met[usize::from(coded.code(row))], true))
+                            .collect();
+                        let values =
+                            coded.expand(firsts.iter().copied()).map_err(|fault| self.read.fail(fault, planned))?;
+                        firsts.into_iter().zip(values.iter()).for_each(|(row, value)| give(row, value));
+                    }
+                }
+            }
+        }
+        self.selection.retain(|index, _| whole[rows[index] as usize]);
+        Ok(())
+    }
+}
