@@ -9,6 +9,9 @@
 //! - `cluster`: similar templates become one.
 //! - `choose`: each template is tried as a filter on all lines, and the patterns that say most are kept.
 //!
+//! For any number of lines, [`Examples`] keeps those that patterns are made of, and a [`PatternSet`] then counts all.
+//! [`fields`] collects the fields of lines.
+//!
 //! Not here: where lines come from, what time they have, how an answer is written, whether somebody still waits for it.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
@@ -16,10 +19,22 @@
 mod align;
 mod choose;
 mod cluster;
+mod examples;
+pub mod fields;
+mod matching;
+mod messages;
 mod template;
 #[cfg(test)]
 mod tests;
 mod tokens;
+
+use skald_logql::LogEntry;
+
+pub use examples::{Example, Examples};
+pub use matching::PatternSet;
+
+/// Labels that hold the level of a line: the one that is derived when lines arrive, else one of their own.
+const LEVEL_LABELS: [&str; 2] = ["detected_level", "level"];
 
 /// Patterns in one answer: more than anybody looks at, and what bounds the time for trying them.
 pub const PATTERNS_MAX: usize = 300;
@@ -35,6 +50,14 @@ pub struct Line<'a> {
     pub text: &'a [u8],
     /// Its group, such as its level.
     pub group: &'a str,
+}
+
+impl<'a> Line<'a> {
+    /// The line of an entry, in the group of its level.
+    pub fn of(entry: LogEntry<'a>) -> Self {
+        let value = |name: &str| entry.labels().find(|(known, _)| *known == name).map(|(_, value)| value);
+        Self { text: entry.line(), group: LEVEL_LABELS.into_iter().find_map(value).unwrap_or("") }
+    }
 }
 
 /// A pattern and the lines that its filter finds.

@@ -35,3 +35,7 @@ pub mod pb {
 /// The largest message either side of an internal call accepts: a push of the largest body the
 /// distributor takes (100 MiB) must fit with its framing.
 pub const MESSAGE_BYTES_MAX: usize = 128 << 20;
+
+/// The error of a querier for a kind of task that it, or the scheduler before it, does not know. Frontends tell earlier
+/// versions by this text, so it never changes.
+pub const UNKNOWN_TASK: &str = "a request without a task";

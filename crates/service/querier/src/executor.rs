@@ -72,7 +72,7 @@ impl Executor {
     async fn run(&self, request: &pb::ExecuteRequest, counters: &Arc<Counters>) -> Result<Outcome, Failure> {
         let tenant = TenantId::new(&request.tenant).map_err(|error| Failure::bad_request(error.to_string()))?;
         let task = request.task.as_ref().and_then(|t| t.task.as_ref());
-        let task = task.ok_or_else(|| Failure::bad_request("a request without a task"))?;
+        let task = task.ok_or_else(|| Failure::bad_request(skald_wire::UNKNOWN_TASK))?;
         let mut excluded: HashSet<String> = HashSet::new();
         let mut unlimited = false;
         let mut attempt = 1;
@@ -162,6 +162,7 @@ async fn run_once(a: &Attempt, task: &Task) -> Result<Outcome, Failure> {
         Task::Log(task) => exec::log(a, task).await.map(Outcome::Log),
         Task::Metric(task) => exec::metric(a, task).await.map(Outcome::Metric),
         Task::Leaf(task) => exec::leaf(a, task).await.map(Outcome::Metric),
+        Task::Survey(task) => exec::survey(a, task).await.map(Outcome::Survey),
         Task::Streams(selection) => exec::streams(a, selection).await.map(Outcome::Streams),
         Task::Freshness(selection) => exec::freshness(a, selection).await.map(Outcome::Freshness),
     }

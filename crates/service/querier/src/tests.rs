@@ -7,6 +7,7 @@ mod fakes;
 mod fields;
 mod hidden;
 mod live;
+mod surveys;
 mod tail_ends;
 
 use std::time::Duration;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
-use skald_logql::{Expr, LogEntries, LogExpr};
+use skald_logql::{Expr, LogExpr};
 use skald_model::Direction;
 use skald_wire::params::Params;
 
@@ -90,18 +90,8 @@ pub(crate) async fn answer(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
             let (uses, _) = streams(&engine, &call, wanted).await?;
             encode(&engine, move || Ok(response::detected_labels_body(&detected::labels(&uses)))).await
         }
-        Endpoint::DetectedFields => {
-            let (sample, limit) = sample(&engine, &call).await?;
-            encode(&engine, move || Ok(response::detected_fields_body(&detected::fields(&sample, limit)?, limit))).await
-        }
-        Endpoint::DetectedFieldValues(name) => {
-            let (sample, limit) = sample(&engine, &call).await?;
-            encode(&engine, move || {
-                let values = detected::field_values(&sample, &name, limit)?;
-                Ok(response::detected_values_body(&values, limit))
-            })
-            .await
-        }
+        Endpoint::DetectedFields => fields(&engine, &call, None, response::detected_fields_body).await,
+        Endpoint::DetectedFieldValues(name) => fields(&engine, &call, Some(name), response::detected_values_body).await,
         Endpoint::DrilldownLimits => Ok(response::drilldown_limits_body(&call.request.limits).into()),
         Endpoint::Patterns => patterns(&engine, &call).await,
         Endpoint::Volume => volume(&engine, &call, false).await,
@@ -110,17 +100,23 @@ pub(crate) async fn answer(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
     body.map(Answer::Whole)
 }
 
-/// The newest lines of a selection, and how many fields or values are wanted of them.
-async fn sample(engine: &Engine, call: &Call) -> Result<(Vec<LogEntries>, usize), QueryError> {
+/// The fields of a selection, or the values of the field `name`, as `body` writes them.
+async fn fields(
+    engine: &Engine,
+    call: &Call,
+    name: Option<String>,
+    body: fn(&detected::Detected) -> Vec<u8>,
+) -> Result<Bytes, QueryError> {
     let FieldsRequest { lines, limit } = FieldsRequest::parse(&call.params, call.now_ns)?;
     let limits = &call.request.limits;
     let expr = lines_query(engine, call, &lines.query).await?;
     check::entries(lines.limit, limits)?;
     let Some((start_ns, end_ns)) = check::time_range(lines.start_ns, lines.end_ns, call.now_ns, limits)? else {
-        return Ok((Vec::new(), 0));
+        return Ok(body(&Default::default()).into());
     };
-    let (parts, _) = engine.log(&call.request, &RangeRequest { start_ns, end_ns, ..lines }, &expr).await?;
-    Ok((parts, usize::try_from(limit).unwrap_or(usize::MAX)))
+    let wanted = FieldsRequest { lines: RangeRequest { start_ns, end_ns, ..lines }, limit };
+    let found = engine.fields(&call.request, wanted, &expr, name).await?;
+    encode(engine, move || Ok(body(&found))).await
 }
 
 /// A query that `parse` reads and the tenant may ask.

@@ -38,6 +38,7 @@ mod shards;
 mod spacing;
 mod split;
 mod steps;
+mod survey;
 mod tail;
 mod tasks;
 #[cfg(test)]

@@ -45,7 +45,7 @@ pub(crate) struct InstantRequest {
 /// `detected_fields` and `detected_field/…/values`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FieldsRequest {
-    /// The sample: the newest `line_limit` lines.
+    /// The range, and its newest `line_limit` lines.
     pub(crate) lines: RangeRequest,
     /// Fields or values returned.
     pub(crate) limit: u64,

@@ -161,6 +161,7 @@ fn bytes_of(outcome: &pb::task_outcome::Outcome) -> usize {
             let texts = outcome.labels.iter().map(|text| size_of_val(text) + text.len()).sum::<usize>();
             texts + outcome.streams.iter().map(|s| size_of_val(s) + s.labels.len()).sum::<usize>()
         }
+        Outcome::Survey(outcome) => prost::Message::encoded_len(outcome),
         Outcome::Shards(_) | Outcome::Freshness(_) | Outcome::Error(_) => 0,
     }
 }

@@ -7,6 +7,7 @@ mod limits;
 mod lines;
 mod shards;
 mod steps;
+mod surveys;
 mod tail;
 mod world;
 

@@ -42,7 +42,7 @@ components:
     field: {name: name, in: path, required: true, schema: {type: string}, description: "The field."}
     namespace: {name: namespace, in: path, required: true, schema: {type: string}, description: "A name for some groups, as a file is."}
     group: {name: group, in: path, required: true, schema: {type: string}, description: "The group."}
-    line_limit: {name: line_limit, in: query, schema: {type: integer, default: 100}, description: "How many of the newest lines are looked at."}
+    line_limit: {name: line_limit, in: query, schema: {type: integer, default: 100}, description: "How many of the newest lines are looked at in any case, however large the range."}
     most: {name: limit, in: query, schema: {type: integer, default: 1000}, description: "The most fields or values."}
     volumes: {name: limit, in: query, schema: {type: integer, default: 100}, description: "The most series, the largest first."}
     targetLabels: {name: targetLabels, in: query, schema: {type: string}, description: "Add up by these labels, separated by commas; by those of the selector without it."}
@@ -291,7 +291,7 @@ paths:
     get:
       tags: [Looking around]
       summary: Patterns of lines, with their counts over time
-      description: Each `pattern` works behind `|>` in a query.
+      description: Each `pattern` works behind `|>` in a query, and finds the lines counted for it unless `warnings` says that counts are scaled up.
       x-roles: [query-frontend]
       x-form: true
       parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/step"}]
@@ -309,20 +309,20 @@ paths:
   /loki/api/v1/detected_fields:
     get:
       tags: [Looking around]
-      summary: Fields of the newest lines, with type, parser and number of values
+      summary: Fields of the lines of a range, with type, parser and number of values
       x-roles: [query-frontend]
       x-form: true
       parameters: [{$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/line_limit"}, {$ref: "#/components/parameters/most"}]
-      responses: {"200": {description: "`fields`.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "`fields`; `warnings` where not every line was read.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}'}, status: 200}]
   /loki/api/v1/detected_field/{name}/values:
     get:
       tags: [Looking around]
-      summary: Values of a field in the newest lines
+      summary: Values of a field in a range
       x-roles: [query-frontend]
       x-form: true
       parameters: [{$ref: "#/components/parameters/field"}, {$ref: "#/components/parameters/query"}, {$ref: "#/components/parameters/start"}, {$ref: "#/components/parameters/end"}, {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/line_limit"}, {$ref: "#/components/parameters/most"}]
-      responses: {"200": {description: "`values`.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
+      responses: {"200": {description: "`values`; `warnings` where not every line was read.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{path: /loki/api/v1/detected_field/status/values, params: {query: '{app="web"}'}, status: 200}]
   /loki/api/v1/drilldown-limits:
     get:

@@ -8,11 +8,13 @@ mod range;
 mod scan;
 mod shards;
 mod streams;
+mod survey;
 
 pub(crate) use freshness::freshness;
 pub(crate) use log::log;
 pub(crate) use metric::{leaf, metric};
 pub(crate) use streams::streams;
+pub(crate) use survey::survey;
 
 use std::{
     collections::HashSet,

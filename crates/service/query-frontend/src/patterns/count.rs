@@ -6,12 +6,7 @@ use skald_logql::LogEntry;
 use skald_patterns::{Line, find};
 use skald_server::{GivenUp, Turn};
 
-use super::{PatternSeries, Patterns, sample::Sample};
-
-/// Labels that hold the level of a line: the one that is derived when lines arrive, else one of their own.
-const LEVEL_LABELS: [&str; 2] = ["detected_level", "level"];
-
-const SECOND_NS: i64 = 1_000_000_000;
+use super::{PatternSeries, Patterns, SECOND_NS, sample::Sample};
 
 /// Heavy, and ends when `turn` says so: see [`find`].
 pub(super) fn count(sample: &Sample, turn: &Turn) -> Result<Patterns, GivenUp> {
@@ -20,8 +15,7 @@ pub(super) fn count(sample: &Sample, turn: &Turn) -> Result<Patterns, GivenUp> {
         entries.map(|entry| (entry, part.weight))
     });
     let entries: Vec<(LogEntry<'_>, f64)> = entries.collect();
-    let lines: Vec<Line<'_>> =
-        entries.iter().map(|(entry, _)| Line { text: entry.line(), group: level(*entry) }).collect();
+    let lines: Vec<Line<'_>> = entries.iter().map(|(entry, _)| Line::of(*entry)).collect();
     let series = find(&lines, || turn.check())?.into_iter().map(|pattern| {
         let (mut times, mut levels) = (BTreeMap::<i64, f64>::new(), BTreeMap::<&str, f64>::new());
         for line in pattern.lines {
@@ -34,16 +28,9 @@ pub(super) fn count(sample: &Sample, turn: &Turn) -> Result<Patterns, GivenUp> {
         let samples = times.into_iter().map(|(time_ns, lines)| (time_ns / SECOND_NS, lines.round() as u64));
         PatternSeries { pattern: pattern.text, level: level.to_owned(), samples: samples.collect() }
     });
-    let mut series: Vec<PatternSeries> = series.collect();
-    series.sort_by_key(|series| std::cmp::Reverse(series.samples.iter().map(|(_, lines)| lines).sum::<u64>()));
     let (seen, all) = (entries.len(), entries.iter().map(|(_, weight)| weight).sum::<f64>().round() as u64);
-    let warnings = (all > seen as u64).then(|| {
+    let warning = (all > seen as u64).then(|| {
         format!("patterns were found in {seen} of {all} lines, and their counts are scaled up; a shorter time has exact ones")
     });
-    Ok(Patterns { series, warnings: warnings.into_iter().collect() })
-}
-
-fn level(entry: LogEntry<'_>) -> &str {
-    let of = |name: &str| entry.labels().find(|(known, _)| *known == name).map(|(_, value)| value);
-    LEVEL_LABELS.into_iter().find_map(of).unwrap_or("")
+    Ok(Patterns::new(series.collect(), warning))
 }

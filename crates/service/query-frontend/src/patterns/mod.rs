@@ -1,17 +1,21 @@
 //! Patterns of a selection's lines, as Grafana's Logs Drilldown shows them.
 //!
-//! They are made when somebody asks, of lines that queriers send like those of any log query, so they exist for all of
-//! the time that is stored, and for queries with filters. Where there are too many lines, [`sample`] takes some of each
-//! slice of the time and says for how many they stand; the answer then tells so.
+//! They are made when somebody asks, so they exist for all of the time that is stored, and for queries with filters.
+//! [`surveyed`] has queriers find and count them. Where a query with stages has too many pages for that, or a querier is
+//! of an earlier version, [`sample`] takes some lines of each slice of the time and [`count`] scales their counts up.
 
 mod count;
 mod sample;
+mod surveyed;
 
 use std::time::Instant;
 
 use skald_logql::LogExpr;
 
-use crate::{QueryError, engine::Engine, request::RangeRequest, tasks::Request};
+use crate::{QueryError, engine::Engine, request::RangeRequest, tasks::Request, tree};
+
+/// The shortest step: times are whole seconds.
+const SECOND_NS: i64 = 1_000_000_000;
 
 /// A pattern, and how many lines it finds when.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,6 +35,14 @@ pub(crate) struct Patterns {
     pub(crate) warnings: Vec<String>,
 }
 
+impl Patterns {
+    fn new(mut series: Vec<PatternSeries>, warning: Option<String>) -> Self {
+        series
+            .sort_by_cached_key(|series| std::cmp::Reverse(series.samples.iter().map(|(_, lines)| lines).sum::<u64>()));
+        Self { series, warnings: warning.into_iter().collect() }
+    }
+}
+
 impl Engine {
     /// The patterns of the lines that a log query finds.
     pub(crate) async fn patterns(
@@ -39,6 +51,12 @@ impl Engine {
         range: &RangeRequest,
         expr: &LogExpr,
     ) -> Result<Patterns, QueryError> {
+        self.check_size(request, vec![tree::log_selection(expr, range.start_ns, range.end_ns)]).await?;
+        let before = request.memory.used();
+        if let Some(patterns) = self.surveyed(request, range, expr).await? {
+            return Ok(patterns);
+        }
+        request.memory_since(before, 0)?;
         let started = Instant::now();
         let (sample, mut stats) = self.sample(request, range, expr).await?;
         self.close(&mut stats, started);

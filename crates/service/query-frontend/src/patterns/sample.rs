@@ -4,6 +4,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{Expr, LogEntries, LogExpr, Matcher};
 use skald_model::Direction;
 
+use super::SECOND_NS;
 use crate::{
     QueryError,
     engine::Engine,
@@ -21,9 +22,6 @@ const BYTES_MAX: u64 = 32 << 20;
 
 /// Slices of the time from which some lines are taken each.
 const SLICES: i64 = 60;
-
-/// The shortest step: times are whole seconds.
-const STEP_MIN_NS: i64 = 1_000_000_000;
 
 /// Lines that stand for others as well.
 pub(super) struct Part {
@@ -49,7 +47,7 @@ impl Engine {
     ) -> Result<(Sample, Stats), QueryError> {
         let (rows, bytes) = self.size(request, range, expr).await?;
         let lines_max = LINES_MAX.min(BYTES_MAX / (bytes / rows.max(1)).max(1)).max(SLICES as u64);
-        let step_ns = whole_steps(range.step_ns, STEP_MIN_NS);
+        let step_ns = whole_steps(range.step_ns, SECOND_NS);
         let mut stats = Stats::default();
         // How many lines filters leave is not known beforehand, and copies of rows in memory may be counted several
         // times.
@@ -137,6 +135,6 @@ fn count(entries: &[LogEntries]) -> u64 {
 }
 
 /// The least multiple of `step_ns` that is not less than `least_ns`.
-fn whole_steps(least_ns: i64, step_ns: i64) -> i64 {
+pub(super) fn whole_steps(least_ns: i64, step_ns: i64) -> i64 {
     (least_ns.saturating_add(step_ns - 1) / step_ns).max(1).saturating_mul(step_ns)
 }

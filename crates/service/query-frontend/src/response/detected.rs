@@ -1,15 +1,14 @@
 //! What Grafana's query builder and Logs Drilldown ask before they query: labels, fields, limits.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 use skald_limits::Limits;
+use skald_patterns::fields::Field;
 use skald_wire::json as write;
 
-use crate::{
-    detected::{Field, Fields},
-    volume,
-};
+use super::write_warnings;
+use crate::{detected::Detected, volume};
 
 /// Labels with their numbers of values. Without any, the object is empty.
 pub(crate) fn detected_labels_body(labels: &BTreeMap<&str, usize>) -> Vec<u8> {
@@ -23,10 +22,11 @@ pub(crate) fn detected_labels_body(labels: &BTreeMap<&str, usize>) -> Vec<u8> {
 }
 
 /// Fields and how many there may be.
-pub(crate) fn detected_fields_body(fields: &Fields, limit: usize) -> Vec<u8> {
+pub(crate) fn detected_fields_body(Detected { fields, limit, warnings }: &Detected) -> Vec<u8> {
     object(fields.is_empty(), "fields", |out| {
         write::array(out, fields, |out, (label, field)| write_field(out, label, field));
         out.extend_from_slice(format!(",\"limit\":{limit}").as_bytes());
+        write_warnings(out, warnings);
     })
 }
 
@@ -34,7 +34,7 @@ fn write_field(out: &mut Vec<u8>, label: &str, field: &Field) {
     let text = |out: &mut Vec<u8>, text: &str| write::string(out, text.as_bytes());
     out.extend_from_slice(b"{\"label\":");
     text(out, label);
-    let (kind, cardinality) = (field.kind.name(), field.values.len());
+    let (kind, cardinality) = (field.kind.name(), field.distinct.count());
     out.extend_from_slice(format!(",\"type\":\"{kind}\",\"cardinality\":{cardinality},\"parsers\":").as_bytes());
     match field.parsers.is_empty() {
         true => out.extend_from_slice(b"null"),
@@ -48,10 +48,12 @@ fn write_field(out: &mut Vec<u8>, label: &str, field: &Field) {
 }
 
 /// Values of a field and how many there may be.
-pub(crate) fn detected_values_body(values: &BTreeSet<String>, limit: usize) -> Vec<u8> {
+pub(crate) fn detected_values_body(Detected { fields, limit, warnings }: &Detected) -> Vec<u8> {
+    let values: Vec<&String> = fields.values().flat_map(|field| &field.values).collect();
     object(values.is_empty(), "values", |out| {
         write::array(out, values, |out, value| write::string(out, value.as_bytes()));
         out.extend_from_slice(format!(",\"limit\":{limit}").as_bytes());
+        write_warnings(out, warnings);
     })
 }
 
@@ -101,8 +103,11 @@ pub(crate) fn drilldown_limits_body(limits: &Limits) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use skald_patterns::fields::Kind;
+
     use super::*;
-    use crate::detected::Kind;
 
     #[test]
     fn shapes() {
@@ -112,22 +117,21 @@ mod tests {
         let expect = r#"{"detectedLabels":[{"label":"app","cardinality":2},{"label":"pod","cardinality":1}]}"#;
         assert_eq!(text(detected_labels_body(&labels)), format!("{expect}\n"));
 
-        let values: BTreeSet<_> = ["a<".to_owned(), "b".to_owned()].into();
-        assert_eq!(text(detected_values_body(&values, 7)), "{\"values\":[\"a\\u003c\",\"b\"],\"limit\":7}\n");
+        let values = ["a<".to_owned(), "b".to_owned()].into();
+        let trace = Field { kind: Kind::String, distinct: (1..=2).collect(), values, ..Field::default() };
+        let mut fields =
+            Detected { fields: [("trace".to_owned(), trace.clone())].into(), limit: 9, warnings: Vec::new() };
+        assert_eq!(text(detected_values_body(&fields)), "{\"values\":[\"a\\u003c\",\"b\"],\"limit\":9}\n");
         let json_path = vec!["http".to_owned(), "a.b".to_owned()];
-        let fields = Fields::from([
-            (
-                "http_a_b".to_owned(),
-                Field { kind: Kind::Int, parsers: ["json"].into(), json_path, values: values.clone() },
-            ),
-            ("trace".to_owned(), Field { kind: Kind::String, parsers: [].into(), json_path: Vec::new(), values }),
-        ]);
+        fields
+            .fields
+            .insert("http_a_b".to_owned(), Field { kind: Kind::Int, parsers: ["json"].into(), json_path, ..trace });
         let expect = concat!(
             r#"{"fields":[{"label":"http_a_b","type":"int","cardinality":2,"parsers":["json"],"jsonPath":["http","a.b"]},"#,
             r#"{"label":"trace","type":"string","cardinality":2,"parsers":null}],"limit":9}"#,
         );
-        assert_eq!(text(detected_fields_body(&fields, 9)), format!("{expect}\n"));
-        assert_eq!(text(detected_fields_body(&Fields::new(), 9)), "{}\n");
+        assert_eq!(text(detected_fields_body(&fields)), format!("{expect}\n"));
+        assert_eq!(text(detected_fields_body(&Detected::default())), "{}\n");
 
         let limits: Value = serde_json::from_slice(&drilldown_limits_body(&Limits::default())).unwrap();
         assert_eq!(limits["limits"]["max_query_length"], "30d1h");

@@ -3,8 +3,8 @@
 use super::*;
 
 /// Log tasks find a line "job N done" each second, the streams have so many rows of so many bytes, and every count is
-/// 100.
-fn jobs(rows: u64, bytes: u64) -> impl Fn(&Task) -> Result<Outcome, RpcError> {
+/// 100. The querier is of a version without surveys.
+pub(super) fn jobs(rows: u64, bytes: u64) -> impl Fn(&Task) -> Result<Outcome, RpcError> {
     move |task| {
         let task = match task {
             Task::Log(task) => task,
@@ -16,6 +16,9 @@ fn jobs(rows: u64, bytes: u64) -> impl Fn(&Task) -> Result<Outcome, RpcError> {
                 assert!(task.query.starts_with("sum(count_over_time({app=\"x\"}"), "{}", task.query);
                 let series = vec![pb::MetricSeries::new(&Labels::empty(), [(task.start_ns / 1_000_000, 100.0)])];
                 return Ok(Outcome::Metric(pb::MetricOutcome { scalar: false, series }));
+            }
+            Task::Survey(_) => {
+                return Ok(Outcome::Error(pb::TaskError { status: 400, message: "a request without a task".into() }));
             }
             other => panic!("unexpected task {other:?}"),
         };

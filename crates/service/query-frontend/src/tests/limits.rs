@@ -18,7 +18,7 @@ async fn bytes_are_added_up_over_the_query() {
                 labels: Vec::new(),
             }))
         }
-        Task::Metric(_) | Task::Leaf(_) => Ok(Outcome::Metric(pb::MetricOutcome::default())),
+        Task::Metric(_) | Task::Leaf(_) | Task::Survey(_) => Ok(Outcome::Metric(pb::MetricOutcome::default())),
         Task::Freshness(_) => Ok(Outcome::Freshness(pb::FreshnessOutcome { fingerprint: 1, rows_in_memory: true })),
         Task::Log(_) => hourly(task),
     });

@@ -5,20 +5,33 @@ use skald_logql::syntax::{bytes, duration};
 /// Placeholders that programs write where there is no value, in any case of letters.
 const PLACEHOLDERS: [&str; 8] = ["", "-", "null", "nil", "<nil>", "none", "n/a", "undefined"];
 
-/// What all values of a field can be read as.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+/// The type that all values of a field can be read as. The numbers are sent between processes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Kind {
     /// There is no value.
-    Nothing,
-    Int,
-    Float,
-    Boolean,
-    Duration,
-    Bytes,
-    String,
+    #[default]
+    Nothing = 0,
+    /// `-5`
+    Int = 1,
+    /// `1.5`
+    Float = 2,
+    /// `true`
+    Boolean = 3,
+    /// `1h30m`
+    Duration = 4,
+    /// `5KB`
+    Bytes = 5,
+    /// Anything else.
+    String = 6,
 }
 
 impl Kind {
+    /// The type with this number.
+    pub fn from_code(code: u32) -> Self {
+        let narrow = [Self::Nothing, Self::Int, Self::Float, Self::Boolean, Self::Duration, Self::Bytes];
+        narrow.into_iter().find(|kind| *kind as u32 == code).unwrap_or(Self::String)
+    }
+
     /// The narrowest type of one value.
     pub(super) fn of(value: &str) -> Self {
         const BOOLEANS: [&str; 12] = ["1", "t", "T", "TRUE", "true", "True", "0", "f", "F", "FALSE", "false", "False"];
@@ -54,7 +67,7 @@ impl Kind {
     }
 
     /// Its name in answers.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Int => "int",
             Self::Float => "float",

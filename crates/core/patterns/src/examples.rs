@@ -1,0 +1,172 @@
+//! A bounded number of lines that stand for any number: a random sample, and the lines that bring something new.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    hash::{Hash, Hasher},
+};
+
+use rapidhash::fast::{RandomState, RapidHasher};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::{
+    Line, find, messages,
+    tokens::{Kind, tokens},
+};
+
+/// Bytes of a line that are kept; the rest becomes a value.
+const LINE_BYTES_MAX: usize = 2048;
+/// Characters of a level that are kept.
+const LEVEL_CHARS_MAX: usize = 64;
+/// Different words, and different other tokens, in one place of lines that count as new.
+const WORDS_MAX: u8 = 64;
+const VALUES_MAX: u8 = 4;
+/// Tokens that are remembered.
+const SEEN_MAX: usize = 1 << 18;
+
+/// A line that stands for others.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Example {
+    /// The line, or its start.
+    pub text: Vec<u8>,
+    /// Its level; empty: it has none.
+    pub level: String,
+    /// A random number divided by the lines that it stands for. The least ones are a sample of all lines.
+    pub priority: u64,
+}
+
+/// A collector of examples.
+#[derive(Debug, Default)]
+pub struct Examples {
+    limit: usize,
+    sample: BTreeMap<u64, Example>,
+    /// Lines with a new token, by the number of others that its place had before.
+    novel: BTreeMap<(u8, u64), Example>,
+    /// The number of different tokens in each place of each form of lines, and hashes of these tokens.
+    places: HashMap<u64, u8, RandomState>,
+    seen: HashSet<u64, RandomState>,
+}
+
+impl Examples {
+    /// A collector of at most `limit` examples.
+    pub fn new(limit: usize) -> Self {
+        Self { limit, ..Self::default() }
+    }
+
+    /// Offers a line that stands for `weight` lines. Its copies are kept once.
+    pub fn offer(&mut self, line: Line<'_>, timestamp: i64, weight: f64) {
+        let random = xxh3_64_with_seed(line.text, timestamp as u64);
+        self.add(line, (random as f64 / weight) as u64);
+    }
+
+    /// Offers an example of another collector.
+    pub fn add(&mut self, line: Line<'_>, priority: u64) {
+        let start = &line.text[..line.text.len().min(LINE_BYTES_MAX)];
+        // No pattern has a byte that is no UTF-8, so it has a gap there.
+        let rest: &[u8] = if start.len() < line.text.len() { b"\xff" } else { b"" };
+        let example = || Example {
+            text: [start, rest].concat(),
+            level: line.group.chars().take(LEVEL_CHARS_MAX).collect(),
+            priority,
+        };
+        let novel_max = self.limit / 3;
+        if let Some(rank) = self.novelty(Line { text: start, ..line }) {
+            keep_least(&mut self.novel, novel_max, (rank, priority), example);
+        }
+        keep_least(&mut self.sample, self.limit - novel_max, priority, example);
+    }
+
+    /// The examples, the most unusual first.
+    pub fn finish(mut self) -> Vec<Example> {
+        self.novel.values().for_each(|example| _ = self.sample.remove(&example.priority));
+        self.novel.into_values().chain(self.sample.into_values()).collect()
+    }
+
+    /// The patterns of the examples, each with the level of most of its lines. Heavy, as [`find`].
+    ///
+    /// # Errors
+    /// The first error of `go_on`.
+    pub fn patterns<E>(self, go_on: impl FnMut() -> Result<(), E>) -> Result<Vec<(String, String)>, E> {
+        let examples = self.finish();
+        let groups = messages::groups(&examples);
+        let lines: Vec<_> =
+            examples.iter().zip(&groups).map(|(example, group)| Line { text: &example.text, group }).collect();
+        let patterns = find(&lines, go_on)?.into_iter().map(|pattern| {
+            let mut levels = BTreeMap::<&str, usize>::new();
+            pattern.lines.iter().for_each(|&line| *levels.entry(&examples[line as usize].level).or_default() += 1);
+            let level = levels.into_iter().max_by_key(|(_, lines)| *lines).map_or("", |(level, _)| level);
+            (pattern.text, level.to_owned())
+        });
+        Ok(patterns.collect())
+    }
+
+    /// The fewest tokens that a place had before this line brought it a new one; `None` where it brings none.
+    fn novelty(&mut self, line: Line<'_>) -> Option<u8> {
+        if self.seen.len() >= SEEN_MAX {
+            return None;
+        }
+        let (tokens, mut form) = (tokens(line.text), RapidHasher::default());
+        (line.group, messages::words(line.text)).hash(&mut form);
+        tokens
+            .iter()
+            .for_each(|token| form.write_u8(if token.kind == Kind::Sign { token.text[0] } else { token.kind as u8 }));
+        let (form, mut rank) = (form.finish(), None::<u8>);
+        for (token, at) in tokens.iter().zip(0..).filter(|(token, at)| *at == 0 || token.kind != Kind::Sign) {
+            let place = form.wrapping_add(at);
+            let hash = if token.varies { place } else { xxh3_64_with_seed(token.text, place) };
+            if self.seen.contains(&hash) {
+                continue;
+            }
+            let known = self.places.entry(place).or_default();
+            if *known < if token.kind == Kind::Word { WORDS_MAX } else { VALUES_MAX } {
+                self.seen.insert(hash);
+                rank = Some(rank.map_or(*known, |rank| rank.min(*known)));
+                *known += 1;
+            }
+        }
+        rank
+    }
+}
+
+fn keep_least<K: Ord>(kept: &mut BTreeMap<K, Example>, limit: usize, key: K, example: impl Fn() -> Example) {
+    if kept.len() < limit || kept.last_key_value().is_some_and(|(last, _)| key < *last) {
+        kept.entry(key).or_insert_with(example);
+        if kept.len() > limit {
+            kept.pop_last();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::always;
+
+    fn patterns(lines: impl Iterator<Item = String>) -> Vec<String> {
+        let mut examples = Examples::new(60);
+        lines.zip(0..).for_each(|(text, time)| examples.offer(Line { text: text.as_bytes(), group: "" }, time, 1.0));
+        assert!(examples.sample.len() + examples.novel.len() <= 60);
+        examples.patterns(always).unwrap().into_iter().map(|(text, _)| text).collect()
+    }
+
+    #[test]
+    fn a_single_line_among_many_has_its_pattern() {
+        let line = |i| match i {
+            7777 => "disk 3 melted down 4".to_owned(),
+            9999 => "job 9 has status 500".to_owned(),
+            _ => format!("job {i} has status 200"),
+        };
+        assert_eq!(patterns((0..20_000).map(line)), ["job <_> has status <_>", "disk <_> melted down <_>"]);
+    }
+
+    #[test]
+    fn messages_tell_lines_with_the_same_keys_apart() {
+        let line = |i| format!("app=shop zone=east msg=\"{}\" n={i}", if i == 500 { "sold out" } else { "sold it" });
+        let expect = ["app=shop zone=east msg=\"sold it\" n=<_>", "app=shop zone=east msg=\"sold out\" n=<_>"];
+        assert_eq!(patterns((0..1000).map(line)), expect);
+    }
+
+    #[test]
+    fn the_end_of_a_long_line_is_a_gap() {
+        assert_eq!(patterns([format!("blob {} end", "x".repeat(5000))].into_iter()), ["blob <_>"]);
+    }
+}

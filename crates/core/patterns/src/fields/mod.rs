@@ -1,0 +1,114 @@
+//! The fields of lines, with type and number of values: structured metadata, the labels that a query's own parsers made,
+//! and those that `json` or `logfmt` would make.
+//!
+//! - `parse`: the fields of whole lines.
+//! - `shapes`: the names of the columns of stored lines, from the same parsers.
+//! - `kind`, `distinct`: the type and the number of values.
+
+mod distinct;
+mod kind;
+mod parse;
+mod shapes;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use xxhash_rust::xxh3::xxh3_64;
+
+pub use distinct::Distinct;
+pub use kind::Kind;
+pub use parse::PARSERS;
+
+/// Fields of one answer, whatever limit was asked for: each takes up to 8 KiB.
+const FIELDS_MAX: usize = 10_000;
+/// Bytes of the values that are listed.
+const LISTED_BYTES_MAX: usize = 16 << 20;
+/// Shapes, and sets of keys, that are remembered; and searches for a path that may fail.
+const KNOWN_MAX: usize = 1 << 13;
+
+/// One field.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Field {
+    /// The type of its values.
+    pub kind: Kind,
+    /// Parsers that find it; none for structured metadata.
+    pub parsers: BTreeSet<&'static str>,
+    /// Its place in lines of JSON: the keys from the outside in.
+    pub json_path: Vec<String>,
+    /// The number of its values.
+    pub distinct: Distinct,
+    /// Its values, where these were asked for.
+    pub values: BTreeSet<String>,
+}
+
+/// A collector of fields.
+#[derive(Debug, Default)]
+pub struct Fields {
+    /// The only field that is wanted, with its values.
+    only: Option<String>,
+    limit: usize,
+    numbers: HashMap<String, u32, rapidhash::fast::RandomState>,
+    fields: Vec<Field>,
+    listed_bytes: usize,
+    /// The fields of shapes and metadata keys, by a hash of these and the names of the stream's labels.
+    named: HashMap<u64, Option<shapes::Slots>>,
+    /// Hashes of the keys of the lines that were parsed.
+    key_sets: HashSet<u64>,
+    /// Lines of JSON that were searched in vain for the path of a field.
+    paths_missed: usize,
+}
+
+impl Fields {
+    /// A collector of the first `limit` fields, or of as many values of the `only` one.
+    pub fn new(only: Option<String>, limit: usize) -> Self {
+        Self { only, limit, ..Self::default() }
+    }
+
+    /// Adds a field that another collector found.
+    pub fn merge(&mut self, name: &str, other: Field) {
+        let Some(number) = self.number(name) else { return };
+        other.values.iter().for_each(|value| self.add(number, value));
+        let field = &mut self.fields[number as usize];
+        field.kind = field.kind.with(other.kind);
+        field.parsers.extend(other.parsers);
+        if field.json_path.is_empty() {
+            field.json_path = other.json_path;
+        }
+        other.distinct.hashes().iter().for_each(|&hash| _ = field.distinct.insert(hash));
+    }
+
+    /// The fields by name.
+    pub fn finish(mut self) -> BTreeMap<String, Field> {
+        let fields = self.numbers.into_iter().map(|(name, at)| (name, std::mem::take(&mut self.fields[at as usize])));
+        fields.filter(|(_, field)| field.distinct.count() > 0).collect()
+    }
+
+    /// The number of a field; `None` where it is not wanted, or there are enough.
+    fn number(&mut self, name: &str) -> Option<u32> {
+        if self.only.as_ref().is_some_and(|only| only != name) {
+            return None;
+        }
+        if let Some(&number) = self.numbers.get(name) {
+            return Some(number);
+        }
+        let number = self.fields.len();
+        (number < self.limit.min(FIELDS_MAX)).then(|| {
+            self.fields.push(Field::default());
+            self.numbers.insert(name.to_owned(), number as u32);
+            number as u32
+        })
+    }
+
+    fn add(&mut self, number: u32, value: &str) {
+        let field = &mut self.fields[number as usize];
+        if field.distinct.insert(xxh3_64(value.as_bytes())) && field.kind != Kind::String {
+            field.kind = field.kind.with(Kind::of(value));
+        }
+        let has_room = self.only.is_some() && field.values.len() < self.limit && self.listed_bytes < LISTED_BYTES_MAX;
+        if has_room && !field.values.contains(value) {
+            self.listed_bytes += size_of::<String>() + value.len();
+            field.values.insert(value.to_owned());
+        }
+    }
+}

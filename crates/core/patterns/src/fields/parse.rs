@@ -1,0 +1,132 @@
+//! The fields of whole lines.
+
+use skald_logql::{LogEntries, LogEntry, LogEvaluator, LogParams, syntax};
+use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::{Fields, KNOWN_MAX};
+
+/// Parsers that are tried on a line, in this order.
+pub const PARSERS: [&str; 2] = ["json", "logfmt"];
+
+pub(super) const ERROR: &str = "__error__";
+const ERROR_DETAILS: &str = "__error_details__";
+
+/// The suffix that parsers append to the name of a field that a label of the stream has already.
+const EXTRACTED: &str = "_extracted";
+
+impl Fields {
+    /// Adds the fields of entries. About one line in `stride` is parsed, and each whose keys are new.
+    ///
+    /// # Errors
+    /// The failure of a parser's evaluation.
+    pub fn add_entries(&mut self, entries: &LogEntries, stride: u64) -> Result<(), String> {
+        let is_parsed: Vec<bool> = entries.iter().map(|entry| self.is_parsed(entry, stride)).collect();
+        let lines = entries.iter().zip(&is_parsed).filter(|(_, is_parsed)| **is_parsed);
+        let lines: Vec<_> = lines.map(|(entry, _)| (entry.stream(), entry.line())).collect();
+        let mut parsed = parse(&lines)?.into_iter();
+        for (entry, is_parsed) in entries.iter().zip(is_parsed) {
+            let (parser, labels) = if is_parsed { parsed.next().flatten().unzip() } else { (None, None) };
+            let of_query = entry.parsed().filter(|(name, _)| ![ERROR, ERROR_DETAILS].contains(name));
+            let of_line = of_query.chain(labels.iter().flat_map(Labels::iter)).map(|pair| (pair, parser));
+            for ((name, value), parser) in entry.structured_metadata().map(|pair| (pair, None)).chain(of_line) {
+                if let Some(field) = self.found(name, parser, entry.line()) {
+                    self.add(field, value);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The number of a field that `parser` has found in `line`.
+    pub(super) fn found(&mut self, name: &str, parser: Option<&'static str>, line: &[u8]) -> Option<u32> {
+        let number = self.number(name)?;
+        let field = &mut self.fields[number as usize];
+        let is_new = parser.is_some_and(|parser| field.parsers.insert(parser));
+        // A field that a stage made has no path in any line.
+        if parser == Some(PARSERS[0]) && field.json_path.is_empty() && (is_new || self.paths_missed < KNOWN_MAX) {
+            field.json_path = json_path(line, name);
+            self.paths_missed += usize::from(field.json_path.is_empty());
+        }
+        Some(number)
+    }
+
+    fn is_parsed(&mut self, entry: LogEntry<'_>, stride: u64) -> bool {
+        stride <= 1
+            || self.key_sets.len() < KNOWN_MAX && self.key_sets.insert(keys(entry.line()))
+            || xxh3_64_with_seed(entry.line(), entry.timestamp().0 as u64).is_multiple_of(stride)
+    }
+}
+
+/// A hash of the words of a line that look like keys.
+fn keys(line: &[u8]) -> u64 {
+    let befores = memchr::memchr2_iter(b'=', b':', line).filter_map(|at| match line[at] {
+        b':' => line[..at].trim_ascii_end().strip_suffix(b"\""),
+        _ => Some(&line[..at]),
+    });
+    let keys =
+        befores.filter_map(|before| before.rsplit(|byte| matches!(byte, b' ' | b'"' | b'=' | b'?' | b'&')).next());
+    keys.fold(0, |hash, key| xxh3_64_with_seed(key, hash))
+}
+
+/// For each line of a stream the first parser that reads it, and the labels it finds.
+pub(super) fn parse(lines: &[(&Labels, &[u8])]) -> Result<Vec<Option<(&'static str, Labels)>>, String> {
+    let mut out = vec![None; lines.len()];
+    for parser in PARSERS {
+        // Each line has a time of its own, by which its labels are recognised.
+        let mut rows = RowsBuilder::new();
+        for (i, (labels, line)) in lines.iter().enumerate().filter(|(i, _)| out[*i].is_none()) {
+            rows.push(labels, Timestamp(i as i64), i as u64, line, []);
+        }
+        if rows.is_empty() {
+            break;
+        }
+        for entry in evaluate(&format!("| {parser}"), &rows.finish())?.iter() {
+            if entry.parsed().all(|(name, _)| name != ERROR) {
+                out[entry.timestamp().0 as usize] = Some((parser, Labels::from_all_pairs(entry.parsed())));
+            }
+        }
+    }
+    Ok(out)
+}
+
+/// The entries that `stages` make of rows, as if a selector had found these.
+pub(super) fn evaluate(stages: &str, rows: &Rows) -> Result<LogEntries, String> {
+    let expr =
+        skald_logql::parse_log_selector(&format!("{{app=\"any\"}} {stages}")).map_err(|error| error.to_string())?;
+    let params = LogParams {
+        start: Timestamp(0),
+        end: Timestamp::MAX,
+        direction: Direction::Forward,
+        limit: rows.len(),
+        interval_ns: 0,
+    };
+    let mut evaluator = LogEvaluator::new(&expr, params).map_err(|error| error.to_string())?;
+    evaluator.push(rows).map_err(|error| error.to_string())?;
+    Ok(evaluator.finish())
+}
+
+/// The keys that lead to the field `name` in a line of JSON.
+fn json_path(line: &[u8], name: &str) -> Vec<String> {
+    let Ok(serde_json::Value::Object(root)) = serde_json::from_slice(line) else { return Vec::new() };
+    let mut path = Vec::new();
+    let found =
+        [Some(name), name.strip_suffix(EXTRACTED)].into_iter().flatten().any(|name| find(&root, name, &mut path));
+    if found { path } else { Vec::new() }
+}
+
+/// Goes down to the field whose keys, joined, make the label `name`.
+fn find(object: &serde_json::Map<String, serde_json::Value>, name: &str, path: &mut Vec<String>) -> bool {
+    for (key, value) in object {
+        path.push(key.clone());
+        let here = match value {
+            serde_json::Value::Object(inner) => find(inner, name, path),
+            _ => syntax::label_name(&path.join("_")) == name,
+        };
+        if here {
+            return true;
+        }
+        path.pop();
+    }
+    false
+}

@@ -1,0 +1,100 @@
+//! The fields of lines that are stored as columns. A line with marks in place of values goes through the parsers, and the
+//! labels that come out name the marks.
+
+use std::sync::Arc;
+
+use skald_model::{Labels, LineKind, RowsBuilder, Timestamp};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::{
+    Fields, KNOWN_MAX, PARSERS,
+    parse::{evaluate, parse},
+};
+
+/// The start of a mark, which the number of its slot follows. Digits are valid in every slot.
+const MARK: &str = "90817263540";
+
+/// The field of each slot of a shape.
+pub(super) type Slots = Arc<[Option<u32>]>;
+
+impl Fields {
+    /// The field of each value between the `texts` of a shape; `None` where its fields are not whole values.
+    pub fn of_shape(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Slots> {
+        self.remembered(labels, kind as u64, texts, |fields| fields.probe(labels, kind, texts))
+    }
+
+    /// The field of a metadata key.
+    pub fn of_metadata(&mut self, labels: &Labels, key: &str) -> Option<u32> {
+        let probe = |fields: &mut Self| {
+            let mut rows = RowsBuilder::new();
+            rows.push(labels, Timestamp(0), 0, b"", [(key, MARK.as_bytes())]);
+            let entries = evaluate("", &rows.finish()).ok()?;
+            let (name, _) = entries.iter().next()?.structured_metadata().next()?;
+            Some([fields.number(name)].into())
+        };
+        *self.remembered(labels, 0, &[key.as_bytes()], probe)?.first()?
+    }
+
+    /// Adds a value as it is stored; false, and nothing added, where a parser may make something else of it.
+    pub fn add_stored(&mut self, field: u32, value: &[u8]) -> bool {
+        let is_odd = value.iter().fold(false, |is_odd, &byte| is_odd | (byte < b' ') | (byte == b'\\'));
+        match str::from_utf8(value) {
+            Ok(text) if !is_odd && (text.is_ascii() || !text.contains(char::REPLACEMENT_CHARACTER)) => {
+                self.add(field, text);
+                true
+            }
+            _ => false,
+        }
+    }
+
+    fn remembered(
+        &mut self,
+        labels: &Labels,
+        seed: u64,
+        texts: &[&[u8]],
+        probe: impl FnOnce(&mut Self) -> Option<Slots>,
+    ) -> Option<Slots> {
+        let parts = labels.iter().map(|(name, _)| name.as_bytes()).chain(texts.iter().copied());
+        let key = parts.fold(seed, |hash, part| xxh3_64_with_seed(part, hash));
+        if let Some(known) = self.named.get(&key) {
+            return known.clone();
+        }
+        if self.named.len() == KNOWN_MAX {
+            self.named.clear();
+        }
+        let slots = probe(self);
+        self.named.insert(key, slots.clone());
+        slots
+    }
+
+    fn probe(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Slots> {
+        if texts.iter().any(|text| memchr::memmem::find(text, MARK.as_bytes()).is_some()) {
+            return None;
+        }
+        let (tail, befores) = texts.split_last()?;
+        let mut line = Vec::new();
+        for (slot, before) in befores.iter().enumerate() {
+            line.extend_from_slice(before);
+            line.extend_from_slice(format!("{MARK}{slot}").as_bytes());
+        }
+        line.extend_from_slice(tail);
+        let (parser, found) = parse(&[(labels, &line)]).ok()?.pop()??;
+        let slot_of =
+            |value: &str| value.strip_prefix(MARK)?.parse::<usize>().ok().filter(|&slot| slot < befores.len());
+        let is_partial =
+            |(name, value): (&str, &str)| name.contains(MARK) || value.contains(MARK) && slot_of(value).is_none();
+        // Marks can make JSON of lines that are none.
+        if (parser == PARSERS[0]) != (kind == LineKind::Json) || found.iter().any(is_partial) {
+            return None;
+        }
+        let mut slots = vec![None; befores.len()];
+        for (name, value) in found.iter() {
+            match (self.found(name, Some(parser), &line), slot_of(value)) {
+                (field, Some(slot)) => slots[slot] = field,
+                (Some(field), None) => self.add(field, value),
+                (None, None) => {}
+            }
+        }
+        Some(slots.into())
+    }
+}

@@ -1,0 +1,110 @@
+use skald_logql::{LogEntries, LogEvaluator, LogParams};
+use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
+
+use super::{parse::ERROR, *};
+
+/// Timestamp, line and metadata.
+type Row<'a> = (i64, &'a str, &'a [(&'a str, &'a str)]);
+
+fn answer(query: &str, rows: &[Row<'_>]) -> LogEntries {
+    let mut built = RowsBuilder::new();
+    for (time, line, metadata) in rows.iter().rev() {
+        let metadata = metadata.iter().map(|(key, value)| (*key, value.as_bytes()));
+        built.push(&Labels::from_pairs([("app", "x")]), Timestamp(*time), 0, line.as_bytes(), metadata);
+    }
+    let params = LogParams {
+        start: Timestamp(0),
+        end: Timestamp::MAX,
+        direction: Direction::Backward,
+        limit: rows.len(),
+        interval_ns: 0,
+    };
+    let mut evaluator = LogEvaluator::new(&skald_logql::parse_log_selector(query).unwrap(), params).unwrap();
+    evaluator.push(&built.finish()).unwrap();
+    evaluator.finish()
+}
+
+fn collect(parts: &[LogEntries], only: Option<&str>, limit: usize) -> BTreeMap<String, Field> {
+    let mut fields = Fields::new(only.map(str::to_owned), limit);
+    parts.iter().for_each(|entries| fields.add_entries(entries, 1).unwrap());
+    fields.finish()
+}
+
+fn fields(parts: &[LogEntries], limit: usize) -> BTreeMap<String, Field> {
+    collect(parts, None, limit)
+}
+
+fn sample() -> [LogEntries; 2] {
+    let rows: &[Row<'_>] = &[
+        (4, r#"{"took":"12ms","http":{"status.code":200},"app":"z"}"#, &[("trace", "t1")]),
+        (3, r#"{"took":"1s","http":{"status.code":404}}"#, &[("trace", "t2")]),
+        (2, "took=5 msg=\"not found\"", &[]),
+    ];
+    let of_query = answer("{app=\"x\"} | json | regexp `(?P<verb>GET)`", &[(1, "just a GET", &[])]);
+    assert_eq!(of_query.iter().flat_map(|entry| entry.parsed()).filter(|(name, _)| *name == ERROR).count(), 1);
+    [answer("{app=\"x\"}", rows), of_query]
+}
+
+#[test]
+fn every_source() {
+    let shown: Vec<_> = fields(&sample(), 10)
+        .into_iter()
+        .map(|(name, f)| {
+            format!("{name} {} {:?} {} {}", f.kind.name(), f.parsers, f.json_path.join("."), f.distinct.count())
+        })
+        .collect();
+    let expect = [
+        r#"app_extracted string {"json"} app 1"#,
+        r#"http_status_code int {"json"} http.status.code 2"#,
+        r#"msg string {"logfmt"}  1"#,
+        r#"took duration {"json", "logfmt"} took 3"#,
+        "trace string {}  2",
+        r#"verb string {"logfmt"}  1"#,
+    ];
+    assert_eq!(shown, expect);
+}
+
+#[test]
+fn fields_called_like_errors_hide_no_others() {
+    let rows: &[Row<'_>] = &[
+        (2, r#"{"__error__":"disk full","took":"12ms"}"#, &[]),
+        (1, r#"{"__error__":"","__error_details__":"/dev/sda1","took":"-"}"#, &[]),
+    ];
+    for query in ["{app=\"x\"}", "{app=\"x\"} | json"] {
+        let shown: Vec<_> = fields(&[answer(query, rows)], 10)
+            .into_iter()
+            .map(|(name, f)| format!("{name} {} {}", f.kind.name(), f.json_path.join(".")))
+            .collect();
+        let expect = [
+            "__error___extracted string __error__",
+            "__error_details___extracted string __error_details__",
+            "took duration took",
+        ];
+        assert_eq!(shown, expect, "{query}");
+    }
+}
+
+#[test]
+fn limits_hold() {
+    assert_eq!(fields(&sample(), 2).len(), 2);
+    let values =
+        |limit| collect(&sample(), Some("took"), limit)["took"].values.iter().cloned().collect::<Vec<_>>().join(",");
+    assert_eq!((values(9), values(1)), ("12ms,1s,5".to_owned(), "12ms".to_owned()));
+}
+
+#[test]
+fn a_stride_skips_no_line_with_new_keys() {
+    let line = |i| match i {
+        500 => "n=1 rare=1".to_owned(),
+        501 => r#"{"a":1}"#.to_owned(),
+        502 => r#"{"b":1}"#.to_owned(),
+        _ => format!("n={i}"),
+    };
+    let lines: Vec<String> = (0..1000).map(line).collect();
+    let rows: Vec<Row<'_>> = lines.iter().zip(0..).map(|(line, i)| (1000 - i, &**line, &[][..])).collect();
+    let mut fields = Fields::new(None, 10);
+    fields.add_entries(&answer("{app=\"x\"}", &rows), 100).unwrap();
+    let fields = fields.finish();
+    assert_eq!(fields.keys().collect::<Vec<_>>(), ["a", "b", "n", "rare"]);
+    assert!((3..30).contains(&fields["n"].distinct.count()));
+}

@@ -1,0 +1,38 @@
+//! The messages of structured lines. Such lines share most words, their keys, so similarity alone would merge all of them.
+
+use std::collections::{HashMap, HashSet};
+
+use memchr::memmem;
+
+use crate::{
+    Example,
+    tokens::{Token, tokens},
+};
+
+/// The texts before a message in JSON and `logfmt`.
+const KEYS: [&str; 4] = ["\"msg\":", "\"message\":", "msg=", "message="];
+/// Messages of one level that are told apart. More of them are prose, which is merged by similarity.
+const MESSAGES_MAX: usize = 64;
+
+/// The [group](crate::Line::group) of each example: its level, and the words of its message.
+pub(crate) fn groups(examples: &[Example]) -> Vec<String> {
+    let messages: Vec<Vec<u8>> = examples.iter().map(|example| words(&example.text).unwrap_or_default()).collect();
+    let mut of_level: HashMap<&str, HashSet<&[u8]>> = HashMap::new();
+    for (example, message) in examples.iter().zip(&messages) {
+        of_level.entry(&example.level).or_default().insert(message);
+    }
+    let group = |(Example { level, .. }, message): (&Example, &Vec<u8>)| match of_level[&**level].len() {
+        ..=MESSAGES_MAX => format!("{level} {}", String::from_utf8_lossy(message)),
+        _ => level.clone(),
+    };
+    examples.iter().zip(&messages).map(group).collect()
+}
+
+/// The words of the message of a line, side by side.
+pub(crate) fn words(line: &[u8]) -> Option<Vec<u8>> {
+    let start = KEYS.iter().find_map(|key| Some(memmem::find(line, key.as_bytes())? + key.len()))?;
+    let rest = line[start..].trim_ascii_start();
+    let (rest, end) = rest.strip_prefix(b"\"").map_or((rest, b' '), |quoted| (quoted, b'"'));
+    let message = rest.split(|&byte| byte == end).next()?;
+    Some(tokens(message).into_iter().filter(Token::is_fixed_word).flat_map(|token| token.text).copied().collect())
+}

@@ -1,0 +1,86 @@
+//! The pages that a survey reads of too many: those with rare shapes and values, and a random sample of the others.
+
+use std::collections::HashMap;
+
+use skald_segment::PageFeatures;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Pages that are read for one feature: in the first ones it may belong to rows that are not wanted.
+const TRIES: u8 = 3;
+/// Features of one kind that are remembered; further ones count as common.
+const FEATURES_MAX: usize = 1 << 17;
+
+/// The numbers below `len` in an order that looks random and is always the same.
+fn shuffled(len: usize) -> Vec<usize> {
+    let mut order: Vec<usize> = (0..len).collect();
+    order.sort_by_cached_key(|&number| xxh3_64(&(number as u64).to_le_bytes()));
+    order
+}
+
+/// For each page, given its cost and its wanted rows, the number of rows that one of these stands for; 0: it is not read.
+/// The pages that are read cost at most one page more than `budget`.
+pub(super) fn weights<E>(
+    pages: &[(u64, u64)],
+    budget: u64,
+    mut features: impl FnMut(usize) -> Result<PageFeatures, E>,
+) -> Result<Vec<f64>, E> {
+    if pages.iter().map(|(cost, _)| cost).sum::<u64>() <= budget {
+        return Ok(vec![1.0; pages.len()]);
+    }
+    let (mut order, mut rare) = (shuffled(pages.len()), Vec::new());
+    let (mut shapes, mut values) = (HashMap::new(), HashMap::new());
+    for &page in &order {
+        let features = features(page)?;
+        let (shape, value) = (rarest(&mut shapes, &features.shapes), rarest(&mut values, &features.values));
+        if shape.min(value) < TRIES {
+            rare.push(((shape.min(value), shape), page));
+        }
+    }
+    rare.sort_by_key(|(rank, _)| *rank);
+    let (mut weights, mut spent) = (vec![0.0; pages.len()], 0);
+    for (_, page) in rare {
+        if spent + pages[page].0 <= budget / 2 {
+            spent += pages[page].0;
+            weights[page] = 1.0;
+        }
+    }
+    order.retain(|&page| weights[page] == 0.0);
+    let is_last = |&page: &usize| {
+        spent += pages[page].0;
+        spent >= budget
+    };
+    let sample = order.iter().position(is_last).map_or(&order[..], |last| &order[..=last]);
+    let rows = |some: &[usize]| some.iter().map(|&page| pages[page].1).sum::<u64>().max(1) as f64;
+    let weight = rows(&order) / rows(sample);
+    sample.iter().for_each(|&page| weights[page] = weight);
+    Ok(weights)
+}
+
+/// Counts the `features` of a page. Returns the number of pages before it with the rarest of them.
+fn rarest(counts: &mut HashMap<u64, u8>, features: &[u64]) -> u8 {
+    let mut least = TRIES;
+    for feature in features {
+        if counts.len() < FEATURES_MAX || counts.contains_key(feature) {
+            let count = counts.entry(*feature).or_default();
+            least = least.min(*count);
+            *count = count.saturating_add(1);
+        }
+    }
+    least
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rare_pages_stand_for_themselves_and_a_sample_for_the_others() {
+        let features = |page| {
+            Ok::<_, ()>(PageFeatures { shapes: vec![u64::from(page == 123)], values: vec![u64::from(page == 877)] })
+        };
+        let weights = weights(&[(10, 7); 1000], 200, features).unwrap();
+        assert_eq!((weights[123], weights[877]), (1.0, 1.0));
+        assert_eq!(weights.iter().filter(|&&weight| weight > 0.0).count(), 20);
+        assert_eq!(weights.iter().sum::<f64>().round(), 1000.0);
+    }
+}

@@ -1,0 +1,149 @@
+//! The surveys that collect what there is: fields, and examples of lines. Copies of rows add nothing to either.
+
+use std::{collections::HashSet, sync::Arc};
+
+use skald_logql::LogEntries;
+use skald_model::{Labels, LineKind, Rows};
+use skald_patterns::{Examples, Line, fields::Fields};
+use skald_segment::{ColumnPage, ValueSink};
+use skald_wire::pb;
+
+use super::Survey;
+use crate::error::Failure;
+
+/// Features of pages that are remembered; further ones count as known.
+const FEATURES_MAX: usize = 1 << 15;
+/// Examples of one task, whatever it asks for.
+const EXAMPLES_MAX: u32 = 20_000;
+/// The part of a task's bytes after which the stride grows by one. So work grows with the logarithm of the lines.
+const UNTHINNED: u64 = 16;
+
+/// A stride that grows with the lines that have come.
+struct Thinning {
+    bytes_per_stride: u64,
+    bytes: u64,
+    features: HashSet<u64>,
+    has_thinned: bool,
+}
+
+impl Thinning {
+    fn new(bytes_max: u64) -> Self {
+        Self {
+            bytes_per_stride: (bytes_max / UNTHINNED).max(1),
+            bytes: 0,
+            features: HashSet::new(),
+            has_thinned: false,
+        }
+    }
+
+    fn stride(&mut self) -> u64 {
+        self.has_thinned |= self.bytes >= self.bytes_per_stride;
+        1 + self.bytes / self.bytes_per_stride
+    }
+
+    /// Restores some of the selected rows, among them all unusual ones; with the number of rows that each stands for.
+    fn rows(&mut self, page: &mut ColumnPage<'_>) -> Result<(Rows, f64), Failure> {
+        let selected = page.selection.len();
+        if selected > 0 {
+            let stride = self.stride();
+            page.thin(stride, &mut |feature| self.features.len() < FEATURES_MAX && self.features.insert(feature))?;
+        }
+        let rows = page.rows()?;
+        let weight = selected as f64 / rows.len().max(1) as f64;
+        self.bytes += (rows.lines.buffer().len() as f64 * weight) as u64;
+        Ok((rows, weight))
+    }
+}
+
+/// A survey of fields.
+pub(super) struct FieldSurvey {
+    fields: Fields,
+    restored: Thinning,
+    parsed: Thinning,
+}
+
+impl FieldSurvey {
+    pub(super) fn new(wanted: pb::FieldsWanted, bytes_max: u64) -> Self {
+        let fields = Fields::new(wanted.name, usize::try_from(wanted.limit).unwrap_or(usize::MAX));
+        Self { fields, restored: Thinning::new(bytes_max), parsed: Thinning::new(bytes_max) }
+    }
+}
+
+impl ValueSink for FieldSurvey {
+    fn slots(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>> {
+        self.fields.of_shape(labels, kind, texts)
+    }
+
+    fn metadata(&mut self, labels: &Labels, key: &str) -> Option<u32> {
+        self.fields.of_metadata(labels, key)
+    }
+
+    fn value(&mut self, field: u32, value: &[u8]) -> bool {
+        self.fields.add_stored(field, value)
+    }
+}
+
+impl Survey for FieldSurvey {
+    const COUNTS: bool = false;
+    const COLUMN_BYTES: u64 = 16;
+
+    fn entries(&mut self, entries: &LogEntries, _: f64) -> Result<(), Failure> {
+        self.fields.add_entries(entries, self.parsed.stride()).map_err(Failure::internal)?;
+        self.parsed.bytes += entries.iter().map(|entry| entry.line().len() as u64).sum::<u64>();
+        Ok(())
+    }
+
+    fn columns(&mut self, page: &mut ColumnPage<'_>, _: f64) -> Result<(Rows, f64), Failure> {
+        page.values(self)?;
+        self.restored.rows(page)
+    }
+
+    fn finish(self) -> pb::SurveyOutcome {
+        let fields = self.fields.finish().into_iter().map(|(name, field)| pb::DetectedField {
+            name,
+            kind: field.kind as u32,
+            parsers: field.parsers.into_iter().map(str::to_owned).collect(),
+            json_path: field.json_path,
+            least_hashes: field.distinct.hashes().to_vec(),
+            values: field.values.into_iter().collect(),
+        });
+        let sampled = self.restored.has_thinned || self.parsed.has_thinned;
+        pb::SurveyOutcome { fields: fields.collect(), sampled, ..Default::default() }
+    }
+}
+
+/// A survey of examples.
+pub(super) struct ExampleSurvey {
+    examples: Examples,
+    restored: Thinning,
+}
+
+impl ExampleSurvey {
+    pub(super) fn new(limit: u32, bytes_max: u64) -> Self {
+        Self { examples: Examples::new(limit.min(EXAMPLES_MAX) as usize), restored: Thinning::new(bytes_max) }
+    }
+}
+
+impl Survey for ExampleSurvey {
+    const COUNTS: bool = false;
+    const COLUMN_BYTES: u64 = 16;
+
+    fn entries(&mut self, entries: &LogEntries, weight: f64) -> Result<(), Failure> {
+        entries.iter().for_each(|entry| self.examples.offer(Line::of(entry), entry.timestamp().0, weight));
+        Ok(())
+    }
+
+    fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure> {
+        self.restored.rows(page).map(|(rows, each)| (rows, each * weight))
+    }
+
+    fn finish(self) -> pb::SurveyOutcome {
+        let examples = self.examples.finish().into_iter();
+        let examples = examples.map(|example| pb::ExampleLine {
+            line: example.text.into(),
+            level: example.level,
+            priority: example.priority,
+        });
+        pb::SurveyOutcome { examples: examples.collect(), ..Default::default() }
+    }
+}

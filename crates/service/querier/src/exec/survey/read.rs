@@ -1,0 +1,258 @@
+//! The rows of a selection on their way into a survey.
+//!
+//! A page is offered as columns only where the query has no stages and none of its rows is expired or deleted. All other
+//! rows are restored, checked and sent through the stages.
+
+use std::sync::Arc;
+
+use skald_logql::{LogEvaluator, LogExpr, LogParams};
+use skald_model::{Direction, Rows, StreamRange, TimeSet, Timestamp};
+use skald_retention::Visible;
+use skald_segment::{Columns, PageRead, RowSource, merge};
+use skald_server::Turn;
+use skald_wire::pb;
+
+use super::{Survey, choose};
+use crate::{
+    ask::{self, IngesterRows},
+    copies,
+    error::Failure,
+    exec::{Attempt, ROWS_AT_ONCE, on_thread, selector, takes_every_row},
+    prune::{self, Left, Needles, parts},
+    section::{self, Selected},
+    source::{Chain, Content, Fetching, Piece, Source},
+};
+
+/// Sections without copies that are fetched at a time.
+const SECTIONS_AT_ONCE: usize = 8;
+/// The least cost of a page, as a part of the task's bytes: small pages cost a request each.
+const PAGES_MAX: u64 = 1 << 14;
+/// Ingesters whose memory may each cost as much as all pages, where rows are not counted; more of them share that.
+const INGESTERS_IN_FULL: u64 = 3;
+
+/// The time of a task. Equal ends mean exactly this instant.
+pub(super) fn range(task: &pb::SurveyTask) -> (Timestamp, Timestamp) {
+    (Timestamp(task.from_ns), Timestamp(task.to_ns.max(task.from_ns.saturating_add(1))))
+}
+
+/// A survey under way.
+struct Reader<S> {
+    a: Attempt,
+    expr: Arc<LogExpr>,
+    needles: Arc<Needles>,
+    range: (Timestamp, Timestamp),
+    visible: Visible,
+    survey: S,
+    /// See [`pb::SurveyOutcome`].
+    sampled: bool,
+    stored_bytes: u64,
+}
+
+/// Reads the rows of `task` into `survey`.
+pub(super) async fn read<S: Survey>(
+    a: &Attempt,
+    task: &pb::SurveyTask,
+    survey: S,
+) -> Result<pb::SurveyOutcome, Failure> {
+    let (attempt, text, (from, to)) = (a.clone(), task.query.clone(), range(task));
+    let begin = move |_: &Turn| {
+        let (expr, visible) = (Arc::new(skald_logql::parse_log_selector_allow_empty(&text)?), attempt.visible()?);
+        let (needles, range) = (Arc::new(Needles::of(&expr)), (from.max(visible.earliest()), to));
+        Ok(Reader { a: attempt, expr, needles, range, visible, survey, sampled: false, stored_bytes: 0 })
+    };
+    let mut reader = on_thread(&a.workers, begin).await?;
+    if reader.range.0 >= to {
+        return Ok(pb::SurveyOutcome::default());
+    }
+    let (sections, in_memory) = places(a, reader.expr.clone(), reader.range).await?;
+    let mut alone = TimeSet::union([reader.range]);
+    if S::COUNTS {
+        (reader, alone) = reader.with_copies(&sections, in_memory, alone).await?;
+    } else {
+        let each = task.bytes_max / INGESTERS_IN_FULL.max(in_memory.len() as u64) * INGESTERS_IN_FULL;
+        for (id, rows) in in_memory {
+            let mut fetching = Fetching::new(Content::Whole, &a.workers);
+            reader = reader.drain(fetching.ingester(&a.counters, &id, rows), each).await?;
+        }
+    }
+    let Reader { survey, sampled, stored_bytes, .. } = reader.pages(&sections, &alone, task.bytes_max).await?;
+    let outcome = on_thread(&a.workers, move |_| Ok(survey.finish())).await?;
+    Ok(pb::SurveyOutcome { sampled: sampled || outcome.sampled, stored_bytes, ..outcome })
+}
+
+/// The sections and the ingesters that have rows of the query.
+async fn places(
+    a: &Attempt,
+    expr: Arc<LogExpr>,
+    (from, to): (Timestamp, Timestamp),
+) -> Result<(Arc<Vec<Selected>>, Vec<(String, IngesterRows)>), Failure> {
+    let (tenant, matchers) = (a.tenant.as_str().to_owned(), selector(&expr.matchers));
+    let request = pb::QueryRows {
+        selection: Some(pb::Selection { tenant, matchers, from_ns: from.0, to_ns: to.0, labels: None }),
+        query: if takes_every_row(&expr) { String::new() } else { expr.to_string() },
+        lines: true,
+        metadata: true,
+        ..Default::default()
+    };
+    let asked = ask::rows(&a.cluster, &a.counters, &a.tenant, &a.excluded, &request).await?;
+    let listed = section::entries(a.view((from.0, to.0), &expr.matchers, &asked.need).await?.sections)?;
+    let (considered, all) = (listed.len(), StreamRange::all());
+    let sections = section::load(&a.fetcher, &a.counters, &a.tenant, listed, &expr.matchers, &all).await?;
+    let sections = on_thread(&a.workers, move |turn| section::select(sections, &expr.matchers, &all, turn)).await?;
+    section::count(&a.counters, considered, &sections);
+    let mut in_memory = Vec::new();
+    for (instance, mut rows) in asked.answers {
+        let id = instance.id.clone();
+        if !rows.is_empty().await.map_err(|e| Failure::IngesterLost { id: id.clone(), reason: e.to_string() })? {
+            in_memory.push((id, rows));
+        }
+    }
+    Ok((Arc::new(sections), in_memory))
+}
+
+fn sources<'a>(a: &Attempt, fetching: &mut Fetching, left: impl IntoIterator<Item = Left<'a>>) -> Vec<Source> {
+    let left = left.into_iter().filter(|left| !left.pages.is_empty());
+    left.map(|left| fetching.section(&a.fetcher, &a.counters, &a.tenant, left)).collect()
+}
+
+impl<S: Survey> Reader<S> {
+    /// Runs `work` on a thread that may.
+    async fn work<T: Send + 'static>(
+        mut self,
+        work: impl FnOnce(&mut Self, &Turn) -> Result<T, Failure> + Send + 'static,
+    ) -> Result<(Self, T), Failure> {
+        let workers = self.a.workers.clone();
+        on_thread(&workers, move |turn| work(&mut self, turn).map(|done| (self, done))).await
+    }
+
+    /// Merges all rows of `range` that may have copies. Returns the rest of the time.
+    async fn with_copies(
+        mut self,
+        sections: &Arc<Vec<Selected>>,
+        mut in_memory: Vec<(String, IngesterRows)>,
+        range: TimeSet,
+    ) -> Result<(Self, TimeSet), Failure> {
+        let mut held = Vec::new();
+        for (_, rows) in &in_memory {
+            // An ingester of an older version does not say where its rows lie.
+            held.extend_from_slice(if rows.times.is_empty() { &range } else { &rows.times }.stretches());
+        }
+        let (a, all, held) = (self.a.clone(), sections.clone(), TimeSet::union(held));
+        let plan = move |_: &Turn| {
+            let shared = copies::shared(&all, &held).intersection(&range);
+            // Rows of an ingester come stream by stream over the whole time, so with them it is one merge.
+            let mut merges = vec![held.intersection(&range)];
+            merges.extend(copies::merges(&all, &shared.without(&held)));
+            Ok((merges, range.without(&shared)))
+        };
+        let (merges, alone) = on_thread(&a.workers, plan).await?;
+        for times in merges {
+            let left = prune::pages(&a, &self.needles, parts(sections, &times), &Columns::ALL).await?;
+            let mut fetching = Fetching::new(Content::Whole, &a.workers);
+            let mut sources = sources(&a, &mut fetching, left);
+            sources.extend(in_memory.drain(..).map(|(id, rows)| fetching.ingester(&a.counters, &id, rows)));
+            self = self.drain(merge(sources), u64::MAX).await?;
+        }
+        Ok((self, alone))
+    }
+
+    /// Takes the rows of `source`, up to about so many bytes.
+    async fn drain(
+        self,
+        mut source: impl RowSource<Error = Failure> + Send + 'static,
+        mut room: u64,
+    ) -> Result<Self, Failure> {
+        let drain = move |reader: &mut Self, turn: &Turn| {
+            while let Some(rows) = source.next()? {
+                if room == 0 {
+                    reader.sampled = true;
+                    break;
+                }
+                room = room.saturating_sub(rows.raw_bytes());
+                reader.rows(rows, 1.0, turn)?;
+            }
+            Ok(())
+        };
+        Ok(self.work(drain).await?.0)
+    }
+
+    /// Takes the pages of `times`, or as many of them as `budget` allows.
+    async fn pages(self, sections: &[Selected], times: &TimeSet, budget: u64) -> Result<Self, Failure> {
+        let (a, columns) = (self.a.clone(), Columns { arrivals: false, ..Columns::ALL });
+        let mut left = prune::pages(&a, &self.needles, parts(sections, times), &columns).await?;
+        let pages = left.iter_mut().map(|left| std::mem::take(&mut left.pages)).collect();
+        let (mut reader, (pages, weights)) = self.work(move |reader, turn| reader.choose(pages, budget, turn)).await?;
+        left.iter_mut().zip(pages).for_each(|(left, pages)| left.pages = pages);
+        left.retain(|left| !left.pages.is_empty());
+        let mut weights = weights.into_iter();
+        while !left.is_empty() {
+            let mut fetching = Fetching::new(Content::Whole, &a.workers);
+            let mut chain = Chain::new(sources(&a, &mut fetching, left.drain(..left.len().min(SECTIONS_AT_ONCE))));
+            let read = move |reader: &mut Self, turn: &Turn| {
+                while let Some(piece) = chain.next_piece()? {
+                    turn.check()?;
+                    let (rows, weight) = reader.open(piece, weights.next().unwrap_or(1.0))?;
+                    reader.rows(rows, weight, turn)?;
+                }
+                Ok(weights)
+            };
+            (reader, weights) = reader.work(read).await?;
+        }
+        Ok(reader)
+    }
+
+    /// The pages of each section that are read, and the weights of all these in their order.
+    fn choose(
+        &mut self,
+        mut sections: Vec<Vec<PageRead>>,
+        budget: u64,
+        turn: &Turn,
+    ) -> Result<(Vec<Vec<PageRead>>, Vec<f64>), Failure> {
+        let pages: Vec<&PageRead> = sections.iter().flatten().collect();
+        let cost = |page: &PageRead| {
+            let bytes = page.line_bytes().max(page.bytes());
+            (if self.takes_columns(page) { bytes / S::COLUMN_BYTES } else { bytes }).max(budget / PAGES_MAX)
+        };
+        let sizes: Vec<_> = pages.iter().map(|page| (cost(page), page.size().0)).collect();
+        let mut weights = choose::weights(&sizes, budget, |page| turn.check().map(|()| pages[page].features()))?;
+        self.stored_bytes = pages.iter().map(|page| page.line_bytes().max(page.bytes())).sum();
+        self.sampled |= weights.contains(&0.0);
+        let mut is_read = weights.iter().map(|&weight| weight > 0.0);
+        sections.iter_mut().for_each(|pages| pages.retain(|_| is_read.next() == Some(true)));
+        weights.retain(|&weight| weight > 0.0);
+        Ok((sections, weights))
+    }
+
+    fn takes_columns(&self, page: &PageRead) -> bool {
+        page.has_columns()
+            && takes_every_row(&self.expr)
+            && self.visible.shows_all(page.span.0, copies::after(page.span.1))
+    }
+
+    /// Offers a page as columns where that is allowed. Returns the rows that are left to take, and their weight.
+    fn open(&mut self, piece: Piece, weight: f64) -> Result<(Rows, f64), Failure> {
+        let page = match piece {
+            Piece::Rows(rows) => return Ok((rows, weight)),
+            Piece::Page(page) => page,
+        };
+        if self.takes_columns(&page.page)
+            && let Some(mut columns) = page.page.open(&page.fetched)?
+        {
+            return self.survey.columns(&mut columns, weight);
+        }
+        Ok((page.decode(&self.a.counters)?, weight))
+    }
+
+    fn rows(&mut self, rows: Rows, weight: f64, turn: &Turn) -> Result<(), Failure> {
+        let (rows, (start, end)) = (self.visible.keep(rows)?, self.range);
+        for first in (0..rows.len()).step_by(ROWS_AT_ONCE) {
+            turn.check()?;
+            let params = LogParams { start, end, direction: Direction::Forward, limit: ROWS_AT_ONCE, interval_ns: 0 };
+            let mut evaluator = LogEvaluator::new(&self.expr, params)?.with_budget(&self.a.budget);
+            evaluator.set_now(self.a.now);
+            evaluator.push(&rows.slice(first..rows.len().min(first + ROWS_AT_ONCE)))?;
+            self.survey.entries(&evaluator.finish(), weight)?;
+        }
+        Ok(())
+    }
+}

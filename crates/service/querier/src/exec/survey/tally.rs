@@ -1,0 +1,88 @@
+//! The survey that counts the lines of patterns, step by step.
+
+use skald_logql::{Budget, LogEntries};
+use skald_model::{LineCondition, Rows, Timestamp};
+use skald_patterns::{PATTERNS_MAX, PatternSet};
+use skald_segment::ColumnPage;
+use skald_wire::pb;
+
+use super::Survey;
+use crate::error::Failure;
+
+/// Steps of one task: more than a frontend allows a query.
+const STEPS_MAX: u64 = 1 << 14;
+
+/// Lines by pattern and step.
+pub(super) struct Tally {
+    patterns: PatternSet,
+    step_ns: i64,
+    /// The number of the first step since the epoch.
+    first: i64,
+    counts: Vec<Vec<f64>>,
+}
+
+impl Tally {
+    pub(super) fn new(
+        wanted: &pb::CountsWanted,
+        (from, to): (Timestamp, Timestamp),
+        budget: &Budget,
+    ) -> Result<Self, Failure> {
+        let step_ns = wanted.step_ns.max(1);
+        let first = from.0.div_euclid(step_ns);
+        let steps = to.0.div_euclid(step_ns).abs_diff(first).saturating_add(1);
+        if steps > STEPS_MAX || wanted.patterns.len() > PATTERNS_MAX {
+            return Err(Failure::bad_request("too many patterns or steps to count"));
+        }
+        budget.charge(wanted.patterns.len() * steps as usize * size_of::<f64>())?;
+        let patterns = PatternSet::new(&wanted.patterns).map_err(Failure::bad_request)?;
+        Ok(Self { patterns, step_ns, first, counts: vec![vec![0.0; steps as usize]; wanted.patterns.len()] })
+    }
+
+    fn step(&self, timestamp: i64) -> usize {
+        timestamp.div_euclid(self.step_ns).wrapping_sub(self.first) as usize
+    }
+}
+
+fn add(counts: &mut [f64], step: usize, weight: f64) {
+    if let Some(count) = counts.get_mut(step) {
+        *count += weight;
+    }
+}
+
+impl Survey for Tally {
+    const COUNTS: bool = true;
+    const COLUMN_BYTES: u64 = 4;
+
+    fn entries(&mut self, entries: &LogEntries, weight: f64) -> Result<(), Failure> {
+        for entry in entries.iter() {
+            let step = self.step(entry.timestamp().0);
+            self.patterns.matching(entry.line()).for_each(|pattern| add(&mut self.counts[pattern], step, weight));
+        }
+        Ok(())
+    }
+
+    fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure> {
+        let rows = page.groups(&LineCondition::Always, &mut self.patterns)?;
+        // The patterns of all groups side by side.
+        let (mut patterns, mut bounds) = (Vec::new(), vec![0]);
+        for line in rows.examples.lines.iter() {
+            patterns.extend(self.patterns.matching(line));
+            bounds.push(patterns.len());
+        }
+        for (&timestamp, &group) in rows.timestamps.iter().zip(&rows.groups) {
+            let step = self.step(timestamp);
+            for &pattern in &patterns[bounds[group as usize]..bounds[group as usize + 1]] {
+                add(&mut self.counts[pattern], step, weight);
+            }
+        }
+        Ok((Rows::default(), weight))
+    }
+
+    fn finish(self) -> pb::SurveyOutcome {
+        let counts = self.counts.into_iter().map(|counts| {
+            let (steps, lines) = (self.first..=i64::MAX).zip(counts).filter(|(_, lines)| *lines > 0.0).unzip();
+            pb::PatternCounts { steps, lines }
+        });
+        pb::SurveyOutcome { counts: counts.collect(), ..Default::default() }
+    }
+}

@@ -1,0 +1,195 @@
+//! Fields, examples and counts of patterns: the same wherever rows are, and nothing of hidden rows.
+
+use std::collections::BTreeMap;
+
+use skald_limits::{Limits, Period, StreamRetention};
+use skald_logql::PatternFilter;
+use skald_model::Timestamp;
+use skald_patterns::{Examples, Line};
+use skald_retention::Retention;
+use skald_wire::pb::{self, query_task::Task, survey_task::Question, task_outcome::Outcome};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{
+    cancel::attempt,
+    fakes::{self, Place, Row, SECOND, WINDOW, World, row},
+    journey, log_task,
+};
+use crate::exec;
+
+const ALL: &str = "{app=~\".+\"}";
+const ROWS: usize = 6000;
+const STEP: i64 = 600 * SECOND;
+/// The row with the only value "secret" of `u`, and the one with the only key `rare`.
+const SECRET: usize = 3001;
+const RARE: usize = 4501;
+
+fn time(i: usize) -> i64 {
+    WINDOW + i as i64 * 2 * SECOND
+}
+
+fn line(i: usize) -> (&'static str, String) {
+    let n = xxh3_64(&i.to_le_bytes()) as usize % 9973;
+    let user = if i == SECRET { "secret" } else { ["ada", "bob"][n % 2] };
+    match (i % 3, i / 3 % 40) {
+        (0, 0) => ("a", format!(r#"{{"s":{n},"p":"cut"#)),
+        (0, 1..12) => ("a", format!(r#"{{"in":{{"s":{}.5}},"app":"x","z":null}}"#, n % 7)),
+        (0, _) => ("a", format!(r#"{{"s":{},"p":"{}"}}"#, 200 + n % 3, ["/a", "", r"\u00e9\n", "/a b"][n % 4])),
+        (1, _) if i == RARE => ("b", "u=ada rare=true".to_owned()),
+        (1, _) => ("b", format!("u={user} t={}ms", n % 300)),
+        (_, 0..20) => ("c", format!("sent {n} in k={}", n % 9)),
+        _ => ("c", format!("got it to=\"h {}\"", n % 5)),
+    }
+}
+
+async fn world(places: impl Fn(usize) -> Vec<Place>) -> World {
+    let one = |i: usize| {
+        let (app, line) = line(i);
+        (Row { note: ["", "x", "C:\\y", ""][i % 4].into(), ..row(app, time(i), i as u64, &line) }, places(i))
+    };
+    World::new(&(0..ROWS).map(one).collect::<Vec<_>>()).await
+}
+
+/// The same rows in memory, as text, as columns, and with copies in all of these.
+async fn worlds() -> [World; 4] {
+    let at = |place| world(move |_| vec![place]);
+    let moving = world(|i| if i < ROWS / 3 { vec![Place::Folded] } else { journey(if i < ROWS / 2 { 3 } else { i }) });
+    [at(Place::Memory(0)).await, at(Place::Flushed(0)).await, at(Place::Folded).await, moving.await]
+}
+
+fn task(query: &str, question: Question) -> pb::SurveyTask {
+    pb::SurveyTask {
+        query: query.into(),
+        from_ns: WINDOW,
+        to_ns: time(ROWS),
+        bytes_max: 1 << 30,
+        question: Some(question),
+    }
+}
+
+fn fields(name: Option<&str>) -> Question {
+    Question::Fields(pb::FieldsWanted { name: name.map(str::to_owned), limit: 1000 })
+}
+
+fn counts(patterns: &[&str]) -> Question {
+    Question::Counts(pb::CountsWanted { patterns: patterns.iter().map(|&text| text.into()).collect(), step_ns: STEP })
+}
+
+async fn ask(world: &World, task: pb::SurveyTask) -> pb::SurveyOutcome {
+    match world.run(Task::Survey(task)).await {
+        Outcome::Survey(outcome) => outcome,
+        other => panic!("not a survey's outcome: {other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn fields_are_the_same_wherever_rows_are() {
+    let [in_memory, others @ ..] = worlds().await;
+    let found = ask(&in_memory, task("{app=\"b\"}", fields(None))).await.fields;
+    let shown =
+        |name: &str| found.iter().find(|field| field.name == name).map(|field| (field.kind, field.least_hashes.len()));
+    assert_eq!(["u", "rare", "note", "s"].map(shown), [Some((6, 3)), Some((3, 1)), Some((6, 2)), None]);
+    for query in [ALL, "{app=\"b\"}", "{app=~\"a|c\"} |= \"1\" | json"] {
+        for name in [None, Some("p"), Some("to"), Some("note")] {
+            for rows in [0..ROWS, 100..117] {
+                let task =
+                    pb::SurveyTask { from_ns: time(rows.start), to_ns: time(rows.end), ..task(query, fields(name)) };
+                let expect = ask(&in_memory, task.clone()).await.fields;
+                for world in &others {
+                    let outcome = ask(world, task.clone()).await;
+                    assert_eq!((&outcome.fields, outcome.sampled), (&expect, false), "{task:?}");
+                }
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn patterns_count_the_lines_that_their_filter_finds() {
+    let odd = [
+        "<_>",
+        "",
+        "<_>1<_>",
+        "<_>0",
+        "u=ada<_>",
+        "<_>b t=2<_>ms",
+        "<_>\"p\":\"<_>\"}",
+        "<_>:201,<_>",
+        "<_> <_> <_>",
+        "sent <_>",
+    ];
+    for world in worlds().await {
+        let mut examples = Examples::new(1000);
+        for sent in ask(&world, task(ALL, Question::Examples(300))).await.examples {
+            examples.add(Line { text: &sent.line, group: &sent.level }, sent.priority);
+        }
+        let found = examples.patterns(|| Ok::<_, ()>(())).unwrap();
+        let found: Vec<&str> = found.iter().map(|(text, _)| &**text).collect();
+        assert!(found.contains(&"sent <_> in k=<_>"), "{found:?}");
+        // Alone, a pattern gains nothing from the columns that others need.
+        for patterns in [&found[..], &odd].into_iter().chain(odd.chunks(1)) {
+            let outcome = ask(&world, task(ALL, counts(patterns))).await;
+            assert_eq!((outcome.counts.len(), outcome.sampled), (patterns.len(), false));
+            for (pattern, counts) in patterns.iter().zip(outcome.counts) {
+                let (filter, mut expect) = (PatternFilter::compile(pattern).unwrap(), BTreeMap::<i64, f64>::new());
+                let rows = (0..ROWS).filter(|&i| filter.matches(line(i).1.as_bytes()));
+                rows.for_each(|i| *expect.entry(time(i) / STEP).or_default() += 1.0);
+                assert_eq!(counts.steps.into_iter().zip(counts.lines).collect::<BTreeMap<_, _>>(), expect, "{pattern}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn heads_lead_to_rare_fields_and_values_where_few_pages_are_read() {
+    let world = world(|_| vec![Place::Folded]).await;
+    let few = |question| pb::SurveyTask { bytes_max: 700, ..task("{app=\"b\"}", question) };
+    let all = world.stats(Task::Survey(task("{app=\"b\"}", fields(None)))).await.pages_read;
+    let read = world.stats(Task::Survey(few(fields(None)))).await.pages_read;
+    assert!(read * 2 < all, "{read} of {all}");
+    assert!(ask(&world, few(fields(None))).await.fields.iter().any(|field| field.name == "rare"));
+    assert_eq!(ask(&world, few(fields(Some("u")))).await.fields[0].values, ["ada", "bob", "secret"]);
+    let examples = ask(&world, few(Question::Examples(60))).await.examples;
+    assert!([SECRET, RARE].iter().all(|&i| examples.iter().any(|example| example.line == line(i).1)));
+    let scaled = ask(&world, few(counts(&["u=<_>"]))).await;
+    assert_eq!((scaled.sampled, scaled.counts[0].lines.iter().sum::<f64>().round()), (true, 2000.0));
+}
+
+#[tokio::test]
+async fn deleted_and_expired_rows_show_nowhere() {
+    let shows = |outcome: pb::SurveyOutcome| {
+        format!("{outcome:?}").contains("secret") || outcome.counts.iter().any(|counts| !counts.lines.is_empty())
+    };
+    let stream = StreamRetention { selector: "{app=\"b\"}".into(), priority: 1, period: Period::days(1) };
+    let limits = Limits { retention_period: Period::days(9), retention_stream: vec![stream], ..Limits::default() };
+    let tasks =
+        [fields(Some("u")), Question::Examples(300), counts(&["u=secret <_>"])].map(|question| task(ALL, question));
+    for world in worlds().await {
+        for task in &tasks {
+            for (oldest, is_shown) in [(SECRET, true), (SECRET + 1, false)] {
+                let mut attempt = attempt(&world);
+                (attempt.retention, attempt.now) =
+                    (Retention::new(&limits).unwrap(), Timestamp(time(oldest) + 86_400 * SECOND));
+                assert_eq!(shows(exec::survey(&attempt, task).await.unwrap()), is_shown, "{task:?}");
+            }
+        }
+        world.delete("{app=\"b\"} |= \"secret\"", time(SECRET), time(SECRET));
+        for task in &tasks {
+            assert!(!shows(ask(&world, task.clone()).await), "{task:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_identifier_in_metadata_is_found_in_its_page_alone() {
+    let trace = |i: usize| format!("{:016x}", xxh3_64(&i.to_le_bytes()));
+    // Lines that differ, so that pages cost more than their filters.
+    let line = |i: usize| trace(i).bytes().map(|digit| char::from(b'g' + digit % 20)).collect::<String>().repeat(15);
+    let one = |i: usize| (Row { note: trace(i).into(), ..row("a", time(i), 0, &line(i)) }, vec![Place::Folded]);
+    let world = World::new(&(0..1500).map(one).collect::<Vec<_>>()).await;
+    let query = format!("{ALL} | note=\"{}\"", trace(1234));
+    let outcome = world.outcome(Task::Log(pb::LogTask { query, ..log_task(true, 10) })).await;
+    assert_eq!(fakes::shown_of(outcome.outcome.unwrap()), [("a".into(), time(1234), line(1234))]);
+    let stats = outcome.stats.unwrap();
+    assert!(stats.pages_read == 1 && stats.pages_skipped_by_text > 0, "{stats:?}");
+}

@@ -1,0 +1,97 @@
+//! Patterns in two rounds of tasks: queriers send examples of their lines, then count the patterns that are made of these.
+
+use std::collections::BTreeMap;
+
+use skald_logql::{LogEntries, LogExpr};
+use skald_model::Direction;
+use skald_patterns::{Examples, Line};
+use skald_server::Turn;
+use skald_wire::pb::{self, survey_task::Question};
+
+use super::{PatternSeries, Patterns, SECOND_NS, sample::whole_steps};
+use crate::{QueryError, engine::Engine, request::RangeRequest, survey, tasks::Request};
+
+/// Examples that patterns are made of, and those that all tasks send together.
+const EXAMPLES: usize = 10_000;
+const EXAMPLES_SENT: usize = 20_000;
+/// Newest lines that are examples as well where queriers did not read everything.
+const NEWEST: u64 = 1000;
+/// Bytes of text in which patterns are counted: by all tasks together, and the least and the most by one.
+const COUNTED_BYTES: u64 = 4 << 30;
+const TASK_BYTES_MIN: u64 = 32 << 20;
+const TASK_BYTES_MAX: u64 = 1 << 30;
+
+const SCALED: &str =
+    "patterns were counted in a part of the lines, and their counts are scaled up; a shorter time has exact ones";
+
+impl Engine {
+    /// The patterns of a query; `None` where a sample of its lines has to do.
+    pub(super) async fn surveyed(
+        &self,
+        request: &Request,
+        range: &RangeRequest,
+        expr: &LogExpr,
+    ) -> Result<Option<Patterns>, QueryError> {
+        let (mut parts, before) = (survey::parts(range), request.memory.used());
+        let question = Question::Examples(EXAMPLES.min(EXAMPLES_SENT / parts.len().max(1)) as u32);
+        let Some(outcomes) = self.survey(request, &range.query, &parts, question).await? else { return Ok(None) };
+        let all = outcomes.iter().map(|outcome| outcome.stored_bytes).sum::<u64>().max(1) as f64;
+        for ((_, bytes_max), outcome) in parts.iter_mut().zip(&outcomes) {
+            let share = COUNTED_BYTES as f64 * outcome.stored_bytes as f64 / all;
+            *bytes_max = (share as u64).clamp(TASK_BYTES_MIN, TASK_BYTES_MAX);
+            // Some of the pages say nothing about the few lines that a filter may leave.
+            if !expr.stages.is_empty() && outcome.stored_bytes > *bytes_max {
+                return Ok(None);
+            }
+        }
+        let mut newest = Vec::new();
+        if outcomes.iter().any(|outcome| outcome.sampled) {
+            let lines = RangeRequest { limit: NEWEST, interval_ns: 0, direction: Direction::Backward, ..range.clone() };
+            newest = self.log(request, &lines, expr).await?.0;
+        }
+        let patterns = self.work_in_turns(move |turn| find(&outcomes, &newest, turn)).await?;
+        request.memory_since(before, 0)?;
+        if patterns.is_empty() {
+            return Ok(Some(Patterns::default()));
+        }
+        let step_ns = whole_steps(range.step_ns, SECOND_NS);
+        let texts = patterns.iter().map(|(text, _)| text.clone()).collect();
+        let question = Question::Counts(pb::CountsWanted { patterns: texts, step_ns });
+        let Some(outcomes) = self.survey(request, &range.query, &parts, question).await? else { return Ok(None) };
+        self.work(move || Ok(Some(add_up(patterns, &outcomes, step_ns)))).await
+    }
+}
+
+/// The text and the level of each pattern.
+fn find(
+    outcomes: &[pb::SurveyOutcome],
+    newest: &[LogEntries],
+    turn: &Turn,
+) -> Result<Vec<(String, String)>, QueryError> {
+    let mut examples = Examples::new(EXAMPLES);
+    for outcome in outcomes {
+        turn.check()?;
+        outcome
+            .examples
+            .iter()
+            .for_each(|sent| examples.add(Line { text: &sent.line, group: &sent.level }, sent.priority));
+    }
+    newest
+        .iter()
+        .flat_map(LogEntries::iter)
+        .for_each(|entry| examples.offer(Line::of(entry), entry.timestamp().0, 1.0));
+    Ok(examples.patterns(|| turn.check())?)
+}
+
+fn add_up(patterns: Vec<(String, String)>, outcomes: &[pb::SurveyOutcome], step_ns: i64) -> Patterns {
+    let series = patterns.into_iter().enumerate().filter_map(|(number, (pattern, level))| {
+        let mut steps = BTreeMap::<i64, f64>::new();
+        for counts in outcomes.iter().filter_map(|outcome| outcome.counts.get(number)) {
+            counts.steps.iter().zip(&counts.lines).for_each(|(&step, lines)| *steps.entry(step).or_default() += lines);
+        }
+        let samples =
+            steps.iter().map(|(step, lines)| (step.saturating_mul(step_ns / SECOND_NS), lines.round() as u64));
+        (!steps.is_empty()).then(|| PatternSeries { pattern, level, samples: samples.collect() })
+    });
+    Patterns::new(series.collect(), outcomes.iter().any(|outcome| outcome.sampled).then(|| SCALED.to_owned()))
+}

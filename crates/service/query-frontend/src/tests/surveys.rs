@@ -1,0 +1,83 @@
+//! Fields and patterns from the outcomes of survey tasks.
+
+use serde_json::{Value, json};
+use skald_wire::pb::survey_task::Question;
+
+use super::{exploring::jobs, *};
+
+const DAY: i64 = 24 * HOUR;
+const MIDNIGHT: i64 = NOW / DAY * DAY;
+
+/// Each day has a value of its own for `took`, and two lines of each pattern.
+fn world(sampled: bool, stored_bytes: u64) -> World {
+    World::new(Limits::default(), move |task| {
+        let Task::Survey(task) = task else { return jobs(1_000_000, 50_000)(task) };
+        let (day, mut outcome) =
+            ((MIDNIGHT - task.from_ns) / DAY, pb::SurveyOutcome { sampled, stored_bytes, ..Default::default() });
+        match task.question.as_ref().unwrap() {
+            Question::Fields(wanted) => outcome.fields.push(pb::DetectedField {
+                name: "took".into(),
+                kind: if day == 3 { 2 } else { 1 },
+                parsers: vec!["logfmt".into()],
+                least_hashes: vec![0, day as u64],
+                values: wanted.name.iter().map(|_| day.to_string()).collect(),
+                ..Default::default()
+            }),
+            Question::Examples(_) => outcome.examples.push(pb::ExampleLine {
+                line: format!("day {day} ends").into(),
+                level: "warn".into(),
+                priority: day as u64,
+            }),
+            Question::Counts(wanted) => {
+                let counts = pb::PatternCounts { steps: vec![task.from_ns / wanted.step_ns], lines: vec![2.0] };
+                outcome.counts = vec![counts; wanted.patterns.len()];
+            }
+        }
+        Ok(Outcome::Survey(outcome))
+    })
+}
+
+async fn of_three_days(world: &World, path: &str, stages: &str) -> Value {
+    let start = MIDNIGHT - 3 * DAY;
+    let uri = format!("/loki/api/v1/{path}?query={{app=%22x%22}}{stages}&start={start}&end={MIDNIGHT}&step=1h");
+    let (status, body) = world.get(&uri, &[]).await;
+    assert_eq!(status, 200, "{body}");
+    serde_json::from_str(&body).unwrap()
+}
+
+#[tokio::test]
+async fn fields_of_all_days_join_those_of_the_newest_lines() {
+    let level = json!({"label": "detected_level", "type": "string", "cardinality": 1, "parsers": null});
+    let took = json!({"label": "took", "type": "float", "cardinality": 4, "parsers": ["logfmt"]});
+    assert_eq!(
+        of_three_days(&world(false, 0), "detected_fields", "").await,
+        json!({"fields": [level, took], "limit": 1000})
+    );
+    let values = of_three_days(&world(true, 0), "detected_field/took/values", "").await;
+    assert_eq!(values["values"], json!(["1", "2", "3"]));
+    assert!(values["warnings"][0].as_str().unwrap().starts_with("not every line"));
+
+    let earlier = of_three_days(&World::new(Limits::default(), jobs(0, 0)), "detected_fields", "").await;
+    assert_eq!(earlier["fields"], json!([level]));
+    assert!(earlier["warnings"][0].as_str().unwrap().starts_with("only the newest"));
+}
+
+#[tokio::test]
+async fn patterns_of_all_days_are_counted_by_queriers() {
+    let samples = [3, 2, 1].map(|day| [(MIDNIGHT - day * DAY) / SECOND, 2]);
+    let expect =
+        json!({"status": "success", "data": [{"pattern": "day <_> ends", "level": "warn", "samples": samples}]});
+    for stages in ["", "|=%22day%22"] {
+        assert_eq!(of_three_days(&world(false, 1 << 20), "patterns", stages).await, expect);
+    }
+}
+
+#[tokio::test]
+async fn patterns_of_too_many_pages_come_with_a_warning() {
+    let large = world(true, 1 << 40);
+    let all = of_three_days(&large, "patterns", "").await;
+    assert_eq!(all["data"].as_array().unwrap().len(), 2, "the newest lines have one as well");
+    assert!(all["warnings"][0].as_str().unwrap().starts_with("patterns were counted in a part"));
+    let filtered = of_three_days(&large, "patterns", "|=%22job%22").await;
+    assert!(filtered["warnings"][0].as_str().unwrap().starts_with("patterns were found in"));
+}
