@@ -1,13 +1,12 @@
 //! Azure Blob Storage.
 //!
-//! Reads, lists and overwrites go through the `object_store` crate. A conditional create is a signed PUT of our own,
-//! for the reason given in [`crate::create`]. The service reads no ranges from the end of an object, so its
+//! Reads and lists go through the `object_store` crate. A write is a signed PUT of our own,
+//! for the reason given in [`crate::upload`]. The service reads no ranges from the end of an object, so its
 //! size is asked for first.
 
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -18,9 +17,8 @@ use object_store::path::Path as ObjectPath;
 use reqwest::header::{CONTENT_LENGTH, IF_NONE_MATCH};
 use reqwest::{StatusCode, Url};
 
-use crate::create::{Body, create, outcome};
 use crate::remote::{self, CONNECT_TIMEOUT, Remote, object_path};
-use crate::store::check_size;
+use crate::upload::{self, Body, Mode, refusal};
 use crate::{BlobError, BlobMeta, BlobStore, check_key};
 
 mod config;
@@ -30,9 +28,6 @@ pub use config::{AzureConfig, AzureLogin};
 
 /// Objects deleted at once: each is a request of its own.
 const DELETES_MAX: usize = 16;
-
-/// How long one of them may take.
-const DELETE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A container of Azure Blob Storage.
 pub struct AzureStore {
@@ -67,41 +62,30 @@ impl AzureStore {
         let writes = build(
             config.builder(&environment).with_client_options(client).with_retry(retry).with_credentials(credentials),
         )?;
-        let http = reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).no_gzip().build();
+        // With HTTP/2 a second request would share the connection of the one that hangs.
+        let http = reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).http1_only().no_gzip().build();
         let http = http.map_err(|e| fault(e.to_string()))?;
         let remote = Remote { reads: reads.clone(), writes, lister: Arc::new(lister::Lister(reads.clone())) };
         Ok(AzureStore { remote, client: reads, account: config.account.clone(), container, http })
     }
 
-    async fn create_body(&self, key: &str, body: &Body) -> Result<(), BlobError> {
-        check_size(key, body.len())?;
-        create(|| self.create_once(key, body)).await
-    }
-
-    async fn create_once(&self, key: &str, body: &Body) -> Result<(), BlobError> {
-        let request = http::Request::put(self.url(&object_path(key)?).as_str())
-            .header(CONTENT_LENGTH, body.len())
-            .header(IF_NONE_MATCH, "*")
-            .header("x-ms-blob-type", "BlockBlob");
-        let request = self.signed(key, request).await?.timeout(body.timeout());
-        outcome(key, request.body(body.stream(key).await?).send().await, create_error).await
+    async fn write(&self, key: &str, body: &Body, mode: Mode) -> Result<(), BlobError> {
+        let url = self.url(&object_path(key)?);
+        let request = || {
+            // The length is part of the signature.
+            let request = http::Request::put(url.as_str()).header(CONTENT_LENGTH, body.len());
+            let request = request.header("x-ms-blob-type", "BlockBlob");
+            self.signed(key, if mode == Mode::Create { request.header(IF_NONE_MATCH, "*") } else { request })
+        };
+        upload::write(key, body, mode, request, |answer| refusal(key, answer, write_error)).await
     }
 
     /// One object by one request: those for many at once refuse signatures on some servers, and the client does not repeat
     /// them.
-    async fn delete_once(&self, key: &str) -> Result<(), BlobError> {
-        let request = http::Request::delete(self.url(&object_path(key)?).as_str()).header(CONTENT_LENGTH, 0);
-        let request = self.signed(key, request).await?.timeout(DELETE_TIMEOUT);
-        let refusal = |key: &str, status: StatusCode, text: &str| match status {
-            StatusCode::NOT_FOUND => BlobError::NotFound { key: key.to_owned() },
-            status => create_error(key, status, text),
-        };
-        match outcome(key, request.send().await, refusal).await {
-            Err(BlobError::NotFound { .. }) => Ok(()),
-            // A second one changes nothing.
-            Err(BlobError::Ambiguous { key, reason }) => Err(BlobError::Unavailable { key, reason }),
-            other => other,
-        }
+    async fn delete_one(&self, key: &str) -> Result<(), BlobError> {
+        let url = self.url(&object_path(key)?);
+        let request = || self.signed(key, http::Request::delete(url.as_str()).header(CONTENT_LENGTH, 0));
+        upload::delete(key, request, write_error).await
     }
 
     /// `request` with a proof of who we are.
@@ -126,7 +110,7 @@ impl AzureStore {
 
 /// What the answer to a conditional PUT means, by the codes of Azure's documentation ("Blob service error codes").
 /// Only `ServerBusy` and 429 promise that nothing happened.
-fn create_error(key: &str, status: StatusCode, text: &str) -> BlobError {
+fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
     let (key, reason) = (key.to_owned(), format!("{status}: {text}"));
     match status.as_u16() {
         409 if text.contains("BlobAlreadyExists") => BlobError::AlreadyExists { key },
@@ -143,15 +127,15 @@ fn create_error(key: &str, status: StatusCode, text: &str) -> BlobError {
 #[async_trait]
 impl BlobStore for AzureStore {
     async fn create(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
-        self.create_body(key, &Body::Bytes(body)).await
+        self.write(key, &Body::Bytes(body), Mode::Create).await
     }
 
     async fn create_from_file(&self, key: &str, file: &Path) -> Result<(), BlobError> {
-        self.create_body(key, &Body::file(key, file).await?).await
+        self.write(key, &Body::file(key, file).await?, Mode::Create).await
     }
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
-        self.remote.put(key, body).await
+        self.write(key, &Body::Bytes(body), Mode::Replace).await
     }
 
     async fn get(&self, key: &str) -> Result<Bytes, BlobError> {
@@ -177,7 +161,7 @@ impl BlobStore for AzureStore {
 
     async fn delete(&self, keys: &[String]) -> Result<(), BlobError> {
         keys.iter().try_for_each(|key| check_key(key))?;
-        let delete = |key: String| async move { create(|| self.delete_once(&key)).await };
+        let delete = |key: String| async move { self.delete_one(&key).await };
         // All are tried, whatever became of the others.
         let results = stream::iter(keys.to_vec()).map(delete).buffer_unordered(DELETES_MAX);
         results.fold(Ok(()), |all, one| async { all.and(one) }).await
@@ -213,7 +197,7 @@ mod tests {
         ];
         for (status, text, expected) in table {
             let status = StatusCode::from_u16(status).unwrap();
-            assert_eq!(name(&create_error("k", status, text)), expected, "{status} {text}");
+            assert_eq!(name(&write_error("k", status, text)), expected, "{status} {text}");
         }
     }
 }

@@ -9,13 +9,12 @@ use std::path::Path;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use reqwest::header::{CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, RANGE};
+use reqwest::header::{CONTENT_RANGE, CONTENT_TYPE, RANGE};
 use reqwest::{Method, StatusCode, Url};
 use serde::Deserialize;
 
-use crate::create::{Body, create, outcome};
 use crate::remote::LIST_PAGE_KEYS_MAX;
-use crate::store::check_size;
+use crate::upload::{self, Body, Mode, refusal};
 use crate::{BlobError, BlobMeta, BlobStore, check_key, check_prefix};
 
 mod client;
@@ -84,24 +83,22 @@ impl GcsStore {
         self.client.read(key, request).await
     }
 
-    async fn create_body(&self, key: &str, body: &Body) -> Result<(), BlobError> {
-        check_size(key, body.len())?;
-        create(|| self.create_once(key, body)).await
-    }
-
-    async fn create_once(&self, key: &str, body: &Body) -> Result<(), BlobError> {
+    async fn write(&self, key: &str, body: &Body, mode: Mode) -> Result<(), BlobError> {
         let mut url = self.upload(key)?;
-        // Generation 0 is that of an object that is not there.
-        url.query_pairs_mut().append_pair("ifGenerationMatch", "0");
-        let request = self.client.writes.request(Method::POST, url).timeout(body.timeout());
-        let request = request.header(CONTENT_LENGTH, body.len()).header(CONTENT_TYPE, "application/octet-stream");
-        let request = self.client.authorized(key, request).await?;
-        outcome(key, request.body(body.stream(key).await?).send().await, create_error).await
+        if mode == Mode::Create {
+            // Generation 0 is that of an object that is not there.
+            url.query_pairs_mut().append_pair("ifGenerationMatch", "0");
+        }
+        let request = || {
+            let request = self.client.writes.post(url.clone()).header(CONTENT_TYPE, "application/octet-stream");
+            self.client.authorized(key, request)
+        };
+        upload::write(key, body, mode, request, |answer| refusal(key, answer, write_error)).await
     }
 }
 
 /// What the answer to a conditional upload means. Only 429 promises that nothing happened.
-fn create_error(key: &str, status: StatusCode, text: &str) -> BlobError {
+fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
     let (key, reason) = (key.to_owned(), format!("{status}: {text}"));
     match status.as_u16() {
         412 => BlobError::AlreadyExists { key },
@@ -141,19 +138,15 @@ impl Object {
 #[async_trait]
 impl BlobStore for GcsStore {
     async fn create(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
-        self.create_body(key, &Body::Bytes(body)).await
+        self.write(key, &Body::Bytes(body), Mode::Create).await
     }
 
     async fn create_from_file(&self, key: &str, file: &Path) -> Result<(), BlobError> {
-        self.create_body(key, &Body::file(key, file).await?).await
+        self.write(key, &Body::file(key, file).await?, Mode::Create).await
     }
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
-        check_size(key, body.len() as u64)?;
-        let request = self.client.writes.request(Method::POST, self.upload(key)?);
-        let request = request.header(CONTENT_TYPE, "application/octet-stream").body(body);
-        self.client.write(key, request).await?.success(key)?;
-        Ok(())
+        self.write(key, &Body::Bytes(body), Mode::Replace).await
     }
 
     async fn get(&self, key: &str) -> Result<Bytes, BlobError> {
@@ -236,10 +229,8 @@ impl BlobStore for GcsStore {
         let urls =
             keys.iter().map(|key| Ok((key.clone(), self.object(key)?))).collect::<Result<Vec<_>, BlobError>>()?;
         let delete = |(key, url): (String, Url)| async move {
-            match self.client.write(&key, self.client.writes.request(Method::DELETE, url)).await?.success(&key) {
-                Ok(_) | Err(BlobError::NotFound { .. }) => Ok(()),
-                Err(e) => Err(e),
-            }
+            let request = || self.client.authorized(&key, self.client.writes.delete(url.clone()));
+            upload::delete(&key, request, write_error).await
         };
         // All are tried, whatever became of the others.
         let results = stream::iter(urls).map(delete).buffer_unordered(DELETES_MAX);
@@ -274,7 +265,7 @@ mod tests {
         ];
         for (status, expected) in table {
             let status = StatusCode::from_u16(status).unwrap();
-            assert_eq!(name(&create_error("k", status, "")), expected, "{status}");
+            assert_eq!(name(&write_error("k", status, "")), expected, "{status}");
         }
     }
 }

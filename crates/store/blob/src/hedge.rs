@@ -26,7 +26,7 @@ pub(crate) enum Turn {
 pub(crate) struct Pulse(Arc<Mutex<Instant>>);
 
 impl Pulse {
-    fn new() -> Pulse {
+    pub(crate) fn new() -> Pulse {
         Pulse(Arc::new(Mutex::new(Instant::now())))
     }
 
@@ -35,11 +35,11 @@ impl Pulse {
         *self.0.lock() = Instant::now();
     }
 
-    /// Waits until nothing has come for [`SILENCE_MAX`].
-    async fn silence(&self) {
+    /// Waits until nothing has come for `length`.
+    pub(crate) async fn silence(&self, length: Duration) {
         loop {
             let last = *self.0.lock();
-            sleep_until(last + SILENCE_MAX).await;
+            sleep_until(last + length).await;
             if *self.0.lock() == last {
                 return;
             }
@@ -57,7 +57,7 @@ where
     tokio::select! {
         biased;
         answer = &mut first => return answer,
-        () = pulse.silence() => {}
+        () = pulse.silence(SILENCE_MAX) => {}
     }
     let second = pin!(async {
         let late = |_| Error::Generic { store: "object store", source: "no answer in time".into() };

@@ -11,7 +11,6 @@
 
 mod azure;
 mod config;
-mod create;
 mod error;
 mod fault;
 mod filesystem;
@@ -26,6 +25,7 @@ mod ranges;
 mod remote;
 mod s3;
 mod store;
+mod upload;
 
 pub use azure::{AzureConfig, AzureLogin, AzureStore};
 pub use config::{S3Config, StoreConfig, open};

@@ -1,5 +1,5 @@
 //! What all bucket services have in common, over the `object_store` crate: everything except
-//! conditional creation, which each service does in its own way.
+//! uploads, which are in [`crate::upload`].
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -10,12 +10,11 @@ use futures::{StreamExt, TryStreamExt, stream};
 use object_store::list::{PaginatedListOptions, PaginatedListStore};
 use object_store::path::Path as ObjectPath;
 use object_store::{
-    BackoffConfig, ClientOptions, GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload,
-    RetryConfig,
+    BackoffConfig, ClientOptions, GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig,
 };
 
 use crate::hedge::{Pulse, Turn, hedged};
-use crate::{BlobError, BlobMeta, check_key, check_prefix, store::check_size};
+use crate::{BlobError, BlobMeta, check_key, check_prefix};
 
 /// A connection that takes longer to open will not open: buckets are near.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -62,13 +61,6 @@ pub(crate) struct Remote {
 }
 
 impl Remote {
-    pub(crate) async fn put(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
-        let path = object_path(key)?;
-        check_size(key, body.len() as u64)?;
-        self.writes.put(&path, PutPayload::from_bytes(body)).await.map_err(|e| map_error(key, &e))?;
-        Ok(())
-    }
-
     /// The client for one of two requests.
     fn reader(&self, turn: Turn) -> Arc<dyn ObjectStore> {
         match turn {
@@ -163,15 +155,18 @@ impl Remote {
 
     pub(crate) async fn delete(&self, keys: &[String]) -> Result<(), BlobError> {
         let paths = keys.iter().map(|key| object_path(key)).collect::<Result<Vec<_>, _>>()?;
-        let mut results = self.writes.delete_stream(stream::iter(paths.into_iter().map(Ok)).boxed());
-        let mut failure = Ok(());
-        while let Some(result) = results.next().await {
-            match result {
-                Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
-                Err(e) => failure = Err(map_error(keys.first().map_or("", String::as_str), &e)),
-            }
-        }
-        failure
+        let ask = |_, pulse: Pulse| {
+            let results = self.writes.delete_stream(stream::iter(paths.clone()).map(Ok).boxed());
+            // All are tried, whatever became of the others.
+            results.fold(Ok(()), move |all, one| {
+                pulse.beat();
+                std::future::ready(match one {
+                    Ok(_) | Err(object_store::Error::NotFound { .. }) => all,
+                    Err(e) => Err(e),
+                })
+            })
+        };
+        hedged(WRITE_TIMEOUT, ask).await.map_err(|e| map_error(keys.first().map_or("", String::as_str), &e))
     }
 }
 

@@ -1,6 +1,6 @@
 //! S3 and what speaks its protocol (MinIO, Ceph, R2).
 //!
-//! Reads, lists and deletes go through the `object_store` crate, writes do not: see [`write`](self::write).
+//! Reads, lists and deletes go through the `object_store` crate, writes do not: see [`crate::upload`].
 
 mod address;
 mod http;
@@ -20,8 +20,9 @@ use object_store::{RetryConfig, StaticCredentialProvider};
 pub use options::{S3Encryption, S3Options};
 
 use crate::remote::{self, Remote};
+use crate::upload::{Body, Mode};
 use crate::{BlobError, BlobMeta, BlobStore, S3Config};
-use write::{Body, Mode, Uploader};
+use write::Uploader;
 
 /// Signed for where nothing says otherwise.
 const REGION: &str = "us-east-1";
@@ -111,7 +112,7 @@ impl BlobStore for S3Store {
     }
 
     async fn create_from_file(&self, key: &str, file: &Path) -> Result<(), BlobError> {
-        self.uploader.write(key, &Body::of_file(key, file).await?, Mode::Create).await
+        self.uploader.write(key, &Body::file(key, file).await?, Mode::Create).await
     }
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), BlobError> {

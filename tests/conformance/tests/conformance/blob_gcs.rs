@@ -55,6 +55,7 @@ async fn a_create_on_gcs_says_what_it_knows() {
     let table = [
         (vec![], 1, "ok", true),
         (vec![Fault::Refuse(429)], 2, "ok", true),
+        (vec![Fault::Hang], 2, "ok", true),
         (vec![Fault::Refuse(503)], 1, "ambiguous", false),
         (vec![Fault::FailAfter(502)], 1, "ambiguous", true),
         (vec![Fault::FailAfter(429)], 2, "ambiguous", true),

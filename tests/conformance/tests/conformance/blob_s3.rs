@@ -109,6 +109,35 @@ async fn a_read_that_hangs_is_asked_again_beside_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_hangs_is_sent_again_beside_it() {
+    // Length, fault, and whether the create knows that the object is its own. The long one stalls in mid-body.
+    let cases = [(4, Verdict::Hang, true), (12 << 20, Verdict::Hang, true), (4, Verdict::HangAfter, false)];
+    let creates = cases.map(|(len, fault, is_sure)| async move {
+        let (server, config) = server().await;
+        let body: Bytes = (0..len).map(|i| (i % 251) as u8).collect();
+        server.handle.fail_next(1, fault);
+        match S3Store::new(&config).unwrap().create("k", body.clone()).await {
+            Ok(()) if is_sure => {}
+            Err(BlobError::Ambiguous { .. }) if !is_sure => {}
+            other => panic!("{len} bytes, {fault:?}: {other:?}"),
+        }
+        assert!(server.handle.object("logs", "k") == Some(body), "{len} bytes, {fault:?}");
+        assert_eq!(server.handle.counts().of("PUT"), 2);
+    });
+    let others = async {
+        let (server, config) = server().await;
+        let store = S3Store::new(&config).unwrap();
+        server.handle.fail_next(1, Verdict::Hang);
+        store.put("k", Bytes::from_static(b"body")).await.unwrap();
+        server.handle.fail_next(1, Verdict::Hang);
+        store.delete(&["k".to_owned()]).await.unwrap();
+        assert_eq!(server.handle.objects("logs"), []);
+    };
+    let all = futures::future::join(futures::future::join_all(creates), others);
+    tokio::time::timeout(std::time::Duration::from_secs(14), all).await.expect("before any request's timeout");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn wrong_secrets_and_dead_servers_are_told_apart() {
     let (server, config) = server().await;
     let wrong = S3Store::new(&S3Config { secret_access_key: Some("wrong".into()), ..config.clone() }).unwrap();

@@ -29,6 +29,8 @@ pub enum Verdict {
     DropRequest,
     /// It gets neither an effect nor an answer, and the connection stays open.
     Hang,
+    /// It takes effect but gets no answer, and the connection stays open.
+    HangAfter,
 }
 
 /// Requests that came in, by HTTP method, and bytes of object bodies that went out and in are the
@@ -169,6 +171,10 @@ impl S3Handle {
         match verdict {
             Verdict::DropRequest => anyhow::bail!("the request is dropped, as asked for"),
             Verdict::Hang => std::future::pending().await,
+            Verdict::HangAfter => {
+                self.call(service, request).await?;
+                std::future::pending().await
+            }
             Verdict::Refuse => {
                 // Read to the end: a client that is still sending might not see the answer.
                 let _ = http_body_util::BodyExt::collect(request.into_body()).await;

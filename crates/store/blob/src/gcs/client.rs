@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use object_store::RetryConfig;
 use object_store::gcp::GcpCredentialProvider;
 use reqwest::header::HeaderMap;
 use reqwest::{RequestBuilder, StatusCode};
@@ -34,7 +33,8 @@ pub(super) struct Answer {
 impl Client {
     pub(super) fn new(config: &GcsConfig) -> Result<Self, BlobError> {
         let fault = |e: &dyn std::error::Error| BlobError::Other { key: config.bucket.clone(), reason: chain_text(e) };
-        let http = || reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).no_gzip();
+        // With HTTP/2 a second request would share the connection of the one that hangs.
+        let http = || reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).http1_only().no_gzip();
         let reads = http().read_timeout(READ_SILENCE_MAX).build().map_err(|e| fault(&e))?;
         let writes = http().build().map_err(|e| fault(&e))?;
         Ok(Self { reads, writes, credentials: config.credentials().map_err(|e| fault(&e))? })
@@ -47,17 +47,10 @@ impl Client {
         Ok(if credential.bearer.is_empty() { request } else { request.bearer_auth(&credential.bearer) })
     }
 
-    pub(super) async fn read(&self, key: &str, request: RequestBuilder) -> Result<Answer, BlobError> {
-        self.repeat(key, request, &remote::read_options(false).1).await
-    }
-
-    pub(super) async fn write(&self, key: &str, request: RequestBuilder) -> Result<Answer, BlobError> {
-        self.repeat(key, request, &remote::write_options(false).1).await
-    }
-
     /// Sends `request` until it is answered by something that another try would not change.
     #[allow(clippy::disallowed_methods, reason = "jitter between processes; no outcome depends on it")]
-    async fn repeat(&self, key: &str, request: RequestBuilder, patience: &RetryConfig) -> Result<Answer, BlobError> {
+    pub(super) async fn read(&self, key: &str, request: RequestBuilder) -> Result<Answer, BlobError> {
+        let (_, patience) = remote::read_options(false);
         let end = Instant::now() + patience.retry_timeout;
         let mut wait = patience.backoff.init_backoff;
         let mut tries = 0;

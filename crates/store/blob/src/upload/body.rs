@@ -1,0 +1,90 @@
+//! The bytes of an upload, streamed from where they are.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::{Stream, StreamExt, stream};
+use tokio::io::AsyncReadExt;
+
+use crate::BlobError;
+use crate::hedge::Pulse;
+
+/// One try may take this long plus the time its bytes take at [`BYTES_PER_SECOND_MIN`].
+const TRY_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A slower upload than this is taken for dead.
+const BYTES_PER_SECOND_MIN: u64 = 2 << 20;
+
+/// Bytes that may wait in a socket's buffer, where their progress cannot be seen.
+const BUFFERED_BYTES_MAX: u64 = 4 << 20;
+
+/// Bytes handed to the connection at a time: enough to be cheap, few enough to hold for many uploads.
+const CHUNK_BYTES: usize = 256 << 10;
+
+/// A body that can be sent again.
+pub(crate) enum Body {
+    Bytes(Bytes),
+    File { path: PathBuf, len: u64 },
+}
+
+impl Body {
+    /// The content of a file as long as it is now.
+    pub(crate) async fn file(key: &str, path: &Path) -> Result<Self, BlobError> {
+        let meta = tokio::fs::metadata(path).await.map_err(|e| file_error(key, path, &e))?;
+        Ok(Self::File { path: path.to_path_buf(), len: meta.len() })
+    }
+
+    pub(crate) fn len(&self) -> u64 {
+        match self {
+            Body::Bytes(bytes) => bytes.len() as u64,
+            Body::File { len, .. } => *len,
+        }
+    }
+
+    /// The time that one try may take.
+    pub(super) fn timeout(&self) -> Duration {
+        TRY_TIMEOUT + Duration::from_secs(self.len() / BYTES_PER_SECOND_MIN)
+    }
+
+    /// The time for which a slow but living upload may seem to stand still.
+    pub(super) fn unseen(&self) -> Duration {
+        Duration::from_secs(self.len().min(BUFFERED_BYTES_MAX) / BYTES_PER_SECOND_MIN)
+    }
+
+    /// The body of one request; `pulse` hears of each chunk that the connection takes.
+    pub(super) async fn stream(&self, key: &str, pulse: Pulse) -> Result<reqwest::Body, BlobError> {
+        let chunks = match self {
+            // In one piece it can follow a redirect.
+            Body::Bytes(bytes) if self.len() <= BUFFERED_BYTES_MAX => return Ok(bytes.clone().into()),
+            Body::Bytes(bytes) => {
+                let chunks: Vec<_> = bytes.chunks(CHUNK_BYTES).map(|chunk| Ok(bytes.slice_ref(chunk))).collect();
+                stream::iter(chunks).boxed()
+            }
+            Body::File { path, len } => {
+                let file = tokio::fs::File::open(path).await.map_err(|e| file_error(key, path, &e))?;
+                file_chunks(file, *len).boxed()
+            }
+        };
+        Ok(reqwest::Body::wrap_stream(chunks.inspect(move |_| pulse.beat())))
+    }
+}
+
+fn file_error(key: &str, path: &Path, error: &io::Error) -> BlobError {
+    BlobError::Other { key: key.to_owned(), reason: format!("{}: {error}", path.display()) }
+}
+
+/// The first `len` bytes of a file; fewer end in an error, so that the request breaks off instead
+/// of storing a short object.
+fn file_chunks(file: tokio::fs::File, len: u64) -> impl Stream<Item = io::Result<Bytes>> {
+    stream::try_unfold((file, len), |(mut file, left)| async move {
+        if left == 0 {
+            return Ok(None);
+        }
+        let want = usize::try_from(left).unwrap_or(usize::MAX).min(CHUNK_BYTES);
+        let mut chunk = vec![0; want];
+        file.read_exact(&mut chunk).await?;
+        Ok(Some((Bytes::from(chunk), (file, left - want as u64))))
+    })
+}

@@ -1,0 +1,50 @@
+use std::cell::Cell;
+
+use tokio::time::{Instant, sleep};
+
+use super::*;
+
+fn outcome(name: &str) -> Result<(), BlobError> {
+    let key = String::new();
+    match name {
+        "taken" => Err(BlobError::AlreadyExists { key }),
+        "unknown" => Err(perhaps_ours(key)),
+        "refused" => Err(BlobError::Unavailable { key, reason: String::new() }),
+        _ => Ok(()),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_requests_say_no_more_than_both_know() {
+    // Outcome and seconds: of the first request, of the second, of the write.
+    for (first, second, (expect, seconds)) in [
+        (("taken", 2), ("done", 0), ("taken", 2)),
+        (("sending", 9), ("done", 0), ("done", 9)),
+        (("unknown", 15), ("done", 1), ("done", 4)),
+        (("unknown", 15), ("taken", 1), ("unknown", 4)),
+        (("taken", 4), ("done", 9), ("unknown", 4)),
+        (("done", 5), ("done", 5), ("done", 5)),
+        (("done", 9), ("unknown", 1), ("done", 9)),
+        (("taken", 9), ("refused", 1), ("unknown", 9)),
+        (("refused", 9), ("unknown", 1), ("unknown", 9)),
+        (("unknown", 15), ("refused", 1), ("unknown", 15)),
+        (("refused", 5), ("refused", 1), ("refused", 5)),
+    ] {
+        let next = Cell::new(first);
+        let once = |pulse: Pulse| {
+            let (name, seconds) = next.replace(second);
+            async move {
+                for _ in 0..seconds {
+                    sleep(Duration::from_secs(1)).await;
+                    if name == "sending" {
+                        pulse.beat();
+                    }
+                }
+                outcome(name)
+            }
+        };
+        let start = Instant::now();
+        let got = hedged(SILENCE_MAX, once).await;
+        assert_eq!((got, start.elapsed().as_secs()), (outcome(expect), seconds), "{first:?}, {second:?}");
+    }
+}
