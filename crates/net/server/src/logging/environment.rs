@@ -5,6 +5,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use http::{HeaderName, HeaderValue, Uri};
+use opentelemetry_otlp::Compression;
 use opentelemetry_sdk::trace::Sampler;
 use percent_encoding::percent_decode_str;
 use skald_limits::mask_urls;
@@ -27,6 +28,7 @@ pub(super) struct Export {
     pub(super) endpoint: Uri,
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
     pub(super) timeout: Duration,
+    pub(super) compression: Option<Compression>,
     /// Who vouches for the collector, if not the system's authorities (PEM).
     pub(super) certificate: Option<PathBuf>,
     /// The certificate that we show, and its key (PEM).
@@ -122,9 +124,6 @@ impl Reader<'_> {
             true => format!("{}/v1/traces", url.trim_end_matches('/')).parse().ok()?,
             false => uri,
         };
-        if let Some(compression) = self.exporter("COMPRESSION").filter(|(_, value)| value != "none") {
-            self.warn(&compression, "spans are sent uncompressed");
-        }
         let path = |set: Option<Set>| set.map(|(_, value)| PathBuf::from(value));
         let attributes = self.get("OTEL_RESOURCE_ATTRIBUTES").map(|set| self.pairs(&set)).unwrap_or_default();
         let named = attributes.iter().find(|(name, _)| name == "service.name").map(|(_, value)| value.clone());
@@ -133,6 +132,7 @@ impl Reader<'_> {
             endpoint: uri,
             headers: self.headers(),
             timeout: self.timeout(),
+            compression: self.compression(),
             certificate: path(self.exporter("CERTIFICATE")),
             identity: path(self.exporter("CLIENT_CERTIFICATE")).zip(path(self.exporter("CLIENT_KEY"))),
             sampler: self.sampler(),
@@ -156,6 +156,15 @@ impl Reader<'_> {
         }
         let http = endpoint.port_u16() == Some(HTTP_PORT) || !matches!(endpoint.path(), "" | "/");
         if http { Protocol::Http } else { Protocol::Grpc }
+    }
+
+    fn compression(&mut self) -> Option<Compression> {
+        let set = self.exporter("COMPRESSION")?;
+        let is_gzip = set.1.eq_ignore_ascii_case("gzip");
+        if !is_gzip && !set.1.eq_ignore_ascii_case("none") {
+            self.warn(&set, "it must be gzip or none");
+        }
+        is_gzip.then_some(Compression::Gzip)
     }
 
     fn timeout(&mut self) -> Duration {

@@ -78,6 +78,9 @@ fn over_grpc(export: &Export) -> Result<SpanExporter, String> {
         }
         builder = builder.with_tls_config(tls);
     }
+    if let Some(compression) = export.compression {
+        builder = builder.with_compression(compression);
+    }
     builder.build().map_err(|error| error.to_string())
 }
 
@@ -94,13 +97,16 @@ fn over_http(export: &Export) -> Result<SpanExporter, String> {
     }
     let headers =
         export.headers.iter().filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.into())));
-    let builder = SpanExporter::builder()
+    let mut builder = SpanExporter::builder()
         .with_http()
         .with_protocol(opentelemetry_otlp::Protocol::HttpBinary)
         .with_endpoint(export.endpoint.to_string())
         .with_timeout(export.timeout)
         .with_headers(headers.collect())
         .with_http_client(client.build().map_err(refused)?);
+    if let Some(compression) = export.compression {
+        builder = builder.with_compression(compression);
+    }
     builder.build().map_err(|error| error.to_string())
 }
 
@@ -131,7 +137,7 @@ impl opentelemetry_sdk::trace::SpanExporter for OnRuntime {
 
 #[cfg(test)]
 mod tests {
-    use std::process::Command;
+    use std::{io::Read, process::Command};
 
     use axum::{
         Router,
@@ -211,11 +217,13 @@ mod tests {
         make_certificate(&certificate, &key);
         let identity = Identity::from_pem(read(&certificate).unwrap(), read(&key).unwrap());
         let tls = ServerTlsConfig::new().identity(identity);
-        for (tls, protocol, path) in [
-            (None, "grpc", GRPC),
-            (None, "http/protobuf", "/v1/traces"),
-            (Some(tls.clone()), "grpc", GRPC),
-            (Some(tls), "http/protobuf", "/v1/traces"),
+        for (tls, protocol, path, compression) in [
+            (None, "grpc", GRPC, "none"),
+            (None, "http/protobuf", "/v1/traces", ""),
+            (None, "grpc", GRPC, "gzip"),
+            (None, "http/protobuf", "/v1/traces", "GZIP"),
+            (Some(tls.clone()), "grpc", GRPC, "none"),
+            (Some(tls), "http/protobuf", "/v1/traces", ""),
         ] {
             let (url, requests) = collector(tls).await;
             let (export, warnings) = environment::read(|name| match name {
@@ -223,6 +231,7 @@ mod tests {
                 "OTEL_EXPORTER_OTLP_PROTOCOL" => Some(protocol.to_owned()),
                 "OTEL_EXPORTER_OTLP_CERTIFICATE" => Some(certificate.display().to_string()),
                 "OTEL_EXPORTER_OTLP_HEADERS" => Some("x-key=a%20key".to_owned()),
+                "OTEL_EXPORTER_OTLP_COMPRESSION" => Some(compression.to_owned()),
                 "OTEL_SERVICE_NAME" => Some("skald-test".to_owned()),
                 _ => None,
             });
@@ -236,6 +245,16 @@ mod tests {
             let requests = std::mem::take(&mut *requests.lock());
             let [(got, headers, body)] = &requests[..] else { panic!("{protocol} to {url}: {requests:?}") };
             assert_eq!((got.as_str(), headers["x-key"].to_str().unwrap()), (path, "a key"), "{url}");
+            // A message of gRPC stands behind a flag and its length.
+            let (header, body) =
+                if path == GRPC { ("grpc-encoding", &body[5..]) } else { ("content-encoding", &body[..]) };
+            let is_gzip = headers.get(header).is_some_and(|value| value == "gzip");
+            assert_eq!(is_gzip, compression.eq_ignore_ascii_case("gzip"), "{protocol}");
+            let mut unpacked = Vec::new();
+            if is_gzip {
+                flate2::read::GzDecoder::new(body).read_to_end(&mut unpacked).unwrap();
+            }
+            let body = if is_gzip { &unpacked } else { body };
             for text in ["skald-test", "request", "r-17"] {
                 assert!(contains(body, text), "{protocol} to {url}: {text}");
             }

@@ -44,7 +44,7 @@ fn what_cannot_be_used_is_a_warning() {
         ("EXPORTER_OTLP_PROTOCOL=http/json", "http/protobuf is spoken"),
         ("EXPORTER_OTLP_PROTOCOL=carrier-pigeon", "it must be grpc or http/protobuf"),
         ("EXPORTER_OTLP_TIMEOUT=10s", "a number of milliseconds"),
-        ("EXPORTER_OTLP_COMPRESSION=gzip", "uncompressed"),
+        ("EXPORTER_OTLP_COMPRESSION=brotli", "gzip or none"),
         ("EXPORTER_OTLP_HEADERS=hunter2", "OTEL_EXPORTER_OTLP_HEADERS: entry 1 is not of the form name=value"),
         ("EXPORTER_OTLP_HEADERS=a=hunter2%0A", "'a' is no header"),
         ("TRACES_SAMPLER=jaeger_remote", "no such sampler"),
