@@ -1,6 +1,12 @@
 //! What somebody starts who has just built it: the program without a configuration, and the cluster on a laptop.
 
-use std::{fs, path::PathBuf, process::Stdio, time::Duration};
+use std::{
+    fs,
+    net::{Ipv4Addr, TcpStream},
+    path::PathBuf,
+    process::Stdio,
+    time::Duration,
+};
 
 use anyhow::{Context, Result, ensure};
 use skald_testkit::{Binaries, Client, Line, Redis, Service, Topology, cluster::own_address, load::now};
@@ -100,15 +106,18 @@ async fn read_write_and_backend_are_a_cluster() -> Result<()> {
     let folder = tempfile::tempdir().context("a folder")?;
     let addresses = [own_address(), own_address(), own_address()];
     let [read, write, backend] = addresses.map(|address| format!("http://{address}:3100"));
+    // Each port has an address of its own, and the others must be told the right one.
+    let beside = |address: Ipv4Addr, step| Ipv4Addr::from_bits(address.to_bits() + step);
     let mut processes = Vec::new();
     for (target, address) in ["read", "write", "backend"].into_iter().zip(addresses) {
         let settings = [
             ("target", target.to_owned()),
             ("server.http_listen_address", address.to_string()),
-            ("common.instance_addr", address.to_string()),
+            ("server.grpc_listen_address", beside(address, 1).to_string()),
+            ("memberlist.bind_addr", beside(address, 2).to_string()),
             ("common.ring.instance_id", target.to_owned()),
             ("common.path_prefix", folder.path().join(target).display().to_string()),
-            ("memberlist.join_members", format!("{}:7946", addresses[1])),
+            ("memberlist.join_members", format!("{}:7946", beside(addresses[1], 2))),
             ("storage_config.filesystem.directory", folder.path().join("objects").display().to_string()),
             ("ruler.evaluation.query_frontend.address", read.clone()),
             ("ingester.wal.disk_full_threshold", "1".to_owned()),
@@ -119,6 +128,12 @@ async fn read_write_and_backend_are_a_cluster() -> Result<()> {
     }
     for process in &mut processes {
         process.printed("Ctrl-C").await?;
+    }
+    for (step, own) in (0..).zip([3100, 9095, 7946]) {
+        for port in [3100, 9095, 7946] {
+            let at = (beside(addresses[0], step), port);
+            ensure!(TcpStream::connect(at).is_ok() == (port == own), "{at:?}");
+        }
     }
 
     let rule = r#"{name: g, interval: 1s, rules: [{alert: A, expr: 'sum(count_over_time({app="a"}[1h])) > 2'}]}"#;

@@ -6,7 +6,7 @@ use skald_config::Config;
 use skald_server::NO_AUTH_TENANT;
 
 /// Prints what to open, where to push and to query, who may, and what holds without a configuration file.
-pub(crate) fn print(config: &Config, http: SocketAddr, has_page: bool) {
+pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_page: bool) {
     let is_open = !http.ip().is_loopback();
     let ip = if http.ip().is_unspecified() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { http.ip() };
     let url = format!("http://{}{}", SocketAddr::new(ip, http.port()), config.server.http_path_prefix);
@@ -36,6 +36,7 @@ Skald is running, everything in one process.
   query     {url}/loki/api/v1/query_range, or {url} as a Loki data source in Grafana
   data      {data}
   listens   on {listens}. {access}{keep}
+  gRPC      on {grpc}, for calls between processes, without a login as well
 
 Without a configuration file there are no tenants (everything belongs to \"{NO_AUTH_TENANT}\"), and the limits are
 generous: {rate} MB/s and {streams} streams instead of 4 MB/s and 5000. Ctrl-C stops it; nothing is lost.

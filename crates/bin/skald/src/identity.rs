@@ -1,10 +1,13 @@
 //! Who this process is to the others.
 
-use std::{net::SocketAddr, time::Duration};
+use std::{
+    net::{IpAddr, SocketAddr},
+    time::Duration,
+};
 
 use anyhow::{Result, anyhow};
 use skald_config::Config;
-use skald_server::{Server, advertise_address};
+use skald_server::Server;
 use tokio::time::timeout;
 
 /// Time to look up the names of members; without them the address is chosen by other routes.
@@ -19,6 +22,8 @@ pub(crate) struct Identity {
     pub(crate) grpc: String,
     /// Where others reach its HTTP port.
     pub(crate) http: String,
+    /// The address under which others reach its gossip port.
+    pub(crate) gossip: IpAddr,
 }
 
 impl Identity {
@@ -26,9 +31,13 @@ impl Identity {
     pub(crate) async fn new(config: &Config, server: &Server) -> Result<Self> {
         let members = skald_gossip::address_toward(&config.memberlist.join_members, server.grpc_addr().ip());
         let toward_peers = timeout(LOOKUP_TIMEOUT, members).await.ok().flatten();
-        let ip = advertise_address(config, toward_peers).map_err(|error| anyhow!(error))?;
-        let at = |port| SocketAddr::new(ip, port).to_string();
-        Ok(Self { id: instance_id(config), grpc: at(server.grpc_addr().port()), http: at(server.http_addr().port()) })
+        let told = server.addresses().advertised(config, toward_peers).map_err(|error| anyhow!(error))?;
+        Ok(Self {
+            id: instance_id(config),
+            grpc: SocketAddr::new(told.grpc, server.grpc_addr().port()).to_string(),
+            http: SocketAddr::new(told.http, server.http_addr().port()).to_string(),
+            gossip: told.gossip,
+        })
     }
 }
 

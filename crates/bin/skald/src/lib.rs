@@ -76,10 +76,17 @@ pub fn run(parts: &[Part]) -> ExitCode {
     }
 }
 
-/// Loading has checked the configuration; what is left are the files that it names: limits per tenant, certificates.
+/// Loading has checked the configuration; what is left are the addresses and files that it names.
 fn verify(loaded: &Loaded) -> ExitCode {
     warn(&loaded.warnings);
     loaded.harmless.iter().for_each(|key| eprintln!("no effect, and none needed: {key}"));
+    match skald_server::Addresses::listening(&loaded.config) {
+        Ok((_, warnings)) => warnings.iter().for_each(|warning| eprintln!("warning: {warning}")),
+        Err(error) => {
+            eprintln!("{}", ConfigError::from(vec![Problem::new("", error)]));
+            return ExitCode::FAILURE;
+        }
+    }
     if let Err(error) = skald_storage::verify(&loaded.config.storage_config) {
         eprintln!("{}", ConfigError::from(vec![Problem::new("storage_config", format!("{error:#}"))]));
         return ExitCode::FAILURE;

@@ -88,7 +88,7 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
     let has_page = mount.home.is_some();
     server.mount(mount).await;
     if loaded.file.is_none() {
-        banner::print(&config, server.http_addr(), has_page);
+        banner::print(&config, server.http_addr(), server.grpc_addr(), has_page);
     }
     tracing::info!(roles = %parts.iter().map(|p| p.role.name()).collect::<Vec<_>>().join(","), "started");
 

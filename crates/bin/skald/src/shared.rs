@@ -1,12 +1,12 @@
 //! What the roles of one process share: each thing made once, here, and handed on.
 
 use std::{
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
     time::Duration,
 };
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use skald_blob::{BlobStore, MeteredStore};
 use skald_cache::Cache;
 use skald_catalog::Monotonic;
@@ -17,7 +17,7 @@ use skald_ring::{
     AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING,
     RingConfig, RingView, SCHEDULER_RING,
 };
-use skald_server::{Clock, Lifecycle, Metrics, Server, Workers, listen_address, system_clock};
+use skald_server::{Clock, Lifecycle, Metrics, Server, Workers, system_clock};
 use tokio::sync::OnceCell;
 
 use crate::{
@@ -73,7 +73,7 @@ impl Shared {
     ) -> Result<Self> {
         let identity = Identity::new(&config, server).await?;
         let clock = system_clock();
-        let gossip = gossip(&config, &identity, &clock).await?;
+        let gossip = gossip(&config, server.addresses().gossip, &identity, &clock).await?;
         let settings = &config.common.ring;
         let ring = RingConfig {
             replication_factor: config.common.replication_factor as usize,
@@ -182,15 +182,15 @@ impl Shared {
 }
 
 /// Gossip over the network when there is anybody to join, else within this process.
-async fn gossip(config: &Config, identity: &Identity, clock: &Clock) -> Result<Gossip> {
+async fn gossip(config: &Config, bind: IpAddr, identity: &Identity, clock: &Clock) -> Result<Gossip> {
     let settings = &config.memberlist;
     let clock = Arc::clone(clock);
     let millis = Arc::new(move || u64::try_from(clock() / 1_000_000).unwrap_or(0));
     if config.is_alone() {
         return Ok(Gossip::in_process(millis));
     }
-    let advertise = identity.grpc.parse::<SocketAddr>().context("the advertised address")?.ip();
-    let bind = match listen_address(config).map_err(|error| anyhow!(error))? {
+    let advertise = identity.gossip;
+    let bind = match bind {
         // Gossip has one socket, and it sends to addresses of its own kind only.
         bind if bind.is_unspecified() && advertise.is_ipv4() => Ipv4Addr::UNSPECIFIED.into(),
         bind if bind.is_unspecified() => Ipv6Addr::UNSPECIFIED.into(),

@@ -2,6 +2,8 @@
 //!
 //! The machine is asked in one place ([`Machine::look`]); what follows from its answer and the configuration is pure.
 
+mod listen;
+
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use skald_config::Config;
@@ -10,32 +12,47 @@ use skald_config::Config;
 const ELSEWHERE: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))];
 
-/// The address all ports listen on: the one from the configuration, else every interface. That means IPv6 as well only
-/// where others use it, because not every kernel has it.
-///
-/// # Errors
-/// If the configured address is not an IP address; the text names the key.
-pub fn listen_address(config: &Config) -> Result<IpAddr, String> {
-    match config.server.http_listen_address.as_str() {
-        "" => Ok(everywhere(config, &Machine::look())),
-        configured => parse("server.http_listen_address", configured),
-    }
+/// An address for each port of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Addresses {
+    /// Pushes, queries, pages.
+    pub http: IpAddr,
+    /// Calls between services.
+    pub grpc: IpAddr,
+    /// Gossip.
+    pub gossip: IpAddr,
 }
 
-/// The address under which others reach this process. `toward_peers` is the local end of the route to one of them.
-///
-/// # Errors
-/// If the configured address is not an IP address; the text names the key.
-pub fn advertise_address(config: &Config, toward_peers: Option<IpAddr>) -> Result<IpAddr, String> {
-    let machine = Machine::look();
-    let address = advertised(config, toward_peers, &machine)?;
-    let names = &config.common.instance_interface_names;
-    let in_vain = !names.is_empty() && !machine.addresses_of(names).any(is_usable);
-    if in_vain && config.common.instance_addr.is_empty() && !config.is_alone() {
-        let names = names.join(",");
-        tracing::warn!(names, %address, "no interface of common.instance_interface_names has an address for others");
+impl Addresses {
+    /// The addresses to listen on, and a warning for each configured one that is not used.
+    ///
+    /// # Errors
+    /// If `server.http_listen_address` or `common.instance_addr` is not an IP address; the text names the key.
+    pub fn listening(config: &Config) -> Result<(Self, Vec<String>), String> {
+        listen::choose(config, &Machine::look(), |ip| UdpSocket::bind((ip, 0)).is_ok())
     }
-    Ok(address)
+
+    /// The addresses under which others reach ports that listen on these. `toward_peers` is the local end of the route
+    /// to one of the others.
+    ///
+    /// # Errors
+    /// If `common.instance_addr` is not an IP address; the text names the key.
+    pub fn advertised(self, config: &Config, toward_peers: Option<IpAddr>) -> Result<Self, String> {
+        let machine = Machine::look();
+        let of = |listen: IpAddr| {
+            // Among all interfaces, the one that the configuration names for HTTP is the best guess.
+            let listen = if listen.is_unspecified() && is_usable(self.http) { self.http } else { listen };
+            advertised(config, listen, toward_peers, &machine)
+        };
+        let told = Self { http: of(self.http)?, grpc: of(self.grpc)?, gossip: of(self.gossip)? };
+        let names = &config.common.instance_interface_names;
+        let in_vain = !names.is_empty() && !machine.addresses_of(names).any(is_usable);
+        if in_vain && config.common.instance_addr.is_empty() && !config.is_alone() {
+            let (names, address) = (names.join(","), told.grpc);
+            tracing::warn!(names, %address, "no interface of common.instance_interface_names has an address for others");
+        }
+        Ok(told)
+    }
 }
 
 /// What a machine says of its network.
@@ -77,7 +94,7 @@ fn local_end(peer: IpAddr) -> Option<IpAddr> {
     Some(socket.local_addr().ok()?.ip())
 }
 
-/// Every interface, with IPv6 where others use it.
+/// Every interface, with IPv6 only where others use it, because not every kernel has it.
 fn everywhere(config: &Config, machine: &Machine) -> IpAddr {
     let is_v6 = |member: &String| {
         let ip = member.parse::<SocketAddr>().map(|addr| addr.ip()).or_else(|_| member.parse());
@@ -93,15 +110,16 @@ fn everywhere(config: &Config, machine: &Machine) -> IpAddr {
 
 /// The address from the configuration; else the one listened on, if it is a single one; else the best of the named
 /// interfaces, of the routes to peers and to the outside, and of all interfaces, in this order; else loopback.
-fn advertised(config: &Config, toward_peers: Option<IpAddr>, machine: &Machine) -> Result<IpAddr, String> {
+fn advertised(
+    config: &Config,
+    listen: IpAddr,
+    toward_peers: Option<IpAddr>,
+    machine: &Machine,
+) -> Result<IpAddr, String> {
     let common = &config.common;
     if !common.instance_addr.is_empty() {
         return parse("common.instance_addr", &common.instance_addr);
     }
-    let listen = match config.server.http_listen_address.as_str() {
-        "" => everywhere(config, machine),
-        configured => parse("server.http_listen_address", configured)?,
-    };
     if !listen.is_unspecified() {
         return Ok(listen);
     }
@@ -204,7 +222,8 @@ mod tests {
             config.common.instance_interface_names =
                 names.split(',').filter(|n| !n.is_empty()).map(str::to_owned).collect();
             config.common.instance_enable_ipv6 = enable_ipv6;
-            let got = advertised(&config, peers.map(|ip| ip.parse().unwrap()), machine).unwrap();
+            let got = advertised(&config, everywhere(&config, machine), peers.map(|ip| ip.parse().unwrap()), machine)
+                .unwrap();
             assert_eq!(got.to_string(), expect, "{names} {enable_ipv6} {peers:?}");
         }
     }
@@ -223,13 +242,10 @@ mod tests {
             let mut config = Config::default();
             config.server.http_listen_address = listen.to_owned();
             config.common.instance_addr = instance.to_owned();
-            let got = advertise_address(&config, None).map(|ip| ip.to_string());
+            let told = Addresses::listening(&config).and_then(|(listening, _)| listening.advertised(&config, None));
+            let got = told.map(|told| told.grpc.to_string());
             assert_eq!(got.as_deref().map_err(String::as_str), expect);
         }
-        let mut config = Config::default();
-        assert!(listen_address(&config).unwrap().is_unspecified() && advertise_address(&config, None).is_ok());
-        config.server.http_listen_address = "here".to_owned();
-        assert_eq!(listen_address(&config).unwrap_err(), "server.http_listen_address 'here' is not an IP address");
     }
 
     /// Every machine has a loopback interface, so one that shows none was not understood.

@@ -45,7 +45,7 @@ mod tenant;
 mod tests;
 mod workers;
 
-pub use address::{advertise_address, listen_address};
+pub use address::Addresses;
 pub use clock::{Clock, system_clock};
 pub use encoding_flags::wants_categorized_labels;
 pub use error::ApiError;

@@ -16,7 +16,7 @@ use tower_http::{catch_panic::CatchPanicLayer, compression::CompressionLayer};
 
 use crate::{
     ApiError, Lifecycle, Metrics, ServiceHandle, ServiceState,
-    address::listen_address,
+    address::Addresses,
     admin::{self, Admin},
     arrival,
     instrument::{self, Instrument},
@@ -61,7 +61,7 @@ pub enum ServerError {
     #[error("{0}")]
     Address(String),
     /// A port is taken or not allowed.
-    #[error("cannot listen on {addr}: {error}")]
+    #[error("cannot listen on {addr}: {error}{}", advice(error))]
     Bind {
         /// The address that was tried.
         addr: SocketAddr,
@@ -70,9 +70,20 @@ pub enum ServerError {
     },
 }
 
+fn advice(error: &io::Error) -> &'static str {
+    match error.kind() {
+        io::ErrorKind::AddrInUse => {
+            "; a Skald or another server runs there already. Stop it, or give this one its own \
+             -server.http_listen_port, -server.grpc_listen_port and -common.path_prefix"
+        }
+        _ => "",
+    }
+}
+
 /// The open ports of this process.
 pub struct Server {
     parts: Arc<ServerParts>,
+    addresses: Addresses,
     http: Port,
     http_routes: Switch,
     grpc: Port,
@@ -93,17 +104,25 @@ impl Server {
         let service = parts.lifecycle.register("server");
         service.set(ServiceState::Starting);
         let server = &parts.config.server;
-        let ip = listen_address(&parts.config).map_err(ServerError::Address)?;
+        let (addresses, warnings) = Addresses::listening(&parts.config).map_err(ServerError::Address)?;
+        for warning in warnings {
+            tracing::warn!(%warning, "configuration");
+        }
         let (health, _) = tonic_health::server::health_reporter();
         let not_yet = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
         let http_routes = Switch::new(http_router(&parts, not_yet, &[], None));
         let grpc_routes = Switch::new(
             Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() }),
         );
-        let http = open(SocketAddr::new(ip, server.http_listen_port), &http_routes).await?;
-        let grpc = open(SocketAddr::new(ip, server.grpc_listen_port), &grpc_routes).await?;
+        let http = open(SocketAddr::new(addresses.http, server.http_listen_port), &http_routes).await?;
+        let grpc = open(SocketAddr::new(addresses.grpc, server.grpc_listen_port), &grpc_routes).await?;
         tracing::info!(http = %http.addr, grpc = %grpc.addr, "listening");
-        Ok(Self { parts, http, http_routes, grpc, grpc_routes, health, service })
+        Ok(Self { parts, addresses, http, http_routes, grpc, grpc_routes, health, service })
+    }
+
+    /// The addresses that the ports listen on, and the one for gossip.
+    pub fn addresses(&self) -> Addresses {
+        self.addresses
     }
 
     /// Where the HTTP port is; with port 0 configured, the one the system chose.

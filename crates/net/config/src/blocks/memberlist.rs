@@ -6,7 +6,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MemberlistConfig {
-    /// Default `7946`, TCP, at `server.http_listen_address`. `0`: any free port.
+    /// Default none: that of the HTTP port. The address of the gossip port, as a list of one. Several, or one that cannot
+    /// serve (see `server.grpc_listen_address`), are a warning and not used.
+    pub bind_addr: Vec<String>,
+    /// Default `7946`. The port of gossip, TCP. `0`: any free port.
     pub bind_port: u16,
     /// Default none. Addresses, host names, or `dns+name:port`; with `dnssrv+name` the SRV records of a name say where
     /// members are. Names are resolved again on every rejoin.
@@ -18,6 +21,6 @@ pub struct MemberlistConfig {
 
 impl Default for MemberlistConfig {
     fn default() -> Self {
-        Self { bind_port: 7946, join_members: Vec::new(), cluster_label: String::new() }
+        Self { bind_addr: Vec::new(), bind_port: 7946, join_members: Vec::new(), cluster_label: String::new() }
     }
 }

@@ -62,11 +62,14 @@ pub enum LogFormat {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ServerConfig {
-    /// Default empty: every interface, with IPv6 where processes reach one another by it. The address all ports listen on,
-    /// that of gossip among them.
+    /// Default empty: every interface, with IPv6 where processes reach one another by it. The address of the HTTP port,
+    /// and of the other ports unless they have their own.
     pub http_listen_address: String,
     /// Default `3100`. Pushes, queries, status pages. `0`: any free port.
     pub http_listen_port: u16,
+    /// Default empty: that of the HTTP port. The address of the port for calls between services. One that this machine
+    /// lacks, or at which the other members could not reach it, is a warning and not used.
+    pub grpc_listen_address: String,
     /// Default `9095`. Calls between services. `0`: any free port.
     pub grpc_listen_port: u16,
     /// Default empty. A path such as `/logs` put before every HTTP route.
@@ -84,6 +87,7 @@ impl Default for ServerConfig {
         Self {
             http_listen_address: String::new(),
             http_listen_port: 3100,
+            grpc_listen_address: String::new(),
             grpc_listen_port: 9095,
             http_path_prefix: String::new(),
             graceful_shutdown_timeout: Period::secs(30),

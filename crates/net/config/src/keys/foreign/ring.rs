@@ -18,7 +18,6 @@ pub(super) const KEYS: &[Foreign] = &[
     dangerous("common.compactor_grpc_address", When::Incomplete, GOSSIP),
     replaced("memberlist.node_name", "see common.ring.instance_id"),
     harmless("memberlist.randomize_node_name", CONSTANT),
-    harmless("memberlist.bind_addr", "all ports listen on server.http_listen_address"),
     replaced("memberlist.advertise_port", "see memberlist.bind_port"),
     harmless("memberlist.gossip_interval", "200ms, less with a short common.ring.heartbeat_timeout").unless(&["200ms"]),
     harmless("memberlist.stream_timeout", CONSTANT),

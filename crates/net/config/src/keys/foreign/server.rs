@@ -9,7 +9,6 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("internal_server", "status pages share the HTTP port"),
     harmless("server.http_listen_network", CONSTANT),
     harmless("server.grpc_listen_network", CONSTANT),
-    replaced("server.grpc_listen_address", "both ports listen on server.http_listen_address"),
     harmless("server.http_listen_conn_limit", CONSTANT),
     harmless("server.grpc_listen_conn_limit", CONSTANT),
     harmless("server.http_server_read_timeout", CONSTANT),

@@ -1,0 +1,108 @@
+//! The address that each port listens on.
+//!
+//! Files come from other machines and from Loki. An address for gRPC or gossip that would keep the process from
+//! starting, or cut it off from its cluster, is therefore a warning, and the port listens where HTTP does.
+
+use std::net::{IpAddr, Ipv6Addr};
+
+use skald_config::Config;
+
+use super::{Addresses, Machine, everywhere, parse};
+
+/// The addresses and the warnings; `is_own` tells the addresses that this machine can listen on.
+pub(super) fn choose(
+    config: &Config,
+    machine: &Machine,
+    is_own: impl Fn(IpAddr) -> bool,
+) -> Result<(Addresses, Vec<String>), String> {
+    let optional = |key, text: &str| (!text.is_empty()).then(|| parse(key, text)).transpose();
+    let all = everywhere(config, machine);
+    let http = optional("server.http_listen_address", &config.server.http_listen_address)?.unwrap_or(all);
+    let told = optional("common.instance_addr", &config.common.instance_addr)?;
+    let is_local = match told {
+        Some(told) => told.is_loopback(),
+        None => config.memberlist.join_members.iter().all(|member| is_loopback(member)),
+    };
+    let check = |text: &str| {
+        let ip = match parse("", text).map_err(|_| "it is not one IP address")? {
+            // As in Go, `0.0.0.0` stands for IPv6 as well.
+            ip if ip.is_unspecified() && (all.is_ipv6() || http.is_ipv6()) => Ipv6Addr::UNSPECIFIED.into(),
+            ip => ip,
+        };
+        match ip {
+            ip if ip == http => Ok(ip),
+            ip if !is_own(ip) => Err("this machine has no such address"),
+            ip if config.is_alone() => Ok(ip),
+            ip if ip.is_unspecified() && http.is_loopback() && is_local => {
+                Err("members on other loopback addresses may need the same port")
+            }
+            ip if ip.is_unspecified() => Ok(ip),
+            ip if ip.is_loopback() && !is_local => Err("members on other machines could not reach it"),
+            // An announced address that is not ours is translated on the way.
+            ip if told.is_some_and(|told| told != ip && is_own(told)) => {
+                Err("members are sent to common.instance_addr")
+            }
+            ip => Ok(ip),
+        }
+    };
+    let mut warnings = Vec::new();
+    let mut port = |key: &str, text: &str| match text {
+        "" => http,
+        text => check(text).unwrap_or_else(|reason| {
+            warnings.push(format!("{key} '{text}' is not used: {reason}; the port listens on {http}"));
+            http
+        }),
+    };
+    let grpc = port("server.grpc_listen_address", &config.server.grpc_listen_address);
+    let gossip = match config.is_alone() {
+        true => http,
+        false => port("memberlist.bind_addr", &config.memberlist.bind_addr.join(",")),
+    };
+    Ok((Addresses { http, grpc, gossip }, warnings))
+}
+
+/// True for a member on a loopback address, with or without a port.
+fn is_loopback(member: &str) -> bool {
+    let host = member.rsplit_once(':').map_or(member, |(host, _)| host);
+    parse("", member).or_else(|_| parse("", host)).is_ok_and(|ip| ip.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_used_unless_they_cannot_serve() {
+        // HTTP, the setting, common.instance_addr, a member; the address used, and the warning
+        for (http, wanted, told, member, expect, warning) in [
+            ("10.0.0.2", "", "", "peer", "10.0.0.2", ""),
+            ("", "10.9.0.2", "", "peer", "10.9.0.2", ""),
+            ("", "10.9.0.2", "192.0.2.7", "peer", "10.9.0.2", ""),
+            ("", "localhost", "10.0.0.2", "", "127.0.0.1", ""),
+            ("", "127.0.0.2", "", "localhost:7946", "127.0.0.2", ""),
+            ("127.0.0.1", "0.0.0.0", "", "peer", "0.0.0.0", ""),
+            ("", "0.0.0.0", "fd00::2", "peer", "::", ""),
+            ("", "${POD_IP}", "", "peer", "0.0.0.0", "not one IP address"),
+            ("", "10.0.0.2,10.9.0.2", "", "peer", "0.0.0.0", "not one IP address"),
+            ("", "192.0.2.7", "", "peer", "0.0.0.0", "no such address"),
+            ("", "127.0.0.1", "", "peer", "0.0.0.0", "other machines"),
+            ("", "10.9.0.2", "10.0.0.2", "peer", "0.0.0.0", "common.instance_addr"),
+            ("127.0.0.2", "0.0.0.0", "", "127.0.0.3", "127.0.0.2", "the same port"),
+        ] {
+            let list = |text: &str| text.split_terminator(',').map(str::to_owned).collect();
+            let mut config = Config::default();
+            config.server.http_listen_address = http.to_owned();
+            config.server.grpc_listen_address = wanted.to_owned();
+            config.common.instance_addr = told.to_owned();
+            config.memberlist.bind_addr = list(wanted);
+            config.memberlist.join_members = list(member);
+            let is_own = |ip| ip != IpAddr::from([192, 0, 2, 7]);
+            let (got, warnings) = choose(&config, &Machine::default(), is_own).unwrap();
+            let case = format!("{http} {wanted} {told} {member}: {warnings:?}");
+            assert_eq!(got.grpc.to_string(), expect, "{case}");
+            assert_eq!(got.gossip, if member.is_empty() { got.http } else { got.grpc }, "{case}");
+            assert_eq!(warnings.len(), if warning.is_empty() { 0 } else { 2 }, "{case}");
+            assert!(warnings.iter().all(|text| text.contains(warning)), "{case}");
+        }
+    }
+}
