@@ -1,13 +1,15 @@
 //! Two tenants do not see each other.
 
-use anyhow::{Result, ensure};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
 use skald_testkit::{Line, load::now};
 
-use super::cluster;
+use super::{PATIENCE, cluster};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tenants_do_not_mix() -> Result<()> {
-    let (_turn, cluster) = cluster().await;
+    let (_turn, mut cluster) = cluster().await;
     let time = now();
     let line = |tenant: &str| Line { timestamp: time, text: format!("of {tenant}") };
     let tenants = ["alpha", "beta"];
@@ -29,5 +31,22 @@ async fn tenants_do_not_mix() -> Result<()> {
     }
     let (status, text) = cluster.client("bad/tenant")?.get("/loki/api/v1/labels", &[]).await?;
     ensure!(status == 400 && text.contains("unsupported character"), "{status} {text}");
-    Ok(())
+
+    // A process that has seen neither tenant and has no bucket knows their parts of it.
+    let url = format!("{}/tenants", cluster.process("query-scheduler-0")?.http_url());
+    let flushed = async {
+        let mut looks = tokio::time::interval(Duration::from_millis(100));
+        let http = reqwest::Client::new();
+        loop {
+            looks.tick().await;
+            let answer = http.get(&url).header("Accept", "application/json").send().await?;
+            let rows: Vec<serde_json::Value> = answer.json().await?;
+            let stored =
+                rows.iter().filter(|row| row["stored_lines"].as_u64().min(row["stored_bytes"].as_u64()) > Some(0));
+            if stored.map(|row| row["tenant"].as_str()).eq(tenants.map(Some)) {
+                return Ok(());
+            }
+        }
+    };
+    tokio::time::timeout(PATIENCE, flushed).await.context("/tenants never shows their lines")?
 }

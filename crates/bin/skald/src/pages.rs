@@ -43,8 +43,8 @@ pub(crate) fn add(process: &mut Process) {
     process.route(router(process.shared.gossip.clone(), process.shared.ring));
     process.mount.links.push(("/ring", "the ring of ingesters"));
     process.mount.links.push(("/memberlist", "members of the cluster"));
-    process.route(tenants::router(process.metrics.clone()));
-    process.mount.links.push(("/tenants", "tenants, and what each has sent and asked since the start"));
+    process.route(tenants::router(process.metrics.clone(), process.shared.clone()));
+    process.mount.links.push(("/tenants", "tenants, and what each sends, stores and asks"));
 }
 
 fn router(gossip: Gossip, config: RingConfig) -> Router {

@@ -3,7 +3,9 @@
 use std::sync::{Arc, OnceLock};
 
 use skald_server::{GrpcPool, propagate_request};
-use skald_wire::api::{ClientFactory, GatewayApi, GatewayGrpc, IngesterApi, IngesterGrpc, SchedulerApi, SchedulerGrpc};
+use skald_wire::api::{
+    ClientFactory, GatewayApi, GatewayGrpc, IngesterApi, IngesterGrpc, SchedulerApi, SchedulerGrpc, UsageApi, UsageGrpc,
+};
 use tonic::transport::{Channel, Endpoint};
 
 /// The services of this process, and connections to all others.
@@ -14,6 +16,7 @@ pub(crate) struct Peers {
     pool: GrpcPool,
     pub(crate) ingester: OnceLock<Arc<dyn IngesterApi>>,
     pub(crate) gateway: OnceLock<Arc<dyn GatewayApi>>,
+    pub(crate) usage: OnceLock<Arc<dyn UsageApi>>,
     pub(crate) scheduler: OnceLock<Arc<dyn SchedulerApi>>,
 }
 
@@ -38,6 +41,14 @@ impl Peers {
             Some(own) if addr == this.own => Arc::clone(own),
             _ => Arc::new(GatewayGrpc::with_outgoing(this.channel(addr), propagate_request)),
         })
+    }
+
+    /// The client for one index gateway's figures.
+    pub(crate) fn usage(&self, addr: &str) -> Arc<dyn UsageApi> {
+        match self.usage.get() {
+            Some(own) if addr == self.own => Arc::clone(own),
+            _ => Arc::new(UsageGrpc::with_outgoing(self.channel(addr), propagate_request)),
+        }
     }
 
     /// The client of one scheduler.

@@ -1,15 +1,22 @@
-//! The page of tenants: what each has sent and asked since this process started, and the streams it holds.
+//! The page of tenants: what each has sent and asked since this process started, and what it has in the bucket.
 //!
-//! Its numbers are those of `/metrics`, so that the page and a dashboard never disagree.
+//! The numbers of this process are those of `/metrics`, so that the page and a dashboard never disagree. Those of the
+//! bucket come from an index gateway; the page does without them when none answers.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use axum::{Router, extract::State, http::HeaderMap, routing::get};
+use axum::{Router, http::HeaderMap, routing::get};
+use skald_ring::INDEX_GATEWAY_RING;
 use skald_server::{Metrics, escaped, status_page};
+use tokio::time::timeout;
 
-use crate::pages::page;
+use crate::{pages::page, shared::Shared};
 
-/// What is shown: the metric, the label with the tenant, the column's title, and whether it counts bytes.
+/// The time for one gateway's answer, and the gateways that are asked before the page gives up.
+const GATEWAY_TIMEOUT: Duration = Duration::from_secs(5);
+const GATEWAYS_MAX: usize = 2;
+
+/// The columns from metrics: the metric, the label with the tenant, the column's title, and whether it counts bytes.
 const COLUMNS: [(&str, &str, &str, bool); 6] = [
     ("loki_distributor_lines_received_total", "tenant", "Lines sent", false),
     ("loki_distributor_bytes_received_total", "tenant", "Bytes sent", true),
@@ -22,15 +29,42 @@ const COLUMNS: [(&str, &str, &str, bool); 6] = [
 /// A number for each column.
 type Numbers = [f64; COLUMNS.len()];
 
+/// Lines and bytes in the bucket by tenant, or the reason why they are unknown.
+type Stored = Result<BTreeMap<String, (u64, u64)>, String>;
+
 /// `/tenants`.
-pub(crate) fn router(metrics: Metrics) -> Router {
-    let show = |State(metrics): State<Metrics>, headers: HeaderMap| async move {
+pub(crate) fn router(metrics: Metrics, shared: Arc<Shared>) -> Router {
+    let show = move |headers: HeaderMap| async move {
+        let stored = stored(&shared).await;
         // Encoding reads files below /proc and walks every series.
         let text = tokio::task::spawn_blocking(move || metrics.encode()).await.unwrap_or_default();
-        let tenants = read(&text);
-        page(&headers, || json(&tenants), || status_page("./", "Tenants", &html(&tenants)))
+        let mut tenants = read(&text);
+        for (tenant, _) in stored.iter().flatten() {
+            tenants.entry(tenant).or_default();
+        }
+        page(&headers, || json(&tenants, &stored), || status_page("./", "Tenants", &html(&tenants, &stored)))
     };
-    Router::new().route("/tenants", get(show)).with_state(metrics)
+    Router::new().route("/tenants", get(show))
+}
+
+async fn stored(shared: &Shared) -> Stored {
+    let ring = shared.view(INDEX_GATEWAY_RING);
+    let gateways: Vec<_> = ring.members().iter().filter(|member| member.takes_writes()).take(GATEWAYS_MAX).collect();
+    let mut reason = "no index gateway is in the ring".to_owned();
+    for gateway in gateways {
+        let addr = &gateway.instance.addr;
+        reason = match timeout(GATEWAY_TIMEOUT, shared.peers.usage(addr).stored()).await {
+            Ok(Ok(all)) => return Ok(all.into_iter().map(|one| (one.tenant, (one.rows, one.bytes))).collect()),
+            Ok(Err(error)) => format!("the index gateway {addr} does not tell it ({error})"),
+            Err(_) => format!("the index gateway {addr} does not answer in time"),
+        };
+    }
+    Err(reason)
+}
+
+/// Lines and bytes of `tenant` in the bucket, if they are known.
+fn stored_of(stored: &Stored, tenant: &str) -> Option<(u64, u64)> {
+    Some(stored.as_ref().ok()?.get(tenant).copied().unwrap_or_default())
 }
 
 /// The numbers of each tenant, from metrics as text. Series of one tenant that differ in other labels add up.
@@ -49,32 +83,51 @@ fn read(metrics: &str) -> BTreeMap<&str, Numbers> {
     tenants
 }
 
-fn json(tenants: &BTreeMap<&str, Numbers>) -> String {
-    let fields = |numbers: &Numbers| {
-        let fields = COLUMNS.iter().zip(numbers).map(|((name, ..), number)| format!("\"{name}\":{number}"));
-        fields.collect::<Vec<_>>().join(",")
+fn json(tenants: &BTreeMap<&str, Numbers>, stored: &Stored) -> String {
+    let object = |(tenant, numbers): (&&str, &Numbers)| {
+        let fields = COLUMNS.iter().zip(numbers).map(|((name, ..), number)| format!("\"{name}\":{number},"));
+        let fields: String = fields.collect();
+        let (lines, bytes) = stored_of(stored, tenant).unzip();
+        let [lines, bytes] = [lines, bytes].map(serde_json::Value::from);
+        // The names of tenants have neither quotes nor backslashes in them.
+        format!("{{\"tenant\":\"{tenant}\",{fields}\"stored_lines\":{lines},\"stored_bytes\":{bytes}}}")
     };
-    // The names of tenants have neither quotes nor backslashes in them.
-    let objects = tenants.iter().map(|(tenant, numbers)| format!("{{\"tenant\":\"{tenant}\",{}}}", fields(numbers)));
-    format!("[{}]\n", objects.collect::<Vec<_>>().join(","))
+    format!("[{}]\n", tenants.iter().map(object).collect::<Vec<_>>().join(","))
 }
 
-fn html(tenants: &BTreeMap<&str, Numbers>) -> String {
+fn html(tenants: &BTreeMap<&str, Numbers>, stored: &Stored) -> String {
+    let bucket = match stored {
+        Ok(_) if tenants.is_empty() => "The bucket has no lines.".to_owned(),
+        Ok(_) => "The bucket is the whole cluster's; copies of lines count there until they are folded.".to_owned(),
+        Err(reason) => format!("The content of the bucket is unknown: {}.", escaped(reason)),
+    };
     if tenants.is_empty() {
-        return "<p>This process has seen no tenant yet.</p>\n".to_owned();
+        return format!("<p>This process has seen no tenant yet. {bucket}</p>\n");
     }
     let heads: String = COLUMNS.iter().map(|(.., title, _)| format!("<th>{title}</th>")).collect();
     let row = |(tenant, numbers): (&&str, &Numbers)| {
         let cells = COLUMNS.iter().zip(numbers).map(|((.., is_bytes), number)| match is_bytes {
-            true => format!("<td>{:.1} MB</td>", number / 1e6),
+            true => format!("<td>{}</td>", size(*number)),
             false => format!("<td>{number}</td>"),
         });
-        format!("<tr><td>{}</td>{}</tr>\n", escaped(tenant), cells.collect::<String>())
+        let stored = match stored_of(stored, tenant) {
+            Some((lines, bytes)) => format!("<td>{lines}</td><td>{}</td>", size(bytes as f64)),
+            None => "<td>unknown</td>".repeat(2),
+        };
+        format!("<tr><td>{}</td>{}{stored}</tr>\n", escaped(tenant), cells.collect::<String>())
     };
     format!(
-        "<p>As far as this process has seen them since its start.</p>\n<table>\n<tr><th>Tenant</th>{heads}</tr>\n{}</table>\n",
+        "<p>Pushes and queries as far as this process has seen them since its start. {bucket}</p>\n<table>\n\
+         <tr><th>Tenant</th>{heads}<th>Lines in the bucket</th><th>Bytes in the bucket</th></tr>\n{}</table>\n",
         tenants.iter().map(row).collect::<String>()
     )
+}
+
+fn size(bytes: f64) -> String {
+    match [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "KB")].into_iter().find(|(unit, _)| bytes >= *unit) {
+        Some((unit, name)) => format!("{:.1} {name}", bytes / unit),
+        None => format!("{bytes} B"),
+    }
 }
 
 #[cfg(test)]
@@ -94,11 +147,22 @@ mod tests {
             tenants,
             BTreeMap::from([("a", [0.0, 2_500_000.0, 5.0, 0.0, 0.0, 0.0]), ("b", [0.0, 0.0, 0.0, 0.0, 1.0, 0.0])])
         );
-        assert!(html(&tenants).contains("<td>a</td><td>0</td><td>2.5 MB</td><td>5</td>"), "{}", html(&tenants));
-        assert!(
-            json(&tenants).contains("{\"tenant\":\"b\",\"loki_distributor_lines_received_total\":0,"),
-            "{}",
-            json(&tenants)
-        );
+        let page = html(&tenants, &Ok(BTreeMap::new()));
+        assert!(page.contains("<td>a</td><td>0</td><td>2.5 MB</td><td>5</td>"), "{page}");
+        let json = json(&tenants, &Ok(BTreeMap::new()));
+        assert!(json.contains("{\"tenant\":\"b\",\"loki_distributor_lines_received_total\":0,"), "{json}");
+    }
+
+    #[test]
+    fn an_unknown_bucket_is_not_an_empty_one() {
+        let tenants = BTreeMap::from([("a", Numbers::default())]);
+        for (stored, shown, field) in [
+            (Ok(BTreeMap::from([("a".to_owned(), (7, 1500))])), "<td>7</td><td>1.5 KB</td></tr>", "1500"),
+            (Ok(BTreeMap::new()), "<td>0</td><td>0 B</td></tr>", "0"),
+            (Err("<away>".to_owned()), "unknown: &lt;away&gt;", "null"),
+        ] {
+            assert!(html(&tenants, &stored).contains(shown), "{stored:?}");
+            assert!(json(&tenants, &stored).contains(&format!("\"stored_bytes\":{field}}}")), "{stored:?}");
+        }
     }
 }

@@ -13,7 +13,11 @@ use skald_catalog::{Catalog, CatalogError, Entry, LogObject, Monotonic, SHARD_ZE
 use skald_model::{CommitVector, LogPosition, TenantId, Timestamp, Writer};
 use skald_ring::Rings;
 use skald_segment::{Directory, Level, SectionEntry};
-use skald_wire::{RpcError, api::GatewayApi, pb};
+use skald_wire::{
+    RpcError,
+    api::{GatewayApi, UsageApi},
+    pb,
+};
 use tokio::{sync::watch, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
@@ -168,6 +172,16 @@ impl GatewayApi for IndexGateway {
 
     async fn seen(&self) -> Result<pb::CommitVector, RpcError> {
         Ok(pb::CommitVector::from(&self.shard()?.with_view(View::covers)))
+    }
+}
+
+#[async_trait]
+impl UsageApi for IndexGateway {
+    async fn stored(&self) -> Result<Vec<pb::TenantStored>, RpcError> {
+        let tenants = self.shard()?.usage().await.map_err(rpc_error)?.into_iter();
+        Ok(tenants
+            .map(|(id, sum)| pb::TenantStored { tenant: id.to_string(), rows: sum.rows, bytes: sum.bytes })
+            .collect())
     }
 }
 

@@ -5,6 +5,7 @@
 //! costs each footer once.
 
 use std::{
+    collections::BTreeMap,
     ops::Range,
     sync::atomic::{AtomicU64, Ordering},
     time::Duration,
@@ -13,7 +14,7 @@ use std::{
 use futures::{StreamExt, stream};
 use parking_lot::RwLock;
 use skald_blob::BlobError;
-use skald_catalog::{Catalog, CatalogError, Entry, LogObject, Monotonic, RootCursor, View, keys};
+use skald_catalog::{Catalog, CatalogError, Entry, LogObject, Monotonic, RootCursor, Stored, View, keys};
 use skald_model::{CommitVector, LogPosition, TenantId, Timestamp, Writer};
 use tokio::sync::Mutex;
 
@@ -36,6 +37,7 @@ pub(crate) struct ShardReader {
     view: RwLock<View>,
     cursor: Mutex<RootCursor>,
     catching_up: Mutex<()>,
+    summing: Mutex<()>,
     /// When the root was last proved to be the newest, in ms of the clock.
     confirmed_ms: AtomicU64,
     metrics: GatewayMetrics,
@@ -62,6 +64,7 @@ impl ShardReader {
             view: RwLock::new(View::new(content)),
             cursor: Mutex::new(cursor),
             catching_up: Mutex::new(()),
+            summing: Mutex::new(()),
             confirmed_ms,
             metrics,
         };
@@ -97,6 +100,13 @@ impl ShardReader {
                 Err(error) => return Err(error),
             }
         }
+    }
+
+    /// Each tenant's part of the bucket. One sum at a time, since it walks the whole catalog and queries come first.
+    pub(crate) async fn usage(&self) -> Result<BTreeMap<TenantId, Stored>, CatalogError> {
+        let _turn = self.summing.lock().await;
+        self.ensure_young().await?;
+        self.catalog.usage(&self.with_view(View::clone)).await
     }
 
     /// Takes in a pushed object.

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Pages and directories read at once: a cold start reads all pages, and a bucket serves this many side by side.
-const READS_MAX: usize = 8;
+pub(crate) const READS_MAX: usize = 8;
 
 /// Keys per LIST of the writers' registrations: what S3 gives in one answer.
 const LIST_KEYS: usize = 1000;

@@ -111,7 +111,7 @@ impl Content {
         paged || self.added.contains(key)
     }
 
-    fn exists(&self, entry: &Entry) -> bool {
+    pub(crate) fn exists(&self, entry: &Entry) -> bool {
         self.removed.is_empty() || !self.removed.contains(&entry.key())
     }
 }

@@ -35,6 +35,7 @@ mod root;
 mod samples;
 mod seal;
 mod spill;
+mod usage;
 mod view;
 
 pub use absence::Absence;
@@ -57,4 +58,5 @@ pub use plan::{
 pub use root::{Change, Closed, CommitId, Root};
 pub use seal::{decode_seal, encode_seal, is_seal};
 pub use spill::{DELTA_BYTES_MAX, PAGE_BYTES_MAX, needs_spill, spill, touched_pages};
+pub use usage::Stored;
 pub use view::{LogObject, TailObject, View, ViewSection};

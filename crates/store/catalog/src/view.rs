@@ -227,7 +227,7 @@ impl View {
         self.flushed().fold((0, 0), |(objects, sections), o| (objects + 1, sections + o.directory.sections.len()))
     }
 
-    fn flushed(&self) -> impl Iterator<Item = &Arc<TailObject>> {
+    pub(crate) fn flushed(&self) -> impl Iterator<Item = &Arc<TailObject>> {
         self.logs.values().flat_map(BTreeMap::values).filter_map(|slot| match slot {
             Slot::Flushed(object) => Some(object),
             Slot::LeftOut(..) | Slot::Seal => None,

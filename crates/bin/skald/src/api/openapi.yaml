@@ -589,7 +589,10 @@ paths:
   /tenants:
     get:
       tags: [Running a cluster]
-      summary: What each tenant sends, stores and asks, as far as this process has seen it since its start
+      summary: What each tenant sends, stores and asks
+      description: >-
+        Pushes and queries are those that this process has seen since its start. `stored_lines` and `stored_bytes` are those
+        of the whole bucket, with copies until they are folded; `null` while no index gateway tells them.
       responses: {"200": {$ref: "#/components/responses/page"}}
       x-examples: [{params: {}, status: 200}]
 

@@ -6,7 +6,7 @@ use anyhow::Result;
 use prometheus_client::registry::Registry;
 use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway};
 use skald_ring::INDEX_GATEWAY_RING;
-use skald_wire::api::{GatewayApi, gateway_server};
+use skald_wire::api::{GatewayApi, gateway_server, usage_server};
 use tokio_util::sync::CancellationToken;
 
 use crate::process::Process;
@@ -36,8 +36,10 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     process.metrics.adopt(registry);
     let api: Arc<dyn GatewayApi> = gateway.clone();
     process.mount.grpc.add_service(gateway_server(Arc::clone(&api)));
-    // Only this role sets it, and a role is added once.
+    process.mount.grpc.add_service(usage_server(gateway.clone()));
+    // Only this role sets them, and a role is added once.
     let _ = shared.peers.gateway.set(api);
+    let _ = shared.peers.usage.set(gateway.clone());
     shared.join(INDEX_GATEWAY_RING, &process.lifecycle).await?;
     process.lifecycle.add_drain_step("index gateway", move || async move { gateway.shutdown().await });
     Ok(())

@@ -7,6 +7,7 @@
 mod gateway;
 mod ingester;
 mod scheduler;
+mod usage;
 
 use std::pin::Pin;
 
@@ -16,6 +17,7 @@ use tonic::{Request, Status, service::interceptor::InterceptedService, transport
 pub use gateway::{GatewayApi, GatewayGrpc, gateway_server};
 pub use ingester::{IngesterApi, IngesterGrpc, ingester_server};
 pub use scheduler::{SchedulerApi, SchedulerGrpc, scheduler_server};
+pub use usage::{UsageApi, UsageGrpc, usage_server};
 
 use crate::RpcError;
 

@@ -1,0 +1,58 @@
+//! Each tenant's part of the bucket, summed from the catalog without a look at any row.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use futures::{StreamExt, TryStreamExt, stream};
+use skald_model::{LogPosition, TenantId, Timestamp};
+use skald_segment::SectionEntry;
+
+use crate::{Catalog, CatalogError, PageRef, View, client::READS_MAX, keys};
+
+/// The sections of one tenant together. Copies made by replication count until they are folded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Stored {
+    /// Rows.
+    pub rows: u64,
+    /// Bytes of pages and indexes.
+    pub bytes: u64,
+}
+
+impl Catalog {
+    /// The sums of all sections of `view`. Pages and directories that it left out are read, a few at a time.
+    ///
+    /// # Errors
+    /// When the bucket fails, or one of those is gone or damaged.
+    pub async fn usage(&self, view: &View) -> Result<BTreeMap<TenantId, Stored>, CatalogError> {
+        let mut tenants = BTreeMap::<TenantId, Stored>::new();
+        let mut add = |section: &SectionEntry| {
+            let stored = tenants.entry(section.key.tenant.clone()).or_default();
+            stored.rows += section.rows;
+            stored.bytes += section.stored_bytes;
+        };
+        view.root().added.iter().for_each(|entry| add(&entry.section));
+        view.flushed().flat_map(|object| &object.directory.sections).for_each(&mut add);
+
+        let content = view.content();
+        let table = |page: PageRef| async move {
+            match content.page_by_hash(page.hash) {
+                Some(table) => Ok(Arc::clone(table)),
+                None => self.page(&page).await.map(Arc::new),
+            }
+        };
+        let mut tables = stream::iter(view.root().pages.clone()).map(table).buffered(READS_MAX);
+        while let Some(table) = tables.try_next().await? {
+            table.entries().iter().filter(|entry| content.exists(entry)).for_each(|entry| add(&entry.section));
+        }
+
+        let directory = |LogPosition { writer, seq }| async move {
+            let key = keys::log_key(&writer, seq);
+            self.directory(&key).await?.ok_or(CatalogError::Missing { key })
+        };
+        let left_out = view.left_out(&(Timestamp(i64::MIN)..Timestamp::MAX));
+        let mut directories = stream::iter(left_out).map(directory).buffered(READS_MAX);
+        while let Some(directory) = directories.try_next().await? {
+            directory.sections.iter().for_each(&mut add);
+        }
+        Ok(tenants)
+    }
+}
