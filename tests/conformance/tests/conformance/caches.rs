@@ -15,7 +15,7 @@ const ANSWER: Duration = Duration::from_secs(20);
 
 async fn redis() -> (Redis, Arc<RedisCache>) {
     // It keeps nothing on disk.
-    let server = Redis::start(own_address(), std::env::temp_dir(), false).await.unwrap();
+    let server = Redis::start((own_address(), 6379).into(), std::env::temp_dir(), false).await.unwrap();
     let servers = RedisServers::Nodes { urls: vec![format!("redis://{}", server.address())] };
     let config = RedisConfig { get_timeout: ANSWER, put_timeout: ANSWER, ..RedisConfig::new(servers) };
     let cache = RedisCache::start(config).unwrap();

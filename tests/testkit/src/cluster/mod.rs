@@ -5,10 +5,11 @@
 //! - [`Cluster`]: the running processes; start, kill -9, stop, pause, restart, add.
 //! - [`Process`]: one of them.
 //!
-//! Every process has a loopback address of its own, so that all use the standard ports, and a folder
+//! Every process has a loopback address of its own, so that all use the same ports, and a folder
 //! of its own for data and log. Used by the cluster tests and by `cargo xtask dev-cluster`.
 
 mod binaries;
+mod ports;
 mod process;
 mod receivers;
 mod redis;
@@ -16,7 +17,7 @@ mod topology;
 mod volume;
 
 use std::{
-    net::{Ipv4Addr, SocketAddr},
+    net::{Ipv4Addr, SocketAddr, SocketAddrV4},
     path::PathBuf,
     sync::atomic::{AtomicU8, Ordering},
     time::Duration,
@@ -30,6 +31,7 @@ pub use receivers::{Receiver, ReceiverProcess};
 pub use redis::Redis;
 pub use topology::{Service, Topology};
 
+use self::ports::Ports;
 use crate::{
     client::{Client, prepare_tls},
     s3::{S3Handle, S3Server},
@@ -46,6 +48,7 @@ pub struct Cluster {
     topology: Topology,
     binaries: Binaries,
     network: Network,
+    ports: Ports,
     folder: tempfile::TempDir,
     /// The object store.
     s3: S3Server,
@@ -92,14 +95,15 @@ impl Cluster {
     pub async fn start_with(topology: Topology, binaries: Binaries) -> Result<Self> {
         prepare_tls();
         let mut network = Network::new();
+        let ports = Ports::find(network.take())?;
         let folder = tempfile::Builder::new().prefix("skald-cluster-").tempdir().context("a temporary folder")?;
-        let s3 = S3Server::start(SocketAddr::from((network.take(), 9000))).await?;
-        let redis_address = network.take();
+        let s3 = S3Server::start(SocketAddr::from((network.take(), ports.s3))).await?;
+        let redis_address = SocketAddr::from((network.take(), ports.redis));
         let redis = match topology.redis {
             true => Some(Redis::start(redis_address, folder.path().join("redis"), topology.own_groups).await?),
             false => None,
         };
-        let mut cluster = Self { topology, binaries, network, folder, s3, redis, processes: Vec::new() };
+        let mut cluster = Self { topology, binaries, network, ports, folder, s3, redis, processes: Vec::new() };
         for service in Service::ALL {
             for _ in 0..cluster.topology.count(service) {
                 cluster.add(service)?;
@@ -128,7 +132,8 @@ impl Cluster {
         let folder = self.folder.path().join(&name);
         let arguments = self.topology.arguments(self, service, &name, address, &folder);
         let program = self.binaries.path(service);
-        let mut process = Process::new(name.clone(), service, address, program, arguments, folder);
+        let http = SocketAddrV4::new(address, self.ports.http);
+        let mut process = Process::new(name.clone(), service, http, program, arguments, folder);
         process.set_own_group(self.topology.own_groups);
         if let (Service::Ingester, Some(bytes)) = (service, self.topology.volume_bytes) {
             process.set_volume(bytes)?;

@@ -3,7 +3,7 @@
 use std::{
     fs::{File, OpenOptions},
     io::{Read, Seek, SeekFrom},
-    net::{Ipv4Addr, SocketAddr, TcpStream},
+    net::{Ipv4Addr, SocketAddrV4, TcpStream},
     os::unix::process::CommandExt,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
@@ -27,7 +27,7 @@ const LAST_WORDS_BYTES: u64 = 6000;
 pub struct Process {
     name: String,
     service: Service,
-    address: Ipv4Addr,
+    http: SocketAddrV4,
     program: PathBuf,
     arguments: Vec<String>,
     folder: PathBuf,
@@ -41,12 +41,12 @@ impl Process {
     pub(super) fn new(
         name: String,
         service: Service,
-        address: Ipv4Addr,
+        http: SocketAddrV4,
         program: PathBuf,
         arguments: Vec<String>,
         folder: PathBuf,
     ) -> Self {
-        Self { name, service, address, program, arguments, folder, own_group: false, volume: None, child: None }
+        Self { name, service, http, program, arguments, folder, own_group: false, volume: None, child: None }
     }
 
     /// Whether it starts in a process group of its own, out of reach of the terminal's Ctrl-C.
@@ -72,12 +72,12 @@ impl Process {
 
     /// Its loopback address.
     pub fn address(&self) -> Ipv4Addr {
-        self.address
+        *self.http.ip()
     }
 
     /// Where it answers HTTP.
     pub fn http_url(&self) -> String {
-        format!("http://{}:3100", self.address)
+        format!("http://{}", self.http)
     }
 
     /// Its folder with data and log.
@@ -239,7 +239,7 @@ impl Process {
 
     /// Whether something listens on its HTTP port.
     pub fn listens(&self) -> bool {
-        TcpStream::connect_timeout(&SocketAddr::from((self.address, 3100)), LOOK).is_ok()
+        TcpStream::connect_timeout(&self.http.into(), LOOK).is_ok()
     }
 
     /// Everything it has logged.

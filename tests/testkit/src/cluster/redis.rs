@@ -1,7 +1,7 @@
 //! A real Redis on a loopback address.
 
 use std::{
-    net::{Ipv4Addr, SocketAddr},
+    net::SocketAddr,
     os::unix::process::CommandExt,
     path::PathBuf,
     process::{Child, Command, Stdio},
@@ -18,7 +18,7 @@ const LOOK: Duration = Duration::from_millis(20);
 
 /// A running Redis; dropping it kills it.
 pub struct Redis {
-    address: Ipv4Addr,
+    address: SocketAddr,
     folder: PathBuf,
     own_group: bool,
     child: Option<Child>,
@@ -31,10 +31,10 @@ impl Redis {
         std::env::split_paths(&path).any(|folder| folder.join("redis-server").is_file())
     }
 
-    /// Starts it on port 6379 of `address`, keeping nothing on disk; `own_group` as in [`Topology::own_groups`].
+    /// Starts it at `address`, keeping nothing on disk; `own_group` as in [`Topology::own_groups`].
     ///
     /// [`Topology::own_groups`]: super::Topology::own_groups
-    pub async fn start(address: Ipv4Addr, folder: PathBuf, own_group: bool) -> Result<Self> {
+    pub async fn start(address: SocketAddr, folder: PathBuf, own_group: bool) -> Result<Self> {
         std::fs::create_dir_all(&folder).context("a folder for Redis")?;
         let mut redis = Self { address, folder, own_group, child: None };
         redis.restart().await?;
@@ -44,13 +44,13 @@ impl Redis {
     /// Starts it again after [`Redis::kill`].
     pub async fn restart(&mut self) -> Result<()> {
         self.kill();
-        let bind = self.address.to_string();
+        let (bind, port) = (self.address.ip().to_string(), self.address.port().to_string());
         let mut command = Command::new("redis-server");
         if self.own_group {
             command.process_group(0);
         }
         let child = command
-            .args(["--bind", &bind, "--port", "6379", "--save", "", "--appendonly", "no"])
+            .args(["--bind", &bind, "--port", &port, "--save", "", "--appendonly", "no"])
             .current_dir(&self.folder)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
@@ -77,7 +77,7 @@ impl Redis {
 
     /// Where it answers.
     pub fn address(&self) -> SocketAddr {
-        SocketAddr::from((self.address, 6379))
+        self.address
     }
 }
 

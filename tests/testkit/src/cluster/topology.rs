@@ -2,7 +2,7 @@
 
 use std::{net::Ipv4Addr, path::Path};
 
-use super::{Cluster, workspace_root};
+use super::{Cluster, Ports, workspace_root};
 
 /// A service with a program of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -160,23 +160,27 @@ impl Topology {
         folder: &Path,
     ) -> Vec<String> {
         let config = workspace_root().join("config/cluster.yaml");
+        let Ports { http, grpc, gossip, .. } = cluster.ports;
         let querier =
-            cluster.addresses(Service::Querier).first().map_or_else(String::new, |a| format!("http://{a}:3100"));
+            cluster.addresses(Service::Querier).first().map_or_else(String::new, |a| format!("http://{a}:{http}"));
         let frontend = cluster.addresses(Service::QueryFrontend).first().copied().unwrap_or(address);
         let redis = cluster.redis_address().map_or_else(String::new, |a| a.to_string());
         let mut settings = vec![
             ("server.http_listen_address".to_owned(), address.to_string()),
+            ("server.http_listen_port".to_owned(), http.to_string()),
+            ("server.grpc_listen_port".to_owned(), grpc.to_string()),
+            ("memberlist.bind_port".to_owned(), gossip.to_string()),
             ("common.instance_addr".to_owned(), address.to_string()),
             ("common.path_prefix".to_owned(), folder.join("data").display().to_string()),
             ("common.replication_factor".to_owned(), self.replication_factor.to_string()),
             ("common.ring.instance_id".to_owned(), name.to_owned()),
-            ("memberlist.join_members".to_owned(), cluster.seeds(address).map(|a| format!("{a}:7946")).join(",")),
+            ("memberlist.join_members".to_owned(), cluster.seeds(address).map(|a| format!("{a}:{gossip}")).join(",")),
             ("storage_config.s3.endpoint".to_owned(), format!("http://{}", cluster.s3_address())),
             ("storage_config.s3.access_key_id".to_owned(), crate::s3::ACCESS_KEY_ID.to_owned()),
             ("storage_config.s3.secret_access_key".to_owned(), crate::s3::SECRET_ACCESS_KEY.to_owned()),
             ("frontend.tail_proxy_url".to_owned(), querier),
             ("cache.redis.endpoint".to_owned(), redis),
-            ("ruler.evaluation.query_frontend.address".to_owned(), format!("{frontend}:3100")),
+            ("ruler.evaluation.query_frontend.address".to_owned(), format!("{frontend}:{http}")),
         ];
         if self.zones > 0 {
             settings.push(("common.ring.zone_awareness_enabled".to_owned(), "true".to_owned()));
