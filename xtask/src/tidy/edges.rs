@@ -92,6 +92,7 @@ fn pure_crates_have_no_runtime() {
 fn every_crate_says_what_it_is() {
     for (name, krate) in crates() {
         let entry = ["src/lib.rs", "src/main.rs"].map(|f| krate.folder.join(f)).into_iter().find(|p| p.exists());
+        let entry = entry.or_else(|| Some(fs::read_dir(krate.folder.join("src/bin")).ok()?.next()?.ok()?.path()));
         let text = fs::read_to_string(entry.expect("a crate has an entry file")).expect("readable");
         assert!(text.starts_with("//! "), "{name} does not begin with its documentation");
         assert!(krate.manifest.contains("\ndescription = \""), "{name} has no description");

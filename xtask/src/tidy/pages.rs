@@ -65,7 +65,7 @@ fn pages_for_users_share_one_build() {
     let pages = std::fs::read_dir(root().join("docs")).expect("pages").map(|entry| entry.expect("a page").path());
     for page in pages.filter(|path| path.is_file()).chain([root().join("README.md")]) {
         for line in read(&page).lines().filter(|line| line.contains("--release") && line.contains(" -p ")) {
-            assert!(line.contains("-p skald -p skaldctl"), "{}: {line}", page.display());
+            assert!(line.contains("-p skald-roles"), "{}: {line}", page.display());
         }
     }
 }
