@@ -9,7 +9,10 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use crate::tools::{ensure_program, is_current, pip, succeed, target, virtual_environment};
+use crate::{
+    system::ensure_program,
+    tools::{is_current, pip, succeed, target, virtual_environment},
+};
 
 /// The last release that runs on the Node of Debian 12 and 13.
 const AZURITE: &str = "azurite@3.35.0";

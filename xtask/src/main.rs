@@ -16,6 +16,7 @@ mod emulators;
 mod page_tools;
 mod phase;
 mod summary;
+mod system;
 mod test;
 #[cfg(test)]
 mod tidy;

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use crate::tools::{ensure_program, succeed};
+use crate::{system::ensure_program, tools::succeed};
 
 /// The tools by version and hash.
 const PACKAGES: [&str; 2] = ["tests/page/package.json", "tests/page/package-lock.json"];

@@ -5,17 +5,19 @@
 
 use std::{
     env,
+    io::ErrorKind,
+    net::{Ipv4Addr, TcpListener},
     path::{Path, PathBuf},
     process::Command,
 };
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use crate::{
     artifacts::{Artifacts, Suite, TestProgram},
     doc_tests, emulators, page_tools,
     phase::{Done, Phase},
-    summary, tools,
+    summary, system, tools,
 };
 
 /// Phases that run test programs: name, share in minutes, suite, and whether output is shown as it
@@ -31,7 +33,10 @@ const SUITES: [(&str, u64, Suite, bool); 5] = [
 /// Runs everything; false when not everything passed.
 pub(crate) fn run(long: bool) -> Result<bool> {
     let root = workspace()?;
-    tools::ensure_servers()?;
+    let missing = system::missing(&system::PROGRAMS);
+    announce(&missing, &tools::target(&root), long);
+    ensure_free_ports()?;
+    system::install(&missing)?;
     let deploy_tools = tools::ensure_deploy_tools(&root)?;
     let page_tools = page_tools::ensure(&root)?;
     let emulators = emulators::ensure(&root)?;
@@ -56,6 +61,33 @@ pub(crate) fn run(long: bool) -> Result<bool> {
         done.push(documentation(&root)?);
     }
     Ok(summary::print(&done))
+}
+
+/// Says what the run will cost, before it changes anything.
+fn announce(missing: &[&str], target: &Path, long: bool) {
+    let time = if long { "more than an hour" } else { "about 35 minutes, 10 once it is built" };
+    let packages = match missing {
+        [] => "nothing, so root is not needed".to_owned(),
+        _ => format!("{} (needs root; their services are stopped and disabled)", missing.join(", ")),
+    };
+    println!("Every check and test of Skald.");
+    println!("  time      {time}, on two cores");
+    println!("  disk      about 15 GB below {}", target.display());
+    println!("  installs  there: helm, kubernetes-validate, gcp-storage-emulator (PyPI); tsc, biome, azurite (npm)");
+    println!("            with apt-get: {packages}\n");
+}
+
+/// Some tests use Skald's usual ports on loopback addresses of their own, and would talk to a server that has them on all.
+fn ensure_free_ports() -> Result<()> {
+    for port in [3100, 9095, 7946] {
+        let bound = TcpListener::bind((Ipv4Addr::new(127, 255, 0, 1), port));
+        ensure!(
+            !bound.is_err_and(|error| error.kind() == ErrorKind::AddrInUse),
+            "a Skald or another server has port {port} on all addresses; stop it, or start it with \
+             -server.http_listen_address=127.0.0.1"
+        );
+    }
+    Ok(())
 }
 
 /// The documentation builds without warnings, and its tests pass.
@@ -103,6 +135,7 @@ impl Environment {
         command.current_dir(&test.package).env("CARGO_MANIFEST_DIR", &test.package);
         command.env(BINARIES, &self.binaries).env(DEPLOY_TOOLS, &self.deploy_tools);
         command.env(PAGE_TOOLS, &self.page_tools).env(EMULATORS, &self.emulators);
+        command.env("PATH", system::path());
         if self.long {
             command.env(LONG, LONG_FACTOR);
         }
