@@ -7,6 +7,7 @@
 //! - `programs`: the rendered arguments and files are accepted by the programs.
 //! - `monitoring`: rules and dashboard are well-formed.
 //! - `images`: Dockerfile and Compose file.
+//! - `packages`: the release job's files, and all shell scripts.
 //! - `documents`: commands and links of the pages, generated parts.
 //! - `running`: what rules and dashboard name exists in a running cluster, and probes are answered.
 //! - `gateway`: the chart's nginx in front of that cluster.
@@ -18,6 +19,7 @@ mod documents;
 mod gateway;
 mod images;
 mod monitoring;
+mod packages;
 mod programs;
 mod references;
 mod render;

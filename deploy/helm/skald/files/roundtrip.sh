@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Pushes one line and waits until a query returns it, once. Needs PUSH_URL, QUERY_URL and TENANT.
 set -eu
 now=$(date +%s)

@@ -1,0 +1,12 @@
+#!/bin/sh
+# The step before a removal, which dpkg calls `remove` and rpm `0`. The data and its user stay.
+set -e
+
+[ "$1" = remove ] || [ "$1" = 0 ] || exit 0
+rm -f /etc/skald/.installed
+if [ -d /run/systemd/system ]; then
+  systemctl stop skald.service
+fi
+if command -v systemctl > /dev/null; then
+  systemctl disable --quiet skald.service || true
+fi
