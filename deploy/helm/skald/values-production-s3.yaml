@@ -1,7 +1,8 @@
 # Production on S3, in one of three sizes; see docs/production-s3.md.
 #
-#   helm install skald deploy/helm/skald -f deploy/helm/skald/values-production-s3.yaml \
-#     --set size=medium --set storage.s3.bucket=my-skald --set storage.s3.region=eu-central-1
+# Set size, bucket, region and zones in a copy, then:
+#
+#   helm install skald deploy/helm/skald -f production.yaml
 #
 # Uncompressed lines a day, at four times the mean in the busiest hour: small up to 100 GB, medium up to
 # 1 TB, large up to 5 TB. Queries decide the number of queriers, so watch the queue.

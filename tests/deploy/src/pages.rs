@@ -91,6 +91,8 @@ pub fn run(page: &str, path: &[PathBuf], address: Ipv4Addr) -> Result<String> {
         symlink(root().canonicalize()?.join(shown), folder.path().join(shown)).context("a link")?;
     }
     let text: String = blocks(page).into_iter().filter(|block| block.runs).map(|block| block.text).collect();
+    // In place, so that it gets the other address as well.
+    let text = text.replace(". docs/start.sh\n", &crate::read("docs/start.sh")?);
     let script = format!("{PREAMBLE}{}", text.replace("127.0.0.1", &address.to_string()));
     let inherited = std::env::var_os("PATH").unwrap_or_default();
     let path = std::env::join_paths(path.iter().cloned().chain(std::env::split_paths(&inherited))).context("PATH")?;

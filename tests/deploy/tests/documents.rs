@@ -1,6 +1,10 @@
 //! The pages of `docs/`: what can run is run, what cannot is compared with what it names.
 
-use std::{collections::BTreeSet, net::Ipv4Addr, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    net::{Ipv4Addr, TcpListener},
+    path::PathBuf,
+};
 
 use anyhow::{Context, Result, ensure};
 use skald_deploy_tests::{
@@ -10,7 +14,7 @@ use skald_deploy_tests::{
 use skald_testkit::Binaries;
 
 /// Repositories of charts that are not ours: of agents, and of Grafana.
-const EXTERNAL: [&str; 2] = ["grafana/", "fluent/"];
+const EXTERNAL: [&str; 2] = ["grafana-community/", "fluent/"];
 
 /// Every `sh` block of every page, and the page's name.
 fn blocks() -> Result<Vec<(String, pages::Block)>> {
@@ -45,10 +49,27 @@ fn commands_that_can_run_do() -> Result<()> {
     Ok(())
 }
 
-/// What is not run has a reason: it needs Docker, Kubernetes, a real Loki, or is what built the programs.
+/// The commands go on after a failure, as they do when somebody pastes them.
+#[test]
+fn pages_leave_a_running_server_alone() -> Result<()> {
+    let binaries = Binaries::locate()?.all_in_one();
+    let path = [binaries.parent().context("a folder")?.to_owned()];
+    let address = address(200);
+    let running = TcpListener::bind((address, 3100))?;
+    running.set_nonblocking(true)?;
+    for name in ["getting-started", "retention-and-deletes", "rules", "upgrade-and-scale-down"] {
+        let page = format!("```sh test\nset +e\n```\n{}```sh test\ntrue\n```\n", read(&format!("docs/{name}.md"))?);
+        let printed = pages::run(&page, &path, address)?;
+        ensure!(printed.contains("runs there already"), "{name}: {printed}");
+        ensure!(running.accept().is_err(), "{name} talks to the other server");
+    }
+    Ok(())
+}
+
+/// What is not run has a reason: it needs Docker, Kubernetes, a real Loki, root, or is what built the programs.
 #[test]
 fn only_commands_that_cannot_run_do_not() -> Result<()> {
-    const NEEDED: [&str; 6] = ["docker ", "minikube ", "kubectl ", "helm ", "--against ", "cargo "];
+    const NEEDED: [&str; 7] = ["sudo ", "docker ", "minikube ", "kubectl ", "helm ", "--against ", "cargo "];
     for (page, block) in blocks()? {
         let excused = block.runs || NEEDED.iter().any(|program| block.text.contains(program));
         ensure!(excused, "{page}: begin this block with `sh test`, so that it is run:\n{}", block.text);
@@ -72,7 +93,10 @@ fn installations_render() -> Result<()> {
                 continue;
             }
             let mut all = vec!["template"];
-            all.extend(words);
+            // The production values name zones that are not the reader's, who installs a copy of them.
+            let sample = format!("{CHART}/values-production-s3.yaml");
+            ensure!(!command.contains(&sample), "{page} drops the reader's zones: {command}");
+            all.extend(words.into_iter().map(|word| if word == "production.yaml" { &sample } else { word }));
             tools::helm(&all).with_context(|| format!("{page}: {command}"))?;
             found += 1;
         }
