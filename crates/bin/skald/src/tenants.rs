@@ -50,13 +50,13 @@ pub(crate) fn router(metrics: Metrics, shared: Arc<Shared>) -> Router {
 async fn stored(shared: &Shared) -> Stored {
     let ring = shared.view(INDEX_GATEWAY_RING);
     let gateways: Vec<_> = ring.members().iter().filter(|member| member.takes_writes()).take(GATEWAYS_MAX).collect();
-    let mut reason = "no index gateway is in the ring".to_owned();
+    let mut reason = "no index gateway is in the ring.".to_owned();
     for gateway in gateways {
         let addr = &gateway.instance.addr;
         reason = match timeout(GATEWAY_TIMEOUT, shared.peers.usage(addr).stored()).await {
             Ok(Ok(all)) => return Ok(all.into_iter().map(|one| (one.tenant, (one.rows, one.bytes))).collect()),
-            Ok(Err(error)) => format!("the index gateway {addr} does not tell it ({error})"),
-            Err(_) => format!("the index gateway {addr} does not answer in time"),
+            Ok(Err(error)) => format!("the index gateway {addr} is of an older version or has failed. {error}"),
+            Err(_) => format!("the index gateway {addr} does not answer in time."),
         };
     }
     Err(reason)
@@ -99,7 +99,7 @@ fn html(tenants: &BTreeMap<&str, Numbers>, stored: &Stored) -> String {
     let bucket = match stored {
         Ok(_) if tenants.is_empty() => "The bucket has no lines.".to_owned(),
         Ok(_) => "The bucket is the whole cluster's; copies of lines count there until they are folded.".to_owned(),
-        Err(reason) => format!("The content of the bucket is unknown: {}.", escaped(reason)),
+        Err(reason) => format!("The content of the bucket is unknown: {}", escaped(reason)),
     };
     if tenants.is_empty() {
         return format!("<p>This process has seen no tenant yet. {bucket}</p>\n");
