@@ -67,3 +67,21 @@ impl Unpacker {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn packed_numbers_are_their_bits(width in 0..=64usize, bytes in prop::collection::vec(any::<u8>(), PADDED), len in 1..=BLOCK) {
+            let padded: [u8; PADDED] = bytes.try_into().unwrap();
+            let numbers = Unpacker::new().unpack(&padded, width, len).to_vec();
+            let bit = |at: usize| u64::from(padded[at / 8] >> (at % 8) & 1);
+            let slowly = (0..len).map(|i| (0..width).fold(0, |number, at| number | bit(i * width + at) << at));
+            prop_assert!(slowly.eq(numbers));
+        }
+    }
+}

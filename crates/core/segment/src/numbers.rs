@@ -183,16 +183,6 @@ mod tests {
 
     proptest! {
         #[test]
-        fn packed_numbers_are_their_bits(width in 0..=64usize, bytes in prop::collection::vec(any::<u8>(), PADDED), len in 1..=BLOCK) {
-            let padded: [u8; PADDED] = bytes.try_into().unwrap();
-            let mut numbers = vec![0; len];
-            unpack(&padded, width, &mut numbers);
-            let bit = |at: usize| u64::from(padded[at / 8] >> (at % 8) & 1);
-            let slowly = (0..len).map(|i| (0..width).fold(0, |number, at| number | bit(i * width + at) << at));
-            prop_assert!(slowly.eq(numbers));
-        }
-
-        #[test]
         fn any_numbers_round_trip(few in prop::collection::vec(any::<i64>(), 1..300), bits in 0..64u32) {
             let values: Vec<i64> = few.iter().map(|value| value >> bits).collect();
             let mut packed = Vec::new();
