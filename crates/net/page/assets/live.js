@@ -29,6 +29,10 @@ export class Live {
     this.waiting = [];
     this.isPaused = false;
     this.dropped = 0;
+    // One button for all redraws: a click is lost when its element is replaced between press and release.
+    this.button = el('button', { onclick: () => this.toggle() }, 'Pause');
+    this.counts = el('span', null);
+    show(parts.paused, this.button, this.counts);
   }
 
   /** Ends with `signal`. @param {string} text @param {import('./time.js').Span} span @param {AbortSignal} signal @param {() => void} shown */
@@ -70,10 +74,9 @@ export class Live {
     parts.summary.textContent = `Live · ${several(this.list.lines.length, 'line')}`;
     parts.end.textContent = '';
     parts.paused.hidden = false;
-    const hadFocus = parts.paused.contains(document.activeElement);
-    const toggle = el('button', { onclick: () => this.toggle() }, this.isPaused ? 'Go on' : 'Pause');
+    const label = this.isPaused ? 'Go on' : 'Pause';
+    if (this.button.textContent !== label) this.button.textContent = label;
     const waiting = this.isPaused && ` ${several(this.waiting.length, 'line')} waiting`;
-    show(parts.paused, toggle, waiting, this.dropped > 0 && ` · ${count(this.dropped)} dropped`);
-    if (hadFocus) toggle.focus();
+    show(this.counts, waiting, this.dropped > 0 && ` · ${count(this.dropped)} dropped`);
   }
 }
