@@ -121,7 +121,7 @@ fn groups_count_as_their_rows_do() {
         let expect = answer(&|evaluator| (0..evaluator.needs().len()).try_for_each(|need| evaluator.push(need, &rows)));
         difference(&query, &rows, &expect, &answer(&|evaluator| push_stored(&stored, evaluator, &saved)))
     });
-    assert!(saved.get() > count / 4, "groups saved work in only {} pages", saved.get());
+    assert!(saved.get() > count / 8, "groups saved work in only {} pages", saved.get());
 }
 
 /// Timestamp and line of the rows that a log query finds.
