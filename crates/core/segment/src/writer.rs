@@ -50,7 +50,7 @@ pub struct WriterOptions {
     /// Whether rows are counted by stream, minute and level: for folded objects, in which copies are
     /// merged already, so that counts are true.
     pub histogram: bool,
-    /// Whether structured lines of folded objects become columns of their fields.
+    /// True when structured lines of folded objects become columns of their fields.
     pub fields: bool,
 }
 

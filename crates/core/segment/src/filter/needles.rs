@@ -87,7 +87,7 @@ impl Test {
         }
     }
 
-    /// Whether a page with `tables` can hold a line that meets the condition; `may_have` says what these hold,
+    /// True when a page with `tables` can hold a line that meets the condition; `may_have` says what these hold,
     /// and `covered` which metadata keys they know.
     pub(super) fn passes(&self, tables: &PageTables, covered: &[u32], may_have: &impl Fn(Table, u32) -> bool) -> bool {
         match self {
