@@ -1,14 +1,21 @@
 //! The Azure store against Azurite, and what it says when something is wrong.
 
-use std::sync::Arc;
+use std::{
+    future::pending,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use axum::{
     Router,
     extract::{Request, State},
-    http::StatusCode,
+    http::{Method, StatusCode},
 };
 use bytes::Bytes;
-use futures::future::{join_all, try_join_all};
+use futures::future::{join, join_all, try_join_all};
 use parking_lot::Mutex;
 use skald_blob::{AzureConfig, AzureLogin, AzureStore, BlobError, BlobStore};
 use skald_conformance::blob::blob_suite;
@@ -128,4 +135,68 @@ async fn azure_gets_the_token_of_an_application() {
         assert!(seen[0].contains(part), "{seen:?}");
     }
     assert_eq!(seen[1..], ["/logs/a/b Bearer TOKEN x", "/logs/a/c Bearer TOKEN y"]);
+}
+
+/// The fate of the first request to a [`hanging_container`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Hang {
+    Before,
+    AfterWriting,
+}
+
+/// A container of one blob whose first request gets no answer, and the blob.
+/// Statuses: <https://learn.microsoft.com/rest/api/storageservices/blob-service-error-codes>.
+async fn hanging_container(hang: Hang, blob: Option<Bytes>) -> (AzureStore, Arc<Mutex<Option<Bytes>>>) {
+    let (blob, is_first) = (Arc::new(Mutex::new(blob)), Arc::new(AtomicBool::new(true)));
+    let stored = blob.clone();
+    let answer = move |request: Request| async move {
+        let hangs = is_first.swap(false, Ordering::Relaxed);
+        if hangs && hang == Hang::Before {
+            return pending().await;
+        }
+        let (head, body) = request.into_parts();
+        let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
+        let answer = match (head.method, &mut *stored.lock()) {
+            (Method::PUT, Some(_)) if head.headers.contains_key("if-none-match") => {
+                (StatusCode::CONFLICT, "<Error><Code>BlobAlreadyExists</Code></Error>")
+            }
+            (Method::PUT, blob) => {
+                *blob = Some(body);
+                (StatusCode::CREATED, "")
+            }
+            (Method::DELETE, blob) => (blob.take().map_or(StatusCode::NOT_FOUND, |_| StatusCode::ACCEPTED), ""),
+            (other, _) => panic!("{other}"),
+        };
+        if hangs { pending().await } else { answer }
+    };
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let endpoint = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, Router::new().fallback(answer)).await });
+    let (account, container, login) = (ACCOUNT.into(), BUCKET.into(), AzureLogin::AccountKey(ACCOUNT_KEY.into()));
+    (AzureStore::new(&AzureConfig { account, container, endpoint, authority: None, login }).unwrap(), blob)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_to_azure_that_hangs_is_sent_again_beside_it() {
+    // The long body stalls halfway, when the socket's buffers are full.
+    let creates =
+        [(4, Hang::Before), (12 << 20, Hang::Before), (4, Hang::AfterWriting)].map(|(len, hang)| async move {
+            let (store, blob) = hanging_container(hang, None).await;
+            let body: Bytes = (0..len).map(|i| (i % 251) as u8).collect();
+            match (store.create("k", body.clone()).await, hang) {
+                (Ok(()), Hang::Before) | (Err(BlobError::Ambiguous { .. }), Hang::AfterWriting) => {}
+                other => panic!("{len} bytes: {other:?}"),
+            }
+            assert!(*blob.lock() == Some(body), "{len} bytes, {hang:?}");
+        });
+    let others = [Hang::Before, Hang::AfterWriting].map(|hang| async move {
+        let (store, blob) = hanging_container(hang, Some("old".into())).await;
+        store.put("k", "new".into()).await.unwrap();
+        assert_eq!(*blob.lock(), Some("new".into()), "{hang:?}");
+        let (store, blob) = hanging_container(hang, Some("old".into())).await;
+        store.delete(&["k".to_owned()]).await.unwrap();
+        assert_eq!(*blob.lock(), None, "{hang:?}");
+    });
+    let all = join(join_all(creates), join_all(others));
+    tokio::time::timeout(Duration::from_secs(14), all).await.expect("before any request's timeout");
 }
