@@ -217,13 +217,14 @@ fn objects() -> Vec<Vec<u8>> {
     let directory = directory(&out[3].clone().into());
     out.push(directory.encode());
     out.push(directory.sections[0].encode());
-    out.push(columnar());
+    out.push(columnar(TextFilters::None));
+    out.push(columnar(TextFilters::Full));
     out
 }
 
-/// An object whose lines are columns of their fields.
-fn columnar() -> Vec<u8> {
-    let options = WriterOptions { codec: Codec::None, fields: true, ..WriterOptions::default() };
+/// An object whose lines are columns of their fields; with filters, its rows have trace ids as metadata.
+fn columnar(text_filters: TextFilters) -> Vec<u8> {
+    let options = WriterOptions { codec: Codec::None, fields: true, text_filters, ..WriterOptions::default() };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
     let key = SectionKey { shard: 0, tenant: tenant("t"), window_start: Timestamp(0), window_len: 7_200_000_000_000 };
     writer.begin_section(key, Level::FOLDED, 1, sources()).unwrap();
@@ -235,7 +236,9 @@ fn columnar() -> Vec<u8> {
             1 => format!("level=info took={}ms id={:016x} msg=\"x {i}\"", i * i, i * 0x0123_4567_89ab),
             _ => format!(r#"{{"status":{},"took":0.{i:02}}}"#, 200 + i),
         };
-        builder.push(&labels, Timestamp(i * 1_000_000_000), 0, line.as_bytes(), []);
+        let trace = format!("{:016x}", (i + 1) * 0x0123_4567_89ab_cdef);
+        let metadata = (text_filters == TextFilters::Full).then_some(("trace_id", trace.as_bytes()));
+        builder.push(&labels, Timestamp(i * 1_000_000_000), 0, line.as_bytes(), metadata);
     }
     writer.push(&builder.finish()).unwrap();
     writer.finish(None).unwrap().0

@@ -59,7 +59,9 @@ fn ask(index: &SectionIndex, object: &Bytes) {
         crate::fields::QUERIES.iter().for_each(|query| drop(crate::fields::grouped(query, page, object)));
     }
     let condition = LineCondition::literal(*b"started 0123456789abcdef");
-    let Some(plan) = FilterPlan::new(index, &condition, &pages) else { return };
+    let Some(plan) = FilterPlan::with_values(index, &condition, &[("trace_id", "0123456789abcdef")], &pages) else {
+        return;
+    };
     let part = |range: &Range<u64>| object.get(range.start as usize..range.end as usize).unwrap_or_default();
     let fetched: Vec<Bytes> = plan.ranges.iter().map(|range| Bytes::copy_from_slice(part(range))).collect();
     assert_eq!(plan.answer(&fetched).passes.len(), pages.len());

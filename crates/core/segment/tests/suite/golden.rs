@@ -1,7 +1,7 @@
-//! The sample object in `docs/format/segment.md`, byte for byte.
+//! Stored objects: the samples in `docs/format/segment.md` byte for byte, and those in `tests/samples`.
 
 use bytes::Bytes;
-use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
+use skald_model::{Labels, LineCondition, Rows, RowsBuilder, Timestamp};
 use skald_segment::*;
 
 use crate::support::*;
@@ -79,4 +79,43 @@ fn the_documented_columns_are_what_the_writer_makes_and_can_be_read() {
     let stored = Bytes::from(stored);
     assert!(verify(&stored).faults.is_empty());
     assert_eq!(read_all(&stored), from_rows(&columnar_rows()));
+}
+
+/// A folded object as commit `e020686` wrote it, with columns of every type and all three filters.
+const FILTERED: &[u8] = include_bytes!("../samples/e020686.seg");
+
+fn identifier(number: u128) -> String {
+    format!("{:032x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835))
+}
+
+#[test]
+fn a_stored_object_with_filters_can_be_read() {
+    let object = Bytes::from_static(FILTERED);
+    assert_eq!(verify(&object).faults, []);
+    let expect = (1..=60).map(|i: u128| {
+        let (at, status, order) = (1_790_000_000 + i, [200, 404][i as usize % 2], identifier(i + 100));
+        let (took, from, path) = (format!("{}.{}ms", i * 7, i % 10), format!("10.0.{i}.{}", i * 3), format!("/item/{i}/x{}", i * i));
+        let line = format!(
+            r#"{{"at":{at},"app":"shop","status":{status},"took":"{took}","from":"{from}","order":"{order}","path":"{path}"}}"#
+        );
+        (at as i64 * 1_000_000_000, line.into_bytes(), vec![("trace_id".to_owned(), identifier(i).into_bytes())])
+    });
+    let rows: Vec<_> = read_all(&object).into_iter().map(|row| (row.timestamp, row.line, row.metadata)).collect();
+    assert_eq!(rows, expect.collect::<Vec<_>>());
+}
+
+#[test]
+fn stored_filters_know_what_their_page_has() {
+    let object = Bytes::from_static(FILTERED);
+    let index = index(&object, &directory(&object).sections[0]);
+    let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
+    let passes = |condition: LineCondition, values: &[(&str, &str)]| {
+        let plan = FilterPlan::with_values(&index, &condition, values, &pages).unwrap();
+        plan.answer(&plan.ranges.iter().map(|range| cut(&object, range)).collect::<Vec<_>>()).passes[0]
+    };
+    let has_trace = |number| passes(LineCondition::Always, &[("trace_id", &identifier(number))]);
+    let has_text = |text: &str| passes(LineCondition::literal(text.as_bytes().to_vec()), &[]);
+    assert!((1..=60).all(|i| has_trace(i) && has_text(&identifier(i + 100))) && has_text("status"));
+    assert!(!(61..=120).any(has_trace) && !has_text("certificate expired"));
+    assert!(!(1..=20).any(|i| has_text(&identifier(i).chars().rev().collect::<String>())));
 }
