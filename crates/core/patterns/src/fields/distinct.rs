@@ -10,13 +10,18 @@ pub struct Distinct(Vec<u64>);
 impl Distinct {
     /// Adds the hash of a value; false where it is known to have been added before.
     pub fn insert(&mut self, hash: u64) -> bool {
-        if self.0.get(KEPT - 1).is_some_and(|&greatest| hash > greatest) {
+        if hash > self.hash_max() {
             return true;
         }
         let Err(place) = self.0.binary_search(&hash) else { return false };
         self.0.truncate(KEPT - 1);
         self.0.insert(place, hash);
         true
+    }
+
+    /// The greatest hash that can still change the sketch.
+    pub fn hash_max(&self) -> u64 {
+        self.0.get(KEPT - 1).copied().unwrap_or(u64::MAX)
     }
 
     /// The hashes, ascending. Inserted into another sketch they make that of the union.

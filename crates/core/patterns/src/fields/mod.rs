@@ -100,13 +100,23 @@ impl Fields {
         })
     }
 
+    /// The greatest xxh3-64 of a value that can still change the number or the list of a field's values.
+    pub fn hash_max(&self, number: u32) -> u64 {
+        if self.lists_more(number) { u64::MAX } else { self.fields[number as usize].distinct.hash_max() }
+    }
+
+    fn lists_more(&self, number: u32) -> bool {
+        let listed = self.fields[number as usize].values.len();
+        self.only.is_some() && listed < self.limit && self.listed_bytes < LISTED_BYTES_MAX
+    }
+
     fn add(&mut self, number: u32, value: &str) {
+        let lists = self.lists_more(number);
         let field = &mut self.fields[number as usize];
         if field.distinct.insert(xxh3_64(value.as_bytes())) && field.kind != Kind::String {
             field.kind = field.kind.with(Kind::of(value));
         }
-        let has_room = self.only.is_some() && field.values.len() < self.limit && self.listed_bytes < LISTED_BYTES_MAX;
-        if has_room && !field.values.contains(value) {
+        if lists && !field.values.contains(value) {
             self.listed_bytes += size_of::<String>() + value.len();
             field.values.insert(value.to_owned());
         }

@@ -10,11 +10,13 @@
 //! - `template`, `restore`: the same bytes again, or only their length.
 //! - `literal`, `search`: the rows that may contain a text, found without restoring them.
 //! - `projection`, `group`, `partition`: the columns that a query reads, and rows that agree in them.
+//! - `summary`, `column_values`: the features and the values of a page, without its lines.
 //! - `directory`: what the index of a section says of all this.
 //!
 //! Odd lines are kept whole, and pages of prose are left to `apart`. Whoever writes a page restores it before it counts.
 
 mod column;
+mod column_values;
 mod decimal;
 mod dictionary;
 mod directory;

@@ -3,22 +3,19 @@
 //! A *feature* is the hash of a shape, or of a key with a value of its dictionary. Equal features of two pages mean the
 //! same, so the heads tell which pages have something that others lack.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use skald_model::{Labels, LineKind};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{
+    column_values::ColumnValues,
     heads::ColumnHead,
-    open::OpenPage,
+    open::{Cells, OpenPage},
     page_head::{PageFields, PageHead},
     selection::Selection,
-    values::Column,
 };
-use crate::{error::Fault, joined::Joined};
-
-/// Numbers below this, and all codes of dictionaries, are reported once a page.
-const REPEATING: usize = 1 << 13;
+use crate::error::Fault;
 
 /// A collector of the values of fields, which it numbers itself.
 pub trait ValueSink {
@@ -31,6 +28,10 @@ pub trait ValueSink {
 
     /// Takes a value as it is stored; false: it needs the row whole.
     fn value(&mut self, field: u32, value: &[u8]) -> bool;
+
+    /// The greatest xxh3-64 of a value that `field` still needs. Numbers, instants, addresses and identifiers above it
+    /// are left out, once one of their column has shown its type.
+    fn hash_max(&self, field: u32) -> u64;
 }
 
 impl PageHead<'_> {
@@ -132,35 +133,34 @@ impl OpenPage<'_> {
             wanted.push((code, columns));
         }
         selection.rows().iter().for_each(|&row| whole[row as usize] |= !is_named[self.code(row)]);
-        let mut text = Joined::new(64);
         for (column, cells) in self.cells(selection, wanted)? {
-            let (values, head, fields) = (self.column(column)?, self.head.fields.head, &fields[column]);
-            let (prefix, suffix) = self.head.columns[column].around();
-            let repeating = match values {
-                Column::Dictionary { texts, .. } => texts.len(),
-                Column::Numbers { .. } => REPEATING.min(self.column_rows[column] * 8),
-                _ => 1,
-            };
-            // The field to which each of these values was given last.
-            let mut given = vec![u32::MAX; repeating];
-            cells.each(selection, |index, place| {
-                let (row, timestamp) = (selection.rows()[index], selection.timestamps()[index]);
-                let field = fields[fields.binary_search_by_key(&self.code(row), |(code, _)| *code).ok()?].1;
-                let last =
-                    values.number(place, timestamp).and_then(|number| given.get_mut(usize::try_from(number).ok()?));
-                if last.is_some_and(|last| std::mem::replace(last, field) == field) {
-                    return Some(());
+            let (fields, values) = (&fields[column], ColumnValues::new(self, column, selection)?);
+            match fields.iter().all(|(_, field)| *field == fields[0].1) {
+                true => values.give(&cells, fields[0].1, sink, whole)?,
+                // Shapes name a column differently where its key stands in other objects.
+                false => {
+                    for (field, cells) in self.cells_by_field(selection, &cells, fields)? {
+                        values.give(&Cells::Some(cells), field, sink, whole)?;
+                    }
                 }
-                text.cut(0);
-                text.growing(self.line_bytes, |out| {
-                    out.put(head, prefix.start, prefix.end)?;
-                    values.write(place, timestamp, head, out)?;
-                    out.put(head, suffix.start, suffix.end)
-                })?;
-                whole[row as usize] |= !sink.value(field, text.bytes());
-                Some(())
-            })?;
+            }
         }
         Ok(())
+    }
+
+    /// Divides `cells` by the field that `fields` names for the code of their row.
+    fn cells_by_field(
+        &self,
+        selection: &Selection,
+        cells: &Cells,
+        fields: &[(usize, u32)],
+    ) -> Result<BTreeMap<u32, Vec<(u32, u32)>>, Fault> {
+        let mut divided: BTreeMap<u32, Vec<_>> = BTreeMap::new();
+        cells.each(selection, |index, place| {
+            let at = fields.binary_search_by_key(&self.code(selection.rows()[index]), |(code, _)| *code).ok()?;
+            divided.entry(fields[at].1).or_default().push((index as u32, place as u32));
+            Some(())
+        })?;
+        Ok(divided)
     }
 }

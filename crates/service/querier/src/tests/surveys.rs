@@ -105,6 +105,30 @@ async fn fields_are_the_same_wherever_rows_are() {
 }
 
 #[tokio::test]
+async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lines() {
+    let line = |i: usize| {
+        let n = xxh3_64(&i.to_le_bytes());
+        let (at, ip) = (time(i) / 1_000_000, std::net::Ipv4Addr::from(n as u32));
+        let (bytes, took) = (n % 90_000, n % 3000);
+        format!(r#"{{"at":{at},"ip":"{ip}","id":"{n:016x}","bytes":{bytes},"took":"{took}ms","odd":"\t{took}"}}"#)
+    };
+    let at = async |place| {
+        World::new(&(0..ROWS).map(|i| (row("a", time(i), i as u64, &line(i)), vec![place])).collect::<Vec<_>>()).await
+    };
+    let (in_memory, folded) = (at(Place::Memory(0)).await, at(Place::Folded).await);
+    for (name, count, values) in [(None, 6, 0), (Some("id"), 1, 2000)] {
+        let task = task(ALL, Question::Fields(pb::FieldsWanted { name: name.map(str::to_owned), limit: 2000 }));
+        let (mut expect, mut found) = (ask(&in_memory, task.clone()).await.fields, ask(&folded, task).await.fields);
+        let of_lines = found.iter().filter(|field| !field.parsers.is_empty());
+        let sizes: Vec<_> = of_lines.map(|field| (field.least_hashes.len(), field.values.len())).collect();
+        assert_eq!(sizes, vec![(1024, values); count]);
+        // Which values fill a list depends on the order in which they come.
+        expect.iter_mut().chain(&mut found).for_each(|field| field.values.clear());
+        assert_eq!(found, expect);
+    }
+}
+
+#[tokio::test]
 async fn patterns_count_the_lines_that_their_filter_finds() {
     let odd = [
         "<_>",

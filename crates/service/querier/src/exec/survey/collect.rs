@@ -81,6 +81,10 @@ impl ValueSink for FieldSurvey {
     fn value(&mut self, field: u32, value: &[u8]) -> bool {
         self.fields.add_stored(field, value)
     }
+
+    fn hash_max(&self, field: u32) -> u64 {
+        self.fields.hash_max(field)
+    }
 }
 
 impl Survey for FieldSurvey {
