@@ -12,7 +12,11 @@ mod search;
 use bytes::Bytes;
 use skald_model::varint::{self, Reader};
 
-use crate::{error::Fault, joined::Joined};
+use crate::{
+    error::Fault,
+    joined::Joined,
+    masks::{BLOCK, mask},
+};
 use ids::{Found, Seen};
 use numbers::Numbers;
 pub(crate) use search::may_meet;
@@ -247,33 +251,17 @@ fn join_parts(joined: &mut Joined, text: &[u8], ids: &[u8], numbers: &[u8]) -> O
 /// Calls `f` with the place of each byte that may be a marker.
 #[inline(always)]
 fn for_each_control(text: &[u8], mut f: impl FnMut(usize) -> Option<()>) -> Option<()> {
-    const BLOCK: usize = 64;
     let (blocks, rest) = text.as_chunks::<BLOCK>();
     let mut last = [u8::MAX; BLOCK];
     last[..rest.len()].copy_from_slice(rest);
     for (number, block) in blocks.iter().chain([&last]).enumerate() {
-        let mut controls = mask(block, |word| {
-            // The highest bit of each byte that is not below the end of markers.
-            !(((word & (0x7f * ONES)) + (0x80 - u64::from(MARKERS_END)) * ONES) | word)
-        });
+        let mut controls = mask(block, |byte| byte < MARKERS_END);
         while controls != 0 {
             f(number * BLOCK + controls.trailing_zeros() as usize)?;
             controls &= controls - 1;
         }
     }
     Some(())
-}
-
-/// A one in each byte.
-const ONES: u64 = 0x0101_0101_0101_0101;
-
-/// A bit for each byte of `block`: the highest one of what `test` makes of it, eight bytes at a time.
-#[inline(always)]
-fn mask(block: &[u8; 64], test: impl Fn(u64) -> u64) -> u64 {
-    // The product has the bits side by side in its upper byte.
-    let eight =
-        |bytes: &[u8; 8]| (test(u64::from_le_bytes(*bytes)) >> 7 & ONES).wrapping_mul(0x0102_0408_1020_4080) >> 56;
-    block.as_chunks().0.iter().rev().fold(0, |mask, bytes| mask << 8 | eight(bytes))
 }
 
 #[cfg(test)]

@@ -36,6 +36,7 @@ mod index;
 mod joined;
 mod label_filter;
 mod labels;
+mod masks;
 mod merge;
 mod numbers;
 mod page;

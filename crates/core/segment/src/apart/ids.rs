@@ -3,6 +3,10 @@
 //!
 //! Identifiers that a page has more than once are left alone: there a codec refers to the first one.
 
+use std::ops::Range;
+
+use crate::masks::{BLOCK, Block, all_of, for_each_block, mask};
+
 /// Shorter runs of digits gain less than their marker costs.
 pub(super) const DIGITS_MIN: usize = 16;
 /// What a kind of one byte can count; longer runs are cut.
@@ -54,43 +58,65 @@ pub(crate) fn is_digit(byte: u8) -> bool {
 /// Runs of digits with at least one letter (numbers in decimals resemble one another, and a codec sees
 /// that), and UUIDs; in ascending order.
 pub(super) fn find(lines: &[u8], found: &mut Vec<Found>) {
-    /// Each run of this length has one probe, and five more digits on one side of it. The last group of
-    /// a UUID is as long.
-    const STEP: usize = 11;
-    let value = |at: usize| lines.get(at).map_or(16, |&byte| DIGIT[usize::from(byte)]);
-    // 16 is the one value with a fifth bit, so OR tells whether all are digits.
-    let all = |a: usize, b: usize, c: usize| value(a) | value(b) | value(c) < 16;
+    /// Digits of the last group of a UUID, the shortest run that matters.
+    const RUN_MIN: usize = 12;
     found.clear();
     let mut floor = 0;
-    let mut probe = STEP - 1;
-    while probe < lines.len() {
-        if value(probe) == 16 || !(all(probe + 2, probe + 4, probe + 5) || all(probe - 2, probe - 4, probe - 5)) {
-            probe += STEP;
-            continue;
+    for_each_run(lines, RUN_MIN, |mut start, run_end| {
+        while run_end - start > DIGITS_MAX {
+            floor = add(lines, start..start + DIGITS_MAX, floor, found);
+            start += DIGITS_MAX;
         }
-        let mut start = probe;
-        while start > floor && is_digit(lines[start - 1]) {
-            start -= 1;
+        floor = add(lines, start..run_end, floor, found);
+    });
+}
+
+/// Calls `visit` with start and end of each run of at least `least` digits.
+#[inline(always)]
+fn for_each_run(text: &[u8], least: usize, mut visit: impl FnMut(usize, usize)) {
+    let digits = |block: &Block| mask(block, |byte| (byte.wrapping_sub(b'0') < 10) | (byte.wrapping_sub(b'a') < 6));
+    // The mask of the block before, and the start of a run that has not ended.
+    let (mut before, mut open) = (0u64, None);
+    for_each_block(text, 0, |start, block| {
+        let here = digits(block);
+        // Bit `n`: the `least` bytes before the block's byte `n` are digits. One bit more says so of the next block.
+        let behind = all_of(u128::from(before) | u128::from(here) << BLOCK, least) >> (BLOCK - least);
+        let mut changes = (behind ^ behind >> 1) as u64;
+        while changes != 0 {
+            let at = start + changes.trailing_zeros() as usize;
+            changes &= changes - 1;
+            match open.take() {
+                None => open = Some(at + 1 - least),
+                Some(first) => visit(first, at),
+            }
         }
-        let mut end = probe + 1;
-        while end < lines.len() && end - start < DIGITS_MAX && is_digit(lines[end]) {
-            end += 1;
-        }
-        let run = &lines[start..end];
-        if run.len() >= DIGITS_MIN && run.iter().any(|b| b.is_ascii_lowercase()) {
-            let kind = (run.len() / 2) as u8;
-            found.push(Found { start, kind, repeated: false });
-            end = start + usize::from(kind) * 2;
-            floor = end;
-        } else if run.len() == 12
-            && let Some(first) = end.checked_sub(UUID_LEN).filter(|&first| first >= floor)
-            && is_uuid(&lines[first..end])
-        {
-            found.push(Found { start: first, kind: UUID, repeated: false });
-            floor = end;
-        }
-        probe = end + STEP - 1;
-    }
+        before = here;
+    });
+}
+
+/// Adds the identifier that a run of digits is or ends, unless it begins before `floor`. Returns the end of the last one.
+#[inline(always)]
+fn add(lines: &[u8], Range { start, end }: Range<usize>, floor: usize, found: &mut Vec<Found>) -> usize {
+    let run = &lines[start..end];
+    let id = if run.len() >= DIGITS_MIN && has_letter(run) {
+        Found { start, kind: (run.len() / 2) as u8, repeated: false }
+    } else if run.len() == 12
+        && let Some(first) = end.checked_sub(UUID_LEN).filter(|&first| first >= floor)
+        && is_uuid(&lines[first..end])
+    {
+        Found { start: first, kind: UUID, repeated: false }
+    } else {
+        return floor;
+    };
+    found.push(id);
+    id.end()
+}
+
+/// True when `digits` are not all decimal. Letters have bit 6; the first 16 are looked at together.
+#[inline(always)]
+fn has_letter(digits: &[u8]) -> bool {
+    let first = digits.first_chunk().map_or(0, |first| u128::from_le_bytes(*first));
+    first & u128::from_le_bytes([0x40; 16]) != 0 || digits.iter().any(u8::is_ascii_lowercase)
 }
 
 pub(crate) fn is_uuid(text: &[u8]) -> bool {

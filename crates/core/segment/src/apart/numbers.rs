@@ -10,8 +10,11 @@ use std::cmp::Reverse;
 use hashbrown::HashMap;
 use skald_model::varint;
 
-use super::{ONES, ids::is_digit as is_hex, mask, put};
-use crate::column::rapid;
+use super::{ids::is_digit as is_hex, put};
+use crate::{
+    column::rapid,
+    masks::{BLOCK, mask},
+};
 
 /// Longer runs of digits stay in the text.
 const DIGITS_MAX: usize = 255;
@@ -166,7 +169,6 @@ impl Numbers {
 /// Calls `f` with the four bytes before each number, and where it begins and ends.
 #[inline(always)]
 fn for_each_number(text: &[u8], mut f: impl FnMut(u32, usize, usize)) {
-    const BLOCK: usize = 64;
     let (whole, rest) = text.as_chunks::<BLOCK>();
     let mut last = [0; BLOCK];
     last[..rest.len()].copy_from_slice(rest);
@@ -174,7 +176,7 @@ fn for_each_number(text: &[u8], mut f: impl FnMut(u32, usize, usize)) {
     let (mut floor, mut before) = (0, 0);
     let (mut digits_before, mut open) = (0, usize::MAX);
     for (number, block) in whole.iter().chain([&last]).enumerate() {
-        let digits = decimals(block);
+        let digits = mask(block, |byte| byte.wrapping_sub(b'0') < 10);
         let mut changes = digits ^ (digits << 1 | digits_before);
         digits_before = digits >> (BLOCK - 1);
         while changes != 0 {
@@ -223,14 +225,4 @@ fn whole_word(text: &[u8], floor: usize, start: usize, end: usize) -> Option<(us
     let in_word = |at: usize| text.get(at).is_some_and(u8::is_ascii_alphanumeric);
     let whole = last - first >= HEX_DIGITS_MIN && !in_word(first.wrapping_sub(1)) && !in_word(last);
     whole.then_some((first, last))
-}
-
-/// A bit for each byte that is a decimal digit.
-#[inline(always)]
-fn decimals(block: &[u8; 64]) -> u64 {
-    mask(block, |word| {
-        let low = word & (0x7f * ONES);
-        // From '0' on, and not from behind '9' on.
-        (low + (0x80 - u64::from(b'0')) * ONES) & !(low + (0x7f - u64::from(b'9')) * ONES) & !word
-    })
 }

@@ -5,6 +5,9 @@ use crate::joined::Joined;
 /// Writes `number` in decimals, the last `fraction` (at most 18) digits behind a point.
 #[inline(always)]
 pub(super) fn decimal(number: u64, fraction: u8, out: &mut Joined) -> Option<()> {
+    if number < 100_000_000 && fraction < 8 {
+        return out.put_with(|room| Some(short_decimal(number, fraction.into(), room.first_chunk_mut()?)));
+    }
     let len = decimal_len(number, fraction);
     // Digits are written in place: copying them right after writing them one by one stalls the processor.
     out.put_with(|room| {
@@ -18,6 +21,26 @@ pub(super) fn decimal(number: u64, fraction: u8, out: &mut Joined) -> Option<()>
         last_digits(rest, whole);
         Some(len)
     })
+}
+
+/// [`decimal`] for up to eight digits, without a branch on how many there are. Returns the length.
+#[inline(always)]
+fn short_decimal(number: u64, fraction: usize, room: &mut [u8; 16]) -> usize {
+    // Halves, quarters and eighths of the word are each divided at once; the first digit ends in the lowest byte.
+    let fours = (number / 10_000) | (number % 10_000) << 32;
+    let hundreds = (fours * 10_486) >> 20 & 0x0000_007f_0000_007f;
+    let pairs = hundreds | (fours - hundreds * 100) << 16;
+    let tens = (pairs * 103) >> 10 & 0x000f_000f_000f_000f;
+    let digits = tens | (pairs - tens * 10) << 8;
+    let zeros = (digits.trailing_zeros() as usize / 8).min(7 - fraction);
+    let text = digits | u64::from_le_bytes([b'0'; 8]);
+    room[..8].copy_from_slice(&(text >> (zeros * 8)).to_le_bytes());
+    if fraction == 0 {
+        return 8 - zeros;
+    }
+    let behind = text >> ((8 - fraction) * 8) << 8 | u64::from(b'.');
+    room[8 - fraction - zeros..][..8].copy_from_slice(&behind.to_le_bytes());
+    9 - zeros
 }
 
 /// The length of what [`decimal`] writes.
@@ -48,4 +71,27 @@ pub(super) fn last_digits(mut number: u64, out: &mut [u8]) -> u64 {
         number /= 10;
     }
     number
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn decimals_are_written_as_the_standard_library_writes_them(seed: u64, fraction in 0..=18u8) {
+            let powers = (0..19).flat_map(|power| [10u64.pow(power) - 1, 10u64.pow(power)]);
+            for number in (0..64).map(|bits| seed >> bits).chain(powers) {
+                let mut expect = format!("{number:0width$}", width = usize::from(fraction) + 1);
+                if fraction > 0 {
+                    expect.insert(expect.len() - usize::from(fraction), '.');
+                }
+                let mut out = Joined::new(expect.len());
+                decimal(number, fraction, &mut out).unwrap();
+                prop_assert_eq!(out.bytes(), expect.as_bytes());
+            }
+        }
+    }
 }

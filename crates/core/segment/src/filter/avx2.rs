@@ -1,14 +1,19 @@
 //! The same code for processors with AVX2: vectors of 32 bytes, and single instructions for finding,
 //! counting and clearing bits. Without them a page's tables take half as long again.
 
-use std::arch::x86_64::{_mm256_movemask_epi8, _mm256_set_epi64x};
+use std::arch::x86_64::{
+    __m256i, _mm256_and_si256, _mm256_loadu_si256, _mm256_min_epu16, _mm256_movemask_epi8, _mm256_mullo_epi16,
+    _mm256_or_si256, _mm256_set1_epi16, _mm256_slli_epi16,
+};
 
 use skald_model::ColumnBuilder;
 
 use super::{
-    blocks::{self, Block, Classes, Lanes, REACH},
+    blocks::{self, Classes, Lanes, REACH},
+    grams::{GRAM_OF_PAIR, PAIR_FACTOR},
     region::FilterWriter,
 };
+use crate::masks::Block;
 
 /// Proof that the processor has what this is compiled for; there is no other way to make one than
 /// [`Avx2::detect`].
@@ -51,24 +56,52 @@ fn add(avx2: Avx2, writer: &mut FilterWriter, lines: &ColumnBuilder) {
     writer.add_with(lines, avx2);
 }
 
-// What follows stays apart from its callers: loops over arrays become vectors best in functions of their own.
-
+/// [`Lanes::fold`], apart from its caller: loops over arrays become vectors best in functions of their own.
 #[inline(never)]
 #[target_feature(enable = "avx2,bmi1,bmi2,popcnt")]
 fn fold(from: &Block, to: &mut Block) -> Classes {
     blocks::fold(from, to, |bytes| gather(bytes))
 }
 
-#[inline(never)]
-#[target_feature(enable = "avx2,bmi1,bmi2,popcnt")]
+/// [`Lanes::chosen_grams`]. Bytes read as `u16` are the pairs at every second position, so windows at even and at odd
+/// positions are two vectors, and nothing passes through memory.
+#[inline]
+#[target_feature(enable = "avx2")]
 fn chosen_grams(bytes: &[u8; REACH], starts: u64) -> u128 {
-    blocks::chosen_grams(bytes, starts, |bytes| gather(bytes))
+    let (mut second, mut third) = (0, 0);
+    for half in [0, 32] {
+        let order = |at: usize| {
+            let product = _mm256_mullo_epi16(load(&bytes[half + at..]), _mm256_set1_epi16(PAIR_FACTOR as i16));
+            _mm256_and_si256(product, _mm256_set1_epi16(!3))
+        };
+        let (mut even, mut odd) = (_mm256_set1_epi16(-1), _mm256_set1_epi16(-1));
+        for (pair, gram) in GRAM_OF_PAIR.into_iter().enumerate() {
+            let gram = _mm256_set1_epi16(gram as i16);
+            even = _mm256_min_epu16(even, _mm256_or_si256(order(pair), gram));
+            odd = _mm256_min_epu16(odd, _mm256_or_si256(order(pair + 1), gram));
+        }
+        // A byte for each position, whose lowest two bits name the gram.
+        let grams = _mm256_or_si256(_mm256_and_si256(even, _mm256_set1_epi16(3)), _mm256_slli_epi16::<8>(odd));
+        second |= highest_bits(_mm256_slli_epi16::<7>(grams)) << half;
+        third |= highest_bits(_mm256_slli_epi16::<6>(grams)) << half;
+    }
+    blocks::grams_of(starts, second, third)
 }
 
 /// The highest bits of a block's bytes.
 #[target_feature(enable = "avx2")]
 fn gather(bytes: &Block) -> u64 {
-    let [a, b, c, d, e, f, g, h] = std::array::from_fn(|i| i64::from_le_bytes(bytes.as_chunks().0[i]));
-    let [low, high] = [_mm256_set_epi64x(d, c, b, a), _mm256_set_epi64x(h, g, f, e)];
-    u64::from(_mm256_movemask_epi8(low) as u32) | u64::from(_mm256_movemask_epi8(high) as u32) << 32
+    highest_bits(load(bytes)) | highest_bits(load(&bytes[32..])) << 32
+}
+
+#[target_feature(enable = "avx2")]
+fn highest_bits(bytes: __m256i) -> u64 {
+    u64::from(_mm256_movemask_epi8(bytes) as u32)
+}
+
+/// The first 32 bytes.
+#[target_feature(enable = "avx2")]
+fn load(bytes: &[u8]) -> __m256i {
+    // SAFETY: the slice has the 32 bytes that are read, and the instruction asks for no alignment.
+    unsafe { _mm256_loadu_si256(bytes[..32].as_ptr().cast()) }
 }

@@ -2,11 +2,7 @@
 //! makes vectors of, as wide as the processor has them that the caller is compiled for.
 
 use super::grams::{GRAM_OF_PAIR, WINDOW_BYTES, pair_order};
-
-/// Bytes of a block: one bit each in a mask.
-pub(super) const BLOCK: usize = 64;
-/// The bytes of a block, or of something for each of them.
-pub(super) type Block = [u8; BLOCK];
+use crate::masks::{BLOCK, Block, gather};
 
 /// The operations on blocks, compiled for some processor.
 pub(super) trait Lanes: Copy {
@@ -26,17 +22,8 @@ impl Lanes for Portable {
     }
 
     fn chosen_grams(self, bytes: &[u8; REACH], starts: u64) -> u128 {
-        chosen_grams(bytes, starts, gather)
+        chosen_grams(bytes, starts)
     }
-}
-
-/// The highest bits of a block's bytes.
-fn gather(bytes: &Block) -> u64 {
-    let eight = |bytes: &[u8; 8]| {
-        // The product has the bits 0, 8, 16 ... of a factor side by side in its upper byte.
-        (u64::from_le_bytes(*bytes) >> 7 & 0x0101_0101_0101_0101).wrapping_mul(0x0102_0408_1020_4080) >> 56
-    };
-    bytes.as_chunks().0.iter().rev().fold(0, |mask, bytes| mask << 8 | eight(bytes))
 }
 
 /// One bit per byte of a block, for each class of bytes.
@@ -86,7 +73,7 @@ pub(super) const REACH: usize = BLOCK + 16;
 /// Where the grams begin that the windows give which begin in a block at the bits of `starts`: a bit each,
 /// the upper half for the block behind.
 #[inline(always)]
-pub(super) fn chosen_grams(bytes: &[u8; REACH], starts: u64, gather: impl Fn(&Block) -> u64) -> u128 {
+fn chosen_grams(bytes: &[u8; REACH], starts: u64) -> u128 {
     let mut orders = [0; BLOCK + WINDOW_BYTES];
     for (order, pair) in orders.iter_mut().zip(bytes.windows(2)) {
         *order = pair_order(pair[0], pair[1]);
@@ -102,9 +89,15 @@ pub(super) fn chosen_grams(bytes: &[u8; REACH], starts: u64, gather: impl Fn(&Bl
         for (gram, least) in grams.iter_mut().zip(&least) {
             *gram = u8::from(least & bit != 0) << 7;
         }
-        starts & gather(&grams)
+        gather(&grams)
     };
-    let (second, third) = (having(1), having(2));
+    grams_of(starts, having(1), having(2))
+}
+
+/// The starts of grams, given the windows that choose their `second` and their `third` one.
+#[inline(always)]
+pub(super) fn grams_of(starts: u64, second: u64, third: u64) -> u128 {
+    let (second, third) = (starts & second, starts & third);
     let first = starts & !(second | third);
     u128::from(first) | u128::from(second) << 1 | u128::from(third) << 2
 }

@@ -21,6 +21,8 @@ pub(super) const NUMBER_DIGITS: usize = 5;
 /// agree, and mostly skip one gram: the nearer the distances are to two, the more an identifier of a given
 /// length proves for its keys. Found by trying all such tables on random digits.
 pub(super) const GRAM_OF_PAIR: [u16; WINDOW_BYTES - 1] = [0, 1, 2, 0, 1, 0, 1];
+/// The factor that puts pairs of bytes into an order that looks random.
+pub(super) const PAIR_FACTOR: u16 = 0x9e35;
 /// An anchored number gives two keys: it is a single gram, and one bit of proof would be too little.
 pub(super) const NUMBER_KINDS: [u64; 2] = [1, 2];
 
@@ -46,7 +48,7 @@ pub(super) fn id_key(bytes: u64, kind: u64) -> u32 {
 /// What pairs of bytes are compared by; the lowest two bits are free for what [`GRAM_OF_PAIR`] says.
 #[inline(always)]
 pub(super) fn pair_order(first: u8, second: u8) -> u16 {
-    (u16::from(first) | u16::from(second) << 8).wrapping_mul(0x9e35) & !3
+    (u16::from(first) | u16::from(second) << 8).wrapping_mul(PAIR_FACTOR) & !3
 }
 
 /// A byte of an identifier, in lower case.

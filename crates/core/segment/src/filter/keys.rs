@@ -7,12 +7,12 @@ const LOWER_BITS: u32 = 16;
 #[derive(Debug)]
 pub(super) struct KeySet {
     buckets: Vec<Vec<u16>>,
-    bitmap: Vec<u64>,
+    bitmap: Box<[u64; 1 << (LOWER_BITS - 6)]>,
 }
 
 impl KeySet {
     pub(super) fn new(key_bits: u32) -> Self {
-        Self { buckets: vec![Vec::new(); 1 << (key_bits - LOWER_BITS)], bitmap: vec![0; 1 << (LOWER_BITS - 6)] }
+        Self { buckets: vec![Vec::new(); 1 << (key_bits - LOWER_BITS)], bitmap: Box::new([0; _]) }
     }
 
     #[inline(always)]
@@ -23,19 +23,19 @@ impl KeySet {
     /// Moves the keys to `keys`, those of a bucket in the order in which they came.
     #[inline(always)]
     pub(super) fn drain(&mut self, keys: &mut Vec<u32>) {
-        keys.clear();
+        keys.resize(self.buckets.iter().map(Vec::len).sum(), 0);
+        let (room, bitmap, mut count) = (&mut keys[..], &mut *self.bitmap, 0);
         for (upper, bucket) in (0u32..).zip(&mut self.buckets) {
-            let mut count = keys.len();
-            keys.resize(count + bucket.len(), 0);
-            for key in bucket.drain(..) {
-                let word = &mut self.bitmap[usize::from(key >> 6)];
+            for &key in &*bucket {
+                let word = &mut bitmap[usize::from(key >> 6)];
                 // Written in any case and kept if new: so there is no branch.
-                keys[count] = upper << LOWER_BITS | u32::from(key);
+                room[count] = upper << LOWER_BITS | u32::from(key);
                 count += usize::from(*word >> (key & 63) & 1 == 0);
                 *word |= 1 << (key & 63);
             }
-            keys.truncate(count);
-            self.bitmap.fill(0);
+            bucket.clear();
+            bitmap.fill(0);
         }
+        keys.truncate(count);
     }
 }

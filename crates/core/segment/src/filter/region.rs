@@ -90,7 +90,9 @@ impl FilterWriter {
             if self.kinds == TextFilters::Full {
                 self.scanner.ids(&mut self.keys, lanes);
                 tables.ids_kept = (ID_KEYS_PER_MIB * 256 / per_mib(self.keys.len()).max(1)).clamp(1, 256) as u16;
-                self.keys.retain(|&key| tables.keeps(key));
+                if !tables.keeps(u32::MAX) {
+                    self.keys.retain(|&key| tables.keeps(key));
+                }
                 tables.ids = self.builder.build(&self.keys, Table::Ids.key_bits(), ID_BITS, &mut self.ids);
             }
         }

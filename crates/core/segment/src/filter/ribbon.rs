@@ -14,8 +14,8 @@ use super::grams::mix;
 
 /// Slots a key's pattern spans: one machine word.
 const WIDTH: u32 = 64;
-/// Slots for 100 keys: with 104 one stranger in 30 more is found, with 108 nearly none.
-const SLOTS_PER_100_KEYS: u64 = 105;
+/// Slots for 100 keys. With 105 as few strangers are found, but placing the equations takes half as long again.
+const SLOTS_PER_100_KEYS: u64 = 110;
 
 /// With so many one stranger in 64 is found.
 pub(super) const PLANES_MAX: u8 = 6;
@@ -134,19 +134,21 @@ impl Builder {
         let count = self.rows.len();
         // So that a lane may look at the row behind its last one.
         self.rows.push(Row::default());
+        let (rows, slots) = (&self.rows[..], &mut self.slots[..]);
         let mut lanes: [Lane; LANES] = std::array::from_fn(|lane| {
-            let next = count * lane / LANES;
-            Lane { row: self.rows[next], next, end: count * (lane + 1) / LANES }
+            let first = count * lane / LANES;
+            Lane { row: rows[first], next: first + 1 }
         });
+        let left = |lanes: &[Lane; LANES], lane: usize| count * (lane + 1) / LANES + 1 - lanes[lane].next;
         // A step places one equation at most.
-        while let rounds @ 1.. = lanes.iter().map(|lane| lane.end - lane.next).min().unwrap_or(0) {
+        while let rounds @ 1.. = (0..LANES).map(|lane| left(&lanes, lane)).min().unwrap_or(0) {
             for _ in 0..rounds {
-                lanes.iter_mut().for_each(|lane| lane.step(&self.rows, &mut self.slots));
+                lanes.iter_mut().for_each(|lane| lane.step(rows, slots));
             }
         }
-        for lane in &mut lanes {
-            while lane.next < lane.end {
-                lane.step(&self.rows, &mut self.slots);
+        for lane in 0..LANES {
+            while left(&lanes, lane) > 0 {
+                lanes[lane].step(rows, slots);
             }
         }
     }
@@ -186,24 +188,20 @@ const LANES: usize = 2;
 #[derive(Clone, Copy, Debug)]
 struct Lane {
     row: Row,
-    /// The number of `row`.
+    /// The number of the equation behind it.
     next: usize,
-    end: usize,
 }
 
 impl Lane {
-    /// Places the equation if its slot is free, otherwise adds the one that is there. How many steps one
-    /// takes cannot be predicted, so there is no branch.
+    /// Puts the equation into its slot, and goes on with its sum with the one that was there, if any. How many steps
+    /// one takes cannot be predicted, so there is no branch.
     #[inline(always)]
     fn step(&mut self, rows: &[Row], slots: &mut [u64]) {
-        let Row { pattern, slot } = self.row;
-        let following = rows[self.next + 1];
-        let there = &mut slots[slot as usize];
-        let free = *there == 0;
-        let sum = pattern ^ *there;
-        *there = select_unpredictable(free, pattern, *there);
+        let (Row { pattern, slot }, following) = (self.row, rows[self.next]);
+        let there = std::mem::replace(&mut slots[slot as usize], pattern);
+        let sum = pattern ^ there;
         // Equations that say the same add up to nothing.
-        let done = free | (sum == 0);
+        let done = there.min(sum) == 0;
         let skip = sum.trailing_zeros();
         self.row.pattern = select_unpredictable(done, following.pattern, sum.wrapping_shr(skip));
         self.row.slot = select_unpredictable(done, following.slot, slot + skip);

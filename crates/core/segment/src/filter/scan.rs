@@ -4,13 +4,14 @@
 use skald_model::ColumnBuilder;
 
 use super::{
-    blocks::{BLOCK, Classes, Lanes, REACH},
+    blocks::{Classes, Lanes},
     grams::{
         FRACTION_DIGITS, ID_KEY_BITS, NUMBER_DIGITS, NUMBER_KINDS, WINDOW_BYTES, WORD_BYTES, WORD_KEY_BITS, id_key,
-        mix, word_key,
+        word_key,
     },
     keys::KeySet,
 };
+use crate::masks::{BLOCK, Positions, all_of};
 
 /// Finds keys page after page, keeping its memory.
 #[derive(Debug)]
@@ -21,7 +22,7 @@ pub(super) struct Scanner {
     breaks: Vec<u64>,
     /// Of each block.
     starts: Vec<Starts>,
-    runs: Vec<usize>,
+    positions: Positions,
     phrases: Phrases,
     word_keys: KeySet,
     id_keys: KeySet,
@@ -33,8 +34,8 @@ impl Scanner {
             text: Vec::new(),
             breaks: Vec::new(),
             starts: Vec::new(),
-            runs: Vec::new(),
-            phrases: Phrases(Vec::new()),
+            positions: Positions::default(),
+            phrases: Phrases(Box::new([0; _])),
             word_keys: KeySet::new(WORD_KEY_BITS),
             id_keys: KeySet::new(ID_KEY_BITS),
         }
@@ -75,16 +76,16 @@ impl Scanner {
     #[inline(always)]
     pub(super) fn words(&mut self, keys: &mut Vec<u32>) {
         // Where runs of grams begin and end, in turn.
-        self.runs.clear();
+        self.positions.clear();
         let mut before = 0;
         for (number, starts) in self.starts.iter().enumerate() {
             let changes = starts.words ^ (starts.words << 1 | before >> (BLOCK - 1));
-            for_each_bit(changes, |at| self.runs.push(number * BLOCK + at));
+            self.positions.push::<8>(number * BLOCK, changes);
             before = starts.words;
         }
         self.phrases.forget();
-        for run in self.runs.as_chunks().0 {
-            let [start, end] = *run;
+        for run in self.positions.as_slice().as_chunks().0 {
+            let [start, end] = run.map(|at| at as usize);
             for at in (start..end).step_by(PHRASE_GRAMS) {
                 let grams = (end - at).min(PHRASE_GRAMS);
                 let bytes = self.text[at..].first_chunk().expect("a block lies behind the lines");
@@ -101,24 +102,30 @@ impl Scanner {
     /// The identifier keys of the page, nearly ascending.
     #[inline(always)]
     pub(super) fn ids(&mut self, keys: &mut Vec<u32>, lanes: impl Lanes) {
+        let text = &self.text[..];
+        let eight = |at: usize| u64::from_le_bytes(*text[at..].first_chunk().expect("a block lies behind the lines"));
+        self.positions.clear();
         let mut grams = 0;
         for (number, starts) in self.starts.iter().enumerate() {
-            let bytes = self.text[number * BLOCK..].first_chunk().expect("a block lies behind the lines");
-            let eight = |at: usize| {
-                let bytes: &[u8; REACH] = bytes;
-                u64::from_le_bytes(*bytes[at..].first_chunk().expect("more lies behind a block"))
-            };
-            if starts.windows != 0 {
+            let bytes = text[number * BLOCK..].first_chunk().expect("a block lies behind the lines");
+            if starts.windows != 0 || grams != 0 {
                 grams |= lanes.chosen_grams(bytes, starts.windows);
+                self.positions.push::<8>(number * BLOCK, grams as u64);
             }
-            for_each_bit(grams as u64, |at| self.id_keys.insert(id_key(eight(at), 0)));
             grams >>= BLOCK;
-            for_each_bit(starts.numbers, |at| {
-                NUMBER_KINDS.iter().for_each(|&kind| self.id_keys.insert(id_key(eight(at), kind)));
-            });
         }
         // Grams of the last windows may begin in the block behind the last.
         debug_assert_eq!(grams, 0, "a window ends within the lines");
+        for &at in self.positions.as_slice() {
+            self.id_keys.insert(id_key(eight(at as usize), 0));
+        }
+        self.positions.clear();
+        for (number, starts) in self.starts.iter().enumerate() {
+            self.positions.push::<2>(number * BLOCK, starts.numbers);
+        }
+        for &at in self.positions.as_slice() {
+            NUMBER_KINDS.iter().for_each(|&kind| self.id_keys.insert(id_key(eight(at as usize), kind)));
+        }
         self.id_keys.drain(keys);
     }
 }
@@ -136,8 +143,22 @@ struct Starts {
 impl Starts {
     /// From the classes and line breaks of a block and the one behind it.
     #[inline(always)]
-    fn new([here, next]: [Classes; 2], breaks: [u64; 2]) -> Self {
-        let join = |here: u64, next: u64| u128::from(here) | u128::from(next) << BLOCK;
+    fn new(classes: [Classes; 2], breaks: [u64; 2]) -> Self {
+        // Stretches reach at most a window beyond their start, so two words that overlap know all of a block.
+        const KNOWN: usize = BLOCK - WINDOW_BYTES;
+        let first = Self::within(classes, breaks, |here, _| here);
+        let last = Self::within(classes, breaks, |here, next| here >> KNOWN | next << WINDOW_BYTES);
+        let both = |first: u64, last: u64| first & u64::MAX >> WINDOW_BYTES | last << KNOWN;
+        Self {
+            words: both(first.words, last.words),
+            windows: both(first.windows, last.windows),
+            numbers: both(first.numbers, last.numbers),
+        }
+    }
+
+    /// The starts within the word that `join` makes of the masks of both blocks.
+    #[inline(always)]
+    fn within([here, next]: [Classes; 2], breaks: [u64; 2], join: impl Fn(u64, u64) -> u64) -> Self {
         // A stretch may begin with a line, but no line may begin within it.
         let breaks = join(breaks[0], breaks[1]);
         let in_line = |bytes: usize| all_of(!breaks >> 1, bytes - 1);
@@ -150,26 +171,26 @@ impl Starts {
             & !all_of(!digits, WINDOW_BYTES)
             & all_of(!fractions, WINDOW_BYTES - FRACTION_DIGITS)
             & in_line(WINDOW_BYTES);
-        let numbers = u128::from(here.anchors) & all_of(digits, NUMBER_DIGITS) >> 1 & in_line(1 + NUMBER_DIGITS);
-        Self { words: words as u64, windows: windows as u64, numbers: numbers as u64 }
+        let numbers =
+            join(here.anchors, next.anchors) & all_of(digits, NUMBER_DIGITS) >> 1 & in_line(1 + NUMBER_DIGITS);
+        Self { words, windows, numbers }
     }
 }
 
 /// Word grams that are looked up together: those of 16 bytes.
 const PHRASE_GRAMS: usize = 16 - WORD_BYTES + 1;
 /// More would not stay in the nearest cache beside the rest.
-const PHRASES_BITS: u32 = 9;
+const PHRASES_BITS: u32 = 10;
 
 /// Stretches of 16 bytes that were met. Lines of a stream are alike but for numbers and identifiers, so
 /// most of their words come in stretches whose keys are known already.
 #[derive(Debug)]
-struct Phrases(Vec<u128>);
+struct Phrases(Box<[u128; 1 << PHRASES_BITS]>);
 
 impl Phrases {
     fn forget(&mut self) {
         // No stretch begins with a digit, so that all digits, which count as 0, stand for none.
-        self.0.clear();
-        self.0.resize(1 << PHRASES_BITS, 0);
+        self.0.fill(0);
     }
 
     /// Whether the first `grams` grams of `bytes` may have keys that are not known yet.
@@ -180,28 +201,8 @@ impl Phrases {
             *b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0";
         let mask = MASKS[PHRASE_GRAMS - grams..].first_chunk().expect("a phrase has a gram");
         let phrase = (u128::from_le_bytes(*bytes) ^ u128::from_le_bytes([b'0'; 16])) & u128::from_le_bytes(*mask);
-        let place = mix(phrase as u64 ^ ((phrase >> 64) as u64).rotate_left(29)) >> (64 - PHRASES_BITS);
+        let halves = phrase as u64 ^ ((phrase >> 64) as u64).rotate_left(29);
+        let place = halves.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - PHRASES_BITS);
         std::mem::replace(&mut self.0[place as usize], phrase) != phrase
-    }
-}
-
-/// The positions from which on `count` bits in a row are set; those at the end do not know what follows.
-#[inline(always)]
-fn all_of(mut bits: u128, count: usize) -> u128 {
-    // Each round knows `have` bits in a row and looks as many further, at most to the count.
-    let mut have = 1;
-    while have < count {
-        let step = have.min(count - have);
-        bits &= bits >> step;
-        have += step;
-    }
-    bits
-}
-
-#[inline(always)]
-fn for_each_bit(mut bits: u64, mut f: impl FnMut(usize)) {
-    while bits != 0 {
-        f(bits.trailing_zeros() as usize);
-        bits &= bits - 1;
     }
 }
