@@ -71,31 +71,15 @@ impl<'a> Reader<'a> {
     }
 
     /// A variable-length `u64`; `None` also for an encoding longer than ten bytes or out of range.
-    #[inline]
+    #[inline(always)]
     pub fn u64(&mut self) -> Option<u64> {
-        match self.u8()? {
-            only @ ..0x80 => Some(only.into()),
-            first => self.longer_u64(first),
-        }
-    }
-
-    fn longer_u64(&mut self, first: u8) -> Option<u64> {
-        let (mut value, mut shift) = (u64::from(first & 0x7f), 7);
-        loop {
-            let byte = self.u8()?;
-            let low = u64::from(byte & 0x7f);
-            if shift == 63 && low > 1 {
-                return None;
-            }
-            value |= low << shift;
-            if byte & 0x80 == 0 {
-                return Some(value);
-            }
-            shift += 7;
-            if shift > 63 {
-                return None;
-            }
-        }
+        let (value, len) = match self.bytes[self.position..] {
+            [only @ ..0x80, ..] => (only.into(), 1),
+            [first, second @ ..0x80, ..] => (u64::from(first & 0x7f) | u64::from(second) << 7, 2),
+            ref longer => long_u64(longer)?,
+        };
+        self.position += len;
+        Some(value)
     }
 
     /// A variable-length `u32`.
@@ -145,9 +129,47 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// The number at the start of `bytes`, and its length.
+fn long_u64(bytes: &[u8]) -> Option<(u64, usize)> {
+    // Differences of timestamps take three to six bytes at random, so up to eight are read without a loop.
+    let word = bytes.first_chunk().map_or(u64::MAX, |word| u64::from_le_bytes(*word));
+    let last_bytes = !word & 0x8080_8080_8080_8080;
+    if last_bytes != 0 {
+        let sevens = word & (last_bytes ^ (last_bytes - 1)) & 0x7f7f_7f7f_7f7f_7f7f;
+        let pairs = sevens & 0x007f_007f_007f_007f | (sevens & 0x7f00_7f00_7f00_7f00) >> 1;
+        let fours = pairs & 0x0000_3fff_0000_3fff | (pairs & 0x3fff_0000_3fff_0000) >> 2;
+        return Some((fours & 0x0fff_ffff | fours >> 32 << 28, last_bytes.trailing_zeros() as usize / 8 + 1));
+    }
+    let mut value = 0;
+    for (at, &byte) in bytes.iter().take(U64_BYTES_MAX).enumerate() {
+        if at == U64_BYTES_MAX - 1 && byte > 1 {
+            return None;
+        }
+        value |= u64::from(byte & 0x7f) << (7 * at);
+        if byte < 0x80 {
+            return Some((value, at + 1));
+        }
+    }
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn numbers_of_every_length_are_read_whatever_follows() {
+        for value in (0..64).flat_map(|bits| [u64::MAX >> bits, 1 << bits, 0x9e37_79b9_7f4a_7c15 >> bits]) {
+            for behind in [&[][..], &[0; 9], &[0xff; 9]] {
+                let mut bytes = Vec::new();
+                put_u64(&mut bytes, value);
+                assert_eq!(Reader::new(&bytes[..bytes.len() - 1]).u64(), None, "{value}");
+                bytes.extend(behind);
+                let mut reader = Reader::new(&bytes);
+                assert_eq!((reader.u64(), reader.remaining()), (Some(value), behind.len()));
+            }
+        }
+    }
 
     #[test]
     fn round_trips() {

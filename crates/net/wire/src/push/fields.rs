@@ -26,7 +26,7 @@ impl<'a> Fields<'a> {
     }
 
     /// The next field with its number; `None` at the end.
-    #[inline]
+    #[inline(always)]
     pub(super) fn next(&mut self) -> Result<Option<(u64, Value<'a>)>, PushBodyError> {
         if self.0.remaining() == 0 {
             return Ok(None);
@@ -35,7 +35,7 @@ impl<'a> Fields<'a> {
         Ok(Some(field))
     }
 
-    #[inline]
+    #[inline(always)]
     fn field(&mut self) -> Option<(u64, Value<'a>)> {
         let key = self.0.u64()?;
         let value = match key & 7 {

@@ -18,6 +18,9 @@ use super::{
 /// A label text longer than this is refused before it is parsed (Loki's bound).
 const LABEL_TEXT_BYTES_MAX: usize = 16 << 20;
 
+/// Bytes of an entry with a short line: with room for entries of this size, the list of few streams has to grow.
+const ENTRY_BYTES: usize = 128;
+
 pub(super) fn parse(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError> {
     let mut body = PushBody::default();
     let (mut streams, mut other) = (0, None);
@@ -64,6 +67,7 @@ fn read_stream<'a>(
     unread: &mut Unread,
 ) -> Result<(), PushBodyError> {
     let (mut text, mut entries) = (&b""[..], 0);
+    out.entries.reserve(bytes.len() / ENTRY_BYTES);
     let mut fields = Fields::new(bytes);
     while let Some((number, value)) = fields.next()? {
         match (number, value) {

@@ -146,7 +146,9 @@ fn word_begins<const N: usize>(window: &[u8; LANES + 2], beginnings: [u8; N], co
             begins |= u8::from(mixed == beginning);
         }
         // Other places without a word are sorted out when the whole word is compared.
-        found[i] = begins & (u8::from(before.wrapping_sub(b'a') >= 26) | u8::from(before == colour));
+        let behind_no_word = u8::from(before.wrapping_sub(b'a') >= 26) & u8::from(before.wrapping_sub(b'0') >= 10);
+        let is_letter = u8::from(window[i + 1] >= b'A');
+        found[i] = begins & is_letter & (behind_no_word | u8::from(before == colour));
     }
     found
 }
