@@ -6,6 +6,7 @@ mod allocator;
 mod limit;
 mod metrics;
 mod resident;
+mod spare;
 
 use std::time::Duration;
 
@@ -39,15 +40,17 @@ pub(crate) fn budget(config: &Config, metrics: &Metrics) -> Memory {
 pub(crate) fn watch(memory: Memory) {
     let look = move || {
         let (mut free, resident, mut looks) = (allocator::Free::new(), resident::Resident::open(), 0u32);
+        let mut spare = spare::Spare::default();
         loop {
             std::thread::sleep(LOOK_EVERY);
             looks = looks.wrapping_add(1);
             let mut in_use = resident.bytes();
             // Freed memory goes back first, so that no query ends for it.
             let short = in_use.is_some_and(|bytes| memory.is_short_with(bytes));
-            if short && looks.is_multiple_of(2) || looks.is_multiple_of(LOOKS_PER_RETURN) {
+            if short && looks.is_multiple_of(2) || looks.is_multiple_of(LOOKS_PER_RETURN) && spare.is_due(in_use) {
                 free.give_back();
                 in_use = resident.bytes();
+                spare.returned(in_use);
             }
             if let Some(bytes) = in_use {
                 memory.observe(bytes);
