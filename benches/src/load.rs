@@ -1,7 +1,7 @@
 //! `skald-bench load`: pushes and the report of what they cost.
 
 use std::{
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -27,6 +27,9 @@ pub(crate) struct Options {
     /// Where to push.
     #[arg(long, default_value = "http://127.0.0.1:3100")]
     url: String,
+    /// The CA certificates, PEM, for a URL with https.
+    #[arg(long)]
+    ca_file: Option<PathBuf>,
     /// Tenant to push for; none by default.
     #[arg(long)]
     org_id: Option<String>,
@@ -81,7 +84,7 @@ pub(crate) async fn run(options: Options) -> Result<()> {
         span,
         bodies,
     };
-    let client = Arc::new(Pusher::new(&options.url, options.org_id.clone())?);
+    let client = Arc::new(Pusher::trusting(&options.url, options.org_id.clone(), options.ca_file.as_deref())?);
     let cpu_before = options.pid.map(server::cpu_seconds).transpose()?;
     let (mut line_bytes, mut lines, mut took) = (0, 0, Duration::ZERO);
     let mut next = 0;
@@ -157,7 +160,16 @@ pub(crate) struct Pusher {
 
 impl Pusher {
     pub(crate) fn new(url: &str, org_id: Option<String>) -> Result<Self> {
-        let http = reqwest::Client::builder().timeout(Duration::from_secs(60)).build().context("an HTTP client")?;
+        Self::trusting(url, org_id, None)
+    }
+
+    fn trusting(url: &str, org_id: Option<String>, ca_file: Option<&Path>) -> Result<Self> {
+        let mut http = reqwest::Client::builder().timeout(Duration::from_secs(60));
+        if let Some(file) = ca_file {
+            let pem = std::fs::read(file).with_context(|| format!("--ca-file {}", file.display()))?;
+            http = http.tls_certs_only(reqwest::Certificate::from_pem_bundle(&pem).context("--ca-file")?);
+        }
+        let http = http.build().context("an HTTP client")?;
         Ok(Self { http, url: format!("{url}/loki/api/v1/push"), org_id, repeated: AtomicU64::new(0) })
     }
 
@@ -215,7 +227,7 @@ fn retry_after(response: &reqwest::Response) -> Option<Duration> {
 }
 
 /// Asks for a flush and waits until the object store stops growing, since Loki's flush answers at once.
-async fn flush(http: &reqwest::Client, url: &str, objects: Option<&std::path::Path>) -> Result<()> {
+async fn flush(http: &reqwest::Client, url: &str, objects: Option<&Path>) -> Result<()> {
     http.post(format!("{url}/flush")).send().await.context("flushing")?.error_for_status().context("flushing")?;
     let Some(folder) = objects else { return Ok(()) };
     let mut before = server::stored(folder)?;

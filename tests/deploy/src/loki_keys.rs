@@ -31,8 +31,14 @@ const EFFECTLESS: [(&str, &str, &[Weight]); 4] = [
     (
         "Keys that are refused where they matter",
         "Those of stores while nothing else says which store to use; those of rings and addresses while \
-         `memberlist.join_members` names nobody and the process needs others.",
-        &[Weight::Dangerous(When::NoStore), Weight::Dangerous(When::Alone), Weight::Dangerous(When::Incomplete)],
+         `memberlist.join_members` names nobody and the process needs others; that of gossip's TLS while \
+         `memberlist.keys_file` is not set.",
+        &[
+            Weight::Dangerous(When::NoStore),
+            Weight::Dangerous(When::Alone),
+            Weight::Dangerous(When::Incomplete),
+            Weight::Dangerous(When::ClearGossip),
+        ],
     ),
     ("Keys that another setting replaces", "Each is a warning.", &[Weight::Replaced]),
     (

@@ -9,7 +9,8 @@ use skald_server::NO_AUTH_TENANT;
 pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_page: bool) {
     let is_open = !http.ip().is_loopback();
     let ip = if http.ip().is_unspecified() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { http.ip() };
-    let url = format!("http://{}{}", SocketAddr::new(ip, http.port()), config.server.http_path_prefix);
+    let scheme = if config.server.http_tls_config.has_cert() { "https" } else { "http" };
+    let url = format!("{scheme}://{}{}", SocketAddr::new(ip, http.port()), config.server.http_path_prefix);
     let home = if has_page { "to search your logs" } else { "for the state of this process" };
     let listens = match http.ip() {
         ip if ip.is_unspecified() => format!("all addresses of this machine, port {}", http.port()),
@@ -25,6 +26,11 @@ pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_pag
         }
         false => ", but only this machine reaches it",
     };
+    let callers = match &config.server.grpc_tls_config {
+        own if own.has_cert() && !own.client_auth_type.requires() => "with TLS and without a login",
+        own if own.has_cert() || config.cluster_tls.enabled => "which must show a certificate",
+        _ => "without a login as well",
+    };
     let data = std::path::absolute(&config.common.path_prefix).unwrap_or_else(|_| config.common.path_prefix.clone());
     let limits = &config.limits_config;
     println!(
@@ -36,7 +42,7 @@ Skald is running, everything in one process.
   query     {url}/loki/api/v1/query_range, or {url} as a Loki data source in Grafana
   data      {data}
   listens   on {listens}. {access}{keep}
-  gRPC      on {grpc}, for calls between processes, without a login as well
+  gRPC      on {grpc}, for calls between processes, {callers}
 
 Without a configuration file there are no tenants (everything belongs to \"{NO_AUTH_TENANT}\"), and the limits are
 generous: {rate} MB/s and {streams} streams instead of 4 MB/s and 5000. Ctrl-C stops it; nothing is lost.

@@ -19,6 +19,7 @@ mod peers;
 mod process;
 mod promise;
 mod schedulers;
+mod secrets;
 mod shared;
 mod tenants;
 
@@ -84,6 +85,13 @@ fn verify(loaded: &Loaded) -> ExitCode {
         Ok((_, warnings)) => warnings.iter().for_each(|warning| eprintln!("warning: {warning}")),
         Err(error) => {
             eprintln!("{}", ConfigError::from(vec![Problem::new("", error)]));
+            return ExitCode::FAILURE;
+        }
+    }
+    match secrets::verify(&loaded.config) {
+        Ok(warnings) => warnings.iter().for_each(|warning| eprintln!("warning: {warning}")),
+        Err(error) => {
+            eprintln!("{}", ConfigError::from(vec![Problem::new("", format!("{error:#}"))]));
             return ExitCode::FAILURE;
         }
     }

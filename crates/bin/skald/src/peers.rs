@@ -21,8 +21,8 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    pub(crate) fn new(own: String) -> Self {
-        Self { own, ..Self::default() }
+    pub(crate) fn new(own: String, pool: GrpcPool) -> Self {
+        Self { own, pool, ..Self::default() }
     }
 
     /// Clients of ingesters.

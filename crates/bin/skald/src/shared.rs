@@ -1,7 +1,7 @@
 //! What the roles of one process share: each thing made once, here, and handed on.
 
 use std::{
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
     time::Duration,
 };
@@ -17,7 +17,7 @@ use skald_ring::{
     AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING,
     RingConfig, RingView, SCHEDULER_RING,
 };
-use skald_server::{Clock, Lifecycle, Metrics, Server, Workers, system_clock};
+use skald_server::{Clock, Dialer, Lifecycle, Metrics, Server, Workers, system_clock};
 use tokio::sync::OnceCell;
 
 use crate::{
@@ -25,6 +25,7 @@ use crate::{
     identity::Identity,
     peers::Peers,
     promise::{self, Needs, Refusal},
+    secrets,
 };
 
 /// The rings that exist.
@@ -53,6 +54,8 @@ pub(crate) struct Shared {
     pub(crate) gossip: Gossip,
     pub(crate) ring: RingConfig,
     pub(crate) peers: Arc<Peers>,
+    /// The way to the HTTP ports of other processes.
+    pub(crate) dialer: Dialer,
     /// Threads for the work of queries, shared by all roles.
     pub(crate) workers: Workers,
     /// Why the process must stop, if it must.
@@ -73,7 +76,7 @@ impl Shared {
     ) -> Result<Self> {
         let identity = Identity::new(&config, server).await?;
         let clock = system_clock();
-        let gossip = gossip(&config, server.addresses().gossip, &identity, &clock).await?;
+        let gossip = gossip(&config, server, &identity, &clock).await?;
         let settings = &config.common.ring;
         let ring = RingConfig {
             replication_factor: config.common.replication_factor as usize,
@@ -87,7 +90,7 @@ impl Shared {
             let known = watched.snapshot().records(INGESTER_RING).next().is_some();
             known.then_some(()).ok_or_else(|| "no ingester in the ring yet".to_owned())
         });
-        let peers = Arc::new(Peers::new(identity.grpc.clone()));
+        let peers = Arc::new(Peers::new(identity.grpc.clone(), server.tls().grpc_pool()));
         Ok(Self {
             config,
             limits,
@@ -98,6 +101,7 @@ impl Shared {
             gossip,
             ring,
             peers,
+            dialer: server.tls().dialer(),
             workers: Workers::for_each_core(),
             refusal: Refusal::default(),
             store: OnceCell::new(),
@@ -182,7 +186,7 @@ impl Shared {
 }
 
 /// Gossip over the network when there is anybody to join, else within this process.
-async fn gossip(config: &Config, bind: IpAddr, identity: &Identity, clock: &Clock) -> Result<Gossip> {
+async fn gossip(config: &Config, server: &Server, identity: &Identity, clock: &Clock) -> Result<Gossip> {
     let settings = &config.memberlist;
     let clock = Arc::clone(clock);
     let millis = Arc::new(move || u64::try_from(clock() / 1_000_000).unwrap_or(0));
@@ -190,7 +194,7 @@ async fn gossip(config: &Config, bind: IpAddr, identity: &Identity, clock: &Cloc
         return Ok(Gossip::in_process(millis));
     }
     let advertise = identity.gossip;
-    let bind = match bind {
+    let bind = match server.addresses().gossip {
         // Gossip has one socket, and it sends to addresses of its own kind only.
         bind if bind.is_unspecified() && advertise.is_ipv4() => Ipv4Addr::UNSPECIFIED.into(),
         bind if bind.is_unspecified() => Ipv6Addr::UNSPECIFIED.into(),
@@ -204,6 +208,7 @@ async fn gossip(config: &Config, bind: IpAddr, identity: &Identity, clock: &Cloc
         join_members: settings.join_members.clone(),
         cluster_label: settings.cluster_label.clone(),
         gossip_interval: (timeout / GOSSIP_ROUNDS_PER_TIMEOUT).min(GOSSIP_INTERVAL_MAX),
+        encryption: secrets::gossip_encryption(config, server.tls()).await?,
         ..GossipConfig::default()
     };
     Gossip::start(settings, millis).await.context("memberlist")

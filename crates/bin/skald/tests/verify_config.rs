@@ -43,6 +43,11 @@ fn mistakes_are_named() -> Result<()> {
         (vec![format!("-config.file={both}")], "line 1: target names no role"),
         (vec![format!("-runtime_config.file={limits}")], "ingestion_rate"),
         (vec!["-runtime_config.file=/nowhere.yaml".to_owned()], "/nowhere.yaml"),
+        (vec![format!("-memberlist.keys_file={limits}")], "b.yaml): line 1 is no key"),
+        (
+            vec![format!("-server.http-tls-cert-path={limits}"), "-server.http-tls-key-path=/nowhere".to_owned()],
+            "server.http_tls_config.key_file (/nowhere): No such file",
+        ),
         (vec!["-no.such.flag=1".to_owned()], "no.such.flag"),
     ] {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();

@@ -63,5 +63,6 @@ pub(crate) fn hints(config: &Config) -> Vec<Problem> {
     if !config.ingester.wal.fsync {
         hints.push(Problem::new("", "ingester.wal.fsync is off: a power cut may lose acknowledged lines"));
     }
+    hints.extend(config.tls_hints().into_iter().map(|text| Problem::new("", text)));
     hints
 }

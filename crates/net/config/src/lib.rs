@@ -27,7 +27,10 @@ mod load_tests;
 pub mod overrides;
 mod store;
 mod text;
+#[cfg(test)]
+mod tls_tests;
 mod validate;
+mod validate_tls;
 #[cfg(test)]
 mod wild_tests;
 mod work;

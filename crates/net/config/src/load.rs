@@ -12,7 +12,7 @@ use crate::{
     derive::{bucket, derive, hints},
     env, flag_names, flags,
     keys::{
-        aliases, foreign,
+        aliases, client_tls, foreign,
         ineffective::{Ineffective, Situation, Verdict, judge},
         schema,
         walk::{Leaf, Walk, from_url, unknown},
@@ -160,6 +160,7 @@ impl Said {
 
     /// The configuration that all of it makes, and what is to be said of it.
     fn settle(mut self, tree: &Value) -> (Option<Config>, Verdict) {
+        client_tls::merge(&mut self.leaves, &mut self.problems);
         let is_set = |name: &str| self.leaves.iter().any(|leaf| leaf.path.join(".") == name);
         let (replicas_are_set, backend_is_set) =
             (is_set("common.replication_factor"), is_set("storage_config.backend"));
@@ -191,6 +192,7 @@ impl Said {
             has_store,
             is_alone: config.is_alone(),
             has_own_ring: self.ineffective.iter().any(|key| !key.missed && key.entry.is_ring()),
+            has_gossip_keys: !config.memberlist.keys_file.as_os_str().is_empty(),
             is_complete: config.roles().len() == Role::ALL.len(),
         };
         let mut verdict = judge(&self.ineffective, situation);

@@ -68,6 +68,7 @@ impl Config {
         );
         check(!self.compactor.compaction_interval.is_zero(), "compactor.compaction_interval must be greater than 0");
         self.validate_ruler(&mut check);
+        self.validate_tls(&mut check);
 
         match self.storage_config.backend {
             Backend::S3 => self.storage_config.s3.problems().iter().for_each(|text| check(false, text)),
@@ -143,9 +144,11 @@ fn is_url(url: &str) -> bool {
 }
 
 /// Whether `url` is empty or the beginning of an HTTP URL to which a path and a query can be added.
-/// There is no TLS between services.
 fn is_proxy_url(url: &str) -> bool {
-    let host = url.strip_prefix("http://").map(|rest| rest.split('/').next().unwrap_or(""));
+    let host = url
+        .strip_prefix("http://")
+        .or_else(|| url.strip_prefix("https://"))
+        .map(|rest| rest.split('/').next().unwrap_or(""));
     let clean = url.bytes().all(|b| b.is_ascii_graphic() && !matches!(b, b'?' | b'#' | b'@'));
     url.is_empty() || (clean && host.is_some_and(|host| !host.is_empty()))
 }
@@ -161,7 +164,7 @@ mod tests {
             ("http://querier:3100", true),
             ("http://[::1]:3100/prefix/", true),
             ("querier:3100", false),
-            ("https://querier:3100", false),
+            ("https://querier:3100", true),
             ("http://", false),
             ("http:///path", false),
             ("http://querier:3100?x=1", false),

@@ -142,10 +142,14 @@ fn keys_that_matter_and_cannot_be_honoured_are_refused() {
         ("-swift.container-name=c", String::new(), "flag -swift.container-name: "),
         ("", "storage_config: {object_prefix: loki/}".to_owned(), "storage_config.object_prefix cannot"),
         // Who may enter, and who may listen.
-        ("", "server: {http_tls_config: {cert_file: /c}}".to_owned(), "server.http_tls_config cannot"),
+        ("", "server: {http_tls_config: {cert_file: /c}}".to_owned(), "must be set together"),
         ("", "server: {grpc_tls_config: {client_auth_type: RequireAndVerifyClientCert}}".to_owned(), "grpc_tls_config"),
         ("-server.http-tls-cert-path=/c", String::new(), "flag -server.http-tls-cert-path: "),
-        ("", format!("ingester_client: {{grpc_client_config: {{tls_enabled: true}}}}{OTHERS}"), "tls_enabled cannot"),
+        (
+            "",
+            format!("ingester_client: {{grpc_client_config: {{tls_enabled: true}}}}{OTHERS}"),
+            "cluster_tls.enabled needs",
+        ),
         ("", "memberlist: {tls_enabled: true, join_members: [a]}".to_owned(), "memberlist.tls_enabled cannot"),
         ("", "lbac: {enabled: true}".to_owned(), "lbac.enabled cannot"),
     ] {

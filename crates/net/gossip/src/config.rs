@@ -1,6 +1,8 @@
 //! How gossip is set up, with Loki's defaults.
 
+use crate::GossipKeys;
 use std::{net::SocketAddr, time::Duration};
+use tokio::sync::watch;
 
 /// Settings of the gossip of one process.
 #[derive(Clone, Debug)]
@@ -26,8 +28,28 @@ pub struct GossipConfig {
     pub left_timeout: Duration,
     /// How often the join members are joined again, which heals a cluster that fell apart. Zero: never.
     pub rejoin_interval: Duration,
-    /// Encrypts all gossip with AES; 16, 24 or 32 bytes. Every process must have the same key.
-    pub encryption_key: Option<Vec<u8>>,
+    /// `None`: all gossip is clear text.
+    pub encryption: Option<Encryption>,
+}
+
+/// The encryption of gossip.
+#[derive(Clone, Debug)]
+pub struct Encryption {
+    /// The keys, and their changes. Every process must have the first key of every other.
+    pub keys: watch::Receiver<GossipKeys>,
+    /// The use of clear text beside them.
+    pub clear_text: ClearText,
+}
+
+/// The use of clear text by a process that has keys. A running cluster goes through these from the first to the last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClearText {
+    /// It is taken and sent.
+    Sent,
+    /// It is taken.
+    Taken,
+    /// It is neither taken nor sent.
+    Dropped,
 }
 
 impl Default for GossipConfig {
@@ -43,7 +65,7 @@ impl Default for GossipConfig {
             pull_push_interval: Duration::from_secs(10),
             left_timeout: Duration::from_secs(300),
             rejoin_interval: Duration::from_secs(60),
-            encryption_key: None,
+            encryption: None,
         }
     }
 }
@@ -62,9 +84,6 @@ pub enum GossipError {
     /// Labels have at most 253 bytes.
     #[error("the cluster label is longer than 253 bytes")]
     Label,
-    /// AES knows three key lengths.
-    #[error("the gossip encryption key has {0} bytes, it must have 16, 24 or 32")]
-    Key(usize),
     /// The record does not fit its bounds.
     #[error(transparent)]
     Instance(#[from] skald_ring::InstanceError),

@@ -4,6 +4,7 @@
 //!   process: snapshots, a subscription, updates. Over a network, or in process for the all-in-one.
 //! - [`Lifecycler`]: one instance's life in one ring: registers, beats, leaves.
 //! - [`RingStatus`], [`MemberlistStatus`]: what the `/ring` and `/memberlist` pages show.
+//! - [`Encryption`]: shared keys that can change while gossip runs.
 //! - [`register_metrics`]: the rings in `/metrics`.
 //! - [`address_toward`]: which of this machine's addresses members reach.
 //!
@@ -27,10 +28,10 @@ mod token_store;
 #[cfg(test)]
 mod tests;
 
-pub use config::{GossipConfig, GossipError};
+pub use config::{ClearText, Encryption, GossipConfig, GossipError};
 pub use gossip::{Gossip, MillisClock};
 pub use lifecycler::{Lifecycler, LifecyclerConfig, LifecyclerError};
 pub use metrics::register_metrics;
-pub use network::Node;
+pub use network::{GossipKeys, Node};
 pub use resolve::address_toward;
 pub use status::{MemberlistStatus, RingMemberStatus, RingStatus, forget_request, status_html, status_json};

@@ -34,3 +34,9 @@ pub(crate) async fn until(gossip: &Gossip, what: &str, holds: impl Fn(&Rings) ->
     let reached = tokio::time::timeout(PATIENCE, waiting).await;
     assert!(matches!(reached, Ok(Ok(_))), "waited in vain until {what}");
 }
+
+/// A key of 24 bytes for each of `letters`.
+pub(crate) fn keys(letters: &str) -> crate::GossipKeys {
+    let file: String = letters.chars().map(|letter| format!("{}\n", letter.to_string().repeat(32))).collect();
+    crate::GossipKeys::parse(file.as_bytes()).unwrap()
+}

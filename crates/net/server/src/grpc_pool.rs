@@ -2,8 +2,11 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tonic::transport::{Channel, Endpoint};
+
+use crate::dialer::Connector;
 
 /// A peer that does not accept a connection within this time counts as down for this call.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -31,6 +34,7 @@ const PEERS_MAX: usize = 4096;
 #[derive(Clone, Default)]
 pub struct GrpcPool {
     channels: Arc<Mutex<HashMap<String, Channel>>>,
+    tls: Option<Connector>,
 }
 
 /// An address that cannot be one.
@@ -42,9 +46,13 @@ pub struct BadAddress {
 }
 
 impl GrpcPool {
-    /// An empty pool.
+    /// An empty pool of connections without TLS.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    pub(crate) fn with_tls(tls: Connector) -> Self {
+        Self { tls: Some(tls), ..Self::default() }
     }
 
     /// The connection to `addr`. Returns at once; connecting happens with the first call and again
@@ -59,15 +67,22 @@ impl GrpcPool {
         }
         let endpoint = Endpoint::from_shared(format!("http://{addr}"));
         let endpoint = endpoint.map_err(|_| BadAddress { addr: addr.to_owned() })?;
-        let channel = endpoint
+        let endpoint = endpoint
             .connect_timeout(CONNECT_TIMEOUT)
             .tcp_nodelay(true)
             .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
             .keep_alive_timeout(KEEPALIVE_TIMEOUT)
             .keep_alive_while_idle(true)
             .initial_stream_window_size(STREAM_BYTES)
-            .initial_connection_window_size(CONNECTION_BYTES)
-            .connect_lazy();
+            .initial_connection_window_size(CONNECTION_BYTES);
+        let channel = match self.tls.clone() {
+            // The scheme stays `http`: with `https` tonic would add a TLS of its own, which follows no files.
+            Some(tls) => endpoint.connect_with_connector_lazy(tower::service_fn(move |url| {
+                let tls = tls.clone();
+                async move { tls.connect(&url).await.map(TokioIo::new) }
+            })),
+            None => endpoint.connect_lazy(),
+        };
         if channels.len() >= PEERS_MAX {
             channels.clear();
         }

@@ -7,7 +7,8 @@
 //! - [`ApiError`]: the one mapping from errors to HTTP answers.
 //! - [`Tenant`]: whose request it is.
 //! - [`Metrics`], [`logging`], [`Clock`]: what a service is handed.
-//! - [`GrpcPool`]: connections to other services.
+//! - [`GrpcPool`], [`Dialer`]: connections to other services.
+//! - [`Tls`]: the certificates of the ports and of those connections.
 //! - [`status_page()`]: the look of the pages for people.
 //! - [`Workers`]: threads for the work of queries, apart from those that answer.
 //! - [`Overrides`]: per-tenant limits, reloaded while running.
@@ -21,10 +22,12 @@ mod admin;
 mod arrival;
 mod build;
 mod clock;
+mod dialer;
 mod encoding_flags;
 mod error;
 mod framing;
 mod grpc_pool;
+mod handshake;
 mod head;
 mod inbound;
 mod instrument;
@@ -43,10 +46,14 @@ mod tail;
 mod tenant;
 #[cfg(test)]
 mod tests;
+mod tls;
+#[cfg(test)]
+mod tls_tests;
 mod workers;
 
 pub use address::Addresses;
 pub use clock::{Clock, system_clock};
+pub use dialer::{Dialer, Duplex};
 pub use encoding_flags::wants_categorized_labels;
 pub use error::ApiError;
 pub use grpc_pool::{BadAddress, GrpcPool};
@@ -61,4 +68,5 @@ pub use server::{FORM_BYTES_MAX, Mount, Server, ServerError, ServerParts, gzip};
 pub use status_page::{escaped, root_of, status_page, wants_page};
 pub use tail::TailEnd;
 pub use tenant::{NO_AUTH_TENANT, ORG_ID, Tenant};
+pub use tls::Tls;
 pub use workers::{GivenUp, Turn, Workers};

@@ -1,4 +1,4 @@
-//! One port: accept, speak HTTP/1.1 or HTTP/2 without TLS, stop gracefully.
+//! One port: accept, speak HTTP/1.1 or HTTP/2 with or without TLS, stop gracefully.
 //!
 //! The routes behind a port can be replaced while it is open ([`Switch`]), so that a process answers
 //! `/ready` while its services are still starting.
@@ -15,12 +15,16 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto,
 };
-use tokio::net::TcpListener;
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::TcpListener,
+};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tower::ServiceExt;
 
 use crate::{
     grpc_pool::{KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT},
+    handshake::{Admitted, Handshakes},
     inbound::{Inbound, Refusal},
     linger::Lingering,
 };
@@ -73,8 +77,8 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    /// Opens `addr` and answers with what `switch` holds.
-    pub(crate) async fn open(addr: SocketAddr, switch: Switch) -> io::Result<Self> {
+    /// Opens `addr` and answers with what `switch` holds, after a handshake if there is `tls`.
+    pub(crate) async fn open(addr: SocketAddr, switch: Switch, tls: Option<Arc<Handshakes>>) -> io::Result<Self> {
         let listener = TcpListener::bind(addr).await?;
         let port = Self {
             addr: listener.local_addr()?,
@@ -82,7 +86,7 @@ impl Port {
             kill: CancellationToken::new(),
             tasks: TaskTracker::new(),
         };
-        port.tasks.spawn(accept(listener, switch, port.stop.clone(), port.kill.clone(), port.tasks.clone()));
+        port.tasks.spawn(accept(listener, switch, tls, port.stop.clone(), port.kill.clone(), port.tasks.clone()));
         Ok(port)
     }
 
@@ -103,6 +107,7 @@ impl Port {
 async fn accept(
     listener: TcpListener,
     switch: Switch,
+    tls: Option<Arc<Handshakes>>,
     stop: CancellationToken,
     kill: CancellationToken,
     tasks: TaskTracker,
@@ -118,7 +123,11 @@ async fn accept(
                 // Only a connection that is already gone refuses the option.
                 let _ = stream.set_nodelay(true);
                 let stream = Lingering::new(stream, tasks.clone());
-                tasks.spawn(connection(stream, peer, switch.clone(), stop.clone(), kill.clone()));
+                let (switch, stop, kill) = (switch.clone(), stop.clone(), kill.clone());
+                match tls.clone() {
+                    Some(tls) => tasks.spawn(tls_connection(tls, stream, peer, switch, stop, kill)),
+                    None => tasks.spawn(connection(stream, peer, switch, stop, kill)),
+                };
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
@@ -128,8 +137,24 @@ async fn accept(
     }
 }
 
-async fn connection(
+async fn tls_connection(
+    tls: Arc<Handshakes>,
     stream: Lingering,
+    peer: SocketAddr,
+    switch: Switch,
+    stop: CancellationToken,
+    kill: CancellationToken,
+) {
+    // A connection that is still in its handshake has no request that a stop must wait for.
+    match stop.run_until_cancelled(tls.admit(stream, peer)).await.flatten() {
+        Some(Admitted::Tls(stream)) => connection(stream, peer, switch, stop, kill).await,
+        Some(Admitted::Clear(stream)) => connection(stream, peer, switch, stop, kill).await,
+        None => {}
+    }
+}
+
+async fn connection(
+    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     peer: SocketAddr,
     switch: Switch,
     stop: CancellationToken,
@@ -194,7 +219,7 @@ mod tests {
     /// What a querier was given to do is given to another one when this connection ends.
     #[tokio::test(start_paused = true)]
     async fn a_peer_that_falls_silent_is_dropped() {
-        let port = Port::open("127.0.0.1:0".parse().unwrap(), Switch::new(Router::new())).await.unwrap();
+        let port = Port::open("127.0.0.1:0".parse().unwrap(), Switch::new(Router::new()), None).await.unwrap();
         let mut peer = TcpStream::connect(port.addr).await.unwrap();
         let begin = Instant::now();
         // It opens HTTP/2 with empty settings, and answers no ping.

@@ -15,10 +15,11 @@ use tonic_health::{ServingStatus, server::HealthReporter};
 use tower_http::{catch_panic::CatchPanicLayer, compression::CompressionLayer};
 
 use crate::{
-    ApiError, Lifecycle, Metrics, ServiceHandle, ServiceState,
+    ApiError, Lifecycle, Metrics, ServiceHandle, ServiceState, Tls,
     address::Addresses,
     admin::{self, Admin},
     arrival,
+    handshake::Handshakes,
     instrument::{self, Instrument},
     logging::LogHandle,
     request_id,
@@ -60,6 +61,9 @@ pub enum ServerError {
     /// The configured address is none.
     #[error("{0}")]
     Address(String),
+    /// A certificate or a key cannot be used.
+    #[error(transparent)]
+    Tls(#[from] skald_tls::TlsError),
     /// A port is taken or not allowed.
     #[error("cannot listen on {addr}: {error}{}", advice(error))]
     Bind {
@@ -84,6 +88,7 @@ fn advice(error: &io::Error) -> &'static str {
 pub struct Server {
     parts: Arc<ServerParts>,
     addresses: Addresses,
+    tls: Tls,
     http: Port,
     http_routes: Switch,
     grpc: Port,
@@ -105,7 +110,8 @@ impl Server {
         service.set(ServiceState::Starting);
         let server = &parts.config.server;
         let (addresses, warnings) = Addresses::listening(&parts.config).map_err(ServerError::Address)?;
-        for warning in warnings {
+        let tls = Tls::load(&parts.config, &parts.metrics).await?;
+        for warning in warnings.into_iter().chain(tls.warnings()) {
             tracing::warn!(%warning, "configuration");
         }
         let (health, _) = tonic_health::server::health_reporter();
@@ -114,15 +120,22 @@ impl Server {
         let grpc_routes = Switch::new(
             Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() }),
         );
-        let http = open(SocketAddr::new(addresses.http, server.http_listen_port), &http_routes).await?;
-        let grpc = open(SocketAddr::new(addresses.grpc, server.grpc_listen_port), &grpc_routes).await?;
+        let http =
+            open(SocketAddr::new(addresses.http, server.http_listen_port), &http_routes, tls.http_handshakes()).await?;
+        let grpc =
+            open(SocketAddr::new(addresses.grpc, server.grpc_listen_port), &grpc_routes, tls.grpc_handshakes()).await?;
         tracing::info!(http = %http.addr, grpc = %grpc.addr, "listening");
-        Ok(Self { parts, addresses, http, http_routes, grpc, grpc_routes, health, service })
+        Ok(Self { parts, addresses, tls, http, http_routes, grpc, grpc_routes, health, service })
     }
 
     /// The addresses that the ports listen on, and the one for gossip.
     pub fn addresses(&self) -> Addresses {
         self.addresses
+    }
+
+    /// The TLS of the ports, and of calls to other processes.
+    pub fn tls(&self) -> &Tls {
+        &self.tls
     }
 
     /// Where the HTTP port is; with port 0 configured, the one the system chose.
@@ -170,8 +183,8 @@ pub fn gzip() -> CompressionLayer {
     CompressionLayer::new()
 }
 
-async fn open(addr: SocketAddr, routes: &Switch) -> Result<Port, ServerError> {
-    Port::open(addr, routes.clone()).await.map_err(|error| ServerError::Bind { addr, error })
+async fn open(addr: SocketAddr, routes: &Switch, tls: Option<Arc<Handshakes>>) -> Result<Port, ServerError> {
+    Port::open(addr, routes.clone(), tls).await.map_err(|error| ServerError::Bind { addr, error })
 }
 
 /// The whole HTTP side: status pages, services, and what surrounds them.

@@ -20,10 +20,10 @@ use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
 use crate::{GrpcPool, Lifecycle, Metrics, Mount, Server, ServerParts, ServiceState, Tenant, logging::LogHandle};
 
-struct Fixture {
-    server: Server,
+pub(crate) struct Fixture {
+    pub(crate) server: Server,
     lifecycle: Lifecycle,
-    metrics: Metrics,
+    pub(crate) metrics: Metrics,
     log: LogHandle,
     client: Client<HttpConnector, Full<Bytes>>,
 }
@@ -52,7 +52,7 @@ impl Fixture {
         Self { server: Server::bind(parts).await.unwrap(), lifecycle, metrics, log, client }
     }
 
-    async fn mounted(change: impl FnOnce(&mut Config), http: Router) -> Self {
+    pub(crate) async fn mounted(change: impl FnOnce(&mut Config), http: Router) -> Self {
         let mut fixture = Self::new(change).await;
         fixture.server.mount(Mount { http, links: vec![("/ring", "the ring")], ..Mount::default() }).await;
         fixture

@@ -36,6 +36,8 @@ pub struct QueryFrontendParts<'a> {
     pub log_queries_longer_than: Duration,
     /// `frontend.tail_proxy_url`: the queriers that serve live tails; empty: tails are refused.
     pub tail_proxy_url: String,
+    /// The way to them.
+    pub dialer: skald_server::Dialer,
     /// The memory budget of the process, from which answers take theirs.
     pub memory: Memory,
     /// The wall clock.
@@ -80,7 +82,10 @@ impl QueryFrontend {
             log_queries_longer_than: parts.log_queries_longer_than,
             running: Arc::default(),
         };
-        Arc::new(Self { shared: Arc::new(shared), tails: Arc::new(TailProxy::new(&parts.tail_proxy_url)) })
+        Arc::new(Self {
+            shared: Arc::new(shared),
+            tails: Arc::new(TailProxy::new(&parts.tail_proxy_url, parts.dialer)),
+        })
     }
 
     /// The read API without live tail.

@@ -20,10 +20,11 @@ use axum::{
     routing::get,
 };
 use futures::StreamExt;
-use skald_server::{ApiError, REQUEST_ID, TRACEPARENT, TailEnd, Tenant, current_request_id, current_traceparent};
-use tokio::net::TcpStream;
+use skald_server::{
+    ApiError, Dialer, Duplex, REQUEST_ID, TRACEPARENT, TailEnd, Tenant, current_request_id, current_traceparent,
+};
 use tokio_tungstenite::{
-    MaybeTlsStream, WebSocketStream,
+    WebSocketStream,
     tungstenite::{self, client::IntoClientRequest, protocol::WebSocketConfig},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -54,21 +55,22 @@ const CONNECTION_HEADERS: [HeaderName; 12] = [
     HeaderName::from_static("keep-alive"),
 ];
 
-type Querier = WebSocketStream<MaybeTlsStream<TcpStream>>;
+type Querier = WebSocketStream<Box<dyn Duplex>>;
 
 /// What all tails share.
 pub(crate) struct TailProxy {
-    /// `ws://host:port/prefix`; `None`: nothing is configured.
+    /// `ws://host:port/prefix`, or `wss://`; `None`: nothing is configured.
     queriers: Option<String>,
+    dialer: Dialer,
     shutdown: CancellationToken,
     tails: TaskTracker,
 }
 
 impl TailProxy {
     /// `url` as in `frontend.tail_proxy_url`.
-    pub(crate) fn new(url: &str) -> Self {
-        let queriers = url.strip_prefix("http://").map(|rest| format!("ws://{}", rest.trim_end_matches('/')));
-        Self { queriers, shutdown: CancellationToken::new(), tails: TaskTracker::new() }
+    pub(crate) fn new(url: &str, dialer: Dialer) -> Self {
+        let queriers = url.strip_prefix("http").map(|rest| format!("ws{}", rest.trim_end_matches('/')));
+        Self { queriers, dialer, shutdown: CancellationToken::new(), tails: TaskTracker::new() }
     }
 
     /// Ends all tails and those to come.
@@ -106,7 +108,7 @@ async fn tail(
         return ApiError::query(StatusCode::SERVICE_UNAVAILABLE, "server is shutting down").into_response();
     }
     let path = uri.path_and_query().map_or("", |p| p.as_str());
-    let querier = match dial(&format!("{queriers}{path}"), &headers).await {
+    let querier = match dial(&proxy.dialer, &format!("{queriers}{path}"), &headers).await {
         Ok(querier) => querier,
         Err(refusal) => return refusal,
     };
@@ -118,7 +120,7 @@ async fn tail(
 }
 
 /// Opens a tail at a querier; the answer for the client when that cannot be done.
-async fn dial(url: &str, headers: &HeaderMap) -> Result<Querier, Response> {
+async fn dial(dialer: &Dialer, url: &str, headers: &HeaderMap) -> Result<Querier, Response> {
     let unreachable = |error: &dyn std::fmt::Display| {
         tracing::warn!(url, %error, "cannot open a live tail at a querier, see frontend.tail_proxy_url");
         let text = format!("cannot reach a querier for the live tail: {error}");
@@ -135,7 +137,10 @@ async fn dial(url: &str, headers: &HeaderMap) -> Result<Querier, Response> {
     }
     let bounds =
         WebSocketConfig::default().max_message_size(Some(MESSAGE_BYTES_MAX)).max_frame_size(Some(MESSAGE_BYTES_MAX));
-    let dialled = tokio_tungstenite::connect_async_with_config(request, Some(bounds), true);
+    let dialled = async {
+        let stream = dialer.connect(request.uri()).await?;
+        tokio_tungstenite::client_async_with_config(request, stream, Some(bounds)).await
+    };
     match tokio::time::timeout(DIAL_TIMEOUT, dialled).await {
         Ok(Ok((querier, _))) => Ok(querier),
         // What the querier refuses, it refuses for the client.

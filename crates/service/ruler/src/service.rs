@@ -38,6 +38,8 @@ pub struct RulerParts<'r> {
     pub config: RulerConfig,
     /// The URL of the query frontends, such as `http://query-frontend:3100`.
     pub frontend_url: String,
+    /// The way to them, and to other rulers.
+    pub dialer: skald_server::Dialer,
     /// How often changed rules are looked for, and alerts that go on firing are sent again. Alertmanagers believe an
     /// alert four times as long, which must outlast the time until the groups of a dead ruler have another.
     pub renewal: Duration,
@@ -87,6 +89,8 @@ pub(crate) struct Shared {
     pub(crate) frontend: Frontend,
     /// To the other rulers.
     pub(crate) client: reqwest::Client,
+    /// The scheme of their URLs.
+    pub(crate) scheme: &'static str,
     /// One permit for each query under way.
     pub(crate) queries: Semaphore,
     pub(crate) links: Links,
@@ -123,7 +127,7 @@ impl Ruler {
         let remote = RemoteWriter::start(parts.wal_dir.clone(), targets, metrics.clone())
             .await
             .map_err(|error| RulerError::Wal { path: parts.wal_dir.display().to_string(), error })?;
-        let client = reqwest::Client::builder().build()?;
+        let client = parts.dialer.http_client().build()?;
         let shared = Arc::new(Shared {
             id: parts.id,
             renewal: parts.renewal,
@@ -134,6 +138,7 @@ impl Ruler {
             states: States { store: parts.store },
             frontend: Frontend::new(client.clone(), &parts.frontend_url),
             client,
+            scheme: parts.dialer.scheme(),
             queries: Semaphore::new(QUERIES_MAX),
             links: Links::new(&config.external_url, &config.datasource_uid),
             notifier: Notifier::new(config.alertmanager.clone(), parts.limits.clone(), metrics.clone()),

@@ -118,6 +118,7 @@ async fn ruler(
         id: "r".to_owned(),
         config,
         frontend_url: url.to_owned(),
+        dialer: skald_server::Dialer::default(),
         renewal: Duration::from_secs(1),
         wal_dir: folder.path().to_owned(),
         path_prefix: String::new(),

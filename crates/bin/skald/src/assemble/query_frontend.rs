@@ -32,6 +32,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             align_queries_with_step: config.query_range.align_queries_with_step,
             log_queries_longer_than: config.frontend.log_queries_longer_than.0,
             tail_proxy_url: config.frontend.tail_proxy_url.clone(),
+            dialer: shared.dialer.clone(),
             memory: shared.memory.clone(),
             clock: Arc::clone(&shared.clock),
             registry,

@@ -20,6 +20,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         id: shared.identity.id.clone(),
         config: shared.config.ruler.clone(),
         frontend_url: frontend_url(&shared),
+        dialer: shared.dialer.clone(),
         renewal: shared.ring.heartbeat_timeout.min(RENEWAL_MAX),
         wal_dir: shared.config.common.path_prefix.join("ruler-wal"),
         path_prefix: shared.config.server.http_path_prefix.clone(),
@@ -46,7 +47,8 @@ fn frontend_url(shared: &Shared) -> String {
         "" => &shared.identity.http,
         address => address,
     };
-    let url = if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
+    let url =
+        if address.contains("://") { address.to_owned() } else { format!("{}://{address}", shared.dialer.scheme()) };
     let has_path = url.split_once("://").is_some_and(|(_, rest)| rest.trim_end_matches('/').contains('/'));
     if has_path { url } else { format!("{}{prefix}", url.trim_end_matches('/')) }
 }

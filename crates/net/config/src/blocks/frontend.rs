@@ -10,7 +10,7 @@ pub struct FrontendConfig {
     /// Default `0s`: none. Queries that take longer are logged as slow.
     pub log_queries_longer_than: Period,
     /// Default empty: live tail is refused by frontends without a querier in their process.
-    /// `http://host:port` of the queriers (a name for all of them, or one), to which frontends pass
+    /// `http://host:port` or `https://host:port` of the queriers (a name for all of them, or one), to which frontends pass
     /// live tails on; a path there, such as the queriers' `server.http_path_prefix`, goes first.
     pub tail_proxy_url: String,
 }

@@ -1,5 +1,7 @@
 //! `memberlist`: gossip between the processes of a cluster.
 
+use std::path::PathBuf;
+
 use serde::{Deserialize, Serialize};
 
 /// Gossip. It is on as soon as `join_members` names anybody; a single process needs none.
@@ -17,10 +19,19 @@ pub struct MemberlistConfig {
     /// Default empty. Only members with the same label talk to one another: set it where two clusters
     /// share a network.
     pub cluster_label: String,
+    /// Default empty: gossip is clear text. A file of AES keys, one a line, as `openssl rand -base64 32` prints them. The
+    /// first encrypts, all decrypt, and clear text is dropped. Read again when it changes.
+    pub keys_file: PathBuf,
 }
 
 impl Default for MemberlistConfig {
     fn default() -> Self {
-        Self { bind_addr: Vec::new(), bind_port: 7946, join_members: Vec::new(), cluster_label: String::new() }
+        Self {
+            bind_addr: Vec::new(),
+            bind_port: 7946,
+            join_members: Vec::new(),
+            cluster_label: String::new(),
+            keys_file: PathBuf::new(),
+        }
     }
 }

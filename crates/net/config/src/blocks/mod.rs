@@ -13,6 +13,7 @@ mod runtime;
 mod server;
 mod storage;
 mod target;
+mod tls;
 
 use serde::{Deserialize, Serialize};
 use skald_limits::Limits;
@@ -35,6 +36,7 @@ pub use storage::{
     S3EncryptionType, S3HttpConfig, StorageConfig,
 };
 pub use target::{Role, Target};
+pub use tls::{ClientAuthType, ClusterTlsConfig, PortTlsConfig, TlsTransition};
 
 /// The whole file. [`Default`] is what an empty file means.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -51,6 +53,8 @@ pub struct Config {
     pub common: CommonConfig,
     /// Gossip between the processes of a cluster.
     pub memberlist: MemberlistConfig,
+    /// TLS between the processes of a cluster, see [Security](security.md).
+    pub cluster_tls: ClusterTlsConfig,
     /// Pushes.
     pub distributor: DistributorConfig,
     /// The write-ahead log, the memtable and its flushes.
@@ -83,6 +87,7 @@ impl Default for Config {
             server: ServerConfig::default(),
             common: CommonConfig::default(),
             memberlist: MemberlistConfig::default(),
+            cluster_tls: ClusterTlsConfig::default(),
             distributor: DistributorConfig::default(),
             ingester: IngesterConfig::default(),
             querier: QuerierConfig::default(),

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use skald_limits::Period;
 
+use super::{PortTlsConfig, TlsTransition};
+
 /// The least severe message that is logged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -72,6 +74,15 @@ pub struct ServerConfig {
     pub grpc_listen_address: String,
     /// Default `9095`. Calls between services. `0`: any free port.
     pub grpc_listen_port: u16,
+    /// TLS of the HTTP port.
+    pub http_tls_config: PortTlsConfig,
+    /// TLS of the gRPC port, in place of that of `cluster_tls`.
+    pub grpc_tls_config: PortTlsConfig,
+    /// Default empty: `VersionTLS12`, below which nothing is spoken. `VersionTLS13` refuses TLS 1.2, too.
+    pub tls_min_version: String,
+    /// Default `none`. For closing a running cluster in three rollouts: with `accept`, ports and gossip take clear text
+    /// beside TLS, and this process still sends clear text; with `send` it sends encrypted.
+    pub tls_transition: TlsTransition,
     /// Default empty. A path such as `/logs` put before every HTTP route.
     pub http_path_prefix: String,
     /// Default `30s`. How long requests in flight may take once the process is asked to stop.
@@ -89,6 +100,10 @@ impl Default for ServerConfig {
             http_listen_port: 3100,
             grpc_listen_address: String::new(),
             grpc_listen_port: 9095,
+            http_tls_config: PortTlsConfig::default(),
+            grpc_tls_config: PortTlsConfig::default(),
+            tls_min_version: String::new(),
+            tls_transition: TlsTransition::None,
             http_path_prefix: String::new(),
             graceful_shutdown_timeout: Period::secs(30),
             log_level: LogLevel::Info,

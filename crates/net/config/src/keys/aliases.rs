@@ -52,7 +52,7 @@ const ALIASES: [(&str, &str); 45] = [
 
 /// Loki's names of settings that have another name here: `(Loki's path, ours)`, each with the keys below it.
 pub fn other_names() -> impl Iterator<Item = (&'static str, &'static str)> {
-    ALIASES.into_iter()
+    ALIASES.into_iter().chain(super::client_tls::ALIASES.iter().copied())
 }
 
 /// `path` with Loki's prefixes replaced by ours until none is left; whether any was.
@@ -61,7 +61,7 @@ pub(crate) fn resolve(path: &[String]) -> (Vec<String>, bool) {
     let mut renamed = false;
     // Aliases may chain once (`common.storage` and then `storage_config.aws`), never in a circle,
     // which a test checks.
-    while let Some(next) = ALIASES.iter().find_map(|(from, to)| {
+    while let Some(next) = other_names().find_map(|(from, to)| {
         let rest = joined.strip_prefix(from)?;
         (rest.is_empty() || rest.starts_with('.')).then(|| format!("{to}{rest}"))
     }) {
@@ -74,12 +74,12 @@ pub(crate) fn resolve(path: &[String]) -> (Vec<String>, bool) {
 /// Whether some alias lies below `path`, so that a block of this name is worth walking into.
 pub(crate) fn leads_on(path: &[String]) -> bool {
     let prefix = format!("{}.", path.join("."));
-    ALIASES.iter().any(|(from, _)| from.starts_with(&prefix))
+    other_names().any(|(from, _)| from.starts_with(&prefix))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{ALIASES, resolve};
+    use super::{other_names, resolve};
     use crate::{
         Config,
         keys::{foreign, schema},
@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn every_alias_ends_at_a_known_key() {
         let schema = schema::of(&Config::default());
-        for (from, _) in ALIASES {
+        for (from, _) in other_names() {
             let path: Vec<String> = from.split('.').map(str::to_owned).collect();
             let (ours, renamed) = resolve(&path);
             let known = schema::node(&schema, &ours).is_some()

@@ -24,6 +24,8 @@ pub(crate) struct Situation {
     pub(crate) is_alone: bool,
     /// The file keeps a ring in memory, so that it is for one process, whatever stands in the blocks of other rings.
     pub(crate) has_own_ring: bool,
+    /// Gossip is encrypted.
+    pub(crate) has_gossip_keys: bool,
     /// The process plays every role.
     pub(crate) is_complete: bool,
 }
@@ -67,6 +69,7 @@ impl When {
     fn holds(self, situation: Situation) -> bool {
         match self {
             Self::Always => true,
+            Self::ClearGossip => !situation.has_gossip_keys,
             Self::NoStore => !situation.has_store,
             Self::Alone => situation.is_alone && !situation.has_own_ring,
             Self::Incomplete => situation.is_alone && !situation.is_complete,
@@ -76,7 +79,7 @@ impl When {
     /// What is to be added to the text of an error.
     const fn remark(self) -> &'static str {
         match self {
-            Self::Always | Self::NoStore => "",
+            Self::Always | Self::NoStore | Self::ClearGossip => "",
             Self::Alone => {
                 ", which names nobody, so that each process would be a cluster of its own; \
                  a single process has the store 'inmemory'"

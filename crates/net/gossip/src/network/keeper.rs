@@ -1,6 +1,6 @@
-//! What goes on in the background: joining, news over TCP where packets get lost, and the end of old tombstones.
+//! What goes on in the background: joining, news over TCP where packets get lost, new keys, and the end of old tombstones.
 
-use super::{Delegate, NodeName, Peers, Transport, tell};
+use super::{Delegate, NodeName, Peers, Sockets, tell};
 use crate::{GossipConfig, gossip::Shared, resolve};
 use bytes::Bytes;
 use memberlist::{Memberlist, proto::MaybeResolvedAddress};
@@ -20,7 +20,7 @@ const NEWS_BYTES_MAX: usize = 64 << 10;
 /// Works until it is stopped. Cancelling it between two steps leaves nothing half done.
 pub(super) struct Keeper {
     pub(super) name: NodeName,
-    pub(super) list: Memberlist<Transport, Delegate>,
+    pub(super) list: Memberlist<Sockets, Delegate>,
     pub(super) config: GossipConfig,
     pub(super) shared: Arc<Shared>,
     pub(super) peers: Arc<Peers>,
@@ -34,6 +34,7 @@ impl Keeper {
             () = stop.cancelled() => {}
             () = self.keep_joined() => {}
             () = self.keep_told() => {}
+            () = self.keep_keys() => {}
             () = self.keep_pruned() => {}
         }
     }
@@ -118,6 +119,16 @@ impl Keeper {
                 );
             }
         }
+    }
+
+    async fn keep_keys(&self) {
+        if let (Some(encryption), Some(ring)) = (&self.config.encryption, self.list.keyring()) {
+            let mut keys = encryption.keys.clone();
+            while keys.changed().await.is_ok() {
+                keys.borrow_and_update().install(ring);
+            }
+        }
+        std::future::pending().await
     }
 
     async fn keep_pruned(&self) {

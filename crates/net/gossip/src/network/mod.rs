@@ -1,6 +1,7 @@
 //! The memberlist side: packets to peers, whole states on joining and now and then, and good-bye.
 //!
 //! - `keeper`: joins, and tells the news over TCP where packets get lost. `exchange`: what memberlist asks and tells us.
+//! - `keys` and `transport`: encryption.
 //!
 //! Everything that memberlist is particular about is kept in this folder. A process takes a new name at
 //! every start (a known name at a new address is refused by peers for good); an advertise address is
@@ -10,19 +11,23 @@
 
 mod exchange;
 mod keeper;
+mod keys;
+mod transport;
 
+pub use self::keys::GossipKeys;
 use self::{
     exchange::{Answers, Counter, Exchange, Peers},
     keeper::Keeper,
+    transport::Sockets,
 };
-use crate::{GossipConfig, GossipError, gossip::Shared, resolve};
+use crate::{ClearText, GossipConfig, GossipError, gossip::Shared, resolve};
 use bytes::Bytes;
 use memberlist::{
     Memberlist, Options,
     delegate::{CompositeDelegate, VoidDelegate},
     net::NetTransportOptions,
-    proto::{ChecksumAlgorithm, CompressAlgorithm, EncryptionAlgorithm, Label, NodeState, SecretKey},
-    tokio::{TokioNetTransport, TokioSocketAddrResolver, TokioTcp},
+    proto::{ChecksumAlgorithm, CompressAlgorithm, EncryptionAlgorithm, Label, NodeState},
+    tokio::{TokioSocketAddrResolver, TokioTcp},
 };
 use rand::seq::IteratorRandom;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
@@ -39,7 +44,6 @@ const FAREWELL_PEERS: usize = 5;
 const TELL_TIMEOUT: Duration = Duration::from_secs(1);
 
 type NodeName = Arc<str>;
-type Transport = TokioNetTransport<NodeName, TokioSocketAddrResolver, TokioTcp>;
 type Void = VoidDelegate<NodeName, SocketAddr>;
 type Delegate = CompositeDelegate<NodeName, SocketAddr, Void, Void, Counter, Void, Exchange, Answers>;
 
@@ -57,7 +61,7 @@ pub struct Node {
 /// The running network.
 pub(crate) struct Network {
     name: NodeName,
-    list: Memberlist<Transport, Delegate>,
+    list: Memberlist<Sockets, Delegate>,
     shared: Arc<Shared>,
     peers: Arc<Peers>,
     stop: CancellationToken,
@@ -76,7 +80,8 @@ impl Network {
             None if bind.port() == 0 => None,
             None => Some(SocketAddr::new(resolve::advertise_ip(bind.ip(), &config.join_members).await, bind.port())),
         };
-        let transport = transport.maybe_advertise_address(advertise);
+        let sends_clear_text = config.encryption.as_ref().is_some_and(|it| it.clear_text == ClearText::Sent);
+        let transport = (transport.maybe_advertise_address(advertise), sends_clear_text);
         let peers = Arc::new(Peers::default());
         let delegate = CompositeDelegate::new()
             .with_event_delegate(Counter(peers.clone()))
@@ -147,7 +152,7 @@ impl Drop for Network {
 }
 
 /// Sends a message over TCP to at most `peers_max` of the others; how many took it.
-async fn tell(list: &Memberlist<Transport, Delegate>, own: &NodeName, message: Bytes, peers_max: usize) -> usize {
+async fn tell(list: &Memberlist<Sockets, Delegate>, own: &NodeName, message: Bytes, peers_max: usize) -> usize {
     let others = list.online_members().await.into_iter().filter(|peer| peer.id() != own);
     let sends = others.sample(&mut rand::rng(), peers_max).into_iter().map(|peer| {
         let message = message.clone();
@@ -172,12 +177,13 @@ fn options(config: &GossipConfig) -> Result<Options, GossipError> {
         .with_push_pull_interval(config.pull_push_interval)
         .with_checksum_algo(ChecksumAlgorithm::Crc32)
         .with_compress_algo(CompressAlgorithm::Snappy);
-    if let Some(key) = &config.encryption_key {
-        let key = SecretKey::try_from(key.as_slice()).map_err(|_| GossipError::Key(key.len()))?;
+    if let Some(encryption) = &config.encryption {
+        let keys = encryption.keys.borrow().clone();
         options = options
-            .with_primary_key(key)
+            .with_primary_key(keys.first)
+            .with_secret_keys(keys.others.into_iter().collect())
             .with_encryption_algo(EncryptionAlgorithm::default())
-            .with_gossip_verify_incoming(true)
+            .with_gossip_verify_incoming(encryption.clear_text == ClearText::Dropped)
             .with_gossip_verify_outgoing(true);
     }
     Ok(options)

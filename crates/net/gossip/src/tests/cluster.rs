@@ -1,11 +1,14 @@
 //! memberlist between nodes of this process.
 
-use super::{PATIENCE, system_clock, until};
-use crate::{Gossip, GossipConfig, GossipError, Lifecycler, LifecyclerConfig, MemberlistStatus};
+use super::{PATIENCE, keys, system_clock, until};
+use crate::{ClearText, Encryption, Gossip, GossipConfig, GossipError, Lifecycler, LifecyclerConfig, MemberlistStatus};
 use skald_model::Writer;
 use skald_ring::{Instance, Rings, State};
 use std::{net::SocketAddr, time::Duration};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::{
+    net::{TcpListener, TcpStream},
+    sync::watch,
+};
 
 async fn node(host: u8, join: &[&Gossip], change: impl FnOnce(&mut GossipConfig)) -> Gossip {
     let mut config = GossipConfig {
@@ -133,29 +136,77 @@ async fn ipv6_members_meet() {
     b.leave().await;
 }
 
+fn encryption(letters: &str, clear_text: ClearText) -> Option<Encryption> {
+    Some(Encryption { keys: watch::channel(keys(letters)).1, clear_text })
+}
+
+fn strict(letters: &str) -> Option<Encryption> {
+    encryption(letters, ClearText::Dropped)
+}
+
+/// Waits until each has heard news of the other.
+async fn converse(a: &Gossip, b: &Gossip, topic: &str) {
+    for (teller, hearer, id) in [(a, b, format!("{topic}-a")), (b, a, format!("{topic}-b"))] {
+        teller.update("r", Instance::new("r", &id, "")).unwrap();
+        until(hearer, "the news arrived", |rings| state_of(rings, &id).is_some()).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn neighbouring_steps_towards_encryption_understand_each_other() {
+    let steps = [None, encryption("A", ClearText::Sent), encryption("A", ClearText::Taken), strict("A")];
+    for pair in steps.windows(2) {
+        let a = node(71, &[], |config| config.encryption = pair[0].clone()).await;
+        let b = node(72, &[&a], |config| config.encryption = pair[1].clone()).await;
+        converse(&a, &b, "step").await;
+        a.leave().await;
+        b.leave().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_change_while_gossip_runs() {
+    let live =
+        |sender: &watch::Sender<_>| Some(Encryption { keys: sender.subscribe(), clear_text: ClearText::Dropped });
+    let (of_a, of_b) = (watch::Sender::new(keys("A")), watch::Sender::new(keys("A")));
+    let a = node(81, &[], |config| config.encryption = live(&of_a)).await;
+    let b = node(82, &[&a], |config| config.encryption = live(&of_b)).await;
+    for letters in ["AB", "BA", "B"] {
+        for (number, sender) in [&of_a, &of_b].into_iter().enumerate() {
+            sender.send_replace(keys(letters));
+            converse(&a, &b, &format!("{letters}{number}")).await;
+        }
+    }
+    let newcomer = node(83, &[&a], |config| config.encryption = strict("B")).await;
+    converse(&newcomer, &b, "new").await;
+    for node in [a, b, newcomer] {
+        node.leave().await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn strangers_stay_out() {
-    let key = |byte: u8| Some(vec![byte; 32]);
-    let a = node(21, &[], |config| config.encryption_key = key(1)).await;
+    let a = node(21, &[], |config| config.encryption = strict("A")).await;
     a.update("r", Instance::new("r", "a", "")).unwrap();
     let label = node(22, &[&a], |config| {
         config.cluster_label = "other".to_owned();
-        config.encryption_key = key(1);
+        config.encryption = strict("A");
     })
     .await;
-    let keyed = node(23, &[&a], |config| config.encryption_key = key(2)).await;
-    for stranger in [&label, &keyed] {
+    let keyed = node(23, &[&a], |config| config.encryption = strict("B")).await;
+    let clear = node(25, &[&a], |_| {}).await;
+    for stranger in [&label, &keyed, &clear] {
         stranger.update("r", Instance::new("r", "stranger", "")).unwrap();
     }
     // A friend that starts after the strangers is in, and has been told by `a` all that `a` knows.
-    let friend = node(24, &[&a], |config| config.encryption_key = key(1)).await;
+    let friend = node(24, &[&a], |config| config.encryption = strict("A")).await;
     until(&friend, "the friend is told", |rings| state_of(rings, "a").is_some()).await;
     friend.update("r", Instance::new("r", "friend", "")).unwrap();
     until(&a, "the friend's record arrived", |rings| state_of(rings, "friend").is_some()).await;
-    for (node, foreign) in [(&a, "stranger"), (&friend, "stranger"), (&label, "a"), (&keyed, "a")] {
+    for (node, foreign) in [(&a, "stranger"), (&friend, "stranger"), (&label, "a"), (&keyed, "a"), (&clear, "a")] {
         assert_eq!(state_of(&node.snapshot(), foreign), None);
     }
-    for node in [friend, keyed, label, a] {
+    for node in [friend, keyed, clear, label, a] {
         node.leave().await;
     }
 }
@@ -196,6 +247,5 @@ async fn impossible_settings_are_named() {
         Gossip::start(config, system_clock()).await.err()
     };
     assert!(matches!(start(|c| c.cluster_label = "l".repeat(300)).await, Some(GossipError::Label)));
-    assert!(matches!(start(|c| c.encryption_key = Some(vec![1; 7])).await, Some(GossipError::Key(7))));
     assert!(matches!(start(|c| c.bind_addr = ([203, 0, 113, 1], 1).into()).await, Some(GossipError::Start { .. })));
 }

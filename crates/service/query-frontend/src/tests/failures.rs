@@ -107,6 +107,7 @@ async fn a_dropped_request_drops_its_tasks() {
         align_queries_with_step: false,
         log_queries_longer_than: std::time::Duration::ZERO,
         tail_proxy_url: String::new(),
+        dialer: skald_server::Dialer::default(),
         memory: Memory::unlimited(),
         clock: Arc::new(|| NOW),
         registry: &mut Registry::default(),

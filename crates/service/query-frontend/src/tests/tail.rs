@@ -59,6 +59,7 @@ async fn frontend(tail_proxy_url: &str) -> (String, Arc<QueryFrontend>) {
         align_queries_with_step: false,
         log_queries_longer_than: std::time::Duration::ZERO,
         tail_proxy_url: tail_proxy_url.to_owned(),
+        dialer: skald_server::Dialer::default(),
         memory: Memory::unlimited(),
         clock: Arc::new(|| NOW),
         registry: &mut Registry::default(),

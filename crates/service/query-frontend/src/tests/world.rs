@@ -89,6 +89,7 @@ impl World {
             align_queries_with_step: false,
             log_queries_longer_than: std::time::Duration::ZERO,
             tail_proxy_url: String::new(),
+            dialer: skald_server::Dialer::default(),
             memory: memory.clone(),
             clock: Arc::new(|| NOW),
             registry: &mut Registry::default(),

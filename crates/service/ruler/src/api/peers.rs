@@ -53,7 +53,7 @@ pub(super) async fn all_groups(shared: &Shared, tenant: &TenantId) -> Result<Vec
 
 /// The groups of another ruler; none when it does not answer.
 async fn ask(shared: &Shared, tenant: &TenantId, address: String) -> Vec<GroupForm> {
-    let url = format!("http://{address}{}{PATH}", shared.path_prefix);
+    let url = format!("{}://{address}{}{PATH}", shared.scheme, shared.path_prefix);
     let request = shared.client.get(url).header(skald_server::ORG_ID, tenant.as_str()).timeout(TIMEOUT);
     let answer = async { request.send().await?.error_for_status()?.json::<Vec<GroupForm>>().await };
     answer.await.unwrap_or_else(|error| {

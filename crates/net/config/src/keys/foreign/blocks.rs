@@ -1,8 +1,8 @@
 //! Whole blocks, and keys that stand alone at the top of the file.
 
 use super::{
-    CACHE, CONSTANT, FILTERS, Foreign, LATER, MEMCACHED, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS, PLAIN, When,
-    dangerous, harmless, replaced,
+    CACHE, CONSTANT, FILTERS, Foreign, LATER, MEMCACHED, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS, When, dangerous,
+    harmless, replaced,
 };
 
 pub(super) const KEYS: &[Foreign] = &[
@@ -52,7 +52,6 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("ingester_rf1", NO_KAFKA),
     harmless("ingester_rf1_client", NO_KAFKA),
     harmless("index_gateway", "gateways share the ring, none needs settings"),
-    dangerous("compactor_grpc_client.tls_enabled", When::Always, PLAIN),
     harmless("compactor_grpc_client", MESSAGES),
     harmless("tracing", "traces are exported when the environment has OTEL_EXPORTER_OTLP_ENDPOINT"),
     replaced("no_auth_tenant", "without auth_enabled everything belongs to the tenant fake").unless(&["fake"]),

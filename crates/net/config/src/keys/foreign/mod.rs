@@ -51,6 +51,8 @@ pub enum When {
     Alone,
     /// While `memberlist.join_members` names nobody, and this process needs the roles of others.
     Incomplete,
+    /// While `memberlist.keys_file` is not set.
+    ClearGossip,
 }
 
 const fn entry(path: &'static str, text: &'static str, weight: Weight, same: &'static [&'static str]) -> Foreign {
@@ -176,8 +178,6 @@ const ONE_ENGINE: &str = "there is one engine";
 const FILTERS: &str = "every segment holds text filters, nothing needs building";
 const RECORDED: &str = "recorded samples wait in ruler-wal below common.path_prefix, up to 256MB for each receiver";
 const GOSSIP: &str = "processes find each other by gossip alone, see memberlist.join_members";
-const PLAIN: &str = "processes talk to each other without TLS: let the network protect that, such as a service mesh or WireGuard, \
-                     and take the key out";
 
 #[cfg(test)]
 mod tests {

@@ -1,8 +1,8 @@
 //! `querier`, `frontend`, `query_range` and `query_scheduler`.
 
 use super::{
-    CACHE, CONSTANT, Foreign, GOSSIP, LATER, MEMCACHED, MESSAGES, NO_KAFKA, ONE_ENGINE, ONE_RING, PARALLEL, PLAIN,
-    VARIANTS, When, dangerous, harmless, replaced,
+    CACHE, CONSTANT, Foreign, GOSSIP, LATER, MEMCACHED, MESSAGES, NO_KAFKA, ONE_ENGINE, ONE_RING, PARALLEL, VARIANTS,
+    When, dangerous, harmless, replaced,
 };
 
 const SCHEDULERS: &str = "query schedulers are found in the ring";
@@ -34,19 +34,15 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("frontend.scheduler_dns_lookup_period", SCHEDULERS),
     harmless("frontend.scheduler_worker_concurrency", CONSTANT),
     harmless("frontend.graceful_shutdown_timeout", "see server.graceful_shutdown_timeout"),
-    dangerous("frontend.grpc_client_config.tls_enabled", When::Always, PLAIN),
     harmless("frontend.grpc_client_config", MESSAGES),
     harmless("frontend.log_query_request_headers", CONSTANT),
     harmless("frontend.port", "see server.grpc_listen_port"),
     dangerous("frontend.downstream_url", When::Incomplete, GOSSIP),
-    harmless("frontend.tail_tls_config", CONSTANT),
+    harmless("frontend.tail_tls_config", "live tails are passed on with the certificates of cluster_tls"),
     harmless("frontend.encoding", CONSTANT).unless(&["protobuf"]),
     harmless("frontend.support_parquet_encoding", LATER),
     dangerous("frontend_worker.scheduler_address", When::Incomplete, GOSSIP),
     dangerous("frontend_worker.frontend_address", When::Incomplete, GOSSIP),
-    dangerous("frontend_worker.grpc_client_config.tls_enabled", When::Always, PLAIN),
-    dangerous("frontend_worker.query_frontend_grpc_client.tls_enabled", When::Always, PLAIN),
-    dangerous("frontend_worker.query_scheduler_grpc_client.tls_enabled", When::Always, PLAIN),
     harmless("frontend_worker", CONSTANT),
     harmless("query_range.max_retries", "a part of a query that failed with 5xx is tried again five times")
         .unless(&["5"]),
@@ -73,7 +69,6 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("query_scheduler.max_outstanding_requests_per_tenant", WAITING_PARTS),
     harmless("query_scheduler.max_queue_hierarchy_levels", CONSTANT),
     harmless("query_scheduler.querier_forget_delay", CONSTANT),
-    dangerous("query_scheduler.grpc_client_config.tls_enabled", When::Always, PLAIN),
     harmless("query_scheduler.grpc_client_config", MESSAGES),
     harmless("query_scheduler.use_scheduler_ring", SCHEDULERS).unless(&["true"]),
 ];

@@ -1,6 +1,8 @@
 //! `common` and `memberlist`.
 
-use super::{CONSTANT, Foreign, GOSSIP, PLAIN, When, dangerous, harmless, replaced};
+use super::{CONSTANT, Foreign, GOSSIP, When, dangerous, harmless, replaced};
+
+const GOSSIP_KEYS: &str = "gossip is encrypted with shared keys in place of TLS, see memberlist.keys_file";
 
 pub(super) const KEYS: &[Foreign] = &[
     dangerous("common.ring.kvstore.store", When::Alone, GOSSIP).unless(&["memberlist", "inmemory"]),
@@ -51,7 +53,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("memberlist.packet_write_timeout", CONSTANT),
     harmless("memberlist.max_concurrent_writes", CONSTANT),
     harmless("memberlist.acquire_writer_timeout", CONSTANT),
-    dangerous("memberlist.tls_enabled", When::Always, PLAIN),
-    harmless("memberlist.tls_*", "processes talk to each other without TLS"),
+    dangerous("memberlist.tls_enabled", When::ClearGossip, GOSSIP_KEYS),
+    harmless("memberlist.tls_*", GOSSIP_KEYS),
     harmless("memberlist.zone_aware_routing", CONSTANT),
 ];

@@ -1,6 +1,6 @@
 //! `ruler`.
 
-use super::{CONSTANT, Foreign, ONE_RING, OVERRIDES, PLAIN, RECORDED, RULES, When, dangerous, harmless, replaced};
+use super::{CONSTANT, Foreign, ONE_RING, OVERRIDES, RECORDED, RULES, When, dangerous, harmless, replaced};
 
 pub(super) const KEYS: &[Foreign] = &[
     harmless("ruler_storage", RULES),
@@ -37,9 +37,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("ruler.for_grace_period", "the state of alerts is kept in the bucket"),
     harmless("ruler.query_stats_enabled", CONSTANT),
     harmless("ruler.disable_rule_group_label", CONSTANT),
-    dangerous("ruler.client.tls_enabled", When::Always, PLAIN),
     harmless("ruler.client", ONE_RING),
-    dangerous("ruler.ruler_client.tls_enabled", When::Always, PLAIN),
     harmless("ruler.ruler_client", ONE_RING),
     harmless("ruler.evaluation.mode", "rules are always evaluated by query frontends").unless(&["remote"]),
     harmless("ruler.evaluation.max_jitter", "groups begin up to ten seconds after their evaluation time"),

@@ -1,9 +1,6 @@
 //! `server`.
 
-use super::{CONSTANT, Foreign, LATER, MESSAGES, When, dangerous, harmless, replaced};
-
-const TLS: &str =
-    "this port has no TLS and asks nobody for a certificate: end TLS in front of the process, and take the key out";
+use super::{CONSTANT, Foreign, LATER, MESSAGES, harmless, replaced};
 
 pub(super) const KEYS: &[Foreign] = &[
     harmless("internal_server", "status pages share the HTTP port"),
@@ -15,10 +12,12 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("server.http_server_read_header_timeout", CONSTANT),
     harmless("server.http_server_write_timeout", "see limits_config.query_timeout"),
     harmless("server.http_server_idle_timeout", CONSTANT),
-    dangerous("server.http_tls_config", When::Always, TLS).unless(&["NoClientCert"]),
-    dangerous("server.grpc_tls_config", When::Always, TLS).unless(&["NoClientCert"]),
-    harmless("server.tls_cipher_suites", "the ports have no TLS"),
-    harmless("server.tls_min_version", "the ports have no TLS"),
+    harmless("server.tls_cipher_suites", "only suites with forward secrecy and authenticated encryption are spoken"),
+    replaced(
+        "cluster_tls.insecure_skip_verify",
+        "certificates are always verified: set cluster_tls.server_name to a name that those of all processes have",
+    )
+    .unless(&["false"]),
     replaced("server.proxy_protocol_enabled", LATER).unless(&["false"]),
     harmless("server.cluster_validation", "see memberlist.cluster_label"),
     harmless("server.http_log_closed_connections_without_response_enabled", CONSTANT),

@@ -1,6 +1,6 @@
 //! `storage_config`, without its blocks for single kinds of store.
 
-use super::{CACHE, CONSTANT, FILTERS, Foreign, GOSSIP, LATER, PLAIN, RULES, When, dangerous, harmless};
+use super::{CACHE, CONSTANT, FILTERS, Foreign, GOSSIP, LATER, RULES, When, dangerous, harmless};
 
 const NO_SUCH_STORE: &str = "Skald has no such store, and its lines would go to the local disk: name the bucket in storage_config.s3 if the service has an S3 interface, and choose it by storage_config.backend";
 const PREFIX: &str =
@@ -8,7 +8,6 @@ const PREFIX: &str =
 
 pub(super) const KEYS: &[Foreign] = &[
     dangerous("storage_config.tsdb_shipper.index_gateway_client.server_address", When::Incomplete, GOSSIP),
-    dangerous("storage_config.tsdb_shipper.index_gateway_client.grpc_client_config.tls_enabled", When::Always, PLAIN),
     harmless("storage_config.tsdb_shipper", "there is no index to ship, see the cache block"),
     dangerous("storage_config.boltdb_shipper.index_gateway_client.server_address", When::Incomplete, GOSSIP),
     harmless("storage_config.boltdb_shipper", "there is no index to ship, see the cache block"),

@@ -1,10 +1,9 @@
 //! `distributor`, `ingester` and its clients.
 
-use super::{CONSTANT, Foreign, LATER, NO_KAFKA, ONE_RING, PLAIN, SEGMENTS, When, dangerous, harmless, replaced};
+use super::{CONSTANT, Foreign, LATER, NO_KAFKA, ONE_RING, SEGMENTS, harmless, replaced};
 
 pub(super) const KEYS: &[Foreign] = &[
     harmless("distributor.kafka_config", NO_KAFKA),
-    dangerous("ingester_client.grpc_client_config.tls_enabled", When::Always, PLAIN),
     harmless("ingester_client", "an ingester that does not answer a push within 5s counts as failed"),
     harmless("distributor.ring", ONE_RING),
     harmless("distributor.push_worker_count", CONSTANT),

@@ -1,0 +1,29 @@
+//! The files of certificates and keys: those of gossip, and the check of all for `-verify-config`.
+
+use anyhow::Result;
+use skald_config::{Config, TlsTransition};
+use skald_gossip::{ClearText, Encryption, GossipKeys};
+use skald_server::{Metrics, Tls};
+
+/// The encryption of gossip, if there are keys.
+pub(crate) async fn gossip_encryption(config: &Config, tls: &Tls) -> Result<Option<Encryption>> {
+    let file = &config.memberlist.keys_file;
+    if file.as_os_str().is_empty() {
+        return Ok(None);
+    }
+    let clear_text = match config.server.tls_transition {
+        TlsTransition::None => ClearText::Dropped,
+        TlsTransition::Accept => ClearText::Sent,
+        TlsTransition::Send => ClearText::Taken,
+    };
+    Ok(Some(Encryption { keys: tls.follow("memberlist.keys_file", file, GossipKeys::parse).await?, clear_text }))
+}
+
+/// Reads every file as a start would; returns the warnings.
+pub(crate) fn verify(config: &Config) -> Result<Vec<String>> {
+    tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
+        let tls = Tls::load(config, &Metrics::default()).await?;
+        gossip_encryption(config, &tls).await?;
+        Ok(tls.warnings())
+    })
+}

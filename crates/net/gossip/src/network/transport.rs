@@ -1,0 +1,97 @@
+//! memberlist's sockets, with one switch: sending clear text while encrypted messages are understood.
+//!
+//! A running cluster needs that step before its first member encrypts. memberlist has no option for it, since it decrypts
+//! only if it encrypts; but it leaves the encrypting to a transport that calls itself secure.
+
+use super::NodeName;
+use memberlist::{
+    agnostic::RuntimeLite,
+    proto::Payload,
+    tokio::{TokioNetTransport, TokioRuntime, TokioSocketAddrResolver, TokioTcp},
+    transport::{PacketSubscriber, StreamSubscriber, Transport},
+};
+use std::net::SocketAddr;
+
+type Net = TokioNetTransport<NodeName, TokioSocketAddrResolver, TokioTcp>;
+type Instant = <TokioRuntime as RuntimeLite>::Instant;
+
+/// UDP and TCP.
+pub(super) struct Sockets {
+    net: Net,
+    sends_clear_text: bool,
+}
+
+impl Transport for Sockets {
+    type Error = <Net as Transport>::Error;
+    type Id = NodeName;
+    type Address = SocketAddr;
+    type ResolvedAddress = SocketAddr;
+    type Resolver = TokioSocketAddrResolver;
+    type Connection = <Net as Transport>::Connection;
+    type Runtime = TokioRuntime;
+    type Options = (<Net as Transport>::Options, bool);
+
+    async fn new((options, sends_clear_text): Self::Options) -> Result<Self, Self::Error> {
+        Ok(Self { net: Net::new(options).await?, sends_clear_text })
+    }
+
+    fn packet_secure(&self) -> bool {
+        self.sends_clear_text
+    }
+
+    fn stream_secure(&self) -> bool {
+        self.sends_clear_text
+    }
+
+    async fn resolve(&self, addr: &SocketAddr) -> Result<SocketAddr, Self::Error> {
+        self.net.resolve(addr).await
+    }
+
+    fn local_id(&self) -> &NodeName {
+        self.net.local_id()
+    }
+
+    fn local_address(&self) -> &SocketAddr {
+        self.net.local_address()
+    }
+
+    fn advertise_address(&self) -> &SocketAddr {
+        self.net.advertise_address()
+    }
+
+    fn max_packet_size(&self) -> usize {
+        self.net.max_packet_size()
+    }
+
+    fn header_overhead(&self) -> usize {
+        self.net.header_overhead()
+    }
+
+    fn blocked_address(&self, addr: &SocketAddr) -> Result<(), Self::Error> {
+        self.net.blocked_address(addr)
+    }
+
+    async fn send_to(&self, addr: &SocketAddr, packet: Payload) -> Result<(usize, Instant), Self::Error> {
+        self.net.send_to(addr, packet).await
+    }
+
+    async fn open(&self, addr: &SocketAddr, deadline: Instant) -> Result<Self::Connection, Self::Error> {
+        self.net.open(addr, deadline).await
+    }
+
+    fn packet(&self) -> PacketSubscriber<SocketAddr, Instant> {
+        self.net.packet()
+    }
+
+    fn stream(&self) -> StreamSubscriber<SocketAddr, Self::Connection> {
+        self.net.stream()
+    }
+
+    fn packet_reliable(&self) -> bool {
+        self.net.packet_reliable()
+    }
+
+    async fn shutdown(&self) -> Result<(), Self::Error> {
+        self.net.shutdown().await
+    }
+}

@@ -1,0 +1,95 @@
+//! Connections to other processes, with TLS or without.
+
+use std::{io, sync::Arc};
+
+use http::Uri;
+use rustls::{ClientConfig, pki_types::ServerName};
+use skald_tls::ClientTls;
+use tokio::{
+    io::{AsyncRead, AsyncWrite, BufReader},
+    net::TcpStream,
+};
+use tokio_rustls::TlsConnector;
+
+use crate::handshake::READ_BYTES;
+
+/// A connection of either kind.
+pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
+
+/// The way to the HTTP ports of other processes. The default knows nothing of a cluster's certificates.
+#[derive(Clone, Default)]
+pub struct Dialer {
+    tls: Option<Connector>,
+    /// The HTTP ports of processes that are set up like this one are called with TLS.
+    is_https: bool,
+}
+
+impl Dialer {
+    pub(crate) fn new(tls: &ClientTls, is_https: bool) -> Self {
+        Self { tls: Some(Connector::new(tls, "http/1.1")), is_https }
+    }
+
+    /// The scheme for an address that comes without one: `http` or `https`.
+    pub fn scheme(&self) -> &'static str {
+        if self.is_https { "https" } else { "http" }
+    }
+
+    /// An HTTP client with the certificates of the cluster.
+    pub fn http_client(&self) -> reqwest::ClientBuilder {
+        match &self.tls {
+            Some(tls) => reqwest::Client::builder().tls_backend_preconfigured(ClientConfig::clone(&tls.config)),
+            None => reqwest::Client::builder(),
+        }
+    }
+
+    /// A connection to the host of `url`, with TLS for the schemes `https` and `wss`.
+    ///
+    /// # Errors
+    /// If the host cannot be reached, or the handshake fails.
+    pub async fn connect(&self, url: &Uri) -> io::Result<Box<dyn Duplex>> {
+        match (url.scheme_str(), &self.tls) {
+            (Some("https" | "wss"), Some(tls)) => tls.connect(url).await,
+            (Some("https" | "wss"), None) => Err(io::Error::other("TLS is not set up, see cluster_tls")),
+            _ => Ok(Box::new(tcp(url, 80).await?)),
+        }
+    }
+}
+
+/// The calling side of TLS for one protocol.
+#[derive(Clone)]
+pub(crate) struct Connector {
+    config: Arc<ClientConfig>,
+    server_name: Option<ServerName<'static>>,
+}
+
+impl Connector {
+    pub(crate) fn new(tls: &ClientTls, protocol: &str) -> Self {
+        Self { config: Arc::new(tls.config(protocol)), server_name: tls.server_name.clone() }
+    }
+
+    /// A connection with TLS to the host of `url`, whatever its scheme.
+    pub(crate) async fn connect(&self, url: &Uri) -> io::Result<Box<dyn Duplex>> {
+        let name = match &self.server_name {
+            Some(name) => name.clone(),
+            None => ServerName::try_from(host(url).to_owned()).map_err(io::Error::other)?,
+        };
+        let stream = BufReader::with_capacity(READ_BYTES, tcp(url, 443).await?);
+        match TlsConnector::from(Arc::clone(&self.config)).connect(name, stream).await {
+            Ok(stream) => Ok(Box::new(stream)),
+            Err(error) => Err(io::Error::new(error.kind(), format!("TLS handshake, see cluster_tls: {error}"))),
+        }
+    }
+}
+
+async fn tcp(url: &Uri, default_port: u16) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect((host(url), url.port_u16().unwrap_or(default_port))).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
+/// The host, without the brackets of an IPv6 address.
+fn host(url: &Uri) -> &str {
+    url.host().unwrap_or_default().trim_matches(['[', ']'])
+}

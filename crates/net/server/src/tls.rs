@@ -1,0 +1,174 @@
+//! From the settings to the TLS of both ports and of calls to other processes.
+
+use std::{path::Path, sync::Arc};
+
+use rustls::pki_types::ServerName;
+use skald_config::{Config, PortTlsConfig, TlsTransition};
+use skald_tls::{
+    Authorities, ClientAuth, ClientTls, Identity, Live, MinVersion, Reloader, ServerTls, Source, TlsError,
+};
+
+use crate::{
+    Dialer, GrpcPool, MetricRegistry, Metrics,
+    dialer::Connector,
+    handshake::{Failures, Handshakes},
+};
+
+/// The TLS of a process; without settings for it, nothing.
+pub struct Tls {
+    http: Option<ServerTls>,
+    grpc: Option<ServerTls>,
+    /// The TLS of calls, as `cluster_tls` says.
+    cluster: Option<ClientTls>,
+    dialer: Dialer,
+    transition: TlsTransition,
+    reloader: Reloader,
+    failures: Failures,
+}
+
+impl Tls {
+    /// Reads the files that `config` names, and follows them from here on.
+    ///
+    /// # Errors
+    /// If one cannot be read or used.
+    pub async fn load(config: &Config, metrics: &Metrics) -> Result<Self, TlsError> {
+        let reloader = Reloader::default();
+        let failures = metrics.register(|registry| {
+            reloader.register(registry);
+            registry.metric("skald_tls_handshake_failures", "Connections that were dropped before or in the handshake")
+        });
+        let server = &config.server;
+        let min_version = if server.tls_min_version == "VersionTLS13" { MinVersion::Tls13 } else { MinVersion::Tls12 };
+        let loader = Loader { reloader: &reloader, min_version };
+        let http = loader.port("server.http_tls_config", &server.http_tls_config).await?;
+        let cluster = loader.cluster(config).await?;
+        let grpc = loader.port("server.grpc_tls_config", &server.grpc_tls_config).await?.or_else(|| {
+            let ClientTls { identity, authorities, .. } = cluster.clone()?;
+            // With no authority any certificate would pass; validation has made sure of one.
+            let clients = ClientAuth { required: true, authorities: Some(authorities?) };
+            Some(ServerTls { identity: identity?, clients: Some(clients), min_version })
+        });
+        let own = http.as_ref().map(|http| http.identity.clone());
+        let is_https = own.is_some() && server.tls_transition != TlsTransition::Accept;
+        let dialer = match cluster.clone() {
+            Some(tls) => Dialer::new(&ClientTls { identity: tls.identity.or(own.clone()), own, ..tls }, is_https),
+            None if own.is_some() => {
+                let authorities = reloader.system_authorities().await;
+                let tls = ClientTls { identity: own.clone(), authorities, server_name: None, own, min_version };
+                Dialer::new(&tls, is_https)
+            }
+            None => Dialer::default(),
+        };
+        Ok(Self { http, grpc, cluster, dialer, transition: server.tls_transition, reloader, failures })
+    }
+
+    /// Sentences about certificates that were read and will not serve.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (name, port) in [("HTTP", &self.http), ("gRPC", &self.grpc)] {
+            if let Some(end) = port.as_ref().and_then(ServerTls::expiry).filter(|end| *end < jiff::Timestamp::now()) {
+                warnings.push(format!("the certificate of the {name} port has expired at {end}"));
+            }
+        }
+        if let (Some(cluster), Some(grpc)) = (&self.cluster, &self.grpc) {
+            let doubts = cluster.doubts(grpc).into_iter();
+            warnings.extend(doubts.map(|doubt| format!("cluster_tls does not fit this process's gRPC port: {doubt}")));
+        }
+        warnings
+    }
+
+    /// The way to the HTTP ports of other processes.
+    pub fn dialer(&self) -> Dialer {
+        self.dialer.clone()
+    }
+
+    /// A new pool of connections to the gRPC ports of other processes.
+    pub fn grpc_pool(&self) -> GrpcPool {
+        let tls = self.cluster.as_ref().filter(|_| self.transition != TlsTransition::Accept);
+        tls.map_or_else(GrpcPool::new, |tls| GrpcPool::with_tls(Connector::new(tls, "h2")))
+    }
+
+    /// The file at `path`, which `setting` names, parsed and followed like the certificates.
+    ///
+    /// # Errors
+    /// If it cannot be read, or `parse` refuses it.
+    pub async fn follow<T: Send + Sync + 'static>(
+        &self,
+        setting: &str,
+        path: &Path,
+        parse: fn(&[u8]) -> Result<T, String>,
+    ) -> Result<Live<T>, TlsError> {
+        self.reloader.other(Source::File(setting.to_owned(), path.to_owned()), parse).await
+    }
+
+    /// Clients that speak both versions get HTTP/1.1, as they do without TLS: only there are URLs mended (`head`).
+    pub(crate) fn http_handshakes(&self) -> Option<Arc<Handshakes>> {
+        Some(self.handshakes("http", self.http.as_ref()?, &["http/1.1", "h2"]))
+    }
+
+    pub(crate) fn grpc_handshakes(&self) -> Option<Arc<Handshakes>> {
+        Some(self.handshakes("grpc", self.grpc.as_ref()?, &["h2", "http/1.1"]))
+    }
+
+    fn handshakes(&self, port: &'static str, tls: &ServerTls, protocols: &[&str]) -> Arc<Handshakes> {
+        let takes_clear_text = self.transition != TlsTransition::None;
+        Arc::new(Handshakes::new(port, tls.acceptor(protocols), takes_clear_text, self.failures.clone()))
+    }
+}
+
+struct Loader<'a> {
+    reloader: &'a Reloader,
+    min_version: MinVersion,
+}
+
+impl Loader<'_> {
+    async fn port(&self, block: &str, port: &PortTlsConfig) -> Result<Option<ServerTls>, TlsError> {
+        let cert = source(block, "cert", &port.cert_file, &port.cert);
+        let key = source(block, "key", &port.key_file, port.key.reveal());
+        let Some(identity) = self.identity(cert, key).await? else { return Ok(None) };
+        let kind = port.client_auth_type;
+        let authorities = match source(block, "client_ca", &port.client_ca_file, &port.client_ca) {
+            _ if !kind.verifies() => None,
+            Some(bundle) => Some(self.reloader.authorities(bundle).await?),
+            None => return Err(TlsError { place: format!("{block}.client_ca_file"), reason: "not set".to_owned() }),
+        };
+        let clients = kind.asks().then_some(ClientAuth { required: kind.requires(), authorities });
+        Ok(Some(ServerTls { identity, clients, min_version: self.min_version }))
+    }
+
+    async fn cluster(&self, config: &Config) -> Result<Option<ClientTls>, TlsError> {
+        let cluster = &config.cluster_tls;
+        if !cluster.enabled {
+            return Ok(None);
+        }
+        let file = |name: &str, path: &Path| source("cluster_tls", name, path, "");
+        let server_name = match cluster.server_name.as_str() {
+            "" => None,
+            name => Some(ServerName::try_from(name.to_owned()).map_err(|_| TlsError {
+                place: "cluster_tls.server_name".to_owned(),
+                reason: format!("'{name}' is neither a host name nor an IP address"),
+            })?),
+        };
+        let identity = self.identity(file("cert", &cluster.cert_file), file("key", &cluster.key_file)).await?;
+        let authorities: Option<Live<Authorities>> = match file("ca", &cluster.ca_file) {
+            Some(bundle) => Some(self.reloader.authorities(bundle).await?),
+            None => self.reloader.system_authorities().await,
+        };
+        Ok(Some(ClientTls { identity, authorities, server_name, own: None, min_version: self.min_version }))
+    }
+
+    async fn identity(&self, cert: Option<Source>, key: Option<Source>) -> Result<Option<Live<Identity>>, TlsError> {
+        match cert.zip(key) {
+            Some((cert, key)) => self.reloader.identity(cert, key).await.map(Some),
+            None => Ok(None),
+        }
+    }
+}
+
+/// The setting `<block>.<name>_file` or `<block>.<name>`, whichever is set.
+fn source(block: &str, name: &str, file: &Path, text: &str) -> Option<Source> {
+    if !file.as_os_str().is_empty() {
+        return Some(Source::File(format!("{block}.{name}_file"), file.to_owned()));
+    }
+    (!text.is_empty()).then(|| Source::Text(format!("{block}.{name}"), text.to_owned()))
+}

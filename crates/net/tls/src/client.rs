@@ -1,0 +1,143 @@
+//! The calling side.
+
+use std::sync::Arc;
+
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme,
+    client::{
+        ResolvesClientCert, Resumption,
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    },
+    crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature},
+    pki_types::{CertificateDer, ServerName, UnixTime},
+    sign::CertifiedKey,
+};
+
+use crate::{Authorities, Identity, Live, MinVersion, ServerTls, provider};
+
+/// The TLS of calls to other processes.
+#[derive(Clone, Debug)]
+pub struct ClientTls {
+    /// The certificate that it shows when it is asked for one.
+    pub identity: Option<Live<Identity>>,
+    /// The signers of servers' certificates.
+    pub authorities: Option<Live<Authorities>>,
+    /// The name that a server's certificate must have; `None`: the host that is dialled.
+    pub server_name: Option<ServerName<'static>>,
+    /// A certificate of this process. A server that proves to hold its key passes, whatever its names and its signer: the
+    /// certificate of an HTTP port is made for outside clients, and seldom names the address at which a process calls it.
+    pub own: Option<Live<Identity>>,
+    /// The oldest version that it speaks.
+    pub min_version: MinVersion,
+}
+
+impl ClientTls {
+    /// The configuration, which asks for `protocol` by ALPN.
+    pub fn config(&self, protocol: &str) -> ClientConfig {
+        let provider = provider();
+        let current = Arc::new(Current { tls: self.clone(), algorithms: provider.signature_verification_algorithms });
+        let mut config = ClientConfig::builder_with_provider(provider)
+            .with_protocol_versions(&self.min_version.allowed())
+            .expect("ring has cipher suites for both versions")
+            .dangerous()
+            .with_custom_certificate_verifier(current.clone())
+            .with_client_cert_resolver(current);
+        config.alpn_protocols = vec![protocol.as_bytes().to_vec()];
+        config.resumption = Resumption::disabled();
+        config
+    }
+
+    /// The reasons for which a call to a port such as `server` would fail. Names are only checked with a `server_name`.
+    pub fn doubts(&self, server: &ServerTls) -> Vec<String> {
+        let (now, mut doubts) = (UnixTime::now(), Vec::new());
+        let key = Arc::clone(&server.identity.borrow().key);
+        if let (Some(name), Some((cert, chain))) = (&self.server_name, key.cert.split_first())
+            && let Err(error) = self.check_server(cert, chain, name, now)
+        {
+            doubts.push(format!("callers refuse the port's certificate: {error}"));
+        }
+        let key = self.identity.as_ref().map(|identity| Arc::clone(&identity.borrow().key));
+        let clients = server.clients.as_ref();
+        let authorities = clients.and_then(|clients| clients.authorities.as_ref());
+        match (key.as_ref().and_then(|key| key.cert.split_first()), authorities) {
+            // The port lets its own certificate pass, which is of no use to the calls of other processes.
+            (Some((cert, chain)), Some(authorities)) => {
+                if let Err(error) = authorities.borrow().of_clients.verify_client_cert(cert, chain, now) {
+                    doubts.push(format!("the port refuses callers' certificates: {error}"));
+                }
+            }
+            (None, _) if clients.is_some_and(|clients| clients.required) => {
+                doubts.push("the port asks for a certificate, and callers have none".to_owned());
+            }
+            _ => {}
+        }
+        doubts
+    }
+
+    fn check_server(
+        &self,
+        cert: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        dialled: &ServerName<'_>,
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        if self.own.as_ref().is_some_and(|own| own.borrow().is(cert)) {
+            return Ok(ServerCertVerified::assertion());
+        }
+        let authorities = self.authorities.as_ref().ok_or(CertificateError::UnknownIssuer)?;
+        let verifier = Arc::clone(&authorities.borrow().of_servers);
+        verifier.verify_server_cert(cert, chain, self.server_name.as_ref().unwrap_or(dialled), &[], now)
+    }
+}
+
+/// The values of this moment, as `rustls` asks for them.
+#[derive(Debug)]
+struct Current {
+    tls: ClientTls,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ResolvesClientCert for Current {
+    fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        self.tls.identity.as_ref().map(|identity| Arc::clone(&identity.borrow().key))
+    }
+
+    fn has_certs(&self) -> bool {
+        self.tls.identity.is_some()
+    }
+}
+
+impl ServerCertVerifier for Current {
+    fn verify_server_cert(
+        &self,
+        cert: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        dialled: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        self.tls.check_server(cert, chain, dialled, now)
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls12_signature(message, cert, signature, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls13_signature(message, cert, signature, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}

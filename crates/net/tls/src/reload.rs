@@ -1,0 +1,209 @@
+//! Files that are read at start and again whenever they change. A bad file changes nothing: the last good value stays,
+//! metrics say so, and one log line says why.
+
+use std::{fs::File, io::Read, path::PathBuf, sync::Arc, time::Duration};
+
+use jiff::Timestamp;
+use prometheus_client::{
+    metrics::{counter::Counter, family::Family, gauge::Gauge},
+    registry::Registry,
+};
+use tokio::{sync::watch, task::spawn_blocking};
+
+use crate::{Authorities, Identity};
+
+/// The time between two looks at a file. A change counts once two looks agree, so that a bundle that is half written is
+/// not taken for a shorter one.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// The largest file; the bundles of operating systems have a few hundred kilobytes.
+const FILE_BYTES_MAX: u64 = 4 << 20;
+
+/// A value that follows its files for as long as a clone of it exists.
+pub type Live<T> = watch::Receiver<T>;
+
+/// The origin of a PEM text or of keys.
+#[derive(Clone)]
+pub enum Source {
+    /// A file, and the setting that names it.
+    File(String, PathBuf),
+    /// A setting, and the text that it holds.
+    Text(String, String),
+}
+
+impl Source {
+    fn setting(&self) -> &str {
+        let (Self::File(setting, _) | Self::Text(setting, _)) = self;
+        setting
+    }
+
+    fn describe(&self) -> String {
+        match self {
+            Self::File(setting, path) => format!("{setting} ({})", path.display()),
+            Self::Text(setting, _) => setting.clone(),
+        }
+    }
+
+    fn read(&self) -> Result<Vec<u8>, TlsError> {
+        let path = match self {
+            Self::File(_, path) => path,
+            Self::Text(_, text) => return Ok(text.clone().into_bytes()),
+        };
+        let mut bytes = Vec::new();
+        let reason = match File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)) {
+            Ok(read) if read as u64 <= FILE_BYTES_MAX => return Ok(bytes),
+            Ok(_) => format!("it is larger than {FILE_BYTES_MAX} bytes"),
+            Err(error) => error.to_string(),
+        };
+        Err(TlsError { place: self.describe(), reason })
+    }
+}
+
+/// A source that cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{place}: {reason}")]
+pub struct TlsError {
+    /// The settings, with their files.
+    pub place: String,
+    /// The cause.
+    pub reason: String,
+}
+
+type BySetting<M> = Family<[(&'static str, String); 1], M>;
+
+/// The loader of [`Live`] values, with their metrics. Clones share the metrics.
+#[derive(Clone, Default)]
+pub struct Reloader {
+    successful: BySetting<Gauge>,
+    failures: BySetting<Counter>,
+    expiry: BySetting<Gauge>,
+}
+
+impl Reloader {
+    /// Adds its metrics to `registry`.
+    pub fn register(&self, registry: &mut Registry) {
+        let help = "1 if the certificates or keys of a setting were valid when last read";
+        registry.register("skald_tls_last_reload_successful", help, self.successful.clone());
+        let help = "Changes of certificates or keys that could not be used";
+        registry.register("skald_tls_reload_failures", help, self.failures.clone());
+        let help = "End of the validity of the certificate in use; of a CA bundle, that of its latest";
+        registry.register("skald_tls_certificate_expiry_timestamp_seconds", help, self.expiry.clone());
+    }
+
+    /// A chain of certificates and its key.
+    ///
+    /// # Errors
+    /// If they cannot be read or do not belong together.
+    pub async fn identity(&self, chain: Source, key: Source) -> Result<Live<Identity>, TlsError> {
+        self.follow(vec![chain, key], |pem| Identity::parse(&pem[0], &pem[1]), |identity| identity.expiry).await
+    }
+
+    /// A bundle of CA certificates.
+    ///
+    /// # Errors
+    /// If it cannot be read or holds none.
+    pub async fn authorities(&self, bundle: Source) -> Result<Live<Authorities>, TlsError> {
+        self.follow(vec![bundle], |pem| Authorities::parse(&pem[0]), |authorities| authorities.expiry).await
+    }
+
+    /// The CA certificates of the operating system, read once; `None` if it has none.
+    pub async fn system_authorities(&self) -> Option<Live<Authorities>> {
+        Some(watch::channel(spawn_blocking(Authorities::of_system).await.ok()??).1)
+    }
+
+    /// Any other secret, such as the keys of gossip.
+    ///
+    /// # Errors
+    /// If it cannot be read, or `parse` refuses it.
+    pub async fn other<T: Send + Sync + 'static>(
+        &self,
+        source: Source,
+        parse: fn(&[u8]) -> Result<T, String>,
+    ) -> Result<Live<T>, TlsError> {
+        self.follow(vec![source], move |contents| parse(&contents[0]), |_| None).await
+    }
+
+    async fn follow<T: Send + Sync + 'static>(
+        &self,
+        sources: Vec<Source>,
+        parse: impl Fn(&[Vec<u8>]) -> Result<T, String> + Send + 'static,
+        expiry: fn(&T) -> Option<Timestamp>,
+    ) -> Result<Live<T>, TlsError> {
+        let place = sources.iter().map(Source::describe).collect::<Vec<_>>().join(" and ");
+        let has_files = sources.iter().any(|source| matches!(source, Source::File(..)));
+        let metrics = self.clone();
+        let follower = Follower { place: place.clone(), sources, parse: Box::new(parse), expiry, metrics };
+        let first = spawn_blocking(move || {
+            let contents = follower.read();
+            follower.value(&contents).map(|value| (follower, Arc::new(contents), value))
+        });
+        let (follower, contents, value) =
+            first.await.map_err(|error| TlsError { place, reason: error.to_string() })??;
+        let (sender, live) = watch::channel(value);
+        if has_files {
+            tokio::spawn(follower.run(contents, sender));
+        }
+        Ok(live)
+    }
+}
+
+type Contents = Result<Vec<Vec<u8>>, TlsError>;
+type Parse<T> = Box<dyn Fn(&[Vec<u8>]) -> Result<T, String> + Send>;
+
+/// The watcher of one value's files.
+struct Follower<T> {
+    place: String,
+    sources: Vec<Source>,
+    parse: Parse<T>,
+    expiry: fn(&T) -> Option<Timestamp>,
+    metrics: Reloader,
+}
+
+impl<T: Send + Sync + 'static> Follower<T> {
+    /// Runs until nobody holds the value any more.
+    async fn run(mut self, mut judged: Arc<Contents>, sender: watch::Sender<T>) {
+        let mut seen = Arc::clone(&judged);
+        while tokio::time::timeout(PERIOD, sender.closed()).await.is_err() {
+            let sender = sender.clone();
+            let look = spawn_blocking(move || {
+                let now = Arc::new(self.read());
+                if now == seen && now != judged {
+                    self.replace(&now, &sender);
+                    judged = Arc::clone(&now);
+                }
+                (self, judged, now)
+            });
+            // It fails only when the runtime ends.
+            let Ok(next) = look.await else { return };
+            (self, judged, seen) = next;
+        }
+    }
+
+    fn read(&self) -> Contents {
+        self.sources.iter().map(Source::read).collect()
+    }
+
+    fn replace(&self, contents: &Contents, sender: &watch::Sender<T>) {
+        match self.value(contents) {
+            Ok(value) => {
+                sender.send_replace(value);
+                tracing::info!(setting = self.sources[0].setting(), "reloaded");
+            }
+            Err(error) => tracing::error!(%error, "not reloaded, the last good version stays in use"),
+        }
+    }
+
+    /// Parses `contents`, and notes the outcome in the metrics.
+    fn value(&self, contents: &Contents) -> Result<T, TlsError> {
+        let value = contents.as_ref().map_err(Clone::clone).and_then(|contents| {
+            (self.parse)(contents).map_err(|reason| TlsError { place: self.place.clone(), reason })
+        });
+        let labels = [("setting", self.sources[0].setting().to_owned())];
+        self.metrics.successful.get_or_create(&labels).set(value.is_ok().into());
+        self.metrics.failures.get_or_create(&labels).inc_by(value.is_err().into());
+        if let Some(end) = value.as_ref().ok().and_then(self.expiry) {
+            self.metrics.expiry.get_or_create(&labels).set(end.as_second());
+        }
+        value
+    }
+}

@@ -1,0 +1,137 @@
+//! The accepting side.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use rustls::{
+    DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme,
+    client::danger::HandshakeSignatureValid,
+    crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature},
+    pki_types::{CertificateDer, UnixTime},
+    server::{
+        ClientHello, NoServerSessionStorage, ResolvesServerCert,
+        danger::{ClientCertVerified, ClientCertVerifier},
+    },
+    sign::CertifiedKey,
+};
+use tokio_rustls::TlsAcceptor;
+
+use crate::{Authorities, Identity, Live, MinVersion, provider};
+
+/// The TLS of one port.
+#[derive(Clone, Debug)]
+pub struct ServerTls {
+    /// The certificate that it shows.
+    pub identity: Live<Identity>,
+    /// The certificates that it asks of clients; `None`: it does not ask.
+    pub clients: Option<ClientAuth>,
+    /// The oldest version that it speaks.
+    pub min_version: MinVersion,
+}
+
+/// The check of clients' certificates.
+#[derive(Clone, Debug)]
+pub struct ClientAuth {
+    /// A client without a certificate is refused.
+    pub required: bool,
+    /// The signers of certificates that pass; `None`: any certificate passes. The port's own always does, so that a
+    /// process can call itself.
+    pub authorities: Option<Live<Authorities>>,
+}
+
+impl ServerTls {
+    /// The acceptor, which offers `protocols` by ALPN, the preferred one first.
+    pub fn acceptor(&self, protocols: &[&str]) -> TlsAcceptor {
+        let provider = provider();
+        let algorithms = provider.signature_verification_algorithms;
+        let builder = ServerConfig::builder_with_provider(provider)
+            .with_protocol_versions(&self.min_version.allowed())
+            .expect("ring has cipher suites for both versions");
+        let current = Arc::new(Current { tls: self.clone(), algorithms });
+        let mut config = builder.with_client_cert_verifier(current.clone()).with_cert_resolver(current);
+        config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        TlsAcceptor::from(Arc::new(config))
+    }
+
+    /// The end of its certificate's validity.
+    pub fn expiry(&self) -> Option<Timestamp> {
+        self.identity.borrow().expiry
+    }
+
+    pub(crate) fn check_client(
+        &self,
+        cert: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        match self.clients.as_ref().and_then(|clients| clients.authorities.as_ref()) {
+            Some(authorities) if !self.identity.borrow().is(cert) => {
+                let verifier = Arc::clone(&authorities.borrow().of_clients);
+                verifier.verify_client_cert(cert, chain, now)
+            }
+            // The handshake still proves that the client holds the certificate's key.
+            _ => Ok(ClientCertVerified::assertion()),
+        }
+    }
+}
+
+/// The values of this moment, as `rustls` asks for them.
+#[derive(Debug)]
+struct Current {
+    tls: ServerTls,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ResolvesServerCert for Current {
+    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        Some(Arc::clone(&self.tls.identity.borrow().key))
+    }
+}
+
+impl ClientCertVerifier for Current {
+    fn offer_client_auth(&self) -> bool {
+        self.tls.clients.is_some()
+    }
+
+    fn client_auth_mandatory(&self) -> bool {
+        self.tls.clients.as_ref().is_some_and(|clients| clients.required)
+    }
+
+    /// None, since they change: clients then send the certificate that they have.
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        cert: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        self.tls.check_client(cert, chain, now)
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls12_signature(message, cert, signature, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls13_signature(message, cert, signature, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}

@@ -1,0 +1,164 @@
+//! Handshakes in memory, and files that change.
+
+use std::{fs, sync::Arc, time::Duration};
+
+use prometheus_client::{encoding::text, registry::Registry};
+use skald_certificates::{Authority, DAYS, Issued};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+use tokio_rustls::{TlsConnector, client, server};
+
+use crate::*;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+async fn identity(issued: &Issued) -> Live<Identity> {
+    let text = |text: &str| Source::Text("inline".to_owned(), text.to_owned());
+    Reloader::default().identity(text(&issued.cert), text(&issued.key)).await.unwrap()
+}
+
+async fn trusting(bundle: &str) -> Option<Live<Authorities>> {
+    Some(Reloader::default().authorities(Source::Text("inline".to_owned(), bundle.to_owned())).await.unwrap())
+}
+
+fn port(identity: Live<Identity>, clients: Option<ClientAuth>) -> ServerTls {
+    ServerTls { identity, clients, min_version: MinVersion::Tls12 }
+}
+
+fn caller(identity: Option<Live<Identity>>, authorities: Option<Live<Authorities>>) -> ClientTls {
+    let server_name = Some("skald".try_into().unwrap());
+    ClientTls { identity, authorities, server_name, own: None, min_version: MinVersion::Tls12 }
+}
+
+type Ends = (client::TlsStream<DuplexStream>, server::TlsStream<DuplexStream>);
+
+/// A connection to the address 127.0.0.9, or the errors of both sides.
+async fn connect(client: &ClientTls, server: &ServerTls) -> Result<Ends, String> {
+    let (near, far) = tokio::io::duplex(1 << 16);
+    let dialled = TlsConnector::from(Arc::new(client.config("h2"))).connect("127.0.0.9".try_into().unwrap(), near);
+    match tokio::join!(dialled, server.acceptor(&["h2"]).accept(far)) {
+        (Ok(near), Ok(far)) => Ok((near, far)),
+        (near, far) => Err(format!("{:?} {:?}", near.err(), far.err())),
+    }
+}
+
+fn assert_outcome(outcome: Result<Ends, String>, refusal: &str, case: usize) {
+    let said = outcome.err().unwrap_or_default();
+    assert!(said.contains(refusal) && said.is_empty() == refusal.is_empty(), "case {case}: {said}");
+}
+
+#[tokio::test]
+async fn callers_check_signer_and_name() {
+    let (ours, other) = (Authority::new("ours").unwrap(), Authority::new("other").unwrap());
+    let server = port(identity(&ours.issue(&["skald"]).unwrap()).await, None);
+    let good = caller(None, trusting(&ours.pem).await);
+    let stranger = caller(None, trusting(&other.pem).await);
+    let another = identity(&ours.issue(&["skald"]).unwrap()).await;
+    let cases = [
+        (good.clone(), ""),
+        (caller(None, trusting(&format!("{}{}", other.pem, ours.pem)).await), ""),
+        (stranger.clone(), "UnknownIssuer"),
+        (caller(None, None), "UnknownIssuer"),
+        (ClientTls { server_name: None, ..good.clone() }, "NotValidForName"),
+        (ClientTls { server_name: Some("else".try_into().unwrap()), ..good }, "NotValidForName"),
+        (ClientTls { own: Some(server.identity.clone()), ..stranger.clone() }, ""),
+        (ClientTls { own: Some(another), ..stranger }, "UnknownIssuer"),
+    ];
+    for (case, (client, refusal)) in cases.into_iter().enumerate() {
+        assert_outcome(connect(&client, &server).await, refusal, case);
+    }
+}
+
+#[tokio::test]
+async fn ports_check_callers_as_told() {
+    let (ours, other) = (Authority::new("ours").unwrap(), Authority::new("other").unwrap());
+    let own = identity(&ours.issue_for(&["skald"], "serverAuth").unwrap()).await;
+    let friend = identity(&ours.issue(&["friend"]).unwrap()).await;
+    let stranger = identity(&other.issue(&["friend"]).unwrap()).await;
+    let misused = identity(&ours.issue_for(&["friend"], "serverAuth").unwrap()).await;
+    let trusted = trusting(&ours.pem).await;
+    // (required, verified, the caller's certificate, the refusal)
+    let cases = [
+        (true, true, Some(&friend), ""),
+        (true, true, Some(&own), ""),
+        (true, true, None, "NoCertificatesPresented"),
+        (true, true, Some(&stranger), "UnknownIssuer"),
+        (true, true, Some(&misused), "InvalidPurpose"),
+        (false, true, None, ""),
+        (false, true, Some(&stranger), "UnknownIssuer"),
+        (true, false, Some(&stranger), ""),
+        (true, false, None, "NoCertificatesPresented"),
+    ];
+    for (case, (required, verified, shown, refusal)) in cases.into_iter().enumerate() {
+        let clients = ClientAuth { required, authorities: trusted.clone().filter(|_| verified) };
+        let (client, server) = (caller(shown.cloned(), trusted.clone()), port(own.clone(), Some(clients)));
+        assert_outcome(connect(&client, &server).await, refusal, case);
+        // The port's own certificate is not one for clients, which other ports would notice.
+        let is_own = shown.is_some_and(|shown| shown.same_channel(&own));
+        assert_eq!(client.doubts(&server).is_empty(), refusal.is_empty() && !is_own, "case {case}");
+    }
+}
+
+#[tokio::test]
+async fn bad_sources_are_named() {
+    let authority = Authority::new("ours").unwrap();
+    let (a, b) = (authority.issue(&["a"]).unwrap(), authority.issue(&["b"]).unwrap());
+    let text = |setting: &str, text: &str| Source::Text(setting.to_owned(), text.to_owned());
+    for (cert, key, expect) in [
+        (text("c", &a.cert), text("k", &b.key), "c and k: the key does not belong to the certificate"),
+        (text("c", &a.key), text("k", &a.key), "c and k: no certificate in PEM form is found"),
+        (text("c", &a.cert[..200]), text("k", &a.key), "c and k: a certificate is cut off or damaged"),
+        (text("c", &a.cert), text("k", &a.key[..90]), "c and k: no unencrypted private key in PEM form is found"),
+        (text("c", &a.cert), Source::File("k".to_owned(), "/nowhere".into()), "k (/nowhere): No such file"),
+    ] {
+        let error = Reloader::default().identity(cert, key).await.unwrap_err().to_string();
+        assert!(error.starts_with(expect), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn files_are_followed_and_a_bad_pair_changes_nothing() {
+    let (old, new) = (Authority::new("old").unwrap(), Authority::new("new").unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let (cert, key) = old.issue(&["skald"]).unwrap().write(folder.path()).unwrap();
+    let bundle = folder.path().join("ca.crt");
+    fs::write(&bundle, &old.pem).unwrap();
+    let (reloader, mut registry) = (Reloader::default(), Registry::default());
+    reloader.register(&mut registry);
+    let metric = |name: &str| -> i64 {
+        let mut all = String::new();
+        text::encode(&mut all, &registry).unwrap();
+        let start = format!("skald_tls_{name}{{setting=\"cert\"}} ");
+        all.lines().find_map(|line| line.strip_prefix(&start)).unwrap().parse().unwrap()
+    };
+    let file = |setting: &str, path: &std::path::Path| Source::File(setting.to_owned(), path.to_owned());
+    let mut shown = reloader.identity(file("cert", &cert), file("key", &key)).await.unwrap();
+    let mut trusted = reloader.authorities(file("ca", &bundle)).await.unwrap();
+    let (client, server) = (caller(None, Some(trusted.clone())), port(shown.clone(), None));
+    let (mut near, mut far) = connect(&client, &server).await.unwrap();
+    let left = metric("certificate_expiry_timestamp_seconds") - jiff::Timestamp::now().as_second();
+    assert!((left - i64::from(DAYS) * 86_400).abs() < 600, "{left}");
+
+    let next = new.issue(&["skald"]).unwrap();
+    fs::write(&cert, &next.cert).unwrap();
+    let noticed = async {
+        while metric("reload_failures_total") == 0 {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, noticed).await.unwrap();
+    assert_eq!(metric("last_reload_successful"), 0);
+    connect(&client, &server).await.unwrap();
+
+    fs::write(&key, &next.key).unwrap();
+    tokio::time::timeout(PATIENCE, shown.changed()).await.unwrap().unwrap();
+    assert_eq!((metric("last_reload_successful"), metric("reload_failures_total")), (1, 1));
+    assert_outcome(connect(&client, &server).await, "UnknownIssuer", 0);
+    fs::write(&bundle, &new.pem).unwrap();
+    tokio::time::timeout(PATIENCE, trusted.changed()).await.unwrap().unwrap();
+    connect(&client, &server).await.unwrap();
+
+    // The first connection has outlived its certificate and its authority.
+    near.write_u8(7).await.unwrap();
+    near.flush().await.unwrap();
+    assert_eq!(far.read_u8().await.unwrap(), 7);
+}

@@ -1,0 +1,100 @@
+//! Authorities and certificates for tests and the dev cluster, made by `openssl` so that no private key is committed.
+
+use std::{
+    fs,
+    net::{IpAddr, SocketAddr},
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use anyhow::{Context, Result, ensure};
+use tempfile::TempDir;
+
+/// The days for which certificates are valid.
+pub const DAYS: u32 = 30;
+
+/// A certificate authority.
+pub struct Authority {
+    folder: TempDir,
+    /// Its own certificate, PEM.
+    pub pem: String,
+}
+
+/// A certificate and its private key, both PEM.
+#[derive(Clone)]
+pub struct Issued {
+    /// The certificate.
+    pub cert: String,
+    /// The key.
+    pub key: String,
+}
+
+impl Authority {
+    /// A new authority called `name`.
+    pub fn new(name: &str) -> Result<Self> {
+        let folder = tempfile::tempdir().context("a folder for an authority")?;
+        let own = request(folder.path(), name, &["basicConstraints=critical,CA:TRUE", "keyUsage=keyCertSign"], None)?;
+        Ok(Self { folder, pem: own.cert })
+    }
+
+    /// A certificate for servers and clients with `names`, which are host names or IP addresses.
+    pub fn issue(&self, names: &[&str]) -> Result<Issued> {
+        self.issue_for(names, "serverAuth,clientAuth")
+    }
+
+    /// As [`Authority::issue`], with an extended key usage as `openssl` writes it.
+    pub fn issue_for(&self, names: &[&str], usage: &str) -> Result<Issued> {
+        let entry = |name: &&str| format!("{}:{name}", if name.parse::<IpAddr>().is_ok() { "IP" } else { "DNS" });
+        let names = format!("subjectAltName={}", names.iter().map(entry).collect::<Vec<_>>().join(","));
+        let extensions = ["basicConstraints=critical,CA:FALSE", &format!("extendedKeyUsage={usage}"), &names];
+        let folder = tempfile::tempdir().context("a folder for a certificate")?;
+        request(folder.path(), "skald", &extensions, Some(self.folder.path()))
+    }
+}
+
+impl Issued {
+    /// Writes `tls.crt` and `tls.key` into `folder`, one after the other; returns their paths.
+    pub fn write(&self, folder: &Path) -> Result<(PathBuf, PathBuf)> {
+        let (cert, key) = (folder.join("tls.crt"), folder.join("tls.key"));
+        fs::write(&cert, &self.cert).and_then(|()| fs::write(&key, &self.key)).context("writing a certificate")?;
+        Ok((cert, key))
+    }
+}
+
+/// 32 random bytes in base64, as a key for gossip.
+pub fn random_key() -> Result<String> {
+    Ok(run(Command::new("openssl").args(["rand", "-base64", "32"]))?.trim().to_owned())
+}
+
+/// The complaints of `openssl s_client` about a port that refuses it; it shows `identity`, and has more `arguments`. HTTP
+/// clients will not do for this: in TLS 1.3 the alert follows the handshake, and they may report only a closed connection.
+pub fn refusal(port: SocketAddr, identity: Option<&Issued>, arguments: &[&str]) -> Result<String> {
+    let folder = tempfile::tempdir().context("a folder for a certificate")?;
+    let mut command = Command::new("openssl");
+    command.args(["s_client", "-quiet", "-connect", &port.to_string()]).args(arguments).stdin(Stdio::null());
+    if let Some(identity) = identity {
+        let (cert, key) = identity.write(folder.path())?;
+        command.arg("-cert").arg(cert).arg("-key").arg(key);
+    }
+    Ok(String::from_utf8_lossy(&command.output().context("openssl cannot be started")?.stderr).into_owned())
+}
+
+/// Makes a key and a certificate in `folder`, signed by the authority in the folder `signer` or by itself.
+fn request(folder: &Path, name: &str, extensions: &[&str], signer: Option<&Path>) -> Result<Issued> {
+    let mut command = Command::new("openssl");
+    command.current_dir(folder).args(["req", "-x509", "-config", "/dev/null", "-nodes", "-days", &DAYS.to_string()]);
+    command.args(["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-keyout", "key", "-out", "cert"]);
+    command.args(["-subj", &format!("/CN={name}")]).args(extensions.iter().flat_map(|line| ["-addext", line]));
+    if let Some(signer) = signer {
+        command.arg("-CA").arg(signer.join("cert")).arg("-CAkey").arg(signer.join("key"));
+    }
+    run(&mut command)?;
+    let read = |name: &str| fs::read_to_string(folder.join(name)).context("a file of openssl");
+    Ok(Issued { cert: read("cert")?, key: read("key")? })
+}
+
+fn run(command: &mut Command) -> Result<String> {
+    let output = command.output().context("openssl cannot be started")?;
+    ensure!(output.status.success(), "openssl: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
