@@ -4,7 +4,7 @@
 //! message    := 0x01 count record* count head* count generation*
 //! record     := len { ring id addr http_addr zone state:u8 flags:u8 token:u32le registered stamp heartbeat
 //!                     [read_only_since] [writer last_seq] version protocol [earlier writer and seq]
-//!                     [flushed] [lost flushed and ended] unknown* }
+//!                     [flushed] [lost flushed and ended] [login:32 bytes] unknown* }
 //! head       := writer seq            generation := shard number
 //! ```
 //! Texts are length-prefixed, numbers LEB128. A record's unknown tail is ignored, so that a newer
@@ -33,6 +33,7 @@ const FLAG_SEALED: u8 = 8;
 const FLAG_EARLIER: u8 = 16;
 const FLAG_FLUSHED: u8 = 32;
 const FLAG_LOST: u8 = 64;
+const FLAG_LOGIN: u8 = 128;
 
 /// Why bytes are no gossip message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -116,7 +117,8 @@ pub(crate) fn encode_record(ring: &str, instance: &Instance) -> Vec<u8> {
             | flag(instance.sealed, FLAG_SEALED)
             | flag(instance.earlier.is_some(), FLAG_EARLIER)
             | flag(instance.flushed_ms != 0, FLAG_FLUSHED)
-            | flag(instance.lost.is_some(), FLAG_LOST),
+            | flag(instance.lost.is_some(), FLAG_LOST)
+            | flag(instance.login.is_some(), FLAG_LOGIN),
     );
     out.extend_from_slice(&instance.token.to_le_bytes());
     for number in [instance.registered_ms, instance.stamp, instance.heartbeat_ms] {
@@ -142,6 +144,7 @@ pub(crate) fn encode_record(ring: &str, instance: &Instance) -> Vec<u8> {
         put_u64(&mut out, flushed_ms);
         put_u64(&mut out, ended_ms);
     }
+    out.extend(instance.login.iter().flatten());
     out
 }
 
@@ -167,6 +170,7 @@ fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
         0 => None,
         _ => Some(LostLog { flushed_ms: reader.u64()?, ended_ms: reader.u64()? }),
     };
+    let login = if flags & FLAG_LOGIN != 0 { Some(reader.take(32)?.try_into().ok()?) } else { None };
     let instance = Instance {
         id,
         addr,
@@ -185,6 +189,7 @@ fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
         lost,
         forgotten: flags & FLAG_FORGOTTEN != 0,
         sealed: flags & FLAG_SEALED != 0,
+        login,
         version,
         protocol,
     };

@@ -9,7 +9,7 @@ use skald_model::{LogPosition, Writer};
 
 /// No encoded record is larger, so that one always fits a gossip packet of about 1.3 KB beside the
 /// packet's own framing: the bounds below add up to less.
-pub const RECORD_BYTES_MAX: usize = 920;
+pub const RECORD_BYTES_MAX: usize = 940;
 
 /// Longest ring name, in bytes.
 pub(crate) const RING_BYTES_MAX: usize = 32;
@@ -114,6 +114,8 @@ pub struct Instance {
     pub forgotten: bool,
     /// True in such a record once the log was sealed while the member was gone, see [`crate::Rings::mark_sealed`].
     pub sealed: bool,
+    /// The SHA-256 of the token with which it logs in at the HTTP ports of other members; rulers have one.
+    pub login: Option<[u8; 32]>,
     /// The software version, for pages and for people.
     pub version: String,
     /// The internal protocol version it speaks, for rolling upgrades.
@@ -163,6 +165,7 @@ impl Instance {
             lost: None,
             forgotten: false,
             sealed: false,
+            login: None,
             version: String::new(),
             protocol: 0,
         }

@@ -35,6 +35,8 @@ pub struct LifecyclerConfig {
     pub addr: String,
     /// Where its HTTP port is reached, `host:port`.
     pub http_addr: String,
+    /// See [`Instance::login`].
+    pub login: Option<[u8; 32]>,
     /// The availability zone, empty for none.
     pub zone: String,
     /// The software version.
@@ -63,6 +65,7 @@ impl LifecyclerConfig {
             id: id.to_owned(),
             addr: addr.to_owned(),
             http_addr: String::new(),
+            login: None,
             zone: String::new(),
             version: String::new(),
             writer: None,
@@ -114,6 +117,7 @@ impl Lifecycler {
         let known = snapshot.get(&config.ring, &config.id).map(|r| &*r.instance);
         let mut record = Instance::new(&config.ring, &config.id, &config.addr);
         record.http_addr.clone_from(&config.http_addr);
+        record.login = config.login;
         record.zone.clone_from(&config.zone);
         record.version.clone_from(&config.version);
         if let Some(known) = known {

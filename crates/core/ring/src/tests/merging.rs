@@ -20,6 +20,7 @@ fn instance() -> impl Strategy<Value = (String, Instance)> {
             instance.earlier = earlier.then(|| LogPosition { writer: Writer::new("v").unwrap(), seq: stamp });
             instance.flushed_ms = registered_ms;
             instance.lost = read_only_since_ms.map(|ms| LostLog { flushed_ms: ms, ended_ms: stamp });
+            instance.login = read_only_since_ms.map(|ms| [ms as u8; 32]);
             (ring, instance)
         },
     )
@@ -107,7 +108,7 @@ fn the_largest_record_fits_a_packet() {
     instance.writer = Writer::new(&"w".repeat(100));
     instance.earlier = instance.writer.clone().map(|writer| LogPosition { writer, seq: u64::MAX });
     (instance.registered_ms, instance.stamp, instance.heartbeat_ms) = (u64::MAX / 2, u64::MAX / 2, u64::MAX);
-    instance.flushed_ms = u64::MAX;
+    (instance.flushed_ms, instance.login) = (u64::MAX, Some([255; 32]));
     instance.lost = Some(LostLog { flushed_ms: u64::MAX, ended_ms: u64::MAX });
     (instance.read_only_since_ms, instance.last_seq, instance.protocol) = (Some(u64::MAX), u64::MAX, u32::MAX);
     let ring = "r".repeat(32);
