@@ -17,6 +17,7 @@ mod sharding;
 mod stores;
 mod tailing;
 mod tenants;
+mod users;
 
 use std::time::Duration;
 

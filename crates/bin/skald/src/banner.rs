@@ -15,16 +15,20 @@ pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_pag
         ip if ip.is_unspecified() => format!("all addresses of this machine, port {}", http.port()),
         _ => http.to_string(),
     };
+    let has_users = config.auth.has_users();
     let access = match (config.auth_enabled, is_open) {
+        _ if has_users => "Users must log in",
         (true, _) => "Requests name their tenant, and nobody must log in",
         (false, _) => "Nobody must log in",
     };
     let keep = match is_open {
+        _ if has_users => "",
         true => {
             ": whoever reaches it can read and push.\n            -server.http_listen_address=127.0.0.1 keeps it to this machine"
         }
         false => ", but only this machine reaches it",
     };
+    let as_well = if has_users { "" } else { " as well" };
     let data = std::path::absolute(&config.common.path_prefix).unwrap_or_else(|_| config.common.path_prefix.clone());
     let limits = &config.limits_config;
     println!(
@@ -36,7 +40,7 @@ Skald is running, everything in one process.
   query     {url}/loki/api/v1/query_range, or {url} as a Loki data source in Grafana
   data      {data}
   listens   on {listens}. {access}{keep}
-  gRPC      on {grpc}, for calls between processes, without a login as well
+  gRPC      on {grpc}, for calls between processes, without a login{as_well}
 
 Without a configuration file there are no tenants (everything belongs to \"{NO_AUTH_TENANT}\"), and the limits are
 generous: {rate} MB/s and {streams} streams instead of 4 MB/s and 5000. Ctrl-C stops it; nothing is lost.

@@ -91,6 +91,10 @@ fn verify(loaded: &Loaded) -> ExitCode {
         eprintln!("{}", ConfigError::from(vec![Problem::new("storage_config", format!("{error:#}"))]));
         return ExitCode::FAILURE;
     }
+    if let Err(error) = skald_server::verify_auth(&loaded.config.auth) {
+        eprintln!("{}", ConfigError::from(vec![Problem::new("", error)]));
+        return ExitCode::FAILURE;
+    }
     let file = &loaded.config.runtime_config.file;
     if !file.as_os_str().is_empty() {
         let name = file.display().to_string();

@@ -15,7 +15,7 @@ use skald_gossip::{Gossip, GossipConfig, Lifecycler, LifecyclerConfig, register_
 use skald_memory::Memory;
 use skald_ring::{
     AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING,
-    RingConfig, RingView, SCHEDULER_RING,
+    RingConfig, RingView, SCHEDULER_RING, State,
 };
 use skald_server::{Clock, Lifecycle, Metrics, Server, Workers, system_clock};
 use tokio::sync::OnceCell;
@@ -87,6 +87,14 @@ impl Shared {
             let known = watched.snapshot().records(INGESTER_RING).next().is_some();
             known.then_some(()).ok_or_else(|| "no ingester in the ring yet".to_owned())
         });
+        if let Some(logins) = server.logins() {
+            let gossip = gossip.clone();
+            logins.admit_rulers(move |hash| {
+                let rings = gossip.snapshot();
+                let mut rulers = rings.records(RULER_RING).map(|record| &record.instance);
+                rulers.any(|ruler| ruler.state != State::Left && ruler.login.as_ref() == Some(hash))
+            });
+        }
         let peers = Arc::new(Peers::new(identity.grpc.clone()));
         Ok(Self {
             config,
@@ -174,7 +182,12 @@ impl Shared {
 
     /// Takes a place in a ring of services that keep nothing, and leaves it on the way down.
     pub(crate) async fn join(&self, ring: &str, lifecycle: &Lifecycle) -> Result<()> {
-        let member = Lifecycler::start(self.gossip.clone(), self.member(ring)).await?;
+        self.join_with(ring, None, lifecycle).await
+    }
+
+    /// As [`Shared::join`], with the hash of the token that this process logs in with.
+    pub(crate) async fn join_with(&self, ring: &str, login: Option<[u8; 32]>, lifecycle: &Lifecycle) -> Result<()> {
+        let member = Lifecycler::start(self.gossip.clone(), LifecyclerConfig { login, ..self.member(ring) }).await?;
         member.activate();
         lifecycle.add_drain_step(format!("leave the {ring} ring"), move || async move { member.leave(0).await });
         Ok(())

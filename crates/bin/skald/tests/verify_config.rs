@@ -37,12 +37,16 @@ fn mistakes_are_named() -> Result<()> {
     let misspelt = file("a.yaml", "server:\n  http_listen_prot: 3100\n")?;
     let both = file("c.yaml", "target: []\nruler: {sharding_algo: by-rule}\n")?;
     let limits = file("b.yaml", "overrides:\n  t:\n    ingestion_rate: 4\n")?;
+    let users = file("d.yaml", "users: [{name: a, password: plain, rights: [operate]}]")?;
     for (arguments, part) in [
         (vec![format!("-config.file={misspelt}")], "line 2: unknown key 'server.http_listen_prot'"),
         (vec![format!("-config.file={both}")], "warning: "),
         (vec![format!("-config.file={both}")], "line 1: target names no role"),
         (vec![format!("-runtime_config.file={limits}")], "ingestion_rate"),
         (vec!["-runtime_config.file=/nowhere.yaml".to_owned()], "/nowhere.yaml"),
+        (vec![format!("-auth.users_file={users}")], "auth.users_file: user \"a\": password: it is no hash"),
+        (vec!["-auth.jwt.issuer=i".to_owned()], "auth.jwt.audience must be set"),
+        (vec!["-auth.jwt.audience=a".to_owned()], "auth.jwt.issuer must be set"),
         (vec!["-no.such.flag=1".to_owned()], "no.such.flag"),
     ] {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();

@@ -68,6 +68,7 @@ impl Config {
         );
         check(!self.compactor.compaction_interval.is_zero(), "compactor.compaction_interval must be greater than 0");
         self.validate_ruler(&mut check);
+        self.auth.validate(&mut check);
 
         match self.storage_config.backend {
             Backend::S3 => self.storage_config.s3.problems().iter().for_each(|text| check(false, text)),
@@ -137,7 +138,7 @@ impl Config {
 }
 
 /// Whether `url` has a scheme of the web and a host.
-fn is_url(url: &str) -> bool {
+pub(crate) fn is_url(url: &str) -> bool {
     let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
     rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && rest.bytes().all(|b| b.is_ascii_graphic()))
 }

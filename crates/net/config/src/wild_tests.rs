@@ -181,7 +181,7 @@ fn replaced_keys_are_warnings_with_what_to_set() {
     let cases = [
         ("", "limits_config:\n  retention_period: 744h", "c.yaml line 2: limits_config.retention_period and"),
         ("", "ruler_storage: {backend: s3, s3: {region: eu}}", ""),
-        ("", "querier: {multi_tenant_queries_enabled: true}", "querier.multi_tenant_queries_enabled has no effect: "),
+        ("", "querier: {per_request_limits_enabled: true}", "querier.per_request_limits_enabled has no effect: "),
         (
             "",
             "table_manager: {retention_deletes_enabled: true, retention_period: 48h}",

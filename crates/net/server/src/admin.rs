@@ -48,6 +48,7 @@ pub(crate) fn router(admin: Admin, home: Option<MethodRouter>) -> Router {
         .route("/metrics", get(metrics))
         .route("/log_level", get(log_level).post(set_log_level))
         .route("/loki/api/v1/status/buildinfo", get(build_info))
+        .route("/loki/api/v1/whoami", get(crate::auth::whoami))
         .with_state(admin)
         .route("/", home)
 }

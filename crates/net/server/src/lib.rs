@@ -5,7 +5,7 @@
 //!
 //! - [`Lifecycle`]: services and their states, readiness, signals, drain steps, the shutdown token.
 //! - [`ApiError`]: the one mapping from errors to HTTP answers.
-//! - [`Tenant`]: whose request it is.
+//! - [`Tenant`]: whose request it is; [`Bounded`] and [`Tenants`] for routes that show lines. `auth`: users.
 //! - [`Metrics`], [`logging`], [`Clock`]: what a service is handed.
 //! - [`GrpcPool`]: connections to other services.
 //! - [`status_page()`]: the look of the pages for people.
@@ -19,6 +19,7 @@
 mod address;
 mod admin;
 mod arrival;
+mod auth;
 mod build;
 mod clock;
 mod encoding_flags;
@@ -46,6 +47,7 @@ mod tests;
 mod workers;
 
 pub use address::Addresses;
+pub use auth::{Audit, Logins, RULER_TOKEN, RulerToken, verify_auth};
 pub use clock::{Clock, system_clock};
 pub use encoding_flags::wants_categorized_labels;
 pub use error::ApiError;
@@ -60,5 +62,5 @@ pub use request_id::{
 pub use server::{FORM_BYTES_MAX, Mount, Server, ServerError, ServerParts, gzip};
 pub use status_page::{escaped, root_of, status_page, wants_page};
 pub use tail::TailEnd;
-pub use tenant::{NO_AUTH_TENANT, ORG_ID, Tenant};
+pub use tenant::{Bounded, NO_AUTH_TENANT, ORG_ID, Tenant, Tenants};
 pub use workers::{GivenUp, Turn, Workers};

@@ -19,6 +19,7 @@ use crate::{
     address::Addresses,
     admin::{self, Admin},
     arrival,
+    auth::{self, Guard, Logins},
     instrument::{self, Instrument},
     logging::LogHandle,
     request_id,
@@ -60,6 +61,9 @@ pub enum ServerError {
     /// The configured address is none.
     #[error("{0}")]
     Address(String),
+    /// The users or the keys of their tokens cannot be read.
+    #[error("{0}")]
+    Auth(String),
     /// A port is taken or not allowed.
     #[error("cannot listen on {addr}: {error}{}", advice(error))]
     Bind {
@@ -83,6 +87,7 @@ fn advice(error: &io::Error) -> &'static str {
 /// The open ports of this process.
 pub struct Server {
     parts: Arc<ServerParts>,
+    logins: Option<Arc<Logins>>,
     addresses: Addresses,
     http: Port,
     http_routes: Switch,
@@ -108,21 +113,28 @@ impl Server {
         for warning in warnings {
             tracing::warn!(%warning, "configuration");
         }
+        let logins = Logins::start(&parts.config.auth, &parts.metrics, parts.lifecycle.shutdown_token());
+        let logins = logins.await.map_err(ServerError::Auth)?;
         let (health, _) = tonic_health::server::health_reporter();
         let not_yet = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
-        let http_routes = Switch::new(http_router(&parts, not_yet, &[], None));
+        let http_routes = Switch::new(http_router(&parts, logins.clone(), not_yet, &[], None));
         let grpc_routes = Switch::new(
             Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() }),
         );
         let http = open(SocketAddr::new(addresses.http, server.http_listen_port), &http_routes).await?;
         let grpc = open(SocketAddr::new(addresses.grpc, server.grpc_listen_port), &grpc_routes).await?;
         tracing::info!(http = %http.addr, grpc = %grpc.addr, "listening");
-        Ok(Self { parts, addresses, http, http_routes, grpc, grpc_routes, health, service })
+        Ok(Self { parts, logins, addresses, http, http_routes, grpc, grpc_routes, health, service })
     }
 
     /// The addresses that the ports listen on, and the one for gossip.
     pub fn addresses(&self) -> Addresses {
         self.addresses
+    }
+
+    /// Everybody who can log in at the HTTP port; `None` without users.
+    pub fn logins(&self) -> Option<&Logins> {
+        self.logins.as_deref()
     }
 
     /// Where the HTTP port is; with port 0 configured, the one the system chose.
@@ -144,7 +156,7 @@ impl Server {
         grpc.add_service(service);
         self.grpc_routes.set(grpc_router(&self.parts, grpc.routes()));
         let http = http.fallback(|| async { ApiError::not_found() });
-        self.http_routes.set(http_router(&self.parts, http, &links, home));
+        self.http_routes.set(http_router(&self.parts, self.logins.clone(), http, &links, home));
         self.service.set(ServiceState::Running);
     }
 
@@ -177,10 +189,12 @@ async fn open(addr: SocketAddr, routes: &Switch) -> Result<Port, ServerError> {
 /// The whole HTTP side: status pages, services, and what surrounds them.
 fn http_router(
     parts: &Arc<ServerParts>,
+    logins: Option<Arc<Logins>>,
     services: Router,
     links: &[(&'static str, &'static str)],
     home: Option<MethodRouter>,
 ) -> Router {
+    let has_page = home.is_some();
     let admin = Admin { parts: Arc::clone(parts), links: links.to_vec() };
     let routes = admin::router(admin, home.clone())
         .merge(services)
@@ -201,10 +215,12 @@ fn http_router(
     };
     let state = Instrument { metrics: parts.metrics.clone(), prefix: prefix.into() };
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
-    // The last layer is the outermost: ids around measurements around refusals around panics.
+    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page };
+    // The last layer is the outermost: ids around measurements around refusals around panics around logins.
     routes
         .layer(DefaultBodyLimit::max(FORM_BYTES_MAX))
         .layer(Extension(tenants))
+        .layer(middleware::from_fn_with_state(guard, auth::middleware))
         .layer(catch_panic(parts))
         .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), arrival::middleware))
         .layer(middleware::from_fn_with_state(state, instrument::http))

@@ -1,12 +1,13 @@
-//! Whose request it is: the `X-Scope-OrgID` header.
+//! Whose request it is: the `X-Scope-OrgID` header, and with users what `auth` has granted.
 //!
-//! [`Tenant`] is an axum extractor; the policy travels in the request's extensions, where the server puts it
-//! for every route.
+//! [`Tenant`], [`Bounded`] and [`Tenants`] are axum extractors; the policy travels in the request's extensions, where the
+//! server puts it for every route.
 
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use http::{HeaderMap, StatusCode, request::Parts};
+use skald_access::Bound;
 use skald_config::Config;
 use skald_model::{TenantId, TenantIdError};
 
@@ -18,62 +19,148 @@ pub const ORG_ID: &str = "x-scope-orgid";
 /// Whose every request is without `auth_enabled`; Loki's name, so that data sources and overrides go on working.
 pub const NO_AUTH_TENANT: &str = "fake";
 
+/// Tenants of one query: each part of it becomes a task for each of them.
+const TENANTS_MAX: usize = 100;
+
+/// Loki's words.
+const SEVERAL: &str = "multiple org IDs present";
+
+/// Tenants in order, each with the streams that the request may see of it.
+type Reach = Vec<(TenantId, Bound)>;
+
+/// The tenants that a user's request may work on.
+#[derive(Clone, Debug)]
+pub(crate) enum Grant {
+    /// None: the route asks for a login only.
+    Nothing,
+    /// These.
+    Tenants(Reach),
+    /// Any that the header names.
+    Cluster,
+}
+
 /// Whether tenants are told apart, and who everybody is when they are not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TenantPolicy {
-    /// Set: authentication is off, and this is the tenant of every request.
+    /// Set: tenants are not told apart, and this is the tenant of every request.
     everybody: Option<TenantId>,
+    /// A request needs a [`Grant`].
+    has_users: bool,
+    /// `querier.multi_tenant_queries_enabled`
+    several: bool,
 }
 
 impl TenantPolicy {
     /// Every request must name its tenant.
     fn required() -> Self {
-        Self { everybody: None }
+        Self { everybody: None, has_users: false, several: false }
     }
 
     /// What `config` says.
     pub(crate) fn from_config(config: &Config) -> Self {
-        match config.auth_enabled {
-            true => Self::required(),
-            false => Self { everybody: Some(TenantId::new(NO_AUTH_TENANT).expect("letters make a valid tenant")) },
+        let fake = || TenantId::new(NO_AUTH_TENANT).expect("letters make a valid tenant");
+        Self {
+            everybody: (!config.auth_enabled).then(fake),
+            has_users: config.auth.has_users(),
+            several: config.querier.multi_tenant_queries_enabled,
         }
     }
 
-    /// The tenant named by `headers`.
+    /// False while every request belongs to [`NO_AUTH_TENANT`].
+    pub(crate) fn tells_apart(&self) -> bool {
+        self.everybody.is_none()
+    }
+
+    /// The tenants that `headers` name, in order and each once; none without the header.
     ///
     /// # Errors
-    /// 401 without a tenant, 400 for an invalid one and for several.
-    fn tenant(&self, headers: &HeaderMap) -> Result<TenantId, ApiError> {
+    /// 401 for an empty name among others, 400 for an invalid one.
+    pub(crate) fn named(&self, headers: &HeaderMap) -> Result<Vec<TenantId>, ApiError> {
         if let Some(tenant) = &self.everybody {
-            return Ok(tenant.clone());
+            return Ok(vec![tenant.clone()]);
         }
-        let value = headers.get(ORG_ID).ok_or_else(ApiError::no_org_id)?;
-        let value = value.to_str().map_err(|_| ApiError::push(StatusCode::BAD_REQUEST, "tenant ID is not ASCII"))?;
+        let Some(value) = headers.get(ORG_ID).filter(|value| !value.is_empty()) else { return Ok(Vec::new()) };
+        let value = value.to_str().map_err(|_| bad_request("tenant ID is not ASCII"))?;
         let mut tenants = value.split('|').map(TenantId::new).collect::<Result<Vec<_>, _>>().map_err(refusal)?;
+        tenants.sort();
         tenants.dedup();
-        match tenants.as_slice() {
-            [tenant] => Ok(tenant.clone()),
-            _ => Err(ApiError::push(StatusCode::BAD_REQUEST, "multiple org IDs present")),
+        Ok(tenants)
+    }
+
+    /// At least one tenant.
+    fn reach(&self, grant: Option<&Grant>, headers: &HeaderMap) -> Result<Reach, ApiError> {
+        match grant {
+            Some(Grant::Tenants(reach)) => return Ok(reach.clone()),
+            Some(Grant::Cluster) => {}
+            None if !self.has_users => {}
+            None | Some(Grant::Nothing) => return Err(forbidden("the right of this route reaches no tenant")),
         }
+        let reach: Reach = self.named(headers)?.into_iter().map(|tenant| (tenant, Bound::default())).collect();
+        if reach.is_empty() { Err(ApiError::no_org_id()) } else { Ok(reach) }
     }
 }
 
 fn refusal(error: TenantIdError) -> ApiError {
     match error {
         TenantIdError::Empty => ApiError::no_org_id(),
-        other => ApiError::push(StatusCode::BAD_REQUEST, other.to_string()),
+        other => bad_request(other.to_string()),
     }
 }
 
-/// The tenant of a request.
+fn bad_request(text: impl Into<String>) -> ApiError {
+    ApiError::push(StatusCode::BAD_REQUEST, text.into())
+}
+
+fn forbidden(text: &'static str) -> ApiError {
+    ApiError::push(StatusCode::FORBIDDEN, text)
+}
+
+fn one(reach: Reach) -> Result<(TenantId, Bound), ApiError> {
+    let [only] = <[_; 1]>::try_from(reach).map_err(|_| bad_request(SEVERAL))?;
+    Ok(only)
+}
+
+/// The tenant of a request. A user with a selector is refused, so that a route cannot forget to apply one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tenant(pub TenantId);
+
+/// The tenant of a request, and the streams that the route may show of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Bounded(pub TenantId, pub Bound);
+
+/// The tenants of a query in order, at least one, and the streams that it may see of each.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Tenants(pub Vec<(TenantId, Bound)>);
 
 impl<S: Sync> FromRequestParts<S> for Tenant {
     type Rejection = ApiError;
 
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
+        let Bounded(tenant, bound) = Bounded::from_request_parts(parts, state).await?;
+        if bound.is_open() { Ok(Self(tenant)) } else { Err(forbidden("this route is not for users with a selector")) }
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for Bounded {
+    type Rejection = ApiError;
+
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
-        policy(parts).tenant(&parts.headers).map(Self)
+        let (tenant, bound) = one(policy(parts).reach(parts.extensions.get(), &parts.headers)?)?;
+        Ok(Self(tenant, bound))
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for Tenants {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
+        let policy = policy(parts);
+        let reach = policy.reach(parts.extensions.get(), &parts.headers)?;
+        match reach.len() {
+            2.. if !policy.several => Err(bad_request(format!("{SEVERAL}, see querier.multi_tenant_queries_enabled"))),
+            ..=TENANTS_MAX => Ok(Self(reach)),
+            count => Err(bad_request(format!("a query may name {TENANTS_MAX} tenants, this one names {count}"))),
+        }
     }
 }
 
@@ -107,7 +194,7 @@ mod tests {
             if let Some(value) = header {
                 headers.insert(ORG_ID, value.parse().unwrap());
             }
-            let got = TenantPolicy::required().tenant(&headers);
+            let got = TenantPolicy::required().reach(None, &headers).and_then(one).map(|(tenant, _)| tenant);
             let got = got.as_ref().map(TenantId::as_str).map_err(|e| (e.status().as_u16(), e.message()));
             assert_eq!(got, *expect, "{header:?}");
         }

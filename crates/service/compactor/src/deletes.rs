@@ -2,6 +2,8 @@
 //!
 //! Parameters are read from the URL alone, as Loki does. What Loki would cut a request into by `max_interval`
 //! stays one request here; the parameter is only checked.
+//!
+//! A user's selector becomes part of the stored query, and the user sees only requests that stay within it.
 
 use std::{str::FromStr, sync::Arc, time::Duration};
 
@@ -13,12 +15,13 @@ use axum::{
     routing::{MethodRouter, any, get},
 };
 use serde::{Deserialize, Serialize};
+use skald_access::Bound;
 use skald_catalog::DeleteRequest;
 use skald_limits::{DeletionMode, Period};
 use skald_logql::parse_log_selector_allow_empty;
 use skald_model::{TenantId, Timestamp};
 use skald_retention::Deletion;
-use skald_server::{ApiError, Tenant};
+use skald_server::{ApiError, Bounded};
 
 use crate::http::{Api, Seconds, bad_time, failed, instant, refused};
 
@@ -61,11 +64,48 @@ impl Api {
             DeletionMode::FilterOnly | DeletionMode::FilterAndDelete => Ok(()),
         }
     }
+
+    async fn visible(&self, tenant: &TenantId, bound: Bound) -> Result<Vec<DeleteRequest>, ApiError> {
+        let mut requests = self.requests.of(tenant).await.map_err(failed)?;
+        if bound.is_open() {
+            return Ok(requests);
+        }
+        on_thread(move || {
+            requests.retain(|request| covers(&bound, &request.query));
+            Ok(requests)
+        })
+        .await
+    }
+}
+
+fn covers(bound: &Bound, query: &str) -> bool {
+    skald_logql::parse_allow_empty(query).is_ok_and(|expr| bound.covers(&expr))
+}
+
+/// `query` as it is stored for a user with `bound`.
+async fn bounded(query: String, bound: Bound) -> Result<String, ApiError> {
+    if bound.is_open() {
+        return Ok(query);
+    }
+    on_thread(move || {
+        let query = bound.query(&query).map_err(|error| refused(error.to_string()))?;
+        let outside = || format!("the query asks for streams outside of the user's selector {bound}");
+        if covers(&bound, &query) { Ok(query) } else { Err(ApiError::push(StatusCode::FORBIDDEN, outside())) }
+    })
+    .await
+}
+
+/// Parsing compiles the patterns of a query, which may take long.
+async fn on_thread<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
+    let ended = |error: tokio::task::JoinError| ApiError::push(StatusCode::INTERNAL_SERVER_ERROR, error.to_string());
+    tokio::task::spawn_blocking(work).await.map_err(ended)?
 }
 
 async fn add(
     State(api): State<Arc<Api>>,
-    Tenant(tenant): Tenant,
+    Bounded(tenant, bound): Bounded,
     Query(params): Query<Params>,
 ) -> Result<Response, ApiError> {
     api.allowed(&tenant)?;
@@ -74,7 +114,7 @@ async fn add(
     let request = DeleteRequest {
         number: 0,
         tenant: tenant.clone(),
-        query: params.query,
+        query: bounded(params.query, bound).await?,
         from,
         through,
         created_at: now,
@@ -89,11 +129,11 @@ async fn add(
 
 async fn list(
     State(api): State<Arc<Api>>,
-    Tenant(tenant): Tenant,
+    Bounded(tenant, bound): Bounded,
     Query(params): Query<Params>,
 ) -> Result<Json<Vec<Shown>>, ApiError> {
     api.allowed(&tenant)?;
-    let mut requests = api.requests.of(&tenant).await.map_err(failed)?;
+    let mut requests = api.visible(&tenant, bound).await?;
     if !params.start.is_empty() && !params.end.is_empty() {
         let from = instant(&params.start).ok_or_else(|| refused(bad_time("start")))?;
         let through = instant(&params.end).ok_or_else(|| refused(bad_time("end")))?;
@@ -104,11 +144,11 @@ async fn list(
 
 async fn cancel(
     State(api): State<Arc<Api>>,
-    Tenant(tenant): Tenant,
+    Bounded(tenant, bound): Bounded,
     Query(params): Query<Params>,
 ) -> Result<StatusCode, ApiError> {
     api.allowed(&tenant)?;
-    let requests = api.requests.of(&tenant).await.map_err(failed)?;
+    let requests = api.visible(&tenant, bound).await?;
     let request = requests
         .into_iter()
         .find(|request| id(request.number) == params.request_id)

@@ -53,9 +53,9 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Whether an account of how the query was run is asked for.
-    fn explains(&self) -> bool {
-        self.params.get("explain") == "true"
+    /// The user's bounds, where an account of how the query was run is asked for.
+    fn explains(&self) -> Option<Vec<String>> {
+        (self.params.get("explain") == "true").then(|| self.request.scope.bounds())
     }
 
     /// The request to repeat for the largest series, where Logs Drilldown asked for more than it may have.
@@ -195,9 +195,9 @@ async fn range(engine: &Engine, call: &Call) -> Result<Answer, QueryError> {
 }
 
 /// Adds an account of how the query was run to its statistics, where that is `wanted`.
-fn explained(wanted: bool, expr: &Expr, stats: &mut Stats) -> Result<(), QueryError> {
-    if wanted {
-        stats.explanation = explain(expr, stats)?;
+fn explained(wanted: Option<Vec<String>>, expr: &Expr, stats: &mut Stats) -> Result<(), QueryError> {
+    if let Some(bounds) = wanted {
+        stats.explanation = explain(expr, stats, &bounds)?;
     }
     Ok(())
 }

@@ -13,13 +13,13 @@ use skald_wire::pb;
 
 use crate::{QueryError, response::Stats};
 
-/// The account of a query that cost `stats`.
+/// The account of a query that cost `stats`, for a user with these `bounds`.
 ///
 /// # Errors
 /// What is wrong with the query; it would not have run then.
-pub(crate) fn explain(expr: &Expr, stats: &Stats) -> Result<String, QueryError> {
+pub(crate) fn explain(expr: &Expr, stats: &Stats, bounds: &[String]) -> Result<String, QueryError> {
     let plan = Explanation::of(expr)?;
-    let mut out = Vec::new();
+    let mut out: Vec<_> = bounds.iter().map(|bound| format!("The user sees the streams {bound}")).collect();
     if !plan.above.is_empty() {
         out.push(format!("The frontend evaluates {}", plan.above));
     }
@@ -29,7 +29,9 @@ pub(crate) fn explain(expr: &Expr, stats: &Stats) -> Result<String, QueryError> 
         explain_part(&mut out, part, stats);
     }
     out.push("Cost".to_owned());
-    out.extend(cost(stats).into_iter().map(|(name, text)| format!("  {name:<9}{text}")));
+    // Pages hold hidden streams as well, so they are not counted for a user with a bound.
+    let is_known = |(name, _): &(&str, String)| bounds.is_empty() || !matches!(*name, "pages" | "fetched");
+    out.extend(cost(stats).into_iter().filter(is_known).map(|(name, text)| format!("  {name:<9}{text}")));
     out.push(String::new());
     Ok(out.join("\n"))
 }
@@ -192,7 +194,7 @@ mod tests {
                 ..Default::default()
             });
         }
-        let text = explain(&skald_logql::parse(query).unwrap(), &stats).unwrap();
+        let text = explain(&skald_logql::parse(query).unwrap(), &stats, &[]).unwrap();
         for line in [
             "The frontend evaluates topk(2,#1)",
             "#1 is sum by (app)(count_over_time({app=~\".+\"} |= \"err\" | json | code=\"500\"[1m]))",

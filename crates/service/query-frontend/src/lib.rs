@@ -9,6 +9,7 @@
 //!   entries an interval apart (all pure).
 //! - `engine`: parts run through `tasks` (scheduler, retries, deadline), put together by `merge`; `steps`: metric
 //!   queries, answered from `cache` where nothing can have changed; `shards`: those too large for one querier.
+//! - `scope`: a user's selectors, added to every task; `tenants`: queries over several tenants.
 //! - `volume`: bytes by label as metric queries; `patterns`: what lines have in common.
 //! - `response`: the body, byte by byte; `explain`: how the query was run, for who asks; `sending`: its way to the client.
 //! - `running`: the page of the queries under way, where each can be cancelled.
@@ -32,6 +33,7 @@ mod request;
 mod response;
 mod routes;
 mod running;
+mod scope;
 mod sending;
 mod service;
 mod shards;
@@ -41,6 +43,7 @@ mod steps;
 mod survey;
 mod tail;
 mod tasks;
+mod tenants;
 #[cfg(test)]
 mod tests;
 mod tree;

@@ -14,9 +14,10 @@ use axum::{
     routing::{MethodRouter, get},
 };
 use bytes::Bytes;
+use skald_access::User;
 use skald_logql::Budget;
 use skald_memory::{Part, Shortage};
-use skald_server::{ApiError, FORM_BYTES_MAX, Tenant, current_request_id, wants_categorized_labels};
+use skald_server::{ApiError, Audit, FORM_BYTES_MAX, Tenants, current_request_id, wants_categorized_labels};
 use skald_wire::params::Params;
 use tokio::sync::Semaphore;
 
@@ -24,6 +25,7 @@ use crate::{
     QueryError,
     endpoints::{self, Call, Endpoint},
     largest,
+    scope::Scope,
     service::Shared,
     tasks::Request,
 };
@@ -57,32 +59,27 @@ pub(crate) fn router(shared: Arc<Shared>) -> Router {
 }
 
 fn read(endpoint: Endpoint) -> MethodRouter<Arc<Shared>> {
-    let handler = move |State(shared): App, Tenant(tenant): Tenant, request: HttpRequest<Body>| {
+    let handler = move |State(shared): App, Tenants(tenants): Tenants, request: HttpRequest<Body>| {
         let endpoint = endpoint.clone();
-        async move { serve(shared, tenant, endpoint, request).await }
+        async move { serve(shared, Scope::new(tenants), endpoint, request).await }
     };
     get(handler.clone()).post(handler)
 }
 
 fn read_named(endpoint: fn(String) -> Endpoint) -> MethodRouter<Arc<Shared>> {
     let handler = move |State(shared): App,
-                        Tenant(tenant): Tenant,
+                        Tenants(tenants): Tenants,
                         Path(name): Path<String>,
                         request: HttpRequest<Body>| async move {
-        serve(shared, tenant, endpoint(name), request).await
+        serve(shared, Scope::new(tenants), endpoint(name), request).await
     };
     get(handler).post(handler)
 }
 
-async fn serve(
-    shared: Arc<Shared>,
-    tenant: skald_model::TenantId,
-    endpoint: Endpoint,
-    request: HttpRequest<Body>,
-) -> Response {
+async fn serve(shared: Arc<Shared>, scope: Scope, endpoint: Endpoint, request: HttpRequest<Body>) -> Response {
     // Dropped without an answer, it counts a client that went away.
     let mut unanswered = Unanswered { shared: shared.clone(), armed: true };
-    let answer = serve_inner(&shared, tenant, endpoint, request).await;
+    let answer = serve_inner(&shared, scope, endpoint, request).await;
     unanswered.armed = false;
     match answer {
         Ok(body) => json(StatusCode::OK, body),
@@ -92,13 +89,15 @@ async fn serve(
 
 async fn serve_inner(
     shared: &Shared,
-    tenant: skald_model::TenantId,
+    scope: Scope,
     endpoint: Endpoint,
     request: HttpRequest<Body>,
 ) -> Result<Body, QueryError> {
     let (parts, body) = request.into_parts();
     let params = params(&parts.method, &parts.headers, parts.uri.query(), body).await?;
-    let limits = shared.limits.for_tenant(&tenant);
+    let audit = parts.extensions.get::<Audit>();
+    audit.iter().for_each(|audit| audit.note(params.iter()));
+    let limits = scope.limits(&shared.limits);
     let query_timeout = limits.query_timeout;
     let timeout = query_timeout.duration();
     let parallelism = limits.max_query_parallelism.max(1) as usize;
@@ -108,23 +107,24 @@ async fn serve_inner(
         request: Request {
             parallelism,
             slots: Arc::new(Semaphore::new(parallelism)),
-            tenant,
+            scope: scope.clone(),
             limits,
             id: current_request_id().map_or_else(String::new, |id| id.to_string()),
             deadline: Instant::now() + timeout,
             no_cache: cache_control.trim().eq_ignore_ascii_case("no-cache"),
             wants_largest: false,
             memory: memory.clone(),
-            bytes_read: Arc::default(),
+            bytes_read: audit.map_or_else(Arc::default, |audit| Arc::clone(&audit.bytes)),
         },
         params,
         now_ns: (shared.clock)(),
         categorize: wants_categorized_labels(&parts.headers),
         is_drilldown: largest::is_drilldown(&parts.headers),
     };
-    let (id, tenant) = (call.request.id.clone(), call.request.tenant.clone());
+    let (id, tenant) = (call.request.id.clone(), scope.name());
+    let user = parts.extensions.get::<Arc<User>>().map(|user| user.name());
     let bytes_read = Arc::clone(&call.request.bytes_read);
-    let listed = shared.running.list(&tenant, parts.uri.path(), call.params.get("query"), &bytes_read);
+    let listed = shared.running.list(&tenant, user, parts.uri.path(), call.params.get("query"), &bytes_read);
     let started = Instant::now();
     let answering = async {
         let answer = endpoints::answer(shared.engine.clone(), endpoint.clone(), call).await?;
@@ -136,7 +136,7 @@ async fn serve_inner(
         shortage = ran_out(&memory) => Err(QueryError::busy(shortage.to_string())),
     };
     let answer = answer.map_err(|error| error.after(query_timeout));
-    shared.engine.metrics.ended(&tenant, &bytes_read);
+    scope.sources().iter().for_each(|source| shared.engine.metrics.ended(&source.tenant, &source.bytes_read));
     log(shared.log_queries_longer_than, &endpoint, &id, &tenant, started.elapsed(), &answer);
     answer
 }
@@ -153,7 +153,7 @@ fn log(
     slow_after: Duration,
     endpoint: &Endpoint,
     request_id: &str,
-    tenant: &skald_model::TenantId,
+    tenant: &str,
     took: Duration,
     answer: &Result<Body, QueryError>,
 ) {

@@ -20,7 +20,6 @@ use axum::{
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use skald_model::TenantId;
 use skald_server::{ApiError, escaped, status_page, wants_page};
 use tokio_util::sync::CancellationToken;
 
@@ -31,7 +30,8 @@ const TEXT_BYTES_MAX: usize = 2000;
 
 /// A query as it is listed.
 struct Query {
-    tenant: TenantId,
+    tenant: String,
+    user: Option<String>,
     path: String,
     text: String,
     begun: Instant,
@@ -55,10 +55,18 @@ pub(crate) struct Listed {
 
 impl Running {
     /// Lists a query that begins.
-    pub(crate) fn list(self: &Arc<Self>, tenant: &TenantId, path: &str, text: &str, read: &Arc<AtomicU64>) -> Listed {
+    pub(crate) fn list(
+        self: &Arc<Self>,
+        tenant: &str,
+        user: Option<&str>,
+        path: &str,
+        text: &str,
+        read: &Arc<AtomicU64>,
+    ) -> Listed {
         let (id, cancel) = (self.next.fetch_add(1, Ordering::Relaxed), CancellationToken::new());
         let query = Query {
-            tenant: tenant.clone(),
+            tenant: tenant.to_owned(),
+            user: user.map(str::to_owned),
             path: path.to_owned(),
             text: text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
             begun: Instant::now(),
@@ -73,7 +81,8 @@ impl Running {
         let queries = self.queries.lock();
         let row = |(id, query): (&u64, &Query)| Row {
             id: *id,
-            tenant: query.tenant.to_string(),
+            tenant: query.tenant.clone(),
+            user: query.user.clone(),
             path: query.path.clone(),
             query: query.text.clone(),
             seconds: query.begun.elapsed().as_secs_f64(),
@@ -102,6 +111,8 @@ impl Drop for Listed {
 struct Row {
     id: u64,
     tenant: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    user: Option<String>,
     path: String,
     query: String,
     seconds: f64,
@@ -145,7 +156,7 @@ fn html(rows: &[Row]) -> String {
              <td><button name=\"cancel\" value=\"{}\">Cancel</button></td></tr>\n",
             row.seconds,
             row.bytes_read as f64 / 1e6,
-            escaped(&row.tenant),
+            escaped(&row.user.as_ref().map_or_else(|| row.tenant.clone(), |user| format!("{} ({user})", row.tenant))),
             escaped(&row.path),
             escaped(&row.query),
             row.id,
@@ -175,11 +186,11 @@ mod tests {
     #[tokio::test]
     async fn a_query_is_listed_while_it_runs_and_ends_when_it_is_cancelled() {
         let running = Arc::<Running>::default();
-        let listed = running.list(&TenantId::new("t").unwrap(), "/p", "{a=\"<b>\"}", &Arc::new(2_000_000.into()));
+        let listed = running.list("t", Some("<u>"), "/p", "{a=\"<b>\"}", &Arc::new(2_000_000.into()));
         let page = |accept| Request::get("/queries").header("accept", accept).body(Body::empty()).unwrap();
         let (_, html) = send(&running, page("text/html")).await;
         assert!(
-            html.contains("<td>2.0 MB</td><td>t</td><td>/p</td><td><code>{a=&quot;&lt;b&gt;&quot;}</code>"),
+            html.contains("<td>2.0 MB</td><td>t (&lt;u&gt;)</td><td>/p</td><td><code>{a=&quot;&lt;b&gt;&quot;}</code>"),
             "{html}"
         );
         let (_, json) = send(&running, page("*/*")).await;

@@ -66,7 +66,7 @@ impl QueryFrontend {
     pub fn start(parts: QueryFrontendParts<'_>) -> Arc<Self> {
         let metrics = Arc::new(Metrics::new(parts.registry));
         let engine = Engine {
-            tasks: Tasks::new(parts.schedulers, parts.max_retries, metrics.clone()),
+            tasks: Tasks::new(parts.schedulers, parts.max_retries, parts.workers.clone(), metrics.clone()),
             cache: parts.cache,
             workers: parts.workers,
             align_with_step: parts.align_queries_with_step,

@@ -67,6 +67,10 @@ impl Engine {
         task: pb::MetricTask,
         stats: &mut Stats,
     ) -> Result<StepsAnswer, QueryError> {
+        // A querier reads one tenant, so it can evaluate no more than the leaves.
+        if request.scope.is_several() {
+            return Ok(StepsAnswer::TooLarge(Vec::new()));
+        }
         let largest = if request.wants_largest { largest::of_each_part(&request.limits) } else { 0 };
         let task = pb::query_task::Task::Metric(pb::MetricTask { largest, ..task });
         let (outcome, cost) = self.tasks.run(request, task).await?;
@@ -78,7 +82,7 @@ impl Engine {
         }
     }
 
-    /// Runs a task that was too large; `shards` are those of its first leaf.
+    /// Runs a task that was too large; `shards` are those of its first leaf, where they are known.
     async fn divided(
         &self,
         request: &Request,
@@ -111,7 +115,7 @@ impl Engine {
         };
         let leaves = divided.distribution.leaves().len();
         // With several leaves nobody knows which one the shards are meant for.
-        let shards = (leaves == 1).then_some(shards);
+        let shards = (leaves == 1 && !shards.is_empty()).then_some(shards);
         let answers = try_join_all((0..leaves).map(|leaf| self.leaf(&divided, leaf, shards.clone()))).await?;
         let mut merged = Vec::with_capacity(leaves);
         for (answer, cost) in answers {

@@ -66,7 +66,7 @@ impl Engine {
         let splits = split::step_splits(steps, range.step_ns, interval_ns, longest_ns);
         let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
         self.metrics.partitions.inc_by(stats.splits);
-        let query = QueryHash::of(&range.query);
+        let query = QueryHash::of(&request.scope.cached_as(&range.query));
         let look = |split| self.look_up(request, (query, range.step_ns), expr, interval_ns, split);
         let mut looks = stream::iter(splits.into_iter().map(look)).buffered(request.parallelism);
         let mut parts = Vec::new();
@@ -139,7 +139,7 @@ impl Engine {
             return Ok((unknown, stats));
         };
         stats.cache_requested = 1;
-        let key = cache::key(&request.tenant, query, step_ns, interval_ns, split);
+        let key = cache::key(&request.scope.sources()[0].tenant, query, step_ns, interval_ns, split);
         let (extents, known, gaps) = match cache.get(&key).await {
             None => (Extents::default(), Vec::new(), vec![split]),
             Some(stored) => {

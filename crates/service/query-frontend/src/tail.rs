@@ -20,7 +20,12 @@ use axum::{
     routing::get,
 };
 use futures::StreamExt;
-use skald_server::{ApiError, REQUEST_ID, TRACEPARENT, TailEnd, Tenant, current_request_id, current_traceparent};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use skald_access::Bound;
+use skald_server::{
+    ApiError, Bounded, ORG_ID, REQUEST_ID, TRACEPARENT, TailEnd, current_request_id, current_traceparent,
+};
+use skald_wire::params::Params;
 use tokio::net::TcpStream;
 use tokio_tungstenite::{
     MaybeTlsStream, WebSocketStream,
@@ -39,8 +44,10 @@ const MESSAGE_BYTES_MAX: usize = 256 << 20;
 const GOODBYE_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Headers of the request that are about its own connection; the others go on to the querier.
-const CONNECTION_HEADERS: [HeaderName; 12] = [
+const CONNECTION_HEADERS: [HeaderName; 13] = [
     header::HOST,
+    // Beside the querier's host it would look like another site.
+    header::ORIGIN,
     header::CONNECTION,
     header::UPGRADE,
     header::CONTENT_LENGTH,
@@ -53,6 +60,9 @@ const CONNECTION_HEADERS: [HeaderName; 12] = [
     header::SEC_WEBSOCKET_PROTOCOL,
     HeaderName::from_static("keep-alive"),
 ];
+
+/// Bytes that are escaped in parameters; queriers look for `categorize_labels` as it is written.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
 
 type Querier = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
@@ -88,8 +98,8 @@ pub(crate) fn router(proxy: Arc<TailProxy>) -> Router {
 
 async fn tail(
     State(proxy): State<Arc<TailProxy>>,
-    Tenant(_): Tenant,
-    headers: HeaderMap,
+    Bounded(tenant, bound): Bounded,
+    mut headers: HeaderMap,
     uri: Uri,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
@@ -105,7 +115,14 @@ async fn tail(
     if proxy.shutdown.is_cancelled() {
         return ApiError::query(StatusCode::SERVICE_UNAVAILABLE, "server is shutting down").into_response();
     }
-    let path = uri.path_and_query().map_or("", |p| p.as_str());
+    let path = match bounded_path(uri, bound).await {
+        Ok(path) => path,
+        Err(reason) => return ApiError::query(StatusCode::BAD_REQUEST, reason).into_response(),
+    };
+    // A user with one tenant need not name it, and the querier may know no users.
+    if let Ok(tenant) = HeaderValue::from_str(tenant.as_str()) {
+        headers.insert(ORG_ID, tenant);
+    }
     let querier = match dial(&format!("{queriers}{path}"), &headers).await {
         Ok(querier) => querier,
         Err(refusal) => return refusal,
@@ -115,6 +132,24 @@ async fn tail(
         relay(client, querier, &shutdown).await;
         drop(counted);
     })
+}
+
+/// The path and parameters for the querier. The bound is part of the query, so that a querier of any version keeps it.
+async fn bounded_path(uri: Uri, bound: Bound) -> Result<String, String> {
+    if bound.is_open() {
+        return Ok(uri.path_and_query().map_or("", |p| p.as_str()).to_owned());
+    }
+    let rewrite = move || {
+        let params = Params::parse("", uri.query().unwrap_or(""))?;
+        let mut expr = skald_logql::parse_log_selector(params.get("query")).map_err(|error| error.to_string())?;
+        bound.apply_to(&mut expr);
+        let query = expr.to_string();
+        let pairs = params.iter().filter(|(name, _)| *name != "query").chain([("query", query.as_str())]);
+        let pair =
+            |(name, value)| format!("{}={}", utf8_percent_encode(name, ESCAPED), utf8_percent_encode(value, ESCAPED));
+        Ok(format!("{}?{}", uri.path(), pairs.map(pair).collect::<Vec<_>>().join("&")))
+    };
+    tokio::task::spawn_blocking(rewrite).await.map_err(|error| error.to_string())?
 }
 
 /// Opens a tail at a querier; the answer for the client when that cannot be done.

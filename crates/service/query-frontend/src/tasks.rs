@@ -8,13 +8,22 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures::future::try_join_all;
 use skald_limits::Limits;
 use skald_logql::Budget;
 use skald_model::TenantId;
+use skald_server::Workers;
 use skald_wire::{RpcError, api::SchedulerApi, pb};
 use tokio::sync::Semaphore;
 
-use crate::{QueryError, metrics::Metrics, turns::Turns};
+use crate::{
+    QueryError,
+    metrics::Metrics,
+    response::Stats,
+    scope::{self, Rewritten, Scope, Source},
+    tenants,
+    turns::Turns,
+};
 
 /// How long a task waits for a scheduler when there is none. One that is replaced by a rollout is back by then,
 /// and a client that waits this long still learns the reason.
@@ -33,10 +42,13 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// The schedulers that live at the moment, with their addresses. Asked for every task, so it must be cheap.
 pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
 
+/// The outcome of a task, and its cost.
+type Done = (pb::task_outcome::Outcome, pb::TaskStats);
+
 /// What all tasks of one request have in common.
 #[derive(Clone)]
 pub(crate) struct Request {
-    pub(crate) tenant: TenantId,
+    pub(crate) scope: Scope,
     pub(crate) limits: Arc<Limits>,
     /// For logs and traces.
     pub(crate) id: String,
@@ -86,34 +98,84 @@ pub(crate) struct Tasks {
     schedulers: Schedulers,
     turns: Turns,
     retries_max: u32,
+    workers: Workers,
     metrics: Arc<Metrics>,
 }
 
 impl Tasks {
     /// A task that failed on our side is tried again up to `retries_max` times.
-    pub(crate) fn new(schedulers: Schedulers, retries_max: u32, metrics: Arc<Metrics>) -> Self {
-        Self { schedulers, turns: Turns::default(), retries_max, metrics }
+    pub(crate) fn new(schedulers: Schedulers, retries_max: u32, workers: Workers, metrics: Arc<Metrics>) -> Self {
+        Self { schedulers, turns: Turns::default(), retries_max, workers, metrics }
     }
 
-    /// Runs a task to its end. Dropping the future cancels it.
+    /// Runs a task to its end, within the request's scope. Dropping the future cancels it.
     ///
     /// # Errors
     /// The task's own error, or why it could not be run.
-    pub(crate) async fn run(
+    pub(crate) async fn run(&self, request: &Request, task: pb::query_task::Task) -> Result<Done, QueryError> {
+        let sources = request.scope.sources();
+        if let [only] = sources {
+            return match only.bound.is_open() {
+                true => self.send(request, only, task).await,
+                false => self.run_for(request, 0, task).await?.map(|(_, done)| done).ok_or_else(unexpected),
+            };
+        }
+        let mut own = task.clone();
+        tenants::ask_for_labels(&mut own);
+        let parts = try_join_all((0..sources.len()).map(|source| self.run_for(request, source, own.clone()))).await?;
+        let (mut stats, mut charged, mut outcomes) = (Stats::default(), 0, Vec::new());
+        for (query, (outcome, cost)) in parts.into_iter().flatten() {
+            stats.add(&cost);
+            charged += bytes_of(&outcome);
+            outcomes.push((query, outcome));
+        }
+        let outcome = self.work(move || tenants::join(&task, outcomes)).await?;
+        request.memory.release(charged);
+        request.memory.charge(bytes_of(&outcome))?;
+        Ok((outcome, stats.tasks))
+    }
+
+    /// Runs a task for the tenant with this number, within its bound; `None` where the query leaves the tenant out.
+    async fn run_for(
         &self,
         request: &Request,
-        task: pb::query_task::Task,
-    ) -> Result<(pb::task_outcome::Outcome, pb::TaskStats), QueryError> {
+        number: usize,
+        mut task: pb::query_task::Task,
+    ) -> Result<Option<(Option<Arc<Rewritten>>, Done)>, QueryError> {
+        let mut query = None;
+        if let Some(text) = scope::query_of(&mut task) {
+            let (scope, asked) = (request.scope.clone(), std::mem::take(text));
+            let Some(rewritten) = self.work(move || scope.rewrite(number, &asked)).await? else { return Ok(None) };
+            text.clone_from(&rewritten.text);
+            query = Some(rewritten);
+        }
+        let source = &request.scope.sources()[number];
+        let (outcome, mut stats) = self.send(request, source, task).await?;
+        query.iter().for_each(|query| query.restore(&mut stats));
+        let stats = if source.bound.is_open() { stats } else { scope::of_selected_streams(stats) };
+        Ok(Some((query, (outcome, stats))))
+    }
+
+    async fn work<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, QueryError> + Send + 'static,
+    ) -> Result<T, QueryError> {
+        self.workers.run(move |_| work()).await.map_err(|error| QueryError::internal(error.to_string()))?
+    }
+
+    /// Sends a task as it is.
+    async fn send(&self, request: &Request, source: &Source, task: pb::query_task::Task) -> Result<Done, QueryError> {
         let _slot = request.slots.acquire().await.map_err(|error| QueryError::internal(error.to_string()))?;
         let mut attempt = 0;
         loop {
             let (address, scheduler) = self.scheduler(request.deadline).await?;
-            let answer = scheduler.execute(execute(request, task.clone())?).await;
+            let answer = scheduler.execute(execute(request, &source.tenant, task.clone())?).await;
             if let Err(RpcError::Unavailable(_)) = &answer {
                 self.turns.note_failure(address, Instant::now());
             }
             let error = match outcome(answer) {
                 Ok(outcome) => {
+                    source.bytes_read.fetch_add(outcome.1.bytes, Ordering::Relaxed);
                     request.count_bytes(outcome.1.bytes)?;
                     request.memory.charge(bytes_of(&outcome.0))?;
                     return Ok(outcome);
@@ -125,7 +187,7 @@ impl Tasks {
             }
             attempt += 1;
             self.metrics.retries.inc();
-            tracing::debug!(request_id = %request.id, tenant = %request.tenant, attempt, %error, "task is tried again");
+            tracing::debug!(request_id = %request.id, tenant = %source.tenant, attempt, %error, "task is tried again");
             tokio::time::sleep(RETRY_PAUSE * attempt).await;
         }
     }
@@ -167,13 +229,13 @@ fn bytes_of(outcome: &pb::task_outcome::Outcome) -> usize {
 }
 
 /// The message for one attempt at a task.
-fn execute(request: &Request, task: pb::query_task::Task) -> Result<pb::ExecuteRequest, QueryError> {
+fn execute(request: &Request, tenant: &TenantId, task: pb::query_task::Task) -> Result<pb::ExecuteRequest, QueryError> {
     let left = request.deadline.saturating_duration_since(Instant::now());
     if left.is_zero() {
         return Err(QueryError::timed_out());
     }
     Ok(pb::ExecuteRequest {
-        tenant: request.tenant.as_str().to_owned(),
+        tenant: tenant.as_str().to_owned(),
         task: Some(pb::QueryTask { task: Some(task) }),
         request_id: request.id.clone(),
         timeout_ms: (left.as_millis() as u64).max(1),

@@ -35,6 +35,7 @@ pub(crate) enum QueryError {
 pub(crate) struct Frontend {
     client: Client,
     url: String,
+    token: http::HeaderValue,
 }
 
 #[derive(Deserialize)]
@@ -63,8 +64,8 @@ struct Element {
 
 impl Frontend {
     /// The frontends at `url`, such as `http://query-frontend:3100`.
-    pub(crate) fn new(client: Client, url: &str) -> Self {
-        Self { client, url: format!("{}/loki/api/v1/query", url.trim_end_matches('/')) }
+    pub(crate) fn new(client: Client, url: &str, token: http::HeaderValue) -> Self {
+        Self { client, url: format!("{}/loki/api/v1/query", url.trim_end_matches('/')), token }
     }
 
     /// The answer of a metric query at the instant `at` (ns since 1970); `rule` is for the frontend's log.
@@ -95,6 +96,7 @@ impl Frontend {
             .client
             .post(&self.url)
             .header(skald_server::ORG_ID, tenant.as_str())
+            .header(skald_server::RULER_TOKEN, &self.token)
             .header(QUERY_TAGS, format!("source=ruler,rule_name={}", tag(rule)))
             .header(http::header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(form(query, at));
@@ -106,6 +108,8 @@ impl Frontend {
         }
         let text = String::from_utf8_lossy(&body).trim().to_owned();
         Err(match status {
+            // The frontend learns of a new ruler's token by gossip.
+            StatusCode::UNAUTHORIZED => QueryError::Unavailable(format!("{status}: {text}")),
             status if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS => QueryError::Refused(text),
             _ => QueryError::Unavailable(format!("{status}: {text}")),
         })

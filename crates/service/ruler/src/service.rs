@@ -38,6 +38,8 @@ pub struct RulerParts<'r> {
     pub config: RulerConfig,
     /// The URL of the query frontends, such as `http://query-frontend:3100`.
     pub frontend_url: String,
+    /// Its login at the frontends and at other rulers, see [`skald_server::RulerToken`].
+    pub token: http::HeaderValue,
     /// How often changed rules are looked for, and alerts that go on firing are sent again. Alertmanagers believe an
     /// alert four times as long, which must outlast the time until the groups of a dead ruler have another.
     pub renewal: Duration,
@@ -87,6 +89,7 @@ pub(crate) struct Shared {
     pub(crate) frontend: Frontend,
     /// To the other rulers.
     pub(crate) client: reqwest::Client,
+    pub(crate) token: http::HeaderValue,
     /// One permit for each query under way.
     pub(crate) queries: Semaphore,
     pub(crate) links: Links,
@@ -132,7 +135,8 @@ impl Ruler {
             clock: parts.clock,
             rules,
             states: States { store: parts.store },
-            frontend: Frontend::new(client.clone(), &parts.frontend_url),
+            frontend: Frontend::new(client.clone(), &parts.frontend_url, parts.token.clone()),
+            token: parts.token,
             client,
             queries: Semaphore::new(QUERIES_MAX),
             links: Links::new(&config.external_url, &config.datasource_uid),

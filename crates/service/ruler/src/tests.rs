@@ -118,6 +118,7 @@ async fn ruler(
         id: "r".to_owned(),
         config,
         frontend_url: url.to_owned(),
+        token: skald_server::RulerToken::random().header,
         renewal: Duration::from_secs(1),
         wal_dir: folder.path().to_owned(),
         path_prefix: String::new(),

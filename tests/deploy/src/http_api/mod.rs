@@ -124,6 +124,12 @@ fn describe(out: &mut String, document: &Value, operation: &Operation<'_>) -> Re
     if !roles.is_empty() {
         write!(out, " Answered by {}.", code(&roles))?;
     }
+    match text(item, "x-needs")? {
+        "none" => out.push_str(" Needs no login."),
+        "login" => out.push_str(" Open to every user."),
+        "ruler" => out.push_str(" Open to no user."),
+        right => write!(out, " Users need `{right}`.")?,
+    }
     out.push('\n');
     parameters(out, document, operation)?;
     out.push_str("\n| status | |\n|---|---|\n");

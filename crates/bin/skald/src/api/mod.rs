@@ -91,6 +91,19 @@ mod tests {
     }
 
     #[test]
+    fn every_path_states_the_need_that_is_enforced() {
+        let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");
+        let paths = document["paths"].as_object().expect("paths");
+        for (path, item) in paths {
+            let enforced = skald_access::Need::of(path, true).map(skald_access::Need::name);
+            assert!(enforced.is_some() && enforced == item["x-needs"].as_str(), "{path} needs {enforced:?}");
+        }
+        let routes = skald_access::ROUTES.iter().map(|(route, _)| *route);
+        let others: Vec<_> = routes.filter(|route| !paths.contains_key(*route)).collect();
+        assert_eq!(others, ["/opentelemetry.proto.collector.logs.v1.LogsService/{method}", "/assets/{*path}"]);
+    }
+
+    #[test]
     fn the_document_is_whole() {
         let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");
         assert_eq!(document["openapi"], "3.0.3");

@@ -2,6 +2,7 @@
 #
 # Beside OpenAPI's own keys:
 #   x-roles      which roles answer; without it every process does
+#   x-needs      at a path, where there are users: a right, any `login`, being a `ruler`, or `none`
 #   x-form       a GET whose parameters can also come as the form of a POST
 #   x-methods    methods that do the same
 #   x-paths      paths that do the same
@@ -13,7 +14,8 @@ info:
   version: "1"
   description: >-
     Loki's HTTP API, and what operators need. Errors are texts that say what is wrong and which setting decides it.
-    Where `auth_enabled` is on, `X-Scope-OrgID` names the tenant. Times are seconds or nanoseconds since 1970, or RFC 3339.
+    Where `auth_enabled` is on, `X-Scope-OrgID` names the tenant. Where there are users, a request without a login gets 401,
+    and one without the right or the tenant 403. Times are seconds or nanoseconds since 1970, or RFC 3339.
 tags:
   - name: Pushing lines
   - name: Asking for lines and numbers
@@ -22,11 +24,13 @@ tags:
   - name: Deleting lines
   - name: Running a cluster
   - name: Every process
-security: [{tenant: []}, {}]
+security: [{tenant: []}, {}, {basic: []}, {bearer: []}, {basic: [], tenant: []}, {bearer: [], tenant: []}]
 
 components:
   securitySchemes:
-    tenant: {type: apiKey, in: header, name: X-Scope-OrgID, description: "The tenant; several are not supported."}
+    tenant: {type: apiKey, in: header, name: X-Scope-OrgID, description: "The tenant; queries may name several as `a|b` with `querier.multi_tenant_queries_enabled`."}
+    basic: {type: http, scheme: basic, description: "A name of `auth.users_file`, with its password or one of its tokens."}
+    bearer: {type: http, scheme: bearer, description: "A token of `auth.users_file`, or a JWT of `auth.jwt`."}
   parameters:
     query: {name: query, in: query, required: true, schema: {type: string}, description: "LogQL"}
     selector: {name: query, in: query, schema: {type: string}, description: "A selector such as `{app=\"web\"}`; without it all streams."}
@@ -90,6 +94,7 @@ components:
 
 paths:
   /loki/api/v1/push:
+    x-needs: push
     post:
       tags: [Pushing lines]
       summary: Stores lines
@@ -110,6 +115,7 @@ paths:
       x-examples:
         - {type: application/json, body: '{"streams":[{"stream":{"app":"web"},"values":[["NOW","level=info msg=\"GET /cart\" status=200 took=12ms"]]}]}', status: 204}
   /api/prom/push:
+    x-needs: push
     post:
       tags: [Pushing lines]
       summary: Stores lines, as old agents send them
@@ -120,6 +126,7 @@ paths:
       x-examples:
         - {type: application/json, body: '{"streams":[{"labels":"{app=\"old\"}","entries":[{"ts":"2026-01-02T03:04:05Z","line":"too old by default"}]}]}', status: 400}
   /otlp/v1/logs:
+    x-needs: push
     post:
       tags: [Pushing lines]
       summary: Stores logs of OpenTelemetry
@@ -139,6 +146,7 @@ paths:
           status: 200
 
   /loki/api/v1/query_range:
+    x-needs: query
     get:
       tags: [Asking for lines and numbers]
       summary: Lines, or numbers over time
@@ -162,6 +170,7 @@ paths:
         - {params: {query: '{app="web"} |= "cart"', since: 1h}, status: 200}
         - {params: {query: 'sum by (app) (count_over_time({app=~".+"}[1m]))', since: 1h, step: 1m}, status: 200}
   /loki/api/v1/query:
+    x-needs: query
     get:
       tags: [Asking for lines and numbers]
       summary: Numbers at one instant
@@ -178,6 +187,7 @@ paths:
       x-examples:
         - {params: {query: 'topk(3, sum by (app) (bytes_over_time({app=~".+"}[1h])))'}, status: 200}
   /loki/api/v1/tail:
+    x-needs: query
     x-paths: [/api/prom/tail]
     get:
       tags: [Asking for lines and numbers]
@@ -193,6 +203,7 @@ paths:
         - {name: categorize_labels, in: query, schema: {type: boolean, default: false}, description: "Keeps labels of streams, structured metadata and parsed fields apart, for browsers, which cannot ask for it by header."}
       responses: {"101": {description: "The websocket is open."}, "400": {$ref: "#/components/responses/wrong"}}
   /loki/api/v1/format_query:
+    x-needs: login
     get:
       tags: [Asking for lines and numbers]
       summary: A query, laid out for people
@@ -204,6 +215,7 @@ paths:
         - {params: {query: 'sum(rate({app="web"}|="x"[5m]))'}, status: 200}
 
   /loki/api/v1/labels:
+    x-needs: query
     x-paths: [/loki/api/v1/label]
     get:
       tags: [Looking around]
@@ -218,6 +230,7 @@ paths:
       responses: {"200": {$ref: "#/components/responses/names"}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {}, status: 200}]
   /loki/api/v1/label/{name}/values:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: Values of a label
@@ -232,6 +245,7 @@ paths:
       responses: {"200": {$ref: "#/components/responses/names"}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{path: /loki/api/v1/label/app/values, params: {}, status: 200}]
   /loki/api/v1/series:
+    x-needs: query
     x-paths: [/api/prom/series]
     get:
       tags: [Looking around]
@@ -246,6 +260,7 @@ paths:
       responses: {"200": {description: "Sets of labels in `data`.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {"match[]": '{app="web"}'}, status: 200}]
   /loki/api/v1/index/stats:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: How much a selector stands for
@@ -255,6 +270,7 @@ paths:
       responses: {"200": {description: "`streams`, `chunks`, `entries` and `bytes`.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}'}, status: 200}]
   /loki/api/v1/index/volume:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: Bytes of lines by label
@@ -271,6 +287,7 @@ paths:
       responses: {"200": {$ref: "#/components/responses/lines"}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app=~".+"}', targetLabels: app}, status: 200}]
   /loki/api/v1/index/volume_range:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: Bytes of lines by label, over time
@@ -288,6 +305,7 @@ paths:
       responses: {"200": {$ref: "#/components/responses/lines"}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app=~".+"}', step: 10m}, status: 200}]
   /loki/api/v1/patterns:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: Patterns of lines, with their counts over time
@@ -298,6 +316,7 @@ paths:
       responses: {"200": {description: "`pattern`, `level` and `samples` of each.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}'}, status: 200}]
   /loki/api/v1/detected_labels:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: Labels that are worth grouping by, with their numbers of values
@@ -307,6 +326,7 @@ paths:
       responses: {"200": {description: "`detectedLabels`, each with `label` and `cardinality`.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {}, status: 200}]
   /loki/api/v1/detected_fields:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: Fields of the lines of a range, with type, parser and number of values
@@ -316,6 +336,7 @@ paths:
       responses: {"200": {description: "`fields`; `warnings` where not every line was read.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}'}, status: 200}]
   /loki/api/v1/detected_field/{name}/values:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: Values of a field in a range
@@ -325,6 +346,7 @@ paths:
       responses: {"200": {description: "`values`; `warnings` where not every line was read.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{path: /loki/api/v1/detected_field/status/values, params: {query: '{app="web"}'}, status: 200}]
   /loki/api/v1/drilldown-limits:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: What Grafana's Logs Drilldown may do
@@ -333,6 +355,7 @@ paths:
       responses: {"200": {description: "Limits of the tenant, and which parts of Drilldown work.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
   /api/prom/query:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: Lines, as Grafana before 6.5 asks for them
@@ -342,6 +365,7 @@ paths:
       responses: {"200": {description: "`streams` with `labels` and `entries`.", content: {application/json: {}}}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{params: {query: '{app="web"}'}, status: 200}]
   /api/prom/label:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: Names of labels, in the older form
@@ -350,6 +374,7 @@ paths:
       responses: {"200": {description: "`values`.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
   /api/prom/label/{name}/values:
+    x-needs: query
     get:
       tags: [Looking around]
       summary: Values of a label, in the older form
@@ -360,6 +385,7 @@ paths:
       x-examples: [{path: /api/prom/label/app/values, params: {}, status: 200}]
 
   /loki/api/v1/rules:
+    x-needs: rules
     x-paths: [/api/prom/rules]
     get:
       tags: [Rules and alerts]
@@ -369,6 +395,7 @@ paths:
       responses: {"200": {description: "Groups by namespace, as YAML.", content: {application/yaml: {}}}, "404": {$ref: "#/components/responses/gone"}}
       x-examples: [{params: {}, status: 404}]
   /loki/api/v1/rules/{namespace}:
+    x-needs: rules
     x-paths: ["/api/prom/rules/{namespace}"]
     parameters: [{$ref: "#/components/parameters/namespace"}]
     get:
@@ -393,6 +420,7 @@ paths:
       x-roles: [ruler]
       responses: {"202": {description: "Removed.", content: {application/json: {}}}, "404": {$ref: "#/components/responses/gone"}}
   /loki/api/v1/rules/{namespace}/{group}:
+    x-needs: rules
     x-paths: ["/api/prom/rules/{namespace}/{group}"]
     parameters: [{$ref: "#/components/parameters/namespace"}, {$ref: "#/components/parameters/group"}]
     get:
@@ -408,6 +436,7 @@ paths:
       responses: {"202": {description: "Removed.", content: {application/json: {}}}, "404": {$ref: "#/components/responses/gone"}}
       x-examples: [{path: /loki/api/v1/rules/shop/errors, status: 202}]
   /prometheus/api/v1/rules:
+    x-needs: rules
     get:
       tags: [Rules and alerts]
       summary: Rules with what became of them, as Prometheus has it
@@ -424,6 +453,7 @@ paths:
       responses: {"200": {description: "`groups`.", content: {application/json: {}}}, "400": {description: "A parameter is wrong.", content: {application/json: {}}}}
       x-examples: [{params: {type: alert}, status: 200}]
   /prometheus/api/v1/alerts:
+    x-needs: rules
     get:
       tags: [Rules and alerts]
       summary: Alerts that are pending or firing
@@ -431,6 +461,7 @@ paths:
       responses: {"200": {description: "`alerts`.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
   /ruler/groups:
+    x-needs: ruler
     get:
       tags: [Rules and alerts]
       summary: Groups that this ruler evaluates, for the other rulers
@@ -438,6 +469,7 @@ paths:
       responses: {"200": {description: "Groups.", content: {application/json: {}}}}
 
   /loki/api/v1/delete:
+    x-needs: delete
     post:
       tags: [Deleting lines]
       summary: Asks for lines to be deleted
@@ -471,6 +503,7 @@ paths:
       responses: {"204": {description: "Taken back."}, "400": {description: "Too late."}, "404": {$ref: "#/components/responses/gone"}}
 
   /flush:
+    x-needs: operate
     post:
       tags: [Running a cluster]
       summary: Begins to write to the object store what an ingester holds
@@ -480,6 +513,7 @@ paths:
       responses: {"204": {description: "It has begun."}}
       x-examples: [{status: 204}]
   /flush/tenant:
+    x-needs: operate
     post:
       tags: [Running a cluster]
       summary: Writes one tenant's lines to the object store, and answers when they are there
@@ -488,6 +522,7 @@ paths:
       responses: {"204": {description: "They are there."}, "400": {$ref: "#/components/responses/wrong"}}
       x-examples: [{status: 204}]
   /ingester/shutdown:
+    x-needs: operate
     post:
       tags: [Running a cluster]
       summary: Flushes an ingester and ends its process
@@ -500,6 +535,7 @@ paths:
         - {name: terminate, in: query, schema: {type: boolean, default: true}, description: "Off: the process stays, without an ingester."}
       responses: {"204": {description: "Done."}, "503": {description: "It is stopping already."}}
   /ingester/prepare_shutdown:
+    x-needs: operate
     get:
       tags: [Running a cluster]
       summary: Whether the next end of the process flushes everything and leaves the ring
@@ -519,6 +555,7 @@ paths:
       responses: {"204": {$ref: "#/components/responses/done"}}
       x-examples: [{status: 204}]
   /ingester/read_only:
+    x-needs: operate
     get:
       tags: [Running a cluster]
       summary: Whether an ingester takes no new lines
@@ -537,12 +574,14 @@ paths:
       responses: {"204": {$ref: "#/components/responses/done"}}
       x-examples: [{status: 204}]
   /compactor/run:
+    x-needs: operate
     post:
       tags: [Running a cluster]
       summary: Folds, merges and removes everything that is due, and waits for it
       x-roles: [compactor]
       responses: {"200": {description: "What was done.", content: {application/json: {}}}, "204": {description: "There was nothing to do."}}
   /compactor/retention:
+    x-needs: operate
     get:
       tags: [Running a cluster]
       summary: What retention would remove, by tenant
@@ -552,6 +591,7 @@ paths:
       x-examples: [{params: {}, status: 200}]
 
   /ring:
+    x-needs: operate
     x-paths: [/distributor/ring, /indexgateway/ring, /compactor/ring, /scheduler/ring, /ruler/ring]
     get:
       tags: [Running a cluster]
@@ -566,6 +606,7 @@ paths:
       responses: {"303": {description: "Forgotten; the page follows."}, "400": {$ref: "#/components/responses/wrong"}, "404": {$ref: "#/components/responses/gone"}}
       x-examples: [{type: application/x-www-form-urlencoded, body: forget=nobody, status: 404}]
   /memberlist:
+    x-needs: operate
     get:
       tags: [Running a cluster]
       summary: Members of the gossip
@@ -573,6 +614,7 @@ paths:
       x-examples: [{params: {}, status: 200}]
 
   /queries:
+    x-needs: operate
     get:
       tags: [Running a cluster]
       summary: Queries that a frontend is answering
@@ -587,6 +629,7 @@ paths:
       responses: {"303": {description: "Ended; the page follows."}, "404": {description: "It has ended by itself."}}
       x-examples: [{type: application/x-www-form-urlencoded, body: cancel=1, status: 404}]
   /tenants:
+    x-needs: operate
     get:
       tags: [Running a cluster]
       summary: What each tenant sends, stores and asks
@@ -597,24 +640,28 @@ paths:
       x-examples: [{params: {}, status: 200}]
 
   /status:
+    x-needs: operate
     get:
       tags: [Every process]
       summary: Links to all pages of this process
       responses: {"200": {description: "A page for people.", content: {text/html: {}}}}
       x-examples: [{params: {}, status: 200}]
   /ready:
+    x-needs: none
     get:
       tags: [Every process]
       summary: Whether this process is ready
       responses: {"200": {$ref: "#/components/responses/text"}, "503": {description: "Not yet; the text says what it waits for."}}
       x-examples: [{params: {}, status: 200}]
   /services:
+    x-needs: operate
     get:
       tags: [Every process]
       summary: Its services and their states
       responses: {"200": {$ref: "#/components/responses/text"}}
       x-examples: [{params: {}, status: 200}]
   /config:
+    x-needs: operate
     get:
       tags: [Every process]
       summary: Its configuration, without secrets
@@ -622,12 +669,14 @@ paths:
       responses: {"200": {$ref: "#/components/responses/text"}}
       x-examples: [{params: {mode: diff}, status: 200}]
   /metrics:
+    x-needs: operate
     get:
       tags: [Every process]
       summary: Its metrics, for Prometheus
       responses: {"200": {$ref: "#/components/responses/text"}}
       x-examples: [{params: {}, status: 200}]
   /log_level:
+    x-needs: operate
     get:
       tags: [Every process]
       summary: The level of its own log
@@ -640,12 +689,21 @@ paths:
       responses: {"200": {description: "Changed.", content: {application/json: {}}}, "400": {description: "There is no such level.", content: {application/json: {}}}}
       x-examples: [{type: application/x-www-form-urlencoded, body: log_level=info, status: 200}]
   /loki/api/v1/status/buildinfo:
+    x-needs: login
     get:
       tags: [Every process]
       summary: Its version
       responses: {"200": {description: "`version`, `revision` and more.", content: {application/json: {}}}}
       x-examples: [{params: {}, status: 200}]
+  /loki/api/v1/whoami:
+    x-needs: login
+    get:
+      tags: [Every process]
+      summary: The user of this request
+      responses: {"200": {description: "`user`, `tenants`, `rights` and `selectors`; without users, `user` is `null`.", content: {application/json: {}}}}
+      x-examples: [{params: {}, status: 200}]
   /openapi.json:
+    x-needs: login
     get:
       tags: [Every process]
       summary: This list, for programs

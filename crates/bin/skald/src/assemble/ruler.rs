@@ -6,6 +6,7 @@ use anyhow::Result;
 use prometheus_client::registry::Registry;
 use skald_ring::{RULER_RING, RingConfig};
 use skald_ruler::{Ruler, RulerParts};
+use skald_server::RulerToken;
 
 use crate::{process::Process, shared::Shared};
 
@@ -16,10 +17,13 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let shared = Arc::clone(&process.shared);
     let (gossip, ring) = (shared.gossip.clone(), RingConfig { replication_factor: 1, ..shared.ring });
     let mut registry = Registry::default();
+    // Also without users: the frontends may be the first to get them.
+    let token = RulerToken::random();
     let ruler = Ruler::start(RulerParts {
         id: shared.identity.id.clone(),
         config: shared.config.ruler.clone(),
         frontend_url: frontend_url(&shared),
+        token: token.header,
         renewal: shared.ring.heartbeat_timeout.min(RENEWAL_MAX),
         wal_dir: shared.config.common.path_prefix.join("ruler-wal"),
         path_prefix: shared.config.server.http_path_prefix.clone(),
@@ -36,7 +40,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     }
     process.lifecycle.add_drain_step("ruler", move || async move { ruler.shutdown().await });
     // Left before the ruler stops, so that others have its groups meanwhile.
-    shared.join(RULER_RING, &process.lifecycle).await
+    shared.join_with(RULER_RING, Some(token.hash), &process.lifecycle).await
 }
 
 /// Where queries are answered: as configured, else by this process.

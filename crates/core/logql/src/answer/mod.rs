@@ -5,6 +5,7 @@
 //! neither making, sending nor reading an entry needs memory of its own.
 
 mod codec;
+mod join;
 
 use std::sync::Arc;
 

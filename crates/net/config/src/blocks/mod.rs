@@ -1,5 +1,6 @@
 //! The configuration file as types: the root here, one file per block beside it.
 
+mod auth;
 mod cache;
 mod common;
 mod compactor;
@@ -17,6 +18,7 @@ mod target;
 use serde::{Deserialize, Serialize};
 use skald_limits::Limits;
 
+pub use auth::{AuthConfig, JwtConfig};
 pub use cache::{CacheConfig, DiskCacheConfig, RedisConfig};
 pub use common::{CommonConfig, RingConfig};
 pub use compactor::CompactorConfig;
@@ -45,6 +47,8 @@ pub struct Config {
     pub target: Vec<Target>,
     /// Default `true`. Off: every request belongs to the tenant `fake`, whatever its headers say.
     pub auth_enabled: bool,
+    /// Users and their rights. Without a file or an issuer nobody must log in.
+    pub auth: AuthConfig,
     /// Ports, messages, logs.
     pub server: ServerConfig,
     /// What several components share.
@@ -80,6 +84,7 @@ impl Default for Config {
         Self {
             target: vec![Target::All],
             auth_enabled: true,
+            auth: AuthConfig::default(),
             server: ServerConfig::default(),
             common: CommonConfig::default(),
             memberlist: MemberlistConfig::default(),

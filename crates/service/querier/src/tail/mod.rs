@@ -31,7 +31,7 @@ use axum::{
 };
 use parking_lot::Mutex;
 use skald_model::TenantId;
-use skald_server::{ApiError, Clock, RequestScope, TailEnd, Tenant, wants_categorized_labels};
+use skald_server::{ApiError, Bounded, Clock, RequestScope, TailEnd, wants_categorized_labels};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{exec::on_thread, executor::Executor};
@@ -117,13 +117,16 @@ pub(crate) fn router(hub: Arc<TailHub>) -> Router {
 
 async fn tail(
     State(hub): State<Arc<TailHub>>,
-    Tenant(tenant): Tenant,
+    Bounded(tenant, bound): Bounded,
     headers: HeaderMap,
     uri: Uri,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
     let (text, now_ns) = (uri.query().unwrap_or("").to_owned(), (hub.clock)());
-    let params = on_thread(&hub.executor.workers, move |_| Ok(TailParams::parse(&text, now_ns))).await;
+    let params = on_thread(&hub.executor.workers, move |_| {
+        Ok(TailParams::parse(&text, now_ns).map(|params| params.within(&bound)))
+    })
+    .await;
     let params = match params.unwrap_or_else(|failure| Err(failure.to_string())) {
         Ok(params) => params,
         Err(message) => return ApiError::query(StatusCode::BAD_REQUEST, message).into_response(),

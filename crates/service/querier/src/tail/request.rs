@@ -1,5 +1,6 @@
 //! Parameters of a tail.
 
+use skald_access::Bound;
 use skald_logql::{LogExpr, syntax::quote};
 use skald_wire::params::{self, Params};
 
@@ -38,6 +39,15 @@ impl TailParams {
             return Err(format!("delay_for can't be greater than {DELAY_MAX}"));
         }
         Ok(Self { query, expr, start_ns, limit, delay_secs: u64::try_from(delay).unwrap_or(0) })
+    }
+
+    /// The same for a user with `bound`.
+    pub(super) fn within(mut self, bound: &Bound) -> Self {
+        if !bound.is_open() {
+            bound.apply_to(&mut self.expr);
+            self.query = self.expr.to_string();
+        }
+        self
     }
 }
 

@@ -69,6 +69,14 @@ pub(super) struct AlertForm {
 }
 
 impl GroupForm {
+    /// True when this shows the queries and annotations of `group`.
+    pub(super) fn is_of(&self, group: &RuleGroup) -> bool {
+        let is_same = |(form, rule): (&RuleForm, &skald_rules::Rule)| {
+            form.query == rule.expr && form.annotations.as_ref().is_none_or(|shown| *shown == rule.annotations)
+        };
+        self.rules.len() == group.rules.len() && self.rules.iter().zip(&group.rules).all(is_same)
+    }
+
     /// `status`: how it went where it is evaluated; the default where that is not known.
     pub(super) fn new(key: &GroupKey, group: &RuleGroup, interval_ns: i64, status: &GroupStatus) -> Self {
         let unknown = RuleStatus::default();

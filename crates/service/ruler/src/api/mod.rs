@@ -1,6 +1,7 @@
 //! The rules API (`store`), what Grafana shows of rules and alerts (`prometheus`, `filter`), and what rulers ask one
-//! another for it (`peers`).
+//! another for it (`peers`). `bound` keeps users with a selector to their own groups.
 
+mod bound;
 mod filter;
 mod form;
 mod peers;

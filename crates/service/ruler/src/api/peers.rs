@@ -4,10 +4,11 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use axum::{Json, extract::State};
 use futures::future::join_all;
+use skald_access::Bound;
 use skald_model::TenantId;
 use skald_server::Tenant;
 
-use super::form::GroupForm;
+use super::{bound, form::GroupForm};
 use crate::{frontend::chain, group::interval_ns, rules::RuleStoreError, service::Shared};
 
 /// Where a ruler shows the groups it evaluates itself.
@@ -27,15 +28,19 @@ fn own(shared: &Shared, tenant: &TenantId) -> Vec<GroupForm> {
     groups.map(|group| GroupForm::new(&group.key, &group.definition, group.interval_ns, &group.status.lock())).collect()
 }
 
-/// Every group of `tenant`, by namespace and name, with what the ruler says that evaluates it.
+/// Every group of `tenant` within `bound`, by namespace and name, with what the ruler says that evaluates it.
 ///
 /// # Errors
 /// When the rules themselves cannot be read.
-pub(super) async fn all_groups(shared: &Shared, tenant: &TenantId) -> Result<Vec<GroupForm>, RuleStoreError> {
+pub(super) async fn all_groups(
+    shared: &Shared,
+    tenant: &TenantId,
+    bound: &Bound,
+) -> Result<Vec<GroupForm>, RuleStoreError> {
     let view = (shared.ring)();
     let others = view.members().iter().filter(|member| member.healthy && member.instance.id != shared.id);
     let asked = others.map(|member| ask(shared, tenant, member.instance.http_addr.clone()));
-    let (loaded, answers) = tokio::join!(shared.rules.load(Some(tenant)), join_all(asked));
+    let (loaded, answers) = tokio::join!(bound::visible(shared, tenant, bound), join_all(asked));
     let mut known: BTreeMap<(String, String), GroupForm> = BTreeMap::new();
     for group in answers.into_iter().flatten().chain(own(shared, tenant)) {
         let key = (group.file.clone(), group.name.clone());
@@ -44,8 +49,10 @@ pub(super) async fn all_groups(shared: &Shared, tenant: &TenantId) -> Result<Vec
             known.insert(key, group);
         }
     }
-    let all = loaded?.rules.into_iter().map(|(key, group)| {
+    let all = loaded?.into_iter().map(|(key, group)| {
         let found = known.remove(&(key.namespace.clone(), key.group.clone()));
+        // A ruler may still evaluate the group's earlier definition, which need not be within the bound.
+        let found = found.filter(|form| bound.is_open() || form.is_of(&group));
         found.unwrap_or_else(|| GroupForm::new(&key, &group, interval_ns(&group, &shared.config), &Default::default()))
     });
     Ok(all.collect())
@@ -55,6 +62,7 @@ pub(super) async fn all_groups(shared: &Shared, tenant: &TenantId) -> Result<Vec
 async fn ask(shared: &Shared, tenant: &TenantId, address: String) -> Vec<GroupForm> {
     let url = format!("http://{address}{}{PATH}", shared.path_prefix);
     let request = shared.client.get(url).header(skald_server::ORG_ID, tenant.as_str()).timeout(TIMEOUT);
+    let request = request.header(skald_server::RULER_TOKEN, &shared.token);
     let answer = async { request.send().await?.error_for_status()?.json::<Vec<GroupForm>>().await };
     answer.await.unwrap_or_else(|error| {
         tracing::warn!(ruler = address, error = chain(&error), "another ruler does not say how its groups are");

@@ -12,7 +12,7 @@ use axum::{
 use serde::Serialize;
 use serde_json::{Value, json};
 use skald_limits::mask_urls;
-use skald_server::{ApiError, Tenant};
+use skald_server::{ApiError, Bounded};
 
 use super::{filter::Filter, form::GroupForm, peers::all_groups};
 use crate::service::Shared;
@@ -48,7 +48,7 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
 
 async fn rules(
     State(shared): State<Arc<Shared>>,
-    tenant: Result<Tenant, ApiError>,
+    tenant: Result<Bounded, ApiError>,
     Query(params): Query<Vec<(String, String)>>,
 ) -> Response {
     let filter = match Filter::parse(params) {
@@ -68,7 +68,7 @@ async fn rules(
     }
 }
 
-async fn alerts(State(shared): State<Arc<Shared>>, tenant: Result<Tenant, ApiError>) -> Response {
+async fn alerts(State(shared): State<Arc<Shared>>, tenant: Result<Bounded, ApiError>) -> Response {
     match groups(&shared, tenant).await {
         Ok(groups) => {
             let rules = groups.into_iter().flat_map(|group| group.rules);
@@ -79,8 +79,8 @@ async fn alerts(State(shared): State<Arc<Shared>>, tenant: Result<Tenant, ApiErr
     }
 }
 
-async fn groups(shared: &Shared, tenant: Result<Tenant, ApiError>) -> Result<Vec<GroupForm>, Response> {
+async fn groups(shared: &Shared, tenant: Result<Bounded, ApiError>) -> Result<Vec<GroupForm>, Response> {
     let failed = |text: String| Envelope::error(StatusCode::INTERNAL_SERVER_ERROR, text);
-    let Tenant(tenant) = tenant.map_err(|_| failed("no valid org id found".to_owned()))?;
-    all_groups(shared, &tenant).await.map_err(|error| failed(error.to_string()))
+    let Bounded(tenant, bound) = tenant.map_err(|_| failed("no valid org id found".to_owned()))?;
+    all_groups(shared, &tenant, &bound).await.map_err(|error| failed(error.to_string()))
 }

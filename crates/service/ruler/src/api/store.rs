@@ -11,11 +11,15 @@ use axum::{
     routing::get,
 };
 use serde_json::Value;
+use skald_access::Bound;
 use skald_model::TenantId;
 use skald_rules::{RuleFileError, RuleGroup};
-use skald_server::{ApiError, FORM_BYTES_MAX, Tenant};
+use skald_server::{ApiError, Bounded, FORM_BYTES_MAX};
 
-use super::prometheus::Envelope;
+use super::{
+    bound::{confine, visible},
+    prometheus::Envelope,
+};
 use crate::{
     names::escape,
     rules::{GroupKey, RuleSet, RuleStore, RuleStoreError},
@@ -43,7 +47,7 @@ fn refused(status: StatusCode, text: impl Into<std::borrow::Cow<'static, str>>) 
     ApiError::push(status, text)
 }
 
-fn failed(error: RuleStoreError) -> ApiError {
+pub(super) fn failed(error: RuleStoreError) -> ApiError {
     let status = match error {
         RuleStoreError::ReadOnly => StatusCode::METHOD_NOT_ALLOWED,
         _ => StatusCode::INTERNAL_SERVER_ERROR,
@@ -77,30 +81,31 @@ fn check_name(what: &str, name: &str) -> Result<(), ApiError> {
 
 async fn list(
     State(shared): App,
-    Tenant(tenant): Tenant,
+    Bounded(tenant, bound): Bounded,
     Query(params): Query<BTreeMap<String, String>>,
 ) -> Result<Response, ApiError> {
-    listing(&shared, &tenant, None, params.get("labels").map_or("", String::as_str)).await
+    listing(&shared, &tenant, &bound, None, params.get("labels").map_or("", String::as_str)).await
 }
 
 async fn list_namespace(
     State(shared): App,
-    Tenant(tenant): Tenant,
+    Bounded(tenant, bound): Bounded,
     Path(namespace): Path<String>,
 ) -> Result<Response, ApiError> {
-    listing(&shared, &tenant, Some(&namespace), "").await
+    listing(&shared, &tenant, &bound, Some(&namespace), "").await
 }
 
 /// Groups by namespace; `labels` as `name:value,name:value` leaves only rules that have them.
 async fn listing(
     shared: &Shared,
     tenant: &TenantId,
+    bound: &Bound,
     namespace: Option<&str>,
     labels: &str,
 ) -> Result<Response, ApiError> {
     let wanted: Vec<(&str, &str)> = labels.split(',').filter_map(|pair| pair.split_once(':')).collect();
     let mut groups: BTreeMap<String, Vec<RuleGroup>> = BTreeMap::new();
-    for (key, group) in shared.rules.load(Some(tenant)).await.map_err(failed)?.rules {
+    for (key, group) in visible(shared, tenant, bound).await.map_err(failed)? {
         if namespace.is_some_and(|namespace| namespace != key.namespace) {
             continue;
         }
@@ -125,10 +130,10 @@ async fn listing(
 
 async fn read(
     State(shared): App,
-    Tenant(tenant): Tenant,
+    Bounded(tenant, bound): Bounded,
     Path((namespace, group)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
-    let mut rules = shared.rules.load(Some(&tenant)).await.map_err(failed)?.rules;
+    let mut rules = visible(&shared, &tenant, &bound).await.map_err(failed)?;
     let found = rules.remove(&GroupKey { tenant, namespace, group });
     match (found, &shared.rules) {
         (Some(group), _) => Ok(yaml(group.to_yaml())),
@@ -142,7 +147,7 @@ async fn read(
 
 async fn put(
     State(shared): App,
-    Tenant(tenant): Tenant,
+    Bounded(tenant, bound): Bounded,
     Path(namespace): Path<String>,
     body: Result<String, StringRejection>,
 ) -> Result<Response, ApiError> {
@@ -163,6 +168,7 @@ async fn put(
     })?;
     check_name("group", &group.name)?;
     let key = GroupKey { tenant, namespace, group: group.name.clone() };
+    let group = confine(&shared, &key, group, &bound).await?;
     check_limits(&shared, &key, &group).await?;
     shared.rules.put(&key, &group).await.map_err(failed)?;
     shared.changed.notify_one();
@@ -195,25 +201,30 @@ async fn check_limits(shared: &Shared, key: &GroupKey, group: &RuleGroup) -> Res
 
 async fn delete(
     State(shared): App,
-    Tenant(tenant): Tenant,
+    Bounded(tenant, bound): Bounded,
     Path((namespace, group)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
-    let removed = remove(&shared, &tenant, |key| key.namespace == namespace && key.group == group).await?;
+    let removed = remove(&shared, &tenant, &bound, |key| key.namespace == namespace && key.group == group).await?;
     if removed { Ok(accepted()) } else { Err(refused(StatusCode::NOT_FOUND, "group does not exist")) }
 }
 
 async fn delete_namespace(
     State(shared): App,
-    Tenant(tenant): Tenant,
+    Bounded(tenant, bound): Bounded,
     Path(namespace): Path<String>,
 ) -> Result<Response, ApiError> {
-    let removed = remove(&shared, &tenant, |key| key.namespace == namespace).await?;
+    let removed = remove(&shared, &tenant, &bound, |key| key.namespace == namespace).await?;
     if removed { Ok(accepted()) } else { Err(refused(StatusCode::NOT_FOUND, "group namespace does not exist")) }
 }
 
 /// Removes the groups that `which` names, with what is written down of their alerts; false when there are none.
-async fn remove(shared: &Shared, tenant: &TenantId, which: impl Fn(&GroupKey) -> bool) -> Result<bool, ApiError> {
-    let there: RuleSet = shared.rules.load(Some(tenant)).await.map_err(failed)?.rules;
+async fn remove(
+    shared: &Shared,
+    tenant: &TenantId,
+    bound: &Bound,
+    which: impl Fn(&GroupKey) -> bool,
+) -> Result<bool, ApiError> {
+    let there: RuleSet = visible(shared, tenant, bound).await.map_err(failed)?;
     let keys: Vec<GroupKey> = there.into_keys().filter(which).collect();
     if keys.is_empty() {
         return Ok(false);

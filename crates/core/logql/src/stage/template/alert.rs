@@ -9,7 +9,7 @@ use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 
 use skald_model::{Labels, MetadataColumns};
 
-use super::{RowView, ast::Tree, exec::Execution, functions::Library, parse, value::Value};
+use super::{RowView, ast::Tree, exec::Execution, functions::Library, lex, parse, value::Value};
 use crate::row::{Names, RowLabels, StreamView};
 
 /// What messages call such a template.
@@ -75,6 +75,11 @@ impl AlertTemplate {
         }
         let tree = parse::parse(FILE, &format!("{VARIABLES}{text}"), Library::Alerts, &mut Names::new())?;
         Ok(Self(Form::Tree(tree)))
+    }
+
+    /// True when the template `text` calls the function `query` anywhere.
+    pub fn asks_queries(text: &str) -> bool {
+        lex::tokens(text).iter().any(|token| token.kind == lex::Kind::Identifier && token.text == "query")
     }
 
     /// The text for a sample.

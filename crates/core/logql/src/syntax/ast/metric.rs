@@ -155,4 +155,18 @@ impl MetricExpr {
             Self::Literal(_) | Self::VectorLiteral(_) => {}
         }
     }
+
+    /// As [`MetricExpr::for_each_range`], to change them.
+    pub fn for_each_range_mut(&mut self, visit: &mut dyn FnMut(&mut RangeAggregation)) {
+        match self {
+            Self::Range(range) => visit(range),
+            Self::Vector(vector) => vector.inner.for_each_range_mut(visit),
+            Self::Binary(binary) => {
+                binary.left.for_each_range_mut(visit);
+                binary.right.for_each_range_mut(visit);
+            }
+            Self::LabelReplace(replace) => replace.inner.for_each_range_mut(visit),
+            Self::Literal(_) | Self::VectorLiteral(_) => {}
+        }
+    }
 }

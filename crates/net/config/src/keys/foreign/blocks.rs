@@ -38,7 +38,7 @@ pub(super) const KEYS: &[Foreign] = &[
     dangerous(
         "lbac.enabled",
         When::Always,
-        "who may ask for a tenant sees all of its lines: give those with fewer rights a tenant of their own",
+        "no header bounds what a reader sees: give users selectors in auth.users_file",
     ),
     harmless("tenant_limits_allow_publish", LATER),
     harmless("profiling", CONSTANT),

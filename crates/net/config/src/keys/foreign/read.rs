@@ -19,7 +19,6 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("querier.query_partition_ingesters", NO_KAFKA),
     replaced("querier.per_request_limits_enabled", LATER),
     harmless("querier.engine.max_count_min_sketch_heap_size", CONSTANT),
-    replaced("querier.multi_tenant_queries_enabled", "a request reads one tenant").unless(&["false"]),
     harmless("querier.engine.max_look_back_period", "instant queries are metric queries"),
     replaced("querier.engine.timeout", "see limits_config.query_timeout"),
     harmless("querier.engine.enable_multi_variant_queries", VARIANTS),

@@ -1,0 +1,52 @@
+//! The things that a user may be allowed to do.
+
+use std::{fmt, str::FromStr};
+
+use serde::{Deserialize, Serialize};
+
+/// One kind of request. No right includes another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Right {
+    /// Sending lines.
+    Push,
+    /// Reading lines, labels and numbers, and live tails.
+    Query,
+    /// Reading and changing rules, and seeing their alerts.
+    Rules,
+    /// Making, listing and cancelling delete requests.
+    Delete,
+    /// Status pages, metrics and operators' endpoints; it holds for the whole cluster, whatever the user's tenants.
+    Operate,
+}
+
+impl Right {
+    /// All rights.
+    pub const ALL: [Self; 5] = [Self::Push, Self::Query, Self::Rules, Self::Delete, Self::Operate];
+
+    /// The name in files, tokens and messages.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Push => "push",
+            Self::Query => "query",
+            Self::Rules => "rules",
+            Self::Delete => "delete",
+            Self::Operate => "operate",
+        }
+    }
+}
+
+impl fmt::Display for Right {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl FromStr for Right {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        let found = Self::ALL.into_iter().find(|right| right.name() == name);
+        found.ok_or_else(|| format!("{name:?} is no right, expected one of {}", Self::ALL.map(Self::name).join(", ")))
+    }
+}

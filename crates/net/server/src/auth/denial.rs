@@ -1,0 +1,68 @@
+//! Failed logins, and the answer to each kind.
+
+use std::time::Duration;
+
+use axum::response::{IntoResponse, Response};
+use http::{HeaderValue, StatusCode, header};
+use skald_access::jwt::JwtError;
+
+use crate::ApiError;
+
+/// Agents keep their batch and come back after this time.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Makes a browser ask for name and password.
+const BASIC: &str = "Basic realm=\"Skald\", charset=\"UTF-8\"";
+const BEARER: &str = "Bearer realm=\"Skald\", error=\"invalid_token\"";
+
+/// The reason why a request has no user. No text quotes what was sent.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Denial {
+    #[error("this server has users: log in with a name and password, or with a bearer token")]
+    Missing,
+    #[error("the header Authorization holds neither basic authentication nor a bearer token")]
+    Malformed,
+    #[error("wrong name or password")]
+    Password,
+    #[error("the token is not valid")]
+    Token,
+    #[error(transparent)]
+    Jwt(JwtError),
+    #[error("a browser's request that another site may have caused is refused; open the address itself, or use curl")]
+    CrossSite,
+    #[error("too many logins are being checked, try again")]
+    Busy,
+    #[error("the keys of auth.jwt.jwks_url have not been fetched yet, try again")]
+    NoKeys,
+}
+
+impl Denial {
+    /// The label in metrics.
+    pub(super) fn reason(&self) -> &'static str {
+        match self {
+            Self::Missing => "missing",
+            Self::Malformed => "malformed",
+            Self::Password => "password",
+            Self::Jwt(JwtError::Expired) => "expired",
+            Self::Token | Self::Jwt(_) => "token",
+            Self::CrossSite => "cross_site",
+            Self::Busy => "busy",
+            Self::NoKeys => "no_keys",
+        }
+    }
+}
+
+impl IntoResponse for Denial {
+    fn into_response(self) -> Response {
+        let text = self.to_string();
+        let challenge = match self {
+            Self::Missing | Self::Malformed | Self::Password => BASIC,
+            Self::Token | Self::Jwt(_) => BEARER,
+            Self::CrossSite => return ApiError::push(StatusCode::FORBIDDEN, text).into_response(),
+            Self::Busy => return ApiError::rate_limited(text, RETRY_AFTER).into_response(),
+            Self::NoKeys => return ApiError::unavailable(text, RETRY_AFTER).into_response(),
+        };
+        let challenge = [(header::WWW_AUTHENTICATE, HeaderValue::from_static(challenge))];
+        (challenge, ApiError::push(StatusCode::UNAUTHORIZED, text)).into_response()
+    }
+}

@@ -1,0 +1,193 @@
+//! From the headers of a request to its user.
+
+use std::{
+    net::IpAddr,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use arc_swap::ArcSwap;
+use axum::response::{IntoResponse, Response};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use http::{HeaderMap, HeaderValue, header};
+use parking_lot::Mutex;
+use prometheus_client::metrics::{counter::Counter, family::Family};
+use skald_access::{Digest, TokenHash, User, Users, jwt, new_token};
+use skald_config::AuthConfig;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    denial::Denial,
+    passwords::Passwords,
+    provider::Provider,
+    source::{FILE_PERIOD, Loaded, Source, USERS_FILE},
+};
+use crate::{MetricRegistry, Metrics};
+
+/// The header with a [`RulerToken`]. `Authorization` is left to proxies in front of the frontends.
+pub const RULER_TOKEN: &str = "x-skald-ruler-token";
+
+/// The wait before wrong credentials are answered, which slows down clients that try again at once.
+const FAILURE_PAUSE: Duration = Duration::from_millis(250);
+
+/// At most one failed login is logged in this time; the metric counts all.
+const LOG_PERIOD: Duration = Duration::from_secs(1);
+
+type IsRuler = Box<dyn Fn(&Digest) -> bool + Send + Sync>;
+
+/// The login of one ruler at frontends and other rulers. It is made at the start, and its hash goes into the ruler's
+/// record in the ring: so it is trusted as far as gossip is, and nobody has to configure it.
+pub struct RulerToken {
+    /// The value of [`RULER_TOKEN`].
+    pub header: HeaderValue,
+    /// Its hash, for the ring.
+    pub hash: Digest,
+}
+
+impl RulerToken {
+    /// A new one.
+    pub fn random() -> Self {
+        let token = new_token(rand::random());
+        let mut header = HeaderValue::from_str(&token).expect("a token is ASCII");
+        header.set_sensitive(true);
+        Self { header, hash: TokenHash::of(token.as_bytes()).0 }
+    }
+}
+
+/// Everybody who can log in.
+pub struct Logins {
+    users: ArcSwap<Users>,
+    passwords: Arc<Passwords>,
+    provider: Option<Arc<Provider>>,
+    ruler: Arc<User>,
+    is_ruler: OnceLock<IsRuler>,
+    failures: Family<[(&'static str, &'static str); 1], Counter>,
+    logged: Mutex<Option<Instant>>,
+}
+
+impl Logins {
+    /// Reads what `config` names, and keeps it current until `shutdown`. `None`: there are no users.
+    ///
+    /// # Errors
+    /// When a file cannot be used: a start with other users than the intended ones is refused.
+    pub(crate) async fn start(
+        config: &AuthConfig,
+        metrics: &Metrics,
+        shutdown: CancellationToken,
+    ) -> Result<Option<Arc<Self>>, String> {
+        if !config.has_users() {
+            return Ok(None);
+        }
+        let (failures, loaded): (_, Loaded) = metrics.register(|registry| {
+            (
+                registry.metric("skald_auth_failures", "Requests refused for their login or their user's rights"),
+                registry.metric("skald_auth_last_reload_successful", "1 while the users or keys last read were valid"),
+            )
+        });
+        let logins = Arc::new(Self {
+            users: ArcSwap::default(),
+            passwords: Arc::default(),
+            provider: Provider::start(&config.jwt, &loaded, shutdown.clone()).await?,
+            ruler: Arc::new(User::ruler()),
+            is_ruler: OnceLock::new(),
+            failures,
+            logged: Mutex::default(),
+        });
+        if !config.users_file.as_os_str().is_empty() {
+            let mut file = Source::file(USERS_FILE, &config.users_file, &loaded);
+            logins.users.store(Arc::new(file.load(Users::parse).await?));
+            let logins = Arc::clone(&logins);
+            tokio::spawn(shutdown.run_until_cancelled_owned(async move {
+                loop {
+                    sleep(FILE_PERIOD).await;
+                    if let Some(users) = file.reload(Users::parse).await {
+                        logins.users.store(Arc::new(users));
+                    }
+                }
+            }));
+        }
+        Ok(Some(logins))
+    }
+
+    /// Lets rulers log in whose [`RulerToken::hash`] is `known`.
+    pub fn admit_rulers(&self, known: impl Fn(&Digest) -> bool + Send + Sync + 'static) {
+        self.is_ruler.get_or_init(|| Box::new(known));
+    }
+
+    /// True for the user of rulers, whatever others are called.
+    pub(super) fn is_ruler(&self, user: &Arc<User>) -> bool {
+        Arc::ptr_eq(user, &self.ruler)
+    }
+
+    /// The user that `headers` prove.
+    pub(super) async fn user(
+        &self,
+        headers: &HeaderMap,
+        client: Option<IpAddr>,
+        is_cross_site: bool,
+    ) -> Result<Arc<User>, Denial> {
+        if let (Some(token), Some(known)) = (headers.get(RULER_TOKEN), self.is_ruler.get())
+            && known(&TokenHash::of(token.as_bytes()).0)
+        {
+            return Ok(Arc::clone(&self.ruler));
+        }
+        let sent = headers.get(header::AUTHORIZATION).map(|value| value.to_str().ok()?.split_once(' '));
+        match sent {
+            // A proxy that logs people in may add a token to a browser's request as well.
+            _ if is_cross_site => Err(Denial::CrossSite),
+            None => Err(Denial::Missing),
+            Some(Some((scheme, token))) if scheme.eq_ignore_ascii_case("bearer") => self.bearer(token.trim()).await,
+            Some(Some((scheme, pair))) if scheme.eq_ignore_ascii_case("basic") => self.basic(pair.trim(), client).await,
+            Some(_) => Err(Denial::Malformed),
+        }
+    }
+
+    async fn bearer(&self, token: &str) -> Result<Arc<User>, Denial> {
+        let own = self.users.load().with_token(token.as_bytes()).cloned();
+        match (own, &self.provider) {
+            (Some(user), _) => Ok(user),
+            (None, Some(provider)) if jwt::has_form(token) => provider.user(token).await,
+            (None, _) => Err(Denial::Token),
+        }
+    }
+
+    async fn basic(&self, encoded: &str, client: Option<IpAddr>) -> Result<Arc<User>, Denial> {
+        let pair = STANDARD.decode(encoded).map_err(|_| Denial::Malformed)?;
+        let colon = pair.iter().position(|byte| *byte == b':').ok_or(Denial::Malformed)?;
+        let name = std::str::from_utf8(&pair[..colon]).map_err(|_| Denial::Malformed)?;
+        let (password, users) = (&pair[colon + 1..], self.users.load_full());
+        // A token does as its user's password: browsers and some agents know no other scheme.
+        match users.with_token(password).filter(|user| user.name() == name) {
+            Some(user) => Ok(Arc::clone(user)),
+            None => self.passwords.user(&users, name, password, client).await,
+        }
+    }
+
+    /// Counts a refused request.
+    pub(super) fn count(&self, reason: &'static str) {
+        self.failures.get_or_create(&[("reason", reason)]).inc();
+    }
+
+    /// Counts, logs and slows a failed login. The name is not logged: people type their password there.
+    pub(super) async fn deny(&self, denial: Denial, client: Option<IpAddr>) -> Response {
+        self.count(denial.reason());
+        // Browsers always ask without credentials first.
+        if denial != Denial::Missing {
+            if self.may_log() {
+                tracing::warn!(client = client.map(tracing::field::display), error = %denial, "login failed");
+            }
+            sleep(FAILURE_PAUSE).await;
+        }
+        denial.into_response()
+    }
+
+    fn may_log(&self) -> bool {
+        let mut logged = self.logged.lock();
+        let is_due = logged.is_none_or(|at| at.elapsed() >= LOG_PERIOD);
+        if is_due {
+            *logged = Some(Instant::now());
+        }
+        is_due
+    }
+}

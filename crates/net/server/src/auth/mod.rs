@@ -1,0 +1,132 @@
+//! Users on the HTTP port: every request is matched with a user, and the user with the right that its route needs.
+//!
+//! The decisions are those of `skald-access`. Here are the headers (`login`), the threads and caches for passwords
+//! (`passwords`) and JWTs (`provider`), the files and URLs that they come from (`source`), and the log (`audit`).
+//! The gRPC port knows no users.
+
+mod audit;
+mod denial;
+mod login;
+mod passwords;
+mod provider;
+mod recent;
+mod source;
+#[cfg(test)]
+mod tests;
+
+use std::{net::SocketAddr, sync::Arc};
+
+use axum::{
+    Extension, Json,
+    extract::{ConnectInfo, MatchedPath, Request, State},
+    middleware::Next,
+    response::{IntoResponse, Response},
+};
+use http::{HeaderMap, StatusCode, request::Parts};
+use serde_json::{Map, Value, json};
+use skald_access::{Browser, Need, Refusal, Right, User};
+
+pub use audit::Audit;
+pub use login::{Logins, RULER_TOKEN, RulerToken};
+pub use source::verify_auth;
+
+use crate::{
+    ApiError, NO_AUTH_TENANT,
+    tenant::{Grant, TenantPolicy},
+};
+
+/// The surroundings of the routes that are guarded.
+#[derive(Clone)]
+pub(crate) struct Guard {
+    /// `None`: there are no users, and every request passes.
+    pub(crate) logins: Option<Arc<Logins>>,
+    pub(crate) tenants: Arc<TenantPolicy>,
+    /// `server.http_path_prefix`
+    pub(crate) prefix: Arc<str>,
+    /// True when `/` is the search page.
+    pub(crate) has_page: bool,
+}
+
+/// Lets a request pass with its [`Grant`], or refuses it.
+pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, next: Next) -> Response {
+    let Some(logins) = &guard.logins else { return next.run(request).await };
+    let (mut parts, body) = request.into_parts();
+    let matched = parts.extensions.get::<MatchedPath>().cloned();
+    let route = matched.as_ref().map(|path| path.as_str().strip_prefix(&*guard.prefix).unwrap_or(path.as_str()));
+    // Without a route the answer is 404, or 503 while the process starts.
+    let Some(need) = route.map_or(Some(Need::Login), |route| Need::of(route, guard.has_page)) else {
+        return forbidden("no right is stated for this route, so no user has it").into_response();
+    };
+    if need == Need::Nothing {
+        return next.run(Request::from_parts(parts, body)).await;
+    }
+    let client = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip().to_canonical());
+    let is_cross_site = browser(&parts).is_cross_site(route.unwrap_or_default());
+    let user = match logins.user(&parts.headers, client, is_cross_site).await {
+        Ok(user) => user,
+        Err(denial) => return logins.deny(denial, client).await,
+    };
+    let grant = guard.grant(logins, &user, need, &parts.headers);
+    let mut line = audit::Line::begin(&user, client, need, &grant, &parts);
+    let response = match grant {
+        Ok(grant) => {
+            parts.extensions.insert(grant);
+            parts.extensions.insert(user);
+            if let Some(line) = &line {
+                parts.extensions.insert(line.audit());
+            }
+            next.run(Request::from_parts(parts, body)).await
+        }
+        Err(refusal) => {
+            logins.count("forbidden");
+            refusal.into_response()
+        }
+    };
+    if let Some(line) = &mut line {
+        line.answered(response.status());
+    }
+    response
+}
+
+impl Guard {
+    fn grant(&self, logins: &Logins, user: &Arc<User>, need: Need, headers: &HeaderMap) -> Result<Grant, ApiError> {
+        let granted = match need {
+            Need::Nothing | Need::Login => Ok(Grant::Nothing),
+            Need::Ruler if logins.is_ruler(user) => Ok(Grant::Cluster),
+            Need::Ruler => return Err(forbidden("only the rulers of this cluster may ask this")),
+            Need::Right(Right::Operate) => user.may(Right::Operate).map(|()| Grant::Cluster),
+            Need::Right(right) => user.reach(right, self.tenants.named(headers)?).map(Grant::Tenants),
+        };
+        granted.map_err(|refusal| match refusal {
+            // Loki's status and first words, by which clients know that a tenant is missing.
+            Refusal::Unnamed(_) => ApiError::push(StatusCode::UNAUTHORIZED, refusal.to_string()),
+            Refusal::Tenant(..) if !self.tenants.tells_apart() => forbidden(format!(
+                "{refusal}; while auth_enabled is false, every request belongs to \"{NO_AUTH_TENANT}\""
+            )),
+            _ => forbidden(refusal.to_string()),
+        })
+    }
+}
+
+fn forbidden(text: impl Into<String>) -> ApiError {
+    ApiError::push(StatusCode::FORBIDDEN, text.into())
+}
+
+fn browser(parts: &Parts) -> Browser<'_> {
+    let text = |name: &str| parts.headers.get(name).map_or("", |value| value.to_str().unwrap_or("?"));
+    Browser {
+        fetch_site: text("sec-fetch-site"),
+        origin: text("origin"),
+        host: parts.uri.authority().map_or_else(|| text("host"), http::uri::Authority::as_str),
+        forwarded_host: text("x-forwarded-host"),
+        user_agent: text("user-agent"),
+    }
+}
+
+/// `/loki/api/v1/whoami`
+pub(crate) async fn whoami(user: Option<Extension<Arc<User>>>) -> Json<Value> {
+    let Some(Extension(user)) = user else { return Json(json!({"user": null})) };
+    let selectors: Map<_, _> = user.selectors().map(|(id, bound)| (id.to_owned(), bound.to_string().into())).collect();
+    let (tenants, rights): (Vec<_>, Vec<_>) = (user.tenants().collect(), user.rights().collect());
+    Json(json!({"user": user.name(), "tenants": tenants, "rights": rights, "selectors": selectors}))
+}

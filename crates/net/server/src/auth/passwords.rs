@@ -1,0 +1,188 @@
+//! Checks of passwords. A hash takes tens of milliseconds, which neither every push nor every guess may cost.
+//!
+//! - A login that was verified from the same address passes at once, however many others wait.
+//! - A login that was found wrong is refused without another hash.
+//! - All others wait in the lane of their address, so that a flood from one address delays mostly itself. That includes
+//!   logins verified from elsewhere: answered at once, they would let anybody test guesses at the speed of the cache.
+//! - One hash is computed at a time, off the runtime.
+
+use std::{net::IpAddr, sync::Arc, time::Duration};
+
+use skald_access::{Digest, Fingerprints, PASSWORD_BYTES_MAX, PasswordHash, User, Users};
+use tokio::{
+    sync::{Mutex, Semaphore},
+    time::{Instant, sleep, timeout},
+};
+
+use super::{denial::Denial, recent::Recent};
+
+/// Addresses are spread over this many lanes.
+const LANES: usize = 64;
+
+/// Logins that may wait in one lane: all panels of a dashboard, or the agents behind one proxy after a restart.
+const WAITING_MAX: usize = 256;
+
+/// The longest wait in a lane; shorter than an agent's patience.
+const WAIT_MAX: Duration = Duration::from_secs(8);
+
+/// After a wrong password hashing rests this many times as long as it took, so guesses get a quarter of one core.
+const REST_FACTOR: u32 = 3;
+
+pub(super) struct Passwords {
+    prints: Fingerprints,
+    /// Logins together with the address that they came from.
+    right_here: Recent<()>,
+    right: Recent<()>,
+    /// Apart from the others, so that guesses push no verified login out.
+    wrong: Recent<()>,
+    lanes: [Lane; LANES],
+    hashing: Mutex<()>,
+}
+
+struct Lane {
+    places: Semaphore,
+    turn: Arc<Mutex<()>>,
+}
+
+impl Default for Passwords {
+    fn default() -> Self {
+        Self {
+            prints: Fingerprints::new(rand::random()),
+            right_here: Recent::default(),
+            right: Recent::default(),
+            wrong: Recent::default(),
+            lanes: std::array::from_fn(|_| Lane { places: Semaphore::new(WAITING_MAX), turn: Arc::default() }),
+            hashing: Mutex::default(),
+        }
+    }
+}
+
+impl Passwords {
+    /// The user with this name and password. An unknown name takes the same way as a wrong password.
+    pub(super) async fn user(
+        self: &Arc<Self>,
+        users: &Users,
+        name: &str,
+        password: &[u8],
+        client: Option<IpAddr>,
+    ) -> Result<Arc<User>, Denial> {
+        let found = users.password_of(name, &self.prints.of(&[name.as_bytes()]));
+        let (hash, user) = found.filter(|_| password.len() <= PASSWORD_BYTES_MAX).ok_or(Denial::Password)?;
+        // The stored hash is part of it, so that a changed password is a new login.
+        let login = self.prints.of(&[name.as_bytes(), password, hash.as_str().as_bytes(), &[u8::from(user.is_some())]]);
+        let network = network(client);
+        let here = self.prints.of(&[&login, &network]);
+        if self.right_here.get(&here).is_none() {
+            if self.wrong.get(&login).is_some() {
+                return Err(Denial::Password);
+            }
+            self.verify(self.lane(&network), login, hash, password, user.is_some()).await?;
+            self.right_here.put(here, ());
+        }
+        user.cloned().ok_or(Denial::Password)
+    }
+
+    fn lane(&self, network: &[u8]) -> &Lane {
+        &self.lanes[usize::from(self.prints.of(&[network])[0]) % LANES]
+    }
+
+    async fn verify(
+        self: &Arc<Self>,
+        lane: &Lane,
+        login: Digest,
+        hash: &PasswordHash,
+        password: &[u8],
+        is_user: bool,
+    ) -> Result<(), Denial> {
+        let _place = lane.places.try_acquire().map_err(|_| Denial::Busy)?;
+        let turn = timeout(WAIT_MAX, Arc::clone(&lane.turn).lock_owned()).await.map_err(|_| Denial::Busy)?;
+        let (this, hash, password) = (Arc::clone(self), hash.clone(), password.to_vec());
+        // A task of its own: a client that hangs up must not free its lane or cut the rest short.
+        let verdict = tokio::spawn(async move {
+            let _turn = turn;
+            if let Some(known) = this.known(&login) {
+                return Some(known);
+            }
+            let _hashing = this.hashing.lock().await;
+            // Another lane may have had the same login meanwhile.
+            if let Some(known) = this.known(&login) {
+                return Some(known);
+            }
+            let begun = Instant::now();
+            let is_right = tokio::task::spawn_blocking(move || hash.matches(&password)).await.ok()? && is_user;
+            (if is_right { &this.right } else { &this.wrong }).put(login, ());
+            if !is_right {
+                sleep(begun.elapsed() * REST_FACTOR).await;
+            }
+            Some(is_right)
+        });
+        match verdict.await {
+            Ok(Some(true)) => Ok(()),
+            Ok(Some(false)) => Err(Denial::Password),
+            Ok(None) | Err(_) => Err(Denial::Busy),
+        }
+    }
+
+    fn known(&self, login: &Digest) -> Option<bool> {
+        self.right.get(login).map(|()| true).or_else(|| self.wrong.get(login).map(|()| false))
+    }
+}
+
+/// The part of an address that tells clients apart: one machine may have a whole /64 of IPv6.
+fn network(client: Option<IpAddr>) -> Vec<u8> {
+    match client {
+        Some(IpAddr::V4(address)) => address.octets().to_vec(),
+        Some(IpAddr::V6(address)) => address.octets()[..8].to_vec(),
+        None => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+
+    use super::*;
+
+    fn users(password: &str) -> Users {
+        let hash = PasswordHash::new(password, [1; 16]).unwrap();
+        Users::parse(&format!("users: [{{name: a, password: '{}', rights: []}}]", hash.as_str())).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_full_lane_holds_up_neither_verified_logins_nor_other_lanes() {
+        let (passwords, users) = (Arc::<Passwords>::default(), users("right"));
+        let address = |n: u8| Some(IpAddr::from([127, 0, 0, n]));
+        let lane = |n| passwords.lane(&network(address(n)));
+        let (passwords, users) = (&passwords, &users);
+        let ask = |name: &'static str, password: &'static str, n| async move {
+            passwords.user(users, name, password.as_bytes(), address(n)).await.map(|user| user.name().to_owned())
+        };
+        assert_eq!(ask("a", "right", 1).await, Ok("a".to_owned()));
+        assert_eq!(ask("a", "wrong", 1).await, Err(Denial::Password));
+        // The name is compared with the hash of "a", and still proves nobody.
+        assert_eq!(ask("b", "right", 1).await, Err(Denial::Password));
+
+        let _hashing = passwords.hashing.lock().await;
+        let _full = lane(1).places.try_acquire_many(WAITING_MAX as u32).unwrap();
+        assert_eq!(ask("a", "right", 1).now_or_never(), Some(Ok("a".to_owned())));
+        assert_eq!(ask("a", "wrong", 1).now_or_never(), Some(Err(Denial::Password)));
+        assert_eq!(ask("b", "right", 1).now_or_never(), Some(Err(Denial::Password)));
+        assert_eq!(ask("a", "guess", 1).await, Err(Denial::Busy));
+        let elsewhere = (2..=255).find(|n| !std::ptr::eq(lane(*n), lane(1))).unwrap();
+        // From a new address with a full lane the right password gets the same answer as a guess.
+        let full = lane(elsewhere).places.try_acquire_many(WAITING_MAX as u32).unwrap();
+        assert_eq!(ask("a", "right", elsewhere).await, Err(Denial::Busy));
+        drop(full);
+        assert_eq!(ask("a", "right", elsewhere).await, Ok("a".to_owned()));
+    }
+
+    #[tokio::test]
+    async fn a_changed_password_is_not_remembered() {
+        let (passwords, before, after) = (Arc::<Passwords>::default(), users("old"), users("new"));
+        for (users, password, is_right) in
+            [(&before, "old", true), (&before, "new", false), (&after, "old", false), (&after, "new", true)]
+        {
+            assert_eq!(passwords.user(users, "a", password.as_bytes(), None).await.is_ok(), is_right, "{password}");
+        }
+    }
+}

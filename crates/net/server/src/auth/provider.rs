@@ -1,0 +1,147 @@
+//! JWTs: the identity provider's keys, kept current, and the tokens that they have confirmed.
+
+use std::{sync::Arc, time::Duration};
+
+use arc_swap::ArcSwapOption;
+use skald_access::{
+    TokenHash, User,
+    jwt::{self, JwtError, Keys},
+};
+use skald_config::JwtConfig;
+use tokio::{
+    sync::{Mutex, Semaphore},
+    time::{Instant, sleep, timeout},
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    denial::Denial,
+    recent::Recent,
+    source::{FILE_PERIOD, JWKS_FILE, Loaded, Source},
+};
+use crate::{Clock, system_clock};
+
+/// A key that the provider withdraws is trusted for this long.
+const URL_PERIOD: Duration = Duration::from_secs(300);
+
+/// The least time between two fetches that tokens cause: anybody can send a token with an unknown key.
+const FETCH_PAUSE: Duration = Duration::from_secs(5);
+
+/// Signatures that are checked at once, and the longest wait for that.
+const CHECKS_MAX: usize = 1;
+const WAIT_MAX: Duration = Duration::from_secs(8);
+
+pub(super) struct Provider {
+    rules: jwt::Provider,
+    /// `None` until the URL has answered.
+    current: ArcSwapOption<Current>,
+    /// With the time when a token last had it read.
+    source: Mutex<(Source, Option<Instant>)>,
+    checks: Arc<Semaphore>,
+    clock: Clock,
+}
+
+/// A set of keys; the tokens that it has confirmed go with it.
+struct Current {
+    keys: Keys,
+    /// The user of each token, and until when in seconds since the epoch.
+    verified: Recent<(Arc<User>, f64)>,
+}
+
+impl Provider {
+    /// `None`: `config` names no issuer. A provider that does not answer keeps no process from starting.
+    pub(super) async fn start(
+        config: &JwtConfig,
+        loaded: &Loaded,
+        shutdown: CancellationToken,
+    ) -> Result<Option<Arc<Self>>, String> {
+        if config.issuer.is_empty() {
+            return Ok(None);
+        }
+        let JwtConfig {
+            issuer,
+            audience,
+            jwks_file,
+            jwks_url,
+            name_claim,
+            tenants_claim,
+            rights_claim,
+            selectors_claim,
+        } = config.clone();
+        let (source, keys, period) = if jwks_url.is_empty() {
+            let mut file = Source::file(JWKS_FILE, &jwks_file, loaded);
+            let keys = file.load(Keys::parse).await?;
+            (file, Some(keys), FILE_PERIOD)
+        } else {
+            (Source::url(&jwks_url, loaded)?, None, URL_PERIOD)
+        };
+        let provider = Arc::new(Self {
+            rules: jwt::Provider { issuer, audience, name_claim, tenants_claim, rights_claim, selectors_claim },
+            current: ArcSwapOption::new(keys.map(Current::new)),
+            source: Mutex::new((source, None)),
+            checks: Arc::new(Semaphore::new(CHECKS_MAX)),
+            clock: system_clock(),
+        });
+        let this = Arc::clone(&provider);
+        tokio::spawn(shutdown.run_until_cancelled_owned(async move {
+            loop {
+                this.reload(&mut this.source.lock().await.0).await;
+                sleep(period).await;
+            }
+        }));
+        Ok(Some(provider))
+    }
+
+    async fn reload(&self, source: &mut Source) {
+        if let Some(keys) = source.reload(Keys::parse).await {
+            self.current.store(Some(Current::new(keys)));
+        }
+    }
+
+    /// The user of `token`.
+    pub(super) async fn user(self: &Arc<Self>, token: &str) -> Result<Arc<User>, Denial> {
+        match self.check(token).await {
+            Err(Denial::NoKeys | Denial::Jwt(JwtError::UnknownKey)) => {
+                timeout(WAIT_MAX, self.look_for_keys()).await.map_err(|_| Denial::Busy)?;
+                self.check(token).await
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Tokens that arrive during a fetch wait for it.
+    async fn look_for_keys(self: &Arc<Self>) {
+        let mut guard = self.source.lock().await;
+        let (source, looked) = &mut *guard;
+        if looked.is_none_or(|at| at.elapsed() >= FETCH_PAUSE) {
+            // Before as well as after: the client may hang up, or the fetch outlast the pause.
+            *looked = Some(Instant::now());
+            self.reload(source).await;
+            *looked = Some(Instant::now());
+        }
+    }
+
+    async fn check(self: &Arc<Self>, token: &str) -> Result<Arc<User>, Denial> {
+        let current = self.current.load_full().ok_or(Denial::NoKeys)?;
+        let (TokenHash(hash), now_secs) = (TokenHash::of(token.as_bytes()), (self.clock)() as f64 / 1e9);
+        if let Some((user, until_secs)) = current.verified.get(&hash) {
+            return if now_secs < until_secs { Ok(user) } else { Err(Denial::Jwt(JwtError::Expired)) };
+        }
+        let permit = timeout(WAIT_MAX, Arc::clone(&self.checks).acquire_owned()).await.map_err(|_| Denial::Busy)?;
+        let (this, token) = (Arc::clone(self), token.to_owned());
+        let check = move || {
+            let _permit = permit;
+            let verified = this.rules.verify(&current.keys, &token, now_secs).map_err(Denial::Jwt)?;
+            let user = Arc::new(verified.user);
+            current.verified.put(hash, (Arc::clone(&user), verified.until_secs));
+            Ok(user)
+        };
+        tokio::task::spawn_blocking(check).await.unwrap_or(Err(Denial::Busy))
+    }
+}
+
+impl Current {
+    fn new(keys: Keys) -> Arc<Self> {
+        Arc::new(Self { keys, verified: Recent::default() })
+    }
+}

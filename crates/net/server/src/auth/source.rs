@@ -1,0 +1,157 @@
+//! The file or URL that users and keys come from. A bad one changes nothing: a metric says so, and one log line says why.
+
+use std::{
+    fs::File,
+    io::Read,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use prometheus_client::metrics::{family::Family, gauge::Gauge};
+use skald_access::{Users, jwt::Keys};
+use skald_config::AuthConfig;
+
+pub(super) const USERS_FILE: &str = "auth.users_file";
+pub(super) const JWKS_FILE: &str = "auth.jwt.jwks_file";
+const JWKS_URL: &str = "auth.jwt.jwks_url";
+
+/// The time between two looks at a file: a user who is removed should soon be out.
+pub(super) const FILE_PERIOD: Duration = Duration::from_secs(1);
+
+/// A changed file counts when it is still the same after this time. Half of an entry may be valid, and lack its selectors.
+const SETTLE: Duration = Duration::from_millis(200);
+
+/// Tens of thousands of users; a set of keys has some kilobytes.
+const FILE_BYTES_MAX: u64 = 16 << 20;
+const ANSWER_BYTES_MAX: usize = 1 << 20;
+
+const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// `skald_auth_last_reload_successful` by setting.
+pub(super) type Loaded = Family<[(&'static str, &'static str); 1], Gauge>;
+
+type Parse<T> = fn(&str) -> Result<T, String>;
+
+pub(super) struct Source {
+    setting: &'static str,
+    origin: Origin,
+    /// The last text or failure, so that neither is worked on or logged twice.
+    last: Option<Result<String, String>>,
+    loaded: Gauge,
+}
+
+enum Origin {
+    File(PathBuf),
+    Url(reqwest::Client, String),
+}
+
+impl Source {
+    pub(super) fn file(setting: &'static str, path: &Path, loaded: &Loaded) -> Self {
+        Self::new(setting, Origin::File(path.to_owned()), loaded)
+    }
+
+    pub(super) fn url(url: &str, loaded: &Loaded) -> Result<Self, String> {
+        // A redirect could lead away from TLS.
+        let client = reqwest::Client::builder().timeout(FETCH_TIMEOUT).redirect(reqwest::redirect::Policy::none());
+        let client = client.build().map_err(|error| format!("{JWKS_URL}: {}", causes(&error)))?;
+        Ok(Self::new(JWKS_URL, Origin::Url(client, url.to_owned()), loaded))
+    }
+
+    fn new(setting: &'static str, origin: Origin, loaded: &Loaded) -> Self {
+        Self { setting, origin, last: None, loaded: loaded.get_or_create_owned(&[("setting", setting)]) }
+    }
+
+    /// The content at the start.
+    pub(super) async fn load<T: Send + 'static>(&mut self, parse: Parse<T>) -> Result<T, String> {
+        let text = self.origin.read().await;
+        self.take(text, parse).await
+    }
+
+    /// The content, if it has changed and can be used.
+    pub(super) async fn reload<T: Send + 'static>(&mut self, parse: Parse<T>) -> Option<T> {
+        let text = self.origin.read().await;
+        if self.last.as_ref() == Some(&text) {
+            return None;
+        }
+        if let Origin::File(_) = self.origin {
+            tokio::time::sleep(SETTLE).await;
+            if self.origin.read().await != text {
+                return None;
+            }
+        }
+        let content = self.take(text, parse).await;
+        content.inspect_err(|error| tracing::error!(error, "not reloaded, what was read before goes on holding")).ok()
+    }
+
+    async fn take<T: Send + 'static>(&mut self, text: Result<String, String>, parse: Parse<T>) -> Result<T, String> {
+        let copy = text.clone();
+        let content = on_thread(move || parse(&copy?)).await;
+        self.last = Some(text);
+        self.loaded.set(content.is_ok().into());
+        if content.is_ok() {
+            tracing::info!(setting = self.setting, "loaded");
+        }
+        content.map_err(|error| format!("{}: {error}", self.setting))
+    }
+}
+
+impl Origin {
+    async fn read(&self) -> Result<String, String> {
+        match self {
+            Self::File(path) => {
+                let path = path.clone();
+                on_thread(move || read(&path)).await
+            }
+            Self::Url(client, url) => fetch(client, url).await,
+        }
+    }
+}
+
+/// Checks the files that `config` names, for `-verify-config`; it blocks, and fetches no URL.
+///
+/// # Errors
+/// The setting, and what is wrong with its file.
+pub fn verify_auth(config: &AuthConfig) -> Result<(), String> {
+    fn check<T>(setting: &str, path: &Path, parse: Parse<T>) -> Result<(), String> {
+        if path.as_os_str().is_empty() {
+            return Ok(());
+        }
+        read(path).and_then(|text| parse(&text)).map(drop).map_err(|error| format!("{setting}: {error}"))
+    }
+    check(USERS_FILE, &config.users_file, Users::parse)?;
+    check(JWKS_FILE, &config.jwt.jwks_file, Keys::parse)
+}
+
+fn read(path: &Path) -> Result<String, String> {
+    let mut text = String::new();
+    match File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text)) {
+        Ok(bytes) if bytes as u64 <= FILE_BYTES_MAX => Ok(text),
+        Ok(_) => Err(format!("{} has more than {FILE_BYTES_MAX} bytes", path.display())),
+        Err(error) => Err(format!("{}: {error}", path.display())),
+    }
+}
+
+async fn fetch(client: &reqwest::Client, url: &str) -> Result<String, String> {
+    let failed = |error: reqwest::Error| causes(&error.without_url());
+    let mut answer = client.get(url).send().await.map_err(failed)?;
+    if !answer.status().is_success() {
+        return Err(format!("the answer is {}", answer.status()));
+    }
+    let mut body = Vec::new();
+    while let Some(chunk) = answer.chunk().await.map_err(failed)? {
+        body.extend_from_slice(&chunk);
+        if body.len() > ANSWER_BYTES_MAX {
+            return Err(format!("the answer has more than {ANSWER_BYTES_MAX} bytes"));
+        }
+    }
+    String::from_utf8(body).map_err(|_| "the answer is not UTF-8".to_owned())
+}
+
+fn causes(error: &(dyn std::error::Error + 'static)) -> String {
+    let all = std::iter::successors(Some(error), |&error| error.source());
+    all.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> Result<T, String> + Send + 'static) -> Result<T, String> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| error.to_string())?
+}

@@ -1,0 +1,209 @@
+//! A server with users in this process, spoken to over loopback.
+
+use std::{fs, time::Duration};
+
+use axum::{Router, routing::any};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
+use parking_lot::Mutex;
+use reqwest::RequestBuilder;
+use ring::signature::{Ed25519KeyPair, KeyPair};
+use skald_access::{PasswordHash, TokenHash};
+use skald_config::Config;
+
+use super::*;
+use crate::{Bounded, Lifecycle, Metrics, Mount, Server, ServerParts, Tenant, logging::LogHandle};
+
+const PREFIX: &str = "/logs";
+
+struct Fixture {
+    server: Server,
+    metrics: Metrics,
+    client: reqwest::Client,
+}
+
+impl Fixture {
+    async fn start(change: impl FnOnce(&mut Config)) -> Result<Self, String> {
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let mut config = Config::default();
+        (config.server.http_listen_address, config.server.http_path_prefix) = ("127.0.0.1".into(), PREFIX.into());
+        (config.server.http_listen_port, config.server.grpc_listen_port) = (0, 0);
+        change(&mut config);
+        let (lifecycle, metrics, log) = (Lifecycle::new(), Metrics::default(), LogHandle::detached());
+        let parts = ServerParts { config: Arc::new(config), lifecycle, metrics: metrics.clone(), log };
+        let mut server = Server::bind(parts).await.map_err(|error| error.to_string())?;
+        let tenant = any(async |Tenant(tenant): Tenant| tenant.to_string());
+        let http = Router::new()
+            .route("/loki/api/v1/query", any(async |Bounded(tenant, bound): Bounded| format!("{tenant}{bound}")))
+            .route("/loki/api/v1/labels", tenant.clone())
+            .route("/loki/api/v1/push", tenant.clone())
+            .route("/ruler/groups", tenant.clone())
+            .route("/unlisted", tenant);
+        server.mount(Mount { http, ..Mount::default() }).await;
+        Ok(Self { server, metrics, client: reqwest::Client::new() })
+    }
+
+    fn get(&self, path: &str) -> RequestBuilder {
+        self.client.get(format!("http://{}{PREFIX}{path}", self.server.http_addr()))
+    }
+}
+
+/// Status and text.
+async fn answer(request: RequestBuilder) -> String {
+    let response = request.send().await.unwrap();
+    format!("{} {}", response.status().as_u16(), response.text().await.unwrap())
+}
+
+async fn until(mut holds: impl AsyncFnMut() -> bool) {
+    let looking = async {
+        let mut looks = tokio::time::interval(Duration::from_millis(50));
+        while !holds().await {
+            looks.tick().await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), looking).await.unwrap();
+}
+
+/// A user whose token is its name.
+fn entry(name: &str, rest: &str) -> String {
+    format!("- {{name: {name}, tokens: ['{}'], {rest}}}\n", TokenHash::of(name.as_bytes()))
+}
+
+#[tokio::test]
+async fn requests_need_a_user_with_the_right_and_the_tenant() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let password = PasswordHash::new("a:b", [1; 16]).unwrap();
+    let alice = format!("password: '{}', tenants: [a], rights: [query, push]", password.as_str());
+    let alice = entry("alice", &format!("{alice}, selectors: {{a: '{{x=\"y\"}}'}}"));
+    fs::write(&file, format!("users:\n{alice}{}", entry("(ruler)", "tenants: [a, b], rights: [query, operate]")))
+        .unwrap();
+    let fixture = Fixture::start(|config| config.auth.users_file = file.path().into()).await.unwrap();
+    let ruler = RulerToken::random();
+    fixture.server.logins().unwrap().admit_rulers(move |hash| *hash == ruler.hash);
+
+    let (get, query) = (|path| fixture.get(path), || fixture.get("/loki/api/v1/query"));
+    let as_ruler = |path, token: &http::HeaderValue| get(path).header(RULER_TOKEN, token).header(crate::ORG_ID, "z");
+    let cases = [
+        (get("/ready"), "200 ready"),
+        (query(), "401 this server has users"),
+        (get(""), "401 "),
+        (get("/metrics"), "401 "),
+        (get("/nothing"), "401 "),
+        (get("/nothing").bearer_auth("alice"), "404 "),
+        (get("/unlisted").bearer_auth("(ruler)"), "403 no right is stated"),
+        (query().header("authorization", "Digest x"), "401 the header Authorization holds neither"),
+        (query().basic_auth("alice", Some("a:b")), "200 a{x=\"y\"}"),
+        (query().basic_auth("alice", Some("alice")), "200 a{x=\"y\"}"),
+        (query().basic_auth("alice", Some("(ruler)")), "401 wrong name or password\n"),
+        (query().basic_auth("nobody", Some("a:b")), "401 wrong name or password\n"),
+        (query().bearer_auth("a:b"), "401 the token is not valid"),
+        (query().bearer_auth("alice").header(crate::ORG_ID, "b"), "403 the user \"alice\" has no access to the tenant"),
+        (query().bearer_auth("alice").header("sec-fetch-site", "cross-site"), "403 a browser's request"),
+        (query().bearer_auth("alice").header("origin", "http://other"), "403 a browser's request"),
+        (query().bearer_auth("alice").header("origin", format!("http://{}", fixture.server.http_addr())), "200 "),
+        (get("/loki/api/v1/labels").bearer_auth("alice"), "403 this route is not for users with a selector"),
+        (get("/loki/api/v1/push").bearer_auth("alice"), "200 a"),
+        (get("/config").bearer_auth("alice"), "403 the user \"alice\" lacks the right \"operate\""),
+        (get("/loki/api/v1/whoami").bearer_auth("alice"), "200 {"),
+        (get("/config").bearer_auth("(ruler)"), "200 "),
+        (query().bearer_auth("(ruler)"), "401 no org id"),
+        (query().bearer_auth("(ruler)").header(crate::ORG_ID, "b"), "200 b{}"),
+        (get("/ruler/groups").bearer_auth("(ruler)").header(crate::ORG_ID, "b"), "403 only the rulers"),
+        (as_ruler("/ruler/groups", &ruler.header), "200 z"),
+        (as_ruler("/loki/api/v1/query", &ruler.header), "200 z{}"),
+        (as_ruler("/loki/api/v1/push", &ruler.header), "403 "),
+        (as_ruler("/loki/api/v1/query", &RulerToken::random().header), "401 "),
+    ];
+    for (request, expect) in cases {
+        let what = format!("{request:?}");
+        let got = answer(request).await;
+        assert!(got.starts_with(expect), "{what}: {got}");
+    }
+    assert!(query().send().await.unwrap().headers()["www-authenticate"].to_str().unwrap().starts_with("Basic "));
+    assert!(fixture.metrics.encode().contains("skald_auth_failures_total{reason=\"password\"} 2"));
+}
+
+#[tokio::test]
+async fn the_file_is_read_again_and_a_broken_one_changes_nothing() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let start = || Fixture::start(|config| config.auth.users_file = file.path().into());
+    let write = |name| fs::write(&file, format!("users:\n{}", entry(name, "tenants: [a], rights: [query]"))).unwrap();
+    assert!(start().await.err().unwrap().starts_with("auth.users_file: "));
+    write("old");
+    let fixture = start().await.unwrap();
+    let passes = async |name| answer(fixture.get("/loki/api/v1/query").bearer_auth(name)).await.starts_with("200");
+    let says = |value| fixture.metrics.encode().contains(&format!("successful{{setting=\"auth.users_file\"}} {value}"));
+
+    fs::write(&file, "users: [").unwrap();
+    until(async || says(0)).await;
+    assert!(passes("old").await);
+    write("new");
+    until(async || passes("new").await).await;
+    assert!(says(1) && !passes("old").await);
+}
+
+/// A new key of Ed25519: a set with it, and what signs claims with it.
+fn key(id: &'static str) -> (String, impl Fn(&str, i64) -> String) {
+    let private = Ed25519KeyPair::generate_pkcs8(&ring::rand::SystemRandom::new()).unwrap();
+    let x = URL_SAFE_NO_PAD.encode(Ed25519KeyPair::from_pkcs8(private.as_ref()).unwrap().public_key());
+    let sign = move |tenant: &str, valid_secs: i64| {
+        let exp = crate::system_clock()() / 1_000_000_000 + valid_secs;
+        let claims = json!({"iss": "i", "aud": "a", "sub": "s", "exp": exp, "tenants": [tenant], "rights": ["query"]});
+        let header = Header { kid: Some(id.to_owned()), ..Header::new(Algorithm::EdDSA) };
+        jsonwebtoken::encode(&header, &claims, &EncodingKey::from_ed_der(private.as_ref())).unwrap()
+    };
+    (json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": id, "x": x}]}).to_string(), sign)
+}
+
+#[tokio::test]
+async fn tokens_of_a_provider_follow_its_keys() {
+    let ((first, sign), (second, sign_anew)) = (key("1"), key("2"));
+    // The provider's answer, and how often it was asked.
+    let provider = Arc::new(Mutex::new(("away".to_owned(), 0)));
+    let state = Arc::clone(&provider);
+    let keys = Router::new().fallback(async move || {
+        let (answer, asked) = &mut *state.lock();
+        *asked += 1;
+        answer.clone()
+    });
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/keys", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, keys).await });
+    let jwt = skald_config::JwtConfig { issuer: "i".into(), audience: "a".into(), jwks_url: url, ..Default::default() };
+    let start = async || Fixture::start(|config| config.auth.jwt = jwt.clone()).await.unwrap();
+    let ask = async |fixture: &Fixture, token: String| {
+        answer(fixture.get("/loki/api/v1/query").header(crate::ORG_ID, "t").bearer_auth(token)).await
+    };
+
+    // Agents keep their lines after a 503.
+    assert!(ask(&start().await, sign("t", 600)).await.starts_with("503 the keys of auth.jwt.jwks_url"));
+    provider.lock().0 = first;
+    let fixture = start().await;
+    until(async || fixture.metrics.encode().contains("successful{setting=\"auth.jwt.jwks_url\"} 1")).await;
+    let known = sign("t", 600);
+    assert_eq!(ask(&fixture, known.clone()).await, "200 t{}");
+    assert_eq!(ask(&fixture, sign("t", -600)).await, "401 the token has expired\n");
+    assert_eq!(ask(&fixture, sign("u", 600)).await, "403 the user \"s\" has no access to the tenant \"t\"\n");
+
+    *provider.lock() = (second, 0);
+    assert_eq!(ask(&fixture, sign_anew("t", 600)).await, "200 t{}");
+    for refused in futures::future::join_all((0..20).map(|_| ask(&fixture, known.clone()))).await {
+        assert!(refused.starts_with("401 the token is signed with a key that is not"), "{refused}");
+    }
+    assert!((1..5).contains(&provider.lock().1), "tokens with unknown keys cause few fetches");
+}
+
+#[tokio::test]
+async fn keys_may_be_in_a_file() {
+    let (file, (set, sign)) = (tempfile::NamedTempFile::new().unwrap(), key("1"));
+    let (issuer, audience, jwks_file) = ("i".to_owned(), "a".to_owned(), file.path().to_owned());
+    let auth = skald_config::AuthConfig {
+        jwt: skald_config::JwtConfig { issuer, audience, jwks_file, ..Default::default() },
+        ..Default::default()
+    };
+    assert!(verify_auth(&auth).unwrap_err().starts_with("auth.jwt.jwks_file: it is no JSON"));
+    fs::write(&file, set).unwrap();
+    assert_eq!(verify_auth(&auth), Ok(()));
+    let fixture = Fixture::start(|config| config.auth = auth).await.unwrap();
+    assert_eq!(answer(fixture.get("/loki/api/v1/query").bearer_auth(sign("t", 600))).await, "200 t{}");
+}

@@ -1,0 +1,218 @@
+//! The tenants that a request reads, and the streams that it may see of each.
+//!
+//! Every task passes [`Scope::rewrite`] on its way to a scheduler, whichever endpoint made it. Queriers get plain LogQL
+//! for one tenant, so those of any version keep a user's bound.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, atomic::AtomicU64},
+};
+
+use parking_lot::Mutex;
+use skald_access::Bound;
+use skald_config::LimitsHandle;
+use skald_limits::Limits;
+use skald_logql::Expr;
+use skald_model::TenantId;
+use skald_wire::pb::{self, query_task::Task};
+
+use crate::{QueryError, tenants::TenantLabel};
+
+/// Rewritten queries that one request keeps for each tenant; most requests have one query, in many tasks.
+const REWRITTEN_MAX: usize = 16;
+
+/// At least one tenant, in order.
+#[derive(Clone)]
+pub(crate) struct Scope(Arc<[Source]>);
+
+/// One tenant of a request.
+pub(crate) struct Source {
+    pub(crate) tenant: TenantId,
+    pub(crate) bound: Bound,
+    /// Bytes that the request has read of it so far.
+    pub(crate) bytes_read: AtomicU64,
+    rewritten: Mutex<HashMap<String, Option<Arc<Rewritten>>>>,
+}
+
+/// A query as queriers get it for one tenant.
+pub(crate) struct Rewritten {
+    pub(crate) text: String,
+    /// Each selector with its stages as it is sent, and as it was asked.
+    selectors: Vec<(String, String)>,
+    /// Set in a request for several tenants.
+    pub(crate) label: Option<TenantLabel>,
+}
+
+impl Scope {
+    pub(crate) fn new(tenants: Vec<(TenantId, Bound)>) -> Self {
+        let source = |(tenant, bound)| Source { tenant, bound, bytes_read: 0.into(), rewritten: Mutex::default() };
+        Self(tenants.into_iter().map(source).collect())
+    }
+
+    pub(crate) fn sources(&self) -> &[Source] {
+        &self.0
+    }
+
+    pub(crate) fn is_several(&self) -> bool {
+        self.0.len() > 1
+    }
+
+    /// The tenants as the header names them.
+    pub(crate) fn name(&self) -> String {
+        self.0.iter().map(|source| source.tenant.as_str()).collect::<Vec<_>>().join("|")
+    }
+
+    /// The tenants that have a bound, each with it.
+    pub(crate) fn bounds(&self) -> Vec<String> {
+        let bounded = self.0.iter().filter(|source| !source.bound.is_open());
+        bounded.map(|source| format!("{} of {}", source.bound, source.tenant)).collect()
+    }
+
+    /// `query` with all that makes its results differ from those of the first tenant without a bound. No query begins
+    /// with a bracket, so the two kinds of text never meet.
+    pub(crate) fn cached_as(&self, query: &str) -> String {
+        match &*self.0 {
+            [only] if only.bound.is_open() => query.to_owned(),
+            all => {
+                let all: Vec<_> = all.iter().map(|source| (source.tenant.as_str(), source.bound.to_string())).collect();
+                format!("{all:?}{query}")
+            }
+        }
+    }
+
+    /// The limits of the tenant; of several, the strictest of each.
+    pub(crate) fn limits(&self, limits: &LimitsHandle) -> Arc<Limits> {
+        let all = self.0.iter().map(|source| limits.for_tenant(&source.tenant));
+        all.reduce(|a, b| Arc::new(strictest(&a, &b))).expect("a request has a tenant")
+    }
+
+    /// `query` for the tenant with this number; `None` where its matchers leave that tenant out. Heavy, the first time.
+    pub(crate) fn rewrite(&self, source: usize, query: &str) -> Result<Option<Arc<Rewritten>>, QueryError> {
+        let Source { tenant, bound, rewritten, .. } = &self.0[source];
+        if let Some(known) = rewritten.lock().get(query) {
+            return Ok(known.clone());
+        }
+        let mut expr = skald_logql::parse_allow_empty(query)?;
+        let texts = |expr: &Expr| expr.selectors().iter().map(ToString::to_string).collect::<Vec<_>>();
+        let asked = texts(&expr);
+        let label = if self.is_several() { TenantLabel::take(&mut expr, tenant)? } else { None };
+        let made = (label.is_some() || !self.is_several()).then(|| {
+            bound.apply(&mut expr);
+            let selectors = texts(&expr).into_iter().zip(asked).collect();
+            Arc::new(Rewritten { text: expr.to_string(), selectors, label })
+        });
+        let mut rewritten = rewritten.lock();
+        if rewritten.len() < REWRITTEN_MAX {
+            rewritten.insert(query.to_owned(), made.clone());
+        }
+        Ok(made)
+    }
+}
+
+/// The LogQL of a task; `None` for one that reads no streams.
+pub(crate) fn query_of(task: &mut Task) -> Option<&mut String> {
+    match task {
+        Task::Log(task) => Some(&mut task.query),
+        Task::Metric(task) => Some(&mut task.query),
+        Task::Leaf(task) => Some(&mut task.metric.get_or_insert_default().query),
+        Task::Survey(task) => Some(&mut task.query),
+        Task::Streams(selection) => Some(&mut selection.matchers),
+        Task::Freshness(_) => None,
+    }
+}
+
+impl Rewritten {
+    /// Files the counted rows under the selectors as they were asked.
+    pub(crate) fn restore(&self, stats: &mut pb::TaskStats) {
+        for rows in &mut stats.pipelines {
+            if let Some((_, asked)) = self.selectors.iter().find(|(sent, _)| *sent == rows.selector) {
+                rows.selector.clone_from(asked);
+            }
+        }
+    }
+}
+
+/// The counts that are about the selected streams alone. Skipped pages and fetched bytes tell the size of hidden ones.
+pub(crate) fn of_selected_streams(all: pb::TaskStats) -> pb::TaskStats {
+    pb::TaskStats {
+        rows: all.rows,
+        bytes: all.bytes,
+        rows_after_filter: all.rows_after_filter,
+        rows_counted: all.rows_counted,
+        metadata_bytes: all.metadata_bytes,
+        duplicates: all.duplicates,
+        ingesters: all.ingesters,
+        ingester_rows: all.ingester_rows,
+        queue_ns: all.queue_ns,
+        exec_ns: all.exec_ns,
+        times: all.times,
+        pipelines: all.pipelines,
+        ..pb::TaskStats::default()
+    }
+}
+
+/// Zero means no limit, so it is the least of the others, as in Loki.
+fn strictest(a: &Limits, b: &Limits) -> Limits {
+    fn least<T: Copy + Default + Ord>(a: T, b: T) -> T {
+        [a, b].into_iter().filter(|limit| *limit != T::default()).min().unwrap_or_default()
+    }
+    let more_labels = b.required_labels.iter().filter(|name| !a.required_labels.contains(name));
+    Limits {
+        max_entries_limit_per_query: least(a.max_entries_limit_per_query, b.max_entries_limit_per_query),
+        max_query_series: least(a.max_query_series, b.max_query_series),
+        max_query_length: least(a.max_query_length, b.max_query_length),
+        max_query_lookback: least(a.max_query_lookback, b.max_query_lookback),
+        max_query_range: least(a.max_query_range, b.max_query_range),
+        query_timeout: least(a.query_timeout, b.query_timeout),
+        max_query_bytes_read: least(a.max_query_bytes_read, b.max_query_bytes_read),
+        max_query_memory: least(a.max_query_memory, b.max_query_memory),
+        split_queries_by_interval: least(a.split_queries_by_interval, b.split_queries_by_interval),
+        max_query_parallelism: least(a.max_query_parallelism, b.max_query_parallelism),
+        tsdb_max_bytes_per_shard: least(a.tsdb_max_bytes_per_shard, b.tsdb_max_bytes_per_shard),
+        required_labels: a.required_labels.iter().chain(more_labels).cloned().collect(),
+        ..a.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use skald_limits::Period;
+
+    use super::*;
+
+    #[test]
+    fn tenants_and_bounds_are_cached_apart() {
+        let scope = |tenants: &[(&str, &str)]| {
+            let source =
+                |(id, bound): &(&str, &str)| (TenantId::new(id).unwrap(), Bound::parse(bound).unwrap_or_default());
+            Scope::new(tenants.iter().map(source).collect()).cached_as("q")
+        };
+        let (x, y) = (r#"{l="x"}"#, r#"{l="y"}"#);
+        let all = [
+            scope(&[("a", "")]),
+            scope(&[("a", x)]),
+            scope(&[("a", y)]),
+            scope(&[("a", ""), ("b", "")]),
+            scope(&[("a", ""), ("c", "")]),
+            scope(&[("a", x), ("b", "")]),
+            scope(&[("a", ""), ("b", x)]),
+        ];
+        assert_eq!(all[0], "q");
+        assert_eq!(all.iter().collect::<HashSet<_>>().len(), all.len());
+    }
+
+    #[test]
+    fn of_two_limits_the_stricter_one_holds() {
+        let limits = |max_query_series, hours, label: &str| Limits {
+            max_query_series,
+            max_query_lookback: Period::hours(hours),
+            required_labels: vec![label.to_owned()],
+            ..Limits::default()
+        };
+        let both = strictest(&limits(5, 0, "a"), &limits(7, 2, "b"));
+        assert_eq!((both.max_query_series, both.max_query_lookback), (5, Period::hours(2)));
+        assert_eq!(both.required_labels, ["a", "b"]);
+    }
+}

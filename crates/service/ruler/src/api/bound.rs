@@ -1,0 +1,118 @@
+//! Rules of users with a selector.
+//!
+//! The selector is written into the queries of a group before it is stored, so rulers evaluate it like any other, whatever
+//! their version. Such a user sees, replaces and removes only groups whose queries stay within the selector.
+
+use axum::http::StatusCode;
+use skald_access::Bound;
+use skald_logql::template::AlertTemplate;
+use skald_model::TenantId;
+use skald_rules::RuleGroup;
+use skald_server::ApiError;
+
+use super::store::failed;
+use crate::{
+    rules::{GroupKey, RuleSet, RuleStoreError},
+    service::Shared,
+};
+
+/// The groups of `tenant` that are within `bound`.
+pub(super) async fn visible(shared: &Shared, tenant: &TenantId, bound: &Bound) -> Result<RuleSet, RuleStoreError> {
+    let mut groups = shared.rules.load(Some(tenant)).await?.rules;
+    if bound.is_open() {
+        return Ok(groups);
+    }
+    let bound = bound.clone();
+    let retain = move || {
+        groups.retain(|_, group| check(group, &bound).is_ok());
+        groups
+    };
+    // It fails only while the process ends; no groups are the safe answer then.
+    Ok(tokio::task::spawn_blocking(retain).await.unwrap_or_default())
+}
+
+/// `group` as it may be stored at `key` for a user with `bound`.
+pub(super) async fn confine(
+    shared: &Shared,
+    key: &GroupKey,
+    group: RuleGroup,
+    bound: &Bound,
+) -> Result<RuleGroup, ApiError> {
+    if bound.is_open() {
+        return Ok(group);
+    }
+    let before = shared.rules.load(Some(&key.tenant)).await.map_err(failed)?.rules.remove(key);
+    let bound = bound.clone();
+    let confined = tokio::task::spawn_blocking(move || match before {
+        Some(before) if check(&before, &bound).is_err() => {
+            Err(format!("a group of this name exists, and is not within the user's selector {bound}"))
+        }
+        _ => bounded(group, &bound),
+    });
+    let confined =
+        confined.await.map_err(|error| ApiError::push(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
+    confined.map_err(|reason| ApiError::push(StatusCode::FORBIDDEN, reason))
+}
+
+/// Queries that are within the bound already keep their text.
+fn bounded(mut group: RuleGroup, bound: &Bound) -> Result<RuleGroup, String> {
+    for rule in group.rules.iter_mut().filter(|rule| !covers(bound, &rule.expr).0) {
+        rule.expr = bound.query(&rule.expr).map_err(|error| error.to_string())?;
+    }
+    check(&group, bound).map(|()| group)
+}
+
+/// The reason why `group` is not within `bound`.
+fn check(group: &RuleGroup, bound: &Bound) -> Result<(), String> {
+    let mut selectors = 0;
+    for rule in &group.rules {
+        let (is_covered, count) = covers(bound, &rule.expr);
+        if !is_covered {
+            return Err(format!("the rule {:?} asks for streams outside of the user's selector {bound}", rule.name()));
+        }
+        // Templates put their queries together while they run.
+        let mut templates = [&group.labels, &rule.labels, &rule.annotations].into_iter().flat_map(|map| map.values());
+        if templates.any(|text| AlertTemplate::asks_queries(text)) {
+            return Err(format!(
+                "the rule {:?} calls `query` in a template; users with a selector cannot",
+                rule.name()
+            ));
+        }
+        selectors += count;
+    }
+    // A group without streams, such as a heartbeat, would be open to every user's changes.
+    if selectors == 0 { Err(format!("the group reads no streams of the user's selector {bound}")) } else { Ok(()) }
+}
+
+/// The verdict on `query`, and the number of its selectors.
+fn covers(bound: &Bound, query: &str) -> (bool, usize) {
+    skald_logql::parse_allow_empty(query).map_or((false, 0), |expr| (bound.covers(&expr), expr.selectors().len()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn groups_are_bounded_or_refused() {
+        let bound = Bound::parse(r#"{env="prod"}"#).unwrap();
+        let own = r#"rate({env="prod"}  [1m])"#;
+        for (expr, annotation, expect) in [
+            (r#"rate({a="b"}[1m])"#, "", Ok(r#"rate({a="b", env="prod"}[1m])"#)),
+            (own, r#"{{ $labels.query }} query {{ "query" }}"#, Ok(own)),
+            (own, r#"{{ "}}" }}{{ with "x" | query }}{{ . }}{{ end }}"#, Err("calls `query`")),
+            (r#"rate({env="dev"}[1m])"#, "", Err("outside of the user's selector {env=\"prod\"}")),
+            ("vector(1)", "", Err("reads no streams")),
+        ] {
+            let text =
+                format!("{{name: g, rules: [{{alert: A, expr: '{expr}', annotations: {{a: '{annotation}'}}}}]}}");
+            let group = RuleGroup::parse(&text).unwrap();
+            assert_eq!(check(&group, &bound).is_ok(), expect == Ok(expr), "{text}");
+            match (bounded(group, &bound), expect) {
+                (Ok(group), Ok(expect)) => assert_eq!(group.rules[0].expr, expect),
+                (Err(reason), Err(expect)) => assert!(reason.contains(expect), "{reason}"),
+                (got, _) => panic!("{text}: {got:?}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,254 @@
+//! Every read endpoint, asked by users with random tenants, selectors and rights. The oracle is a tenant that holds only
+//! what the user may see, and for several tenants has a label in the place of `__tenant_id__`: the answers are equal.
+
+use anyhow::{Context, Result, ensure};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use reqwest::Method;
+use serde_json::{Value, json};
+use skald_testkit::load::now;
+
+use super::{Caller, Skald, lines, user};
+use crate::TURN;
+
+const USERS: usize = 16;
+const TENANTS: [&str; 3] = ["t0", "t1", "t2"];
+const STREAMS: usize = 36;
+const MINUTE_NS: i64 = 60_000_000_000;
+
+/// Labels and their values; a stream lacks the label of an empty one.
+const LABELS: [(&str, &[&str]); 3] =
+    [("app", &["web", "db", "mail"]), ("env", &["prod", "dev", ""]), ("team", &["red", "a \"b\" \\c", ""])];
+
+/// The oracle's name for `__tenant_id__`; both sort before all other labels.
+const STAND_IN: &str = "A_tenant";
+
+/// Queries, with `$` for a selector.
+const LOGS: [&str; 3] = ["$", "$ |= \"error\" | logfmt | took > 20", "$ | env=\"prod\" # }"];
+const METRICS: [&str; 10] = [
+    "count_over_time($[20m])",
+    "sum(bytes_over_time($[1h]))",
+    "sum by (app, __tenant_id__) (count_over_time($ |= \"error\" [30m]))",
+    "sum without (pod, __tenant_id__) (count_over_time($[30m]))",
+    "max by (__tenant_id__) (max_over_time($ | logfmt | unwrap took [1h]))",
+    "quantile_over_time(0.5, $ | logfmt | unwrap took [1h]) by (app, __tenant_id__)",
+    "count by (env) (count_over_time($[1h])) / 2",
+    "absent_over_time($[10m])",
+    "sum by (app) (count_over_time($[1h])) / on () group_left sum(count_over_time({pod=~\".+\"}[3h]))",
+    // It fails, and its error names a stream.
+    "sum by (pod) (count_over_time($ | json [1h]))",
+];
+
+/// A matcher as text, and by itself what it means.
+struct Matcher {
+    label: &'static str,
+    values: Vec<&'static str>,
+    is_negated: bool,
+}
+
+impl Matcher {
+    fn random(rng: &mut StdRng) -> Self {
+        let (label, all) = LABELS[rng.random_range(0..LABELS.len())];
+        let count = rng.random_range(1..=2);
+        Self { label, values: all.sample(rng, count).copied().collect(), is_negated: rng.random_bool(0.3) }
+    }
+
+    fn passes(&self, stream: &Value) -> bool {
+        self.values.contains(&stream["stream"][self.label].as_str().unwrap_or_default()) != self.is_negated
+    }
+
+    fn text(&self) -> String {
+        let (op, value) = match self.values[..] {
+            [one] => (if self.is_negated { "!=" } else { "=" }, one.to_owned()),
+            _ => (if self.is_negated { "!~" } else { "=~" }, self.values.join("|").replace('\\', "\\\\")),
+        };
+        format!("{}{op}{}", self.label, json!(value))
+    }
+}
+
+/// A user: tenants, each with its matchers.
+struct Case {
+    tenants: Vec<(&'static str, Vec<Matcher>)>,
+    may_query: bool,
+}
+
+impl Case {
+    fn random(rng: &mut StdRng, number: usize) -> Self {
+        let count = [1, 1, 2, 3][number % 4];
+        let tenants: Vec<_> = TENANTS.sample(rng, count).copied().collect();
+        let least = usize::from(count == 1);
+        let bound = |tenant| (tenant, (0..rng.random_range(least..=2)).map(|_| Matcher::random(rng)).collect());
+        Self { tenants: tenants.into_iter().map(bound).collect(), may_query: rng.random_bool(0.9) }
+    }
+
+    fn entry(&self, name: &str, rng: &mut StdRng) -> Value {
+        let selector = |all: &[Matcher]| format!("{{{}}}", all.iter().map(Matcher::text).collect::<Vec<_>>().join(","));
+        let bounded = self.tenants.iter().filter(|(_, matchers)| !matchers.is_empty());
+        let selectors = bounded.map(|(tenant, matchers)| (*tenant, selector(matchers))).collect();
+        let mut rights: Vec<_> = ["push", "rules", "delete"].into_iter().filter(|_| rng.random()).collect();
+        rights.extend(self.may_query.then_some("query"));
+        user(name, &self.names(), &rights, &selectors)
+    }
+
+    fn names(&self) -> Vec<&str> {
+        self.tenants.iter().map(|(tenant, _)| *tenant).collect()
+    }
+
+    fn sees(&self, tenant: &str, stream: &Value) -> bool {
+        self.tenants.iter().any(|(own, all)| *own == tenant && all.iter().all(|matcher| matcher.passes(stream)))
+    }
+}
+
+/// A stream with lines in the hour from `from_ns` on. Its metadata claims `env="prod"`, which must open no bound.
+fn stream(rng: &mut StdRng, labels: &Value, number: usize, from_ns: i64) -> Value {
+    let line = |n: i64| {
+        let time_ns = from_ns + (n * 10 + rng.random_range(0..10)) * MINUTE_NS + number as i64 + 1;
+        let (level, took) = (["info", "error"][rng.random_range(0..2)], rng.random_range(1..50));
+        let text = format!("level={level} took={took} from={} field{}=1", labels["pod"], number % 7);
+        json!([time_ns.to_string(), text, if number.is_multiple_of(2) { json!({"env": "prod"}) } else { json!({}) }])
+    };
+    json!({"stream": labels, "values": (0..6).map(line).collect::<Vec<_>>()})
+}
+
+/// Paths with their parameters.
+fn requests(rng: &mut StdRng, is_several: bool) -> Vec<(String, Vec<(&'static str, String)>)> {
+    let mut selector = || {
+        let mut matchers = vec!["pod=~\"pod.+\"".to_owned()];
+        matchers.extend((0..rng.random_range(0..=1)).map(|_| Matcher::random(rng).text()));
+        let of_tenant = ["=\"t1\"", "!=\"t0\"", "=~\"t0|t2\""][rng.random_range(0..3)];
+        matchers.extend((is_several && rng.random_bool(0.3)).then(|| format!("__tenant_id__{of_tenant}")));
+        format!("{{{}}}", matchers.join(","))
+    };
+    let mut all = Vec::new();
+    let mut add = |path: &str, query: &str, more: &[(&'static str, &str)]| {
+        let name = if path.ends_with("series") { "match[]" } else { "query" };
+        let query = (!query.is_empty()).then(|| (name, query.replace('$', &selector())));
+        let path = if path.starts_with('/') { path.to_owned() } else { format!("/loki/api/v1/{path}") };
+        all.push((path, more.iter().map(|(name, value)| (*name, (*value).to_owned())).chain(query).collect()));
+    };
+    for query in LOGS {
+        add("query_range", query, &[("limit", "1000")]);
+        add("query_range", query, &[("limit", "7"), ("direction", "forward")]);
+    }
+    add("query_range", "$", &[("limit", "9"), ("interval", "5m")]);
+    add("/api/prom/query", "$", &[("regexp", "error")]);
+    for query in METRICS {
+        add("query_range", query, &[]);
+        add("query", query, &[]);
+    }
+    let values = ["label/pod/values", "label/__tenant_id__/values", "/api/prom/label/team/values"];
+    let others = ["labels", "label", "/api/prom/label", "series", "/api/prom/series", "index/stats", "detected_labels"];
+    for path in values.into_iter().chain(others) {
+        add(path, "", &[]);
+        add(path, "$", &[]);
+    }
+    for path in ["index/volume", "index/volume_range"] {
+        add(path, "$", &[]);
+        add(path, "{}", &[("aggregateBy", "labels")]);
+        add(path, "$", &[("targetLabels", if is_several { "__tenant_id__,env" } else { "env" })]);
+    }
+    for path in ["patterns", "detected_fields", "detected_field/from/values"] {
+        add(path, "$", &[("line_limit", "5")]);
+    }
+    add("drilldown-limits", "", &[]);
+    all
+}
+
+/// An answer without what depends on the layout of storage, or for errors on the order of work.
+fn comparable((status, text): &(u16, String)) -> (u16, Value) {
+    let mut value: Value = serde_json::from_str(text).unwrap_or_default();
+    for pointer in ["/data/stats", "/stats", "/chunks"] {
+        value.pointer_mut(pointer).map(Value::take);
+    }
+    (*status, value)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<()> {
+    let seed = std::env::var("PROPTEST_RNG_SEED").map_or(Ok(18), |seed| seed.parse())?;
+    let rng = &mut StdRng::seed_from_u64(seed);
+    let cases: Vec<Case> = (0..USERS).map(|number| Case::random(rng, number)).collect();
+    let users = cases.iter().enumerate().map(|(number, case)| case.entry(&format!("u{number}"), rng)).collect();
+    let _turn = TURN.lock().await;
+    // Small shards, so that large queries are among them.
+    let settings = ["-querier.multi_tenant_queries_enabled=true", "-limits_config.tsdb_max_bytes_per_shard=1500"];
+    let skald = Skald::start(users, &settings).await?;
+
+    let mut labels = Vec::new();
+    for number in 0..STREAMS {
+        let values = LABELS.map(|(name, values)| (name, values[rng.random_range(0..values.len())].to_owned()));
+        let pairs = values.into_iter().filter(|(_, value)| !value.is_empty());
+        labels.push(pairs.chain([("pod", format!("pod{number:02}"))]).collect::<Value>());
+    }
+    // The first hour is in the bucket, where results are cached; the last one stays in memory.
+    let start_ns = (now() / (60 * MINUTE_NS) - 5) * 60 * MINUTE_NS;
+    for (hour, is_flushed) in [(0, true), (3, false)] {
+        let of = |(number, labels): (usize, _)| {
+            (TENANTS[number % 3], stream(rng, labels, number, start_ns + hour * 60 * MINUTE_NS))
+        };
+        let streams: Vec<(&str, Value)> = labels.iter().enumerate().map(of).collect();
+        let own = |tenant| streams.iter().filter(|(own, _)| *own == tenant).map(|(_, stream)| stream.clone()).collect();
+        let mut pushes: Vec<(String, Vec<Value>)> = TENANTS.map(|tenant| (tenant.to_owned(), own(tenant))).to_vec();
+        for (number, case) in cases.iter().enumerate() {
+            let seen = streams.iter().filter(|(tenant, stream)| case.sees(tenant, stream)).cloned();
+            let labelled = seen.map(|(tenant, mut stream)| {
+                if case.tenants.len() > 1 {
+                    stream["stream"][STAND_IN] = tenant.into();
+                }
+                stream
+            });
+            pushes.push((format!("only{number}"), labelled.collect()));
+        }
+        for (tenant, streams) in &pushes {
+            skald.as_user("admin", tenant).push(streams).await?;
+        }
+        for (tenant, _) in pushes.iter().filter(|_| is_flushed) {
+            let flushed = skald.as_user("admin", tenant).send(Method::POST, "/flush/tenant", &[], "").await?;
+            ensure!(flushed.0 == 204, "{flushed:?}");
+        }
+    }
+
+    let (start, end) = (start_ns.to_string(), (start_ns + 240 * MINUTE_NS).to_string());
+    let times = [("start", &*start), ("end", &*end), ("time", &*end), ("step", "20m"), ("explain", "true")];
+    let mut with_streams = 0;
+    for (number, case) in cases.iter().enumerate() {
+        let (header, is_several) = (case.names().join("|"), case.tenants.len() > 1);
+        let (asking, unbounded) = (skald.as_user(&format!("u{number}"), &header), skald.as_user("admin", &header));
+        let oracle = skald.as_user("admin", &format!("only{number}"));
+        let is_hidden = |n: &usize| !case.sees(TENANTS[n % 3], &json!({"stream": labels[*n]}));
+        let hidden: Vec<String> = (0..STREAMS).filter(is_hidden).map(|n| format!("pod{n:02}")).collect();
+        for (path, params) in requests(rng, is_several) {
+            let place =
+                || format!("seed {seed}, {}: {path} {params:?}", case.entry("u", &mut StdRng::seed_from_u64(0)));
+            let ask = async |caller: &Caller, label: &str| {
+                let own: Vec<_> =
+                    params.iter().map(|(name, value)| (*name, value.replace("__tenant_id__", label))).collect();
+                let all: Vec<_> = own.iter().map(|(name, value)| (*name, &**value)).chain(times).collect();
+                let (status, text) = caller.get(&path.replace("__tenant_id__", label), &all).await?;
+                anyhow::Ok((status, text.replace(STAND_IN, "__tenant_id__")))
+            };
+            // Somebody who sees everything has just left results in the cache.
+            if path.ends_with("query_range") {
+                ask(&unbounded, "__tenant_id__").await?;
+            }
+            let got = ask(&asking, "__tenant_id__").await?;
+            ensure!(!hidden.iter().any(|pod| got.1.contains(pod)), "{}: a hidden stream is in {got:?}", place());
+            if !case.may_query {
+                ensure!(got.0 == 403, "{}: {got:?}", place());
+                continue;
+            }
+            let expect = ask(&oracle, STAND_IN).await?;
+            ensure!(comparable(&got) == comparable(&expect), "{}:\n{got:?}\nis not\n{expect:?}", place());
+            ensure!(got.0 == 200 || got.1.contains("JSONParserErr"), "{}: {got:?}", place());
+            with_streams += usize::from(got.1.contains("\"pod\":\"pod"));
+        }
+        if case.may_query && !is_several {
+            let params = [("query", "{pod=~\".+\"}"), ("start", &*start), ("limit", "1000")];
+            let stored: Value = serde_json::from_str(&oracle.get("/loki/api/v1/query_range", &params).await?.1)?;
+            let expect = lines(&stored["data"]["result"]);
+            let got = asking.tail(&params).await.context("a tail")?.lines(expect.len()).await?;
+            ensure!(got == expect, "seed {seed}, user {number}: the tail has {got:?}, not {expect:?}");
+        }
+    }
+    ensure!(with_streams > 2 * USERS, "only {with_streams} answers had streams");
+    Ok(())
+}

@@ -1,0 +1,119 @@
+//! The right of every route; deletes and rules of users with a selector; the audit log.
+
+use anyhow::{Context, Result, ensure};
+use reqwest::Method;
+use serde_json::{Value, json};
+use skald_testkit::load::now;
+
+use super::{Skald, answer, line_of, lines, token, until, user};
+use crate::TURN;
+
+const RIGHTS: [&str; 5] = ["push", "query", "rules", "delete", "operate"];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_route_refuses_those_without_its_right() -> Result<()> {
+    let _turn = TURN.lock().await;
+    let all_but = |lacking: &str| RIGHTS.into_iter().filter(|right| *right != lacking).collect::<Vec<_>>();
+    let mut users = RIGHTS.map(|right| user(&format!("no-{right}"), &["t"], &all_but(right), &json!({}))).to_vec();
+    users.extend(RIGHTS.map(|right| user(right, &["t"], &[right], &json!({}))));
+    let skald = Skald::start(users, &[]).await?;
+    let document: Value = serde_json::from_str(&skald.as_user("push", "").get("/openapi.json", &[]).await?.1)?;
+    let mut asked = 0;
+    for (path, item) in document["paths"].as_object().context("no paths")? {
+        let (path, need) = (path.replace(['{', '}'], ""), item["x-needs"].as_str().context("no need")?);
+        for method in ["get", "post", "put", "delete"].into_iter().filter(|method| item.get(method).is_some()) {
+            let method: Method = method.to_uppercase().parse()?;
+            let ask = async |user: &str, tenant: &str, is_expected: &dyn Fn(u16) -> bool| {
+                let (status, text) = skald.as_user(user, tenant).send(method.clone(), &path, &[], "").await?;
+                ensure!(is_expected(status), "{method} {path} as {user:?} of {tenant:?}: {status} {text}");
+                Ok(())
+            };
+            let passes = |status| !matches!(status, 401 | 403);
+            ask("", "t", &|status| status == if need == "none" { 200 } else { 401 }).await?;
+            match need {
+                "none" | "login" => ask("push", "", &passes).await?,
+                "ruler" => ask("admin", "t", &|status| status == 403).await?,
+                right => ask(&format!("no-{right}"), "t", &|status| status == 403).await?,
+            }
+            if RIGHTS[..4].contains(&need) {
+                ask(need, "", &passes).await?;
+                ask(need, "other", &|status| status == 403).await?;
+                ask(need, "t|other", &|status| status == 403).await?;
+                ask("admin", "t|other", &|status| status >= 400).await?;
+            } else if need == "operate" && path != "/ingester/shutdown" && method == Method::GET {
+                ask(need, "", &passes).await?;
+            }
+            asked += 1;
+        }
+    }
+    ensure!(asked > 90, "{asked} operations");
+    ensure!(skald.as_user("", "").get("/", &[]).await?.0 == 200, "the search page needs no login");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deletes_and_rules_stay_within_the_selector_and_are_logged() -> Result<()> {
+    let _turn = TURN.lock().await;
+    let users = vec![user("dev", &["t"], &RIGHTS[..4], &json!({"t": "{env=\"dev\"}"}))];
+    let skald = Skald::start(users, &["-compactor.retention_enabled=true", "-log.level=debug"]).await?;
+    let (admin, dev) = (skald.as_user("admin", "t"), skald.as_user("dev", ""));
+    let time_ns = now() - 60_000_000_000;
+    dev.push(&[line_of("dev", time_ns), line_of("prod", time_ns)]).await?;
+
+    let (rules, everything) = ("/loki/api/v1/rules/ns", r#"sum by (env) (count_over_time({app="x"}[1h]))"#);
+    let group =
+        |name, expr| json!({"name": name, "interval": "1s", "rules": [{"alert": name, "expr": expr}]}).to_string();
+    for (caller, name, expr, status) in [
+        (&admin, "theirs", everything, 202),
+        (&dev, "mine", everything, 202),
+        (&dev, "theirs", everything, 403),
+        (&dev, "outside", r#"rate({env="prod"}[1m])"#, 403),
+    ] {
+        let got = caller.send(Method::POST, rules, &[], &group(name, expr)).await?;
+        ensure!(got.0 == status, "{name}: {got:?}");
+    }
+    let alerts = "/prometheus/api/v1/alerts";
+    until("three alerts fire", async || Ok(admin.get(alerts, &[]).await?.1.matches("firing").count() == 3)).await?;
+    for path in [alerts, "/prometheus/api/v1/rules", "/loki/api/v1/rules", rules] {
+        let (_, text) = dev.get(path, &[]).await?;
+        ensure!(text.contains("mine") && !text.contains("theirs") && !text.contains("prod"), "{path}: {text}");
+    }
+    for method in [Method::GET, Method::DELETE] {
+        ensure!(dev.send(method, &format!("{rules}/theirs"), &[], "").await?.0 == 404, "another's group is found");
+    }
+    ensure!(dev.send(Method::DELETE, rules, &[], "").await?.0 == 202, "the own group is not removed");
+    let (_, left) = admin.get(rules, &[]).await?;
+    ensure!(left.contains("theirs") && !left.contains("mine"), "{left}");
+
+    let (path, start) = ("/loki/api/v1/delete", (time_ns / 1_000_000_000 - 10).to_string());
+    for (caller, query, status) in [(&admin, r#"{app="y"}"#, 204), (&dev, r#"{env="prod"}"#, 403), (&dev, "{}", 204)] {
+        let got = caller.send(Method::POST, path, &[("query", query), ("start", &start)], "").await?;
+        ensure!(got.0 == status, "{query}: {got:?}");
+    }
+    let own: Vec<Value> = serde_json::from_str(&dev.get(path, &[]).await?.1)?;
+    ensure!(own.len() == 1 && own[0]["query"] == r#"{env="dev"}"#, "{own:?}");
+    let all: Vec<Value> = serde_json::from_str(&admin.get(path, &[]).await?.1)?;
+    let theirs = all.iter().find(|request| **request != own[0]).and_then(|request| request["request_id"].as_str());
+    let cancelled = dev.send(Method::DELETE, path, &[("request_id", theirs.context("a request")?)], "").await?;
+    ensure!(cancelled.0 == 404, "{cancelled:?}");
+    until("only the user's line is deleted", async || {
+        let form = admin.request(Method::POST, "/loki/api/v1/query_range", &[])?.body(r#"query={app="x"}"#);
+        let (_, text) = answer(form.header("content-type", "application/x-www-form-urlencoded")).await?;
+        Ok(lines(&serde_json::from_str::<Value>(&text)?["data"]["result"]) == ["of prod"])
+    })
+    .await?;
+
+    let wrong = skald.as_user("", "").request(Method::GET, path, &[])?.basic_auth("dev", Some(token("a mistake")));
+    ensure!(answer(wrong).await?.0 == 401, "a wrong password passes");
+    let expected: [&[&str]; 4] = [
+        &["user=admin tenant=t ", "path=/loki/api/v1/query_range ", r#"query="{app=\"x\"}""#, " ms=", "status=200"],
+        &["user=dev tenant=t ", "method=POST path=/loki/api/v1/delete ", &format!("start={start} "), "status=403"],
+        &["user=(ruler) tenant=t ", "count_over_time", " bytes="],
+        &["login failed", "wrong name or password"],
+    ];
+    let is_logged = |parts: &&[&str]| skald.log().lines().any(|line| parts.iter().all(|part| line.contains(part)));
+    until("all is logged", async || Ok(expected.iter().all(is_logged))).await.with_context(|| skald.log())?;
+    let shown = [skald.log(), admin.get("/config", &[]).await?.1, admin.get("/metrics", &[]).await?.1].concat();
+    ensure!(!shown.contains(&token("")) && !shown.contains("sha256:"), "a secret is shown");
+    Ok(())
+}
