@@ -53,7 +53,8 @@ pub(crate) fn tls(args: &ServerArgs, mut client: ClientBuilder) -> anyhow::Resul
     Ok(client)
 }
 
-fn given(option: &Option<String>) -> Option<&str> {
+/// An option that is not empty.
+pub(crate) fn given(option: &Option<String>) -> Option<&str> {
     option.as_deref().filter(|text| !text.is_empty())
 }
 

@@ -6,6 +6,7 @@ mod bucket;
 mod explore;
 mod rules;
 mod server;
+mod users;
 
 use std::{path::PathBuf, time::Duration};
 
@@ -24,6 +25,7 @@ pub(crate) use bucket::{
 pub(crate) use explore::{DetectedFieldsArgs, FormatArgs, PatternsArgs, SeriesArgs, StatsArgs, VolumeArgs};
 pub(crate) use rules::{RulesCommand, RulesListArgs, RulesPullArgs, RulesSyncArgs};
 pub(crate) use server::ServerArgs;
+pub(crate) use users::{UsersAddArgs, UsersCommand};
 
 /// Ask, follow and feed Skald, or any server that speaks Loki's HTTP API.
 #[derive(Debug, Parser)]
@@ -112,6 +114,29 @@ pub(crate) enum Command {
     /// Look into segment objects
     #[command(subcommand)]
     Segment(SegmentCommand),
+    /// Make entries of the users file, and check one
+    #[command(subcommand)]
+    Users(UsersCommand),
+    /// Try a token, or --username with a password, and keep server and user for later commands; a password is not kept
+    Login,
+    /// Forget what `login` has kept
+    Logout,
+}
+
+impl Cli {
+    /// True when the command asks a server for something that only users get.
+    pub(crate) fn needs_user(&self) -> bool {
+        !self.global.stdin
+            && !matches!(
+                self.command,
+                Command::Ready(_)
+                    | Command::Rules(RulesCommand::Check(_) | RulesCommand::Test(_))
+                    | Command::Bucket(BucketCommand::Verify(_))
+                    | Command::Catalog(_)
+                    | Command::Segment(_)
+                    | Command::Users(_)
+            )
+    }
 }
 
 /// A time range. Times are RFC 3339, a date, `now`, `now-15m`, or a Unix time in s, ms, µs or ns.

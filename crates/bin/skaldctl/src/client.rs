@@ -56,6 +56,7 @@ impl fmt::Display for ServerError {
         }
         match self.status {
             StatusCode::UNAUTHORIZED if self.text.contains("org id") => f.write_str(" (name the tenant with --org-id)"),
+            StatusCode::UNAUTHORIZED if self.text.contains("log in") => f.write_str(" (see `skaldctl login`)"),
             StatusCode::NOT_FOUND => f.write_str(" (does --addr name a server of this API?)"),
             _ => Ok(()),
         }
@@ -246,7 +247,8 @@ fn query_string(params: &Params<'_>) -> String {
     scratch.query().unwrap_or_default().to_owned()
 }
 
-fn base(addr: &str) -> anyhow::Result<Url> {
+/// The address in the form that paths are joined to.
+pub(crate) fn base(addr: &str) -> anyhow::Result<Url> {
     let wrong =
         |why: &str| anyhow!(Usage(format!("the address {addr:?} {why}, expected for example http://localhost:3100")));
     // "localhost:3100" parses as an address whose scheme is localhost.

@@ -19,6 +19,7 @@ mod detected;
 mod error;
 mod format;
 mod labels;
+mod login;
 mod notes;
 mod output;
 mod paging;
@@ -32,6 +33,7 @@ mod retention;
 mod retry;
 mod ring;
 mod rules;
+mod secret;
 mod segment;
 mod series;
 mod session;
@@ -40,6 +42,7 @@ mod stdin;
 mod table;
 mod tail;
 mod time;
+mod users;
 mod volume;
 
 use std::process::ExitCode;
@@ -62,9 +65,13 @@ fn main() -> ExitCode {
 }
 
 /// Runs the command on this one thread: whatever it awaits, there is nothing else to do meanwhile.
-fn run(cli: Cli) -> anyhow::Result<()> {
+fn run(mut cli: Cli) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
+        if !matches!(cli.command, Command::Login | Command::Logout) {
+            let needs_user = cli.needs_user();
+            login::recall(&mut cli.global.server, needs_user)?;
+        }
         let session = Session::new(&cli.global)?;
         match cli.command {
             Command::Query(args) => query::run(&session, &args).await,
@@ -86,6 +93,9 @@ fn run(cli: Cli) -> anyhow::Result<()> {
             Command::Bucket(BucketCommand::Compact(args)) => bucket::compact(&session, &args).await,
             Command::Catalog(CatalogCommand::Inspect(args)) => catalog::inspect(&session, &args).await,
             Command::Segment(SegmentCommand::Inspect(args)) => segment::inspect(&session, &args).await,
+            Command::Users(command) => users::run(&command),
+            Command::Login => login::login(cli.global.server, session.notes).await,
+            Command::Logout => login::logout(),
         }
     })
 }

@@ -22,7 +22,7 @@ pub(crate) struct ServerArgs {
     /// A header for every request, as 'Name: value'; may be given more than once
     #[arg(long = "header", global = true, value_name = "HEADER")]
     pub(crate) headers: Vec<String>,
-    /// Who asks, where a proxy wants to know (basic authentication)
+    /// The user (basic authentication)
     #[arg(long, global = true, value_name = "NAME", env = "LOKI_USERNAME", hide_env_values = true)]
     pub(crate) username: Option<String>,
     /// The password to --username
@@ -64,7 +64,12 @@ pub(crate) struct ServerArgs {
 impl ServerArgs {
     /// The server's address.
     pub(crate) fn addr(&self) -> String {
-        option_or_env(&self.addr, &["SKALD_ADDR", "LOKI_ADDR"]).unwrap_or_else(|| ADDR_DEFAULT.to_owned())
+        self.named_addr().unwrap_or_else(|| ADDR_DEFAULT.to_owned())
+    }
+
+    /// The server's address, if one is named.
+    pub(crate) fn named_addr(&self) -> Option<String> {
+        option_or_env(&self.addr, &["SKALD_ADDR", "LOKI_ADDR"])
     }
 
     /// The tenant, if one is named.

@@ -10,3 +10,4 @@ mod querying;
 mod support;
 mod tailing;
 mod tls;
+mod users;

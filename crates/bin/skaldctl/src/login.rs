@@ -1,0 +1,157 @@
+//! `login` and `logout`: a server and a user that later commands need not name.
+//!
+//! A password is never kept, and of a token in a file only the file's name is. A token that was given itself must be
+//! sent as it is, so it is kept, in a file that only its owner can read. All of it goes to the address of the login only.
+
+use std::{
+    env, fs,
+    io::{self, IsTerminal},
+    path::{self, PathBuf},
+};
+
+use anyhow::{Context, anyhow};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    access::given,
+    cli::ServerArgs,
+    client::{self, Client},
+    error::Usage,
+    notes::Notes,
+    secret,
+};
+
+/// The content of the file.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Saved {
+    addr: String,
+    org_id: Option<String>,
+    username: Option<String>,
+    bearer_token: Option<String>,
+    bearer_token_file: Option<String>,
+    ca_cert: Option<String>,
+    cert: Option<String>,
+    key: Option<String>,
+}
+
+/// The answer of `whoami`.
+#[derive(Deserialize)]
+struct Me {
+    user: Option<String>,
+    #[serde(default)]
+    tenants: Vec<String>,
+    #[serde(default)]
+    rights: Vec<String>,
+}
+
+fn file() -> Option<PathBuf> {
+    let folder = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    Some(folder("XDG_CONFIG_HOME").or_else(|| Some(folder("HOME")?.join(".config")))?.join("skald/login.json"))
+}
+
+/// Runs `login`.
+///
+/// # Errors
+/// When the server refuses it, or it cannot be kept.
+pub(crate) async fn login(mut args: ServerArgs, notes: Notes) -> anyhow::Result<()> {
+    let file = file().context("neither XDG_CONFIG_HOME nor HOME is set, so there is no place for a login")?;
+    let addr = client::base(&args.addr())?;
+    if !addr.username().is_empty() || addr.password().is_some() {
+        return Err(anyhow!(Usage("the address is kept, so it must hold no credentials; use --username".into())));
+    }
+    match given(&args.username) {
+        Some(name) if given(&args.password).is_none() => {
+            args.password = Some(secret::ask(&format!("Password of {name}"))?)
+        }
+        None if !has_credentials(&args) => args.bearer_token = Some(secret::ask("Token")?),
+        _ => {}
+    }
+    let me: Me = Client::new(&args)?.get("loki/api/v1/whoami", Vec::new()).await?;
+    let owned = |option: &Option<String>| given(option).map(str::to_owned);
+    let absolute = |option: &Option<String>| {
+        given(option).map(|file| path::absolute(file).map(|file| file.display().to_string())).transpose()
+    };
+    let saved = Saved {
+        addr: addr.to_string(),
+        org_id: args.org_id(),
+        username: owned(&args.username),
+        bearer_token: owned(&args.bearer_token).filter(|_| given(&args.bearer_token_file).is_none()),
+        bearer_token_file: absolute(&args.bearer_token_file)?,
+        ca_cert: absolute(&args.ca_cert)?,
+        cert: absolute(&args.cert)?,
+        key: absolute(&args.key)?,
+    };
+    secret::write_private(&file, &serde_json::to_string_pretty(&saved)?)?;
+    notes.say(&match me.user {
+        Some(user) => format!("{user} at {addr}: tenants {}; rights {}", me.tenants.join(", "), me.rights.join(", ")),
+        None => format!("{addr} has no users of its own"),
+    });
+    notes.say(&match (&saved.username, &saved.bearer_token) {
+        (Some(_), _) => "The password is not kept: commands ask for it, or take LOKI_PASSWORD.".to_owned(),
+        (None, Some(_)) => format!("The token is kept in {}, which only you can read.", file.display()),
+        (None, None) => "The token is read from its file by every command.".to_owned(),
+    });
+    Ok(())
+}
+
+/// Runs `logout`.
+///
+/// # Errors
+/// When the file is there and cannot be removed.
+pub(crate) fn logout() -> anyhow::Result<()> {
+    let Some(file) = file() else { return Ok(()) };
+    match fs::remove_file(&file) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(error).with_context(|| format!("cannot remove {}", file.display()))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Fills what `args` leave open from the login, unless they name another server. A command that `needs_user` gets a
+/// password, too.
+///
+/// # Errors
+/// When the file is broken, or a password is needed and there is no terminal to ask on.
+pub(crate) fn recall(args: &mut ServerArgs, needs_user: bool) -> anyhow::Result<()> {
+    // A home that cannot be read, as in containers, holds no login.
+    let Some((text, file)) = file().and_then(|file| Some((fs::read_to_string(&file).ok()?, file))) else {
+        return Ok(());
+    };
+    let saved: Saved = serde_json::from_str(&text)
+        .map_err(|_| anyhow!("{} is broken; `skaldctl logout` removes it", file.display()))?;
+    if args.named_addr().is_some_and(|named| client::base(&named).ok().is_none_or(|named| named.as_str() != saved.addr))
+    {
+        return Ok(());
+    }
+    let fill = |option: &mut Option<String>, saved: Option<String>| {
+        if given(option).is_none() {
+            *option = saved;
+        }
+    };
+    (args.addr, args.org_id) = (Some(saved.addr), args.org_id().or(saved.org_id));
+    fill(&mut args.ca_cert, saved.ca_cert);
+    if given(&args.cert).is_none() {
+        (args.cert, args.key) = (saved.cert, saved.key);
+    }
+    if has_credentials(args) || !needs_user {
+        return Ok(());
+    }
+    (args.username, args.bearer_token) = (saved.username, saved.bearer_token);
+    args.bearer_token_file = saved.bearer_token_file;
+    if let (Some(name), None) = (&args.username, given(&args.password)) {
+        // Not from stdin, which may hold the lines to push.
+        if !io::stderr().is_terminal() {
+            return Err(anyhow!(Usage(format!(
+                "the password of {name} is not kept: set LOKI_PASSWORD, or log in with a token"
+            ))));
+        }
+        args.password = Some(rpassword::prompt_password(format!("Password of {name}: ")).context("cannot ask for it")?);
+    }
+    Ok(())
+}
+
+fn has_credentials(args: &ServerArgs) -> bool {
+    [&args.username, &args.bearer_token, &args.bearer_token_file].into_iter().any(|option| given(option).is_some())
+}
