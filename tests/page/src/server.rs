@@ -75,6 +75,11 @@ impl Skald {
         self.process.kill().await.context("killing it")
     }
 
+    /// Adds a setting for its next start.
+    pub fn set(&mut self, setting: &str) {
+        self.settings.push(setting.to_owned());
+    }
+
     /// Starts it again with what it had.
     ///
     /// # Errors

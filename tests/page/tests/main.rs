@@ -6,3 +6,4 @@ mod following;
 mod looking;
 mod numbers;
 mod trouble;
+mod users;

@@ -11,7 +11,7 @@ import { announce, copy, el } from './dom.js';
 import { download } from './download.js';
 import { Editor } from './editor.js';
 import { Filters } from './filters.js';
-import { buttons, inquire, notify, parts, reveal } from './frame.js';
+import { buttons, notify, parts, reveal } from './frame.js';
 import { List } from './list.js';
 import { Live } from './live.js';
 import { findsLines } from './logql.js';
@@ -27,6 +27,7 @@ import { choose, settings } from './settings.js';
 import { start } from './start.js';
 import { read, write } from './state.js';
 import { surround } from './surround.js';
+import { askForTenant, isAboutTenant } from './tenants.js';
 import { describe, resolve, stepFor } from './time.js';
 
 /** Between two attempts to reach a server that has gone. */
@@ -125,11 +126,8 @@ async function calculate(text, signal) {
 /** @param {Error} error @param {AbortSignal} signal */
 function fail(error, signal) {
   const status = error instanceof ApiError ? error.status : -1;
-  if (status === 401 && error.message.includes('org id')) {
-    inquire('Whose logs? This server keeps those of each tenant apart. Its name:', settings.tenant, (tenant) => {
-      choose('tenant', tenant);
-      run();
-    });
+  if (isAboutTenant(status, error.message)) {
+    askForTenant(run, signal);
   } else if (status === 0 || status === 503) {
     notify(el('b', null, error.message), ' Trying again every few seconds.');
     setTimeout(() => !signal.aborted && run(), AGAIN_MS);

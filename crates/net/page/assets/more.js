@@ -3,6 +3,7 @@
 import { el } from './dom.js';
 import { popup } from './popup.js';
 import { choose, settings } from './settings.js';
+import { whoami } from './tenants.js';
 
 const KEYS = [
   ['/', 'to the query'],
@@ -41,12 +42,23 @@ export function more(button, run) {
         name,
       ),
     );
-    const tenant = el('input', {
+    /** @type {HTMLInputElement | HTMLSelectElement} */
+    let tenant = el('input', {
       id: 'org',
       type: 'text',
       value: settings.tenant,
       spellcheck: false,
       placeholder: 'none',
+    });
+    const who = el('p', { id: 'user', class: 'quiet', hidden: true });
+    whoami().then(({ user, tenants }) => {
+      who.textContent = `Logged in as ${user}`;
+      who.hidden = !user;
+      if (tenants.length === 0) return;
+      const offers = tenants.map((name) => el('option', { selected: name === settings.tenant }, name));
+      const own = el('select', { id: 'org' }, ...offers);
+      tenant.replaceWith(own);
+      tenant = own;
     });
     const submit = (/** @type {Event} */ event) => {
       event.preventDefault();
@@ -63,6 +75,7 @@ export function more(button, run) {
         tenant,
         el('button', null, 'Show them'),
       ),
+      who,
       el('p', null, el('a', { href: 'status' }, 'Status of this server')),
       el('dl', { class: 'keys' }, ...KEYS.flatMap(([key, what]) => [el('dt', null, key), el('dd', null, what)])),
     ];

@@ -52,6 +52,7 @@ files![
     "status.css",
     "surround.js",
     "tail.js",
+    "tenants.js",
     "theme.js",
     "time.js",
 ];
