@@ -357,7 +357,7 @@ fn no_setting_shows_the_password_of_a_url() {
     }
 }
 
-/// Fewer than 150: every setting is documented, tested and kept for ever.
+/// Few: every setting is documented, tested and kept for ever.
 const SETTINGS_MAX: usize = 159;
 
 #[test]

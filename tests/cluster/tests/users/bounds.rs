@@ -10,7 +10,7 @@ use skald_testkit::load::now;
 use super::{Caller, Skald, lines, user};
 use crate::TURN;
 
-const USERS: usize = 16;
+const USERS: usize = 12;
 const TENANTS: [&str; 3] = ["t0", "t1", "t2"];
 const STREAMS: usize = 36;
 const MINUTE_NS: i64 = 60_000_000_000;

@@ -5,7 +5,7 @@ use reqwest::Method;
 use serde_json::json;
 use skald_testkit::{Service, Topology, load::now};
 
-use super::{Caller, line_of, until, user, users_file};
+use super::{Caller, line_of, token, until, user, users_file};
 use crate::cluster_of;
 
 /// So many that each of two rulers has some.
@@ -24,7 +24,9 @@ async fn rules_and_tails_work_across_processes() -> Result<()> {
     let querier = cluster.process(&querier)?.http_url();
     cluster.set("auth.users_file", &file);
     cluster.set("frontend.tail_proxy_url", &querier);
+    cluster.set("server.log_level", "trace");
     cluster.add(Service::QueryFrontend)?;
+    let log = cluster.process("query-frontend-1")?.log();
     cluster.wait_ready().await?;
     let mut at = |name: &str| anyhow::Ok(Caller::new(&cluster.process(name)?.http_url(), "dev", ""));
 
@@ -38,6 +40,9 @@ async fn rules_and_tails_work_across_processes() -> Result<()> {
         let got = tail.lines(2).await?;
         ensure!(got == ["of dev", "of dev"], "the tail at {name} has {got:?}");
     }
+
+    let log = std::fs::read_to_string(log)?;
+    ensure!(log.contains("/loki/api/v1/tail") && !log.contains(&token("")), "the log of a frontend: {log}");
 
     let ruler = at("ruler-0")?;
     for number in 0..GROUPS {

@@ -16,9 +16,20 @@ use tracing_subscriber::{Registry, filter::Targets, layer::SubscriberExt, reload
 
 use traces::Traces;
 
-/// Libraries that have much to say about things only their authors care about.
-const QUIET: [&str; 9] =
-    ["h2", "hyper", "hyper_util", "tower", "tonic", "rustls", "reqwest", "opentelemetry", "memberlist_core"];
+/// Libraries that have much to say about things only their authors care about. Some would log whole requests, with their
+/// credentials.
+const QUIET: [&str; 10] = [
+    "h2",
+    "hyper",
+    "hyper_util",
+    "tower",
+    "tonic",
+    "rustls",
+    "reqwest",
+    "opentelemetry",
+    "memberlist_core",
+    "tungstenite",
+];
 
 /// Parts of gossip's library that report its own orderly end, every suspicion and each packet that got lost as warnings
 /// and errors; only for those who want to know everything.
