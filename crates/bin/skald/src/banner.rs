@@ -16,11 +16,14 @@ pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_pag
         ip if ip.is_unspecified() => format!("all addresses of this machine, port {}", http.port()),
         _ => http.to_string(),
     };
+    let has_users = config.auth.has_users();
     let access = match (config.auth_enabled, is_open) {
+        _ if has_users => "Users must log in",
         (true, _) => "Requests name their tenant, and nobody must log in",
         (false, _) => "Nobody must log in",
     };
     let keep = match is_open {
+        _ if has_users => "",
         true => {
             ": whoever reaches it can read and push.\n            -server.http_listen_address=127.0.0.1 keeps it to this machine"
         }
@@ -29,6 +32,7 @@ pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_pag
     let callers = match &config.server.grpc_tls_config {
         own if own.has_cert() && !own.client_auth_type.requires() => "with TLS and without a login",
         own if own.has_cert() || config.cluster_tls.enabled => "which must show a certificate",
+        _ if has_users => "without a login",
         _ => "without a login as well",
     };
     let data = std::path::absolute(&config.common.path_prefix).unwrap_or_else(|_| config.common.path_prefix.clone());

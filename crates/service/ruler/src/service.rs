@@ -38,6 +38,8 @@ pub struct RulerParts<'r> {
     pub config: RulerConfig,
     /// The URL of the query frontends, such as `http://query-frontend:3100`.
     pub frontend_url: String,
+    /// Its login at the frontends and at other rulers, see [`skald_server::RulerToken`].
+    pub token: http::HeaderValue,
     /// The way to them, and to other rulers.
     pub dialer: skald_server::Dialer,
     /// How often changed rules are looked for, and alerts that go on firing are sent again. Alertmanagers believe an
@@ -89,6 +91,7 @@ pub(crate) struct Shared {
     pub(crate) frontend: Frontend,
     /// To the other rulers.
     pub(crate) client: reqwest::Client,
+    pub(crate) token: http::HeaderValue,
     /// The scheme of their URLs.
     pub(crate) scheme: &'static str,
     /// One permit for each query under way.
@@ -136,7 +139,8 @@ impl Ruler {
             clock: parts.clock,
             rules,
             states: States { store: parts.store },
-            frontend: Frontend::new(client.clone(), &parts.frontend_url),
+            frontend: Frontend::new(client.clone(), &parts.frontend_url, parts.token.clone()),
+            token: parts.token,
             client,
             scheme: parts.dialer.scheme(),
             queries: Semaphore::new(QUERIES_MAX),
