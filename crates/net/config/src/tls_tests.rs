@@ -88,3 +88,10 @@ fn ports_that_stay_open_are_warnings() {
         assert!(warnings.iter().zip(expect).all(|(warning, part)| warning.contains(part)), "{file}: {warnings:?}");
     }
 }
+
+#[test]
+fn users_beside_an_open_grpc_port_are_a_warning() {
+    for (file, warnings) in [("", 1), (CLUSTER, 0), ("server: {grpc_listen_address: 127.0.0.1}", 0)] {
+        assert_eq!(loaded("-auth.users_file=/u", file).warnings.len(), warnings, "{file}");
+    }
+}

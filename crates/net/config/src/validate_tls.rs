@@ -1,6 +1,6 @@
 //! Contradictions and gaps in the settings of TLS. None may leave a port open that its owner believes closed.
 
-use std::path::Path;
+use std::{net::IpAddr, path::Path};
 
 use crate::{ClientAuthType, Config, PortTlsConfig, TlsTransition};
 
@@ -56,7 +56,16 @@ impl Config {
         let (server, is_closed) = (&self.server, self.cluster_tls.enabled);
         let (grpc, has_keys) = (&server.grpc_tls_config, is_set(&self.memberlist.keys_file));
         let is_strict = server.tls_transition == TlsTransition::None;
+        let mut addresses = [&server.grpc_listen_address, &server.http_listen_address].into_iter();
+        let address = addresses.find(|address| !address.is_empty());
+        let is_local =
+            address.is_some_and(|text| text == "localhost" || text.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()));
         let hints = [
+            (
+                self.auth.has_users() && !is_closed && !grpc.has_cert() && !is_local,
+                "auth guards only the HTTP port: anybody who reaches the gRPC port can read and write as every tenant; \
+                 set cluster_tls, or for a single process server.grpc_listen_address: 127.0.0.1",
+            ),
             (!is_strict, "server.tls_transition is set: all ports still take clear text from anybody"),
             (
                 is_closed && !has_keys && !self.is_alone(),
