@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Returns only when something fails, or false when the build did.
-pub(crate) fn run(release: bool, tenant: &str) -> Result<bool> {
+pub(crate) fn run(release: bool, tenant: &str, closed: bool) -> Result<bool> {
     let mut build = Phase::begin("build", 7);
     // `--examples` makes cargo unify features as in `cargo xtask test`, so that one build serves both.
     let mut command = cargo(&["build", "--workspace", "--bins", "--examples"]);
@@ -29,7 +29,7 @@ pub(crate) fn run(release: bool, tenant: &str) -> Result<bool> {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let binaries = Artifacts::parse(&messages, root)?.binaries.context("no program `skald`")?;
     let mut command = Command::new(binaries.join("skald-dev-cluster"));
-    command.args(["--tenant", tenant]).env(BINARIES, &binaries);
+    command.args(["--tenant", tenant]).args(closed.then_some("--closed")).env(BINARIES, &binaries);
     let failed: Result<Infallible, _> = Err(command.exec());
     match failed.with_context(|| format!("cannot start {command:?}"))? {}
 }

@@ -49,6 +49,9 @@ enum Command {
         /// The tenant of the printed examples.
         #[arg(long, default_value = "dev")]
         tenant: String,
+        /// TLS on every port and call, encrypted gossip, and a login.
+        #[arg(long)]
+        closed: bool,
     },
     /// Install helm and a validator of Kubernetes objects below the target folder, for the tests of the chart.
     DeployTools,
@@ -63,7 +66,7 @@ enum Command {
 fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
         Command::Test { long } => test::run(long),
-        Command::DevCluster { release, tenant } => dev_cluster::run(release, &tenant),
+        Command::DevCluster { release, tenant, closed } => dev_cluster::run(release, &tenant, closed),
         Command::DeployTools => test::workspace().and_then(|root| tools::ensure_deploy_tools(&root)).map(|_| true),
         Command::PageTools => test::workspace().and_then(|root| page_tools::ensure(&root)).map(|_| true),
         Command::Emulators => test::workspace().and_then(|root| emulators::ensure(&root)).map(|_| true),

@@ -54,7 +54,7 @@ async fn scale_down_with_prepare_shutdown() -> Result<()> {
     cluster.process(&youngest)?.wait_ready(PATIENCE).await?;
     load.wait_for(400, PATIENCE).await?;
 
-    let http = reqwest::Client::new();
+    let http = cluster.http()?;
     let prepare = format!("{}/ingester/prepare_shutdown", cluster.process(&youngest)?.http_url());
     for (request, status, said) in [
         (http.get(&prepare), 200, "unset\n"),

@@ -27,7 +27,9 @@ const LOOK: Duration = Duration::from_millis(100);
 /// recorded meanwhile are in Prometheus, and at most one interval of any is missing.
 #[tokio::test(flavor = "multi_thread")]
 async fn alerts_and_series_survive_a_ruler() -> Result<()> {
-    let (_turn, mut cluster) = cluster_of(Topology { rulers: 0, ..Topology::quick() }).await;
+    // With users, only rulers may ask a ruler for its own groups.
+    let topology = Topology { rulers: 0, ..Topology::quick() }.with("auth.users_file", "");
+    let (_turn, mut cluster) = cluster_of(topology).await;
     let alertmanager = cluster.receiver(Receiver::Alertmanager).await?;
     let prometheus = cluster.receiver(Receiver::Prometheus).await?;
     for (path, value) in [
@@ -42,6 +44,7 @@ async fn alerts_and_series_survive_a_ruler() -> Result<()> {
     cluster.wait_ready().await?;
 
     // Errors fire soon, and are over soon; the window is longer than a busy machine keeps pushes waiting.
+    let http = cluster.http()?;
     let surviving = cluster.process(&rulers[1])?.http_url();
     for group in 0..GROUPS {
         let expr = r#"sum(count_over_time({app="shop"} |= "error" [10s]))"#;
@@ -50,25 +53,25 @@ async fn alerts_and_series_survive_a_ruler() -> Result<()> {
              - {{record: 'shop:errors:count10s', expr: '{expr}', labels: {{group: g{group}}}}}\n",
             INTERVAL.as_secs()
         );
-        post(&format!("{surviving}/loki/api/v1/rules/shop"), rules).await?;
+        post(&http, &format!("{surviving}/loki/api/v1/rules/shop"), rules).await?;
     }
     let errors = tokio::spawn(push_errors(cluster.client("t")?));
     let all: BTreeSet<String> = (0..GROUPS).map(|group| format!("Errors{group}")).collect();
     wait_for(&alertmanager, &all).await.context("alerts must reach Alertmanager")?;
 
-    let evaluated = own_groups(&cluster.process(&rulers[0])?.http_url()).await?;
+    let evaluated = own_groups(&http, &cluster.process(&rulers[0])?.http_url()).await?;
     ensure!((1..GROUPS).contains(&evaluated), "{evaluated} of {GROUPS} groups are evaluated by the first ruler");
     let killed = now();
     cluster.process(&rulers[0])?.kill();
     // Until the other ruler has all groups, and beyond the time for which Alertmanager believes the dead one.
     let begun = Instant::now();
-    while begun.elapsed() < BELIEVED + INTERVAL || own_groups(&surviving).await? < GROUPS {
+    while begun.elapsed() < BELIEVED + INTERVAL || own_groups(&http, &surviving).await? < GROUPS {
         ensure!(begun.elapsed() < PATIENCE, "the other ruler does not take the groups over");
         let shown = alerts(&alertmanager).await?;
         ensure!(shown == all, "after {:?} Alertmanager shows only {shown:?}", begun.elapsed());
         sleep(LOOK).await;
     }
-    let shown: Value = get(&format!("{surviving}/prometheus/api/v1/alerts")).await?;
+    let shown: Value = get(&http, &format!("{surviving}/prometheus/api/v1/alerts")).await?;
     let shown = shown["data"]["alerts"].as_array().context("alerts")?.clone();
     ensure!(shown.len() == GROUPS, "{shown:?}");
     for alert in shown {
@@ -109,21 +112,21 @@ async fn push_errors(client: Client) {
     }
 }
 
-async fn post(url: &str, body: String) -> Result<()> {
-    let answer = reqwest::Client::new().post(url).header("x-scope-orgid", "t").body(body).send().await?;
+async fn post(http: &reqwest::Client, url: &str, body: String) -> Result<()> {
+    let answer = http.post(url).header("x-scope-orgid", "t").body(body).send().await?;
     let (status, text) = (answer.status().as_u16(), answer.text().await?);
     ensure!(status == 202, "{url}: {status} {text}");
     Ok(())
 }
 
-async fn get(url: &str) -> Result<Value> {
-    let answer = reqwest::Client::new().get(url).header("x-scope-orgid", "t").send().await?;
+async fn get(http: &reqwest::Client, url: &str) -> Result<Value> {
+    let answer = http.get(url).header("x-scope-orgid", "t").send().await?;
     answer.json().await.with_context(|| url.to_owned())
 }
 
 /// How many groups a ruler evaluates itself.
-async fn own_groups(ruler: &str) -> Result<usize> {
-    Ok(get(&format!("{ruler}/ruler/groups")).await?.as_array().context("groups")?.len())
+async fn own_groups(http: &reqwest::Client, ruler: &str) -> Result<usize> {
+    Ok(get(http, &format!("{ruler}/ruler/groups")).await?.as_array().context("groups")?.len())
 }
 
 /// Names of the alerts that Alertmanager shows.

@@ -36,7 +36,7 @@ async fn tenants_do_not_mix() -> Result<()> {
     let url = format!("{}/tenants", cluster.process("query-scheduler-0")?.http_url());
     let flushed = async {
         let mut looks = tokio::time::interval(Duration::from_millis(100));
-        let http = reqwest::Client::new();
+        let http = cluster.http()?;
         loop {
             looks.tick().await;
             let answer = http.get(&url).header("Accept", "application/json").send().await?;

@@ -10,9 +10,11 @@ use anyhow::{Context, Result, bail};
 use futures::StreamExt;
 use serde_json::{Value, json};
 use tokio_tungstenite::{
-    MaybeTlsStream, WebSocketStream,
+    WebSocketStream,
     tungstenite::{Message, client::IntoClientRequest},
 };
+
+use crate::{Access, access::Stream};
 
 /// How long one HTTP call may take: a moment, unless something is broken.
 const CALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -20,6 +22,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(120);
 /// Pushes to the distributors in turn and queries the frontends in turn, for one tenant.
 pub struct Client {
     http: reqwest::Client,
+    access: Access,
     distributors: Vec<String>,
     frontends: Vec<String>,
     tenant: String,
@@ -38,9 +41,18 @@ pub struct Line {
 impl Client {
     /// A client of the services at these URLs.
     pub fn new(distributors: Vec<String>, frontends: Vec<String>, tenant: &str) -> Result<Self> {
-        prepare_tls();
-        let http = reqwest::Client::builder().timeout(CALL_TIMEOUT).build().context("an HTTP client")?;
-        Ok(Self { http, distributors, frontends, tenant: tenant.to_owned(), turn: AtomicUsize::new(0) })
+        Self::with_access(distributors, frontends, tenant, Access::default())
+    }
+
+    /// The same for services that may be closed.
+    pub fn with_access(
+        distributors: Vec<String>,
+        frontends: Vec<String>,
+        tenant: &str,
+        access: Access,
+    ) -> Result<Self> {
+        let http = access.http()?.timeout(CALL_TIMEOUT).build().context("an HTTP client")?;
+        Ok(Self { http, access, distributors, frontends, tenant: tenant.to_owned(), turn: AtomicUsize::new(0) })
     }
 
     fn next<'a>(&self, urls: &'a [String]) -> &'a str {
@@ -145,7 +157,9 @@ impl Client {
         let url = format!("{frontend}/loki/api/v1/tail?query={}&start={start}&limit=5000", escape(query));
         let mut request = url.into_client_request().context("a request for a tail")?;
         request.headers_mut().insert("x-scope-orgid", self.tenant.parse().context("a tenant")?);
-        let (socket, _) = tokio_tungstenite::connect_async(request).await.context("opening a tail")?;
+        request.headers_mut().extend(self.access.headers()?);
+        let stream = self.access.connect(request.uri()).await.context("opening a tail")?;
+        let (socket, _) = tokio_tungstenite::client_async(request, stream).await.context("opening a tail")?;
         Ok(Tail(socket))
     }
 
@@ -163,7 +177,7 @@ impl Client {
 }
 
 /// A live tail.
-pub struct Tail(WebSocketStream<MaybeTlsStream<tokio::net::TcpStream>>);
+pub struct Tail(WebSocketStream<Stream>);
 
 impl Tail {
     /// The next lines: those of one message, at least one. An error when the tail ends.

@@ -8,13 +8,15 @@
 // A test kit that panics fails the test that uses it, which is what it is for.
 #![allow(clippy::unwrap_used)]
 
+mod access;
 pub mod client;
 pub mod cluster;
 pub mod emulators;
 pub mod load;
 pub mod s3;
 
+pub use access::Access;
 pub use client::{Client, Line};
-pub use cluster::{Binaries, Cluster, Process, Receiver, ReceiverProcess, Redis, Service, Topology};
+pub use cluster::{Binaries, Cluster, Process, Receiver, ReceiverProcess, Redis, Secrets, Service, Topology};
 pub use emulators::Emulator;
 pub use load::{Load, Oracle};

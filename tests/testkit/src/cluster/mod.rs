@@ -4,6 +4,7 @@
 //! - [`Topology`]: how many of each service, and how it is set up.
 //! - [`Cluster`]: the running processes; start, kill -9, stop, pause, restart, add.
 //! - [`Process`]: one of them.
+//! - [`Secrets`]: the files of a closed cluster.
 //!
 //! Every process has a loopback address of its own, so that all use the same ports, and a folder
 //! of its own for data and log. Used by the cluster tests and by `cargo xtask dev-cluster`.
@@ -13,6 +14,7 @@ mod ports;
 mod process;
 mod receivers;
 mod redis;
+mod secrets;
 mod topology;
 mod volume;
 
@@ -29,16 +31,21 @@ pub use binaries::{Binaries, workspace_root};
 pub use process::Process;
 pub use receivers::{Receiver, ReceiverProcess};
 pub use redis::Redis;
+pub use secrets::Secrets;
 pub use topology::{Service, Topology};
 
 use self::ports::Ports;
 use crate::{
+    Access,
     client::{Client, prepare_tls},
     s3::{S3Handle, S3Server},
 };
 
 /// How long a process may take until it says that it is ready; seconds, unless something is broken.
 const READY_TIMEOUT: Duration = Duration::from_secs(180);
+
+/// The addresses of one cluster that its certificate names.
+const ADDRESSES_MAX: u8 = 64;
 
 /// Clusters of this test process, so that each gets addresses of its own.
 static CLUSTERS: AtomicU8 = AtomicU8::new(0);
@@ -53,6 +60,7 @@ pub struct Cluster {
     /// The object store.
     s3: S3Server,
     redis: Option<Redis>,
+    secrets: Option<Secrets>,
     processes: Vec<Process>,
 }
 
@@ -103,7 +111,11 @@ impl Cluster {
             true => Some(Redis::start(redis_address, folder.path().join("redis"), topology.own_groups).await?),
             false => None,
         };
-        let mut cluster = Self { topology, binaries, network, ports, folder, s3, redis, processes: Vec::new() };
+        let mut cluster =
+            Self { topology, binaries, network, ports, folder, s3, redis, secrets: None, processes: Vec::new() };
+        if cluster.topology.closed {
+            cluster.close()?;
+        }
         for service in Service::ALL {
             for _ in 0..cluster.topology.count(service) {
                 cluster.add(service)?;
@@ -124,6 +136,44 @@ impl Cluster {
         self.topology.settings.push((path.to_owned(), value.to_owned()));
     }
 
+    /// Closes the processes that start from here on.
+    pub fn close(&mut self) -> Result<()> {
+        let Network { a, b, .. } = self.network;
+        let addresses = (1..=ADDRESSES_MAX).map(|last| Ipv4Addr::new(127, a, b, last).to_string()).collect();
+        self.secrets = Some(Secrets::new(self.folder.path().join("secrets"), addresses)?);
+        Ok(())
+    }
+
+    /// The files of a closed cluster.
+    pub fn secrets(&self) -> Option<&Secrets> {
+        self.secrets.as_ref()
+    }
+
+    /// The way in.
+    pub fn access(&self) -> Access {
+        self.secrets.as_ref().map(Secrets::access).unwrap_or_default()
+    }
+
+    /// An HTTP client that gets in.
+    pub fn http(&self) -> Result<reqwest::Client> {
+        self.access().http()?.build().context("an HTTP client")
+    }
+
+    /// The gRPC port of all processes.
+    pub fn grpc_port(&self) -> u16 {
+        self.ports.grpc
+    }
+
+    /// The process `name`, which has the settings of this moment at its next start.
+    pub fn reconfigure(&mut self, name: &str) -> Result<&mut Process> {
+        let process = self.process(name)?;
+        let (service, address, folder) = (process.service(), process.address(), process.folder().to_owned());
+        let (arguments, access) = (self.topology.arguments(self, service, name, address, &folder), self.access());
+        let process = self.process(name)?;
+        process.configure(arguments, access);
+        Ok(process)
+    }
+
     /// Starts one more process of `service`; returns its name.
     pub fn add(&mut self, service: Service) -> Result<String> {
         let number = self.processes.iter().filter(|p| p.service() == service).count();
@@ -133,7 +183,8 @@ impl Cluster {
         let arguments = self.topology.arguments(self, service, &name, address, &folder);
         let program = self.binaries.path(service);
         let http = SocketAddrV4::new(address, self.ports.http);
-        let mut process = Process::new(name.clone(), service, http, program, arguments, folder);
+        let mut process = Process::new(name.clone(), service, http, program, folder);
+        process.configure(arguments, self.access());
         process.set_own_group(self.topology.own_groups);
         if let (Service::Ingester, Some(bytes)) = (service, self.topology.volume_bytes) {
             process.set_volume(bytes)?;
@@ -173,7 +224,7 @@ impl Cluster {
         };
         let (distributors, frontends) = (urls(Service::Distributor), urls(Service::QueryFrontend));
         ensure!(!distributors.is_empty() && !frontends.is_empty(), "a client needs a distributor and a frontend");
-        Client::new(distributors, frontends, tenant)
+        Client::with_access(distributors, frontends, tenant, self.access())
     }
 
     /// Faults and contents of the object store.

@@ -13,6 +13,7 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 
 use super::{Service, volume::Volume};
+use crate::Access;
 
 /// How long a process may take from SIGTERM to its end; more than the waits of an orderly stop add up to.
 const STOP_TIMEOUT: Duration = Duration::from_secs(180);
@@ -32,26 +33,36 @@ pub struct Process {
     arguments: Vec<String>,
     folder: PathBuf,
     own_group: bool,
+    access: Access,
     /// Where its data lies, if not on the machine's disk.
     volume: Option<Volume>,
     child: Option<Child>,
 }
 
 impl Process {
-    pub(super) fn new(
-        name: String,
-        service: Service,
-        http: SocketAddrV4,
-        program: PathBuf,
-        arguments: Vec<String>,
-        folder: PathBuf,
-    ) -> Self {
-        Self { name, service, http, program, arguments, folder, own_group: false, volume: None, child: None }
+    pub(super) fn new(name: String, service: Service, http: SocketAddrV4, program: PathBuf, folder: PathBuf) -> Self {
+        Self {
+            name,
+            service,
+            http,
+            program,
+            arguments: Vec::new(),
+            folder,
+            own_group: false,
+            access: Access::default(),
+            volume: None,
+            child: None,
+        }
     }
 
     /// Whether it starts in a process group of its own, out of reach of the terminal's Ctrl-C.
     pub(super) fn set_own_group(&mut self, own_group: bool) {
         self.own_group = own_group;
+    }
+
+    /// Sets the arguments of its next start, and the way into it from then on.
+    pub(super) fn configure(&mut self, arguments: Vec<String>, access: Access) {
+        (self.arguments, self.access) = (arguments, access);
     }
 
     /// Gives it a small file system for its data, before its first start.
@@ -77,7 +88,7 @@ impl Process {
 
     /// Where it answers HTTP.
     pub fn http_url(&self) -> String {
-        format!("http://{}", self.http)
+        format!("{}://{}", self.access.scheme(), self.http)
     }
 
     /// Its folder with data and log.
@@ -135,7 +146,7 @@ impl Process {
     /// same port must not answer for it.
     pub async fn wait_ready(&self, timeout: Duration) -> Result<()> {
         let url = format!("{}/ready", self.http_url());
-        let client = reqwest::Client::new();
+        let client = self.access.http()?.build()?;
         let deadline = Instant::now() + timeout;
         let mut last = String::new();
         while Instant::now() < deadline {
@@ -156,7 +167,7 @@ impl Process {
     pub async fn wait_sees(&self, id: &str, state: &str, timeout: Duration) -> Result<()> {
         let page = if id.starts_with(Service::IndexGateway.name()) { "/indexgateway/ring" } else { "/ring" };
         let request =
-            reqwest::Client::new().get(format!("{}{page}", self.http_url())).header("accept", "application/json");
+            self.access.http()?.build()?.get(format!("{}{page}", self.http_url())).header("accept", "application/json");
         let deadline = Instant::now() + timeout;
         let mut last = String::new();
         while Instant::now() < deadline {

@@ -2,7 +2,7 @@
 
 use std::{net::Ipv4Addr, path::Path};
 
-use super::{Cluster, Ports, workspace_root};
+use super::{Cluster, Ports, Secrets, workspace_root};
 
 /// A service with a program of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,6 +87,8 @@ pub struct Topology {
     /// Whether the terminal's Ctrl-C passes the processes by, for an owner that catches it and stops
     /// them in order. Elsewhere they had better end with their owner.
     pub own_groups: bool,
+    /// TLS on every port and call, encrypted gossip, and a login; see [`super::Secrets`].
+    pub closed: bool,
     /// Settings by their path in the configuration file, after all others: `("ingester.memtable_age", "1s")`.
     pub settings: Vec<(String, String)>,
 }
@@ -105,6 +107,7 @@ impl Topology {
             volume_bytes: None,
             redis,
             own_groups: false,
+            closed: false,
             settings: vec![
                 // Heartbeats every second: who starts or dies is soon known.
                 ("common.ring.heartbeat_timeout".to_owned(), "12s".to_owned()),
@@ -161,8 +164,9 @@ impl Topology {
     ) -> Vec<String> {
         let config = workspace_root().join("config/cluster.yaml");
         let Ports { http, grpc, gossip, .. } = cluster.ports;
+        let scheme = cluster.access().scheme();
         let querier =
-            cluster.addresses(Service::Querier).first().map_or_else(String::new, |a| format!("http://{a}:{http}"));
+            cluster.addresses(Service::Querier).first().map_or_else(String::new, |a| format!("{scheme}://{a}:{http}"));
         let frontend = cluster.addresses(Service::QueryFrontend).first().copied().unwrap_or(address);
         let redis = cluster.redis_address().map_or_else(String::new, |a| a.to_string());
         let mut settings = vec![
@@ -188,6 +192,7 @@ impl Topology {
             let zone = format!("zone-{}", number % self.zones);
             settings.push(("ingester.lifecycler.availability_zone".to_owned(), zone));
         }
+        settings.extend(cluster.secrets().into_iter().flat_map(Secrets::settings));
         settings.extend(self.settings.iter().cloned());
         let mut arguments = vec![format!("-config.file={}", config.display()), "-config.expand-env".to_owned()];
         arguments.push(format!("-target={}", service.name()));

@@ -28,6 +28,9 @@ struct Arguments {
     /// The tenant of the printed examples.
     #[arg(long, default_value = "dev")]
     tenant: String,
+    /// TLS on every port and call, encrypted gossip, and a login.
+    #[arg(long)]
+    closed: bool,
 }
 
 #[tokio::main]
@@ -37,7 +40,7 @@ async fn main() -> Result<()> {
     if !Redis::is_installed() {
         println!("notice: redis-server is not installed, caches are in memory only (apt-get install redis-server)");
     }
-    let topology = Topology { own_groups: true, ..Topology::laptop() };
+    let topology = Topology { own_groups: true, closed: arguments.closed, ..Topology::laptop() };
     println!("starting {} processes", topology.processes());
     let mut cluster = tokio::select! {
         cluster = Cluster::start(topology) => cluster?,
@@ -82,6 +85,10 @@ fn guide(cluster: &Cluster, tenant: &str) -> Result<String> {
     };
     let (push, query) = (url(Service::Distributor)?, url(Service::QueryFrontend)?);
     let redis = cluster.redis_address().map_or_else(|| "none".to_owned(), |address| address.to_string());
+    let access = cluster.access();
+    let login = access.ca_file.zip(access.token).map_or_else(String::new, |(ca_file, token)| {
+        format!(" --cacert {} -H 'Authorization: Bearer {token}'", ca_file.display())
+    });
     Ok(format!(
         "\n\
          push    {push}/loki/api/v1/push\n\
@@ -90,9 +97,9 @@ fn guide(cluster: &Cluster, tenant: &str) -> Result<String> {
          S3      http://{s3}\n\
          Redis   {redis}\n\
          data    {folder} (each process: data/ and log; removed at the end)\n\n\
-         curl {push}/loki/api/v1/push -H 'X-Scope-OrgID: {tenant}' -H 'Content-Type: application/json' \\\n  \
+         curl{login} {push}/loki/api/v1/push -H 'X-Scope-OrgID: {tenant}' -H 'Content-Type: application/json' \\\n  \
          -d '{{\"streams\":[{{\"stream\":{{\"app\":\"hello\"}},\"values\":[[\"'$(date +%s%N)'\",\"hello, skald\"]]}}]}}'\n\
-         curl -G {query}/loki/api/v1/query_range -H 'X-Scope-OrgID: {tenant}' --data-urlencode 'query={{app=\"hello\"}}'\n",
+         curl{login} -G {query}/loki/api/v1/query_range -H 'X-Scope-OrgID: {tenant}' --data-urlencode 'query={{app=\"hello\"}}'\n",
         s3 = cluster.s3_address(),
         folder = cluster.folder().display(),
     ))
@@ -100,7 +107,7 @@ fn guide(cluster: &Cluster, tenant: &str) -> Result<String> {
 
 /// Shows the table until somebody wants to stop.
 async fn show_until(cluster: &Cluster, stop: &mut Stop) -> Result<()> {
-    let client = reqwest::Client::builder().timeout(REDRAW).build().context("an HTTP client")?;
+    let client = cluster.access().http()?.timeout(REDRAW).build().context("an HTTP client")?;
     let mut meter = Meter::new()?;
     let mut screen = Screen::new(std::io::stdout());
     let live = std::io::stdout().is_terminal();

@@ -1,0 +1,150 @@
+//! Closed clusters: TLS on every port and call, and encrypted gossip.
+
+use std::{fs, net::SocketAddr, time::Duration};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use skald_certificates::{Authority, random_key, refusal};
+use skald_testkit::{Access, Cluster, Line, Load, Service, Topology, load::now};
+
+use crate::{PATIENCE, cluster_of};
+
+/// Between two looks, and two pushes.
+const LOOK: Duration = Duration::from_millis(50);
+
+async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
+    let looks = async {
+        while !holds().await? {
+            tokio::time::sleep(LOOK).await;
+        }
+        Ok(())
+    };
+    tokio::time::timeout(PATIENCE, looks).await.with_context(|| format!("waiting until {what}"))?
+}
+
+/// Waits until every process has taken the `count`th change of each of `settings`.
+async fn reloaded(cluster: &Cluster, settings: &[&str], count: usize) -> Result<()> {
+    for (process, setting) in cluster.processes().iter().flat_map(|p| settings.iter().map(move |s| (p, s))) {
+        until(&format!("{} has read {setting}", process.name()), async || {
+            let log = fs::read_to_string(process.log())?;
+            let is_reload = |line: &&str| line.contains("level=info") && line.contains("reloaded");
+            Ok(log.lines().filter(is_reload).filter(|line| line.contains(setting)).count() >= count)
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+/// Authority, certificate and the key of gossip are replaced as `docs/security.md` says. No push is tried twice.
+#[tokio::test(flavor = "multi_thread")]
+async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<()> {
+    let (_turn, mut cluster) = cluster_of(Topology { closed: true, ..Topology::quick() }).await;
+    let (start, kept) = (now(), cluster.client("t")?);
+    let mut tail = kept.tail(r#"{app="closed"}"#, start).await?;
+    let secrets = cluster.secrets().context("a closed cluster")?;
+    let (authority, key) = (Authority::new("next")?, random_key()?);
+    let rotation = async {
+        secrets.trust(&[&secrets.authority, &authority])?;
+        secrets.set_gossip_keys(&[&secrets.gossip_key, &key])?;
+        reloaded(&cluster, &["cluster_tls.ca_file", "memberlist.keys_file"], 1).await?;
+        secrets.certify(&authority)?;
+        secrets.set_gossip_keys(&[&key, &secrets.gossip_key])?;
+        reloaded(&cluster, &["cluster_tls.cert_file", "server.http_tls_config.cert_file"], 1).await?;
+        reloaded(&cluster, &["memberlist.keys_file"], 2).await?;
+        secrets.trust(&[&authority])?;
+        secrets.set_gossip_keys(&[&key])?;
+        reloaded(&cluster, &["cluster_tls.ca_file"], 2).await?;
+        reloaded(&cluster, &["memberlist.keys_file"], 3).await
+    };
+    let (done, mut pushed) = (std::cell::Cell::new(false), Vec::new());
+    let pushes = until("the rotation is over", async || {
+        // One client keeps its connections, and one makes a new handshake.
+        for client in [&kept, &cluster.client("t")?] {
+            let line = [Line { timestamp: now(), text: format!("n={}", pushed.len()) }];
+            let (status, text) = client.push_once(&[("app", "closed")], &line).await?;
+            ensure!(status == 204, "{status} {text}");
+            pushed.extend(line);
+        }
+        Ok(done.get())
+    });
+    tokio::try_join!(async { rotation.await.map(|()| done.set(true)) }, pushes)?;
+
+    let mut tailed = Vec::new();
+    while tailed.len() < pushed.len() {
+        tailed.extend(tail.next().await?);
+    }
+    tailed.sort();
+    ensure!(tailed == pushed, "the tail that was open all the time shows other lines");
+    // Processes that know only the new secrets are let in, and make new connections to the others.
+    for name in cluster.names(Service::Querier) {
+        cluster.process(&name)?.restart(PATIENCE).await?;
+        cluster.process(&name)?.wait_sees("index-gateway-0", "ACTIVE", PATIENCE).await?;
+    }
+    ensure!(cluster.client("t")?.lines(r#"{app="closed"}"#, start, now(), 5000).await? == pushed, "other lines");
+    Ok(())
+}
+
+/// Rulers call frontends and one another over HTTP, and are the only ones that a push and a query leave out.
+#[tokio::test(flavor = "multi_thread")]
+async fn rulers_get_in_and_strangers_do_not() -> Result<()> {
+    let (_turn, mut cluster) = cluster_of(Topology { closed: true, rulers: 2, ..Topology::quick() }).await;
+    let http = cluster.http()?;
+    let rulers = [cluster.process("ruler-0")?.http_url(), cluster.process("ruler-1")?.http_url()];
+    let group = "{name: g, interval: 1s, rules: [{alert: Always, expr: 'vector(1)'}]}";
+    let request = http.post(format!("{}/loki/api/v1/rules/n", rulers[0])).header("x-scope-orgid", "t");
+    request.body(group).send().await?.error_for_status()?;
+    for ruler in rulers {
+        until("both rulers show the alert that one evaluates", async || {
+            let request = http.get(format!("{ruler}/prometheus/api/v1/alerts")).header("x-scope-orgid", "t");
+            Ok(request.send().await?.json::<Value>().await?["data"]["alerts"][0]["state"] == "firing")
+        })
+        .await?;
+    }
+
+    let (stranger, plain) = (Authority::new("stranger")?.issue(&["skald"])?, Access::default().http()?.build()?);
+    let anonymous = Access { token: None, ..cluster.access() }.http()?.build()?;
+    for process in cluster.processes() {
+        let grpc = SocketAddr::from((process.address(), cluster.grpc_port()));
+        for url in [process.http_url().replace("https:", "http:"), format!("http://{grpc}")] {
+            let answer = plain.get(&url).send().await?;
+            ensure!(answer.status() == 400 && answer.text().await? == "this port speaks TLS: use https://\n", "{url}");
+        }
+        for (shown, alert) in [(None, "alert certificate required"), (Some(&stranger), "alert unknown ca")] {
+            let said = refusal(grpc, shown, &[])?;
+            ensure!(said.contains(alert), "{}: {said}", process.name());
+        }
+        let status = anonymous.get(format!("{}/config", process.http_url())).send().await?.status();
+        ensure!(status == 401, "{} answers {status} without a login", process.name());
+    }
+    Ok(())
+}
+
+/// The three rollouts of `docs/security.md`, during load.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_cluster_is_closed_in_three_rollouts() -> Result<()> {
+    let topology =
+        Topology { distributors: 1, queriers: 1, rulers: 0, redis: false, closed: false, ..Topology::quick() };
+    let (_turn, mut cluster) =
+        crate::exactly(topology.with("ingester.lifecycler.unregister_on_shutdown", "false")).await;
+    let mut client = cluster.client("t")?;
+    let mut load = Load::start(cluster.client("t")?);
+    cluster.close()?;
+    let users = cluster.secrets().context("a closed cluster")?.folder().join("users.yaml").display().to_string();
+    for step in ["accept", "send", "none"] {
+        cluster.set("server.tls_transition", step);
+        // The login comes last, when all clients have one.
+        cluster.set("auth.users_file", if step == "none" { &users } else { "" });
+        for service in Service::ALL {
+            for name in cluster.names(service) {
+                cluster.reconfigure(&name)?.restart(PATIENCE).await?;
+                load.wait_for(20, PATIENCE).await?;
+            }
+        }
+        let oracle = load.finish().await?;
+        oracle.check_lines(&client).await?;
+        // Clients move to https while both are taken.
+        client = cluster.client("t")?;
+        load = Load::start(cluster.client("t")?);
+    }
+    load.finish().await.map(drop)
+}

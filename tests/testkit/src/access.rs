@@ -1,0 +1,63 @@
+//! A client's way into a cluster: nothing for an open one, the CA file and a token for a closed one.
+
+use std::{path::PathBuf, sync::Arc};
+
+use anyhow::{Context, Result};
+use http::{HeaderMap, Uri, header::AUTHORIZATION};
+use rustls::{
+    ClientConfig, RootCertStore,
+    pki_types::{CertificateDer, ServerName, pem::PemObject},
+};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_util::either::Either;
+
+use crate::client::prepare_tls;
+
+/// A connection with TLS or without.
+pub(crate) type Stream = Either<tokio_rustls::client::TlsStream<TcpStream>, TcpStream>;
+
+/// A client's way into a cluster. The default is that into an open one.
+#[derive(Clone, Debug, Default)]
+pub struct Access {
+    /// The signers of the servers' certificates; read for each new client.
+    pub ca_file: Option<PathBuf>,
+    /// The bearer token.
+    pub token: Option<String>,
+}
+
+impl Access {
+    /// An HTTP client that trusts the cluster and logs in.
+    pub fn http(&self) -> Result<reqwest::ClientBuilder> {
+        prepare_tls();
+        let client = reqwest::Client::builder().default_headers(self.headers()?);
+        Ok(if self.ca_file.is_some() { client.tls_backend_preconfigured(self.tls()?) } else { client })
+    }
+
+    pub(crate) fn scheme(&self) -> &'static str {
+        if self.ca_file.is_some() { "https" } else { "http" }
+    }
+
+    pub(crate) fn headers(&self) -> Result<HeaderMap> {
+        self.token.iter().map(|token| Ok((AUTHORIZATION, format!("Bearer {token}").parse()?))).collect()
+    }
+
+    /// A connection to the host of `url`, with TLS for `wss`.
+    pub(crate) async fn connect(&self, url: &Uri) -> Result<Stream> {
+        let host = url.host().context("a URL without a host")?;
+        let stream = TcpStream::connect((host, url.port_u16().unwrap_or(80))).await?;
+        if url.scheme_str() != Some("wss") {
+            return Ok(Either::Right(stream));
+        }
+        let name = ServerName::try_from(host.to_owned())?;
+        Ok(Either::Left(TlsConnector::from(Arc::new(self.tls()?)).connect(name, stream).await?))
+    }
+
+    fn tls(&self) -> Result<ClientConfig> {
+        let mut roots = RootCertStore::empty();
+        for cert in CertificateDer::pem_file_iter(self.ca_file.as_ref().context("no CA file")?)? {
+            roots.add(cert?)?;
+        }
+        Ok(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
+    }
+}
