@@ -28,6 +28,22 @@ replicationFactor: 3
 # -- Requests name their tenant in `X-Scope-OrgID`; off: everything belongs to the tenant `fake`.
 authEnabled: true
 
+closed:
+  # -- TLS on every port and call, encrypted gossip, and a login for every request; see `docs/security.md`.
+  enabled: false
+  # -- A Secret with `users.yaml` and `gossip.keys`, and the tokens `metrics.token` for the ServiceMonitor and `test.token`
+  # for `helm test`. `deploy/secrets.sh` makes all four.
+  secret: ""
+  # -- A Secret with `tls.crt`, `tls.key` and `ca.crt`. The certificate serves as a server's and as a client's, and names
+  # `<full name>.<namespace>.svc` and the Services that clients call.
+  tlsSecret: ""
+  # -- In its place, an issuer of cert-manager: `{name, kind}`. Any certificate of its CA counts as a member's.
+  issuerRef: {}
+  # -- More host names for the certificate of cert-manager.
+  extraNames: []
+  # -- Closes a running cluster in three upgrades: `accept`, `send`, `none`. Only the last refuses anybody.
+  transition: none
+
 storage:
   # -- `s3`, or `filesystem`: a directory in the volume of mode `single`.
   backend: s3
@@ -181,6 +197,7 @@ gateway:
   enabled: true
   replicas: 2
   image: docker.io/nginxinc/nginx-unprivileged:1.28-alpine
+  # -- Its port for HTTP. With `closed.enabled` it has 443 for HTTPS, and this one only during `closed.transition`.
   port: 80
   # -- Type of its Service.
   serviceType: ClusterIP

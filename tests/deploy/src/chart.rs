@@ -18,7 +18,7 @@ pub type Case = (&'static str, &'static [&'static str]);
 pub type Rendered = (&'static str, Vec<Object>);
 
 /// What the chart is tested with: every file of values, both modes, every switch on and off.
-pub const CASES: [Case; 10] = [
+pub const CASES: [Case; 13] = [
     ("defaults", &[]),
     ("minikube", &["-f", "deploy/helm/skald/values-minikube.yaml"]),
     ("production, small", &["-f", "deploy/helm/skald/values-production-s3.yaml"]),
@@ -68,6 +68,17 @@ pub const CASES: [Case; 10] = [
             "defaults.topologySpread=[]",
         ],
     ),
+    (
+        "closed, by cert-manager",
+        &[
+            "--set",
+            "closed.enabled=true,closed.secret=users,closed.issuerRef.name=ca,closed.issuerRef.kind=Issuer",
+            "--set",
+            "ingress.enabled=true,monitoring.serviceMonitor.enabled=true",
+        ],
+    ),
+    ("closing", &["--set", "closed.enabled=true,closed.secret=users,closed.tlsSecret=mine,closed.transition=accept"]),
+    ("single, closed", &["--set", "mode=single,closed.enabled=true,closed.secret=users,closed.tlsSecret=mine"]),
     (
         "long names",
         &[

@@ -114,7 +114,7 @@ fn the_context_of_pods_is_a_value() -> Result<()> {
 #[test]
 fn values_of_an_older_chart_make_the_same_pods() -> Result<()> {
     let now = render_text(&[])?;
-    let older = render_text(&["--set", "openshift=null", "--set", "podSecurityContext=null"])?;
+    let older = render_text(&["--set", "openshift=null", "--set", "podSecurityContext=null,closed=null"])?;
     ensure!(now == older, "other objects");
     Ok(())
 }

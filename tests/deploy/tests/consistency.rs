@@ -176,8 +176,11 @@ fn every_pod_finds_its_node_and_its_image() -> Result<()> {
 fn volumes_configs_and_secrets_exist() -> Result<()> {
     every_case(|all| {
         let exists = |kind: &str, name: &str| of_kind(all, kind).any(|object| object.name() == name);
-        // Made by the user.
-        let given = |name: &str| matches!(name, "mine" | "users" | "r" | "skald-credentials");
+        // Made by the user, or by cert-manager.
+        let given = |name: &str| {
+            let is_issued = of_kind(all, "Certificate").any(|certificate| certificate.text("/spec/secretName") == name);
+            is_issued || matches!(name, "mine" | "users" | "r" | "skald-credentials")
+        };
         for workload in workloads(all) {
             let pod = workload.0.pointer("/spec/template/spec").context("a pod")?;
             let claims = workload.list("/spec/volumeClaimTemplates").iter().map(|claim| text(claim, "/metadata/name"));
@@ -269,7 +272,7 @@ fn routes(nginx: &str) -> BTreeMap<String, String> {
     let blocks = nginx.split("location ").skip(1);
     let route = |block: &str| {
         let path = block.split_once('{')?.0.trim_start_matches('=').trim().to_owned();
-        let upstream = block.split_once("proxy_pass http://")?.1.split_once(';')?.0;
+        let upstream = block.split_once("proxy_pass ")?.1.split_once("://")?.1.split_once(';')?.0;
         let servers = nginx.split_once(&format!("upstream {upstream} {{"))?.1;
         Some((path, servers.split_once(" server ")?.1.split_once(' ')?.0.to_owned()))
     };

@@ -2,6 +2,7 @@
 
 use std::{
     fs::File,
+    net::Ipv4Addr,
     path::Path,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
@@ -29,9 +30,9 @@ const LOOK: Duration = Duration::from_millis(20);
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// A running nginx; dropping it kills it.
-struct Gateway {
+pub(crate) struct Gateway {
     child: Child,
-    url: String,
+    pub(crate) url: String,
     config: String,
     folder: tempfile::TempDir,
 }
@@ -48,9 +49,23 @@ impl Gateway {
 
     /// The same with the addresses that stand for Services. Of several for one the first is tried first.
     async fn in_front_of(services: &[(String, String)], arguments: &[&str]) -> Result<Self> {
+        Self::at(own_address(), services, arguments, None).await
+    }
+
+    /// The same at `address`; a closed one has a folder of `secrets`.
+    pub(crate) async fn at(
+        address: Ipv4Addr,
+        services: &[(String, String)],
+        arguments: &[&str],
+        secrets: Option<&Path>,
+    ) -> Result<Self> {
         let all = render(arguments)?;
         let map = all.iter().find(|object| object.name() == "skald-gateway" && object.kind() == "ConfigMap");
-        let (address, folder) = (own_address(), tempfile::tempdir().context("a folder")?);
+        let folder = tempfile::tempdir().context("a folder")?;
+        let (scheme, port) = if secrets.is_some() { ("https", 8443) } else { ("http", 8080) };
+        if let Some(secrets) = secrets {
+            std::os::unix::fs::symlink(secrets, folder.path().join("tls")).context("a link")?;
+        }
         let here = folder.path().display();
         let mut config = map.context("no gateway")?.text("/data/nginx.conf").to_owned();
         for (number, (service, address)) in services.iter().enumerate() {
@@ -62,8 +77,9 @@ impl Gateway {
             );
         }
         for (from, to) in [
-            ("listen 8080".to_owned(), format!("listen {address}:8080")),
+            (format!("listen {port}"), format!("listen {address}:{port}")),
             (" /tmp/".to_owned(), format!(" {here}/")),
+            ("/etc/skald-tls/".to_owned(), format!("{here}/tls/")),
             ("/etc/skald-gateway-users/".to_owned(), format!("{here}/")),
         ] {
             config = config.replace(&from, &to);
@@ -75,9 +91,9 @@ impl Gateway {
         let mut command = command(&all, folder.path())?;
         let child =
             command.env("POD_IP", address.to_string()).stdin(Stdio::null()).stderr(log).spawn().context("sh")?;
-        let gateway = Self { child, url: format!("http://{address}:8080"), config, folder };
+        let gateway = Self { child, url: format!("{scheme}://{address}:{port}"), config, folder };
         let deadline = Instant::now() + START_TIMEOUT;
-        while TcpStream::connect((address, 8080)).await.is_err() {
+        while TcpStream::connect((address, port)).await.is_err() {
             let said = std::fs::read_to_string(gateway.folder.path().join("log")).unwrap_or_default();
             ensure!(Instant::now() < deadline, "nginx, which `cargo xtask test` installs, does not answer: {said}");
             tokio::time::sleep(LOOK).await;
@@ -96,6 +112,9 @@ fn command(all: &[Object], folder: &Path) -> Result<Command> {
     let script = script
         .replace(" /tmp/", &format!(" {here}/"))
         .replace("/etc/skald-gateway/", &format!("{here}/"))
+        .replace("/etc/skald-tls/", &format!("{here}/tls/"))
+        // As Kubernetes does.
+        .replace("$$", "$")
         // In its pod, too, all of it runs as one user, who can read the file of users.
         .replace("daemon off;", "daemon off; user root;");
     let mut command = Command::new("/bin/sh");

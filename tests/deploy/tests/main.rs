@@ -11,9 +11,11 @@
 //! - `documents`: commands and links of the pages, generated parts.
 //! - `running`: what rules and dashboard name exists in a running cluster, and probes are answered.
 //! - `gateway`: the chart's nginx in front of that cluster.
+//! - `closed`: chart and Compose file with TLS and a login.
 //! - `upgrade`: what helm refuses to do to a cluster that is there.
 
 mod admission;
+mod closed;
 mod consistency;
 mod documents;
 mod gateway;

@@ -10,17 +10,20 @@ use skald_deploy_tests::{
 };
 use skald_testkit::Binaries;
 
+use crate::closed;
+
 /// What the pods' environment holds; such that careless quoting shows.
 const ENVIRONMENT: [(&str, &str); 4] =
     [("POD_IP", "10.1.2.3"), ("S3_ACCESS_KEY", "0123"), ("S3_SECRET_KEY", "a#b: \"c"), ("REDIS_PASSWORD", "true")];
 
-/// Checks `arguments` with `-verify-config`; warnings count as failures.
-fn verify(arguments: &[String]) -> Result<()> {
+/// Checks `arguments` with `-verify-config`; warnings count as failures, except that of a cluster that is being closed.
+pub(crate) fn verify(arguments: &[String]) -> Result<()> {
     let mut command = Command::new(Binaries::locate()?.all_in_one());
     command.args(arguments).arg("-verify-config").envs(ENVIRONMENT).current_dir(root());
     let output = command.output().context("running skald")?;
     let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success() && said.is_empty(), "{arguments:?}: {said}");
+    let is_quiet = said.lines().all(|line| line.contains("server.tls_transition is set"));
+    ensure!(output.status.success() && is_quiet, "{arguments:?}: {said}");
     Ok(())
 }
 
@@ -34,10 +37,12 @@ fn file<'a>(all: &'a [Object], name: &str, key: &str) -> Result<&'a str> {
 fn rendered_arguments_and_files_are_accepted() -> Result<()> {
     let folder = tempfile::tempdir().context("a folder")?;
     let path = |name: &str| folder.path().join(name).display().to_string();
+    closed::secrets(folder.path(), &["skald.logs.svc"])?;
     for (case, all) in cases()? {
         let config = all.iter().find(|o| o.kind() == "ConfigMap" && o.0["data"]["config.yaml"].is_string());
         let name = config.context("no configuration")?.name().to_owned();
-        std::fs::write(path("config.yaml"), file(all, &name, "config.yaml")?).context("a file")?;
+        std::fs::write(path("config.yaml"), closed::with_secrets(file(all, &name, "config.yaml")?, folder.path()))
+            .context("a file")?;
         let overrides = file(all, &format!("{name}-overrides"), "overrides.yaml")?;
         std::fs::write(path("overrides.yaml"), overrides).context("a file")?;
         let mut roles = BTreeSet::new();

@@ -8,8 +8,8 @@ use skald_deploy_tests::{
     read, tools,
 };
 
-/// Kinds whose schemas come with an operator; their shape is checked in `monitoring`.
-const OPERATOR_KINDS: [&str; 2] = ["ServiceMonitor", "PrometheusRule"];
+/// Kinds whose schemas come with an operator; their shape is checked in `monitoring` and `closed`.
+const OPERATOR_KINDS: [&str; 3] = ["ServiceMonitor", "PrometheusRule", "Certificate"];
 
 /// Checks `rendered` cases against the schemas of a version of Kubernetes, the newest without one.
 fn validate(rendered: &[Rendered], version: Option<&str>) -> Result<()> {
@@ -59,6 +59,10 @@ fn wrong_values_are_refused_with_a_reason() -> Result<()> {
         ("components.ingester.replicas=2", "2 replicas are too few"),
         ("components.ingester.zones[0].name=a", "fewer zones than replicationFactor 3"),
         ("defaults.maxUnavailable=2", "does not survive maxUnavailable 2"),
+        ("closed.enabled=true", "closed.secret must name"),
+        ("closed.enabled=true,closed.secret=s", "needs closed.tlsSecret or closed.issuerRef"),
+        ("closed.enabled=true,closed.secret=s,closed.tlsSecret=t,closed.issuerRef.name=i", "exclude each other"),
+        ("closed.enabled=true,closed.secret=s,closed.tlsSecret=t,gateway.basicAuthSecret=u", "basicAuthSecret"),
         ("config.server.http_path_prefix=/logs", "Services and probes"),
     ] {
         let error = render_text(&["--set", set]).err().with_context(|| format!("{set} is accepted"))?;

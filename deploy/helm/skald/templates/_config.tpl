@@ -17,7 +17,7 @@ that each process fills in from its environment (-config.expand-env), so that no
 {{- $own := include "skald.ownConfig" (dict "root" . "single" $single "redis" $redis) | fromYaml -}}
 {{- if hasKey $own "Error" }}{{ fail $own.Error }}{{ end -}}
 {{- /* Quoted again, because what a variable stands for may look like a number, or hold a `#`. */ -}}
-{{- $text := toYaml (mergeOverwrite $own (deepCopy .Values.config)) -}}
+{{- $text := toYaml (mergeOverwrite $own (include "skald.closedConfig" . | fromYaml) (deepCopy .Values.config)) -}}
 {{- regexReplaceAll "(?m)(: |- )([$][{][A-Z0-9_]+[}])$" $text "${1}'${2}'" -}}
 {{- end -}}
 
@@ -63,7 +63,7 @@ ingester:
 {{- if not .single }}
 frontend:
   # Whoever asks a frontend for a live tail is led to a querier, which is where tails are served.
-  tail_proxy_url: http://{{ include "skald.fullname" .root }}-querier.{{ .root.Release.Namespace }}.svc:3100
+  tail_proxy_url: {{ (include "skald.closed" .root | fromYaml).scheme }}://{{ include "skald.fullname" .root }}-querier.{{ .root.Release.Namespace }}.svc:3100
 ruler:
   evaluation:
     query_frontend:

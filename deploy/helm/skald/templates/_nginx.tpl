@@ -4,6 +4,7 @@ temporary folder is written to.
 */}}
 {{- define "skald.nginx" -}}
 {{- $root := . -}}
+{{- $closed := include "skald.closed" . | fromYaml -}}
 # Not one for each core of the node: they would not fit into the memory of the pod.
 worker_processes 4;
 pid /tmp/nginx.pid;
@@ -41,11 +42,31 @@ http {
     {{- range until 3 }}
     server {{ $c.name }}.{{ $root.Release.Namespace }}.svc:3100 max_fails=0;
     {{- end }}
+    {{- if $closed.enabled }}
+    # Connections are kept, or each push would cost a handshake; not for long, so that new pods get their share.
+    keepalive 16;
+    keepalive_time 1m;
+    {{- end }}
   }
   {{- end }}
   {{- end }}
   server {
+    {{- if not $closed.strict }}
     listen 8080;
+    {{- end }}
+    {{- if $closed.enabled }}
+    listen 8443 ssl;
+    ssl_certificate /etc/skald-tls/tls.crt;
+    ssl_certificate_key /etc/skald-tls/tls.key;
+    ssl_protocols TLSv1.2 TLSv1.3;
+    # With its port, by which the processes tell requests of their own page from those of other sites.
+    proxy_set_header X-Forwarded-Host $http_host;
+    proxy_ssl_protocols TLSv1.2 TLSv1.3;
+    proxy_ssl_verify on;
+    proxy_ssl_verify_depth 4;
+    proxy_ssl_trusted_certificate /etc/skald-tls/ca.crt;
+    proxy_ssl_name {{ $closed.serverName }};
+    {{- end }}
     # Written when the container starts.
     include /tmp/listen*.conf;
     {{- if .Values.gateway.basicAuthSecret }}
@@ -66,7 +87,7 @@ http {
     location / { return 404; }
     {{- range $key, $c := include "skald.components" . | fromYaml }}
     {{- range $c.paths }}
-    location {{ if not (hasSuffix "/" .) }}= {{ end }}{{ . }} { {{ if eq . "/assets/" }}auth_basic off; {{ end }}proxy_pass http://{{ $c.name }}; }
+    location {{ if not (hasSuffix "/" .) }}= {{ end }}{{ . }} { {{ if eq . "/assets/" }}auth_basic off; {{ end }}proxy_pass {{ $closed.scheme }}://{{ $c.name }}; }
     {{- end }}
     {{- range $c.pages }}
     location = {{ . }} {
@@ -77,7 +98,7 @@ http {
       error_page 502 504 =200 /healthz;
       {{- end }}
       limit_except GET { deny all; }
-      proxy_pass http://{{ $c.name }};
+      proxy_pass {{ $closed.scheme }}://{{ $c.name }};
     }
     {{- end }}
     {{- end }}

@@ -4,6 +4,10 @@ The pod of a component. Takes {root, component, zone}; zone is an entry of `zone
 {{- define "skald.pod" -}}
 {{- $root := .root -}}
 {{- $c := .component -}}
+{{- $closed := include "skald.closed" $root | fromYaml -}}
+{{- $alive := "httpGet: {path: /services, port: http-metrics}" -}}
+{{- /* A probe has no login, and `/ready` fails for as long as the write-ahead log is replayed. */ -}}
+{{- if $closed.enabled }}{{ $alive = "tcpSocket: {port: http-metrics}" }}{{ end -}}
 metadata:
   labels:
     {{- /* None that change with the chart's version: they would restart everything. */}}
@@ -62,16 +66,16 @@ spec:
         {{- end }}
       # The port answers from the first moment, also while the write-ahead log is replayed.
       startupProbe:
-        httpGet: {path: /services, port: http-metrics}
+        {{ $alive }}
         periodSeconds: 2
         failureThreshold: 30
       livenessProbe:
-        httpGet: {path: /services, port: http-metrics}
+        {{ $alive }}
         periodSeconds: 20
         timeoutSeconds: 5
         failureThreshold: 6
       readinessProbe:
-        httpGet: {path: /ready, port: http-metrics}
+        httpGet: {path: /ready, port: http-metrics{{ if $closed.enabled }}, scheme: HTTPS{{ end }}}
         periodSeconds: 5
         timeoutSeconds: 3
       {{- if and (not $c.stateful) (semverCompare ">=1.30.0-0" $root.Capabilities.KubeVersion.Version) }}
@@ -87,6 +91,10 @@ spec:
         - {name: config, mountPath: /etc/skald, readOnly: true}
         - {name: data, mountPath: /var/lib/skald}
         - {name: tmp, mountPath: /tmp}
+        {{- if $closed.enabled }}
+        - {name: skald-tls, mountPath: /etc/skald-tls, readOnly: true}
+        - {name: skald-users, mountPath: /etc/skald-users, readOnly: true}
+        {{- end }}
         {{- with $c.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -99,6 +107,17 @@ spec:
     - {name: tmp, emptyDir: {}}
     {{- if not $c.stateful }}
     - {name: data, emptyDir: {}}
+    {{- end }}
+    {{- if $closed.enabled }}
+    - {name: skald-tls, secret: {secretName: {{ $closed.tlsSecret }}}}
+    - name: skald-users
+      secret:
+        secretName: {{ $closed.secret }}
+        items:
+          - {key: users.yaml, path: users.yaml}
+          {{- if ne $root.Values.mode "single" }}
+          - {key: gossip.keys, path: gossip.keys}
+          {{- end }}
     {{- end }}
     {{- with $c.extraVolumes }}
     {{- toYaml . | nindent 4 }}

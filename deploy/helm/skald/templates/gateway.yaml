@@ -1,6 +1,8 @@
 {{- if .Values.gateway.enabled }}
 {{- $root := . }}
 {{- $name := printf "%s-gateway" (include "skald.fullname" .) }}
+{{- $closed := include "skald.closed" . | fromYaml }}
+{{- $probed := ternary "port: https, scheme: HTTPS" "port: http" $closed.enabled }}
 {{- $config := include "skald.nginx" . }}
 ---
 apiVersion: v1
@@ -46,18 +48,37 @@ spec:
             - sh
             - -c
             - |
+              {{- if not $closed.strict }}
               case "$POD_IP" in *:*) echo 'listen [::]:8080;' > /tmp/listen-ipv6.conf ;; esac
+              {{- end }}
+              {{- if $closed.enabled }}
+              case "$POD_IP" in *:*) echo 'listen [::]:8443 ssl;' > /tmp/listen-ipv6-tls.conf ;; esac
+              # nginx reads certificates only when it is told to. It takes this shell's place, and its process id.
+              state() { cat /etc/skald-tls/tls.crt /etc/skald-tls/tls.key /etc/skald-tls/ca.crt | cksum; }
+              known=$(state)
+              {{- /* Kubernetes makes one dollar sign of two. */}}
+              while sleep 2 && kill -0 $$$$; do
+                now=$(state)
+                [ "$now" = "$known" ] || kill -HUP $$$$
+                known=$now
+              done &
+              {{- end }}
               exec nginx -c /etc/skald-gateway/nginx.conf -e stderr -g 'daemon off;'
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
           ports:
+            {{- if not $closed.strict }}
             - {name: http, containerPort: 8080}
+            {{- end }}
+            {{- if $closed.enabled }}
+            - {name: https, containerPort: 8443}
+            {{- end }}
           readinessProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /healthz, {{ $probed }}}
             periodSeconds: 5
           livenessProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /healthz, {{ $probed }}}
             periodSeconds: 20
           {{- if semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version }}
           lifecycle:
@@ -73,7 +94,13 @@ spec:
             {{- if .Values.gateway.basicAuthSecret }}
             - {name: users, mountPath: /etc/skald-gateway-users, readOnly: true}
             {{- end }}
+            {{- if $closed.enabled }}
+            - {name: tls, mountPath: /etc/skald-tls, readOnly: true}
+            {{- end }}
       volumes:
+        {{- if $closed.enabled }}
+        - {name: tls, secret: {secretName: {{ $closed.tlsSecret }}}}
+        {{- end }}
         - {name: config, configMap: {name: {{ $name }}}}
         - {name: tmp, emptyDir: {}}
         {{- with .Values.gateway.basicAuthSecret }}
@@ -92,5 +119,10 @@ spec:
   selector:
     {{- include "skald.selector" (dict "root" . "component" "gateway") | nindent 4 }}
   ports:
+    {{- if not $closed.strict }}
     - {name: http, port: {{ .Values.gateway.port }}, targetPort: http}
+    {{- end }}
+    {{- if $closed.enabled }}
+    - {name: https, port: 443, targetPort: https}
+    {{- end }}
 {{- end }}

@@ -10,7 +10,11 @@ metadata:
   name: {{ include "skald.fullname" . }}
   labels:
     {{- include "skald.labels" (dict "root" . "component" "") | nindent 4 }}
-  {{- with .Values.ingress.annotations }}
+  {{- $annotations := deepCopy (.Values.ingress.annotations | default dict) }}
+  {{- if and (eq (include "skald.closed" . | fromYaml).scheme "https") (not $guarded) }}
+  {{- $annotations = merge $annotations (dict "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS") }}
+  {{- end }}
+  {{- with $annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}

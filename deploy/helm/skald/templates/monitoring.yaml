@@ -20,6 +20,15 @@ spec:
     - port: http-metrics
       path: /metrics
       interval: {{ .interval }}
+      {{- $closed := include "skald.closed" $ | fromYaml }}
+      {{- if eq $closed.scheme "https" }}
+      scheme: https
+      tlsConfig:
+        ca: {secret: {name: {{ $closed.tlsSecret }}, key: ca.crt}}
+        serverName: {{ $closed.serverName }}
+      authorization:
+        credentials: {name: {{ $closed.secret }}, key: metrics.token}
+      {{- end }}
       relabelings:
         - sourceLabels: [__meta_kubernetes_namespace, __meta_kubernetes_service_name]
           separator: /

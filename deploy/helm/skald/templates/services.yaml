@@ -1,5 +1,6 @@
 {{- /* Two Services per component: one address, and one name for each pod; and the gossip of all. */}}
 {{- $root := . }}
+{{- $closed := include "skald.closed" . | fromYaml }}
 {{- range $key, $c := include "skald.components" . | fromYaml }}
 {{- range $headless := list false true }}
 ---
@@ -21,8 +22,13 @@ spec:
   selector:
     {{- include "skald.selector" (dict "root" $root "component" $c.role) | nindent 4 }}
   ports:
+    {{- if eq $closed.scheme "https" }}
+    - {name: http-metrics, port: 3100, targetPort: http-metrics, appProtocol: https}
+    - {name: grpc, port: 9095, targetPort: grpc, appProtocol: tls}
+    {{- else }}
     - {name: http-metrics, port: 3100, targetPort: http-metrics}
     - {name: grpc, port: 9095, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    {{- end }}
 {{- end }}
 {{- end }}
 {{- if ne .Values.mode "single" }}

@@ -1,5 +1,7 @@
 {{- /* One workload per component: with a volume a StatefulSet (one per zone), else a Deployment. */}}
 {{- $root := . }}
+{{- /* The rollout-operator prepares pods over plain HTTP and without a login. */}}
+{{- $prepares := not (include "skald.closed" . | fromYaml).strict }}
 {{- include "skald.nobodyLeavesUnprepared" . }}
 {{- range $key, $c := include "skald.components" . | fromYaml }}
 {{- if $c.stateful }}
@@ -19,13 +21,17 @@ metadata:
     rollout-group: {{ $c.name }}
     {{- end }}
     {{- if eq $c.role "ingester" }}
+    {{- if $prepares }}
     grafana.com/prepare-downscale: "true"
+    {{- end }}
   # For Grafana's rollout-operator, where it is installed: it updates one zone after the other, and prepares pods
   # that are to go.
   annotations:
     rollout-max-unavailable: {{ $c.maxUnavailable | quote }}
+    {{- if $prepares }}
     grafana.com/prepare-downscale-http-path: ingester/prepare_shutdown
     grafana.com/prepare-downscale-http-port: "3100"
+    {{- end }}
     {{- end }}
 spec:
   replicas: {{ div (int $c.replicas) (max 1 (len $c.zones)) }}

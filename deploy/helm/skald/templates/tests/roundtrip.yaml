@@ -1,4 +1,5 @@
 {{- $name := printf "%s-test" (include "skald.fullname" .) }}
+{{- $closed := include "skald.closed" . | fromYaml }}
 {{- $hooks := "test" }}
 ---
 apiVersion: v1
@@ -35,9 +36,13 @@ spec:
         {{- $components := include "skald.components" . | fromYaml }}
         {{- $push := index (default (index $components "single") (index $components "distributor")) "name" }}
         {{- $query := index (default (index $components "single") (index $components "query-frontend")) "name" }}
-        - {name: PUSH_URL, value: "http://{{ $push }}.{{ .Release.Namespace }}.svc:3100"}
-        - {name: QUERY_URL, value: "http://{{ $query }}.{{ .Release.Namespace }}.svc:3100"}
+        - {name: PUSH_URL, value: "{{ $closed.scheme }}://{{ $push }}.{{ .Release.Namespace }}.svc:3100"}
+        - {name: QUERY_URL, value: "{{ $closed.scheme }}://{{ $query }}.{{ .Release.Namespace }}.svc:3100"}
         - {name: TENANT, value: helm-test}
+        {{- if $closed.enabled }}
+        - {name: CA_FILE, value: /closed/ca.crt}
+        - {name: TOKEN_FILE, value: /closed/test.token}
+        {{- end }}
       securityContext:
         {{- include "skald.containerSecurity" . | nindent 8 }}
       resources:
@@ -45,5 +50,15 @@ spec:
         limits: {memory: 64Mi}
       volumeMounts:
         - {name: test, mountPath: /test, readOnly: true}
+        {{- if $closed.enabled }}
+        - {name: closed, mountPath: /closed, readOnly: true}
+        {{- end }}
   volumes:
+    {{- if $closed.enabled }}
+    - name: closed
+      projected:
+        sources:
+          - secret: {name: {{ $closed.tlsSecret }}, items: [{key: ca.crt, path: ca.crt}]}
+          - secret: {name: {{ $closed.secret }}, items: [{key: test.token, path: test.token}]}
+    {{- end }}
     - {name: test, configMap: {name: {{ $name }}}}

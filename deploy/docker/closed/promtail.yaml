@@ -1,0 +1,21 @@
+# Follows the generator's file.
+server:
+  disable: true
+positions:
+  filename: /tmp/positions.yaml
+clients:
+  - url: https://skald:3100/loki/api/v1/push
+    tls_config: {ca_file: /run/skald/ca.crt}
+    bearer_token_file: /run/skald/agent.token
+scrape_configs:
+  - job_name: files
+    static_configs:
+      - targets: [localhost]
+        labels:
+          job: promtail
+          app: shop
+          __path__: /logs/*.log
+    pipeline_stages:
+      - json:
+          expressions: {method: method, status: status}
+      - labels: {method: ""}

@@ -1,0 +1,53 @@
+{{/*
+The block `closed` as YAML, with what follows from it. Values that an older chart left (`--reuse-values`) have none.
+
+enabled: the processes have certificates and keys. scheme: that by which everybody calls them. strict: they refuse clear
+text and ask for a login.
+*/}}
+{{- define "skald.closed" -}}
+{{- $c := .Values.closed | default dict -}}
+{{- $full := include "skald.fullname" . -}}
+{{- $transition := $c.transition | default "none" -}}
+{{- $strict := and (eq $transition "none") (not (empty $c.enabled)) -}}
+{{- if $c.enabled -}}
+{{- if not $c.secret }}{{ fail "closed.secret must name a Secret with users.yaml and gossip.keys, see docs/security.md" }}{{ end -}}
+{{- if and $c.tlsSecret $c.issuerRef }}{{ fail "closed.tlsSecret and closed.issuerRef exclude each other" }}{{ end -}}
+{{- if not (or $c.tlsSecret $c.issuerRef) }}{{ fail "closed.enabled needs closed.tlsSecret or closed.issuerRef" }}{{ end -}}
+{{- end -}}
+{{- if and $strict .Values.gateway.enabled .Values.gateway.basicAuthSecret -}}
+{{- fail "gateway.basicAuthSecret must go with closed.enabled: its users belong into users.yaml of closed.secret" -}}
+{{- end -}}
+enabled: {{ not (empty $c.enabled) }}
+strict: {{ $strict }}
+scheme: {{ ternary "https" "http" (and (ne $transition "accept") (not (empty $c.enabled))) }}
+transition: {{ $transition }}
+secret: {{ $c.secret | default "" | quote }}
+tlsSecret: {{ $c.tlsSecret | default (printf "%s-tls" $full) | quote }}
+serverName: {{ $full }}.{{ .Release.Namespace }}.svc
+{{- end -}}
+
+{{/* The settings that close a process. */}}
+{{- define "skald.closedConfig" -}}
+{{- $closed := include "skald.closed" . | fromYaml -}}
+{{- if $closed.enabled }}
+server:
+  tls_transition: {{ $closed.transition }}
+  http_tls_config:
+    cert_file: /etc/skald-tls/tls.crt
+    key_file: /etc/skald-tls/tls.key
+cluster_tls:
+  enabled: true
+  cert_file: /etc/skald-tls/tls.crt
+  key_file: /etc/skald-tls/tls.key
+  ca_file: /etc/skald-tls/ca.crt
+  server_name: {{ $closed.serverName }}
+{{- if ne .Values.mode "single" }}
+memberlist:
+  keys_file: /etc/skald-users/gossip.keys
+{{- end }}
+{{- if $closed.strict }}
+auth:
+  users_file: /etc/skald-users/users.yaml
+{{- end }}
+{{- end }}
+{{- end -}}

@@ -1,0 +1,169 @@
+//! The switch that closes the chart, and the closed Compose file, with the secrets of `deploy/secrets.sh`.
+
+use std::{fs, path::Path, process::Command, time::Duration};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use skald_deploy_tests::{
+    chart::{Object, render},
+    read, root, tools,
+};
+use skald_testkit::{Access, Binaries, Client, Line, cluster::own_address, load::now};
+
+use crate::{gateway::Gateway, programs};
+
+const CLOSED: &str = "closed.enabled=true,closed.secret=users,closed.tlsSecret=mine";
+
+/// Bound on everything that is waited for, and the time between two looks.
+const PATIENCE: Duration = Duration::from_secs(120);
+const LOOK: Duration = Duration::from_millis(50);
+
+/// Makes secrets for `names` in `folder`.
+pub(crate) fn secrets(folder: &Path, names: &[&str]) -> Result<()> {
+    let mut command = Command::new(root().join("deploy/secrets.sh"));
+    command.arg(folder).args(names);
+    tools::output(command).map(drop)
+}
+
+/// A process's configuration with its secrets in `folder`.
+pub(crate) fn with_secrets(config: &str, folder: &Path) -> String {
+    let here = format!("{}/", folder.display());
+    config.replace("/etc/skald-tls/", &here).replace("/etc/skald-users/", &here)
+}
+
+fn find<'a>(all: &'a [Object], kind: &str, name: &str) -> Result<&'a Object> {
+    all.iter().find(|o| o.kind() == kind && o.name() == name).with_context(|| format!("no {kind} {name}"))
+}
+
+/// Processes, gateway and monitor call only what the pods of the step before answer, and only the last step refuses.
+#[test]
+fn each_step_of_the_transition_fits_the_one_before() -> Result<()> {
+    for (step, scheme, is_strict) in [("accept", "http", false), ("send", "https", false), ("none", "https", true)] {
+        let more = format!("closed.transition={step},monitoring.serviceMonitor.enabled=true,ingress.enabled=true");
+        let all = render(&["--set", CLOSED, "--set", &more])?;
+        let config: Value = yaml_serde::from_str(find(&all, "ConfigMap", "skald")?.text("/data/config.yaml"))?;
+        let nginx = find(&all, "ConfigMap", "skald-gateway")?.text("/data/nginx.conf");
+        let endpoint = &find(&all, "ServiceMonitor", "skald")?.0["spec"]["endpoints"][0];
+        let tails = config["frontend"]["tail_proxy_url"].as_str().unwrap_or_default();
+        ensure!(config["server"]["tls_transition"] == step && config["memberlist"]["keys_file"].is_string(), "{step}");
+        ensure!(tails.starts_with(&format!("{scheme}://")), "{step}: {tails}");
+        ensure!(nginx.split("proxy_pass ").skip(1).all(|to| to.starts_with(&format!("{scheme}://"))), "{step}");
+        ensure!(endpoint["scheme"].as_str().unwrap_or("http") == scheme, "{step}: {endpoint}");
+        let annotations = find(&all, "Ingress", "skald")?.labels("/metadata/annotations");
+        ensure!(annotations.values().any(|value| value == "HTTPS") == (scheme == "https"), "{step}: {annotations:?}");
+        ensure!(nginx.contains("listen 8080") != is_strict, "{step}: the gateway's plain port");
+        ensure!(config["auth"]["users_file"].is_string() == is_strict, "{step}: the login");
+    }
+    Ok(())
+}
+
+#[test]
+fn the_certificate_of_cert_manager_is_mounted_and_names_what_is_called() -> Result<()> {
+    let all =
+        render(&["--set", "closed.enabled=true,closed.secret=users,closed.issuerRef.name=ca,closed.extraNames={a.b}"])?;
+    let certificate = find(&all, "Certificate", "skald")?;
+    let config: Value = yaml_serde::from_str(find(&all, "ConfigMap", "skald")?.text("/data/config.yaml"))?;
+    let called = ["a.b", "skald-gateway.logs.svc", "skald-distributor.logs.svc", "skald-query-frontend.logs.svc"];
+    for name in called.map(Value::from).iter().chain([&config["cluster_tls"]["server_name"]]) {
+        ensure!(certificate.list("/spec/dnsNames").contains(name), "no {name}");
+    }
+    ensure!(certificate.list("/spec/usages").contains(&json!("client auth")), "it is none for calls");
+    let secret = json!({"secretName": certificate.text("/spec/secretName")});
+    for workload in all.iter().filter(|object| object.is_workload()) {
+        let mut volumes = workload.list("/spec/template/spec/volumes").iter();
+        ensure!(volumes.any(|volume| volume["secret"] == secret), "{} has no certificate", workload.name());
+    }
+    Ok(())
+}
+
+/// The rendered configuration, the rendered nginx and the script of `helm test`, as they run.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_closed_chart_runs_and_follows_a_new_certificate() -> Result<()> {
+    let arguments = ["--set", CLOSED, "--set", "mode=single,storage.backend=filesystem"];
+    let (all, folder) = (render(&arguments)?, tempfile::tempdir()?);
+    let (address, front, here) = (own_address(), own_address(), folder.path().join("secrets"));
+    let names = ["skald.logs.svc", &address.to_string(), &front.to_string()].map(str::to_owned);
+    let names = names.each_ref().map(String::as_str);
+    secrets(&here, &names)?;
+    let config = with_secrets(find(&all, "ConfigMap", "skald")?.text("/data/config.yaml"), &here);
+    fs::write(folder.path().join("config.yaml"), config)?;
+    let mut skald = tokio::process::Command::new(Binaries::locate()?.all_in_one());
+    skald.current_dir(folder.path()).env("POD_IP", address.to_string()).kill_on_drop(true);
+    skald.args(["-config.file=config.yaml", "-config.expand-env", "-common.path_prefix=data", "-runtime_config.file="]);
+    skald.args(["-ingester.wal.disk_full_threshold=1", "-server.log_level=error"]);
+    let _skald = skald.arg(format!("-server.http_listen_address={address}")).spawn()?;
+    let access = |user: &str| Access {
+        ca_file: Some(here.join("ca.crt")),
+        token: fs::read_to_string(here.join(format!("{user}.token"))).ok(),
+    };
+    let status = async |user: &str, url: &str| -> Result<u16> {
+        Ok(access(user).http()?.build()?.get(url).send().await?.status().as_u16())
+    };
+    let answered = async |user: &str, url: &str| {
+        let looks = async {
+            while status(user, url).await.ok() != Some(200) {
+                tokio::time::sleep(LOOK).await;
+            }
+        };
+        tokio::time::timeout(PATIENCE, looks).await.with_context(|| url.to_owned())
+    };
+    let url = format!("https://{address}:3100");
+    answered("nobody", &format!("{url}/ready")).await?;
+    let metrics = format!("{url}/metrics");
+    ensure!([status("nobody", &metrics).await?, status("metrics", &metrics).await?] == [401, 200]);
+
+    let mut test = Command::new("sh");
+    test.arg(root().join("deploy/helm/skald/files/roundtrip.sh"));
+    for variable in find(&all, "Pod", "skald-test")?.list("/spec/containers/0/env") {
+        let value = variable["value"].as_str().context("a value")?.replace("skald.logs.svc", &address.to_string());
+        test.env(variable["name"].as_str().context("a name")?, value.replace("/closed", &here.display().to_string()));
+    }
+    ensure!(tools::output(test)?.contains("pushed and queried back"));
+
+    let services = [("skald".to_owned(), format!("{address}:3100"))];
+    let gateway = Gateway::at(front, &services, &arguments, Some(&here)).await?;
+    let client = |user| Client::with_access(vec![gateway.url.clone()], vec![gateway.url.clone()], "t", access(user));
+    let lines = [Line { timestamp: now(), text: "closed".to_owned() }];
+    ensure!(client("nobody")?.push_once(&[("app", "a")], &lines).await?.0 == 401, "a push without a login");
+    ensure!(client("agent")?.push_once(&[("app", "a")], &lines).await?.0 == 204, "a push of the agent");
+    ensure!(client("grafana")?.tail(r#"{app="a"}"#, lines[0].timestamp).await?.next().await? == lines, "the tail");
+
+    // A new authority: this is answered only when nginx and the process have both read it.
+    fs::remove_file(here.join("ca.key"))?;
+    secrets(&here, &names)?;
+    answered("admin", &format!("{}/status", gateway.url)).await
+}
+
+#[test]
+fn the_closed_compose_file_has_its_secrets() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    secrets(folder.path(), &["skald", "localhost"])?;
+    let yaml = |name: &str| anyhow::Ok(yaml_serde::from_str::<Value>(&read(&format!("deploy/docker/{name}"))?)?);
+    let (open, closed) = (yaml("docker-compose.yaml")?, yaml("docker-compose.closed.yaml")?);
+    let texts = |list: &Value| -> Vec<String> {
+        list.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
+    };
+    for (name, service) in closed["services"].as_object().context("services")? {
+        let (mut targets, mut said) = (Vec::new(), format!("{} {}", service["command"], service["healthcheck"]));
+        for volume in texts(&service["volumes"]).into_iter().chain(texts(&service["env_file"])) {
+            let (source, target) = volume.trim_end_matches(":ro").split_once(':').unwrap_or((&volume, ""));
+            targets.push(target.to_owned());
+            match source.strip_prefix("./secrets/") {
+                Some(file) => ensure!(folder.path().join(file).is_file(), "{name}: no {source}"),
+                None => {
+                    said += &yaml(source)?.to_string();
+                    let mounts = texts(&open["services"][name]["volumes"]);
+                    ensure!(mounts.iter().any(|mount| mount.contains(target)), "{name}: {source} replaces nothing");
+                }
+            }
+        }
+        ensure!(!said.contains("http://skald"), "{name} speaks clear text");
+        for rest in said.split("/run/skald/").skip(1) {
+            let file = format!("/run/skald/{}", rest.split(['"', '}']).next().unwrap_or_default());
+            ensure!(targets.contains(&file), "{name} has no {file}");
+        }
+    }
+    let here = format!("{}/", folder.path().display());
+    let placed = |word: &String| word.replace("/run/skald/", &here).replace("/etc/skald/config", "deploy/docker/skald");
+    programs::verify(&texts(&closed["services"]["skald"]["command"]).iter().map(placed).collect::<Vec<_>>())
+}
