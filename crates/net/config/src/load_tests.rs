@@ -358,7 +358,7 @@ fn no_setting_shows_the_password_of_a_url() {
 }
 
 /// Few: every setting is documented, tested and kept for ever.
-const SETTINGS_MAX: usize = 181;
+const SETTINGS_MAX: usize = 183;
 
 #[test]
 fn settings_are_few() {

@@ -37,6 +37,15 @@ impl Config {
         let ports = [self.server.http_listen_port, self.server.grpc_listen_port, self.memberlist.bind_port];
         let clash = (0..3).any(|i| (0..i).any(|j| ports[i] != 0 && ports[i] == ports[j]));
         check(!clash, "server.http_listen_port, server.grpc_listen_port and memberlist.bind_port must differ");
+        let (admin_port, admin_address) = (self.server.admin_listen_port, &self.server.admin_listen_address);
+        check(
+            admin_port == 0 || !ports.contains(&admin_port),
+            "server.admin_listen_port must differ from the other ports",
+        );
+        check(
+            admin_address.is_empty() || (admin_port != 0 && admin_address.parse::<std::net::IpAddr>().is_ok()),
+            "server.admin_listen_address must be an IP address, and needs server.admin_listen_port",
+        );
         check(
             self.distributor.max_recv_msg_size.bytes() <= PUSH_BYTES_MAX,
             "distributor.max_recv_msg_size must be at most 128MB",

@@ -19,6 +19,7 @@
 
 mod address;
 mod admin;
+mod admin_port;
 mod arrival;
 mod auth;
 mod build;

@@ -18,6 +18,7 @@ use crate::{
     ApiError, Lifecycle, Metrics, ServiceHandle, ServiceState, Tls,
     address::Addresses,
     admin::{self, Admin},
+    admin_port::{self, Division},
     arrival,
     auth::{self, Guard, Logins},
     handshake::Handshakes,
@@ -96,6 +97,8 @@ pub struct Server {
     tls: Tls,
     http: Port,
     http_routes: Switch,
+    /// The operators' port with its routes, if there is one.
+    admin: Option<(Port, Switch)>,
     grpc: Port,
     grpc_routes: Switch,
     health: HealthReporter,
@@ -123,7 +126,8 @@ impl Server {
         let logins = logins.await.map_err(ServerError::Auth)?;
         let (health, _) = tonic_health::server::health_reporter();
         let not_yet = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
-        let http_routes = Switch::new(http_router(&parts, logins.clone(), not_yet, &[], None));
+        let not_yet = http_router(&parts, logins.clone(), not_yet, &[], None);
+        let http_routes = Switch::new(not_yet.clone());
         let grpc_routes = Switch::new(
             Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() }),
         );
@@ -131,8 +135,14 @@ impl Server {
             open(SocketAddr::new(addresses.http, server.http_listen_port), &http_routes, tls.http_handshakes()).await?;
         let grpc =
             open(SocketAddr::new(addresses.grpc, server.grpc_listen_port), &grpc_routes, tls.grpc_handshakes()).await?;
+        let mut admin = None;
+        if let Some(addr) = admin_port::address(server, addresses) {
+            let routes = Switch::new(admin_port::router(not_yet));
+            admin = Some((open(addr, &routes, tls.http_handshakes()).await?, routes));
+            tracing::info!(admin = %addr, "listening");
+        }
         tracing::info!(http = %http.addr, grpc = %grpc.addr, "listening");
-        Ok(Self { parts, logins, addresses, tls, http, http_routes, grpc, grpc_routes, health, service })
+        Ok(Self { parts, logins, addresses, tls, http, http_routes, admin, grpc, grpc_routes, health, service })
     }
 
     /// The addresses that the ports listen on, and the one for gossip.
@@ -169,7 +179,11 @@ impl Server {
         grpc.add_service(service);
         self.grpc_routes.set(grpc_router(&self.parts, grpc.routes()));
         let http = http.fallback(|| async { ApiError::not_found() });
-        self.http_routes.set(http_router(&self.parts, self.logins.clone(), http, &links, home));
+        let http = http_router(&self.parts, self.logins.clone(), http, &links, home);
+        if let Some((_, routes)) = &self.admin {
+            routes.set(admin_port::router(http.clone()));
+        }
+        self.http_routes.set(http);
         self.service.set(ServiceState::Running);
     }
 
@@ -178,12 +192,13 @@ impl Server {
         self.health.set_service_status("", ServingStatus::NotServing).await;
     }
 
-    /// Closes both ports: no new connections, requests under way may take up to
+    /// Closes all ports: no new connections, requests under way may take up to
     /// `server.graceful_shutdown_timeout`, what is left then is cut off.
     pub async fn close(&self) {
         let bound = self.parts.config.server.graceful_shutdown_timeout.duration();
-        let (http, grpc) = tokio::join!(self.http.close(bound), self.grpc.close(bound));
-        if !(http && grpc) {
+        let ports = [&self.http, &self.grpc].into_iter().chain(self.admin.as_ref().map(|(port, _)| port));
+        let closing: Vec<_> = ports.map(|port| port.close(bound)).collect();
+        if futures::future::join_all(closing).await.contains(&false) {
             tracing::warn!(after = ?bound, "requests were cut off, see server.graceful_shutdown_timeout");
         }
     }
@@ -229,11 +244,14 @@ fn http_router(
     let state = Instrument { metrics: parts.metrics.clone(), prefix: prefix.into() };
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
     let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page };
+    let division =
+        Division { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
     // The last layer is the outermost: ids around measurements around refusals around panics around logins.
     routes
         .layer(DefaultBodyLimit::max(FORM_BYTES_MAX))
         .layer(Extension(tenants))
         .layer(middleware::from_fn_with_state(guard, auth::middleware))
+        .layer(middleware::from_fn_with_state(division, admin_port::middleware))
         .layer(catch_panic(parts))
         .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), arrival::middleware))
         .layer(middleware::from_fn_with_state(state, instrument::http))

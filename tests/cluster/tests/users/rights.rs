@@ -117,3 +117,26 @@ async fn deletes_and_rules_stay_within_the_selector_and_are_logged() -> Result<(
     ensure!(!shown.contains(&token("")) && !shown.contains("sha256:"), "a secret is shown");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn operators_may_have_a_port_of_their_own() -> Result<()> {
+    let _turn = TURN.lock().await;
+    let skald = Skald::start(Vec::new(), &["-server.admin_listen_port=3101"]).await?;
+    let operators = skald.url.replace(":3100", ":3101");
+    // The user, the path, and the status at the HTTP port and at the operators'.
+    for (user, path, expect) in [
+        ("", "/ready", [200, 200]),
+        ("admin", "/metrics", [404, 200]),
+        ("", "/metrics", [404, 401]),
+        ("admin", "/flush", [404, 204]),
+        ("admin", "/loki/api/v1/labels", [200, 404]),
+        ("admin", "/loki/api/v1/whoami", [200, 200]),
+        ("", "/", [200, 401]),
+    ] {
+        for (url, expect) in [&skald.url, &operators].into_iter().zip(expect) {
+            let got = super::Caller::new(url, user, "t").get(path, &[]).await?;
+            ensure!(got.0 == expect, "{url}{path} as {user:?}: {got:?}");
+        }
+    }
+    Ok(())
+}

@@ -83,6 +83,11 @@ pub struct ServerConfig {
     /// Default `none`. For closing a running cluster in three rollouts: with `accept`, ports and gossip take clear text
     /// beside TLS, and this process still sends clear text; with `send` it sends encrypted.
     pub tls_transition: TlsTransition,
+    /// Default `0`: none. A port for `/metrics`, the status pages and operators' endpoints, which then leave the HTTP
+    /// port. It has the same TLS and users; `/ready` is at both.
+    pub admin_listen_port: u16,
+    /// Default empty: that of the HTTP port. The IP address of that port, such as `127.0.0.1`.
+    pub admin_listen_address: String,
     /// Default empty. A path such as `/logs` put before every HTTP route.
     pub http_path_prefix: String,
     /// Default `30s`. How long requests in flight may take once the process is asked to stop.
@@ -104,6 +109,8 @@ impl Default for ServerConfig {
             grpc_tls_config: PortTlsConfig::default(),
             tls_min_version: String::new(),
             tls_transition: TlsTransition::None,
+            admin_listen_port: 0,
+            admin_listen_address: String::new(),
             http_path_prefix: String::new(),
             graceful_shutdown_timeout: Period::secs(30),
             log_level: LogLevel::Info,
