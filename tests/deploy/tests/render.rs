@@ -63,6 +63,7 @@ fn wrong_values_are_refused_with_a_reason() -> Result<()> {
         ("closed.enabled=true,closed.secret=s", "needs closed.tlsSecret or closed.issuerRef"),
         ("closed.enabled=true,closed.secret=s,closed.tlsSecret=t,closed.issuerRef.name=i", "exclude each other"),
         ("closed.enabled=true,closed.secret=s,closed.tlsSecret=t,gateway.basicAuthSecret=u", "basicAuthSecret"),
+        ("config.server.admin_listen_port=3101", "Services and probes"),
         ("config.server.http_path_prefix=/logs", "Services and probes"),
     ] {
         let error = render_text(&["--set", set]).err().with_context(|| format!("{set} is accepted"))?;

@@ -7,7 +7,7 @@ that each process fills in from its environment (-config.expand-env), so that no
 {{- if and (eq .Values.storage.backend "filesystem") (not $single) -}}
 {{- fail "storage.backend filesystem needs mode single: the pods of a cluster share no directory" -}}
 {{- end -}}
-{{- range $key, $value := dict "http_listen_port" 3100 "grpc_listen_port" 9095 "http_path_prefix" "" -}}
+{{- range $key, $value := dict "http_listen_port" 3100 "grpc_listen_port" 9095 "admin_listen_port" 0 "http_path_prefix" "" -}}
 {{- if ne (toString $value) (dig "server" $key $value $.Values.config | toString) -}}
 {{- fail (printf "config.server.%s: Services and probes rely on the chart's, %v" $key (toJson $value)) -}}
 {{- end -}}
