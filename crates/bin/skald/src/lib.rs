@@ -19,6 +19,7 @@ mod peers;
 mod process;
 mod promise;
 mod schedulers;
+mod secrets;
 mod shared;
 mod tenants;
 
@@ -87,8 +88,19 @@ fn verify(loaded: &Loaded) -> ExitCode {
             return ExitCode::FAILURE;
         }
     }
+    match secrets::verify(&loaded.config) {
+        Ok(warnings) => warnings.iter().for_each(|warning| eprintln!("warning: {warning}")),
+        Err(error) => {
+            eprintln!("{}", ConfigError::from(vec![Problem::new("", format!("{error:#}"))]));
+            return ExitCode::FAILURE;
+        }
+    }
     if let Err(error) = skald_storage::verify(&loaded.config.storage_config) {
         eprintln!("{}", ConfigError::from(vec![Problem::new("storage_config", format!("{error:#}"))]));
+        return ExitCode::FAILURE;
+    }
+    if let Err(error) = skald_server::verify_auth(&loaded.config.auth) {
+        eprintln!("{}", ConfigError::from(vec![Problem::new("", error)]));
         return ExitCode::FAILURE;
     }
     let file = &loaded.config.runtime_config.file;

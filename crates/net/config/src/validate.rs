@@ -37,6 +37,15 @@ impl Config {
         let ports = [self.server.http_listen_port, self.server.grpc_listen_port, self.memberlist.bind_port];
         let clash = (0..3).any(|i| (0..i).any(|j| ports[i] != 0 && ports[i] == ports[j]));
         check(!clash, "server.http_listen_port, server.grpc_listen_port and memberlist.bind_port must differ");
+        let (admin_port, admin_address) = (self.server.admin_listen_port, &self.server.admin_listen_address);
+        check(
+            admin_port == 0 || !ports.contains(&admin_port),
+            "server.admin_listen_port must differ from the other ports",
+        );
+        check(
+            admin_address.is_empty() || (admin_port != 0 && admin_address.parse::<std::net::IpAddr>().is_ok()),
+            "server.admin_listen_address must be an IP address, and needs server.admin_listen_port",
+        );
         check(
             self.distributor.max_recv_msg_size.bytes() <= PUSH_BYTES_MAX,
             "distributor.max_recv_msg_size must be at most 128MB",
@@ -68,6 +77,8 @@ impl Config {
         );
         check(!self.compactor.compaction_interval.is_zero(), "compactor.compaction_interval must be greater than 0");
         self.validate_ruler(&mut check);
+        self.auth.validate(&mut check);
+        self.validate_tls(&mut check);
 
         match self.storage_config.backend {
             Backend::S3 => self.storage_config.s3.problems().iter().for_each(|text| check(false, text)),
@@ -137,15 +148,17 @@ impl Config {
 }
 
 /// Whether `url` has a scheme of the web and a host.
-fn is_url(url: &str) -> bool {
+pub(crate) fn is_url(url: &str) -> bool {
     let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
     rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && rest.bytes().all(|b| b.is_ascii_graphic()))
 }
 
 /// Whether `url` is empty or the beginning of an HTTP URL to which a path and a query can be added.
-/// There is no TLS between services.
 fn is_proxy_url(url: &str) -> bool {
-    let host = url.strip_prefix("http://").map(|rest| rest.split('/').next().unwrap_or(""));
+    let host = url
+        .strip_prefix("http://")
+        .or_else(|| url.strip_prefix("https://"))
+        .map(|rest| rest.split('/').next().unwrap_or(""));
     let clean = url.bytes().all(|b| b.is_ascii_graphic() && !matches!(b, b'?' | b'#' | b'@'));
     url.is_empty() || (clean && host.is_some_and(|host| !host.is_empty()))
 }
@@ -161,7 +174,7 @@ mod tests {
             ("http://querier:3100", true),
             ("http://[::1]:3100/prefix/", true),
             ("querier:3100", false),
-            ("https://querier:3100", false),
+            ("https://querier:3100", true),
             ("http://", false),
             ("http:///path", false),
             ("http://querier:3100?x=1", false),

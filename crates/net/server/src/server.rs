@@ -15,10 +15,13 @@ use tonic_health::{ServingStatus, server::HealthReporter};
 use tower_http::{catch_panic::CatchPanicLayer, compression::CompressionLayer};
 
 use crate::{
-    ApiError, Lifecycle, Metrics, ServiceHandle, ServiceState,
+    ApiError, Lifecycle, Metrics, ServiceHandle, ServiceState, Tls,
     address::Addresses,
     admin::{self, Admin},
+    admin_port::{self, Division},
     arrival,
+    auth::{self, Guard, Logins},
+    handshake::Handshakes,
     instrument::{self, Instrument},
     logging::LogHandle,
     request_id,
@@ -60,6 +63,12 @@ pub enum ServerError {
     /// The configured address is none.
     #[error("{0}")]
     Address(String),
+    /// The users or the keys of their tokens cannot be read.
+    #[error("{0}")]
+    Auth(String),
+    /// A certificate or a key cannot be used.
+    #[error(transparent)]
+    Tls(#[from] skald_tls::TlsError),
     /// A port is taken or not allowed.
     #[error("cannot listen on {addr}: {error}{}", advice(error))]
     Bind {
@@ -83,9 +92,13 @@ fn advice(error: &io::Error) -> &'static str {
 /// The open ports of this process.
 pub struct Server {
     parts: Arc<ServerParts>,
+    logins: Option<Arc<Logins>>,
     addresses: Addresses,
+    tls: Tls,
     http: Port,
     http_routes: Switch,
+    /// The operators' port with its routes, if there is one.
+    admin: Option<(Port, Switch)>,
     grpc: Port,
     grpc_routes: Switch,
     health: HealthReporter,
@@ -105,24 +118,46 @@ impl Server {
         service.set(ServiceState::Starting);
         let server = &parts.config.server;
         let (addresses, warnings) = Addresses::listening(&parts.config).map_err(ServerError::Address)?;
-        for warning in warnings {
+        let tls = Tls::load(&parts.config, &parts.metrics).await?;
+        for warning in warnings.into_iter().chain(tls.warnings()) {
             tracing::warn!(%warning, "configuration");
         }
+        let logins = Logins::start(&parts.config.auth, &parts.metrics, parts.lifecycle.shutdown_token());
+        let logins = logins.await.map_err(ServerError::Auth)?;
         let (health, _) = tonic_health::server::health_reporter();
         let not_yet = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
-        let http_routes = Switch::new(http_router(&parts, not_yet, &[], None));
+        let not_yet = http_router(&parts, logins.clone(), not_yet, &[], None);
+        let http_routes = Switch::new(not_yet.clone());
         let grpc_routes = Switch::new(
             Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() }),
         );
-        let http = open(SocketAddr::new(addresses.http, server.http_listen_port), &http_routes).await?;
-        let grpc = open(SocketAddr::new(addresses.grpc, server.grpc_listen_port), &grpc_routes).await?;
+        let http =
+            open(SocketAddr::new(addresses.http, server.http_listen_port), &http_routes, tls.http_handshakes()).await?;
+        let grpc =
+            open(SocketAddr::new(addresses.grpc, server.grpc_listen_port), &grpc_routes, tls.grpc_handshakes()).await?;
+        let mut admin = None;
+        if let Some(addr) = admin_port::address(server, addresses) {
+            let routes = Switch::new(admin_port::router(not_yet));
+            admin = Some((open(addr, &routes, tls.http_handshakes()).await?, routes));
+            tracing::info!(admin = %addr, "listening");
+        }
         tracing::info!(http = %http.addr, grpc = %grpc.addr, "listening");
-        Ok(Self { parts, addresses, http, http_routes, grpc, grpc_routes, health, service })
+        Ok(Self { parts, logins, addresses, tls, http, http_routes, admin, grpc, grpc_routes, health, service })
     }
 
     /// The addresses that the ports listen on, and the one for gossip.
     pub fn addresses(&self) -> Addresses {
         self.addresses
+    }
+
+    /// The TLS of the ports, and of calls to other processes.
+    pub fn tls(&self) -> &Tls {
+        &self.tls
+    }
+
+    /// Everybody who can log in at the HTTP port; `None` without users.
+    pub fn logins(&self) -> Option<&Logins> {
+        self.logins.as_deref()
     }
 
     /// Where the HTTP port is; with port 0 configured, the one the system chose.
@@ -144,7 +179,11 @@ impl Server {
         grpc.add_service(service);
         self.grpc_routes.set(grpc_router(&self.parts, grpc.routes()));
         let http = http.fallback(|| async { ApiError::not_found() });
-        self.http_routes.set(http_router(&self.parts, http, &links, home));
+        let http = http_router(&self.parts, self.logins.clone(), http, &links, home);
+        if let Some((_, routes)) = &self.admin {
+            routes.set(admin_port::router(http.clone()));
+        }
+        self.http_routes.set(http);
         self.service.set(ServiceState::Running);
     }
 
@@ -153,12 +192,13 @@ impl Server {
         self.health.set_service_status("", ServingStatus::NotServing).await;
     }
 
-    /// Closes both ports: no new connections, requests under way may take up to
+    /// Closes all ports: no new connections, requests under way may take up to
     /// `server.graceful_shutdown_timeout`, what is left then is cut off.
     pub async fn close(&self) {
         let bound = self.parts.config.server.graceful_shutdown_timeout.duration();
-        let (http, grpc) = tokio::join!(self.http.close(bound), self.grpc.close(bound));
-        if !(http && grpc) {
+        let ports = [&self.http, &self.grpc].into_iter().chain(self.admin.as_ref().map(|(port, _)| port));
+        let closing: Vec<_> = ports.map(|port| port.close(bound)).collect();
+        if futures::future::join_all(closing).await.contains(&false) {
             tracing::warn!(after = ?bound, "requests were cut off, see server.graceful_shutdown_timeout");
         }
     }
@@ -170,17 +210,19 @@ pub fn gzip() -> CompressionLayer {
     CompressionLayer::new()
 }
 
-async fn open(addr: SocketAddr, routes: &Switch) -> Result<Port, ServerError> {
-    Port::open(addr, routes.clone()).await.map_err(|error| ServerError::Bind { addr, error })
+async fn open(addr: SocketAddr, routes: &Switch, tls: Option<Arc<Handshakes>>) -> Result<Port, ServerError> {
+    Port::open(addr, routes.clone(), tls).await.map_err(|error| ServerError::Bind { addr, error })
 }
 
 /// The whole HTTP side: status pages, services, and what surrounds them.
 fn http_router(
     parts: &Arc<ServerParts>,
+    logins: Option<Arc<Logins>>,
     services: Router,
     links: &[(&'static str, &'static str)],
     home: Option<MethodRouter>,
 ) -> Router {
+    let has_page = home.is_some();
     let admin = Admin { parts: Arc::clone(parts), links: links.to_vec() };
     let routes = admin::router(admin, home.clone())
         .merge(services)
@@ -201,10 +243,15 @@ fn http_router(
     };
     let state = Instrument { metrics: parts.metrics.clone(), prefix: prefix.into() };
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
-    // The last layer is the outermost: ids around measurements around refusals around panics.
+    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page };
+    let division =
+        Division { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
+    // The last layer is the outermost: ids around measurements around refusals around panics around logins.
     routes
         .layer(DefaultBodyLimit::max(FORM_BYTES_MAX))
         .layer(Extension(tenants))
+        .layer(middleware::from_fn_with_state(guard, auth::middleware))
+        .layer(middleware::from_fn_with_state(division, admin_port::middleware))
         .layer(catch_panic(parts))
         .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), arrival::middleware))
         .layer(middleware::from_fn_with_state(state, instrument::http))

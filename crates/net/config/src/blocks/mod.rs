@@ -1,5 +1,6 @@
 //! The configuration file as types: the root here, one file per block beside it.
 
+mod auth;
 mod cache;
 mod common;
 mod compactor;
@@ -13,10 +14,12 @@ mod runtime;
 mod server;
 mod storage;
 mod target;
+mod tls;
 
 use serde::{Deserialize, Serialize};
 use skald_limits::Limits;
 
+pub use auth::{AuthConfig, JwtConfig};
 pub use cache::{CacheConfig, DiskCacheConfig, RedisConfig};
 pub use common::{CommonConfig, RingConfig};
 pub use compactor::CompactorConfig;
@@ -35,6 +38,7 @@ pub use storage::{
     S3EncryptionType, S3HttpConfig, StorageConfig,
 };
 pub use target::{Role, Target};
+pub use tls::{ClientAuthType, ClusterTlsConfig, PortTlsConfig, TlsTransition};
 
 /// The whole file. [`Default`] is what an empty file means.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -45,12 +49,16 @@ pub struct Config {
     pub target: Vec<Target>,
     /// Default `true`. Off: every request belongs to the tenant `fake`, whatever its headers say.
     pub auth_enabled: bool,
+    /// Users and their rights. Without a file or an issuer nobody must log in.
+    pub auth: AuthConfig,
     /// Ports, messages, logs.
     pub server: ServerConfig,
     /// What several components share.
     pub common: CommonConfig,
     /// Gossip between the processes of a cluster.
     pub memberlist: MemberlistConfig,
+    /// TLS between the processes of a cluster, see [Security](security.md).
+    pub cluster_tls: ClusterTlsConfig,
     /// Pushes.
     pub distributor: DistributorConfig,
     /// The write-ahead log, the memtable and its flushes.
@@ -80,9 +88,11 @@ impl Default for Config {
         Self {
             target: vec![Target::All],
             auth_enabled: true,
+            auth: AuthConfig::default(),
             server: ServerConfig::default(),
             common: CommonConfig::default(),
             memberlist: MemberlistConfig::default(),
+            cluster_tls: ClusterTlsConfig::default(),
             distributor: DistributorConfig::default(),
             ingester: IngesterConfig::default(),
             querier: QuerierConfig::default(),
