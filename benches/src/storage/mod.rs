@@ -125,7 +125,7 @@ struct Run {
 
 /// A figure that must not be larger than `limit`.
 fn at_most(name: &str, value: f64, limit: f64) {
-    println!("{name:<50} {value:>10.3} {limit:>7.2} {:>7.2}", value / limit);
+    println!("{name:<50} {value:>10.3} {limit:>7} {:>7.2}", value / limit);
 }
 
 /// A figure that must not be smaller than `limit`; here, too, a ratio above 1 misses it.

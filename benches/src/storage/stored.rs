@@ -10,6 +10,9 @@ use skald_testkit::s3::S3Handle;
 use super::{Run, at_most, shares::shares};
 use crate::process::BUCKET;
 
+/// The random parts of these lines and the least possible filter take 0.155 of them (`docs/decisions/field-columns.md`).
+const STORED_MAX: f64 = 0.175;
+
 impl Run {
     pub(super) async fn stored(&self) -> Result<()> {
         let objects = self.store.handle.objects(BUCKET);
@@ -17,7 +20,7 @@ impl Run {
         let count = |prefix: &str| objects.iter().filter(|(key, _)| key.starts_with(prefix)).count();
         let segments = || objects.iter().filter(|(key, _)| live.contains(key.as_str()));
         let bytes: u64 = segments().map(|(_, size)| size).sum();
-        at_most("bytes stored for each byte of lines", bytes as f64 / self.bytes as f64, 0.15);
+        at_most("bytes stored for each byte of lines", bytes as f64 / self.bytes as f64, STORED_MAX);
         let shares = shares(segments().filter_map(|(key, _)| self.store.handle.object(BUCKET, key)))?;
         for (column, bytes) in &shares {
             println!("  {column:<48} {:>10.4}", *bytes as f64 / self.bytes as f64);
