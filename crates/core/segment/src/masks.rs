@@ -1,6 +1,6 @@
 //! Text as masks of 64 bytes, a bit for each, and the positions of their bits.
 //!
-//! Where digits and words begin cannot be predicted. Finding them a block at a time, and handling them in a second,
+//! The starts of numbers and words cannot be predicted. Finding them a block at a time, and handling them in a second,
 //! straight loop, spares the processor most wrong guesses.
 
 use std::ops::{BitAnd, Shr};

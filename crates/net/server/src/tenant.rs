@@ -1,4 +1,4 @@
-//! Whose request it is: the `X-Scope-OrgID` header, and with users what `auth` has granted.
+//! The tenants of a request: the `X-Scope-OrgID` header, and with users what `auth` has granted.
 //!
 //! [`Tenant`], [`Bounded`] and [`Tenants`] are axum extractors; the policy travels in the request's extensions, where the
 //! server puts it for every route.

@@ -1,4 +1,4 @@
-//! What goes on in the background: joining, news over TCP where packets get lost, new keys, and the end of old tombstones.
+//! Background work: joining, news over TCP where packets get lost, new keys, and the end of old tombstones.
 
 use super::{Delegate, NodeName, Peers, Sockets, tell};
 use crate::{GossipConfig, gossip::Shared, resolve};
