@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use skald_access::Right;
 
-/// What to do with users.
+/// Commands for the users file.
 #[derive(Debug, Subcommand)]
 pub(crate) enum UsersCommand {
     /// Make the entry of a user; the password is asked for, or is the first line of stdin
