@@ -1,6 +1,6 @@
 //! The first steps of a push, each by itself: reading bodies, appending to the write-ahead log. Prints MB
 //! of lines per CPU-second beside the limit that must hold. Run with `cargo bench -p skald-bench --bench ingest`.
-#![allow(clippy::unwrap_used)] // a panic ends a bench
+#![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 #[allow(dead_code)] // lines are not counted here
 #[path = "../src/push.rs"]
@@ -14,10 +14,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::join_all;
 use skald_disk::RealDisk;
+use skald_http_formats::push::{Payload, PayloadLimits, PushApi};
 use skald_limits::Limits;
 use skald_model::{BatchId, TenantId, Timestamp, Writer};
 use skald_wal::{Owner, Record, Rotated, SyncMode, Wal, WalDir, WalOptions};
-use skald_wire::push::{Payload, PayloadLimits, PushApi};
 
 const BODIES: u64 = 32;
 const BODY_BYTES: u64 = 1 << 20;

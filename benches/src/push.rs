@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use bytes::Bytes;
 use prost::Message;
 use skald_bench_corpus::{self as corpus, Kind, Random};
-use skald_wire::pb::logproto;
+use skald_http_formats::logproto;
 
 /// A body and what is in it.
 pub(crate) struct Body {

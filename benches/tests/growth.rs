@@ -2,16 +2,16 @@
 //!
 //! Counts bytes that are allocated, which are the same on every machine, instead of time. Each row of [`THINGS`] is
 //! a kind of thing that users bring, and the first code that meets it.
-#![allow(clippy::unwrap_used)] // a failing test may panic
+#![cfg(test)]
 
 use std::fmt::Write;
 
 use bytes::Bytes;
+use skald_http_formats::push::{Payload, PayloadLimits, PushApi};
 use skald_limits::Limits;
 use skald_logql::LineConditions;
 use skald_model::{CommitVector, Labels, Rows, RowsBuilder, StreamBatchBuilder, TenantId, Timestamp};
 use skald_segment::{Level, ObjectWriter, SectionKey, WriterOptions};
-use skald_wire::push::{Payload, PayloadLimits, PushApi};
 
 /// Bound on what ten times as many things take, in multiples of ten times as much: buffers that double may be half
 /// empty.

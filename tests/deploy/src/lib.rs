@@ -6,8 +6,6 @@
 //! - [`pages`]: commands in pages, and which of them are run.
 //! - [`settings`], [`http_api`] and [`loki_keys`]: the references in `docs/`, written from the code.
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
-
 pub mod chart;
 pub mod http_api;
 pub mod loki_keys;

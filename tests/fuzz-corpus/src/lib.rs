@@ -7,7 +7,7 @@
 //!
 //! [`seeds`] are made by our own encoders: run the example `seeds` to write them to the corpora.
 // A body that panics has found something, which is what it is for.
-#![allow(clippy::unwrap_used)]
+#![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 mod batches;
 mod catalog;

@@ -1,9 +1,9 @@
 //! Log exports of OpenTelemetry: the first byte of the input chooses the encoding and the tenant's rules.
 
 use bytes::Bytes;
+use skald_http_formats::push::{Payload, PayloadLimits, PushApi};
 use skald_limits::{AttributeAction, AttributeRule, Limits, OtlpConfig, WholeRegex};
 use skald_model::Timestamp;
-use skald_wire::push::{Payload, PayloadLimits, PushApi};
 
 const LIMITS: PayloadLimits = PayloadLimits { body_bytes_max: 1 << 20, decompressed_bytes_max: 4 << 20 };
 

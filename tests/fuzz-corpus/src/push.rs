@@ -1,9 +1,9 @@
 //! Push bodies as clients send them: the first byte of the input chooses path and headers.
 
 use bytes::Bytes;
+use skald_http_formats::push::{Payload, PayloadLimits, PushApi};
 use skald_limits::Limits;
 use skald_model::Timestamp;
-use skald_wire::push::{Payload, PayloadLimits, PushApi};
 
 /// Small, so that a compressed input that expands is refused and not worked on for seconds.
 const LIMITS: PayloadLimits = PayloadLimits { body_bytes_max: 1 << 20, decompressed_bytes_max: 4 << 20 };

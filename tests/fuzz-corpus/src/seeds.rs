@@ -5,6 +5,7 @@ use std::io::Write;
 use bytes::Bytes;
 use prost::Message;
 use skald_catalog::{Change, CommitId, DeleteChange, DeleteRequest, Entry, Root, encode_page, encode_seal};
+use skald_http_formats::{logproto, push::PushApi};
 use skald_model::{
     BatchId, CommitVector, Labels, LogPosition, Rows, RowsBuilder, StreamBatchBuilder, TenantId, Timestamp, Writer,
 };
@@ -14,7 +15,6 @@ use skald_segment::{
     WriterOptions,
 };
 use skald_wal::{FrozenFiles, Manifest, Part, Record};
-use skald_wire::{pb::logproto, push::PushApi};
 
 use crate::push::{MODES, PLAIN_PROTOBUF};
 

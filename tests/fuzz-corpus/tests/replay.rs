@@ -1,5 +1,5 @@
 //! Every file of every corpus, and every seed, through the body of its target.
-#![allow(clippy::unwrap_used)] // a panic is how a test fails
+#![cfg(test)]
 
 use std::{fs, path::Path};
 

@@ -16,6 +16,7 @@ use skald_compactor::{Compactor, CompactorConfig, CompactorParts, MarkSealed};
 use skald_index_gateway::{GatewayConfig, GatewayParts, IndexGateway};
 use skald_memory::Memory;
 use skald_ring::{INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, State};
+use skald_runtime::Clock;
 use skald_wire::{RpcError, api::GatewayApi, pb};
 use tokio_util::sync::CancellationToken;
 
@@ -164,7 +165,7 @@ impl World {
             config: self.compactor_config(),
             instance_id: format!("compactor-{i}"),
             store: Arc::new(access),
-            wall_clock: Arc::new(move || time.now_ns() + skew_ns),
+            wall_clock: Clock::new(move || time.now_ns() + skew_ns),
             clock: self.time.monotonic(),
             ids: Arc::new(move || ids.lock().random()),
             rings: self.news.subscribe(Listener::Compactor(i)),

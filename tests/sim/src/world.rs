@@ -12,11 +12,12 @@ use std::{
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use skald_blob::{FaultPlan, FaultStore, MemoryStore, MeteredStore, Operation};
-use skald_catalog::{Catalog, Monotonic};
+use skald_catalog::Catalog;
 use skald_gossip::Gossip;
 use skald_limits::Limits;
 use skald_retention::Retention;
 use skald_ring::RingConfig;
+use skald_runtime::{Clock, MonotonicClock};
 use tokio::time::Instant;
 
 use crate::{
@@ -85,7 +86,7 @@ impl World {
         let time = Time(Instant::now());
         let watch: Arc<Mutex<Watch>> = Arc::default();
         let bucket = Watched {
-            memory: MemoryStore::with_clock(move || time.now_ms() as i64),
+            memory: MemoryStore::with_clock(Clock::new(move || time.now_ns())),
             watch: watch.clone(),
             now_ms: Box::new(move || time.now_ms() as i64),
         };
@@ -117,7 +118,7 @@ impl World {
             metered,
             catalog: Catalog::new(faults.clone(), 0),
             faults,
-            news: News::new(Gossip::in_process(Arc::new(move || time.now_ms()))),
+            news: News::new(Gossip::in_process(Clock::new(move || time.now_ns()))),
             ingesters: (0..INGESTERS).map(|i| RefCell::new(Ingester::new(i))).collect(),
             disks_lost: Cell::new(0),
             services: Services::new(seed),
@@ -171,7 +172,7 @@ impl Time {
         self.0.elapsed()
     }
 
-    pub(crate) fn monotonic(self) -> Monotonic {
-        Arc::new(move || self.0.elapsed())
+    pub(crate) fn monotonic(self) -> MonotonicClock {
+        MonotonicClock::new(move || self.0.elapsed())
     }
 }

@@ -6,7 +6,7 @@
 //! - [`emulators`]: object stores of Azure and Google.
 //! - [`s3`]: the object store, in this process, with faults.
 // A test kit that panics fails the test that uses it, which is what it is for.
-#![allow(clippy::unwrap_used)]
+#![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 mod access;
 pub mod client;

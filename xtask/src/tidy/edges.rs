@@ -60,7 +60,7 @@ fn every_crate_is_on_the_map() {
 
 #[test]
 fn arrows_point_down() {
-    const LAYERS: [&str; 5] = ["core", "store", "net", "service", "bin"];
+    const LAYERS: [&str; 6] = ["core", "kit", "store", "net", "service", "bin"];
     let crates = crates();
     let layer = |name: &str| {
         let group = crates[name].folder.parent().expect("a crate lies in a group");
@@ -69,7 +69,7 @@ fn arrows_point_down() {
     for (name, uses) in allowed() {
         for used in uses {
             assert!(layer(&used) <= layer(&name), "{name} must not use {used}, which lies above it");
-            let services = layer(&used) == 3 && layer(&name) == 3;
+            let services = LAYERS[layer(&used)] == "service" && LAYERS[layer(&name)] == "service";
             assert!(!services, "the service {name} must not use the service {used}");
         }
     }

@@ -85,7 +85,6 @@ pub(crate) fn page(headers: &HeaderMap, json: impl FnOnce() -> String, html: imp
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
 
     use anyhow::{Context, Result, ensure};
     use axum::{body::Body, http::Request};
@@ -96,7 +95,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_form_forgets_a_member_of_the_page_it_stands_on() -> Result<()> {
-        let gossip = Gossip::in_process(Arc::new(|| 1000));
+        let gossip = Gossip::in_process(skald_runtime::Clock::fixed(1_000_000_000));
         gossip.update(DISTRIBUTOR_RING, Instance::new(DISTRIBUTOR_RING, "d-0", "x:1")).context("a member")?;
         let router = router(gossip.clone(), RingConfig::default());
         for (path, form, status, state) in [

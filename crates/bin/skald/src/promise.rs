@@ -223,7 +223,6 @@ fn judge(result: ProbeResult, several: bool) -> Result<(), Fault> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "a test that panics has failed, which is what it is for")]
 mod tests {
     use skald_blob::{BlobStore, FaultStore, MemoryStore};
 

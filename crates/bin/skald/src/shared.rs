@@ -9,7 +9,6 @@ use std::{
 use anyhow::{Context, Result};
 use skald_blob::{BlobStore, MeteredStore};
 use skald_cache::Cache;
-use skald_catalog::Monotonic;
 use skald_config::{Config, LimitsHandle};
 use skald_gossip::{Gossip, GossipConfig, Lifecycler, LifecyclerConfig, register_metrics};
 use skald_memory::Memory;
@@ -17,7 +16,9 @@ use skald_ring::{
     AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING,
     RingConfig, RingView, SCHEDULER_RING, State,
 };
-use skald_server::{Clock, Dialer, Lifecycle, Metrics, Server, Workers, system_clock};
+use skald_runtime::Clock;
+use skald_runtime::MonotonicClock;
+use skald_server::{Dialer, Lifecycle, Metrics, Server, Workers};
 use tokio::sync::OnceCell;
 
 use crate::{
@@ -49,7 +50,7 @@ pub(crate) struct Shared {
     /// The memory budget of the process, shared by all roles.
     pub(crate) memory: Memory,
     pub(crate) clock: Clock,
-    pub(crate) monotonic: Monotonic,
+    pub(crate) monotonic: MonotonicClock,
     pub(crate) identity: Identity,
     pub(crate) gossip: Gossip,
     pub(crate) ring: RingConfig,
@@ -75,7 +76,7 @@ impl Shared {
         metrics: &Metrics,
     ) -> Result<Self> {
         let identity = Identity::new(&config, server).await?;
-        let clock = system_clock();
+        let clock = Clock::system();
         let gossip = gossip(&config, server, &identity, &clock).await?;
         let settings = &config.common.ring;
         let ring = RingConfig {
@@ -201,10 +202,8 @@ impl Shared {
 /// Gossip over the network when there is anybody to join, else within this process.
 async fn gossip(config: &Config, server: &Server, identity: &Identity, clock: &Clock) -> Result<Gossip> {
     let settings = &config.memberlist;
-    let clock = Arc::clone(clock);
-    let millis = Arc::new(move || u64::try_from(clock() / 1_000_000).unwrap_or(0));
     if config.is_alone() {
-        return Ok(Gossip::in_process(millis));
+        return Ok(Gossip::in_process(clock.clone()));
     }
     let advertise = identity.gossip;
     let bind = match server.addresses().gossip {
@@ -224,12 +223,12 @@ async fn gossip(config: &Config, server: &Server, identity: &Identity, clock: &C
         encryption: secrets::gossip_encryption(config, server.tls()).await?,
         ..GossipConfig::default()
     };
-    Gossip::start(settings, millis).await.context("memberlist")
+    Gossip::start(settings, clock.clone()).await.context("memberlist")
 }
 
 /// A clock that is never set back and counts the time the machine sleeps.
-fn monotonic() -> Monotonic {
-    Arc::new(|| {
+fn monotonic() -> MonotonicClock {
+    MonotonicClock::new(|| {
         let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
         Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
     })

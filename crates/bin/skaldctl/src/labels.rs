@@ -2,8 +2,8 @@
 
 use std::io::{self, Write};
 
+use skald_http_formats::push::parse_label_text;
 use skald_model::Labels;
-use skald_wire::push::parse_label_text;
 
 use crate::{cli::LabelsArgs, error::of_output, query::nanos_param, response::Envelope, session::Session};
 

@@ -8,8 +8,6 @@
 //! Exit status: 0 done, 1 an error, 2 wrong usage. A reader that closes the pipe early is no error.
 
 // In tests a panic is how a test fails, and the type of a table of cases is no interface.
-#![cfg_attr(test, allow(clippy::unwrap_used, clippy::type_complexity))]
-
 mod access;
 mod bucket;
 mod catalog;

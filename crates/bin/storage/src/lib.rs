@@ -1,7 +1,5 @@
 //! From the configuration to the bucket. The servers and the tools that look at their bucket open it by this one
 //! function, so that one `storage_config` means the same to all of them.
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a test that panics has failed, which is what it is for
-
 use std::sync::Arc;
 
 use anyhow::{Context, Result};

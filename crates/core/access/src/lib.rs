@@ -8,8 +8,6 @@
 //!
 //! Files, HTTP, threads and the clock are in `skald-server`; time and random bytes come in as arguments.
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
-
 mod bound;
 mod browser;
 mod file;

@@ -11,8 +11,6 @@
 //!
 //! Not here: reading files, reloading them, counting who hit a limit. The crate is pure.
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
-
 mod byte_size;
 mod limits;
 mod otlp;

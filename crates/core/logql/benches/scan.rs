@@ -7,7 +7,7 @@
 //!
 //! Every limit was reached when last measured, on a quiet machine; closest were `logfmt` with an equality (1503 of 1200
 //! MB/s), `json` with an expression (1258 of 1000) and `unwrap` (1015 of 800).
-#![allow(clippy::unwrap_used)] // a panic ends a bench
+#![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 use std::sync::LazyLock;
 

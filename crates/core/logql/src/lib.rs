@@ -19,8 +19,6 @@
 //!
 //! Errors speak in Loki's texts, because clients match on them: [`ParseError`], [`QueryError`].
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // A test that unwraps fails as it should.
-
 mod answer;
 mod budget;
 mod error;

@@ -7,8 +7,6 @@
 //! Shares are estimates. Memory that they miss is known from outside ([`Memory::observe`]) and counts as well.
 //!
 //! Not here: clocks (who waits says for how long), where the limit comes from, what the allocator does.
-#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test that fails may panic"))]
-
 mod part;
 mod pool;
 mod share;

@@ -14,8 +14,6 @@
 //!
 //! Not here: where lines come from, what time they have, how an answer is written, whether somebody still waits for it.
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
-
 mod align;
 mod choose;
 mod cluster;

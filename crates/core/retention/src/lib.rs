@@ -9,8 +9,6 @@
 //!
 //! Not here: clocks, where limits come from, which objects exist.
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
-
 mod deletion;
 mod rules;
 mod visible;

@@ -14,8 +14,6 @@
 //! Not here: the transport and the heartbeats (they belong to `gossip`).
 
 // Tests may unwrap: a panic there is the failure report.
-#![cfg_attr(test, allow(clippy::unwrap_used))]
-
 mod codec;
 mod forget;
 mod instance;

@@ -11,8 +11,6 @@
 //! Everything is a function of its arguments. Two rulers that evaluate one group for one instant come to
 //! the same alerts and the same samples, which is what a hand-over between them stands on.
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
-
 mod alert;
 mod alerting;
 mod file;

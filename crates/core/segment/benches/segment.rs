@@ -1,6 +1,6 @@
 //! How fast rows become objects and objects rows: first MB of lines per CPU-second beside the limits
 //! that must hold, then each step by the clock. Run with `cargo bench -p skald-segment`.
-#![allow(clippy::unwrap_used)] // a panic ends a bench
+#![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 use std::{convert::Infallible, sync::LazyLock};
 

@@ -15,8 +15,6 @@
 //! Not here: any I/O (callers fetch the ranges), object keys, the catalog, matchers. Every decoder
 //! takes hostile bytes: it answers with a [`SegmentError`], never panics, and allocates only in
 //! proportion to what it was given.
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a panic is how a test fails
-
 mod apart;
 mod append;
 mod bits;

@@ -9,8 +9,6 @@
 //! Not here: watching files (the server kit reloads), opening sockets, or any default that depends on
 //! the machine. A setting is a value; what is built from it is built elsewhere.
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
-
 mod blocks;
 mod derive;
 mod effective;

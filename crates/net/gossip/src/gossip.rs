@@ -11,6 +11,7 @@ use crate::{
 };
 use skald_model::Writer;
 use skald_ring::{Instance, RingConfig, RingView, Rings};
+use skald_runtime::Clock;
 use std::{
     sync::{
         Arc,
@@ -23,12 +24,9 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-/// The clock of the ring: milliseconds since the epoch.
-pub type MillisClock = Arc<dyn Fn() -> u64 + Send + Sync>;
-
 /// What the handle and the network's callbacks share.
 pub(crate) struct Shared {
-    pub(crate) clock: MillisClock,
+    pub(crate) clock: Clock,
     pub(crate) outbox: Option<Outbox>,
     state: watch::Sender<Arc<Rings>>,
     joined: watch::Sender<bool>,
@@ -37,7 +35,11 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    fn new(clock: MillisClock, outbox: Option<Outbox>) -> Self {
+    fn now_ms(&self) -> u64 {
+        u64::try_from(self.clock.now_ms()).unwrap_or(0)
+    }
+
+    fn new(clock: Clock, outbox: Option<Outbox>) -> Self {
         let joined = outbox.is_none();
         Self {
             clock,
@@ -55,7 +57,7 @@ impl Shared {
 
     /// Applies a change; what it returns as changed goes to subscribers and peers.
     fn change(&self, change: impl FnOnce(&mut Rings, u64) -> Rings) {
-        let now_ms = (self.clock)();
+        let now_ms = self.now_ms();
         self.state.send_if_modified(|state| {
             let delta = change(Arc::make_mut(state), now_ms);
             if let Some(outbox) = &self.outbox {
@@ -82,7 +84,7 @@ impl Shared {
 
     /// Drops old tombstones. Nobody is woken: who left is not in any view.
     pub(crate) fn prune(&self, left_timeout: Duration) {
-        let now_ms = (self.clock)();
+        let now_ms = self.now_ms();
         self.state.send_if_modified(|state| {
             Arc::make_mut(state).prune(now_ms, left_timeout.as_millis() as u64);
             false
@@ -103,14 +105,14 @@ impl Gossip {
     ///
     /// # Errors
     /// When the port cannot be bound or a setting is impossible. Unreachable members are no error.
-    pub async fn start(config: GossipConfig, clock: MillisClock) -> Result<Self, GossipError> {
+    pub async fn start(config: GossipConfig, clock: Clock) -> Result<Self, GossipError> {
         let shared = Arc::new(Shared::new(clock, Some(Outbox::default())));
         let network = Network::start(config, shared.clone()).await?;
         Ok(Self { shared, network: Some(Arc::new(network)) })
     }
 
     /// Rings within this process only: nothing is bound and nobody else takes part.
-    pub fn in_process(clock: MillisClock) -> Self {
+    pub fn in_process(clock: Clock) -> Self {
         Self { shared: Arc::new(Shared::new(clock, None)), network: None }
     }
 
@@ -131,7 +133,7 @@ impl Gossip {
 
     /// The ring's clock, in ms since the epoch.
     pub fn now_ms(&self) -> u64 {
-        (self.shared.clock)()
+        self.shared.now_ms()
     }
 
     /// Waits until a member was joined or has joined us; at most until gossip is `timeout` old, so that a process of many
@@ -224,7 +226,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_parts_of_a_process_wait_for_a_member_together() {
-        let shared = Arc::new(Shared::new(Arc::new(|| 0), Some(Outbox::default())));
+        let shared = Arc::new(Shared::new(Clock::fixed(0), Some(Outbox::default())));
         let gossip = Gossip { shared: shared.clone(), network: None };
         let (wait, begin) = (Duration::from_secs(2), Instant::now());
         for _part in 0..6 {

@@ -13,8 +13,6 @@
 //! `skald_ring`), the HTTP routes.
 
 // Tests may unwrap: a panic there is the failure report.
-#![cfg_attr(test, allow(clippy::unwrap_used))]
-
 mod config;
 mod gossip;
 mod lifecycler;
@@ -29,7 +27,7 @@ mod token_store;
 mod tests;
 
 pub use config::{ClearText, Encryption, GossipConfig, GossipError};
-pub use gossip::{Gossip, MillisClock};
+pub use gossip::Gossip;
 pub use lifecycler::{Lifecycler, LifecyclerConfig, LifecyclerError};
 pub use metrics::register_metrics;
 pub use network::{GossipKeys, Node};

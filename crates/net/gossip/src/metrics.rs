@@ -65,11 +65,10 @@ impl Collector for RingCollector {
 mod tests {
     use super::*;
     use skald_ring::Instance;
-    use std::sync::Arc;
 
     #[test]
     fn members_are_counted_by_state() {
-        let gossip = Gossip::in_process(Arc::new(|| 1_000_000));
+        let gossip = Gossip::in_process(skald_runtime::Clock::fixed(1_000_000_000_000));
         for (id, state) in [("a", State::Active), ("b", State::Active), ("c", State::Leaving), ("d", State::Left)] {
             let instance = Instance { state, ..Instance::new("ingester", id, "") };
             gossip.update("ingester", instance).unwrap();

@@ -256,10 +256,9 @@ fn rfc3339(ms: u64) -> String {
 mod tests {
     use super::*;
     use skald_ring::{Instance, State};
-    use std::sync::Arc;
 
     fn status() -> RingStatus {
-        let gossip = Gossip::in_process(Arc::new(|| 1_000_000));
+        let gossip = Gossip::in_process(skald_runtime::Clock::fixed(1_000_000_000_000));
         let mut instance = Instance::new("ingester", "a<b>\"", "127.0.0.1:9095");
         (instance.state, instance.registered_ms, instance.token) = (State::Active, 5000, 7);
         gossip.update("ingester", instance).unwrap();

@@ -3,28 +3,25 @@
 mod cluster;
 mod lifecycle;
 
-use crate::{Gossip, MillisClock};
+use crate::Gossip;
 use skald_ring::Rings;
+use skald_runtime::Clock;
 use std::{
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::Duration,
 };
 
 /// Far above what any step takes; reached only when something is broken.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
-pub(crate) fn system_clock() -> MillisClock {
-    Arc::new(|| SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64)
-}
-
 /// A clock that stands until it is turned.
-pub(crate) fn hand_clock(start_ms: u64) -> (Arc<AtomicU64>, MillisClock) {
+pub(crate) fn hand_clock(start_ms: u64) -> (Arc<AtomicU64>, Clock) {
     let time = Arc::new(AtomicU64::new(start_ms));
     let read = time.clone();
-    (time, Arc::new(move || read.load(Ordering::Relaxed)))
+    (time, Clock::new(move || read.load(Ordering::Relaxed) as i64 * 1_000_000))
 }
 
 /// Waits until the state is as it should be; every change is looked at.

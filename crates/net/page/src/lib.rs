@@ -6,8 +6,6 @@
 //! What a log line, a label or an error says reaches the page as text and never as markup. The browser is told
 //! so, too: see [`POLICY`].
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // A test that unwraps fails as it should.
-
 mod files;
 mod serve;
 

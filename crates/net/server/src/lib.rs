@@ -6,7 +6,7 @@
 //! - [`Lifecycle`]: services and their states, readiness, signals, drain steps, the shutdown token.
 //! - [`ApiError`]: the one mapping from errors to HTTP answers.
 //! - [`Tenant`]: whose request it is; [`Bounded`] and [`Tenants`] for routes that show lines. `auth`: users.
-//! - [`Metrics`], [`logging`], [`Clock`]: what a service is handed.
+//! - [`Metrics`], [`logging`]: what a service is handed.
 //! - [`GrpcPool`], [`Dialer`]: connections to other services.
 //! - [`Tls`]: the certificates of the ports and of those connections.
 //! - [`status_page()`]: the look of the pages for people.
@@ -15,15 +15,12 @@
 //!
 //! This crate is a boundary: what is public here is used by every service. It knows no service.
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
-
 mod address;
 mod admin;
 mod admin_port;
 mod arrival;
 mod auth;
 mod build;
-mod clock;
 mod dialer;
 mod encoding_flags;
 mod error;
@@ -55,7 +52,6 @@ mod workers;
 
 pub use address::Addresses;
 pub use auth::{Audit, Logins, RULER_TOKEN, RulerToken, verify_auth};
-pub use clock::{Clock, system_clock};
 pub use dialer::{Dialer, Duplex};
 pub use encoding_flags::wants_categorized_labels;
 pub use error::ApiError;

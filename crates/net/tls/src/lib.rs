@@ -8,8 +8,6 @@
 //! Sessions are never resumed: a resumed one would skip the check against the current authorities. All cryptography is
 //! that of `rustls` and `ring`. Not here: sockets, HTTP, the configuration file.
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
-
 mod client;
 mod expiry;
 mod material;

@@ -45,7 +45,7 @@ impl Worker {
         if !forced && !self.is_due(self.collector.last_round, self.config.collect_interval) {
             return Ok(0);
         }
-        self.collector.last_round = Some((self.clock)());
+        self.collector.last_round = Some(self.clock.now());
         let now_ms = self.catalog.store_time_ms().await?;
         let Some((garbage, roots)) = self.find_garbage(now_ms).await? else { return Ok(0) };
         if garbage.is_empty() && roots.len() < ROOTS_ALONE_MIN {
@@ -113,7 +113,7 @@ impl Worker {
     /// G2: a root that nobody at work can have known, and that nothing listed is younger than. `false` when somebody else
     /// committed first.
     async fn fence(&mut self, floor: Timestamp) -> Result<bool, CompactError> {
-        let at = Timestamp((self.wall_clock)());
+        let at = Timestamp(self.wall_clock.now_ns());
         let change =
             Change { orphan_floor: Some(floor), collected: self.collector.deleted.clone(), ..Change::default() };
         let base = self.base();

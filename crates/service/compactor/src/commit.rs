@@ -68,7 +68,7 @@ impl Worker {
     pub(crate) async fn commit(&mut self, base: &Arc<Content>, change: Change) -> Result<bool, CompactError> {
         let mut onto = Arc::clone(base);
         for _ in 0..COMMITS_MAX {
-            let at = Timestamp((self.wall_clock)());
+            let at = Timestamp(self.wall_clock.now_ns());
             match self.catalog.commit(&onto, CommitId((self.ids)()), at, change.clone()).await? {
                 RootOutcome::Committed(content) => {
                     self.adopt_committed(content);

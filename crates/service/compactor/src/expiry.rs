@@ -86,7 +86,7 @@ impl Worker {
         if !self.config.retention_enabled || !due {
             return Ok(None);
         }
-        self.expiry.last_round = Some((self.clock)());
+        self.expiry.last_round = Some(self.clock.now());
         let base = self.base();
         let mut rules: HashMap<TenantId, Retention> = HashMap::new();
         for entry in base.entries() {

@@ -17,7 +17,7 @@ impl Worker {
     /// C2 and C3 once, if there is something to fold: what was done. With `now` nothing is waited for.
     pub(crate) async fn fold(&mut self, now: bool) -> Result<Option<FoldSummary>, CompactError> {
         let Some(upto) = plan(&self.tail_items(), now, &self.config.policy) else { return Ok(None) };
-        let at = Timestamp((self.wall_clock)());
+        let at = Timestamp(self.wall_clock.now_ns());
         let Taken { groups, objects, ended } = Taken::of(self.view(), &upto, at, &self.config.merge);
         let change = Change { consumed: upto, ended, ..Change::default() };
         let written = self.write_and_commit(groups, change, at).await?;

@@ -13,8 +13,6 @@
 //! Invariants: nothing is visible before its root is committed; nothing is deleted that a root younger than
 //! the grace names, and SEALs never; a job that is killed, fails or loses its generation leaves garbage objects
 //! and no other trace.
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a panic is how a test fails
-
 mod buried;
 mod collect;
 mod commit;

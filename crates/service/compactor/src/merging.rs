@@ -27,13 +27,13 @@ impl Worker {
     /// C2 and C3 of the most urgent merge; `None` when there is nothing to merge. With `now` nothing is
     /// waited for.
     pub(crate) async fn merge(&mut self, now: bool) -> Result<Option<FoldSummary>, CompactError> {
-        let (generation, clock) = (self.generation(), (self.clock)());
+        let (generation, clock) = (self.generation(), self.clock.now());
         let rests = |rest: AtRest| rest.generation == generation && clock.saturating_sub(rest.since) < REST;
         if !now && self.at_rest.is_some_and(rests) {
             return Ok(None);
         }
         let base = self.base();
-        let at = Timestamp((self.wall_clock)());
+        let at = Timestamp(self.wall_clock.now_ns());
         let merges = plan_merges(base.entries(), at, now, &self.config.merge);
         let job = merges.into_iter().next().or_else(|| plan_moves(base.entries(), at, now, &self.config.merge));
         let Some(job) = job else {

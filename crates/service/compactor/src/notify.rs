@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use skald_catalog::Shard;
+use skald_runtime::Clock;
 use skald_wire::{
     api::{ClientFactory, GatewayApi},
     pb,
@@ -22,7 +23,7 @@ pub(crate) struct Notifier {
     pub(crate) announce: Arc<dyn Fn(Shard, u64) + Send + Sync>,
     pub(crate) mark_sealed: MarkSealed,
     pub(crate) gateways: ClientFactory<dyn GatewayApi>,
-    pub(crate) wall_clock: Arc<dyn Fn() -> i64 + Send + Sync>,
+    pub(crate) wall_clock: Clock,
 }
 
 impl Notifier {
@@ -46,6 +47,6 @@ impl Notifier {
 
     /// Milliseconds since the epoch.
     pub(crate) fn now_ms(&self) -> u64 {
-        ((self.wall_clock)() / 1_000_000).max(0) as u64
+        (self.wall_clock.now_ms()).max(0) as u64
     }
 }

@@ -69,7 +69,7 @@ impl Worker {
     /// Removes what due requests mean, one job at a time, if a round is due or `now`; `None` when nothing is
     /// left to do.
     pub(crate) async fn purge(&mut self, now: bool) -> Result<Option<FoldSummary>, CompactError> {
-        let clock = (self.clock)();
+        let clock = self.clock.now();
         // As soon as a request is due: merges would leave what it means in objects that stay.
         let fresh = self.rules().due().iter().any(|request| request.number > self.purge.through);
         let due = now || fresh || self.is_due(self.purge.last_round, self.config.retention_interval);

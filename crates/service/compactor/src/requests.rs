@@ -78,7 +78,7 @@ impl Requests {
             if !concerns(base.root()) {
                 return Ok(base);
             }
-            let at = Timestamp((self.notifier.wall_clock)());
+            let at = Timestamp(self.notifier.wall_clock.now_ns());
             let change = Change { deletes: vec![change.clone()], ..Change::default() };
             if let RootOutcome::Committed(content) =
                 self.catalog.commit(&base, CommitId((self.ids)()), at, change).await?

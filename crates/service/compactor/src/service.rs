@@ -6,9 +6,10 @@ use axum::Router;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
-use skald_catalog::{Catalog, Monotonic, RootCursor, SHARD_ZERO, Shard};
+use skald_catalog::{Catalog, RootCursor, SHARD_ZERO, Shard};
 use skald_memory::Memory;
 use skald_ring::{RingConfig, Rings};
+use skald_runtime::{Clock, MonotonicClock};
 use skald_wire::api::{ClientFactory, GatewayApi};
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -57,9 +58,9 @@ pub struct CompactorParts {
     /// The bucket.
     pub store: Arc<dyn BlobStore>,
     /// The wall clock, in nanoseconds since the epoch. Names objects; decides nothing.
-    pub wall_clock: Arc<dyn Fn() -> i64 + Send + Sync>,
+    pub wall_clock: Clock,
     /// A clock that is never set back and goes on while the machine is suspended.
-    pub clock: Monotonic,
+    pub clock: MonotonicClock,
     /// Random numbers, see [`random_ids`].
     pub ids: RandomIds,
     /// The cluster's gossip.
@@ -200,7 +201,7 @@ impl Loop {
             (self.notifier.mark_sealed)(&id, stamp);
         }
         let mut expired = false;
-        let begun = Some((self.worker.clock)());
+        let begun = Some(self.worker.clock.now());
         // Where there is always more to do, sealing and collecting must have their turn all the same. The next round
         // follows at once.
         while total.lost < LOST_MAX && (now || !self.worker.is_due(begun, self.worker.config.collect_interval)) {

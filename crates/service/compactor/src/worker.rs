@@ -11,9 +11,10 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_catalog::{Absence, Catalog, CatalogError, Content, LogObject, Monotonic, RootCursor, TailItem, View};
+use skald_catalog::{Absence, Catalog, CatalogError, Content, LogObject, RootCursor, TailItem, View};
 use skald_memory::Memory;
 use skald_model::{CommitVector, LogPosition, Timestamp, Writer};
+use skald_runtime::{Clock, MonotonicClock};
 
 use crate::{
     collect::Collector,
@@ -36,8 +37,8 @@ pub(crate) struct Worker {
     pub(crate) catalog: Catalog,
     pub(crate) config: CompactorConfig,
     /// Nanoseconds since the epoch; only names objects and dates roots.
-    pub(crate) wall_clock: Arc<dyn Fn() -> i64 + Send + Sync>,
-    pub(crate) clock: Monotonic,
+    pub(crate) wall_clock: Clock,
+    pub(crate) clock: MonotonicClock,
     pub(crate) ids: RandomIds,
     pub(crate) metrics: CompactorMetrics,
     /// Where packs lie until they are uploaded.
@@ -70,8 +71,8 @@ impl Worker {
     pub(crate) fn new(
         catalog: Catalog,
         config: CompactorConfig,
-        wall_clock: Arc<dyn Fn() -> i64 + Send + Sync>,
-        clock: Monotonic,
+        wall_clock: Clock,
+        clock: MonotonicClock,
         ids: RandomIds,
         metrics: CompactorMetrics,
         limits: LimitsOf,
@@ -109,7 +110,7 @@ impl Worker {
     /// `list` the registered ones are listed even if they were a moment ago.
     pub(crate) async fn observe(&mut self, heard: &CommitVector, list: bool) -> Result<(), CatalogError> {
         self.refresh().await?;
-        let now = (self.clock)();
+        let now = self.clock.now();
         if list || self.is_due(self.listed_at, self.config.writers_probe) {
             self.writers.extend(self.catalog.writers().await?);
             self.listed_at = Some(now);
@@ -132,7 +133,7 @@ impl Worker {
     pub(crate) async fn seal(&mut self, present: &BTreeSet<Writer>) -> Result<(), CatalogError> {
         let gone = self.writers.iter().filter(|writer| !present.contains(writer) && !self.view.ended(writer));
         let heads = gone.map(|writer| (writer.clone(), self.view.head(writer)));
-        for (writer, head) in self.gone.due((self.clock)(), heads, self.config.seal_after) {
+        for (writer, head) in self.gone.due(self.clock.now(), heads, self.config.seal_after) {
             if head == 0 {
                 // Who never flushed anything may not have registered either.
                 self.catalog.register_writer(&writer).await?;
@@ -141,7 +142,7 @@ impl Worker {
             if self.catalog.seal_log(&position).await? {
                 self.metrics.seals.inc();
                 tracing::info!(writer = %position.writer, seq = position.seq, "sealed the log of a writer that is gone");
-                self.known_since.insert((position.writer.clone(), position.seq), (self.clock)());
+                self.known_since.insert((position.writer.clone(), position.seq), self.clock.now());
                 self.view.insert(&position.writer, position.seq, LogObject::Seal);
             }
         }
@@ -157,7 +158,7 @@ impl Worker {
         &mut self,
         missed: impl IntoIterator<Item = ((String, Writer), u64)>,
     ) -> Vec<(String, u64)> {
-        let still = self.forgotten.due((self.clock)(), missed, self.config.seal_after);
+        let still = self.forgotten.due(self.clock.now(), missed, self.config.seal_after);
         // Of a log without objects only the ring may know; from here on it is sealed as any other.
         self.writers.extend(still.iter().map(|((_, writer), _)| writer.clone()));
         let sealed = still.into_iter().filter(|((_, writer), _)| self.view.ended(writer));
@@ -166,7 +167,7 @@ impl Worker {
 
     /// Whether something that is done `every` so often, and was at `last`, is to be done again.
     pub(crate) fn is_due(&self, last: Option<Duration>, every: Duration) -> bool {
-        last.is_none_or(|at| (self.clock)().saturating_sub(at) >= every)
+        last.is_none_or(|at| self.clock.now().saturating_sub(at) >= every)
     }
 
     /// What may be forgotten now.
@@ -215,7 +216,7 @@ impl Worker {
 
     /// The flushed objects that wait for a fold, and for how long.
     pub(crate) fn tail_items(&self) -> Vec<TailItem> {
-        let now = (self.clock)();
+        let now = self.clock.now();
         let item = |(writer, seq, object): (&Writer, u64, Option<&Arc<skald_catalog::TailObject>>)| TailItem {
             writer: writer.clone(),
             seq,

@@ -3,9 +3,9 @@
 //! Pure but for the rates it is handed: bodies, limits and the time come in as arguments. The steps
 //! and their order are Loki's, because they decide which error a client sees.
 
+use skald_http_formats::push::{PushBody, PushStream, Unread};
 use skald_limits::Limits;
 use skald_model::{BatchEncoder, Labels, LabelsBuilder, StreamBatch, StreamBatchBuilder, TenantId, Timestamp};
-use skald_wire::push::{PushBody, PushStream, Unread};
 
 use crate::{
     entries::{EntryRules, Metadata},
@@ -201,8 +201,8 @@ impl Admitted {
 mod tests {
     use std::borrow::Cow;
 
+    use skald_http_formats::push::PushEntry;
     use skald_limits::ByteSize;
-    use skald_wire::push::PushEntry;
 
     use super::*;
 

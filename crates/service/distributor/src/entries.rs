@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
+use skald_http_formats::push::{PushEntry, PushStream};
 use skald_limits::Limits;
 use skald_model::{Labels, Timestamp};
-use skald_wire::push::{PushEntry, PushStream};
 
 use crate::{
     excerpt,

@@ -13,9 +13,9 @@ use axum::{
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use prometheus_client::metrics::gauge::Gauge;
+use skald_http_formats::push::{OtlpEncoding, OtlpOverGrpc, PushApi, PushBodyError};
 use skald_memory::{Part, Share};
 use skald_server::ApiError;
-use skald_wire::push::{OtlpEncoding, OtlpOverGrpc, PushApi, PushBodyError};
 
 use crate::{
     Distributor,

@@ -3,7 +3,7 @@
 //!
 //! The way of a push, in this crate: [`http`] (request to push, error to status) → [`push`] (the
 //! steps) → [`admission`] ([`labels`], [`times`], [`rates`], [`entries`], [`level`]) → [`replicate`].
-//! Bodies are decoded by `skald_wire::push`; who holds which stream is `skald_ring`'s to say.
+//! Bodies are decoded by `skald_http_formats::push`; who holds which stream is `skald_ring`'s to say.
 //!
 //! It keeps no data: what it knows of rates is lost when it stops, and nothing else.
 
@@ -34,7 +34,7 @@ use skald_limits::Limits;
 use skald_memory::Memory;
 use skald_model::TenantId;
 use skald_ring::RingView;
-use skald_server::Clock;
+use skald_runtime::Clock;
 use skald_wire::api::{ClientFactory, IngesterApi};
 use tokio::sync::Semaphore;
 

@@ -8,10 +8,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use skald_http_formats::push::{Payload, PayloadLimits, PushApi, PushBodyError};
 use skald_limits::{IngestionRateStrategy, Limits};
 use skald_memory::Share;
 use skald_model::{StreamBatch, Timestamp};
-use skald_wire::push::{Payload, PayloadLimits, PushApi, PushBodyError};
 
 use crate::{
     Distributor,
@@ -109,7 +109,7 @@ impl Distributor {
     fn prepare(&self, request: PushRequest, limits: &Limits) -> Result<Prepared, PushError> {
         let PushRequest { sender, api, content_type, content_encoding, body, memory } = request;
         let body_len = body.len() as u64;
-        let now = Timestamp((self.clock)());
+        let now = Timestamp(self.clock.now_ns());
         let bounds = PayloadLimits { body_bytes_max: self.body_bytes_max, decompressed_bytes_max: self.body_bytes_max };
         let payload = Payload::open(api, &content_type, &content_encoding, body, bounds).map_err(PushError::Body)?;
         // The size of a compressed body is known only here.

@@ -7,8 +7,8 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
+use skald_http_formats::push::PushBodyError;
 use skald_model::TenantId;
-use skald_wire::push::PushBodyError;
 use tokio::time::Instant;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use skald_wire::push::Unread;
+use skald_http_formats::push::Unread;
 
 /// The `reason` label of `loki_discarded_samples_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

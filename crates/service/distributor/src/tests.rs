@@ -14,6 +14,7 @@ use skald_config::LimitsHandle;
 use skald_limits::{ByteSize, IngestionRateStrategy, Limits, LimitsTable, ShardStreams};
 use skald_memory::{Memory, Part};
 use skald_model::StreamBatch;
+use skald_runtime::Clock;
 use tower::ServiceExt;
 
 use crate::{
@@ -51,7 +52,7 @@ impl World {
             body_bytes_max: 1000,
             replication_factor: 3,
             memory: Memory::unlimited(),
-            clock: Arc::new(|| NOW),
+            clock: Clock::fixed(NOW),
             registry,
         });
         (distributor, stored)

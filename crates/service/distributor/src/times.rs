@@ -14,9 +14,9 @@ use std::{
     ops::Range,
 };
 
+use skald_http_formats::push::{PushEntry, PushStream, stored_name};
 use skald_limits::Limits;
 use skald_model::{Labels, Timestamp};
-use skald_wire::push::{PushEntry, PushStream, stored_name};
 
 use crate::entries::stored_line;
 

@@ -19,8 +19,6 @@
 //! Invariants: no LIST after the start, except after a sleep of half the grace; a view never goes
 //! backwards; nothing is answered that belongs to another tenant.
 //! Not here: reading sections (queriers do), placement of shards (`ring`).
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a panic is how a test fails
-
 mod background;
 mod config;
 mod metrics;

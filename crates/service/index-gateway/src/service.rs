@@ -9,9 +9,10 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
-use skald_catalog::{Catalog, CatalogError, Entry, LogObject, Monotonic, SHARD_ZERO, View};
+use skald_catalog::{Catalog, CatalogError, Entry, LogObject, SHARD_ZERO, View};
 use skald_model::{CommitVector, LogPosition, TenantId, Timestamp, Writer};
 use skald_ring::Rings;
+use skald_runtime::MonotonicClock;
 use skald_segment::{Directory, Level, SectionEntry};
 use skald_wire::{
     RpcError,
@@ -30,7 +31,7 @@ pub struct GatewayParts {
     /// The bucket.
     pub store: Arc<dyn BlobStore>,
     /// A clock that is never set back and goes on while the machine is suspended.
-    pub clock: Monotonic,
+    pub clock: MonotonicClock,
     /// The cluster's gossip: log heads and root generations.
     pub rings: watch::Receiver<Arc<Rings>>,
     /// Ends the background work.

@@ -14,8 +14,9 @@ use std::{
 use futures::{StreamExt, stream};
 use parking_lot::RwLock;
 use skald_blob::BlobError;
-use skald_catalog::{Catalog, CatalogError, Entry, LogObject, Monotonic, RootCursor, Stored, View, keys};
+use skald_catalog::{Catalog, CatalogError, Entry, LogObject, RootCursor, Stored, View, keys};
 use skald_model::{CommitVector, LogPosition, TenantId, Timestamp, Writer};
+use skald_runtime::MonotonicClock;
 use tokio::sync::Mutex;
 
 use crate::{config::GatewayConfig, metrics::GatewayMetrics};
@@ -30,7 +31,7 @@ const REFRESHES_MAX: usize = 3;
 /// The view of one shard, shared by all requests.
 pub(crate) struct ShardReader {
     catalog: Catalog,
-    clock: Monotonic,
+    clock: MonotonicClock,
     grace: Duration,
     /// Bytes of memory for directories of flushed objects.
     tail_bytes_max: u64,
@@ -47,14 +48,14 @@ impl ShardReader {
     /// Reads the newest root and every log above it.
     pub(crate) async fn open(
         catalog: Catalog,
-        clock: Monotonic,
+        clock: MonotonicClock,
         config: &GatewayConfig,
         metrics: GatewayMetrics,
     ) -> Result<Self, CatalogError> {
         let GatewayConfig { grace, tail_bytes_max, .. } = *config;
         let writers = catalog.writers().await?;
         let mut cursor = RootCursor::new(catalog.clone(), clock.clone(), grace);
-        let confirmed_ms = AtomicU64::new(clock().as_millis() as u64);
+        let confirmed_ms = AtomicU64::new(clock.now().as_millis() as u64);
         let content = cursor.refresh().await?.clone();
         let reader = Self {
             catalog,
@@ -210,12 +211,12 @@ impl ShardReader {
     }
 
     fn is_young(&self) -> bool {
-        let now = (self.clock)().as_millis() as u64;
+        let now = self.clock.now().as_millis() as u64;
         now.saturating_sub(self.confirmed_ms.load(Ordering::Relaxed)) < self.grace.as_millis() as u64 / 2
     }
 
     async fn refresh(&self, cursor: &mut RootCursor) -> Result<(), CatalogError> {
-        let now = (self.clock)().as_millis() as u64;
+        let now = self.clock.now().as_millis() as u64;
         self.metrics.root_refreshes.inc();
         let content = cursor.refresh().await?.clone();
         let mut view = self.view.write();

@@ -8,6 +8,7 @@ use skald_blob::{BlobStore, FaultStore, MemoryStore, MeteredStore, Operation};
 use skald_catalog::{Catalog, Change, CommitId, Content, Entry, FlushBody, FlushOutcome, PageRef, RootOutcome};
 use skald_model::{CommitVector, Labels, LogPosition, RowsBuilder, TenantId, Timestamp, Writer};
 use skald_ring::Rings;
+use skald_runtime::MonotonicClock;
 use skald_segment::{CommitInfo, Directory, Level, ObjectWriter, SectionEntry, SectionKey, WriterOptions};
 use skald_wire::{RpcError, api::GatewayApi, pb};
 use tokio::sync::watch;
@@ -43,7 +44,7 @@ impl Cluster {
         let parts = GatewayParts {
             config,
             store,
-            clock: Arc::new(move || started.elapsed()),
+            clock: MonotonicClock::new(move || started.elapsed()),
             rings: self.rings.subscribe(),
             shutdown: CancellationToken::new(),
         };

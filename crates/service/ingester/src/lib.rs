@@ -12,8 +12,6 @@
 //! Invariants: a push is acknowledged only when the log has it; a memtable leaves memory only in the
 //! same step that raises the commit vector; the files of the log outlive every doubt about the object.
 //! Not here: bytes of the log (`wal`), bytes of objects (`segment`), placement (`ring`).
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a test that panics has failed, which is what it is for
-
 mod dedup;
 mod flush;
 mod gateways;
@@ -30,7 +28,7 @@ mod tail;
 
 pub use gateways::Gateways;
 pub use service::{Ingester, IngesterError, IngesterParts};
-pub use settings::{Clock, DiskSpace, DiskUsage, Entropy, Settings, disk_usage_of};
+pub use settings::{DiskSpace, DiskUsage, Entropy, Settings, disk_usage_of};
 
 #[cfg(test)]
 mod tests;

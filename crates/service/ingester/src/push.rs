@@ -58,7 +58,7 @@ pub(crate) async fn push(shared: &Arc<Shared>, request: pb::PushBatches) -> Resu
     let whole = refused.is_empty();
     let applied = shared.clone();
     let apply = move || {
-        let now_ns = (applied.clock)();
+        let now_ns = applied.clock.now_ns();
         applied.tails.publish(&tenant, &batches);
         applied.tables.active().insert(&tenant, &id, batches, now_ns);
         applied.tables.count();

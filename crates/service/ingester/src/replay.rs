@@ -91,7 +91,7 @@ pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result
         let (dir, wanted, job) = (recovered.dir.clone(), place.clone(), shared.clone());
         let (memtable, replayed) = blocking(move || {
             // A push found here is not remembered: a repetition of it is stored again, and then equal rows are dropped.
-            memtable(&dir, &wanted, (job.clock)(), &mut |tenant, _, batches| {
+            memtable(&dir, &wanted, job.clock.now_ns(), &mut |tenant, _, batches| {
                 job.admit_streams(tenant, batches, 0);
             })
         })
@@ -107,7 +107,7 @@ pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result
         let (dir, job) = (recovered.dir.clone(), shared.clone());
         let replayed = blocking(move || {
             let active = job.tables.active();
-            replay_file(&dir, file, &active, (job.clock)(), &mut |tenant, id, batches| {
+            replay_file(&dir, file, &active, job.clock.now_ns(), &mut |tenant, id, batches| {
                 job.pushes.add(tenant, id);
                 job.admit_streams(tenant, batches, 0);
             })

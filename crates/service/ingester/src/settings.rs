@@ -18,8 +18,6 @@ const DISK_FREE_BYTES: u64 = 2 << 30;
 /// Four memtables of the usual size, two of the largest: one is uploaded while the next is filled.
 const FROZEN_BYTES_MAX: u64 = 256 << 20;
 
-/// Nanoseconds since the Unix epoch, asked anew at every call.
-pub type Clock = Arc<dyn Fn() -> i64 + Send + Sync>;
 /// Random numbers: writer ids, flush ids, salts of the log's files.
 pub type Entropy = Arc<dyn Fn() -> u64 + Send + Sync>;
 /// How full the log's file system is; `None` when nobody can tell.

@@ -29,6 +29,7 @@ use skald_limits::{Limits, LimitsTable};
 use skald_memory::Memory;
 use skald_model::{CommitVector, Labels, Rows, StreamBatchBuilder, Timestamp};
 use skald_ring::{INGESTER_RING, RingConfig};
+use skald_runtime::Clock;
 use skald_segment::{Columns, Directory, Located, SectionIndex, plan_read};
 use skald_server::Workers;
 use skald_wal::SyncMode;
@@ -118,7 +119,7 @@ impl World {
         };
         let (now, space, state) = (self.now_ns.clone(), self.disk_space.clone(), Arc::new(AtomicU64::new(life << 32)));
         let millis = now.clone();
-        let gossip = Gossip::in_process(Arc::new(move || millis.load(Relaxed) as u64 / 1_000_000));
+        let gossip = Gossip::in_process(Clock::new(move || millis.load(Relaxed)));
         *self.gossip.lock() = Some(gossip.clone());
         let gateways = self.gateways.clone();
         let mut registry = Registry::default();
@@ -138,7 +139,7 @@ impl World {
             ring: RingConfig { replication_factor: 1, ..RingConfig::default() },
             gateways: Arc::new(move || gateways.clone()),
             workers: Workers::new(2),
-            clock: Arc::new(move || now.load(Relaxed)),
+            clock: Clock::new(move || now.load(Relaxed)),
             entropy: Arc::new(move || state.fetch_add(1, Relaxed).wrapping_mul(0x9E37_79B9_7F4A_7C15)),
             disk_usage: Arc::new(move || Some(*space.lock())),
             terminate: self.terminate.clone(),

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use skald_config::LimitsHandle;
 use skald_model::{CommitVector, TenantId};
 use skald_ring::{INDEX_GATEWAY_RING, INGESTER_RING, ReadSet, RingConfig, RingView, Rings};
-use skald_server::Clock;
+use skald_runtime::Clock;
 use skald_wire::api::{ClientFactory, GatewayApi, IngesterApi};
 use tokio::sync::watch;
 
@@ -30,7 +30,7 @@ pub struct Cluster {
 
 impl Cluster {
     fn now_ms(&self) -> u64 {
-        u64::try_from((self.clock)() / 1_000_000).unwrap_or(0)
+        u64::try_from(self.clock.now_ms()).unwrap_or(0)
     }
 
     /// Every ingester that may hold rows of `tenant` in memory, and what ingesters that have left say
@@ -48,7 +48,7 @@ impl Cluster {
     /// The index gateways in the order in which to try them. Each can answer everything, so the moment decides which
     /// healthy one comes first, and those that are leaving or silent are only asked when nobody else is left.
     pub(crate) fn gateways(&self) -> Vec<Arc<dyn GatewayApi>> {
-        let (rings, now_ns) = (self.rings.borrow().clone(), (self.clock)());
+        let (rings, now_ns) = (self.rings.borrow().clone(), self.clock.now_ns());
         let view = RingView::new(&rings, INDEX_GATEWAY_RING, self.now_ms(), &self.ring);
         let healthy = view.owners(now_ns as u32, view.members().len());
         let others = view.members().iter().filter(|m| !m.takes_writes()).map(|m| &m.instance);

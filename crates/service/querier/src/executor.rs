@@ -123,7 +123,7 @@ impl Executor {
             counters: counters.clone(),
             excluded: Arc::new(excluded.clone()),
             retention,
-            now: Timestamp((self.cluster.clock)()),
+            now: Timestamp(self.cluster.clock.now_ns()),
             deletions: self.deletions.lock().get(tenant).cloned().unwrap_or_default(),
             unlimited,
         })

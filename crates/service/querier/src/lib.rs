@@ -9,8 +9,6 @@
 //! fail the task, an answer is never silently partial; nothing blocks the runtime's threads; memory is
 //! bounded by limits and numbers of sections, not by rows.
 //! Not here: splitting, limits of requests, the read API (`query-frontend`).
-#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test that fails may panic"))]
-
 mod ask;
 mod cluster;
 mod copies;

@@ -3,9 +3,9 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
+use skald_http_formats::params::Params;
 use skald_logql::{Expr, LogExpr};
 use skald_model::Direction;
-use skald_wire::params::Params;
 
 use crate::{
     QueryError, check, detected,

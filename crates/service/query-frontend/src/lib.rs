@@ -16,8 +16,6 @@
 //! - `tail`: live tails, passed on to a querier as they are.
 //!
 //! When the client goes away the request's future is dropped, and with it every task of the query.
-#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test that fails may panic"))]
-
 mod cache;
 mod check;
 mod detected;

@@ -3,9 +3,9 @@
 //! Only what can be known without the query's tree and without the tenant's limits is checked here;
 //! [`crate::check`] does the rest.
 
+use skald_http_formats::params::{self, Params};
 use skald_logql::syntax::quote;
 use skald_model::Direction;
-use skald_wire::params::{self, Params};
 
 use crate::QueryError;
 

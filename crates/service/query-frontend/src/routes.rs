@@ -15,10 +15,10 @@ use axum::{
 };
 use bytes::Bytes;
 use skald_access::User;
+use skald_http_formats::params::Params;
 use skald_logql::Budget;
 use skald_memory::{Part, Shortage};
 use skald_server::{ApiError, Audit, FORM_BYTES_MAX, Tenants, current_request_id, wants_categorized_labels};
-use skald_wire::params::Params;
 use tokio::sync::Semaphore;
 
 use crate::{
@@ -117,7 +117,7 @@ async fn serve_inner(
             bytes_read: audit.map_or_else(Arc::default, |audit| Arc::clone(&audit.bytes)),
         },
         params,
-        now_ns: (shared.clock)(),
+        now_ns: shared.clock.now_ns(),
         categorize: wants_categorized_labels(&parts.headers),
         is_drilldown: largest::is_drilldown(&parts.headers),
     };

@@ -7,7 +7,8 @@ use prometheus_client::registry::Registry;
 use skald_cache::Cache;
 use skald_config::LimitsHandle;
 use skald_memory::Memory;
-use skald_server::{Clock, Workers};
+use skald_runtime::Clock;
+use skald_server::Workers;
 
 use crate::{
     engine::Engine,

@@ -22,11 +22,11 @@ use axum::{
 use futures::StreamExt;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use skald_access::Bound;
+use skald_http_formats::params::Params;
 use skald_server::{
     ApiError, Bounded, Dialer, Duplex, ORG_ID, REQUEST_ID, TRACEPARENT, TailEnd, current_request_id,
     current_traceparent,
 };
-use skald_wire::params::Params;
 use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{self, client::IntoClientRequest, protocol::WebSocketConfig},

@@ -5,9 +5,10 @@
 
 use std::collections::{HashMap, HashSet};
 
+use skald_http_formats::params::Params;
 use skald_logql::Matcher;
 use skald_model::{Labels, LabelsBuilder};
-use skald_wire::{params::Params, pb};
+use skald_wire::pb;
 
 use crate::{
     QueryError,
@@ -57,7 +58,7 @@ pub(crate) struct Points {
 
 impl VolumeRequest {
     pub(crate) fn parse(params: &Params, now_ns: i64, over_time: bool) -> Result<Self, QueryError> {
-        let limit = match skald_wire::params::integer(params.get("limit"), LIMIT_DEFAULT) {
+        let limit = match skald_http_formats::params::integer(params.get("limit"), LIMIT_DEFAULT) {
             Ok(0) => LIMIT_DEFAULT as usize,
             Ok(limit) => {
                 usize::try_from(limit).map_err(|_| QueryError::bad_request("limit must be a positive value"))?

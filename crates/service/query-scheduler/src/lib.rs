@@ -8,8 +8,6 @@
 //! - `queue`: who is next (pure).
 //! - `state`: which task is where: queued, at a querier, gone (pure but for the channels it fills).
 //! - `service`: the contract [`skald_wire::api::SchedulerApi`] on top.
-#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test that fails may panic"))]
-
 mod metrics;
 mod queue;
 mod service;

@@ -14,8 +14,6 @@
 //! What a rule is, when it is due and what becomes of an alert is decided in `skald-rules`, by functions
 //! without a clock; here are the clock, the network and the disk.
 
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a failing test may panic
-
 mod answer;
 mod api;
 mod client;

@@ -7,7 +7,7 @@ use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
 use skald_config::{LimitsHandle, RulerConfig};
 use skald_ring::RingView;
-use skald_server::Clock;
+use skald_runtime::Clock;
 use tokio::{
     sync::{Notify, Semaphore},
     task::JoinHandle,
@@ -123,7 +123,7 @@ impl Ruler {
         let metrics = Metrics::new(parts.registry);
         let folder = &config.storage.local.directory;
         let rules = match folder.as_os_str().is_empty() {
-            true => RuleStore::Bucket(BucketRules::new(Arc::clone(&parts.store), Arc::clone(&parts.clock))),
+            true => RuleStore::Bucket(BucketRules::new(Arc::clone(&parts.store), parts.clock.clone())),
             false => RuleStore::Local(LocalRules::new(folder.clone())),
         };
         let targets = Targets { config: Arc::clone(&config), limits: parts.limits.clone() };

@@ -18,7 +18,7 @@ use skald_config::{LimitsHandle, RulerConfig};
 use skald_gossip::Gossip;
 use skald_limits::{Limits, LimitsTable, Relabeling, RemoteWriteTarget, Secret};
 use skald_ring::{Instance, RULER_RING, RingConfig, State as InstanceState};
-use skald_server::system_clock;
+use skald_runtime::Clock;
 use tower::ServiceExt;
 
 use crate::{Ruler, RulerParts};
@@ -107,9 +107,9 @@ async fn ruler(
     limits: Limits,
 ) -> Ruler {
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let clock = system_clock();
-    let now_ms = clock() as u64 / 1_000_000;
-    let gossip = Gossip::in_process(Arc::new(move || now_ms));
+    let clock = Clock::system();
+    let now_ms = clock.now_ms() as u64;
+    let gossip = Gossip::in_process(Clock::fixed(clock.now_ns()));
     let mut member = Instance::new(RULER_RING, "r", "127.0.0.1:1");
     (member.state, member.registered_ms, member.heartbeat_ms, member.stamp) =
         (InstanceState::Active, 1, now_ms, now_ms);

@@ -37,11 +37,11 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, state: Option<Gr
     memories.resize_with(group.len(), Memory::default);
 
     // The present one at once: who took a group over cannot know whether it was evaluated, and twice is the same.
-    let present = schedule.last_due((shared.clock)());
+    let present = schedule.last_due(shared.clock.now_ns());
     let oldest = present - (CATCH_UP_MAX - 1) * interval;
     let mut next = since.map_or(present, |since| schedule.after(schedule.last_due(since)).clamp(oldest, present));
     loop {
-        let now = (shared.clock)();
+        let now = shared.clock.now_ns();
         let wait = schedule.begins(next) - now;
         if wait > 0 {
             sleep(Duration::from_nanos(wait.unsigned_abs())).await;
@@ -60,7 +60,7 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, state: Option<Gr
             (written, unwritten) = (next, false);
         }
         next = schedule.after(next);
-        let last = schedule.last_due((shared.clock)());
+        let last = schedule.last_due(shared.clock.now_ns());
         if next > present && last > next {
             // The evaluation took longer than the interval: the newest answer is the one that matters.
             let missed = (last - next) / interval;
@@ -77,7 +77,7 @@ async fn restore(group: &Group, shared: &Shared, state: Option<GroupState>) -> i
         Some(state) => state,
         None => shared.states.read(&group.key).await,
     };
-    let (evaluated, age) = (state.evaluated, (shared.clock)() - state.evaluated);
+    let (evaluated, age) = (state.evaluated, shared.clock.now_ns() - state.evaluated);
     if age > OUTAGE_MAX_NS {
         return 0;
     }

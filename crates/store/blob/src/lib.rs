@@ -7,8 +7,6 @@
 //!
 //! Backends: [`S3Store`], [`GcsStore`], [`AzureStore`], [`FilesystemStore`] and [`MemoryStore`]. Around any of them:
 //! [`MeteredStore`] counts, [`FaultStore`] misbehaves on purpose. [`open`] builds one from a [`StoreConfig`].
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a test that panics has failed, which is what it is for
-
 mod azure;
 mod config;
 mod error;

@@ -4,16 +4,13 @@ use std::collections::BTreeMap;
 use std::ops::{Bound, Range};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::RwLock;
+use skald_runtime::Clock;
 
 use crate::{BlobError, BlobMeta, BlobStore, check_key, check_prefix, store::check_size};
-
-/// Milliseconds since 1970.
-type Clock = Arc<dyn Fn() -> i64 + Send + Sync>;
 
 /// Objects in a map. Clones share it. Keeps every promise of [`BlobStore`] but durability.
 #[derive(Clone)]
@@ -35,17 +32,13 @@ impl Default for MemoryStore {
 
 impl MemoryStore {
     /// An empty bucket that stamps objects with the system's time.
-    #[allow(clippy::disallowed_methods, reason = "the default of a parameter; `with_clock` takes another")]
     pub fn new() -> MemoryStore {
-        MemoryStore::with_clock(|| {
-            let age = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-            i64::try_from(age.as_millis()).unwrap_or(i64::MAX)
-        })
+        MemoryStore::with_clock(Clock::system())
     }
 
-    /// An empty bucket that stamps objects with `clock` (milliseconds since 1970).
-    pub fn with_clock(clock: impl Fn() -> i64 + Send + Sync + 'static) -> MemoryStore {
-        MemoryStore { objects: Arc::default(), clock: Arc::new(clock) }
+    /// An empty bucket that stamps objects with `clock`.
+    pub fn with_clock(clock: Clock) -> MemoryStore {
+        MemoryStore { objects: Arc::default(), clock }
     }
 
     fn with<T>(&self, key: &str, f: impl FnOnce(&Object) -> T) -> Result<T, BlobError> {
@@ -61,7 +54,7 @@ impl MemoryStore {
         if !replace && objects.contains_key(key) {
             return Err(BlobError::AlreadyExists { key: key.to_owned() });
         }
-        objects.insert(key.to_owned(), Object { body, modified_ms: (self.clock)() });
+        objects.insert(key.to_owned(), Object { body, modified_ms: self.clock.now_ms() });
         Ok(())
     }
 }

@@ -7,8 +7,6 @@
 //! as [`cache_key`] builds them. Two tenants therefore never share an entry, whatever their names
 //! contain, and an entry never goes stale, since what it names never changes. What does change
 //! (query results) carries the version of what it was computed from in the key or the value.
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a test that panics has failed, which is what it is for
-
 mod counters;
 mod disk;
 mod envelope;

@@ -9,11 +9,9 @@
 use std::{sync::Arc, time::Duration};
 
 use skald_blob::BlobError;
+use skald_runtime::MonotonicClock;
 
 use crate::{client::Catalog, content::Content, error::CatalogError, keys, root::Root};
-
-/// Time since some fixed moment; never set back, goes on while the machine is suspended.
-pub type Monotonic = Arc<dyn Fn() -> Duration + Send + Sync>;
 
 /// How often a cursor starts over when what it was about to read was collected under its hands.
 const RESTARTS_MAX: usize = 4;
@@ -21,7 +19,7 @@ const RESTARTS_MAX: usize = 4;
 /// The newest root that its owner knows, and how well it knows it.
 pub struct RootCursor {
     catalog: Catalog,
-    clock: Monotonic,
+    clock: MonotonicClock,
     grace: Duration,
     content: Arc<Content>,
     /// Before this moment `content` was certainly the newest.
@@ -30,7 +28,7 @@ pub struct RootCursor {
 
 impl RootCursor {
     /// A cursor that knows nothing yet. `grace` is how long superseded roots are kept.
-    pub fn new(catalog: Catalog, clock: Monotonic, grace: Duration) -> Self {
+    pub fn new(catalog: Catalog, clock: MonotonicClock, grace: Duration) -> Self {
         let content = Arc::new(Content::genesis(catalog.shard()));
         Self { catalog, clock, grace, content, confirmed_at: None }
     }
@@ -42,7 +40,7 @@ impl RootCursor {
 
     /// Whether it was proved up to date so recently that what it names cannot have been collected yet.
     pub fn is_young(&self) -> bool {
-        self.confirmed_at.is_some_and(|at| (self.clock)().saturating_sub(at) < self.grace / 2)
+        self.confirmed_at.is_some_and(|at| self.clock.now().saturating_sub(at) < self.grace / 2)
     }
 
     /// Takes over what its owner has just committed. That proves nothing about being up to date: a
@@ -96,7 +94,7 @@ impl RootCursor {
     async fn step(&self) -> Result<Option<(Option<Root>, Duration)>, CatalogError> {
         let mut newest: Option<Root> = None;
         loop {
-            let now = (self.clock)();
+            let now = self.clock.now();
             // Roots found on the way prove nothing new: each may have been superseded right after the
             // last proof. Only the absence of a successor does.
             if self.confirmed_at.is_none_or(|at| now.saturating_sub(at) >= self.grace / 2) {
@@ -113,7 +111,7 @@ impl RootCursor {
 
     /// The same by listing.
     async fn list(&self) -> Result<(Option<Root>, Duration), CatalogError> {
-        let now = (self.clock)();
+        let now = self.clock.now();
         let newest = self.catalog.newest_root().await?;
         let known = self.content.root();
         // A late create may bring another root under a number that was collected, but never under the newest one.

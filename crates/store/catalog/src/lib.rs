@@ -14,8 +14,6 @@
 //! - [`Stock`]: a whole bucket compared with what its catalog says.
 //!
 //! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting (`compactor`).
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a panic is how a test fails
-
 mod absence;
 mod audit;
 mod client;
@@ -44,7 +42,7 @@ pub use client::Catalog;
 pub use collect::{GRACE, Garbage, RootAge, oldest_kept};
 pub use commit::{FlushBody, FlushOutcome, RootOutcome};
 pub use content::Content;
-pub use cursor::{Monotonic, RootCursor};
+pub use cursor::RootCursor;
 pub use deletes::{DeleteChange, DeleteRequest};
 pub use entry::{Entry, EntryKey, KeepClass};
 pub use error::CatalogError;

@@ -7,8 +7,6 @@
 //!
 //! What the trait promises is what POSIX promises and no more: syncing a file makes its bytes
 //! durable, not its name; syncing a directory makes the names in it durable, not their bytes.
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a test that panics has failed, which is what it is for
-
 mod real;
 mod sim;
 

@@ -6,8 +6,6 @@
 //! of it. Rows come out sorted by (stream, timestamp, arrival) with exact copies dropped.
 //!
 //! Not here: when to freeze and how to flush (the ingester's), durability (the log's).
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a test that panics has failed, which is what it is for
-
 mod order;
 mod part;
 mod select;

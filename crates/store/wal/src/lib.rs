@@ -9,8 +9,6 @@
 //! - [`manifest`]: the small file `writer` that says which files belong to which sequence number.
 //! - [`WalDir`]: a locked directory with its manifest; replay.
 //! - [`Wal`]: the writing side: one thread, group commit, fdatasync before the answer.
-#![cfg_attr(test, allow(clippy::unwrap_used))] // a test that panics has failed, which is what it is for
-
 mod dir;
 pub mod manifest;
 pub mod record;

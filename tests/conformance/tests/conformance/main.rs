@@ -1,6 +1,6 @@
 //! Runs every suite for every implementation, in one binary.
 // A test that panics has failed, which is what it is for.
-#![allow(clippy::unwrap_used)]
+#![cfg(test)]
 
 mod blob_azure;
 mod blob_crash;

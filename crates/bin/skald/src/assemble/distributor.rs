@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use skald_distributor::{Distributor, DistributorParts};
+use skald_http_formats::push::OtlpOverGrpc;
 use skald_ring::{DISTRIBUTOR_RING, INGESTER_RING};
-use skald_wire::push::OtlpOverGrpc;
 
 use crate::process::Process;
 
@@ -29,7 +29,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             body_bytes_max: shared.config.distributor.max_recv_msg_size.as_usize(),
             replication_factor: shared.ring.replication_factor,
             memory: shared.memory.clone(),
-            clock: Arc::clone(&shared.clock),
+            clock: shared.clock.clone(),
             registry,
         })
     });

@@ -24,7 +24,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             ..config
         },
         store: process.store().await?,
-        clock: Arc::clone(&shared.monotonic),
+        clock: shared.monotonic.clone(),
         rings: shared.gossip.subscribe(),
         // Ended by its own step on the way down, after those who need its answers.
         shutdown: CancellationToken::new(),

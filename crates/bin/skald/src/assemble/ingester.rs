@@ -49,7 +49,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         gateways: gateways(&shared),
         workers: shared.workers.clone(),
         memory: shared.memory.clone(),
-        clock: Arc::clone(&shared.clock),
+        clock: shared.clock.clone(),
         entropy: Arc::new(rand::random),
         disk_usage: disk_usage_of(config.wal.dir.clone()),
         terminate: terminate.clone(),

@@ -22,7 +22,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         ingesters: shared.peers.ingesters(),
         gateways: shared.peers.gateways(),
         limits: shared.limits.clone(),
-        clock: Arc::clone(&shared.clock),
+        clock: shared.clock.clone(),
     };
     let (store, cache) = (process.store().await?, shared.cache(&process.lifecycle, &process.metrics).await?);
     let querier = process.metrics.register(|registry| {

@@ -34,7 +34,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             tail_proxy_url: config.frontend.tail_proxy_url.clone(),
             dialer: shared.dialer.clone(),
             memory: shared.memory.clone(),
-            clock: Arc::clone(&shared.clock),
+            clock: shared.clock.clone(),
             registry,
         })
     });

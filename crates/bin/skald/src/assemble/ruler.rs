@@ -31,7 +31,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         store: process.store().await?,
         limits: shared.limits.clone(),
         ring: Arc::new(move || gossip.view(RULER_RING, &ring)),
-        clock: Arc::clone(&shared.clock),
+        clock: shared.clock.clone(),
         registry: &mut registry,
     })
     .await?;

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use prost::Message;
+use skald_http_formats::logproto::{EntryAdapter, PushRequest, StreamAdapter};
 use skald_model::Labels;
-use skald_wire::pb::logproto::{EntryAdapter, PushRequest, StreamAdapter};
 
 /// A request is sent when its lines take this much: large enough that its cost per line is small, and
 /// a fraction of the second's worth of lines that rate limits allow at once.

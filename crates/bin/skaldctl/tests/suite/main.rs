@@ -1,6 +1,6 @@
 //! The program as its users meet it: the built binary against a server of the test's own.
 // A panic is how a test fails, and the type of a table of cases is no interface.
-#![allow(clippy::unwrap_used, clippy::type_complexity)]
+#![cfg(test)]
 
 mod buckets;
 mod command_line;

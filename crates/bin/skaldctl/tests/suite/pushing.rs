@@ -1,7 +1,7 @@
 //! Pushing: what arrives, and what happens when the server does not take it.
 
 use prost::Message;
-use skald_wire::pb::logproto::PushRequest;
+use skald_http_formats::logproto::PushRequest;
 use tokio::process::Command;
 
 use crate::support::{Seen, Server, finish};

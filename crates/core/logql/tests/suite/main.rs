@@ -1,6 +1,6 @@
 //! LogQL from outside: worked cases in data files, and properties of generated queries and data.
 
-#![allow(clippy::unwrap_used)] // A test that unwraps fails as it should.
+#![cfg(test)]
 
 mod budget;
 mod cases;

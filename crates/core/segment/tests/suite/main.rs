@@ -1,5 +1,5 @@
 //! The segment format from outside: rows in, bytes, the same rows out; damage, hostile bytes, order, golden bytes.
-#![allow(clippy::unwrap_used)] // a panic is how a test fails
+#![cfg(test)]
 
 mod damage;
 mod fields;

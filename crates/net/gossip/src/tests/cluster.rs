@@ -1,9 +1,10 @@
 //! memberlist between nodes of this process.
 
-use super::{PATIENCE, keys, system_clock, until};
+use super::{PATIENCE, keys, until};
 use crate::{ClearText, Encryption, Gossip, GossipConfig, GossipError, Lifecycler, LifecyclerConfig, MemberlistStatus};
 use skald_model::Writer;
 use skald_ring::{Instance, Rings, State};
+use skald_runtime::Clock;
 use std::{net::SocketAddr, time::Duration};
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -21,7 +22,7 @@ async fn node(host: u8, join: &[&Gossip], change: impl FnOnce(&mut GossipConfig)
         ..GossipConfig::default()
     };
     change(&mut config);
-    Gossip::start(config, system_clock()).await.unwrap()
+    Gossip::start(config, Clock::system()).await.unwrap()
 }
 
 fn state_of(rings: &Rings, id: &str) -> Option<State> {
@@ -244,7 +245,7 @@ async fn impossible_settings_are_named() {
     let start = async |change: fn(&mut GossipConfig)| {
         let mut config = GossipConfig { bind_addr: ([127, 0, 0, 51], 0).into(), ..GossipConfig::default() };
         change(&mut config);
-        Gossip::start(config, system_clock()).await.err()
+        Gossip::start(config, Clock::system()).await.err()
     };
     assert!(matches!(start(|c| c.cluster_label = "l".repeat(300)).await, Some(GossipError::Label)));
     assert!(matches!(start(|c| c.bind_addr = ([203, 0, 113, 1], 1).into()).await, Some(GossipError::Start { .. })));

@@ -8,6 +8,7 @@ use skald_access::{
     jwt::{self, JwtError, Keys},
 };
 use skald_config::JwtConfig;
+use skald_runtime::Clock;
 use tokio::{
     sync::{Mutex, Semaphore},
     time::{Instant, sleep, timeout},
@@ -19,7 +20,6 @@ use super::{
     recent::Recent,
     source::{FILE_PERIOD, JWKS_FILE, Loaded, Source},
 };
-use crate::{Clock, system_clock};
 
 /// A key that the provider withdraws is trusted for this long.
 const URL_PERIOD: Duration = Duration::from_secs(300);
@@ -80,7 +80,7 @@ impl Provider {
             current: ArcSwapOption::new(keys.map(Current::new)),
             source: Mutex::new((source, None)),
             checks: Arc::new(Semaphore::new(CHECKS_MAX)),
-            clock: system_clock(),
+            clock: Clock::system(),
         });
         let this = Arc::clone(&provider);
         tokio::spawn(shutdown.run_until_cancelled_owned(async move {
@@ -123,7 +123,7 @@ impl Provider {
 
     async fn check(self: &Arc<Self>, token: &str) -> Result<Arc<User>, Denial> {
         let current = self.current.load_full().ok_or(Denial::NoKeys)?;
-        let (TokenHash(hash), now_secs) = (TokenHash::of(token.as_bytes()), (self.clock)() as f64 / 1e9);
+        let (TokenHash(hash), now_secs) = (TokenHash::of(token.as_bytes()), self.clock.now_ns() as f64 / 1e9);
         if let Some((user, until_secs)) = current.verified.get(&hash) {
             return if now_secs < until_secs { Ok(user) } else { Err(Denial::Jwt(JwtError::Expired)) };
         }

@@ -147,7 +147,7 @@ fn key(id: &'static str) -> (String, impl Fn(&str, i64) -> String) {
     let private = Ed25519KeyPair::generate_pkcs8(&ring::rand::SystemRandom::new()).unwrap();
     let x = URL_SAFE_NO_PAD.encode(Ed25519KeyPair::from_pkcs8(private.as_ref()).unwrap().public_key());
     let sign = move |tenant: &str, valid_secs: i64| {
-        let exp = crate::system_clock()() / 1_000_000_000 + valid_secs;
+        let exp = skald_runtime::Clock::system().now_ns() / 1_000_000_000 + valid_secs;
         let claims = json!({"iss": "i", "aud": "a", "sub": "s", "exp": exp, "tenants": [tenant], "rights": ["query"]});
         let header = Header { kid: Some(id.to_owned()), ..Header::new(Algorithm::EdDSA) };
         jsonwebtoken::encode(&header, &claims, &EncodingKey::from_ed_der(private.as_ref())).unwrap()

@@ -17,6 +17,7 @@ use skald_limits::{DeletionMode, Limits};
 use skald_memory::Memory;
 use skald_model::{Labels, LogPosition, Rows, RowsBuilder, TenantId, Timestamp, Writer};
 use skald_ring::{COMPACTOR_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
+use skald_runtime::{Clock, MonotonicClock};
 use skald_segment::{
     Columns, CommitInfo, Directory, Level, ObjectWriter, SectionIndex, SectionKey, WriterOptions, describe, plan_read,
     sort_rows,
@@ -94,8 +95,8 @@ impl Cluster {
             },
             instance_id: "c".into(),
             store: self.store.clone(),
-            wall_clock: Arc::new(|| NOW_MS as i64 * 1_000_000),
-            clock: Arc::new(move || Duration::from_secs(seconds.load(Ordering::Relaxed))),
+            wall_clock: Clock::fixed(NOW_MS as i64 * 1_000_000),
+            clock: MonotonicClock::new(move || Duration::from_secs(seconds.load(Ordering::Relaxed))),
             ids: Arc::new(move || u128::from(next.fetch_add(1, Ordering::Relaxed))),
             rings: self.rings.subscribe(),
             ring_config: RingConfig::default(),
@@ -168,7 +169,8 @@ impl Cluster {
     }
 
     pub(super) async fn content(&self) -> Arc<Content> {
-        let mut cursor = RootCursor::new(self.catalog.clone(), Arc::new(|| Duration::ZERO), Duration::from_secs(9));
+        let mut cursor =
+            RootCursor::new(self.catalog.clone(), MonotonicClock::new(|| Duration::ZERO), Duration::from_secs(9));
         cursor.refresh().await.unwrap().clone()
     }
 

@@ -37,7 +37,7 @@ pub(crate) async fn query(
     request: pb::QueryRows,
 ) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
     let room = shared.query_room().await?;
-    let now = Timestamp((shared.clock)());
+    let now = Timestamp(shared.clock.now_ns());
     let begin = move |_: &Turn| {
         let selection =
             request.selection.as_ref().ok_or_else(|| RpcError::Invalid("a query without a selection".into()))?;

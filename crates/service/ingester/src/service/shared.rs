@@ -12,6 +12,7 @@ use skald_config::LimitsHandle;
 use skald_memory::Part;
 use skald_model::{Labels, StreamBatch, TenantId};
 use skald_ring::RingConfig;
+use skald_runtime::Clock;
 use skald_wal::{Wal, WalDir};
 use skald_wire::RpcError;
 use tokio::{
@@ -19,14 +20,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{
-    dedup::Pushes,
-    metrics::Metrics,
-    settings::{Clock, Settings},
-    streams::Streams,
-    tables::Tables,
-    tail::Tails,
-};
+use crate::{dedup::Pushes, metrics::Metrics, settings::Settings, streams::Streams, tables::Tables, tail::Tails};
 
 /// Bytes at which a new file of the log is begun: replay reads files whole.
 const WAL_FILE_BYTES: u64 = 16 << 20;
@@ -121,7 +115,7 @@ impl Shared {
         limit: usize,
     ) -> Vec<Option<Labels>> {
         let labels = batches.iter().map(StreamBatch::labels);
-        let (admitted, created) = self.streams.admit(tenant, labels, limit, (self.clock)());
+        let (admitted, created) = self.streams.admit(tenant, labels, limit, self.clock.now_ns());
         if created > 0 {
             let label = tenant.as_str().into();
             self.metrics.streams_created.get_or_create(&label).inc_by(created);

@@ -18,7 +18,7 @@ impl Ingester {
         let mut ticks = tokio::time::interval(self.shared.settings.tick);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut count = 0u32;
-        let started_ns = (self.shared.clock)();
+        let started_ns = self.shared.clock.now_ns();
         // A replayed memtable has the time of the replay: its rows came at any time before.
         let came_ms = |first_ns: i64| if first_ns <= started_ns { 0 } else { millis(first_ns) };
         loop {
@@ -27,7 +27,7 @@ impl Ingester {
                 _ = ticks.tick() => {}
             }
             self.look_around().await;
-            let now_ns = (self.shared.clock)();
+            let now_ns = self.shared.clock.now_ns();
             if let Some(first_ns) = self.shared.tables.active().first_insert_ns() {
                 let age = i64::try_from(self.shared.settings.memtable_age.as_nanos()).unwrap_or(i64::MAX);
                 let old = now_ns.saturating_sub(first_ns) >= age;

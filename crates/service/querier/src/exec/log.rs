@@ -114,7 +114,7 @@ fn begin(
         }
     }
     let mut evaluator = LogEvaluator::new(&expr, params)?.with_budget(&a.budget);
-    evaluator.set_now(Timestamp((a.cluster.clock)()));
+    evaluator.set_now(Timestamp(a.cluster.clock.now_ns()));
     let may_promise = limit <= PROMISED_MAX && visible.shows_all(params.start, params.end);
     let query = Query {
         needles: Arc::new(Needles::of(&expr)),

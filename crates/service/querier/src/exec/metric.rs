@@ -53,7 +53,7 @@ async fn run(
             max_series,
         };
         let mut evaluator = MetricEvaluator::new(&expr, params)?.with_budget(&attempt.budget);
-        evaluator.set_now(Timestamp((attempt.cluster.clock)()));
+        evaluator.set_now(Timestamp(attempt.cluster.clock.now_ns()));
         let scans = scan::scans(evaluator.needs(), &streams, asked.without_metadata);
         Ok((evaluator, scans))
     };

@@ -3,8 +3,8 @@
 use std::collections::{HashSet, VecDeque};
 
 use bytes::Bytes;
+use skald_http_formats::json;
 use skald_model::{Labels, Rows};
-use skald_wire::json;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Lines in one message.

@@ -43,7 +43,7 @@ async fn read(hub: &TailHub, tenant: &TenantId, params: &TailParams) -> Result<L
     let task = pb::LogTask {
         query: params.query.clone(),
         from_ns: params.start_ns,
-        to_ns: (hub.clock)().saturating_add(AHEAD_NS).max(params.start_ns),
+        to_ns: hub.clock.now_ns().saturating_add(AHEAD_NS).max(params.start_ns),
         limit: params.limit,
         backward: false,
         bytes_max: 0,

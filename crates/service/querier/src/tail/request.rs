@@ -1,8 +1,8 @@
 //! Parameters of a tail.
 
 use skald_access::Bound;
+use skald_http_formats::params::{self, Params};
 use skald_logql::{LogExpr, syntax::quote};
-use skald_wire::params::{self, Params};
 
 /// Lines replayed when the request does not say.
 const LIMIT_DEFAULT: i64 = 100;

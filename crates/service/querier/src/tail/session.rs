@@ -202,7 +202,7 @@ impl<'a> Session<'a> {
             return Ok(());
         }
         let (expr, categorize) = (self.params.expr.clone(), self.categorize);
-        let now = Timestamp((self.hub.clock)());
+        let now = Timestamp(self.hub.clock.now_ns());
         let evaluate = move |_: &Turn| through_pipeline(&expr, parts, now, categorize);
         for entry in on_thread(&self.hub.executor.workers, evaluate).await? {
             let known = !self.replayed.is_empty() && self.replayed.remove(&line_hash(&entry));

@@ -19,6 +19,7 @@ use skald_logql::{LogEntries, LogEntry};
 use skald_memory::Memory;
 use skald_model::{CommitVector, Labels, Rows, RowsBuilder, TenantId, Timestamp, Writer};
 use skald_ring::{INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
+use skald_runtime::Clock;
 use skald_segment::{Arrivals, Codec, Level, ObjectWriter, SectionKey, TextFilters, WriterOptions, sort_rows};
 use skald_server::Workers;
 use skald_wire::{
@@ -258,7 +259,7 @@ fn executor(store: Arc<FaultStore>, ingesters: &[Arc<FakeIngester>], gateway: &A
         ingesters: Arc::new(move |addr: &str| by_addr[addr].clone()),
         gateways: Arc::new(move |_: &str| gateway.clone()),
         limits: LimitsHandle::default(),
-        clock: Arc::new(|| 2_000_000_000),
+        clock: Clock::fixed(2_000_000_000),
     };
     let workers = Workers::new(2);
     let cache = Arc::new(MemoryCache::new(MemoryConfig::default()));

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use futures::{SinkExt, StreamExt};
 use parking_lot::Mutex;
+use skald_runtime::Clock;
 use skald_wire::{
     RpcError,
     api::{RpcStream, SchedulerApi},
@@ -33,7 +34,7 @@ async fn serve(world: &World) -> String {
 
 /// The same with tails of at most `max_duration`, and a querier that stops with `shutdown`.
 pub(super) async fn serve_until(world: &World, max_duration: Duration, shutdown: CancellationToken) -> String {
-    let clock = Arc::new(|| WINDOW + 100 * SECOND);
+    let clock = Clock::fixed(WINDOW + 100 * SECOND);
     let hub = Arc::new(TailHub::new(world.executor.clone(), max_duration, clock, shutdown));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
+use skald_http_formats::json as write;
 use skald_limits::Limits;
 use skald_patterns::fields::Field;
-use skald_wire::json as write;
 
 use super::write_warnings;
 use crate::{detected::Detected, volume};

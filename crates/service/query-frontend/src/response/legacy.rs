@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use skald_http_formats::json;
 use skald_logql::LogEntries;
 use skald_model::Direction;
-use skald_wire::json;
 
 use super::{Stats, streams::grouped};
 

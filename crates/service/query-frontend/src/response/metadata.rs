@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skald_http_formats::json;
 use skald_model::Labels;
-use skald_wire::json;
 
 /// Label names or values. Without any, `data` is left out.
 pub(crate) fn labels_body(names: &BTreeSet<&str>) -> Vec<u8> {

@@ -1,7 +1,7 @@
 //! Numbers: matrix, vector, scalar. These bodies end without a newline.
 
+use skald_http_formats::json;
 use skald_logql::format_value;
-use skald_wire::json;
 
 use super::{Stats, close_data, open_data};
 use crate::merge::Series;

@@ -1,6 +1,6 @@
 //! Patterns of lines, with their counts over time.
 
-use skald_wire::json;
+use skald_http_formats::json;
 
 use super::write_warnings;
 use crate::patterns::{PatternSeries, Patterns};

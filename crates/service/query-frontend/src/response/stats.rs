@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use skald_wire::{json, pb};
+use skald_http_formats::json;
+use skald_wire::pb;
 
 /// Sums over all tasks of a query.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
+use skald_http_formats::json;
 use skald_logql::{LogEntries, LogEntry};
 use skald_model::{Direction, write_pairs};
-use skald_wire::json;
 
 use super::{Stats, close_data, open_data};
 

@@ -1,6 +1,7 @@
 //! Errors of clients, queriers and schedulers, and clients that leave.
 
 use super::*;
+use skald_runtime::Clock;
 
 #[tokio::test]
 async fn errors_as_clients_know_them() {
@@ -109,7 +110,7 @@ async fn a_dropped_request_drops_its_tasks() {
         tail_proxy_url: String::new(),
         dialer: skald_server::Dialer::default(),
         memory: Memory::unlimited(),
-        clock: Arc::new(|| NOW),
+        clock: Clock::fixed(NOW),
         registry: &mut Registry::default(),
     });
     let uri = "/loki/api/v1/query_range?query={app=%22x%22}|=%22y%22&since=50h";

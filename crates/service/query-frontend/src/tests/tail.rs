@@ -11,6 +11,7 @@ use axum::{
     routing::any,
 };
 use futures::{SinkExt, StreamExt};
+use skald_runtime::Clock;
 use tokio::{net::TcpListener, sync::mpsc};
 use tokio_tungstenite::{
     MaybeTlsStream, WebSocketStream,
@@ -61,7 +62,7 @@ async fn frontend(tail_proxy_url: &str) -> (String, Arc<QueryFrontend>) {
         tail_proxy_url: tail_proxy_url.to_owned(),
         dialer: skald_server::Dialer::default(),
         memory: Memory::unlimited(),
-        clock: Arc::new(|| NOW),
+        clock: Clock::fixed(NOW),
         registry: &mut Registry::default(),
     });
     (listen(frontend.tail_router()).await, frontend)

@@ -13,6 +13,7 @@ use skald_cache::{Cache, MemoryCache, MemoryConfig};
 use skald_config::LimitsHandle;
 use skald_limits::{Limits, LimitsTable};
 use skald_memory::Memory;
+use skald_runtime::Clock;
 use skald_server::Workers;
 use skald_wire::{
     RpcError,
@@ -91,7 +92,7 @@ impl World {
             tail_proxy_url: String::new(),
             dialer: skald_server::Dialer::default(),
             memory: memory.clone(),
-            clock: Arc::new(|| NOW),
+            clock: Clock::fixed(NOW),
             registry: &mut Registry::default(),
         });
         Self { scheduler, frontend, memory, absences }

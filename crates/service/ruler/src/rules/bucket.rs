@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use skald_blob::{BlobError, BlobMeta, BlobStore};
 use skald_model::TenantId;
 use skald_rules::RuleGroup;
-use skald_server::Clock;
+use skald_runtime::Clock;
 
 use super::{GroupKey, Loaded, RuleStoreError};
 use crate::names::{escape, unescape};
@@ -93,7 +93,7 @@ impl BucketRules {
         {
             return Ok(before.map(|known| (key, known)));
         }
-        let read_ms = (self.clock)() / 1_000_000;
+        let read_ms = self.clock.now_ms();
         let body = match self.store.get(&meta.key).await {
             Ok(body) => body,
             Err(BlobError::NotFound { .. }) => return Ok(None),
@@ -170,7 +170,7 @@ mod tests {
     #[tokio::test]
     async fn the_last_good_version_holds() {
         let store = Arc::new(MemoryStore::new());
-        let rules = BucketRules::new(store.clone(), skald_server::system_clock());
+        let rules = BucketRules::new(store.clone(), Clock::system());
         let group = |interval: &str| RuleGroup::parse(&format!("name: g\ninterval: {interval}\nrules: []")).unwrap();
         let (a, b) = (key("t", "n", "g"), key("u", "n", "g"));
         for key in [&a, &b] {

@@ -16,7 +16,7 @@ async fn bucket(without: &[&str], with: &[&str]) -> Stock {
     let hour = std::sync::Arc::new(std::sync::atomic::AtomicI64::new(0));
     let clock = hour.clone();
     let now = move || clock.load(std::sync::atomic::Ordering::Relaxed) * 3_600_000;
-    let store = MemoryStore::with_clock(now);
+    let store = MemoryStore::with_clock(skald_runtime::Clock::new(move || now() * 1_000_000));
     let catalog = Catalog::new(std::sync::Arc::new(store.clone()), 0);
     let flushed = |id: &str, seq| keys::log_key(&writer(id), seq);
     for id in ["a", "b"] {

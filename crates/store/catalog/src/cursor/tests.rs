@@ -2,6 +2,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use skald_blob::{BlobStore, MemoryStore, MeteredStore, Operation};
 use skald_model::Timestamp;
+use skald_runtime::MonotonicClock;
 
 use super::*;
 use crate::{
@@ -27,7 +28,7 @@ impl Setup {
 
     fn cursor(&self) -> RootCursor {
         let seconds = self.seconds.clone();
-        let clock = Arc::new(move || Duration::from_secs(seconds.load(Ordering::Relaxed)));
+        let clock = MonotonicClock::new(move || Duration::from_secs(seconds.load(Ordering::Relaxed)));
         RootCursor::new(self.catalog.clone(), clock, GRACE)
     }
 

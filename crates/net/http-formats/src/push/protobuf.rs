@@ -146,7 +146,7 @@ mod tests {
     use prost::Message;
 
     use super::*;
-    use crate::pb::logproto;
+    use crate::logproto;
 
     fn sample() -> logproto::PushRequest {
         let entry = |seconds, nanos, line: &str, pairs: &[(&str, &str)]| logproto::EntryAdapter {

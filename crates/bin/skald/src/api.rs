@@ -14,7 +14,7 @@ use crate::process::Process;
 const SHORT_FORMS: [&str; 4] = ["x-form", "x-methods", "x-paths", "x-examples"];
 
 /// The document as it is sent.
-static DOCUMENT: LazyLock<String> = LazyLock::new(|| written_out(include_str!("openapi.yaml")).to_string());
+static DOCUMENT: LazyLock<String> = LazyLock::new(|| written_out(include_str!("api/openapi.yaml")).to_string());
 
 /// Adds `/openapi.json`.
 pub(crate) fn add(process: &mut Process) {

@@ -1,13 +1,16 @@
 //! Tests that keep the pages about the code true, and the code within the rules of those pages.
 //!
 //! - `edges`: which crate may use which.
+//! - `cycles`: no import cycles within a crate; `imports` reads the imports.
 //! - `dependencies`: crates of others, and what for.
 //! - `reading_path`: the files and functions that `ARCHITECTURE.md` leads through.
 //! - `pages`: commands and links in the README, pages about formats.
 //! - `machine_paths`: nothing names a folder of the machine it was written on.
 
+mod cycles;
 mod dependencies;
 mod edges;
+mod imports;
 mod machine_paths;
 mod pages;
 mod reading_path;
@@ -44,7 +47,7 @@ struct Crate {
 /// Crates by their names.
 fn crates() -> BTreeMap<String, Crate> {
     let mut out = BTreeMap::new();
-    for group in ["core", "store", "net", "service", "bin"] {
+    for group in ["core", "kit", "store", "net", "service", "bin"] {
         for entry in fs::read_dir(root().join("crates").join(group)).expect("a folder of crates") {
             let folder = entry.expect("a readable folder").path();
             let Ok(manifest) = fs::read_to_string(folder.join("Cargo.toml")) else { continue };

@@ -59,7 +59,7 @@ pub(crate) async fn run(options: Options) -> Result<()> {
             }
         }
     }
-    let cases = queries::parse(include_str!("../../compare/queries.txt"), &data)?;
+    let cases = queries::parse(include_str!("../compare/queries.txt"), &data)?;
     let mut counts: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for case in cases.iter().filter(|case| options.only.as_ref().is_none_or(|text| case.query.contains(text))) {
         let left = ask(&http, &options.url, case).await;

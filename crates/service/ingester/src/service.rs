@@ -28,6 +28,7 @@ use skald_gossip::{Gossip, Lifecycler, LifecyclerConfig, LifecyclerError};
 use skald_memory::Memory;
 use skald_model::{CommitVector, Timestamp};
 use skald_ring::RingConfig;
+use skald_runtime::Clock;
 use skald_server::{Turn, Workers};
 use skald_wal::{Wal, WalDir, WalError, WalOptions};
 use skald_wire::{
@@ -49,7 +50,7 @@ use crate::{
     push::push,
     read::{self, Wanted},
     replay::replay,
-    settings::{Clock, DiskUsage, Entropy, Settings},
+    settings::{DiskUsage, Entropy, Settings},
     tables::{TableOwner, Tables},
 };
 
@@ -200,12 +201,12 @@ impl Ingester {
             prepared: AtomicBool::new(prepared),
         });
 
-        let started_ns = (shared.clock)();
+        let started_ns = shared.clock.now_ns();
         metrics.replay_active.set(1);
         let replayed = replay(&shared, recovered).await;
         metrics.replay_active.set(0);
         let (active, replayed) = replayed.inspect_err(|_| ingester.stop.cancel())?;
-        let millis = ((shared.clock)() - started_ns) / 1_000_000;
+        let millis = (shared.clock.now_ns() - started_ns) / 1_000_000;
         metrics.replay_millis.set(millis);
         metrics.replayed_records.inc_by(replayed.report.records);
         metrics.corruptions.inc_by(replayed.report.skipped + replayed.malformed);
@@ -344,7 +345,7 @@ impl IngesterApi for Ingester {
 
     async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError> {
         let (shared, workers) = (self.shared.clone(), self.workers.clone());
-        let listen = move |_: &Turn| shared.tails.listen(&request, Timestamp((shared.clock)()), workers);
+        let listen = move |_: &Turn| shared.tails.listen(&request, Timestamp(shared.clock.now_ns()), workers);
         read::on_thread(&self.workers, listen).await
     }
 }

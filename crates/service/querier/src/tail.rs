@@ -31,7 +31,8 @@ use axum::{
 };
 use parking_lot::Mutex;
 use skald_model::TenantId;
-use skald_server::{ApiError, Bounded, Clock, RequestScope, TailEnd, wants_categorized_labels};
+use skald_runtime::Clock;
+use skald_server::{ApiError, Bounded, RequestScope, TailEnd, wants_categorized_labels};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{exec::on_thread, executor::Executor};
@@ -122,7 +123,7 @@ async fn tail(
     uri: Uri,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
-    let (text, now_ns) = (uri.query().unwrap_or("").to_owned(), (hub.clock)());
+    let (text, now_ns) = (uri.query().unwrap_or("").to_owned(), hub.clock.now_ns());
     let params = on_thread(&hub.executor.workers, move |_| {
         Ok(TailParams::parse(&text, now_ns).map(|params| params.within(&bound)))
     })

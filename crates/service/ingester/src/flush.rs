@@ -20,6 +20,7 @@ use skald_catalog::{Catalog, FlushOutcome};
 use skald_disk::Disk;
 use skald_gossip::{Gossip, Lifecycler};
 use skald_model::{LogPosition, Writer};
+use skald_runtime::Clock;
 use skald_wal::{WalDir, WalError};
 use tokio_util::sync::CancellationToken;
 
@@ -29,7 +30,7 @@ use crate::{
     gateways::{self, Gateways},
     metrics::Metrics,
     replay,
-    settings::{Clock, Entropy},
+    settings::Entropy,
     tables::{Held, Tables},
 };
 
@@ -146,7 +147,7 @@ impl Flusher {
                 let old_file = frozen.file();
                 let memtable = match frozen.held() {
                     Held::Memory(memtable) => memtable,
-                    Held::File(_) => replay::memtable(&this.dir, &place, (this.clock)(), &mut |_, _, _| ())?.0,
+                    Held::File(_) => replay::memtable(&this.dir, &place, this.clock.now_ns(), &mut |_, _, _| ())?.0,
                 };
                 frozen.set_place(place);
                 frozen.unfile(memtable);

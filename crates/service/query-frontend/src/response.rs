@@ -11,7 +11,7 @@ mod patterns;
 mod stats;
 mod streams;
 
-use skald_wire::json;
+use skald_http_formats::json;
 
 pub(crate) use detected::{detected_fields_body, detected_labels_body, detected_values_body, drilldown_limits_body};
 pub(crate) use legacy::{legacy_labels_body, legacy_streams_body};

@@ -1,0 +1,89 @@
+//! Clocks as values, so that tests and simulations can replace them.
+
+use std::{
+    fmt,
+    sync::Arc,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+/// The wall clock. Clones share the source.
+#[derive(Clone)]
+pub struct Clock(Arc<dyn Fn() -> i64 + Send + Sync>);
+
+impl Clock {
+    /// The system clock. It reads 0 before 1970 and `i64::MAX` after 2262.
+    pub fn system() -> Self {
+        Self::new(|| {
+            let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+            i64::try_from(elapsed.as_nanos()).unwrap_or(i64::MAX)
+        })
+    }
+
+    /// A clock that calls `now_ns` for the nanoseconds since the Unix epoch.
+    pub fn new(now_ns: impl Fn() -> i64 + Send + Sync + 'static) -> Self {
+        Self(Arc::new(now_ns))
+    }
+
+    /// A clock that always reads `now_ns`.
+    pub fn fixed(now_ns: i64) -> Self {
+        Self::new(move || now_ns)
+    }
+
+    /// Nanoseconds since the Unix epoch.
+    pub fn now_ns(&self) -> i64 {
+        (self.0)()
+    }
+
+    /// Milliseconds since the Unix epoch, rounded down.
+    pub fn now_ms(&self) -> i64 {
+        self.now_ns().div_euclid(1_000_000)
+    }
+}
+
+impl fmt::Debug for Clock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Clock").finish_non_exhaustive()
+    }
+}
+
+/// A clock that never goes back and, unlike [`std::time::Instant`], must also run while the machine is suspended.
+/// Leases and grace periods rely on that.
+#[derive(Clone)]
+pub struct MonotonicClock(Arc<dyn Fn() -> Duration + Send + Sync>);
+
+impl MonotonicClock {
+    /// A clock that calls `now` for the time since some fixed moment.
+    pub fn new(now: impl Fn() -> Duration + Send + Sync + 'static) -> Self {
+        Self(Arc::new(now))
+    }
+
+    /// Time since the clock's fixed moment.
+    pub fn now(&self) -> Duration {
+        (self.0)()
+    }
+}
+
+impl fmt::Debug for MonotonicClock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MonotonicClock").finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn milliseconds_round_down() {
+        for (ns, ms) in [(0, 0), (999_999, 0), (1_000_000, 1), (-1, -1)] {
+            assert_eq!(Clock::fixed(ns).now_ms(), ms, "{ns} ns");
+        }
+    }
+
+    #[test]
+    fn system_clock_counts_nanoseconds_since_1970() {
+        let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos() as i64;
+        let (before, read, after) = (now(), Clock::system().now_ns(), now());
+        assert!((before..=after).contains(&read));
+    }
+}

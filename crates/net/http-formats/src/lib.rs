@@ -1,0 +1,17 @@
+//! The formats of Loki's HTTP API, without a server.
+//!
+//! - [`push`]: decoders of push bodies (protobuf, JSON, OTLP).
+//! - [`params`]: query parameters, times and durations.
+//! - [`json`]: building blocks of JSON responses.
+//!
+//! Messages between Skald's own processes are in `skald-wire`, HTTP statuses in `skald-server`.
+
+pub mod json;
+pub mod params;
+pub mod push;
+
+/// Loki's push request, generated from `proto/push.proto`.
+#[allow(missing_docs, unreachable_pub, clippy::all, reason = "generated; the documentation is in proto/")]
+pub mod logproto {
+    include!(concat!(env!("OUT_DIR"), "/logproto.rs"));
+}
