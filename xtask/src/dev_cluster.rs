@@ -1,7 +1,7 @@
-//! `cargo xtask dev-cluster`: builds the programs and becomes the one that keeps a cluster running.
+//! `cargo xtask dev-cluster`: builds `skald` and runs `skald-dev-cluster`, which starts one process per role.
 //!
-//! That one is part of the test kit, so that laptop and tests run the same cluster. It replaces this
-//! process, so that Ctrl-C meets one process that knows what to stop in which order.
+//! That program belongs to the test kit, so a laptop and the tests run the same cluster. It replaces this process, so
+//! that Ctrl-C reaches a single process, which knows the shutdown order.
 
 use std::{convert::Infallible, os::unix::process::CommandExt, process::Command};
 
@@ -13,15 +13,17 @@ use crate::{
     test::{BINARIES, cargo},
 };
 
-/// Returns only when something fails, or false when the build did.
-pub(crate) fn run(release: bool, tenant: &str, closed: bool) -> Result<bool> {
-    let mut build = Phase::begin("build", 7);
-    // `--examples` makes cargo unify features as in `cargo xtask test`, so that one build serves both.
-    let mut command = cargo(&["build", "--workspace", "--bins", "--examples"]);
+/// The build that reuses `cargo build --release`: the default members and the test kit.
+const RELEASE_BUILD: &[&str] = &["build", "--release", "-p", "skald", "-p", "skaldctl", "-p", "skald-testkit"];
+
+/// The build that reuses `cargo xtask test`. With `--examples`, cargo unifies features as it does for tests.
+const DEBUG_BUILD: &[&str] = &["build", "--workspace", "--bins", "--examples"];
+
+/// Returns only on failure: `false` if the build failed.
+pub(crate) fn run(debug: bool, tenant: &str, closed: bool) -> Result<bool> {
+    let mut build = Phase::begin("build", 12);
+    let mut command = cargo(if debug { DEBUG_BUILD } else { RELEASE_BUILD });
     command.arg("--message-format=json-render-diagnostics");
-    if release {
-        command.arg("--release");
-    }
     let messages = build.output(command)?;
     if !build.is_ok() {
         return Ok(false);

@@ -43,8 +43,11 @@ enum Command {
     },
     /// Run the real microservices on this machine until Ctrl-C.
     DevCluster {
-        /// Optimised programs.
-        #[arg(long)]
+        /// Reuse the build of `cargo xtask test` instead of that of `cargo build --release`.
+        #[arg(long, conflicts_with = "release")]
+        debug: bool,
+        /// The default; accepted for existing scripts.
+        #[arg(long, hide = true)]
         release: bool,
         /// The tenant of the printed examples.
         #[arg(long, default_value = "dev")]
@@ -66,7 +69,7 @@ enum Command {
 fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
         Command::Test { long } => test::run(long),
-        Command::DevCluster { release, tenant, closed } => dev_cluster::run(release, &tenant, closed),
+        Command::DevCluster { debug, tenant, closed, .. } => dev_cluster::run(debug, &tenant, closed),
         Command::DeployTools => test::workspace().and_then(|root| tools::ensure_deploy_tools(&root)).map(|_| true),
         Command::PageTools => test::workspace().and_then(|root| page_tools::ensure(&root)).map(|_| true),
         Command::Emulators => test::workspace().and_then(|root| emulators::ensure(&root)).map(|_| true),

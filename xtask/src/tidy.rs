@@ -5,6 +5,7 @@
 //! - `dependencies`: crates of others, and what for.
 //! - `reading_path`: the files and functions that `ARCHITECTURE.md` leads through.
 //! - `pages`: commands and links in the README, pages about formats.
+//! - `one_build`: documented commands reuse the release build.
 //! - `machine_paths`: nothing names a folder of the machine it was written on.
 
 mod cycles;
@@ -12,6 +13,7 @@ mod dependencies;
 mod edges;
 mod imports;
 mod machine_paths;
+mod one_build;
 mod pages;
 mod reading_path;
 

@@ -1,5 +1,7 @@
 //! Commands and links of the pages, and the pages about formats.
 
+use std::path::PathBuf;
+
 use clap::CommandFactory;
 
 use super::{crates, read, root};
@@ -28,7 +30,21 @@ fn commands(page: &str) -> Vec<&str> {
 /// Targets of links into this repository.
 fn links(page: &str) -> Vec<&str> {
     let targets = page.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(target, _)| target);
-    targets.filter(|target| !target.contains("://") && !target.starts_with('#')).collect()
+    targets.filter(|target| !target.contains("://")).collect()
+}
+
+/// Anchors of the headings, as GitHub makes them.
+fn anchors(page: &str) -> Vec<String> {
+    let headings = page.lines().filter(|line| line.starts_with('#')).map(|line| line.trim_start_matches('#').trim());
+    let is_kept = |c: char| c.is_alphanumeric() || " -_".contains(c);
+    headings.map(|heading| heading.to_lowercase().replace(|c| !is_kept(c), "").replace(' ', "-")).collect()
+}
+
+/// All Markdown pages of the repository.
+pub(super) fn markdown_files() -> Vec<PathBuf> {
+    let folders = ["", "docs", "docs/decisions", "docs/format", "benches", "fuzz", "deploy/helm/skald"];
+    let entries = folders.into_iter().flat_map(|folder| std::fs::read_dir(root().join(folder)).unwrap());
+    entries.map(|entry| entry.unwrap().path()).filter(|path| path.extension().is_some_and(|end| end == "md")).collect()
 }
 
 /// The word behind `flag`.
@@ -57,27 +73,19 @@ fn commands_of_the_readme_exist() {
     }
 }
 
-/// Another selection of packages has other features, and compiles a hundred crates again.
-#[test]
-fn pages_for_users_share_one_build() {
-    assert!(read("Cargo.toml").contains(r#"default-members = ["crates/bin/skald", "crates/bin/skaldctl"]"#));
-    assert!(read("crates/bin/skald/Cargo.toml").contains(r#"default-run = "skald""#));
-    let pages = std::fs::read_dir(root().join("docs")).expect("pages").map(|entry| entry.expect("a page").path());
-    for page in pages.filter(|path| path.is_file()).chain([root().join("README.md")]) {
-        for line in read(&page).lines().filter(|line| line.contains("--release") && line.contains(" -p ")) {
-            assert!(line.contains("-p skald-roles"), "{}: {line}", page.display());
-        }
-    }
-}
-
 #[test]
 fn links_lead_somewhere() {
-    for page in ["README.md", "ARCHITECTURE.md"] {
-        let text = read(page);
-        for link in links(&text) {
-            assert!(root().join(link).exists(), "{page} leads to {link}, which is not there");
+    let mut broken = Vec::new();
+    for page in markdown_files() {
+        for link in links(&read(&page)) {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
+            if !target.exists() || !(anchor.is_empty() || anchors(&read(&target)).contains(&anchor.to_owned())) {
+                broken.push(format!("{}: {link}", page.display()));
+            }
         }
     }
+    assert!(broken.is_empty(), "{broken:#?}");
 }
 
 #[test]
@@ -104,7 +112,8 @@ fn ci_runs_the_second_command() {
 fn reads_pages() {
     let page = "# A\n```sh\ncargo x -p y\n```\n```yaml\na: b\n```\n[l](docs/) [m](http://a/) [n](#a)\n";
     assert_eq!(commands(page), ["cargo x -p y"]);
-    assert_eq!(links(page), ["docs/"]);
+    assert_eq!(links(page), ["docs/", "#a"]);
+    assert_eq!(anchors("## The `a_b`, key by key\ntext\n"), ["the-a_b-key-by-key"]);
     assert_eq!(after("cargo run -p skaldctl -- push", "-p"), Some("skaldctl"));
     assert_eq!(after("cargo run", "-p"), None);
 }

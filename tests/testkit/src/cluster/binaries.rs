@@ -11,10 +11,12 @@ use anyhow::{Context, Result, ensure};
 
 use super::Service;
 
-/// A folder with a program per service.
+/// A folder with the built programs.
 #[derive(Clone, Debug)]
 pub struct Binaries {
     folder: PathBuf,
+    /// Whether every service runs as `skald -target=…` instead of its own program.
+    is_single_program: bool,
 }
 
 /// The top of the workspace.
@@ -28,22 +30,23 @@ impl Binaries {
     /// they are fresh.
     pub fn locate() -> Result<Self> {
         if let Some(folder) = env::var_os("SKALD_BIN_DIR") {
-            return Ok(Self { folder: folder.into() });
+            return Ok(Self { folder: folder.into(), is_single_program: false });
         }
         static BUILT: OnceLock<std::result::Result<PathBuf, String>> = OnceLock::new();
-        let folder = BUILT.get_or_init(|| build(false).map_err(|e| format!("{e:#}")));
+        let folder = BUILT.get_or_init(|| build().map_err(|e| format!("{e:#}")));
         let folder = folder.clone().map_err(anyhow::Error::msg)?;
-        Ok(Self { folder })
+        Ok(Self { folder, is_single_program: false })
     }
 
-    /// Builds the programs, optimised or not.
-    pub fn build(release: bool) -> Result<Self> {
-        Ok(Self { folder: build(release)? })
+    /// Runs every service with the program `skald`, so that the programs of single roles need not be built.
+    #[must_use]
+    pub fn single_program(self) -> Self {
+        Self { is_single_program: true, ..self }
     }
 
     /// The program of `service`.
     pub fn path(&self, service: Service) -> PathBuf {
-        self.folder.join(format!("skald-{}", service.name()))
+        if self.is_single_program { self.all_in_one() } else { self.folder.join(format!("skald-{}", service.name())) }
     }
 
     /// The program with everything in it.
@@ -55,15 +58,12 @@ impl Binaries {
 /// Builds with the whole workspace selected, and with `--examples`, although there are none, because
 /// cargo then counts the features of dev-dependencies: any other selection would unify features
 /// differently from a build of the tests and compile every dependency a second time.
-fn build(release: bool) -> Result<PathBuf> {
+fn build() -> Result<PathBuf> {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(["build", "--quiet", "--workspace", "--bins", "--examples"]).current_dir(workspace_root());
-    if release {
-        command.arg("--release");
-    }
     let status = command.status().context("cargo cannot be started")?;
     ensure!(status.success(), "the programs cannot be built");
-    Ok(target_folder().join(if release { "release" } else { "debug" }))
+    Ok(target_folder().join("debug"))
 }
 
 fn target_folder() -> PathBuf {
