@@ -13,33 +13,18 @@
 //! Invariants: nothing is visible before its root is committed; nothing is deleted that a root younger than
 //! the grace names, and SEALs never; a job that is killed, fails or loses its generation leaves garbage objects
 //! and no other trace.
-mod buried;
-mod collect;
-mod commit;
+mod api;
 mod config;
-mod damage;
-mod deletes;
 mod error;
-mod expiry;
-mod folding;
 mod heavy;
-mod held;
-mod http;
 mod indexes;
-mod merging;
+mod jobs;
 mod metrics;
 mod neighbours;
 mod notify;
-mod pack;
-mod preview;
-mod purge;
-mod reader;
-mod requests;
 mod rewrite;
 mod rules;
 mod service;
-mod slices;
-mod spool;
 mod summary;
 #[cfg(test)]
 mod tests;

@@ -3,6 +3,13 @@
 //! Memory: the compressed pages of one slice, one decoded page per input, what is read ahead, and, where
 //! there is no disk for it, one pack. Late rows are decoded whole, a slice at a time.
 
+pub(crate) mod damage;
+pub(crate) mod late;
+pub(crate) mod pack;
+pub(crate) mod reader;
+pub(crate) mod slices;
+pub(crate) mod spool;
+
 use std::{
     collections::{BTreeMap, HashMap},
     sync::Arc,
@@ -19,14 +26,13 @@ use skald_segment::{
 };
 
 use crate::{
-    damage::Damage,
     error::CompactError,
     heavy::heavy,
-    held,
-    pack::{PackWriter, Packs, Section},
-    reader::Reader,
+    rewrite::damage::Damage,
+    rewrite::pack::{PackWriter, Packs, Section},
+    rewrite::reader::Reader,
+    rewrite::slices::{Slice, StreamSize},
     rules::{Removed, Rules, class},
-    slices::{self, Slice, StreamSize},
 };
 
 /// Lines and metadata that are merged at once, all copies counted: a few dozen pages.
@@ -157,7 +163,7 @@ async fn rewrite_group(
             let writer = packs.take()?;
             let (writer, counts, shown) = if !group.held.is_empty() {
                 let (late, counts, shown) = heavy(move || collect(pages, visible)).await??;
-                let held = held::find(reader, &group.held, &late).await?;
+                let held = late::find(reader, &group.held, &late).await?;
                 let add = move || add_late(late, &held, writer, counts);
                 let (writer, counts) = heavy(add).await??;
                 (writer, counts, shown)
@@ -299,7 +305,7 @@ fn collect(sources: Vec<PagesSource>, mut visible: Visible) -> Result<(Vec<Rows>
 /// Writes the rows of `late` that are not `held`.
 fn add_late(
     late: Vec<Rows>,
-    held: &held::Held,
+    held: &late::Held,
     mut writer: PackWriter,
     mut counts: RowCounts,
 ) -> Result<(PackWriter, RowCounts), CompactError> {

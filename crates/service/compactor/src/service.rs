@@ -19,13 +19,13 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    api::requests::Requests,
+    api::{self, Api},
     config::CompactorConfig,
     error::CompactError,
-    http::{self, Api},
     metrics::CompactorMetrics,
     neighbours::Neighbours,
     notify::Notifier,
-    requests::Requests,
     rules::LimitsOf,
     summary::FoldSummary,
     worker::Worker,
@@ -135,7 +135,7 @@ impl Compactor {
 
     /// Its routes, see `http`.
     pub fn router(self: &Arc<Self>) -> Router {
-        http::router(self, &self.api)
+        api::router(self, &self.api)
     }
 
     /// Ends the work and waits for that.

@@ -1,5 +1,5 @@
 mod cluster;
-mod forgetting;
+mod deletion;
 
 use std::sync::atomic::Ordering;
 

@@ -17,16 +17,16 @@ use skald_model::{CommitVector, LogPosition, Timestamp, Writer};
 use skald_runtime::{Clock, MonotonicClock};
 
 use crate::{
-    collect::Collector,
     config::CompactorConfig,
-    damage::Damage,
-    expiry::Expiry,
-    merging::AtRest,
+    jobs::delete::Purge,
+    jobs::expire::Expiry,
+    jobs::gc::Collector,
+    jobs::merge::AtRest,
     metrics::CompactorMetrics,
-    purge::Purge,
+    rewrite::damage::Damage,
+    rewrite::spool,
     rules::{LimitsOf, Rules},
     service::RandomIds,
-    spool,
 };
 
 /// Logs looked at at once: hides the latency of a bucket, and is far below its limits.

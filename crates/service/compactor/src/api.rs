@@ -1,6 +1,10 @@
 //! The HTTP side: `POST /compactor/run`, `GET /compactor/retention`, and what they share with the delete API
 //! in `deletes`.
 
+pub(crate) mod deletes;
+pub(crate) mod preview;
+pub(crate) mod requests;
+
 use std::{str::FromStr, sync::Arc, time::Duration};
 
 use axum::{
@@ -15,10 +19,9 @@ use skald_model::Timestamp;
 use skald_server::ApiError;
 
 use crate::{
-    deletes,
+    api::preview::{TenantPreview, preview},
+    api::requests::Requests,
     error::CompactError,
-    preview::{TenantPreview, preview},
-    requests::Requests,
     rules::LimitsOf,
     service::Compactor,
 };

@@ -16,8 +16,8 @@ use skald_segment::Directory;
 
 use crate::{
     error::CompactError,
-    expiry::alone,
     indexes::{INDEX_READS_MAX, INDEXES_MAX},
+    jobs::expire::alone,
     summary::FoldSummary,
     worker::Worker,
 };

@@ -8,7 +8,7 @@ use skald_model::Timestamp;
 
 use crate::{
     error::CompactError,
-    pack::Packs,
+    rewrite::pack::Packs,
     rewrite::{Group, rewrite},
     summary::FoldSummary,
     worker::Worker,

@@ -9,8 +9,8 @@ use skald_retention::Retention;
 
 use crate::{
     error::CompactError,
-    expiry::{Fate, fate},
     indexes::ask_indexes,
+    jobs::expire::{Fate, fate},
     rules::{LimitsOf, retention},
 };
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use skald_blob::{BlobError, BlobStore};
 
-use crate::damage::Damage;
+use crate::rewrite::damage::Damage;
 
 /// Bytes that all inputs of a job together may read ahead: part of a job's memory.
 const AHEAD_BYTES: u64 = 32 << 20;

@@ -8,7 +8,7 @@ use skald_limits::ChunkEncoding;
 use skald_model::{CommitVector, Timestamp};
 use skald_segment::{Arrivals, Codec, Level, ObjectWriter, SectionKey, TextFilters, WriteError, WriterOptions};
 
-use crate::{error::CompactError, heavy::heavy, rules::LimitsOf, service::RandomIds, spool::Spool};
+use crate::{error::CompactError, heavy::heavy, rewrite::spool::Spool, rules::LimitsOf, service::RandomIds};
 
 /// A pack is closed once its pages take this much: with the slice that closed it, it stays below what
 /// one PUT may carry, and it bounds what a fold takes of the disk, or of memory where there is none.

@@ -23,7 +23,7 @@ use skald_model::{TenantId, Timestamp};
 use skald_retention::Deletion;
 use skald_server::{ApiError, Bounded};
 
-use crate::http::{Api, Seconds, bad_time, failed, instant, refused};
+use crate::api::{Api, Seconds, bad_time, failed, instant, refused};
 
 /// The answer's header that names a new request.
 const REQUEST_ID: &str = "x-delete-request-id";

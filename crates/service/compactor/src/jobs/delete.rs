@@ -5,6 +5,8 @@
 //! whether it can hold such rows at all. Those that do are written anew, or dropped where a request means
 //! every row.
 
+pub(crate) mod dead_sections;
+
 use std::{collections::HashMap, time::Duration};
 
 use skald_catalog::{Change, DeleteChange, DeleteRequest, Entry, EntryKey};
@@ -13,10 +15,10 @@ use skald_retention::Deletion;
 use skald_segment::SectionIndex;
 
 use crate::{
-    buried::Searched,
     error::CompactError,
-    expiry::alone,
     indexes::{INDEXES_MAX, ask_indexes},
+    jobs::delete::dead_sections::Searched,
+    jobs::expire::alone,
     rewrite::Group,
     rules::Removed,
     summary::FoldSummary,

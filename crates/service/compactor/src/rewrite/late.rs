@@ -12,7 +12,7 @@ use skald_segment::{Columns, LinesWanted, MetadataWanted, PageRead, SegmentError
 use crate::{
     error::CompactError,
     heavy::heavy,
-    reader::Reader,
+    rewrite::reader::Reader,
     rewrite::{Input, read_indexes, time_range},
 };
 

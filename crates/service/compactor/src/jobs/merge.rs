@@ -7,7 +7,7 @@ use skald_model::Timestamp;
 
 use crate::{
     error::CompactError,
-    expiry::alone,
+    jobs::expire::alone,
     rewrite::{Group, Input, Joins},
     summary::FoldSummary,
     worker::Worker,
