@@ -3,6 +3,7 @@
 use std::{rc::Rc, time::Duration};
 
 use skald_blob::FaultPlan;
+use skald_runtime::InlineBlocking;
 use tokio::{
     runtime::Builder,
     task::{LocalSet, spawn_local},
@@ -69,6 +70,8 @@ pub struct Summary {
 pub fn run(seed: u64, variant: Variant, aloud: bool) -> (Summary, Violations) {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = runtime.expect("a runtime without I/O needs nothing from the system");
+    // Work on other threads would make the order of events depend on the scheduler.
+    let _inline = InlineBlocking::enter();
     LocalSet::new().block_on(&runtime, history(seed, variant, aloud))
 }
 

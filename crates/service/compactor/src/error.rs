@@ -2,6 +2,7 @@
 
 use skald_blob::BlobError;
 use skald_catalog::CatalogError;
+use skald_runtime::BlockingError;
 use skald_segment::{SegmentError, WriteError};
 
 /// The failure of a fold.
@@ -40,5 +41,11 @@ impl CompactError {
     /// For `map_err`: what is wrong was found in `object`.
     pub(crate) fn damaged(object: &str) -> impl FnOnce(SegmentError) -> Self {
         move |source| Self::Segment { object: object.to_owned(), source }
+    }
+
+    /// Resumes the panic of blocking work. Any other failure of it means that the runtime is shutting down.
+    pub(crate) fn from_blocking(error: BlockingError) -> Self {
+        error.resume_panic();
+        Self::Stopping
     }
 }

@@ -17,16 +17,16 @@ pub(crate) const INDEX_READS_MAX: usize = 16;
 
 /// What `tell` makes of the index of each section and of what comes with the section, in their order; `None` where the
 /// index is damaged.
-pub(crate) async fn ask_indexes<'a, C, T>(
+pub(crate) async fn map_indexes<'a, C, T>(
     store: &Arc<dyn BlobStore>,
     sections: &'a [(&'a Entry, C)],
-    tell: impl Fn(&Entry, &C, &SectionIndex) -> Result<T, CompactError>,
+    map: impl Fn(&Entry, &C, &SectionIndex) -> Result<T, CompactError>,
 ) -> Result<Vec<Option<T>>, CompactError> {
-    let tell = &tell;
-    let ask = |(entry, with): &'a (&'a Entry, C)| async move {
+    let map = &map;
+    let read = |(entry, extra): &'a (&'a Entry, C)| async move {
         let bytes = store.get_range(&entry.object, entry.section.index.clone()).await?;
         match SectionIndex::decode(&entry.section, &bytes) {
-            Ok(index) => tell(entry, with, &index).map(Some),
+            Ok(index) => map(entry, extra, &index).map(Some),
             Err(error) if error.fault == Fault::Checksum => {
                 tracing::error!(object = %entry.object, %error, "its streams are not known");
                 Ok(None)
@@ -34,6 +34,6 @@ pub(crate) async fn ask_indexes<'a, C, T>(
             Err(error) => Err(CompactError::damaged(&entry.object)(error)),
         }
     };
-    let answers: Vec<_> = sections.iter().map(ask).collect();
-    stream::iter(answers).buffered(INDEX_READS_MAX).try_collect().await
+    let reads: Vec<_> = sections.iter().map(read).collect();
+    stream::iter(reads).buffered(INDEX_READS_MAX).try_collect().await
 }

@@ -1,8 +1,23 @@
-//! The jobs of a compactor.
+//! The compactor's jobs, in the order in which a round runs them.
+//!
+//! - `seal`: ends the logs of absent writers.
+//! - `fold`: turns flushed objects into deduplicated sections.
+//! - `expire`: applies retention.
+//! - `delete`: applies delete requests.
+//! - `merge`: merges folded sections into fewer, larger ones.
+//! - `gc`: deletes unreferenced objects.
+//!
+//! Each job is a struct with its own state between rounds, and none depends on another. A job selects the work;
+//! [`Context`] rewrites and commits it. Labels such as C2 refer to the protocol in `docs/format/catalog.md`.
 
-pub(crate) mod context;
-pub(crate) mod delete;
-pub(crate) mod expire;
-pub(crate) mod fold;
-pub(crate) mod gc;
-pub(crate) mod merge;
+mod context;
+mod delete;
+mod expire;
+mod fold;
+mod gc;
+mod merge;
+mod seal;
+
+pub(crate) use self::{
+    context::Context, delete::DeleteJob, expire::ExpireJob, fold::FoldJob, gc::GcJob, merge::MergeJob, seal::SealJob,
+};

@@ -1,22 +1,31 @@
-//! The compactor: folds the logs of the ingesters into segments where every row is stored once, merges
-//! these, and forgets what has expired.
+//! The compactor: folds the ingesters' logs into deduplicated segments, merges these, and removes expired and deleted
+//! rows.
 //!
-//! It reads the newest root and the logs above it, asks `skald_catalog::plan` what to fold, merges the
-//! flushed sections of each tenant and window, drops the copies that replication made, writes the result
-//! into pack objects and commits the next root. Which compactor ought to do it is a hint of the ring;
-//! the next root generation is the fence, so that any number may run. Where to look: [`Compactor`] (the
-//! service), `worker` (what it knows), `folding`, `merging`, `expiry`, `purge`, `buried`, `collect` (its steps), `commit`
-//! (how all of them end), `deletes` and `requests` (the delete API), `rewrite` (sections in, pack objects out),
-//! `spool` (where these lie until their upload), `slices` (how a job is cut so that it fits in memory),
-//! [`CompactorConfig`].
+//! A fold reads the newest root and the logs above it, merges the flushed sections of each tenant and window, drops
+//! duplicates, writes the result to packs and commits the next root. The ring only suggests which compactor should do
+//! this. The next root generation is the fence, so any number of compactors may run.
 //!
-//! Invariants: nothing is visible before its root is committed; nothing is deleted that a root younger than
-//! the grace names, and SEALs never; a job that is killed, fails or loses its generation leaves garbage objects
-//! and no other trace.
+//! Modules, from the bottom up:
+//!
+//! - `rules`, `indexes`: retention rules and delete requests, and batched reads of section indexes.
+//! - `state`: a compactor's view of the catalog, with refresh and commit. Independent of the jobs.
+//! - `rewrite`: sections in, packs out. Selects no work and commits nothing.
+//! - `jobs`: one module each for seal, fold, expire, delete, merge and garbage collection.
+//! - `neighbours`, `notify`: input from gossip, and announcements of new roots.
+//! - `worker`: the task that runs the jobs in order.
+//! - `api`: the HTTP routes, including Loki's delete API.
+//! - `service`: [`Compactor`], which wires the parts together as [`CompactorConfig`] says.
+//!
+//! Invariants:
+//!
+//! - Nothing is visible before its root is committed.
+//! - An object is never deleted while a root younger than the grace period references it. SEALs are never deleted.
+//! - A job that is killed, fails or loses its generation leaves only garbage objects behind.
+
 mod api;
 mod config;
 mod error;
-mod heavy;
+mod ids;
 mod indexes;
 mod jobs;
 mod metrics;
@@ -24,7 +33,9 @@ mod neighbours;
 mod notify;
 mod rewrite;
 mod rules;
+mod schedule;
 mod service;
+mod state;
 mod summary;
 #[cfg(test)]
 mod tests;
@@ -32,6 +43,8 @@ mod worker;
 
 pub use config::CompactorConfig;
 pub use error::CompactError;
+pub use ids::{RandomIds, random_ids};
+pub use notify::MarkSealed;
 pub use rules::LimitsOf;
-pub use service::{Compactor, CompactorParts, MarkSealed, RandomIds, random_ids};
+pub use service::{Compactor, CompactorParts};
 pub use summary::FoldSummary;

@@ -11,10 +11,14 @@ use skald_wire::{
 };
 use tokio::time::timeout;
 
-use crate::{neighbours::Neighbours, service::MarkSealed};
+use crate::neighbours::Neighbours;
 
 /// A gateway that does not answer a push within this finds the root by gossip or by itself.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Records in the ring that the log of a forgotten ingester was sealed during its absence. Takes the ingester's id and
+/// the stamp of its ring record.
+pub type MarkSealed = Arc<dyn Fn(&str, u64) + Send + Sync>;
 
 /// Whoever wants to know of new roots.
 #[derive(Clone)]
@@ -28,7 +32,7 @@ pub(crate) struct Notifier {
 
 impl Notifier {
     /// Tells gossip and all gateways of `generation`, and waits for these.
-    pub(crate) async fn tell(&self, shard: Shard, generation: u64) {
+    pub(crate) async fn notify(&self, shard: Shard, generation: u64) {
         (self.announce)(shard, generation);
         let notice = pb::RootNotice { shard: shard.to_string(), generation };
         let pushes = self.neighbours.gateways(self.now_ms()).into_iter().map(|addr| {

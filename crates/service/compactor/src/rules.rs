@@ -1,8 +1,8 @@
 //! What may be forgotten while rows are written anew.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use skald_catalog::{DeleteChange, DeleteRequest, KeepClass};
+use skald_catalog::{DeleteChange, DeleteRequest, Entry, KeepClass};
 use skald_limits::{DeletionMode, Limits};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Deletion, Keep, Retention, Visible};
@@ -22,6 +22,33 @@ pub(crate) fn retention(limits: &LimitsOf, enabled: bool, tenant: &TenantId) -> 
         tracing::error!(%tenant, %error, "retention rules cannot be used");
         Retention::forever()
     })
+}
+
+/// What is to become of a section.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fate {
+    Kept,
+    Expired,
+    /// Only its streams can tell.
+    Unclear,
+}
+
+/// Whether a section has expired at `now`.
+pub(crate) fn fate(entry: &Entry, retention: &Retention, now: Timestamp) -> Fate {
+    let newest = entry.section.tmax;
+    if newest >= retention.shortest().since(now) {
+        return Fate::Kept;
+    }
+    if newest < retention.longest().since(now) {
+        return Fate::Expired;
+    }
+    match entry.keep {
+        Some(stored) if stored.rules == class(retention, Keep::Forever).rules => {
+            let keep = if stored.seconds == 0 { Keep::Forever } else { Keep::For(Duration::from_secs(stored.seconds)) };
+            if newest < keep.since(now) { Fate::Expired } else { Fate::Kept }
+        }
+        _ => Fate::Unclear,
+    }
 }
 
 /// The rules by which one job forgets.
@@ -80,7 +107,7 @@ impl Rules {
     ) -> Result<(Visible, Vec<u64>), CompactError> {
         let (mut numbers, mut deletions) = (Vec::new(), Vec::new());
         let requests = self.due.iter().chain(&self.done);
-        for request in requests.filter(|r| r.tenant == *tenant && r.overlaps(from, through)) {
+        for request in requests.filter(|request| request.tenant == *tenant && request.overlaps(from, through)) {
             numbers.push(request.number);
             let deletion = Deletion::new(&request.query, request.from, request.through)?;
             deletions.push(match request.is_pending() {

@@ -1,7 +1,5 @@
 //! What a compactor has done, for whoever asked and for its metrics.
 
-use crate::rewrite::Rewritten;
-
 /// What a compactor has done, summed up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct FoldSummary {
@@ -34,19 +32,6 @@ pub struct FoldSummary {
 }
 
 impl FoldSummary {
-    /// What was written, before it is committed.
-    pub(crate) fn of(done: &Rewritten) -> Self {
-        Self {
-            sections: done.entries.len() as u64,
-            rows: done.rows.read,
-            duplicates: done.rows.duplicates,
-            expired_rows: done.rows.forgotten - done.removed.rows(),
-            deleted_rows: done.removed.rows(),
-            written_bytes: done.bytes,
-            ..Self::default()
-        }
-    }
-
     /// Whether a job is in the catalog, and not lost.
     pub(crate) fn is_committed(&self) -> bool {
         self.lost == 0

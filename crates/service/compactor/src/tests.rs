@@ -21,7 +21,7 @@ fn digits(seed: u64) -> String {
 }
 
 #[tokio::test]
-async fn copies_become_one_row_per_tenant_and_window() {
+async fn duplicates_become_one_row_per_tenant_and_window() {
     let cluster = Cluster::new();
     let line = |tenant, app, timestamp, arrival, text: &str| (tenant, app, timestamp, arrival, text.to_owned());
     let (one, two) = (line("t", "x", 10, 1, "one"), line("t", "x", 10, 2, "two"));
@@ -63,7 +63,7 @@ async fn a_window_larger_than_a_slice_is_folded_in_order() {
 }
 
 #[tokio::test]
-async fn whoever_comes_second_starts_over() {
+async fn concurrent_compactors_fold_an_object_once() {
     let cluster = Cluster::new();
     let (first, second) = (cluster.compactor(), cluster.compactor());
     for seq in 1..=4 {
@@ -96,7 +96,7 @@ async fn logs_of_writers_that_left_are_sealed_after_a_while() {
 }
 
 #[tokio::test]
-async fn the_ring_hears_which_ingesters_were_gone_while_their_logs_were_sealed() {
+async fn ingesters_sealed_during_their_absence_are_marked_in_the_ring() {
     let cluster = Cluster::new();
     cluster.flush("gone", 1, &[("t", "x", 1, 1, "line".into())]).await;
     let (first, second) = (cluster.compactor(), cluster.compactor());
@@ -124,7 +124,7 @@ async fn the_ring_hears_which_ingesters_were_gone_while_their_logs_were_sealed()
 }
 
 #[tokio::test]
-async fn the_route_answers_what_was_done() {
+async fn the_run_route_returns_a_summary() {
     let cluster = Cluster::new();
     let compactor = cluster.compactor();
     let post = || Request::post("/compactor/run").body(Body::empty()).unwrap();
@@ -194,15 +194,15 @@ async fn fields_become_columns_where_that_is_switched_on() {
             (0..50).map(|i| ("t", "x", i, i as u64, format!("level=info took={i}ms msg=\"is done\""))).collect();
         cluster.flush("a", 1, &lines).await;
         cluster.compactor().run_now().await.unwrap();
-        let ways = cluster.ways_of_lines().await;
-        assert_eq!(ways[0].starts_with("columns"), field_columns, "{ways:?}");
+        let encodings = cluster.line_encodings().await;
+        assert_eq!(encodings[0].starts_with("columns"), field_columns, "{encodings:?}");
         let expect = lines.iter().map(|line| format!("t x {} {}", line.2, line.4));
         assert!(cluster.folded().await.concat().into_iter().eq(expect));
     }
 }
 
 #[tokio::test]
-async fn lines_are_compressed_as_the_tenant_has_it_now() {
+async fn lines_use_the_tenants_current_codec() {
     const DAY: i64 = 24 * 3600 * 1_000_000_000;
     let cluster = Cluster::new();
     let line = |day: i64, i: i64| ("t", "x", day * DAY + i, i as u64, "request is done, and all is well".to_owned());
@@ -219,10 +219,10 @@ async fn lines_are_compressed_as_the_tenant_has_it_now() {
         cluster.limits.lock().chunk_encoding = *encoding;
         compactor.run_now().await.unwrap();
     }
-    let ways = cluster.ways_of_lines().await;
-    assert_eq!(ways.len(), cases.len());
-    for (way, (_, codec)) in ways.iter().zip(cases) {
-        assert!(way.ends_with(&format!("/{codec}")), "{way}: expected {codec}");
+    let encodings = cluster.line_encodings().await;
+    assert_eq!(encodings.len(), cases.len());
+    for (encoding, (_, codec)) in encodings.iter().zip(cases) {
+        assert!(encoding.ends_with(&format!("/{codec}")), "{encoding}: expected {codec}");
     }
     let rows = cluster.folded().await.concat();
     assert_eq!(rows.len(), 200);
@@ -230,7 +230,7 @@ async fn lines_are_compressed_as_the_tenant_has_it_now() {
 }
 
 #[tokio::test]
-async fn a_year_that_comes_at_once_becomes_a_section_a_day() {
+async fn a_backfilled_year_becomes_one_section_per_day() {
     const HOUR: i64 = 3600 * 1_000_000_000;
     let mut cluster = Cluster::new();
     cluster.window_ns = 2 * HOUR;

@@ -21,9 +21,10 @@ use skald_limits::{DeletionMode, Period};
 use skald_logql::parse_log_selector_allow_empty;
 use skald_model::{TenantId, Timestamp};
 use skald_retention::Deletion;
+use skald_runtime::{BlockingError, blocking};
 use skald_server::{ApiError, Bounded};
 
-use crate::api::{Api, Seconds, bad_time, failed, instant, refused};
+use super::common::{Api, Seconds, bad_request, bad_time, catalog_error, parse_time};
 
 /// The answer's header that names a new request.
 const REQUEST_ID: &str = "x-delete-request-id";
@@ -35,7 +36,7 @@ const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3600);
 const DISABLED: &str = "deletes are not enabled: set compactor.retention_enabled to true";
 
 /// What `/loki/api/v1/delete` answers.
-pub(crate) fn route(enabled: bool) -> MethodRouter<Arc<Api>> {
+pub(super) fn route(enabled: bool) -> MethodRouter<Arc<Api>> {
     if enabled { get(list).post(add).put(add).delete(cancel) } else { any(disabled) }
 }
 
@@ -56,7 +57,7 @@ struct Params {
 }
 
 impl Api {
-    fn allowed(&self, tenant: &TenantId) -> Result<(), ApiError> {
+    fn check_allowed(&self, tenant: &TenantId) -> Result<(), ApiError> {
         match (self.limits)(tenant).deletion_mode {
             DeletionMode::Disabled => {
                 Err(ApiError::push(StatusCode::FORBIDDEN, "deletion is not available for this tenant"))
@@ -65,16 +66,18 @@ impl Api {
         }
     }
 
-    async fn visible(&self, tenant: &TenantId, bound: Bound) -> Result<Vec<DeleteRequest>, ApiError> {
-        let mut requests = self.requests.of(tenant).await.map_err(failed)?;
+    async fn visible_requests(&self, tenant: &TenantId, bound: Bound) -> Result<Vec<DeleteRequest>, ApiError> {
+        let mut requests = self.requests.list(tenant).await.map_err(catalog_error)?;
         if bound.is_open() {
             return Ok(requests);
         }
-        on_thread(move || {
+        // Parsing compiles the patterns of a query, which can be slow.
+        blocking(move || {
             requests.retain(|request| covers(&bound, &request.query));
-            Ok(requests)
+            requests
         })
         .await
+        .map_err(blocking_failed)
     }
 }
 
@@ -83,24 +86,23 @@ fn covers(bound: &Bound, query: &str) -> bool {
 }
 
 /// `query` as it is stored for a user with `bound`.
-async fn bounded(query: String, bound: Bound) -> Result<String, ApiError> {
+async fn restrict_query(query: String, bound: Bound) -> Result<String, ApiError> {
     if bound.is_open() {
         return Ok(query);
     }
-    on_thread(move || {
-        let query = bound.query(&query).map_err(|error| refused(error.to_string()))?;
+    // Parsing compiles the patterns of a query, which can be slow.
+    blocking(move || {
+        let query = bound.query(&query).map_err(|error| bad_request(error.to_string()))?;
         let outside = || format!("the query asks for streams outside of the user's selector {bound}");
         if covers(&bound, &query) { Ok(query) } else { Err(ApiError::push(StatusCode::FORBIDDEN, outside())) }
     })
     .await
+    .map_err(blocking_failed)?
 }
 
-/// Parsing compiles the patterns of a query, which may take long.
-async fn on_thread<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
-) -> Result<T, ApiError> {
-    let ended = |error: tokio::task::JoinError| ApiError::push(StatusCode::INTERNAL_SERVER_ERROR, error.to_string());
-    tokio::task::spawn_blocking(work).await.map_err(ended)?
+/// Maps a panic or shutdown during blocking work to a 500.
+fn blocking_failed(error: BlockingError) -> ApiError {
+    ApiError::push(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
 }
 
 async fn add(
@@ -108,13 +110,13 @@ async fn add(
     Bounded(tenant, bound): Bounded,
     Query(params): Query<Params>,
 ) -> Result<Response, ApiError> {
-    api.allowed(&tenant)?;
-    let now = api.requests.now().await.map_err(failed)?;
-    let (from, through) = params.check(now).map_err(refused)?;
+    api.check_allowed(&tenant)?;
+    let now = api.requests.now().await.map_err(catalog_error)?;
+    let (from, through) = params.check(now).map_err(bad_request)?;
     let request = DeleteRequest {
         number: 0,
         tenant: tenant.clone(),
-        query: bounded(params.query, bound).await?,
+        query: restrict_query(params.query, bound).await?,
         from,
         through,
         created_at: now,
@@ -123,7 +125,7 @@ async fn add(
         finished_at: None,
     };
     tracing::info!(%tenant, query = request.query, %from, %through, "delete request taken in");
-    let number = api.requests.add(request).await.map_err(failed)?;
+    let number = api.requests.add(request).await.map_err(catalog_error)?;
     Ok((StatusCode::NO_CONTENT, [(REQUEST_ID, id(number))]).into_response())
 }
 
@@ -131,15 +133,15 @@ async fn list(
     State(api): State<Arc<Api>>,
     Bounded(tenant, bound): Bounded,
     Query(params): Query<Params>,
-) -> Result<Json<Vec<Shown>>, ApiError> {
-    api.allowed(&tenant)?;
-    let mut requests = api.visible(&tenant, bound).await?;
+) -> Result<Json<Vec<RequestInfo>>, ApiError> {
+    api.check_allowed(&tenant)?;
+    let mut requests = api.visible_requests(&tenant, bound).await?;
     if !params.start.is_empty() && !params.end.is_empty() {
-        let from = instant(&params.start).ok_or_else(|| refused(bad_time("start")))?;
-        let through = instant(&params.end).ok_or_else(|| refused(bad_time("end")))?;
+        let from = parse_time(&params.start).ok_or_else(|| bad_request(bad_time("start")))?;
+        let through = parse_time(&params.end).ok_or_else(|| bad_request(bad_time("end")))?;
         requests.retain(|request| request.overlaps(from, through));
     }
-    Ok(Json(requests.iter().map(Shown::new).collect()))
+    Ok(Json(requests.iter().map(RequestInfo::new).collect()))
 }
 
 async fn cancel(
@@ -147,20 +149,20 @@ async fn cancel(
     Bounded(tenant, bound): Bounded,
     Query(params): Query<Params>,
 ) -> Result<StatusCode, ApiError> {
-    api.allowed(&tenant)?;
-    let requests = api.visible(&tenant, bound).await?;
+    api.check_allowed(&tenant)?;
+    let requests = api.visible_requests(&tenant, bound).await?;
     let request = requests
         .into_iter()
         .find(|request| id(request.number) == params.request_id)
         .ok_or_else(|| ApiError::push(StatusCode::NOT_FOUND, "could not find delete request with given id"))?;
     if !request.is_pending() {
-        return Err(refused("deletion of request which is in process or already processed is not allowed"));
+        return Err(bad_request("deletion of request which is in process or already processed is not allowed"));
     }
-    let now = api.requests.now().await.map_err(failed)?;
+    let now = api.requests.now().await.map_err(catalog_error)?;
     let forced = params.force == "true";
     let late = !forced && request.created_at.later_by(api.cancel_period) < now;
-    if late || !api.requests.forget(request.number, forced).await.map_err(failed)? {
-        return Err(refused(format!(
+    if late || !api.requests.cancel(request.number, forced).await.map_err(catalog_error)? {
+        return Err(bad_request(format!(
             "Cancellation of partially completed delete request or delete request past the deadline of {} since its \
              creation is not allowed. To force, use the ?force query parameter",
             Period(api.cancel_period)
@@ -185,10 +187,10 @@ impl Params {
         if self.start.is_empty() {
             return Err("start time not set".into());
         }
-        let from = instant(&self.start).ok_or_else(|| bad_time("start"))?;
+        let from = parse_time(&self.start).ok_or_else(|| bad_time("start"))?;
         let through = match self.end.as_str() {
             "" => now,
-            end => instant(end).ok_or_else(|| bad_time("end"))?,
+            end => parse_time(end).ok_or_else(|| bad_time("end"))?,
         };
         if through > now {
             return Err("deletes in the future are not allowed".into());
@@ -216,7 +218,7 @@ impl Params {
 
 /// A request as clients see it.
 #[derive(Debug, Serialize)]
-struct Shown {
+struct RequestInfo {
     request_id: String,
     start_time: Seconds,
     end_time: Seconds,
@@ -236,7 +238,7 @@ struct Completion {
     lines_removed: u64,
 }
 
-impl Shown {
+impl RequestInfo {
     fn new(request: &DeleteRequest) -> Self {
         let completion = request.finished_at.map(|at| Completion {
             finished_at: Seconds(at),
@@ -261,7 +263,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parameters_are_refused_in_lokis_words() {
+    fn parameters_are_rejected_with_lokis_messages() {
         let now = Timestamp::from_secs(1_700_000_000);
         // query, start, end, max_interval → what is wrong
         let good = r#"{app="x"} |= "y""#;

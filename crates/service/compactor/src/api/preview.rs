@@ -1,22 +1,56 @@
 //! What retention would remove: the rules of all tenants applied to the catalog, changing nothing.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use serde::Serialize;
+use axum::{
+    Json,
+    extract::{Query, State},
+};
+use serde::{Deserialize, Serialize};
 use skald_catalog::{Catalog, Content, Entry};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::Retention;
+use skald_server::ApiError;
 
+use super::common::{Api, Seconds, bad_request, bad_time, catalog_error, parse_time};
 use crate::{
     error::CompactError,
-    indexes::ask_indexes,
-    jobs::expire::{Fate, fate},
-    rules::{LimitsOf, retention},
+    indexes::map_indexes,
+    rules::{self, Fate, LimitsOf, fate},
 };
+
+/// The instant to look at; the bucket's time where it is empty.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Params {
+    at: String,
+}
+
+/// What retention removes, or would remove while it is not enabled.
+#[derive(Debug, Serialize)]
+pub(super) struct Preview {
+    enabled: bool,
+    at: Seconds,
+    tenants: Vec<TenantPreview>,
+}
+
+/// Serves `GET /compactor/retention`.
+pub(super) async fn retention(
+    State(api): State<Arc<Api>>,
+    Query(params): Query<Params>,
+) -> Result<Json<Preview>, ApiError> {
+    let at = match params.at.as_str() {
+        "" => api.requests.now().await.map_err(catalog_error)?,
+        at => parse_time(at).ok_or_else(|| bad_request(bad_time("at")))?,
+    };
+    let content = api.requests.content().await.map_err(catalog_error)?;
+    let tenants = preview(api.requests.catalog(), &content, &api.limits, at).await.map_err(catalog_error)?;
+    Ok(Json(Preview { enabled: api.retention_enabled, at: Seconds(at), tenants }))
+}
 
 /// An amount of stored lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct Amount {
+struct Amount {
     sections: u64,
     lines: u64,
     stored_bytes: u64,
@@ -24,7 +58,7 @@ pub(crate) struct Amount {
 
 /// What becomes of one tenant's lines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct TenantPreview {
+struct TenantPreview {
     tenant: String,
     goes: Amount,
     stays: Amount,
@@ -33,7 +67,7 @@ pub(crate) struct TenantPreview {
 /// What `content` would lose at `now` if the tenants' periods held, whether or not retention is enabled.
 ///
 /// Sections that hold streams of several periods count stream by stream; their bytes by lines.
-pub(crate) async fn preview(
+async fn preview(
     catalog: &Catalog,
     content: &Content,
     limits: &LimitsOf,
@@ -44,14 +78,14 @@ pub(crate) async fn preview(
     for entry in content.entries() {
         let (rules, goes, stays) = tenants
             .entry(entry.tenant())
-            .or_insert_with(|| (retention(limits, true, entry.tenant()), Amount::default(), Amount::default()));
+            .or_insert_with(|| (rules::retention(limits, true, entry.tenant()), Amount::default(), Amount::default()));
         match fate(entry, rules, now) {
             Fate::Expired => goes.add(entry, entry.section.rows),
             Fate::Kept => stays.add(entry, entry.section.rows),
             Fate::Unclear => unclear.push((entry, rules.clone())),
         }
     }
-    let expired = ask_indexes(catalog.store(), &unclear, |_, rules, index| {
+    let expired = map_indexes(catalog.store(), &unclear, |_, rules, index| {
         let expired = index.streams().iter().filter(|stream| stream.tmax < rules.of(&stream.labels).since(now));
         Ok(expired.map(|stream| stream.rows).sum::<u64>())
     });
@@ -63,12 +97,10 @@ pub(crate) async fn preview(
             stays.add(entry, entry.section.rows - rows);
         }
     }
-    let shown = |(tenant, (_, goes, stays)): (&TenantId, (Retention, Amount, Amount))| TenantPreview {
-        tenant: tenant.to_string(),
-        goes,
-        stays,
-    };
-    Ok(tenants.into_iter().map(shown).collect())
+    Ok(tenants
+        .into_iter()
+        .map(|(tenant, (_, goes, stays))| TenantPreview { tenant: tenant.to_string(), goes, stays })
+        .collect())
 }
 
 impl Amount {

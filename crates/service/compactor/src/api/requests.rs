@@ -8,20 +8,20 @@ use skald_catalog::{
 use skald_model::{TenantId, Timestamp};
 use tokio::sync::Mutex;
 
-use crate::{error::CompactError, notify::Notifier, service::RandomIds};
+use crate::{error::CompactError, ids::RandomIds, notify::Notifier};
 
 /// Commits tried while others commit: each of them takes a moment.
 const COMMITS_MAX: usize = 20;
 
 /// The door to the requests in the catalog.
-pub(crate) struct Requests {
+pub(crate) struct RequestStore {
     catalog: Catalog,
     cursor: Mutex<RootCursor>,
     ids: RandomIds,
     notifier: Notifier,
 }
 
-impl Requests {
+impl RequestStore {
     pub(crate) fn new(catalog: Catalog, cursor: RootCursor, ids: RandomIds, notifier: Notifier) -> Self {
         Self { catalog, cursor: Mutex::new(cursor), ids, notifier }
     }
@@ -42,40 +42,44 @@ impl Requests {
     }
 
     /// All requests of `tenant`, oldest first.
-    pub(crate) async fn of(&self, tenant: &TenantId) -> Result<Vec<DeleteRequest>, CompactError> {
+    pub(crate) async fn list(&self, tenant: &TenantId) -> Result<Vec<DeleteRequest>, CompactError> {
         let content = self.content().await?;
         Ok(content.root().deletes.iter().filter(|request| request.tenant == *tenant).cloned().collect())
     }
 
     /// Takes in a request; its number. Queries that begin afterwards show nothing of what it means.
     pub(crate) async fn add(&self, request: DeleteRequest) -> Result<u64, CompactError> {
-        let name = |r: &DeleteRequest| (r.tenant.clone(), r.query.clone(), r.from, r.through, r.created_at);
-        let number = |root: &Root| root.deletes.iter().find(|r| name(r) == name(&request)).map(|r| r.number);
+        let identity = |stored: &DeleteRequest| {
+            (stored.tenant.clone(), stored.query.clone(), stored.from, stored.through, stored.created_at)
+        };
+        let number = |root: &Root| {
+            root.deletes.iter().find(|stored| identity(stored) == identity(&request)).map(|stored| stored.number)
+        };
         let newest = self.commit(DeleteChange::Add(request.clone()), |root| number(root).is_none()).await?;
         Ok(number(newest.root()).expect("the commit has taken it in"))
     }
 
     /// Forgets a request, and what was not removed yet is seen again. `false`: rows were removed for it, and it is not
     /// `forced`. Once it is forgotten none will be.
-    pub(crate) async fn forget(&self, number: u64, forced: bool) -> Result<bool, CompactError> {
-        let stands = |root: &Root| root.deletes.iter().any(|request| request.number == number);
-        let free =
+    pub(crate) async fn cancel(&self, number: u64, forced: bool) -> Result<bool, CompactError> {
+        let exists = |root: &Root| root.deletes.iter().any(|request| request.number == number);
+        let may_cancel =
             |root: &Root| root.deletes.iter().any(|request| request.number == number && (forced || request.rows == 0));
-        Ok(!stands(self.commit(DeleteChange::Forget(number), free).await?.root()))
+        Ok(!exists(self.commit(DeleteChange::Forget(number), may_cancel).await?.root()))
     }
 
     /// Commits `change` for as long as the newest root is one that it `concerns`; the newest root after that.
     async fn commit(
         &self,
         change: DeleteChange,
-        concerns: impl Fn(&Root) -> bool,
+        is_needed: impl Fn(&Root) -> bool,
     ) -> Result<Arc<Content>, CompactError> {
         let mut cursor = self.cursor.lock().await;
         for _ in 0..COMMITS_MAX {
             // Also after a commit: whoever stood still for long may have made it under a number that was collected
             // meanwhile, where nobody looks.
             let base = cursor.refresh().await?.clone();
-            if !concerns(base.root()) {
+            if !is_needed(base.root()) {
                 return Ok(base);
             }
             let at = Timestamp(self.notifier.wall_clock.now_ns());
@@ -84,7 +88,7 @@ impl Requests {
                 self.catalog.commit(&base, CommitId((self.ids)()), at, change).await?
             {
                 cursor.committed(content.clone());
-                self.notifier.tell(self.catalog.shard(), content.root().generation).await;
+                self.notifier.notify(self.catalog.shard(), content.root().generation).await;
             }
         }
         Err(CatalogError::Moving { shard: self.catalog.shard() }.into())

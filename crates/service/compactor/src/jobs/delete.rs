@@ -5,24 +5,25 @@
 //! whether it can hold such rows at all. Those that do are written anew, or dropped where a request means
 //! every row.
 
-pub(crate) mod dead_sections;
+mod dead_sections;
 
 use std::{collections::HashMap, time::Duration};
 
-use skald_catalog::{Change, DeleteChange, DeleteRequest, Entry, EntryKey};
+use skald_catalog::{Change, Content, DeleteChange, DeleteRequest, Entry, EntryKey, View};
 use skald_model::Timestamp;
 use skald_retention::Deletion;
 use skald_segment::SectionIndex;
 
+use self::dead_sections::DeadSections;
+use super::context::Context;
 use crate::{
+    config::CompactorConfig,
     error::CompactError,
-    indexes::{INDEXES_MAX, ask_indexes},
-    jobs::delete::dead_sections::Searched,
-    jobs::expire::alone,
+    indexes::{INDEXES_MAX, map_indexes},
     rewrite::Group,
     rules::Removed,
+    schedule::Schedule,
     summary::FoldSummary,
-    worker::Worker,
 };
 
 /// Finished requests are shown this long, and at most so many.
@@ -30,14 +31,13 @@ const RECORD_AGE: Duration = Duration::from_secs(30 * 86_400);
 const RECORDS_MAX: usize = 200;
 
 /// What a compactor remembers of delete requests between rounds.
-#[derive(Default)]
-pub(crate) struct Purge {
-    last_round: Option<Duration>,
+pub(crate) struct DeleteJob {
+    schedule: Schedule,
     /// Sections that hold nothing of requests up to this number, though they were written before these.
     clean: HashMap<EntryKey, u64>,
-    pub(crate) searched: Searched,
+    dead_sections: DeadSections,
     /// Up to which request nothing is left in any section.
-    through: u64,
+    applied_through: u64,
 }
 
 /// What is to become of a section.
@@ -67,57 +67,62 @@ fn verdict(entry: &Entry, index: &SectionIndex, requests: &[DeleteRequest]) -> R
     Ok(verdict)
 }
 
-impl Worker {
+impl DeleteJob {
+    pub(crate) fn new(config: &CompactorConfig) -> Self {
+        Self {
+            schedule: Schedule::every(config.retention_interval),
+            clean: HashMap::new(),
+            dead_sections: DeadSections::default(),
+            applied_through: 0,
+        }
+    }
+
     /// Removes what due requests mean, one job at a time, if a round is due or `now`; `None` when nothing is
     /// left to do.
-    pub(crate) async fn purge(&mut self, now: bool) -> Result<Option<FoldSummary>, CompactError> {
-        let clock = self.clock.now();
+    pub(crate) async fn run(
+        &mut self,
+        context: &mut Context,
+        forced: bool,
+    ) -> Result<Option<FoldSummary>, CompactError> {
+        let started = context.clock.now();
         // As soon as a request is due: merges would leave what it means in objects that stay.
-        let fresh = self.rules().due().iter().any(|request| request.number > self.purge.through);
-        let due = now || fresh || self.is_due(self.purge.last_round, self.config.retention_interval);
-        let base = self.base();
+        let newly_due = context.rules().due().iter().any(|request| request.number > self.applied_through);
+        let due = forced || newly_due || self.schedule.is_due(context.clock.now());
+        let base = context.state.content();
         if base.root().deletes.is_empty() || !due {
             return Ok(None);
         }
-        self.bucket_time = Timestamp::from_millis(self.catalog.store_time_ms().await?);
-        let rules = self.rules();
-        let mut concerned: Vec<(&Entry, Vec<DeleteRequest>)> = Vec::new();
-        for entry in base.entries() {
-            let clean = self.purge.clean.get(&entry.key()).copied().unwrap_or_default().max(entry.deletes);
-            let concerns = |r: &&DeleteRequest| {
-                r.tenant == *entry.tenant() && r.number > clean && r.overlaps(entry.section.tmin, entry.section.tmax)
-            };
-            let requests: Vec<DeleteRequest> = rules.due().iter().filter(concerns).cloned().collect();
-            if !requests.is_empty() {
-                concerned.push((entry, requests));
-            }
+        context.refresh_bucket_time().await?;
+        let rules = context.rules();
+        let mut affected = self.affected_sections(&base, rules.due());
+        if affected.is_empty() {
+            self.schedule.restart(started);
+            self.applied_through = rules.due().iter().map(|request| request.number).max().unwrap_or_default();
+            self.clean.retain(|key, _| base.contains(key));
+            return self.finish_requests(context, rules.due()).await;
         }
-        if concerned.is_empty() {
-            self.purge.last_round = Some(clock);
-            self.purge.through = rules.due().iter().map(|request| request.number).max().unwrap_or_default();
-            self.purge.clean.retain(|key, _| base.contains(key));
-            return self.finish_requests(rules.due()).await;
-        }
-        concerned.truncate(INDEXES_MAX);
+        affected.truncate(INDEXES_MAX);
         let (mut removed, mut removed_rows, mut groups) = (Vec::new(), Removed::default(), Vec::<Group>::new());
         let mut bytes = 0;
         let verdicts =
-            ask_indexes(self.catalog.store(), &concerned, |entry, due, index| verdict(entry, index, due)).await?;
-        for ((entry, _), verdict) in concerned.into_iter().zip(verdicts) {
+            map_indexes(context.state.catalog().store(), &affected, |entry, due, index| verdict(entry, index, due))
+                .await?;
+        for ((entry, _), verdict) in affected.into_iter().zip(verdicts) {
             // Writing a damaged section anew settles what becomes of it.
             match verdict.unwrap_or(Verdict::Some) {
                 Verdict::Clean => {
-                    self.purge.clean.insert(entry.key(), rules.applied(entry.tenant()));
+                    self.clean.insert(entry.key(), rules.applied(entry.tenant()));
                 }
                 Verdict::All(number) => {
                     removed_rows.add(number, 1, entry.section.rows);
                     removed.push(entry.key());
                 }
                 Verdict::Some
-                    if groups.is_empty() || bytes + entry.section.stored_bytes <= self.config.merge.job_bytes_max =>
+                    if groups.is_empty()
+                        || bytes + entry.section.stored_bytes <= context.config.merge.job_bytes_max =>
                 {
                     bytes += entry.section.stored_bytes;
-                    groups.push(alone(entry));
+                    groups.push(Group::single(entry));
                     removed.push(entry.key());
                 }
                 Verdict::Some => {}
@@ -127,51 +132,86 @@ impl Worker {
             return Ok(Some(FoldSummary::default()));
         }
         let change = Change { removed, deletes: removed_rows.changes(), ..Change::default() };
-        let written = self.write_and_commit(groups, change, self.bucket_time).await?;
+        let written = context.rewrite_and_commit(groups, change, context.bucket_time).await?;
         let mut summary = FoldSummary { purges: written.commits(), ..written };
         summary.deleted_rows += removed_rows.rows();
-        self.metrics.count(&summary);
+        context.metrics.count(&summary);
         let (committed, generation) = (summary.is_committed(), summary.generation);
         tracing::info!(committed, generation, rows = summary.deleted_rows, "deleted by request");
         Ok(Some(summary))
     }
 
+    /// Returns the sections that may hold rows of `due` requests, each with the requests not yet applied to it.
+    fn affected_sections<'a>(
+        &self,
+        content: &'a Content,
+        due: &[DeleteRequest],
+    ) -> Vec<(&'a Entry, Vec<DeleteRequest>)> {
+        let mut affected = Vec::new();
+        for entry in content.entries() {
+            let applied = self.clean.get(&entry.key()).copied().unwrap_or_default().max(entry.deletes);
+            let requests: Vec<DeleteRequest> = due
+                .iter()
+                .filter(|request| request.tenant == *entry.tenant() && request.number > applied)
+                .filter(|request| request.overlaps(entry.section.tmin, entry.section.tmax))
+                .cloned()
+                .collect();
+            if !requests.is_empty() {
+                affected.push((entry, requests));
+            }
+        }
+        affected
+    }
+
     /// Finishes requests of which nothing is left, and forgets old ones. Rows that were pushed before a
     /// request may still come out of an ingester or wait for a fold: until they cannot any more it goes on
     /// hiding them.
-    async fn finish_requests(&mut self, due: &[DeleteRequest]) -> Result<Option<FoldSummary>, CompactError> {
-        let now = self.bucket_time;
-        let waits = |request: &DeleteRequest| {
-            let mut sections =
-                self.view().tail().filter_map(|(_, _, object)| object).flat_map(|o| &o.directory.sections);
-            sections.any(|s| s.key.tenant == request.tenant && request.overlaps(s.tmin, s.tmax))
-        };
-        let settled = |request: &&DeleteRequest| {
-            request.created_at <= now.earlier_by(self.config.delete_settle) && !waits(request)
-        };
-        let done: Vec<DeleteRequest> = due.iter().filter(settled).cloned().collect();
-        if let Some(moved) = self.unearth(&done).await? {
+    async fn finish_requests(
+        &mut self,
+        context: &mut Context,
+        due: &[DeleteRequest],
+    ) -> Result<Option<FoldSummary>, CompactError> {
+        let now = context.bucket_time;
+        let settled_before = now.earlier_by(context.config.delete_settle);
+        let settled = due.iter().filter(|request| request.created_at <= settled_before);
+        let done: Vec<DeleteRequest> =
+            settled.filter(|request| !overlaps_tail(context.state.view(), request)).cloned().collect();
+        if let Some(moved) = self.dead_sections.evacuate(context, &done).await? {
             return Ok(Some(moved));
         }
         let finish = |request: &DeleteRequest| DeleteChange::Finish { number: request.number, at: now };
         let mut deletes: Vec<DeleteChange> = done.iter().map(finish).collect();
-        let base = self.base();
-        let mut records: Vec<_> =
-            base.root().deletes.iter().filter_map(|r| r.finished_at.map(|at| (at, r.number))).collect();
-        records.sort_unstable();
-        let kept = records.len().saturating_sub(RECORDS_MAX);
-        let old = records.iter().enumerate().filter(|(i, (at, _))| *i < kept || *at < now.earlier_by(RECORD_AGE));
-        deletes.extend(old.map(|(_, (_, number))| DeleteChange::Forget(*number)));
+        let base = context.state.content();
+        deletes.extend(old_records(&base.root().deletes, now).map(DeleteChange::Forget));
         if deletes.is_empty() {
             return Ok(None);
         }
-        let committed = self.commit(&base, Change { deletes, ..Change::default() }).await?;
+        let committed = context.state.commit(&base, Change { deletes, ..Change::default() }).await?;
         for request in done.iter().filter(|_| committed) {
             let DeleteRequest { number, tenant, query, sections, rows, .. } = request;
             tracing::info!(number, %tenant, query, sections, rows, "delete request is done");
         }
-        let summary =
-            FoldSummary { generation: self.generation(), purges: u64::from(committed), ..FoldSummary::default() };
+        let summary = FoldSummary {
+            generation: context.state.generation(),
+            purges: u64::from(committed),
+            ..FoldSummary::default()
+        };
         Ok(Some(summary))
     }
+}
+
+/// Whether an unfolded section may hold rows of `request`.
+fn overlaps_tail(view: &View, request: &DeleteRequest) -> bool {
+    let mut sections = view.tail().filter_map(|(_, _, object)| object).flat_map(|object| &object.directory.sections);
+    sections.any(|section| section.key.tenant == request.tenant && request.overlaps(section.tmin, section.tmax))
+}
+
+/// Numbers of the finished requests that exceed [`RECORD_AGE`] or [`RECORDS_MAX`], oldest first.
+fn old_records(requests: &[DeleteRequest], now: Timestamp) -> impl Iterator<Item = u64> {
+    let mut finished: Vec<_> =
+        requests.iter().filter_map(|request| Some((request.finished_at?, request.number))).collect();
+    finished.sort_unstable();
+    let excess = finished.len().saturating_sub(RECORDS_MAX);
+    let too_old = finished.partition_point(|(finished_at, _)| *finished_at < now.earlier_by(RECORD_AGE));
+    finished.into_iter().take(excess.max(too_old)).map(|(_, number)| number)
 }

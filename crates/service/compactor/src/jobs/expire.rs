@@ -5,63 +5,34 @@
 //! of it will have expired; then the rest is written anew. Time is the bucket's: a compactor whose clock
 //! runs ahead must not delete early.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    time::Duration,
-};
+use std::collections::{BTreeMap, HashMap};
 
-use skald_catalog::{Change, Entry, EntryKey};
+use skald_catalog::{Catalog, Change, Entry, EntryKey};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Keep, Retention};
 use skald_segment::StreamMeta;
 
+use super::context::Context;
 use crate::{
+    config::CompactorConfig,
     error::CompactError,
-    indexes::{INDEXES_MAX, ask_indexes},
-    rewrite::{Group, Input, Joins},
-    rules::{class, retention},
+    indexes::{INDEXES_MAX, map_indexes},
+    rewrite::Group,
+    rules::{Fate, fate, retention},
+    schedule::Schedule,
     summary::FoldSummary,
-    worker::Worker,
 };
 
 /// What a compactor remembers of retention between rounds.
-#[derive(Default)]
-pub(crate) struct Expiry {
-    last_round: Option<Duration>,
+pub(crate) struct ExpireJob {
+    schedule: Schedule,
     /// Sections of which the rules that hold now say nothing: when half of each will have expired, and by
     /// which rules.
-    halves: HashMap<EntryKey, (u64, Timestamp)>,
-}
-
-/// What is to become of a section.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
-    Kept,
-    Expired,
-    /// Only its streams can tell.
-    Unclear,
-}
-
-/// Whether a section has expired at `now`.
-pub(crate) fn fate(entry: &Entry, retention: &Retention, now: Timestamp) -> Fate {
-    let newest = entry.section.tmax;
-    if newest >= retention.shortest().since(now) {
-        return Fate::Kept;
-    }
-    if newest < retention.longest().since(now) {
-        return Fate::Expired;
-    }
-    match entry.keep {
-        Some(known) if known.rules == class(retention, Keep::Forever).rules => {
-            let keep = if known.seconds == 0 { Keep::Forever } else { Keep::For(Duration::from_secs(known.seconds)) };
-            if newest < keep.since(now) { Fate::Expired } else { Fate::Kept }
-        }
-        _ => Fate::Unclear,
-    }
+    half_expiries: HashMap<EntryKey, (u64, Timestamp)>,
 }
 
 /// When at least half of the bytes of `streams` will have expired.
-fn half_expired(streams: &[StreamMeta], retention: &Retention) -> Timestamp {
+fn half_expiry(streams: &[StreamMeta], retention: &Retention) -> Timestamp {
     let mut ends: BTreeMap<Timestamp, u64> = BTreeMap::new();
     for stream in streams {
         let end = match retention.of(&stream.labels) {
@@ -79,92 +50,106 @@ fn half_expired(streams: &[StreamMeta], retention: &Retention) -> Timestamp {
     passed.map_or(Timestamp::MAX, |(end, _)| end)
 }
 
-impl Worker {
+impl ExpireJob {
+    pub(crate) fn new(config: &CompactorConfig) -> Self {
+        Self { schedule: Schedule::every(config.retention_interval), half_expiries: HashMap::new() }
+    }
+
     /// Takes what has expired out of the catalog, if a round is due or `now`; `None` when nothing had.
-    pub(crate) async fn expire(&mut self, now: bool) -> Result<Option<FoldSummary>, CompactError> {
-        let due = now || self.is_due(self.expiry.last_round, self.config.retention_interval);
-        if !self.config.retention_enabled || !due {
+    pub(crate) async fn run(
+        &mut self,
+        context: &mut Context,
+        forced: bool,
+    ) -> Result<Option<FoldSummary>, CompactError> {
+        let due = forced || self.schedule.is_due(context.clock.now());
+        if !context.config.retention_enabled || !due {
             return Ok(None);
         }
-        self.expiry.last_round = Some(self.clock.now());
-        let base = self.base();
+        self.schedule.restart(context.clock.now());
+        let base = context.state.content();
         let mut rules: HashMap<TenantId, Retention> = HashMap::new();
         for entry in base.entries() {
             if !rules.contains_key(entry.tenant()) {
-                let retention = retention(&self.limits, self.config.retention_enabled, entry.tenant());
+                let retention = retention(&context.limits, context.config.retention_enabled, entry.tenant());
                 rules.insert(entry.tenant().clone(), retention);
             }
         }
         if rules.values().all(|retention| retention.shortest() == Keep::Forever) {
             return Ok(None);
         }
-        let at = Timestamp::from_millis(self.catalog.store_time_ms().await?);
-        self.bucket_time = at;
+        let now = context.refresh_bucket_time().await?;
         let (mut expired, mut unclear) = (Vec::new(), Vec::new());
         for entry in base.entries() {
-            match rules.get(entry.tenant()).map_or(Fate::Kept, |retention| fate(entry, retention, at)) {
+            match rules.get(entry.tenant()).map_or(Fate::Kept, |retention| fate(entry, retention, now)) {
                 Fate::Kept => {}
                 Fate::Expired => expired.push(entry),
                 Fate::Unclear => unclear.push(entry),
             }
         }
-        self.learn(&unclear, &rules).await?;
-        let half = |entry: &&&Entry| self.expiry.halves.get(&entry.key()).is_some_and(|(_, end)| *end < at);
-        let mut bytes = 0;
-        let fits = |entry: &&&Entry| {
-            bytes += entry.section.stored_bytes;
-            bytes <= self.config.merge.job_bytes_max
-        };
-        let halves: Vec<&Entry> = unclear.iter().filter(half).take_while(fits).copied().collect();
-        if expired.is_empty() && halves.is_empty() {
+        self.update_half_expiries(context.state.catalog(), &unclear, &rules).await?;
+        let half_expired = self.select_half_expired(&unclear, now, context.config.merge.job_bytes_max);
+        if expired.is_empty() && half_expired.is_empty() {
             return Ok(None);
         }
-        let groups: Vec<Group> = halves.iter().map(|entry| alone(entry)).collect();
-        let removed = expired.iter().chain(&halves).map(|entry| entry.key()).collect();
-        let written = self.write_and_commit(groups, Change { removed, ..Change::default() }, at).await?;
+        let groups: Vec<Group> = half_expired.iter().map(|entry| Group::single(entry)).collect();
+        let removed = expired.iter().chain(&half_expired).map(|entry| entry.key()).collect();
+        let written = context.rewrite_and_commit(groups, Change { removed, ..Change::default() }, now).await?;
         let mut summary = FoldSummary { expirations: written.commits(), ..written };
         summary.expired_rows += expired.iter().map(|entry| entry.section.rows).sum::<u64>();
-        self.metrics.count(&summary);
+        context.metrics.count(&summary);
         tracing::info!(
             committed = summary.is_committed(),
             generation = summary.generation,
             sections = expired.len(),
-            rewritten = halves.len(),
+            rewritten = half_expired.len(),
             rows = summary.expired_rows,
             "expired"
         );
         Ok(Some(summary))
     }
 
-    /// Reads when half of each of these sections will have expired, where that is not known.
-    async fn learn(&mut self, unclear: &[&Entry], rules: &HashMap<TenantId, Retention>) -> Result<(), CompactError> {
-        let mut known = std::mem::take(&mut self.expiry.halves);
-        let mut unknown = Vec::new();
-        for entry in unclear {
-            let (key, retention) = (entry.key(), &rules[entry.tenant()]);
-            match known.remove(&key).filter(|(by, _)| *by == retention.fingerprint()) {
-                Some(found) => {
-                    self.expiry.halves.insert(key, found);
+    /// Selects the sections of which at least half has expired at `now`, up to `bytes_max` in total.
+    fn select_half_expired<'a>(&self, unclear: &[&'a Entry], now: Timestamp, bytes_max: u64) -> Vec<&'a Entry> {
+        let (mut selected, mut bytes) = (Vec::new(), 0);
+        for &entry in unclear {
+            if self.half_expiries.get(&entry.key()).is_some_and(|(_, expiry)| *expiry < now) {
+                bytes += entry.section.stored_bytes;
+                if bytes > bytes_max {
+                    break;
                 }
-                None => unknown.push((*entry, retention)),
+                selected.push(entry);
             }
         }
-        unknown.truncate(INDEXES_MAX);
-        let found = ask_indexes(self.catalog.store(), &unknown, |_, retention, index| {
-            Ok((retention.fingerprint(), half_expired(index.streams(), retention)))
+        selected
+    }
+
+    /// Reads when half of each of these sections will have expired, where that is not known.
+    async fn update_half_expiries(
+        &mut self,
+        catalog: &Catalog,
+        unclear: &[&Entry],
+        rules: &HashMap<TenantId, Retention>,
+    ) -> Result<(), CompactError> {
+        let mut cached = std::mem::take(&mut self.half_expiries);
+        let mut uncached = Vec::new();
+        for entry in unclear {
+            let (key, retention) = (entry.key(), &rules[entry.tenant()]);
+            match cached.remove(&key).filter(|(fingerprint, _)| *fingerprint == retention.fingerprint()) {
+                Some(found) => {
+                    self.half_expiries.insert(key, found);
+                }
+                None => uncached.push((*entry, retention)),
+            }
+        }
+        uncached.truncate(INDEXES_MAX);
+        let found = map_indexes(catalog.store(), &uncached, |_, retention, index| {
+            Ok((retention.fingerprint(), half_expiry(index.streams(), retention)))
         });
         let found = found.await?;
-        let found = unknown.iter().zip(found).filter_map(|((entry, _), found)| Some((entry.key(), found?)));
-        self.expiry.halves.extend(found);
+        let found = uncached.iter().zip(found).filter_map(|((entry, _), found)| Some((entry.key(), found?)));
+        self.half_expiries.extend(found);
         Ok(())
     }
-}
-
-/// A section that is written anew and stays what it was.
-pub(crate) fn alone(entry: &Entry) -> Group {
-    let joins = Joins { run_id: entry.section.run_id, late: entry.section.level == skald_segment::Level::LATE };
-    let inputs = vec![Input::from(entry.clone())];
-    Group { key: entry.section.key.clone(), inputs, joins: Some(joins), held: Vec::new() }
 }
 
 #[cfg(test)]
@@ -175,6 +160,7 @@ mod tests {
     use skald_segment::{LabelFilter, Level, SectionEntry, SectionKey};
 
     use super::*;
+    use crate::rules::class;
 
     const DAY: i64 = 86_400;
 
@@ -259,7 +245,7 @@ mod tests {
                 raw_bytes,
             };
             let streams: Vec<_> = streams.iter().map(stream).collect();
-            assert_eq!(half_expired(&streams, &rules), Timestamp::from_secs(days * DAY));
+            assert_eq!(half_expiry(&streams, &rules), Timestamp::from_secs(days * DAY));
         }
     }
 }

@@ -2,27 +2,38 @@
 
 use std::collections::BTreeMap;
 
-use skald_catalog::{Change, MergePolicy, View, day_of, plan, plan_days};
+use skald_catalog::{Change, FoldPolicy, MergePolicy, View, day_of, plan, plan_days};
 use skald_model::{CommitVector, Timestamp, Writer};
 use skald_segment::SectionKey;
 
+use super::context::Context;
 use crate::{
+    config::CompactorConfig,
     error::CompactError,
     rewrite::{Group, Input},
     summary::FoldSummary,
-    worker::Worker,
 };
 
-impl Worker {
+/// Folds the tail. Needs no state between rounds: the catalog records how far each log is consumed.
+pub(crate) struct FoldJob {
+    policy: FoldPolicy,
+}
+
+impl FoldJob {
+    pub(crate) fn new(config: &CompactorConfig) -> Self {
+        Self { policy: config.policy.clone() }
+    }
+
     /// C2 and C3 once, if there is something to fold: what was done. With `now` nothing is waited for.
-    pub(crate) async fn fold(&mut self, now: bool) -> Result<Option<FoldSummary>, CompactError> {
-        let Some(upto) = plan(&self.tail_items(), now, &self.config.policy) else { return Ok(None) };
-        let at = Timestamp(self.wall_clock.now_ns());
-        let Taken { groups, objects, ended } = Taken::of(self.view(), &upto, at, &self.config.merge);
+    pub(crate) async fn run(&self, context: &mut Context, forced: bool) -> Result<Option<FoldSummary>, CompactError> {
+        let Some(upto) = plan(&context.state.tail_items(), forced, &self.policy) else { return Ok(None) };
+        let now = Timestamp(context.wall_clock.now_ns());
+        let FoldInput { groups, objects, ended } =
+            FoldInput::select(context.state.view(), &upto, now, &context.config.merge);
         let change = Change { consumed: upto, ended, ..Change::default() };
-        let written = self.write_and_commit(groups, change, at).await?;
+        let written = context.rewrite_and_commit(groups, change, now).await?;
         let summary = FoldSummary { objects, folds: written.commits(), ..written };
-        self.metrics.count(&summary);
+        context.metrics.count(&summary);
         tracing::info!(
             committed = summary.is_committed(),
             generation = summary.generation,
@@ -38,7 +49,7 @@ impl Worker {
 }
 
 /// What one fold takes from the tail.
-struct Taken {
+struct FoldInput {
     /// By tenant and window, or day.
     groups: Vec<Group>,
     objects: u64,
@@ -46,9 +57,9 @@ struct Taken {
     ended: Vec<Writer>,
 }
 
-impl Taken {
+impl FoldInput {
     /// The tail of `view` up to `upto`.
-    fn of(view: &View, upto: &CommitVector, now: Timestamp, policy: &MergePolicy) -> Self {
+    fn select(view: &View, upto: &CommitVector, now: Timestamp, policy: &MergePolicy) -> Self {
         let flushed = view.tail().filter(|(writer, seq, _)| *seq <= upto.get(writer)).filter_map(|item| item.2);
         let flushed = flushed.flat_map(|object| &object.directory.sections);
         let days = plan_days(flushed, view.content().entries(), now, policy);
@@ -68,7 +79,7 @@ impl Taken {
                 inputs.entry(key).or_default().push(Input { object: object.object.clone(), section });
             }
         }
-        let group = |(key, inputs)| Group { key, inputs, joins: None, held: Vec::new() };
+        let group = |(key, inputs)| Group { key, inputs, target_run: None, existing: Vec::new() };
         Self { groups: inputs.into_iter().map(group).collect(), objects, ended }
     }
 }

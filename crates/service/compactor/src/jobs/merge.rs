@@ -5,47 +5,56 @@ use std::time::Duration;
 use skald_catalog::{Change, Entry, MergeGroup, MergeReason, plan_merges, plan_moves};
 use skald_model::Timestamp;
 
+use super::context::Context;
 use crate::{
     error::CompactError,
-    jobs::expire::alone,
-    rewrite::{Group, Input, Joins},
+    rewrite::{Group, Input, TargetRun},
     summary::FoldSummary,
-    worker::Worker,
 };
 
 /// While no root is committed, time alone may make something due: it is looked for this often.
-const REST: Duration = Duration::from_secs(300);
+const REPLAN_INTERVAL: Duration = Duration::from_secs(300);
 
 /// The root after which nothing was left to merge, and when that was.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AtRest {
+struct Idle {
     generation: u64,
     since: Duration,
 }
 
-impl Worker {
+/// Merges folded sections.
+#[derive(Default)]
+pub(crate) struct MergeJob {
+    idle: Option<Idle>,
+}
+
+impl MergeJob {
     /// C2 and C3 of the most urgent merge; `None` when there is nothing to merge. With `now` nothing is
     /// waited for.
-    pub(crate) async fn merge(&mut self, now: bool) -> Result<Option<FoldSummary>, CompactError> {
-        let (generation, clock) = (self.generation(), self.clock.now());
-        let rests = |rest: AtRest| rest.generation == generation && clock.saturating_sub(rest.since) < REST;
-        if !now && self.at_rest.is_some_and(rests) {
+    pub(crate) async fn run(
+        &mut self,
+        context: &mut Context,
+        forced: bool,
+    ) -> Result<Option<FoldSummary>, CompactError> {
+        let (generation, elapsed) = (context.state.generation(), context.clock.now());
+        let is_current =
+            |idle: Idle| idle.generation == generation && elapsed.saturating_sub(idle.since) < REPLAN_INTERVAL;
+        if !forced && self.idle.is_some_and(is_current) {
             return Ok(None);
         }
-        let base = self.base();
-        let at = Timestamp(self.wall_clock.now_ns());
-        let merges = plan_merges(base.entries(), at, now, &self.config.merge);
-        let job = merges.into_iter().next().or_else(|| plan_moves(base.entries(), at, now, &self.config.merge));
+        let base = context.state.content();
+        let now = Timestamp(context.wall_clock.now_ns());
+        let merges = plan_merges(base.entries(), now, forced, &context.config.merge);
+        let job = merges.into_iter().next().or_else(|| plan_moves(base.entries(), now, forced, &context.config.merge));
         let Some(job) = job else {
-            self.at_rest = Some(AtRest { generation, since: clock });
+            self.idle = Some(Idle { generation, since: elapsed });
             return Ok(None);
         };
         let removed = job.groups.iter().flat_map(|group| &group.inputs).map(Entry::key).collect();
-        let group = if job.reason == MergeReason::Move { moved } else { group };
-        let groups = job.groups.into_iter().map(group).collect();
-        let written = self.write_and_commit(groups, Change { removed, ..Change::default() }, at).await?;
+        let groups = job.groups.into_iter().map(|group| rewrite_group(group, job.reason)).collect();
+        let written = context.rewrite_and_commit(groups, Change { removed, ..Change::default() }, now).await?;
         let summary = FoldSummary { merges: written.commits(), ..written };
-        self.metrics.count(&summary);
+        context.metrics.count(&summary);
         tracing::info!(
             reason = ?job.reason,
             committed = summary.is_committed(),
@@ -60,15 +69,14 @@ impl Worker {
     }
 }
 
-/// Sections that stay what they are.
-fn moved(group: MergeGroup) -> Group {
-    alone(&group.inputs[0])
-}
-
-fn group(group: MergeGroup) -> Group {
-    let joins = group.held.first().map(|held| Joins { run_id: held.section.run_id, late: true });
-    // Pieces that belong to the run already hold nothing of it.
-    let apart = group.inputs.iter().all(|entry| joins.is_some_and(|joins| entry.section.run_id == joins.run_id));
-    let held = if apart { Vec::new() } else { group.held.into_iter().map(Input::from).collect() };
-    Group { key: group.key, inputs: group.inputs.into_iter().map(Input::from).collect(), joins, held }
+/// Converts a planned group into the input of a rewrite.
+fn rewrite_group(group: MergeGroup, reason: MergeReason) -> Group {
+    if reason == MergeReason::Move {
+        return Group::single(&group.inputs[0]);
+    }
+    let target_run = group.held.first().map(|entry| TargetRun { run_id: entry.section.run_id, late: true });
+    // Sections that already belong to the run cannot duplicate its rows.
+    let in_run = group.inputs.iter().all(|entry| target_run.is_some_and(|run| entry.section.run_id == run.run_id));
+    let existing = if in_run { Vec::new() } else { group.held.into_iter().map(Input::from).collect() };
+    Group { key: group.key, inputs: group.inputs.into_iter().map(Input::from).collect(), target_run, existing }
 }

@@ -17,7 +17,7 @@ const ATTEMPTS: u32 = 10;
 
 /// The damaged objects by which jobs have failed. All clones are one.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Damage(Arc<Mutex<HashMap<String, Failures>>>);
+pub(super) struct Damage(Arc<Mutex<HashMap<String, Failures>>>);
 
 /// What is known of a damaged object.
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ struct Failures {
 
 impl Damage {
     /// Remembers why a job has failed.
-    pub(crate) fn note(&self, error: &CompactError) {
+    pub(super) fn record(&self, error: &CompactError) {
         if let CompactError::Segment { object, source: SegmentError { fault: Fault::Checksum, place } } = error {
             let mut damaged = self.0.lock();
             let failures = damaged.entry(object.clone()).or_default();
@@ -44,7 +44,7 @@ impl Damage {
     ///
     /// # Errors
     /// What is wrong with it.
-    pub(crate) fn part<T>(
+    pub(super) fn part<T>(
         &self,
         object: &str,
         ranges: &[Range<u64>],
@@ -76,7 +76,8 @@ mod tests {
     #[test]
     fn a_restored_object_has_all_its_attempts_again() {
         let failure = |fault, offset| SegmentError { fault, place: Place { offset, ..Place::default() } };
-        let fail = |damage: &Damage, offset| damage.note(&CompactError::damaged("o")(failure(Fault::Checksum, offset)));
+        let fail =
+            |damage: &Damage, offset| damage.record(&CompactError::damaged("o")(failure(Fault::Checksum, offset)));
         let damage = Damage::default();
         let read = |offset: u64, part| damage.clone().part("o", &[0..1, offset..offset + 10], part);
         let is_left_out = || matches!(read(50, Err(failure(Fault::Checksum, 50))), Ok(None));

@@ -7,28 +7,25 @@
 use std::collections::HashSet;
 
 use skald_model::{Labels, Rows};
+use skald_runtime::blocking;
 use skald_segment::{Columns, LinesWanted, MetadataWanted, PageRead, SegmentError, plan_read};
 
-use crate::{
-    error::CompactError,
-    heavy::heavy,
-    rewrite::reader::Reader,
-    rewrite::{Input, read_indexes, time_range},
-};
+use super::{group::Input, pack::PackWriter, pages::read_indexes, reader::Reader, rows::RowCounts};
+use crate::error::CompactError;
 
 /// Nothing but timestamps.
 const TIMESTAMPS: Columns = Columns { lines: LinesWanted::None, metadata: MetadataWanted::None, arrivals: false };
 
 /// Pages decoded at once: their bytes are in memory together.
-const PAGES_AT_ONCE: usize = 64;
+const PAGES_PER_BATCH: usize = 64;
 
 /// Rows that are held, by the hash of their stream, their timestamp and the hash of their content.
 #[derive(Debug, Default)]
-pub(crate) struct Held(HashSet<(u64, i64, u64)>);
+pub(super) struct ExistingRows(HashSet<(u64, i64, u64)>);
 
-impl Held {
+impl ExistingRows {
     /// The rows that are not held, in their order.
-    pub(crate) fn without(&self, rows: Rows) -> Rows {
+    pub(super) fn without(&self, rows: Rows) -> Rows {
         if self.0.is_empty() {
             return rows;
         }
@@ -43,47 +40,70 @@ impl Held {
 }
 
 /// The rows of `held` that may equal one of `late`.
-pub(crate) async fn find(reader: &Reader, held: &[Input], late: &[Rows]) -> Result<Held, CompactError> {
-    let mut found = Held::default();
-    let Some((from, last)) = time_range(late) else { return Ok(found) };
+pub(super) async fn find_existing(
+    reader: &Reader,
+    existing: &[Input],
+    late: &[Rows],
+) -> Result<ExistingRows, CompactError> {
+    let mut found = ExistingRows::default();
+    let time_range = late.iter().filter_map(Rows::time_range).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
+    let Some((from, last)) = time_range else { return Ok(found) };
     let to = last.saturating_add(1);
     let mut instants: HashSet<(u64, i64)> = HashSet::new();
     let mut streams: HashSet<&Labels> = HashSet::new();
-    for (labels, range, rows) in late.iter().flat_map(|rows| rows.streams().map(move |(l, range)| (l, range, rows))) {
-        streams.insert(labels);
-        instants.extend(rows.timestamps[range].iter().map(|&time| (labels.hash64(), time)));
+    for rows in late {
+        for (labels, range) in rows.streams() {
+            streams.insert(labels);
+            instants.extend(rows.timestamps[range].iter().map(|&time| (labels.hash64(), time)));
+        }
     }
-    let meets = |rows: &Rows| {
+    let collides = |rows: &Rows| {
         rows.streams().any(|(labels, range)| {
             let stream = labels.hash64();
             rows.timestamps[range].iter().any(|&time| instants.contains(&(stream, time)))
         })
     };
-    let touched: Vec<&Input> = held.iter().filter(|input| input.section.overlaps(from, to)).collect();
-    for input in touched {
+    let overlapping: Vec<&Input> = existing.iter().filter(|input| input.section.overlaps(from, to)).collect();
+    for input in overlapping {
         let (_, mut indexes) = read_indexes(reader, std::slice::from_ref(input)).await?;
         let Some(index) = indexes.pop() else { continue };
-        let wanted = |labels: &Labels| streams.contains(labels);
-        let times = plan_read(&index, &wanted, from, to, &TIMESTAMPS).pages;
-        let mut met: HashSet<u32> = HashSet::new();
-        for pages in times.chunks(PAGES_AT_ONCE) {
+        let is_selected = |labels: &Labels| streams.contains(labels);
+        let times = plan_read(&index, &is_selected, from, to, &TIMESTAMPS).pages;
+        let mut colliding: HashSet<u32> = HashSet::new();
+        for pages in times.chunks(PAGES_PER_BATCH) {
             let decoded = read(reader, input, pages).await?;
-            met.extend(pages.iter().zip(&decoded).filter(|(_, rows)| meets(rows)).map(|(page, _)| page.page));
+            colliding.extend(pages.iter().zip(&decoded).filter(|(_, rows)| collides(rows)).map(|(page, _)| page.page));
         }
-        let whole = plan_read(&index, &wanted, from, to, &Columns::ALL).pages;
-        let whole: Vec<PageRead> = whole.into_iter().filter(|page| met.contains(&page.page)).collect();
+        let whole = plan_read(&index, &is_selected, from, to, &Columns::ALL).pages;
+        let whole: Vec<PageRead> = whole.into_iter().filter(|page| colliding.contains(&page.page)).collect();
         // One at a time: these are whole pages, and there are few.
         for page in &whole {
             for rows in read(reader, input, std::slice::from_ref(page)).await? {
                 for (labels, range) in rows.streams() {
                     let stream = labels.hash64();
-                    let met = range.filter(|&i| instants.contains(&(stream, rows.timestamps[i])));
-                    found.0.extend(met.map(|i| (stream, rows.timestamps[i], rows.row_hash(i))));
+                    let colliding = range.filter(|&i| instants.contains(&(stream, rows.timestamps[i])));
+                    found.0.extend(colliding.map(|i| (stream, rows.timestamps[i], rows.row_hash(i))));
                 }
             }
         }
     }
     Ok(found)
+}
+
+/// Writes the rows of `late` that are not `held`.
+pub(super) fn write_new(
+    late: Vec<Rows>,
+    existing: &ExistingRows,
+    mut writer: PackWriter,
+    mut counts: RowCounts,
+) -> Result<(PackWriter, RowCounts), CompactError> {
+    for rows in late {
+        let before = rows.len();
+        let new = existing.without(rows);
+        counts.duplicates += (before - new.len()) as u64;
+        writer.push(&new)?;
+    }
+    Ok((writer, counts))
 }
 
 async fn read(reader: &Reader, input: &Input, pages: &[PageRead]) -> Result<Vec<Rows>, CompactError> {
@@ -99,5 +119,5 @@ async fn read(reader: &Reader, input: &Input, pages: &[PageRead]) -> Result<Vec<
         };
         pages.iter().map(decode_one).collect::<Result<Vec<Rows>, SegmentError>>()
     };
-    heavy(decode).await?.map_err(CompactError::damaged(&input.object))
+    blocking(decode).await.map_err(CompactError::from_blocking)?.map_err(CompactError::damaged(&input.object))
 }

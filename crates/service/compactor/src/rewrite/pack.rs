@@ -6,9 +6,11 @@ use skald_blob::BlobStore;
 use skald_catalog::{Entry, Shard, keys};
 use skald_limits::ChunkEncoding;
 use skald_model::{CommitVector, Timestamp};
+use skald_runtime::blocking;
 use skald_segment::{Arrivals, Codec, Level, ObjectWriter, SectionKey, TextFilters, WriteError, WriterOptions};
 
-use crate::{error::CompactError, heavy::heavy, rewrite::spool::Spool, rules::LimitsOf, service::RandomIds};
+use super::spool::Spool;
+use crate::{error::CompactError, ids::RandomIds, rules::LimitsOf};
 
 /// A pack is closed once its pages take this much: with the slice that closed it, it stays below what
 /// one PUT may carry, and it bounds what a fold takes of the disk, or of memory where there is none.
@@ -29,29 +31,37 @@ const OPTIONS: fn() -> WriterOptions = || WriterOptions {
 };
 
 /// The writer of a pack under way, and the section that is open in it.
-pub(crate) type PackWriter = ObjectWriter<Spool>;
+pub(super) type PackWriter = ObjectWriter<Spool>;
 
 /// What the next rows become part of.
 #[derive(Clone)]
-pub(crate) struct Section {
-    pub(crate) key: SectionKey,
-    pub(crate) level: Level,
-    pub(crate) run_id: u128,
+pub(super) struct Section {
+    pub(super) key: SectionKey,
+    pub(super) level: Level,
+    pub(super) run_id: u128,
     /// The log positions that its rows come from.
-    pub(crate) sources: CommitVector,
+    pub(super) sources: CommitVector,
 }
 
-/// What is written of a job so far.
-pub(crate) struct Packs {
-    store: Arc<dyn BlobStore>,
-    shard: Shard,
-    now: Timestamp,
-    ids: RandomIds,
-    limits: LimitsOf,
-    /// Where a pack lies until it is uploaded; `None`: in memory.
-    directory: Option<Arc<Path>>,
-    /// Whether structured lines become columns of their fields.
-    fields: bool,
+/// Destination and encoding of packs.
+#[derive(Clone)]
+pub(super) struct PackSettings {
+    pub(super) store: Arc<dyn BlobStore>,
+    pub(super) shard: Shard,
+    pub(super) ids: RandomIds,
+    /// Gives each tenant's compression codec.
+    pub(super) limits: LimitsOf,
+    /// Directory for packs until their upload. `None` keeps them in memory.
+    pub(super) directory: Option<Arc<Path>>,
+    /// Whether structured lines are stored as columns of their fields.
+    pub(super) field_columns: bool,
+}
+
+/// The output of one job: the open pack, and the entries of the packs already uploaded.
+pub(super) struct Packs {
+    settings: PackSettings,
+    /// The time in the packs' keys.
+    created: Timestamp,
     open: Option<PackWriter>,
     section: Option<Section>,
     entries: Vec<Entry>,
@@ -59,60 +69,36 @@ pub(crate) struct Packs {
 }
 
 impl Packs {
-    /// Nothing yet. Objects are named by `now` and `ids`; `limits` say how a tenant's lines are compressed.
-    pub(crate) fn new(
-        store: Arc<dyn BlobStore>,
-        shard: Shard,
-        now: Timestamp,
-        ids: RandomIds,
-        limits: LimitsOf,
-        directory: Option<Arc<Path>>,
-    ) -> Self {
-        Self {
-            store,
-            shard,
-            now,
-            ids,
-            limits,
-            directory,
-            fields: false,
-            open: None,
-            section: None,
-            entries: Vec::new(),
-            bytes: 0,
-        }
-    }
-
-    /// The same, with structured lines as columns of their fields if `fields`.
-    #[must_use]
-    pub(crate) fn with_fields(self, fields: bool) -> Self {
-        Self { fields, ..self }
+    pub(super) fn new(settings: PackSettings, created: Timestamp) -> Self {
+        Self { settings, created, open: None, section: None, entries: Vec::new(), bytes: 0 }
     }
 
     /// The name of a new run.
-    pub(crate) fn new_run(&self) -> u128 {
-        (self.ids)()
+    pub(super) fn new_run(&self) -> u128 {
+        (self.settings.ids)()
     }
 
     /// Begins a section; ends the one before.
-    pub(crate) async fn begin(&mut self, section: Section) -> Result<(), CompactError> {
+    pub(super) async fn begin(&mut self, section: Section) -> Result<(), CompactError> {
         if let Some(mut writer) = self.open.take() {
             let (next, codec) = (section.clone(), self.codec(&section));
             // The section before gets its last page, filters and index.
             let begin = move || begin_in(&mut writer, next, codec).map(|()| writer);
-            self.open = Some(heavy(begin).await??);
+            self.open = Some(blocking(begin).await.map_err(CompactError::from_blocking)??);
         }
         self.section = Some(section);
         Ok(())
     }
 
     /// The writer to push the next rows of the open section to; give it back with [`Packs::put_back`].
-    pub(crate) fn take(&mut self) -> Result<PackWriter, CompactError> {
+    pub(super) fn take(&mut self) -> Result<PackWriter, CompactError> {
         if let Some(writer) = self.open.take() {
             return Ok(writer);
         }
-        let mut writer =
-            ObjectWriter::new(Spool::new(self.directory.clone()), WriterOptions { fields: self.fields, ..OPTIONS() })?;
+        let mut writer = ObjectWriter::new(
+            Spool::new(self.settings.directory.clone()),
+            WriterOptions { fields: self.settings.field_columns, ..OPTIONS() },
+        )?;
         if let Some(section) = self.section.clone() {
             let codec = self.codec(&section);
             begin_in(&mut writer, section, codec)?;
@@ -121,7 +107,7 @@ impl Packs {
     }
 
     /// Goes on with `writer`, or closes its pack when it is large enough.
-    pub(crate) async fn put_back(&mut self, writer: PackWriter) -> Result<(), CompactError> {
+    pub(super) async fn put_back(&mut self, writer: PackWriter) -> Result<(), CompactError> {
         if writer.bytes_written() < PACK_BYTES && writer.chunks_written() < PACK_CHUNKS {
             self.open = Some(writer);
             return Ok(());
@@ -130,7 +116,7 @@ impl Packs {
     }
 
     /// Writes what is open. The entries of all sections, and the bytes of all packs.
-    pub(crate) async fn finish(mut self) -> Result<(Vec<Entry>, u64), CompactError> {
+    pub(super) async fn finish(mut self) -> Result<(Vec<Entry>, u64), CompactError> {
         if let Some(writer) = self.open.take() {
             self.close(writer).await?;
         }
@@ -138,7 +124,7 @@ impl Packs {
     }
 
     fn codec(&self, section: &Section) -> Codec {
-        match (self.limits)(&section.key.tenant).chunk_encoding {
+        match (self.settings.limits)(&section.key.tenant).chunk_encoding {
             ChunkEncoding::Zstd => Codec::default(),
             ChunkEncoding::Lz4 => Codec::Lz4,
             ChunkEncoding::Snappy => Codec::Snappy,
@@ -151,13 +137,13 @@ impl Packs {
             let (spool, directory) = writer.finish(None)?;
             Ok::<_, WriteError>((spool.finish()?, directory))
         };
-        let (body, directory) = heavy(finish).await??;
+        let (body, directory) = blocking(finish).await.map_err(CompactError::from_blocking)??;
         if directory.sections.is_empty() {
             return Ok(());
         }
-        let object: Arc<str> = keys::segment_key(self.shard, self.now, (self.ids)()).into();
+        let object: Arc<str> = keys::segment_key(self.settings.shard, self.created, (self.settings.ids)()).into();
         self.bytes += body.len() as u64;
-        body.upload(&*self.store, &object).await?;
+        body.upload(&*self.settings.store, &object).await?;
         let entries = directory.sections.into_iter().map(|section| Entry::new(object.clone(), section));
         self.entries.extend(entries);
         Ok(())

@@ -10,42 +10,42 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use skald_blob::{BlobError, BlobStore};
 
-use crate::rewrite::damage::Damage;
+use super::damage::Damage;
 
 /// Bytes that all inputs of a job together may read ahead: part of a job's memory.
-const AHEAD_BYTES: u64 = 32 << 20;
+const READ_AHEAD_BYTES: u64 = 32 << 20;
 
 /// The most that one request reads ahead: beyond it bandwidth costs more time than a request.
-const AHEAD_BYTES_MAX: u64 = 4 << 20;
+const READ_AHEAD_BYTES_MAX: u64 = 4 << 20;
 
 /// The inputs of one job.
-pub(crate) struct Reader {
+pub(super) struct Reader {
     store: Arc<dyn BlobStore>,
-    pub(crate) damage: Damage,
+    pub(super) damage: Damage,
     objects: HashMap<Arc<str>, Object>,
-    ahead: u64,
+    read_ahead: u64,
 }
 
 /// What a job wants of one object, and the last bytes read in each of the two places.
 struct Object {
-    data: Place,
-    index: Place,
+    data: Region,
+    index: Region,
 }
 
-struct Place {
-    wanted: Range<u64>,
-    read: Mutex<(u64, Bytes)>,
+struct Region {
+    needed: Range<u64>,
+    buffer: Mutex<(u64, Bytes)>,
 }
 
-impl Place {
-    fn new(wanted: Range<u64>) -> Self {
-        Self { wanted, read: Mutex::default() }
+impl Region {
+    fn new(needed: Range<u64>) -> Self {
+        Self { needed, buffer: Mutex::default() }
     }
 }
 
 impl Reader {
     /// For sections that lie at these places: object, pages, index region.
-    pub(crate) fn new<'a>(
+    pub(super) fn new<'a>(
         store: Arc<dyn BlobStore>,
         damage: Damage,
         sections: impl IntoIterator<Item = (&'a Arc<str>, &'a Range<u64>, &'a Range<u64>)>,
@@ -54,32 +54,32 @@ impl Reader {
         let join = |a: &mut Range<u64>, b: &Range<u64>| *a = a.start.min(b.start)..a.end.max(b.end);
         for (object, data, index) in sections {
             match objects.get_mut(object) {
-                Some(known) => {
-                    join(&mut known.data.wanted, data);
-                    join(&mut known.index.wanted, index);
+                Some(regions) => {
+                    join(&mut regions.data.needed, data);
+                    join(&mut regions.index.needed, index);
                 }
                 None => {
-                    let places = Object { data: Place::new(data.clone()), index: Place::new(index.clone()) };
-                    objects.insert(object.clone(), places);
+                    let regions = Object { data: Region::new(data.clone()), index: Region::new(index.clone()) };
+                    objects.insert(object.clone(), regions);
                 }
             }
         }
-        let ahead = (AHEAD_BYTES / (2 * objects.len().max(1) as u64)).min(AHEAD_BYTES_MAX);
-        Self { store, damage, objects, ahead }
+        let read_ahead = (READ_AHEAD_BYTES / (2 * objects.len().max(1) as u64)).min(READ_AHEAD_BYTES_MAX);
+        Self { store, damage, objects, read_ahead }
     }
 
     /// An index region.
-    pub(crate) async fn index(&self, object: &Arc<str>, range: &Range<u64>) -> Result<Bytes, BlobError> {
+    pub(super) async fn index(&self, object: &Arc<str>, range: &Range<u64>) -> Result<Bytes, BlobError> {
         self.get(object, &self.objects[object].index, range).await
     }
 
     /// Parts of a section's pages, in ascending order.
-    pub(crate) async fn pages(&self, object: &Arc<str>, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, BlobError> {
+    pub(super) async fn pages(&self, object: &Arc<str>, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, BlobError> {
         let Some((first, last)) = ranges.first().zip(ranges.last()) else { return Ok(Vec::new()) };
-        let wanted: u64 = ranges.iter().map(|range| range.end - range.start).sum();
+        let requested: u64 = ranges.iter().map(|range| range.end - range.start).sum();
         let span = first.start..last.end;
         // Much that is not wanted, or more than is read ahead: only what is asked for.
-        if span.end - span.start > self.ahead || wanted * 2 < span.end - span.start {
+        if span.end - span.start > self.read_ahead || requested * 2 < span.end - span.start {
             return self.store.get_ranges(object, ranges).await;
         }
         let bytes = self.get(object, &self.objects[object].data, &span).await?;
@@ -87,17 +87,17 @@ impl Reader {
         Ok(ranges.iter().map(|range| bytes.slice(part(range))).collect())
     }
 
-    async fn get(&self, object: &str, place: &Place, range: &Range<u64>) -> Result<Bytes, BlobError> {
+    async fn get(&self, object: &str, region: &Region, range: &Range<u64>) -> Result<Bytes, BlobError> {
         {
-            let (start, bytes) = &*place.read.lock();
+            let (start, bytes) = &*region.buffer.lock();
             if range.start >= *start && range.end <= start + bytes.len() as u64 {
                 return Ok(bytes.slice((range.start - start) as usize..(range.end - start) as usize));
             }
         }
-        let end = range.end.max(place.wanted.end.min(range.start + self.ahead));
+        let end = range.end.max(region.needed.end.min(range.start + self.read_ahead));
         let bytes = self.store.get_range(object, range.start..end).await?;
         let found = bytes.slice(..(range.end - range.start) as usize);
-        *place.read.lock() = (range.start, bytes);
+        *region.buffer.lock() = (range.start, bytes);
         Ok(found)
     }
 }
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn neighbours_cost_one_request() {
+    async fn adjacent_sections_cost_one_request() {
         let metered = Arc::new(MeteredStore::new(Arc::new(MemoryStore::new())));
         let body: Vec<u8> = (0..200u8).collect();
         metered.put("o", body.clone().into()).await.unwrap();

@@ -11,16 +11,16 @@ use skald_segment::{SectionIndex, StreamMeta};
 
 /// Rows of the streams `first..=last` in `from..to`; a `to` of [`Timestamp::MAX`] is no bound.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Slice {
-    pub(crate) first: Labels,
-    pub(crate) last: Labels,
-    pub(crate) from: Timestamp,
-    pub(crate) to: Timestamp,
+pub(super) struct Slice {
+    pub(super) first: Labels,
+    pub(super) last: Labels,
+    pub(super) from: Timestamp,
+    pub(super) to: Timestamp,
 }
 
 impl Slice {
     /// Which of `sorted` streams are the slice's: neighbours.
-    pub(crate) fn range_in<T>(&self, sorted: &[T], labels: impl Fn(&T) -> &Labels) -> Range<usize> {
+    pub(super) fn range_in<T>(&self, sorted: &[T], labels: impl Fn(&T) -> &Labels) -> Range<usize> {
         let start = sorted.partition_point(|stream| *labels(stream) < self.first);
         start..start + sorted[start..].partition_point(|stream| *labels(stream) <= self.last)
     }
@@ -28,15 +28,15 @@ impl Slice {
 
 /// All copies of one stream together.
 #[derive(Clone, Debug)]
-pub(crate) struct StreamSize {
-    pub(crate) labels: Labels,
-    pub(crate) raw_bytes: u64,
-    pub(crate) tmin: Timestamp,
-    pub(crate) tmax: Timestamp,
+pub(super) struct StreamSize {
+    pub(super) labels: Labels,
+    pub(super) raw_bytes: u64,
+    pub(super) tmin: Timestamp,
+    pub(super) tmax: Timestamp,
 }
 
 /// The streams of several sections with their sizes, in the order of streams. What pages take in tables counts too.
-pub(crate) fn sizes(indexes: &[SectionIndex]) -> Vec<StreamSize> {
+pub(super) fn sizes(indexes: &[SectionIndex]) -> Vec<StreamSize> {
     let size = |stream: &StreamMeta, table_bytes: u64| StreamSize {
         labels: stream.labels.clone(),
         raw_bytes: stream.raw_bytes + stream.rows * table_bytes,
@@ -64,7 +64,7 @@ pub(crate) fn sizes(indexes: &[SectionIndex]) -> Vec<StreamSize> {
 }
 
 /// Slices of about `raw_bytes_max` each, in the order of rows.
-pub(crate) fn cut(streams: &[StreamSize], raw_bytes_max: u64) -> Vec<Slice> {
+pub(super) fn cut(streams: &[StreamSize], raw_bytes_max: u64) -> Vec<Slice> {
     let mut slices: Vec<Slice> = Vec::new();
     let mut taken = u64::MAX;
     for size in streams {

@@ -24,7 +24,7 @@ const FILE_PREFIX: &str = "pack-";
 
 /// The directory for packs under way, `None` where there can be none. Packs that a crash left in it go, and nothing
 /// else: it may be a directory that Loki's compactor worked in.
-pub(crate) fn prepare(directory: &Path) -> Option<Arc<Path>> {
+pub(super) fn prepare(directory: &Path) -> Option<Arc<Path>> {
     let remove_packs = || {
         fs::create_dir_all(directory)?;
         for entry in fs::read_dir(directory)? {
@@ -46,7 +46,7 @@ pub(crate) fn prepare(directory: &Path) -> Option<Arc<Path>> {
 
 /// See the module. Writing to it never fails.
 #[derive(Debug, Default)]
-pub(crate) struct Spool {
+pub(super) struct Spool {
     /// `None`: what comes stays in memory.
     directory: Option<Arc<Path>>,
     file: Option<NamedTempFile>,
@@ -58,14 +58,14 @@ pub(crate) struct Spool {
 
 /// All bytes of a pack.
 #[derive(Debug)]
-pub(crate) enum Body {
+pub(super) enum Body {
     File { path: TempPath, bytes: usize },
     Memory(Bytes),
 }
 
 impl Spool {
     /// Nothing yet; what comes goes to a file in `directory`.
-    pub(crate) fn new(directory: Option<Arc<Path>>) -> Self {
+    pub(super) fn new(directory: Option<Arc<Path>>) -> Self {
         Self { directory, ..Self::default() }
     }
 
@@ -73,7 +73,7 @@ impl Spool {
     ///
     /// # Errors
     /// When the disk took a part and neither takes the rest nor gives back what it has.
-    pub(crate) fn finish(mut self) -> io::Result<Body> {
+    pub(super) fn finish(mut self) -> io::Result<Body> {
         if self.file.is_some() {
             self.spill();
         }
@@ -130,7 +130,7 @@ impl Write for Spool {
 
 impl Body {
     /// How many they are.
-    pub(crate) fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         match self {
             Self::File { bytes, .. } => *bytes,
             Self::Memory(bytes) => bytes.len(),
@@ -138,7 +138,7 @@ impl Body {
     }
 
     /// Makes them the object `key`, which nobody else can draw: whatever stands there is this body.
-    pub(crate) async fn upload(self, store: &dyn BlobStore, key: &str) -> Result<(), BlobError> {
+    pub(super) async fn upload(self, store: &dyn BlobStore, key: &str) -> Result<(), BlobError> {
         let path = match self {
             Self::Memory(bytes) => return store.put(key, bytes).await,
             Self::File { path, .. } => path,
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_pack_is_whole_wherever_it_lay() {
+    async fn a_pack_is_complete_from_disk_or_memory() {
         let parent = tempfile::tempdir().unwrap();
         let path = parent.path().join("packs");
         fs::create_dir(&path).unwrap();

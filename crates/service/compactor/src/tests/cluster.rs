@@ -41,7 +41,7 @@ pub(super) struct Cluster {
     pub(super) seconds: Arc<AtomicU64>,
     pub(super) limits: Arc<Mutex<Limits>>,
     /// The tenant whose delete requests only hide rows.
-    pub(super) hiding: Arc<Mutex<Option<&'static str>>>,
+    pub(super) filter_only: Arc<Mutex<Option<&'static str>>>,
     /// The windows of flushed sections.
     pub(super) window_ns: i64,
     /// Whether compactors store fields as columns.
@@ -62,7 +62,7 @@ impl Cluster {
             rings: watch::Sender::new(Arc::new(rings)),
             seconds: Arc::default(),
             limits: Arc::default(),
-            hiding: Arc::default(),
+            filter_only: Arc::default(),
             window_ns: 1000,
             field_columns: false,
         }
@@ -75,10 +75,10 @@ impl Cluster {
 
     pub(super) fn compactor_with(&self, retention_enabled: bool) -> Arc<Compactor> {
         let (seconds, limits, rings) = (self.seconds.clone(), self.limits.clone(), self.rings.clone());
-        let hiding = self.hiding.clone();
+        let filter_only = self.filter_only.clone();
         let limits_of = move |tenant: &TenantId| {
             let mut limits = limits.lock().clone();
-            if *hiding.lock() == Some(tenant.as_str()) {
+            if *filter_only.lock() == Some(tenant.as_str()) {
                 limits.deletion_mode = DeletionMode::FilterOnly;
             }
             Arc::new(limits)
@@ -180,16 +180,17 @@ impl Cluster {
     }
 
     /// How the lines of each folded section are encoded and compressed, in the order of time.
-    pub(super) async fn ways_of_lines(&self) -> Vec<String> {
-        let mut ways = Vec::new();
+    pub(super) async fn line_encodings(&self) -> Vec<String> {
+        let mut encodings = Vec::new();
         for entry in self.content().await.entries() {
             let bytes = self.store.get_range(&entry.object, entry.section.index.clone()).await.unwrap();
             let index = SectionIndex::decode(&entry.section, &bytes).unwrap();
             let directory = Directory { sections: vec![entry.section.clone()], commit: None };
             let columns = describe(&directory, &[index]).sections.remove(0).1.unwrap();
-            ways.push(columns.into_iter().find(|column| ["lines", "fields"].contains(&&*column.column)).unwrap().ways);
+            encodings
+                .push(columns.into_iter().find(|column| ["lines", "fields"].contains(&&*column.column)).unwrap().ways);
         }
-        ways
+        encodings
     }
 
     /// Every folded row as `tenant app timestamp line`, section by section.

@@ -64,7 +64,7 @@ async fn delete_api_of(
 }
 
 #[tokio::test]
-async fn delete_requests_remove_what_they_name_and_say_so() {
+async fn delete_requests_remove_matching_rows_and_report_it() {
     let cluster = Cluster::new();
     let at = 1_600_000_000_000_000_000;
     let line = |app, i: i64, text: &str| ("t", app, at + i, i as u64, text.to_owned());
@@ -112,7 +112,7 @@ async fn delete_requests_remove_what_they_name_and_say_so() {
 }
 
 #[tokio::test]
-async fn without_retention_the_delete_api_says_what_enables_it() {
+async fn without_retention_the_delete_api_names_the_setting() {
     let compactor = Cluster::new().compactor_with(false);
     for method in ["POST", "PUT", "GET", "DELETE"] {
         let (status, id, text) = delete_api(&compactor, method, "query=%7B%7D&start=1500000000").await;
@@ -122,7 +122,7 @@ async fn without_retention_the_delete_api_says_what_enables_it() {
 }
 
 #[tokio::test]
-async fn objects_that_hold_deleted_rows_are_left_by_everything_else() {
+async fn live_sections_move_out_of_objects_with_deleted_rows() {
     let cluster = Cluster::new();
     let at = 1_600_000_000_000_000_000;
     let line = |tenant, i: i64, text: &str| (tenant, "x", at + i, i as u64, text.to_owned());
@@ -137,13 +137,13 @@ async fn objects_that_hold_deleted_rows_are_left_by_everything_else() {
     assert!(cluster.objects().await.is_superset(&before), "the object has stayed for the sake of u");
 
     let query = "query=%7Bapp%3D%22x%22%7D&start=1500000000";
-    *cluster.hiding.lock() = Some("t");
+    *cluster.filter_only.lock() = Some("t");
     assert_eq!(delete_api(&compactor, "POST", query).await.0, 204);
     assert_eq!(delete_api_of("v", &compactor, "POST", query).await.0, 204);
     compactor.run_now().await.unwrap();
     assert!(cluster.objects().await.is_superset(&before), "the later request is done first, and has nothing here");
 
-    *cluster.hiding.lock() = None;
+    *cluster.filter_only.lock() = None;
     compactor.run_now().await.unwrap();
     assert_eq!(cluster.folded().await.concat(), [format!("u x {} {}", at + 1, large.4)]);
     assert!(cluster.objects().await.is_disjoint(&before), "what holds deleted rows can be collected");

@@ -17,63 +17,74 @@ use skald_segment::Directory;
 use crate::{
     error::CompactError,
     indexes::{INDEX_READS_MAX, INDEXES_MAX},
-    jobs::expire::alone,
+    jobs::context::Context,
+    rewrite::Group,
     summary::FoldSummary,
-    worker::Worker,
 };
 
 /// Rows may be so much younger than the name of their object says: it is by the clock of a compactor.
-const AHEAD_MAX: Duration = Duration::from_secs(24 * 3600);
+const CLOCK_SKEW_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// Objects in which nothing is buried of these requests. They are not done in the order of their numbers.
-pub(crate) type Searched = HashMap<Arc<str>, BTreeSet<u64>>;
+/// Searches objects for dead sections with deleted rows.
+#[derive(Default)]
+pub(super) struct DeadSections {
+    /// Per object, the requests that none of its dead sections matches. A set, as requests finish out of order.
+    searched: HashMap<Arc<str>, BTreeSet<u64>>,
+}
 
-impl Worker {
+impl DeadSections {
     /// Moves sections out of objects that hold rows of `requests` beside them, one job at a time; `None` when there are
     /// no such objects.
-    pub(crate) async fn unearth(&mut self, requests: &[DeleteRequest]) -> Result<Option<FoldSummary>, CompactError> {
+    pub(super) async fn evacuate(
+        &mut self,
+        context: &mut Context,
+        requests: &[DeleteRequest],
+    ) -> Result<Option<FoldSummary>, CompactError> {
         if requests.is_empty() {
             return Ok(None);
         }
-        let from = requests.iter().map(|request| request.from).min().unwrap_or(Timestamp::MIN).earlier_by(AHEAD_MAX);
-        let base = self.base();
-        let searched = &self.purge.searched;
-        let suspicious = |(object, named): &(Arc<str>, Vec<&Entry>)| {
-            let may_hold = keys::created_at(object).is_none_or(|created| created >= from) && unnamed_bytes(named) > 0;
-            let is_new = |request: &DeleteRequest| !searched.get(object).is_some_and(|s| s.contains(&request.number));
+        let from =
+            requests.iter().map(|request| request.from).min().unwrap_or(Timestamp::MIN).earlier_by(CLOCK_SKEW_MAX);
+        let base = context.state.content();
+        let searched = &self.searched;
+        let is_candidate = |(object, live): &(Arc<str>, Vec<&Entry>)| {
+            let may_hold = keys::created_at(object).is_none_or(|created| created >= from) && unnamed_bytes(live) > 0;
+            let is_new = |request: &DeleteRequest| {
+                !searched.get(object).is_some_and(|numbers| numbers.contains(&request.number))
+            };
             may_hold && requests.iter().any(is_new)
         };
-        let objects: Vec<_> = by_object(base.entries()).into_iter().filter(suspicious).take(INDEXES_MAX).collect();
+        let objects: Vec<_> = by_object(base.entries()).into_iter().filter(is_candidate).take(INDEXES_MAX).collect();
         if objects.is_empty() {
-            self.purge.searched.retain(|object, _| base.entries().any(|entry| entry.object == *object));
+            self.searched.retain(|object, _| base.entries().any(|entry| entry.object == *object));
             return Ok(None);
         }
         let read = |(object, _): &(Arc<str>, _)| {
-            let (catalog, object) = (self.catalog.clone(), object.clone());
+            let (catalog, object) = (context.state.catalog().clone(), object.clone());
             async move { catalog.directory(&object).await }
         };
         let reads: Vec<_> = objects.iter().map(read).collect();
         let directories: Vec<_> = stream::iter(reads).buffered(INDEX_READS_MAX).try_collect().await?;
         let (mut moved, mut bytes) = (Vec::new(), 0);
-        for ((object, named), directory) in objects.into_iter().zip(directories) {
-            if !directory.is_some_and(|directory| buries(&directory, &named, requests)) {
+        for ((object, live), directory) in objects.into_iter().zip(directories) {
+            if !directory.is_some_and(|directory| has_dead_rows(&directory, &live, requests)) {
                 let numbers = requests.iter().map(|request| request.number);
-                self.purge.searched.entry(object).or_default().extend(numbers);
+                self.searched.entry(object).or_default().extend(numbers);
                 continue;
             }
-            bytes += named.iter().map(|entry| entry.section.stored_bytes).sum::<u64>();
-            if moved.is_empty() || bytes <= self.config.merge.job_bytes_max {
-                moved.extend(named);
+            bytes += live.iter().map(|entry| entry.section.stored_bytes).sum::<u64>();
+            if moved.is_empty() || bytes <= context.config.merge.job_bytes_max {
+                moved.extend(live);
             }
         }
         if moved.is_empty() {
             return Ok(Some(FoldSummary::default()));
         }
-        let groups = moved.iter().map(|entry| alone(entry)).collect();
+        let groups = moved.iter().map(|entry| Group::single(entry)).collect();
         let change = Change { removed: moved.iter().map(|entry| entry.key()).collect(), ..Change::default() };
-        let written = self.write_and_commit(groups, change, self.bucket_time).await?;
+        let written = context.rewrite_and_commit(groups, change, context.bucket_time).await?;
         let summary = FoldSummary { purges: written.commits(), ..written };
-        self.metrics.count(&summary);
+        context.metrics.count(&summary);
         let (committed, generation) = (summary.is_committed(), summary.generation);
         tracing::info!(committed, generation, sections = moved.len(), "moved away from what was deleted by request");
         Ok(Some(summary))
@@ -81,8 +92,12 @@ impl Worker {
 }
 
 /// Whether a section of the object that is none of the `named` ones may hold rows of `requests`.
-fn buries(directory: &Directory, named: &[&Entry], requests: &[DeleteRequest]) -> bool {
-    let named: HashSet<u64> = named.iter().map(|entry| entry.section.data.start).collect();
-    let mut others = directory.sections.iter().filter(|section| !named.contains(&section.data.start));
-    others.any(|s| requests.iter().any(|r| r.tenant == s.key.tenant && r.overlaps(s.tmin, s.tmax)))
+fn has_dead_rows(directory: &Directory, live: &[&Entry], requests: &[DeleteRequest]) -> bool {
+    let live: HashSet<u64> = live.iter().map(|entry| entry.section.data.start).collect();
+    let mut dead = directory.sections.iter().filter(|section| !live.contains(&section.data.start));
+    dead.any(|section| {
+        requests
+            .iter()
+            .any(|request| request.tenant == section.key.tenant && request.overlaps(section.tmin, section.tmax))
+    })
 }

@@ -1,0 +1,60 @@
+//! State, error responses and time formats shared by the routes.
+
+use std::{str::FromStr, time::Duration};
+
+use axum::http::StatusCode;
+use serde::{Serialize, Serializer};
+use skald_model::Timestamp;
+use skald_server::ApiError;
+
+use super::requests::RequestStore;
+use crate::{error::CompactError, rules::LimitsOf};
+
+/// What the routes work with.
+pub(crate) struct Api {
+    pub(crate) requests: RequestStore,
+    pub(crate) limits: LimitsOf,
+    /// `compactor.retention_enabled`
+    pub(crate) retention_enabled: bool,
+    /// `compactor.delete_request_cancel_period`
+    pub(crate) cancel_period: Duration,
+}
+
+/// 400: the request is wrong.
+pub(super) fn bad_request(text: impl Into<String>) -> ApiError {
+    ApiError::push(StatusCode::BAD_REQUEST, text.into())
+}
+
+/// 500: the catalog could not be asked or changed.
+pub(super) fn catalog_error(error: CompactError) -> ApiError {
+    tracing::warn!(%error, "the catalog could not be asked or changed");
+    ApiError::push(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
+}
+
+/// An instant as seconds since the epoch, to the millisecond. Whole ones are integers, as in Loki's answers: `logcli`
+/// reads nothing else.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Seconds(pub(super) Timestamp);
+
+impl Serialize for Seconds {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.0.as_millis() {
+            ms if ms % 1000 == 0 => serializer.serialize_i64(ms / 1000),
+            ms => serializer.serialize_f64(ms as f64 / 1000.0),
+        }
+    }
+}
+
+/// What is said where [`instant`] finds none in the parameter `which`.
+pub(super) fn bad_time(which: &str) -> String {
+    format!("invalid {which} time: require unix seconds or RFC3339 format")
+}
+
+/// Ten digits of seconds, or RFC 3339.
+pub(super) fn parse_time(text: &str) -> Option<Timestamp> {
+    if text.len() == 10 && text.bytes().all(|b| b.is_ascii_digit()) {
+        return text.parse().ok().map(Timestamp::from_secs);
+    }
+    let at = jiff::Timestamp::from_str(text).ok()?;
+    i64::try_from(at.as_nanosecond()).ok().map(Timestamp)
+}

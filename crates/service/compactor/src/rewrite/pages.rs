@@ -1,0 +1,86 @@
+//! Reads the indexes and pages of input sections.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use skald_model::{Rows, TimeSet};
+use skald_segment::{Columns, PageRead, RowSource, SectionIndex, SegmentError, plan_streams};
+
+use super::{
+    damage::Damage,
+    group::Input,
+    reader::Reader,
+    slices::{Slice, StreamSize},
+};
+use crate::error::CompactError;
+
+/// Concurrent reads of inputs. Hides the bucket's latency.
+pub(super) const INPUT_READS_MAX: usize = 8;
+
+/// Those of `inputs` whose indexes can be read, and these.
+pub(super) async fn read_indexes<'a>(
+    reader: &Reader,
+    inputs: &'a [Input],
+) -> Result<(Vec<&'a Input>, Vec<SectionIndex>), CompactError> {
+    let read = |input: &Input| {
+        let input = input.clone();
+        async move {
+            let bytes = reader.index(&input.object, &input.section.index).await?;
+            let index = SectionIndex::decode(&input.section, &bytes);
+            let ranges = std::slice::from_ref(&input.section.index);
+            reader.damage.part(&input.object, ranges, index).map_err(CompactError::damaged(&input.object))
+        }
+    };
+    let reads: Vec<_> = inputs.iter().map(read).collect();
+    let indexes: Vec<_> = stream::iter(reads).buffered(INPUT_READS_MAX).try_collect().await?;
+    Ok(inputs.iter().zip(indexes).filter_map(|(input, index)| Some((input, index?))).unzip())
+}
+
+/// The rows of `slice` in one input; with `only`, of these streams.
+pub(super) async fn read_pages(
+    reader: &Reader,
+    input: &Input,
+    index: &SectionIndex,
+    slice: &Slice,
+    only: Option<&[StreamSize]>,
+) -> Result<PagesSource, CompactError> {
+    let mut selected = vec![false; index.streams().len()];
+    let in_slice = slice.range_in(index.streams(), |stream| &stream.labels);
+    for (selected, stream) in selected[in_slice.clone()].iter_mut().zip(&index.streams()[in_slice]) {
+        *selected = only.is_none_or(|only| only.binary_search_by(|size| size.labels.cmp(&stream.labels)).is_ok());
+    }
+    let times = TimeSet::union([(slice.from, slice.to)]);
+    let pages = plan_streams(index, &selected, &times, &Columns::ALL).pages;
+    let ranges: Vec<_> = pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect();
+    let mut fetched = reader.pages(&input.object, &ranges).await?.into_iter();
+    let pages: Vec<_> = pages
+        .into_iter()
+        .map(|page| {
+            let bytes: Vec<Bytes> = fetched.by_ref().take(page.ranges.len()).collect();
+            (page, bytes)
+        })
+        .collect();
+    Ok(PagesSource { object: input.object.clone(), damage: reader.damage.clone(), pages: pages.into_iter() })
+}
+
+/// The rows of one input's pages, decoded one page at a time.
+pub(super) struct PagesSource {
+    object: Arc<str>,
+    damage: Damage,
+    pages: std::vec::IntoIter<(PageRead, Vec<Bytes>)>,
+}
+
+impl RowSource for PagesSource {
+    type Error = (Arc<str>, SegmentError);
+
+    fn next(&mut self) -> Result<Option<Rows>, Self::Error> {
+        for (page, bytes) in self.pages.by_ref() {
+            let rows = self.damage.part(&self.object, &page.ranges, page.decode(&bytes));
+            if let Some(rows) = rows.map_err(|source| (self.object.clone(), source))? {
+                return Ok(Some(rows));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,63 @@
+//! Merges the rows of one slice, dropping duplicates and expired or deleted rows. CPU-bound.
+
+use std::sync::Arc;
+
+use skald_model::Rows;
+use skald_retention::Visible;
+use skald_segment::{RowSource, SegmentError, merge};
+
+use super::{pack::PackWriter, pages::PagesSource};
+use crate::error::CompactError;
+
+/// Counts of rows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RowCounts {
+    /// Read.
+    pub(crate) read: u64,
+    /// Dropped as copies.
+    pub(crate) duplicates: u64,
+    /// Dropped because they had expired or were deleted by request.
+    pub(crate) dropped: u64,
+}
+
+/// Merges `sources` and gives what is kept to `each`.
+fn merge_kept(
+    sources: Vec<PagesSource>,
+    visible: &mut Visible,
+    mut each: impl FnMut(Rows) -> Result<(), CompactError>,
+) -> Result<RowCounts, CompactError> {
+    let mut merge = merge(sources);
+    let mut dropped = 0;
+    let damaged = |(object, source): (Arc<str>, SegmentError)| CompactError::damaged(&object)(source);
+    while let Some(rows) = merge.next().map_err(damaged)? {
+        let before = rows.len();
+        let kept = visible.keep(rows)?;
+        dropped += (before - kept.len()) as u64;
+        each(kept)?;
+    }
+    let stats = merge.stats();
+    Ok(RowCounts { read: stats.rows_in, duplicates: stats.duplicates, dropped })
+}
+
+/// Merges `sources` into the open section of `writer`.
+pub(super) fn merge_into(
+    sources: Vec<PagesSource>,
+    mut visible: Visible,
+    mut writer: PackWriter,
+) -> Result<(PackWriter, RowCounts, Visible), CompactError> {
+    let counts = merge_kept(sources, &mut visible, |rows| Ok(writer.push(&rows)?))?;
+    Ok((writer, counts, visible))
+}
+
+/// Merges `sources` into memory.
+pub(super) fn merge_to_vec(
+    sources: Vec<PagesSource>,
+    mut visible: Visible,
+) -> Result<(Vec<Rows>, RowCounts, Visible), CompactError> {
+    let mut late = Vec::new();
+    let counts = merge_kept(sources, &mut visible, |rows| {
+        late.push(rows);
+        Ok(())
+    })?;
+    Ok((late, counts, visible))
+}
