@@ -46,6 +46,8 @@ pub(super) struct Cluster {
     pub(super) window_ns: i64,
     /// Whether compactors store fields as columns.
     pub(super) field_columns: bool,
+    /// Shared by all compactors: with equal commit ids, two of them would both claim the same root.
+    next_id: Arc<AtomicU64>,
 }
 
 impl Cluster {
@@ -65,6 +67,7 @@ impl Cluster {
             filter_only: Arc::default(),
             window_ns: 1000,
             field_columns: false,
+            next_id: Arc::new(AtomicU64::new(1)),
         }
     }
 
@@ -83,7 +86,7 @@ impl Cluster {
             }
             Arc::new(limits)
         };
-        let next = AtomicU64::new(1);
+        let next_id = self.next_id.clone();
         let parts = CompactorParts {
             config: CompactorConfig {
                 interval: Duration::from_secs(3600),
@@ -97,7 +100,7 @@ impl Cluster {
             store: self.store.clone(),
             wall_clock: Clock::fixed(NOW_MS as i64 * 1_000_000),
             clock: MonotonicClock::new(move || Duration::from_secs(seconds.load(Ordering::Relaxed))),
-            ids: Arc::new(move || u128::from(next.fetch_add(1, Ordering::Relaxed))),
+            ids: Arc::new(move || u128::from(next_id.fetch_add(1, Ordering::Relaxed))),
             rings: self.rings.subscribe(),
             ring_config: RingConfig::default(),
             limits: Arc::new(limits_of),
