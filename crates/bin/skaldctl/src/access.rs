@@ -1,4 +1,4 @@
-//! Who we are to the server, and how we know that it is the one: what proxies and private authorities ask for.
+//! Client credentials and TLS settings, for servers behind a proxy or a private certificate authority.
 
 use std::fs;
 
@@ -8,10 +8,10 @@ use reqwest::{Certificate, ClientBuilder, Identity};
 
 use crate::{cli::ServerArgs, error::Usage};
 
-/// The value of the `Authorization` header, if there is anything to say.
+/// Value of the `Authorization` header, if credentials are given.
 ///
 /// # Errors
-/// When name and token are both given (a usage error), or the token's file cannot be read.
+/// If both a user name and a token are given (a usage error), or the token file cannot be read.
 pub(crate) fn authorization(args: &ServerArgs) -> anyhow::Result<Option<String>> {
     let token = match given(&args.bearer_token_file) {
         Some(file) => Some(String::from_utf8_lossy(&read(file)?).trim().to_owned()),
@@ -29,10 +29,10 @@ pub(crate) fn authorization(args: &ServerArgs) -> anyhow::Result<Option<String>>
     }
 }
 
-/// Sets whom to trust, and what to show of ourselves.
+/// Configures the trusted certificates and the client certificate.
 ///
 /// # Errors
-/// When a file cannot be read or holds something else.
+/// If a file cannot be read or has the wrong content.
 pub(crate) fn tls(args: &ServerArgs, mut client: ClientBuilder) -> anyhow::Result<ClientBuilder> {
     if args.tls_skip_verify {
         client = client.tls_danger_accept_invalid_certs(true);
@@ -53,7 +53,7 @@ pub(crate) fn tls(args: &ServerArgs, mut client: ClientBuilder) -> anyhow::Resul
     Ok(client)
 }
 
-/// An option that is not empty.
+/// Value of an option, unless it is empty.
 pub(crate) fn given(option: &Option<String>) -> Option<&str> {
     option.as_deref().filter(|text| !text.is_empty())
 }

@@ -1,4 +1,4 @@
-//! The bucket itself, without a server: which one it is, and one of its objects.
+//! Direct access to a bucket and its objects, without a server.
 
 mod compact;
 mod object;
@@ -16,16 +16,16 @@ pub(crate) use verify::verify;
 
 use crate::{cli::BucketArgs, error::Usage};
 
-/// Opens the bucket that `args` name, as the servers would.
+/// Opens the bucket named by `args`, in the same way as the servers.
 ///
 /// # Errors
-/// When the configuration has problems, or names a folder that is not there.
+/// If the configuration is invalid or names a folder that does not exist.
 pub(crate) fn open(args: &BucketArgs) -> anyhow::Result<Arc<dyn BlobStore>> {
     let config = config(args)?;
     let storage = &config.storage_config;
     if matches!(storage.backend, Backend::Filesystem | Backend::Auto) {
         let folder = &storage.filesystem.directory;
-        // Opening one would create it, and a typing error is no empty bucket.
+        // Opening would create the folder, and a typo would then look like an empty bucket.
         ensure!(folder.is_dir(), "there is no bucket in {}: no such folder", folder.display());
     }
     ensure!(

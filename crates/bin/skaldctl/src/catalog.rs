@@ -1,4 +1,4 @@
-//! `catalog inspect`: any object of the bucket in words.
+//! `catalog inspect`: prints any object of the bucket in readable form.
 
 use std::{
     fmt::Write as _,
@@ -24,7 +24,7 @@ use crate::{
 /// Runs `catalog inspect`.
 ///
 /// # Errors
-/// When the object cannot be read or understood, or the output takes no more.
+/// If the object cannot be read or decoded, or writing to stdout fails.
 pub(crate) async fn inspect(session: &Session, args: &CatalogInspectArgs) -> anyhow::Result<()> {
     let catalog = Catalog::new(bucket::open(&args.bucket)?, SHARD_ZERO);
     let Some(key) = &args.key else {
@@ -55,7 +55,7 @@ pub(crate) async fn inspect(session: &Session, args: &CatalogInspectArgs) -> any
     segment::show(session, object, Depth::default()).await
 }
 
-/// No SEAL is larger: it holds a writer's id and a number.
+/// Maximum size of a SEAL, which holds only a writer's id and a number.
 const SEAL_BYTES_MAX: u64 = 1024;
 
 async fn whole(object: &mut Object) -> anyhow::Result<Bytes> {

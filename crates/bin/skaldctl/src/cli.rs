@@ -1,5 +1,5 @@
-//! What a user can type. Names and defaults are those of Loki's `logcli` wherever the meaning is the
-//! same, so that scripts and fingers keep working.
+//! Commands and options. Names and defaults match Loki's `logcli` wherever the meaning is the same, so that existing
+//! scripts and habits keep working.
 
 mod ask;
 mod bucket;
@@ -27,7 +27,7 @@ pub(crate) use rules::{RulesCommand, RulesListArgs, RulesPullArgs, RulesSyncArgs
 pub(crate) use server::ServerArgs;
 pub(crate) use users::{UsersAddArgs, UsersCommand};
 
-/// Ask, follow and feed Skald, or any server that speaks Loki's HTTP API.
+/// Query, tail and push logs with Skald, or any server that implements Loki's HTTP API.
 #[derive(Debug, Parser)]
 #[command(name = "skaldctl", version, max_term_width = 100)]
 pub(crate) struct Cli {
@@ -50,26 +50,26 @@ pub(crate) struct Global {
     /// Print the server's statistics of queries to stderr
     #[arg(long, global = true)]
     pub(crate) stats: bool,
-    /// Run a log query over the lines of stdin, which have no labels, instead of asking a server
+    /// Run a log query over the lines of stdin, which have no labels, instead of querying a server
     #[arg(long, global = true)]
     pub(crate) stdin: bool,
-    /// When to colour; auto is on a terminal, unless NO_COLOR is set
+    /// When to use colours; auto uses them on a terminal, unless NO_COLOR is set
     #[arg(long, alias = "colour", global = true, value_enum, value_name = "WHEN", default_value = "auto")]
     pub(crate) color: ColorChoice,
-    /// The name that logcli has for --color=always
+    /// logcli's name for --color=always
     #[arg(long, global = true, hide = true)]
     pub(crate) colored_output: bool,
     /// Timezone of printed times, and of times given without an offset: Local, UTC or a name like Europe/Oslo
     #[arg(long, short = 'z', global = true, value_name = "ZONE", default_value = "Local")]
     pub(crate) timezone: String,
-    /// How the default output writes the time of a line [default: RFC 3339 with milliseconds]
+    /// Timestamp format of the default output [default: RFC 3339 with milliseconds]
     #[arg(long, global = true, value_enum, value_name = "FORMAT")]
     pub(crate) output_timestamp_format: Option<time::Format>,
     #[command(flatten)]
     pub(crate) server: ServerArgs,
 }
 
-/// What to do.
+/// A command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Run a LogQL query over a time range
@@ -84,47 +84,48 @@ pub(crate) enum Command {
     Series(SeriesArgs),
     /// Show how much data a selector covers
     Stats(StatsArgs),
-    /// Show how many bytes of lines there are by label
+    /// Show the log volume in bytes by label
     Volume(VolumeArgs),
-    /// List the fields that lines have, or the values of one
+    /// List the fields detected in lines, or the values of one field
     DetectedFields(DetectedFieldsArgs),
-    /// Show what lines have in common, and how many each pattern finds
+    /// Show common patterns of lines, with the number of lines that match each
     Patterns(PatternsArgs),
-    /// Lay out a query in its canonical form
+    /// Format a query canonically
     #[command(alias = "fmt")]
     Format(FormatArgs),
-    /// Send the lines of files or stdin, each stamped with the current time; gzip, zstd, bzip2 and UTF-16 are read as well
+    /// Push the lines of files or stdin, stamped with the current time; also reads gzip, zstd, bzip2 and UTF-16
     Push(PushArgs),
     /// Show the members of a ring
     Ring(RingArgs),
-    /// See what retention periods remove
+    /// Preview the effect of retention periods
     #[command(subcommand)]
     Retention(RetentionCommand),
-    /// Ask one process whether it is ready; exits with 0 or 1, for health checks and scripts
+    /// Check whether a process is ready; exits with 0 or 1, for health checks and scripts
     Ready(ReadyArgs),
     /// Check, test, show and send alerting and recording rules
     #[command(subcommand)]
     Rules(RulesCommand),
-    /// Check a bucket, or have what it holds merged
+    /// Verify or compact a bucket
     #[command(subcommand)]
     Bucket(BucketCommand),
-    /// Look into the catalog of a bucket
+    /// Inspect the catalog of a bucket
     #[command(subcommand)]
     Catalog(CatalogCommand),
-    /// Look into segment objects
+    /// Inspect segment objects
     #[command(subcommand)]
     Segment(SegmentCommand),
-    /// Make entries of the users file, and check one
+    /// Create entries for the users file, or check the file
     #[command(subcommand)]
     Users(UsersCommand),
-    /// Try a token, or --username with a password, and keep server and user for later commands; a password is not kept
+    /// Verify a token, or --username and a password, and save server and user for later commands; passwords are not
+    /// saved
     Login,
-    /// Forget what `login` has kept
+    /// Remove the saved login
     Logout,
 }
 
 impl Cli {
-    /// True when the command asks a server for something that only users get.
+    /// Whether the command sends requests that need authentication.
     pub(crate) fn needs_user(&self) -> bool {
         !self.global.stdin
             && !matches!(
@@ -142,24 +143,24 @@ impl Cli {
 /// A time range. Times are RFC 3339, a date, `now`, `now-15m`, or a Unix time in s, ms, µs or ns.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RangeArgs {
-    /// How far back to look from the end, unless --from is given
+    /// Length of the range, unless --from is given
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_duration)]
     pub(crate) since: Duration,
-    /// First instant, for example 2024-01-31T10:00:00Z, now-15m or a Unix time in s, ms, µs or ns
+    /// Start of the range, for example 2024-01-31T10:00:00Z, now-15m or a Unix time in s, ms, µs or ns
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = time::parse_moment)]
     pub(crate) from: Option<Moment>,
-    /// Instant at which to stop, not included
+    /// End of the range, exclusive
     #[arg(long, value_name = "TIME", default_value = "now", allow_hyphen_values = true, value_parser = time::parse_moment)]
     pub(crate) to: Moment,
 }
 
-/// How results look.
+/// Options for printing labels.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct OutputArgs {
     /// Print no labels
     #[arg(long)]
     pub(crate) no_labels: bool,
-    /// Print with each line also the labels that all lines have
+    /// Print the labels common to all lines with each line, too
     #[arg(long)]
     pub(crate) include_common_labels: bool,
     /// Print only these labels; may be given more than once
@@ -178,35 +179,35 @@ pub(crate) struct PushArgs {
     /// Labels of the stream: app=shop,env=prod or '{app="shop"}'
     #[arg(long, short, value_name = "LABELS", value_parser = labels::parse_labels)]
     pub(crate) labels: Labels,
-    /// What to send; - for stdin
+    /// Files to push; - for stdin
     #[arg(default_value = "-", value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RingArgs {
-    /// Which ring: ingester, distributor, index-gateway, query-scheduler, compactor, ruler
+    /// Name of the ring: ingester, distributor, index-gateway, query-scheduler, compactor, ruler
     #[arg(long, value_name = "NAME", default_value = "ingester")]
     pub(crate) ring: String,
 }
 
-/// What to do about retention.
+/// Subcommands of `retention`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RetentionCommand {
-    /// Show per tenant how much its retention periods would remove, and change nothing; asks a compactor
+    /// Show how much data retention would remove from each tenant, without changing anything; needs a compactor
     Preview(RetentionPreviewArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RetentionPreviewArgs {
-    /// Look ahead: what will have gone after this time, if nothing more came in
+    /// Preview this far into the future, assuming that no more data arrives
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = time::parse_duration)]
     pub(crate) after: Duration,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ReadyArgs {
-    /// How long to go on asking while the answer is no
+    /// Keep polling for this long while the process is not ready
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = time::parse_duration)]
     pub(crate) wait: Duration,
 }

@@ -1,4 +1,4 @@
-//! The one place that talks HTTP: addresses, headers, and what becomes of an answer that is an error.
+//! The HTTP client: addresses, headers and error responses. All requests go through this module.
 
 use std::{fmt, time::Duration};
 
@@ -19,10 +19,10 @@ use tokio_tungstenite::{
 
 use crate::{access, cli::ServerArgs, error::Usage, retry};
 
-/// Parameters longer than this travel in a form body: servers and proxies refuse long addresses, many
-/// of them from 8 KiB, while Loki takes queries of 128 KiB.
+/// Longer parameters are sent as a form body. Many servers and proxies reject URLs of 8 KiB or more, while Loki accepts
+/// queries of 128 KiB.
 const QUERY_STRING_BYTES_MAX: usize = 6 * 1024;
-/// Of an error's text this much is shown: an error page of a proxy must not scroll the screen away.
+/// Error bodies are truncated to this size, so that a proxy's error page does not flood the terminal.
 const ERROR_TEXT_BYTES_MAX: usize = 4 * 1024;
 
 /// Parameters of a request; names may repeat.
@@ -31,7 +31,7 @@ pub(crate) type Params<'a> = Vec<(&'a str, String)>;
 /// A websocket to the server.
 pub(crate) type WebSocket = WebSocketStream<Upgraded>;
 
-/// The server.
+/// A client for one server.
 pub(crate) struct Client {
     http: reqwest::Client,
     base: Url,
@@ -39,12 +39,12 @@ pub(crate) struct Client {
     retries: u32,
 }
 
-/// An answer that is an error: the server's status and text.
+/// An error response.
 #[derive(Debug)]
 pub(crate) struct ServerError {
     /// The HTTP status.
     pub(crate) status: StatusCode,
-    /// The body, shortened.
+    /// The body, truncated.
     pub(crate) text: String,
 }
 
@@ -66,16 +66,16 @@ impl fmt::Display for ServerError {
 impl std::error::Error for ServerError {}
 
 impl Client {
-    /// Connects to nothing yet.
+    /// Creates a client without connecting.
     ///
     /// # Errors
-    /// When the address or a header is none (usage errors), or a file that an option names is not what it says.
+    /// If the address or a header is invalid (usage errors), or a file named by an option is unusable.
     pub(crate) fn new(args: &ServerArgs) -> anyhow::Result<Self> {
         let headers = headers(args)?;
         let http = access::tls(args, reqwest::Client::builder())?
             .user_agent(concat!("skaldctl/", env!("CARGO_PKG_VERSION")))
             .default_headers(headers)
-            // Websockets begin as HTTP/1.1, and one request at a time gains nothing from HTTP/2.
+            // Websockets start as HTTP/1.1, and sequential requests gain nothing from HTTP/2.
             .http1_only()
             .connect_timeout(args.timeout)
             .build()
@@ -83,10 +83,10 @@ impl Client {
         Ok(Self { http, base: base(&args.addr())?, timeout: args.timeout, retries: args.retries })
     }
 
-    /// Asks `path` and reads the JSON answer; asks again as often as the user allows.
+    /// Requests `path` and decodes the JSON response. Retries up to `--retries` times.
     ///
     /// # Errors
-    /// When the server cannot be reached, answers an error ([`ServerError`]) or something else than JSON.
+    /// If the server is unreachable, or returns an error ([`ServerError`]) or unexpected JSON.
     pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str, params: Params<'_>) -> anyhow::Result<T> {
         let mut url = self.url(path);
         let request = match query_string(&params) {
@@ -120,38 +120,38 @@ impl Client {
         response.bytes().await.with_context(|| format!("the answer of {} ended early", self.base))
     }
 
-    /// Asks `path` and reads the answer as text, within `timeout` at most.
+    /// Requests `path` and returns the response as text. Takes at most `timeout`.
     ///
     /// # Errors
-    /// When the server cannot be reached or answers an error ([`ServerError`]).
+    /// If the server is unreachable or returns an error ([`ServerError`]).
     pub(crate) async fn text(&self, path: &str, timeout: Duration) -> anyhow::Result<String> {
         let request = self.http.get(self.url(path)).timeout(timeout.min(self.timeout));
         let response = accepted(self.send(request).await?).await?;
         response.text().await.with_context(|| format!("the answer of {} ended early", self.base))
     }
 
-    /// Sends `body` to `path` and leaves the answer unread.
+    /// Sends `body` to `path` and ignores the response body.
     ///
     /// # Errors
-    /// When the server cannot be reached or answers an error ([`ServerError`]).
+    /// If the server is unreachable or returns an error ([`ServerError`]).
     pub(crate) async fn write(&self, method: Method, path: &str, body: String) -> anyhow::Result<()> {
         let request = self.http.request(method, self.url(path)).body(body).timeout(self.timeout);
         accepted(self.send(request).await?).await.map(|_| ())
     }
 
-    /// Posts nothing to `path` and reads the answer as text, however long that takes.
+    /// Posts an empty body to `path` and returns the response as text. There is no timeout.
     ///
     /// # Errors
-    /// When the server cannot be reached or answers an error ([`ServerError`]).
+    /// If the server is unreachable or returns an error ([`ServerError`]).
     pub(crate) async fn post(&self, path: &str) -> anyhow::Result<String> {
         let response = accepted(self.send(self.http.post(self.url(path))).await?).await?;
         response.text().await.with_context(|| format!("the answer of {} ended early", self.base))
     }
 
-    /// Posts `body`, a compressed protobuf push, and returns whatever came back.
+    /// Posts `body`, a compressed protobuf push, and returns the response regardless of its status.
     ///
     /// # Errors
-    /// When the server cannot be reached.
+    /// If the server is unreachable.
     pub(crate) async fn push(&self, body: Bytes) -> anyhow::Result<Response> {
         let request = self
             .http
@@ -166,7 +166,7 @@ impl Client {
     /// Opens a websocket to `path`. It has no timeout once it is open.
     ///
     /// # Errors
-    /// When the server cannot be reached, answers an error ([`ServerError`]) or opens no websocket.
+    /// If the server is unreachable, returns an error ([`ServerError`]) or does not upgrade the connection.
     pub(crate) async fn websocket(&self, path: &str, params: Params<'_>) -> anyhow::Result<WebSocket> {
         let key = generate_key();
         let mut url = self.url(path);
@@ -178,7 +178,7 @@ impl Client {
             .header(header::UPGRADE, "websocket")
             .header(header::SEC_WEBSOCKET_VERSION, "13")
             .header(header::SEC_WEBSOCKET_KEY, &key);
-        // The client's own timeout would go on counting while lines arrive.
+        // reqwest's timeout would keep running while lines arrive.
         let response = tokio::time::timeout(self.timeout, self.send(request))
             .await
             .map_err(|_| anyhow!("{} did not answer within {:?}", self.base, self.timeout))??;
@@ -198,7 +198,7 @@ impl Client {
     }
 
     async fn send(&self, request: RequestBuilder) -> anyhow::Result<Response> {
-        // The address stands in our own words; reqwest's would repeat it with the whole query.
+        // The context names the address. reqwest's error would repeat it with the whole query.
         request.send().await.map_err(|error| {
             let late = error.is_timeout();
             let context = match late {
@@ -210,7 +210,7 @@ impl Client {
     }
 }
 
-/// Without reqwest's and hyper's own layers, which say no more than that something failed.
+/// The innermost cause. The layers added by reqwest and hyper say only that something failed.
 fn root_causes(error: reqwest::Error) -> anyhow::Error {
     let mut root: &dyn std::error::Error = &error;
     while let Some(source) = root.source() {
@@ -219,10 +219,10 @@ fn root_causes(error: reqwest::Error) -> anyhow::Error {
     anyhow!(root.to_string())
 }
 
-/// The response itself when it is no error.
+/// Passes a successful response through.
 ///
 /// # Errors
-/// The server's status and text.
+/// A [`ServerError`] for any other response.
 pub(crate) async fn accepted(response: Response) -> anyhow::Result<Response> {
     let status = response.status();
     if status.is_success() || status == StatusCode::SWITCHING_PROTOCOLS {
@@ -238,7 +238,7 @@ fn excerpt(body: &[u8]) -> String {
     format!("{}{more}", text.trim())
 }
 
-/// Percent-encoded as forms are, which query strings of this API may be as well.
+/// Form-encodes the parameters. The API accepts this encoding in query strings, too.
 fn query_string(params: &Params<'_>) -> String {
     let mut scratch = Url::parse("http://x").expect("a constant address");
     if !params.is_empty() {
@@ -247,7 +247,7 @@ fn query_string(params: &Params<'_>) -> String {
     scratch.query().unwrap_or_default().to_owned()
 }
 
-/// The address in the form that paths are joined to.
+/// Parses an address into a base URL for joining paths.
 pub(crate) fn base(addr: &str) -> anyhow::Result<Url> {
     let wrong =
         |why: &str| anyhow!(Usage(format!("the address {addr:?} {why}, expected for example http://localhost:3100")));
@@ -284,7 +284,7 @@ fn headers(args: &ServerArgs) -> anyhow::Result<HeaderMap> {
     if let Some(text) = access::authorization(args)? {
         let value =
             HeaderValue::from_str(&text).map_err(|_| usage("a bearer token is one line of ASCII".to_owned()))?;
-        // One that was written out says more than what the environment holds.
+        // An explicit `--header` overrides credentials from the environment.
         headers.entry(header::AUTHORIZATION).or_insert(value);
     }
     Ok(headers)

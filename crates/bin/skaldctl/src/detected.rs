@@ -1,4 +1,4 @@
-//! `detected-fields`: what fields lines have, or the values of one.
+//! `detected-fields`: lists the fields of lines, or the values of one field.
 
 use std::io::{self, Write};
 
@@ -22,12 +22,12 @@ struct Field {
     #[serde(rename = "type")]
     kind: String,
     cardinality: u64,
-    /// The parsers that find it; none for structured metadata.
+    /// Parsers that extract the field; `None` for structured metadata.
     #[serde(default)]
     parsers: Option<Vec<String>>,
 }
 
-/// Each part is left out where there is nothing to tell.
+/// The response. The server omits empty members.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Detected {
@@ -39,7 +39,7 @@ struct Detected {
 /// Runs `detected-fields`.
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, or the output takes no more.
+/// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &DetectedFieldsArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
     let params = vec![

@@ -1,10 +1,10 @@
-//! How a failure ends the process: its text on stderr and its exit status.
+//! Error reporting: the message on stderr and the exit status.
 
 use std::{error::Error, fmt, io, process::ExitCode};
 
 use crate::notes;
 
-/// The command line makes sense to the parser, but not together with the world (exit status 2).
+/// A usage error found after the command line was parsed (exit status 2).
 #[derive(Debug)]
 pub(crate) struct Usage(pub(crate) String);
 
@@ -16,9 +16,9 @@ impl fmt::Display for Usage {
 
 impl Error for Usage {}
 
-/// Whoever read our stdout is gone, which is how `head` says thank you: no error, nothing to say.
+/// The reader of stdout has closed the pipe, as `head` does. The process then exits successfully and silently.
 ///
-/// A marker of its own, because a broken connection to the server is a broken pipe as well.
+/// This needs its own type because a lost connection to the server is a broken pipe, too.
 #[derive(Debug)]
 pub(crate) struct OutputClosed;
 
@@ -30,7 +30,7 @@ impl fmt::Display for OutputClosed {
 
 impl Error for OutputClosed {}
 
-/// Marks the broken pipe of our own output.
+/// Marks a broken pipe as [`OutputClosed`]. Use it for errors of writes to stdout.
 pub(crate) fn of_output(error: io::Error) -> io::Error {
     match error.kind() {
         io::ErrorKind::BrokenPipe => io::Error::new(io::ErrorKind::BrokenPipe, OutputClosed),
@@ -38,7 +38,7 @@ pub(crate) fn of_output(error: io::Error) -> io::Error {
     }
 }
 
-/// Prints `failure` and says how to exit.
+/// Prints `failure` and returns the exit status.
 pub(crate) fn report(failure: &anyhow::Error) -> ExitCode {
     if is_output_closed(failure) {
         return ExitCode::SUCCESS;
@@ -57,7 +57,7 @@ fn is_output_closed(failure: &anyhow::Error) -> bool {
     failure.chain().any(marked)
 }
 
-/// The causes one after the other, without those whose text the one before already holds.
+/// Joins the chain of causes, skipping those already contained in the text.
 fn text(failure: &anyhow::Error) -> String {
     let mut text = String::new();
     for cause in failure.chain().map(ToString::to_string) {

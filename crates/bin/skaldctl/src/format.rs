@@ -1,4 +1,4 @@
-//! `format`: a query laid out as the server does it.
+//! `format`: has the server format a query.
 
 use std::io::{self, Read, Write};
 
@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use crate::{cli::FormatArgs, client::ServerError, error::of_output, response::Envelope, session::Session};
 
-/// The server's answer to a query with an error.
+/// Response to an invalid query.
 #[derive(Deserialize)]
 struct Refusal {
     error: String,
@@ -17,7 +17,7 @@ struct Refusal {
 /// Runs `format`.
 ///
 /// # Errors
-/// When the query is none, the server cannot be asked, or the output takes no more.
+/// If the query is invalid, the request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &FormatArgs) -> anyhow::Result<()> {
     let mut query = args.query.clone();
     if query == "-" {

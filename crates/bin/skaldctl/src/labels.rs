@@ -1,4 +1,4 @@
-//! `labels`: names, or the values of one; and label sets as they are typed.
+//! `labels`: lists label names, or the values of one label.
 
 use std::io::{self, Write};
 
@@ -10,7 +10,7 @@ use crate::{cli::LabelsArgs, error::of_output, query::nanos_param, response::Env
 /// Runs `labels`.
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, or the output takes no more.
+/// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &LabelsArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
     let mut params = vec![("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
@@ -20,7 +20,7 @@ pub(crate) async fn run(session: &Session, args: &LabelsArgs) -> anyhow::Result<
         None => "loki/api/v1/labels".to_owned(),
     };
     let mut answer: Envelope<Vec<String>> = session.client.get(&path, params).await?;
-    // An answer put together of several parts is sorted only within each.
+    // A response merged from several parts is sorted only within each part.
     answer.data.sort_unstable();
     let mut text = answer.data.join("\n");
     text.extend((!text.is_empty()).then_some('\n'));
@@ -28,14 +28,14 @@ pub(crate) async fn run(session: &Session, args: &LabelsArgs) -> anyhow::Result<
     Ok(())
 }
 
-/// Percent-encoded so that no name leaves its place in the path.
+/// Percent-encodes `name` so that it stays a single segment of a path.
 pub(crate) fn path_segment(name: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
     let encode = |byte: u8| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
     name.bytes().map(encode).collect()
 }
 
-/// `app=shop,env=prod`, or `{app="shop", env="prod"}` for values with commas.
+/// Parses `app=shop,env=prod`, or `{app="shop", env="prod"}` for values with commas.
 pub(crate) fn parse_labels(text: &str) -> Result<Labels, String> {
     let labels = match text.trim_start().starts_with('{') {
         true => Labels::from_pairs(parse_label_text(text).map_err(|error| error.to_string())?),

@@ -1,7 +1,8 @@
-//! `login` and `logout`: a server and a user that later commands need not name.
+//! `login` and `logout`: a saved server and user for later commands.
 //!
-//! A password is never kept, and of a token in a file only the file's name is. A token that was given itself must be
-//! sent as it is, so it is kept, in a file that only its owner can read. All of it goes to the address of the login only.
+//! Passwords are never saved, and for a token file only the path is saved. A token given directly must be sent
+//! unchanged, so it is saved, in a file that only its owner can read. Saved credentials are sent only to the saved
+//! address.
 
 use std::{
     env, fs,
@@ -21,7 +22,7 @@ use crate::{
     secret,
 };
 
-/// The content of the file.
+/// Content of the login file.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 struct Saved {
@@ -35,7 +36,7 @@ struct Saved {
     key: Option<String>,
 }
 
-/// The answer of `whoami`.
+/// Response of `whoami`.
 #[derive(Deserialize)]
 struct Me {
     user: Option<String>,
@@ -53,7 +54,7 @@ fn file() -> Option<PathBuf> {
 /// Runs `login`.
 ///
 /// # Errors
-/// When the server refuses it, or it cannot be kept.
+/// If the server rejects the credentials or they cannot be saved.
 pub(crate) async fn login(mut args: ServerArgs, notes: Notes) -> anyhow::Result<()> {
     let file = file().context("neither XDG_CONFIG_HOME nor HOME is set, so there is no place for a login")?;
     let addr = client::base(&args.addr())?;
@@ -98,7 +99,7 @@ pub(crate) async fn login(mut args: ServerArgs, notes: Notes) -> anyhow::Result<
 /// Runs `logout`.
 ///
 /// # Errors
-/// When the file is there and cannot be removed.
+/// If the login file exists and cannot be removed.
 pub(crate) fn logout() -> anyhow::Result<()> {
     let Some(file) = file() else { return Ok(()) };
     match fs::remove_file(&file) {
@@ -109,13 +110,13 @@ pub(crate) fn logout() -> anyhow::Result<()> {
     }
 }
 
-/// Fills what `args` leave open from the login, unless they name another server. A command that `needs_user` gets a
-/// password, too.
+/// Fills unset options from the saved login, unless `args` name another server. Credentials are filled in only if
+/// `needs_user`, with a prompt for the password.
 ///
 /// # Errors
-/// When the file is broken, or a password is needed and there is no terminal to ask on.
+/// If the login file is corrupt, or a password is needed and there is no terminal.
 pub(crate) fn recall(args: &mut ServerArgs, needs_user: bool) -> anyhow::Result<()> {
-    // A home that cannot be read, as in containers, holds no login.
+    // An unreadable home directory, as in containers, counts as no login.
     let Some((text, file)) = file().and_then(|file| Some((fs::read_to_string(&file).ok()?, file))) else {
         return Ok(());
     };
@@ -141,7 +142,7 @@ pub(crate) fn recall(args: &mut ServerArgs, needs_user: bool) -> anyhow::Result<
     (args.username, args.bearer_token) = (saved.username, saved.bearer_token);
     args.bearer_token_file = saved.bearer_token_file;
     if let (Some(name), None) = (&args.username, given(&args.password)) {
-        // Not from stdin, which may hold the lines to push.
+        // Never read the password from stdin, which may hold the lines to push.
         if !io::stderr().is_terminal() {
             return Err(anyhow!(Usage(format!(
                 "the password of {name} is not kept: set LOKI_PASSWORD, or log in with a token"

@@ -1,13 +1,21 @@
-//! `skaldctl`, the command line for people: asks, follows and feeds any server that speaks Loki's
-//! HTTP API, checks and tests rules, and looks into the bucket of a cluster.
+//! `skaldctl`, the command-line client. It queries, tails and pushes to any server with Loki's HTTP API, checks and
+//! tests rules, and inspects the bucket of a cluster.
 //!
-//! Where to look: `cli` is what a user can type; each command has a file of its name; `client` is the
-//! only file that talks HTTP, `bucket` opens buckets; `output` turns answers into text. Results go to
-//! stdout, everything said about them to stderr, so that pipes carry only data.
+//! The modules, from top to bottom:
 //!
-//! Exit status: 0 done, 1 an error, 2 wrong usage. A reader that closes the pipe early is no error.
+//! - `commands`: one module per command, and the dispatch.
+//! - `output`, `table`, `palette`, `notes`: printing. `paging` reads long results, `input` reads lines from files.
+//! - `session`: the state shared by all commands.
+//! - `client`, with `access`, `params`, `response`, `retry`: all HTTP. `bucket` opens buckets, `secret` reads
+//! passwords.
+//! - `cli`: the options of each command.
+//! - `values`: the types and parsers of option values.
+//! - `time`, `error`: timestamps and exit statuses.
+//!
+//! Results go to stdout and all other messages to stderr, so that pipes carry only data.
+//!
+//! Exit status: 0 for success, 1 for an error, 2 for wrong usage. A reader that closes the pipe early is not an error.
 
-// In tests a panic is how a test fails, and the type of a table of cases is no interface.
 mod access;
 mod bucket;
 mod catalog;
@@ -53,7 +61,7 @@ use crate::{
 };
 
 fn main() -> ExitCode {
-    // An error means that a provider is installed already, which serves as well.
+    // This fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let cli = Cli::parse();
     match run(cli) {
@@ -62,7 +70,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the command on this one thread: whatever it awaits, there is nothing else to do meanwhile.
+/// Runs the command on a single-threaded runtime, since a command mostly waits for I/O.
 fn run(mut cli: Cli) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {

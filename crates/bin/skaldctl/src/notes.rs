@@ -1,13 +1,13 @@
-//! What is said beside the results, on stderr.
+//! Messages on stderr, beside the results.
 
 use std::io::{self, Write};
 
-/// Says `text` on a line of its own. A stderr that is gone is no reason to stop.
+/// Prints `text` as a line on stderr. Write errors are ignored.
 pub(crate) fn say(text: &str) {
     let _ = writeln!(io::stderr(), "{text}");
 }
 
-/// Says things that `--quiet` silences.
+/// Prints the messages that `--quiet` suppresses.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Notes {
     /// True for `--quiet`.
@@ -15,7 +15,7 @@ pub(crate) struct Notes {
 }
 
 impl Notes {
-    /// Says `text`, unless quiet.
+    /// Prints `text`, unless quiet.
     pub(crate) fn say(self, text: &str) {
         if !self.quiet {
             say(text);

@@ -1,7 +1,7 @@
-//! Results as text. One file a mode; what they share is here.
+//! Printing of query results, with one child module per output mode.
 //!
-//! A [`Printer`] writes to anything, and knows neither where its lines come from nor what else is said
-//! about them: common labels are returned, for the caller to say on stderr.
+//! A [`Printer`] works with any writer and any source of lines. It never writes to stderr: it returns the common labels
+//! for the caller to report.
 
 mod default;
 mod jsonl;
@@ -25,7 +25,7 @@ use crate::{
 
 pub(crate) use palette::Palette;
 
-/// How results look.
+/// Output mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Mode {
     /// For people: time, the labels that differ, line.
@@ -36,23 +36,23 @@ pub(crate) enum Mode {
     Jsonl,
 }
 
-/// Which labels are shown, and how.
+/// Selection and padding of printed labels.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LabelView {
-    /// None at all.
+    /// Print no labels.
     pub(crate) hidden: bool,
-    /// Only these, when there are any.
+    /// Print only these labels, unless the list is empty.
     pub(crate) include: Vec<String>,
-    /// Not these.
+    /// Labels to omit.
     pub(crate) exclude: Vec<String>,
-    /// Also those that all lines have.
+    /// Also print the labels common to all lines.
     pub(crate) common: bool,
-    /// Padded to at least this many characters.
+    /// Minimum width of the labels, in characters.
     pub(crate) length_min: usize,
 }
 
 impl LabelView {
-    /// The shown labels among `labels`, without those of `common`.
+    /// The labels to print, without those in `common`.
     fn of(&self, labels: &Labels, common: &Labels) -> Labels {
         let shown = |name: &str, value: &str| {
             (self.include.is_empty() || self.include.iter().any(|i| i == name))
@@ -71,20 +71,20 @@ pub(crate) struct Printer<W: Write> {
     time_format: Option<Format>,
     view: LabelView,
     common: Labels,
-    /// The longest labels of lines that came one by one.
+    /// Widest labels so far, which keeps successive lines aligned.
     labels_width: usize,
     out: W,
 }
 
 impl Printer<BufWriter<Stdout>> {
-    /// To stdout, as the options say.
+    /// A printer to stdout, configured by the options.
     pub(crate) fn to_stdout(session: &Session, args: &OutputArgs) -> Self {
         Self::of(session, args, BufWriter::new(io::stdout()))
     }
 }
 
 impl<W: Write> Printer<W> {
-    /// To `out`, as the options say.
+    /// A printer to `out`, configured by the options.
     pub(crate) fn of(session: &Session, args: &OutputArgs, out: W) -> Self {
         let view = LabelView {
             hidden: args.no_labels,
@@ -97,21 +97,21 @@ impl<W: Write> Printer<W> {
         Self { time_format: session.time_format, ..plain }
     }
 
-    /// Nothing printed yet.
+    /// A printer with the default timestamp format.
     pub(crate) fn new(mode: Mode, palette: Palette, zone: TimeZone, view: LabelView, out: W) -> Self {
         Self { mode, palette, zone, time_format: None, view, common: Labels::empty(), labels_width: 0, out }
     }
 
-    /// What it has printed to.
+    /// Returns the writer.
     pub(crate) fn into_inner(self) -> W {
         self.out
     }
 
-    /// Prints lines that came together. Returns the labels they have in common, which are not printed
-    /// with each, when they are others than those of the page before.
+    /// Prints a page of lines without their common labels. Returns those labels if they differ from the previous
+    /// page's.
     ///
     /// # Errors
-    /// When the output takes no more.
+    /// If writing fails.
     pub(crate) fn page(&mut self, lines: &[Line]) -> io::Result<Option<Labels>> {
         let mut said = None;
         if self.mode == Mode::Default && !self.view.hidden && !self.view.common && !lines.is_empty() {
@@ -128,7 +128,7 @@ impl<W: Write> Printer<W> {
     /// Prints lines as they arrive, each with all its labels.
     ///
     /// # Errors
-    /// When the output takes no more.
+    /// If writing fails.
     pub(crate) fn arrived(&mut self, lines: &[Line]) -> io::Result<()> {
         self.lines(lines).map_err(error::of_output)
     }
@@ -136,7 +136,7 @@ impl<W: Write> Printer<W> {
     /// Prints series.
     ///
     /// # Errors
-    /// When the output takes no more, or for [`QueryResult::Streams`], whose lines have an order first.
+    /// If writing fails, or for [`QueryResult::Streams`], whose lines must be sorted first.
     pub(crate) fn metric(&mut self, result: &QueryResult) -> io::Result<()> {
         match self.mode {
             Mode::Default => default::metric(&mut self.out, &self.palette, &self.zone, result),
@@ -176,7 +176,7 @@ impl<W: Write> Printer<W> {
     }
 }
 
-/// Labels that all lines have with one value.
+/// Labels that have the same value in all lines.
 fn common(lines: &[Line]) -> Labels {
     let Some(first) = lines.first() else { return Labels::empty() };
     let everywhere =
@@ -184,7 +184,7 @@ fn common(lines: &[Line]) -> Labels {
     Labels::from_pairs(first.labels.iter().filter(|&(name, value)| everywhere(name, value)))
 }
 
-/// A metric result as the API's JSON, which the modes for programs print.
+/// A series in the API's JSON format, for the `raw` and `jsonl` modes.
 fn series_json(labels: &Labels, values: &[Point], at_instant: bool) -> serde_json::Value {
     let metric: serde_json::Map<_, _> = labels.iter().map(|(n, v)| (n.to_owned(), v.into())).collect();
     let (name, points) = match (at_instant, values) {

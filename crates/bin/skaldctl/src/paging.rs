@@ -1,8 +1,8 @@
-//! Reading a log query in pages, for results beyond what the server returns at once.
+//! Pagination of log queries whose result exceeds the server's limit.
 //!
-//! The API has no cursor but time, and many lines may share an instant. So each page begins at the
-//! instant at which the last one ended, and the lines of that instant that were already seen are
-//! counted and left out. A page that could hold no others is made larger, so that each brings new ones.
+//! Time is the API's only cursor, and many lines may share a timestamp. Each page therefore starts at the last
+//! timestamp of the previous page and skips the lines already seen there. If those lines alone would fill a page, the
+//! page is enlarged, so that every request makes progress.
 
 use std::{collections::HashMap, num::NonZeroU64};
 
@@ -18,9 +18,9 @@ use crate::{
 pub(crate) struct Line {
     /// Nanoseconds since the epoch.
     pub(crate) timestamp: i64,
-    /// Of its stream, as the server answered.
+    /// Labels of the stream, as returned by the server.
     pub(crate) labels: Labels,
-    /// Its text.
+    /// Text of the line.
     pub(crate) line: String,
 }
 
@@ -34,16 +34,16 @@ pub(crate) fn lines(streams: Vec<Stream>) -> Vec<Line> {
     streams.into_iter().flat_map(of).collect()
 }
 
-/// The latest (or with backward queries earliest) instant reached, and the lines seen there.
+/// The latest timestamp reached (the earliest for backward queries), and the lines seen at it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Edge {
-    /// The instant.
+    /// `None` before the first line.
     pub(crate) timestamp: Option<i64>,
     seen: HashMap<(Labels, String), u64>,
 }
 
 impl Edge {
-    /// Remembers `line`, when it lies at `timestamp`; an edge elsewhere moves there.
+    /// Moves the edge to `timestamp`, and records `line` if it has that timestamp.
     pub(crate) fn add(&mut self, timestamp: i64, line: &Line) {
         if self.timestamp != Some(timestamp) {
             self.timestamp = Some(timestamp);
@@ -54,12 +54,12 @@ impl Edge {
         }
     }
 
-    /// How many lines were seen there.
+    /// Number of lines seen at the edge.
     pub(crate) fn len(&self) -> u64 {
         self.seen.values().sum()
     }
 
-    /// True, once for each time it was seen, for a line that was.
+    /// Removes one occurrence of `line`. Returns whether there was one.
     pub(crate) fn take(&mut self, line: &Line) -> bool {
         if Some(line.timestamp) != self.timestamp || self.seen.is_empty() {
             return false;
@@ -73,21 +73,21 @@ impl Edge {
     }
 }
 
-/// What to ask for next.
+/// Parameters of one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Page {
-    /// Over which range.
+    /// Time range.
     pub(crate) range: Range,
-    /// How many lines at most.
+    /// Maximum number of lines.
     pub(crate) limit: u64,
 }
 
-/// The state of reading in pages.
+/// State of a paginated query.
 #[derive(Debug)]
 pub(crate) struct Pager {
     forward: bool,
     range: Range,
-    /// How many lines are still wanted; `None` for all.
+    /// Number of lines still to read; `None` for all.
     left: Option<u64>,
     batch: u64,
     edge: Edge,
@@ -95,19 +95,19 @@ pub(crate) struct Pager {
 }
 
 impl Pager {
-    /// At the beginning. A `limit` of 0 is none.
+    /// A pager before its first page. A `limit` of 0 means no limit.
     pub(crate) fn new(range: Range, forward: bool, limit: u64, batch: NonZeroU64) -> Self {
         let left = (limit > 0).then_some(limit);
         Self { forward, range, left, batch: batch.get(), edge: Edge::default(), done: false }
     }
 
-    /// The next page; `None` when everything wanted was read.
+    /// The next page, or `None` at the end.
     pub(crate) fn page(&self) -> Option<Page> {
         if self.done || self.left == Some(0) {
             return None;
         }
         let (crowd, left) = (self.edge.len(), self.left.unwrap_or(u64::MAX));
-        // A batch may be as large as the server allows, so pages grow beyond it only when they must.
+        // A batch may already be at the server's limit, so a page exceeds it only when necessary.
         let limit = match crowd < self.batch {
             true => self.batch.min(left.saturating_add(crowd)),
             false => crowd.saturating_add(self.batch.min(left)),
@@ -115,15 +115,15 @@ impl Pager {
         Some(Page { range: self.range, limit })
     }
 
-    /// How many lines were seen at the instant that the next page begins with, when they fill a batch.
+    /// Number of lines seen at the next page's first timestamp, if they fill a batch.
     pub(crate) fn crowd(&self) -> Option<u64> {
         Some(self.edge.len()).filter(|&crowd| crowd >= self.batch)
     }
 
-    /// Takes the answer to [`Pager::page`]; returns its new lines in the query's direction.
+    /// Takes the response for [`Pager::page`] and returns its new lines in the query's direction.
     pub(crate) fn accept(&mut self, page: Page, streams: Vec<Stream>) -> Vec<Line> {
         let mut received = lines(streams);
-        // Stable: lines of one instant stay in the server's order.
+        // A stable sort keeps lines with equal timestamps in the server's order.
         match self.forward {
             true => received.sort_by_key(|line| line.timestamp),
             false => received.sort_by_key(|line| std::cmp::Reverse(line.timestamp)),
@@ -153,7 +153,7 @@ impl Pager {
 mod tests {
     use super::*;
 
-    /// Answers as a server does: global order in the direction, cut to the limit, then by stream.
+    /// Responds like a server: sorts in the query's direction, applies the limit, then groups by stream.
     fn serve(stored: &[(i64, &str, &str)], forward: bool, page: Page) -> Vec<Stream> {
         let mut hits: Vec<_> =
             stored.iter().filter(|(t, ..)| (page.range.start..page.range.end).contains(t)).copied().collect();

@@ -1,5 +1,4 @@
-//! `query` over a long range in parts: several are read at once, each into a file of its own if wanted, and they
-//! are printed in their order.
+//! `query` over a long range in parts. The parts are read concurrently, optionally into files, and printed in order.
 
 use std::{
     fs,
@@ -23,7 +22,7 @@ use crate::{
 /// Reads and prints all lines of `range`.
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, a file cannot be written, or the output takes no more.
+/// If a request fails, or writing to a file or stdout fails.
 pub(crate) async fn run(session: &Session, args: &QueryArgs, range: Range) -> anyhow::Result<()> {
     let PartsArgs { part_path_prefix: prefix, merge_parts, keep_parts, .. } = &args.parts;
     let parts = stream::iter(cut(range, &args.parts, args.forward));
@@ -43,18 +42,18 @@ pub(crate) async fn run(session: &Session, args: &QueryArgs, range: Range) -> an
     Ok(())
 }
 
-/// The text of one part. A file that is there already is taken as it is.
+/// Returns the text of one part, reusing its file if that exists.
 async fn read(session: &Session, args: &QueryArgs, part: Range, file: Option<&Path>) -> anyhow::Result<Vec<u8>> {
     if let Some(file) = file.filter(|file| file.exists() && !args.parts.overwrite_completed_parts) {
         return fs::read(file).with_context(|| format!("cannot read {}", file.display()));
     }
-    // What is common to the lines of one part need not be to those of the next.
+    // Common labels can differ between parts, so every line gets all its labels.
     let look = OutputArgs { include_common_labels: true, ..args.output.clone() };
     let mut printer = Printer::of(session, &look, Vec::new());
     query::pages(session, args, part, 0, &mut printer).await?;
     let text = printer.into_inner();
     if let Some(file) = file {
-        // Under its name a file is whole.
+        // Renaming ensures that a file with the final name is complete.
         let unfinished = file.with_extension("part.tmp");
         let written = fs::write(&unfinished, &text).and_then(|()| fs::rename(&unfinished, file));
         written.with_context(|| format!("cannot write {}", file.display()))?;
@@ -62,7 +61,7 @@ async fn read(session: &Session, args: &QueryArgs, part: Range, file: Option<&Pa
     Ok(text)
 }
 
-/// The parts in the order of the output.
+/// Splits `range` into parts, in output order.
 fn cut(range: Range, args: &PartsArgs, forward: bool) -> Vec<Range> {
     let step = i64::try_from(args.parallel_duration.as_nanos()).unwrap_or(i64::MAX).max(1);
     let mut parts = Vec::new();

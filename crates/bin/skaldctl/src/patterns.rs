@@ -1,4 +1,4 @@
-//! `patterns`: what lines have in common, each pattern as a query can use it.
+//! `patterns`: lists common patterns of lines, quoted for use in a query.
 
 use std::io::{self, Write};
 
@@ -23,15 +23,15 @@ struct Pattern {
     pattern: String,
     #[serde(default)]
     level: String,
-    /// Seconds since the epoch, and lines from there to the next step.
+    /// Start of each step in seconds since the epoch, and its number of lines.
     #[serde(default)]
     samples: Vec<(i64, u64)>,
-    /// Its lines in the range before, where that is compared.
+    /// Number of lines in the preceding range, with `--compare`.
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     before: Option<u64>,
 }
 
-/// The answer to an instant query.
+/// Result of an instant query.
 #[derive(Debug, Default, Deserialize)]
 struct Vector {
     result: Vec<Sample>,
@@ -59,7 +59,7 @@ impl Pattern {
 /// Runs `patterns`.
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, or the output takes no more.
+/// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
     let mut patterns = ask(session, args, &range).await?;
@@ -69,7 +69,7 @@ pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Resul
         let before =
             Range { start: range.start.saturating_sub_unsigned(range.end.abs_diff(range.start)), end: range.start };
         let mut earlier = ask(session, args, &before).await?;
-        // The same lines can have patterns of different texts in two ranges, so only a count proves that there are none.
+        // The same lines can yield different patterns in two ranges, so only a count proves that a pattern is absent.
         for pattern in &mut patterns {
             pattern.before = Some(match earlier.iter().find(|old| old.pattern == pattern.pattern) {
                 Some(old) => old.lines(),
@@ -85,7 +85,7 @@ pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Resul
     }
     let text = match session.mode {
         Mode::Default => {
-            // A line can have several patterns, so their sum is not the number of lines.
+            // A line can match several patterns, so the total is not the sum of their counts.
             let total = count(session, &args.query, None, &range).await?;
             in_columns(&patterns, total, args.compare, session.palette.heading())
         }
@@ -99,7 +99,7 @@ pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Resul
     Ok(())
 }
 
-/// The patterns of a range, those of most lines first.
+/// Fetches the patterns of a range, most frequent first.
 async fn ask(session: &Session, args: &PatternsArgs, range: &Range) -> anyhow::Result<Vec<Pattern>> {
     let mut params =
         vec![("query", args.query.clone()), ("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
@@ -110,10 +110,10 @@ async fn ask(session: &Session, args: &PatternsArgs, range: &Range) -> anyhow::R
     Ok(answer.data)
 }
 
-/// The number of lines of `query` in a range, or of those that `pattern` finds.
+/// Counts the lines of `query` in a range that match `pattern`, or all of them.
 async fn count(session: &Session, query: &str, pattern: Option<&Pattern>, range: &Range) -> anyhow::Result<u64> {
     let mut stages = pattern.map_or_else(String::new, |pattern| format!("|> {} ", quote(&pattern.pattern)));
-    // Lines in which a stage fails count as well. A bare selector stays one, which the index answers.
+    // Lines on which a stage fails count, too. A bare selector stays bare, so that the index can serve it.
     if !query.trim_end().ends_with('}') {
         stages.push_str("| drop __error__, __error_details__ ");
     }
@@ -125,7 +125,7 @@ async fn count(session: &Session, query: &str, pattern: Option<&Pattern>, range:
     Ok(answer.data.result.first().map_or(Ok(0.0), |sample| sample.value.1.parse::<f64>())? as u64)
 }
 
-/// A table in which shares are those of `total` lines.
+/// Renders the table. Shares are relative to `total` lines.
 fn in_columns(patterns: &[Pattern], total: u64, compares: bool, heading: Style) -> String {
     let row = |pattern: &Pattern| -> Vec<Cell> {
         let share = 100.0 * pattern.lines() as f64 / total.max(1) as f64;

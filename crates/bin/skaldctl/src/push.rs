@@ -1,8 +1,7 @@
 //! `push`: sends lines as one stream, in requests of about a megabyte.
 //!
-//! A thread reads (`lines`), this side collects (`batch`) and sends one request after the other, so
-//! that lines arrive in their order. What the server is too busy for is sent again with the same
-//! timestamps: it stores an exact copy once, so nothing is doubled.
+//! A thread reads the input while the command batches the lines. Requests are sent one at a time, which keeps the lines
+//! in order. A retry has the same timestamps, so the server deduplicates it.
 
 mod batch;
 mod form;
@@ -23,22 +22,22 @@ use crate::{cli::PushArgs, client, notes, retry::pause, session, session::Sessio
 use batch::{Batch, Batcher};
 use lines::Source;
 
-/// Lines of a slow source wait at most this long for others.
+/// Maximum time that a line of a slow source waits for its batch to fill.
 const LINGER: Duration = Duration::from_secs(1);
-/// Chunks of about 64 kB between the reader and the sender: enough that neither waits for the other
-/// while both have work, at most a few megabytes of memory.
+/// Capacity of the channel from the reader, in chunks of about 64 kB. It keeps both sides busy and takes at most a few
+/// megabytes.
 const CHUNKS_MAX: usize = 16;
-/// With the pauses below a request is tried for about two minutes: a server restarts in less.
+/// Attempts per request. With the backoff they take about two minutes, which is longer than a server's restart.
 const TRIES_MAX: u32 = 10;
-/// So many requests of which lines were refused say that the next will be refused as well.
+/// The push stops after this many requests with rejected lines, since later ones would probably be rejected too.
 const REFUSED_MAX: u64 = 10;
 
 /// Runs `push`.
 ///
 /// # Errors
-/// When a file cannot be read, the server cannot be reached or is busy for too long, or refuses lines.
+/// If a file cannot be read, or the server rejects lines or stays unreachable or busy for too long.
 pub(crate) async fn run(session: &Session, args: &PushArgs) -> anyhow::Result<()> {
-    // Before anything is sent, so that a typing error leaves nothing half done.
+    // Check all files first, so that a typo does not leave a partial push.
     let (sources, total) = lines::sources(&args.files)?;
     let mut pusher = Pusher { session, progress: progress(session, total), sent: Sent::default() };
     let mut batcher = Batcher::new(&args.labels);
@@ -87,7 +86,7 @@ fn read_in_background(
     say: impl Fn(&str) + Send + 'static,
 ) -> mpsc::Receiver<anyhow::Result<lines::Chunk>> {
     let (sender, chunks) = mpsc::channel(CHUNKS_MAX);
-    // Not a task of the runtime, which would wait at exit for a read of stdin that never returns.
+    // A plain thread, because the runtime would wait at exit for a read of stdin that never returns.
     std::thread::spawn(move || lines::read(sources, say, |chunk| sender.blocking_send(chunk).is_ok()));
     chunks
 }
@@ -96,7 +95,7 @@ fn progress(session: &Session, total: Option<u64>) -> ProgressBar {
     if session.notes.quiet {
         return ProgressBar::hidden();
     }
-    // Drawn on stderr, and there only when it is a terminal.
+    // The bar is drawn on stderr, and only on a terminal.
     let template = match total {
         Some(_) => {
             "{bar:30} {percent:>3}%  {decimal_bytes} of {decimal_total_bytes}  {decimal_bytes_per_sec}  {eta} left  {msg}"
@@ -125,12 +124,12 @@ struct Pusher<'a> {
     sent: Sent,
 }
 
-/// What became of one try.
+/// Outcome of one attempt.
 enum Outcome {
     Stored,
-    /// Some lines were refused, the others stored.
+    /// Some lines were rejected and the others stored.
     Refused(anyhow::Error),
-    /// Try again, perhaps after the time the server named.
+    /// A transient failure, with the server's `Retry-After` if any.
     Busy(anyhow::Error, Option<Duration>),
 }
 
@@ -167,8 +166,10 @@ impl Pusher<'_> {
         Ok(())
     }
 
+    /// Sends `body` once.
+    ///
     /// # Errors
-    /// When the server refuses in a way that no repetition changes.
+    /// If the server returns an error that a retry cannot fix.
     async fn attempt(&self, body: bytes::Bytes) -> anyhow::Result<Outcome> {
         let response = match self.session.client.push(body).await {
             Ok(response) => response,
@@ -201,7 +202,7 @@ impl Pusher<'_> {
     }
 }
 
-/// The header in seconds; its other form, a date, is not used by servers of this API.
+/// The `Retry-After` header, in seconds. Servers of this API do not use its date form.
 fn retry_after(response: &Response) -> Option<Duration> {
     response.headers().get(RETRY_AFTER)?.to_str().ok()?.parse().ok().map(Duration::from_secs)
 }

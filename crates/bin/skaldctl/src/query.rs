@@ -20,7 +20,7 @@ use crate::{
 /// Runs `query`.
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, or the output takes no more.
+/// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
     if session.stdin {
         return stdin::run(session, args);
@@ -53,10 +53,10 @@ pub(crate) async fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<(
     pages(session, args, range, args.limit, &mut Printer::to_stdout(session, &args.output)).await
 }
 
-/// Prints at most `limit` lines of `range`, 0 for all, or its series.
+/// Prints the series of `range`, or up to `limit` of its lines (0 for all).
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, or the output takes no more.
+/// If a request fails, or writing to stdout fails.
 pub(crate) async fn pages<W: Write>(
     session: &Session,
     args: &QueryArgs,
@@ -88,11 +88,11 @@ pub(crate) async fn pages<W: Write>(
 /// Runs `instant-query`.
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, or the output takes no more.
+/// If a request fails, or writing to stdout fails.
 pub(crate) async fn run_instant(session: &Session, args: &InstantArgs) -> anyhow::Result<()> {
     let time = args.time.resolve(session.now, &session.zone)?;
     let mut params = vec![("query", args.query.clone()), ("time", nanos_param(time))];
-    // 0 means all here, which the API has no word for.
+    // A limit of 0 means all, which the API cannot express.
     if args.limit > 0 {
         params.push(("limit", args.limit.to_string()));
     }
@@ -145,7 +145,7 @@ pub(crate) fn say_beside(session: &Session, warnings: &[String], stats: Option<&
         session.notes.say(&format!("warning: {warning}"));
     }
     if let Some(Stats { summary, .. }) = stats.filter(|_| session.stats) {
-        // Asked for by name, so --quiet does not silence it.
+        // `--stats` is an explicit request, so `--quiet` does not suppress it.
         crate::notes::say(&format!(
             "{} and {} lines processed in {:.3} s ({:.3} s queued), {} lines returned",
             table::bytes(summary.total_bytes_processed),
@@ -157,8 +157,8 @@ pub(crate) fn say_beside(session: &Session, warnings: &[String], stats: Option<&
     }
 }
 
-/// An instant as a parameter. Integers of up to ten digits are read as seconds, so the first seconds
-/// of 1970 travel as RFC 3339.
+/// A timestamp as a parameter. The server reads integers of up to ten digits as seconds, so the first seconds of 1970
+/// are sent as RFC 3339.
 pub(crate) fn nanos_param(nanos: i64) -> String {
     let text = nanos.to_string();
     if text.len() > 10 { text } else { crate::time::rfc3339_nanos(nanos, &jiff::tz::TimeZone::UTC) }

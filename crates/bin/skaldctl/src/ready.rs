@@ -1,5 +1,5 @@
-//! `ready`: whether one process is ready, for health checks of containers that hold no shell and for
-//! scripts that wait for a start.
+//! `ready`: checks whether a process is ready. It serves health checks in containers without a shell, and scripts that
+//! wait for startup.
 
 use std::{
     io::{self, Write},
@@ -10,16 +10,16 @@ use anyhow::Context;
 
 use crate::{cli::ReadyArgs, error::of_output, session::Session};
 
-/// Between two questions.
+/// Delay between two requests.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// One question takes no longer than this, so that a hanging process is asked again.
+/// Timeout of one request, so that a hanging process is polled again.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 
 /// Runs `ready`.
 ///
 /// # Errors
-/// When the process is not ready, or cannot be asked, for as long as `--wait` says; the last reason.
+/// The last error, if the process is still unready or unreachable after `--wait`.
 pub(crate) async fn run(session: &Session, args: &ReadyArgs) -> anyhow::Result<()> {
     let start = Instant::now();
     loop {

@@ -1,4 +1,4 @@
-//! Answers of the query API, as far as the program reads them.
+//! Responses of the query API, limited to the members that the commands read.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ use serde::{
 };
 use skald_model::Labels;
 
-/// What most endpoints wrap their data in.
+/// Wrapper around the data of most endpoints.
 #[derive(Debug, Deserialize)]
 #[serde(bound(deserialize = "T: Deserialize<'de> + Default"))]
 pub(crate) struct Envelope<T> {
-    /// Left out by label endpoints that found nothing.
+    /// Label endpoints omit this member if they find nothing.
     #[serde(default)]
     pub(crate) data: T,
-    /// What the server wants known.
+    /// Warnings from the server.
     #[serde(default)]
     pub(crate) warnings: Vec<String>,
 }
@@ -23,15 +23,15 @@ pub(crate) struct Envelope<T> {
 /// The data of a query.
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct QueryData {
-    /// What was found.
+    /// Result of the query.
     #[serde(flatten)]
     pub(crate) result: QueryResult,
-    /// What it cost.
+    /// Cost of the query.
     #[serde(default)]
     pub(crate) stats: Option<Stats>,
 }
 
-/// Found by a query.
+/// Result of a query.
 #[derive(Debug, Deserialize)]
 #[serde(tag = "resultType", content = "result", rename_all = "lowercase")]
 pub(crate) enum QueryResult {
@@ -54,7 +54,7 @@ impl Default for QueryResult {
 /// Lines of one stream.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Stream {
-    /// Its labels, metadata and parsed labels among them.
+    /// Stream labels, together with structured metadata and parsed labels.
     #[serde(rename = "stream", deserialize_with = "labels")]
     pub(crate) labels: Labels,
     /// In the query's direction.
@@ -67,11 +67,11 @@ pub(crate) struct Stream {
 pub(crate) struct Entry {
     /// Nanoseconds since the epoch.
     pub(crate) timestamp: i64,
-    /// Its text.
+    /// Text of the line.
     pub(crate) line: String,
 }
 
-/// A server that was asked to categorize labels adds a third element.
+/// An entry as a JSON array. The server adds a third element if the request has it categorize labels.
 #[derive(Deserialize)]
 struct RawEntry(#[serde(deserialize_with = "integer")] i64, String, #[serde(default)] Option<IgnoredAny>);
 
@@ -85,7 +85,7 @@ impl From<RawEntry> for Entry {
 /// A series over a range.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Series {
-    /// Its labels.
+    /// Labels of the series.
     #[serde(deserialize_with = "labels")]
     pub(crate) metric: Labels,
     /// Ascending in time.
@@ -95,10 +95,10 @@ pub(crate) struct Series {
 /// A series at an instant.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Sample {
-    /// Its labels.
+    /// Labels of the series.
     #[serde(deserialize_with = "labels")]
     pub(crate) metric: Labels,
-    /// Its value.
+    /// Time and value.
     pub(crate) value: Point,
 }
 
@@ -107,36 +107,36 @@ pub(crate) struct Sample {
 pub(crate) struct Point(pub(crate) f64, pub(crate) String);
 
 impl Point {
-    /// Nanoseconds since the epoch; the API counts milliseconds.
+    /// Nanoseconds since the epoch. The API has millisecond precision.
     pub(crate) fn nanos(&self) -> i64 {
         (self.0 * 1000.0).round() as i64 * 1_000_000
     }
 }
 
-/// What a query cost.
+/// Statistics of a query.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Stats {
-    /// In all.
+    /// Totals.
     #[serde(default)]
     pub(crate) summary: Summary,
-    /// How it was run, where that was asked; not every server tells.
+    /// Description of the execution, if it was requested and the server supports it.
     #[serde(default)]
     pub(crate) explanation: Option<String>,
 }
 
-/// What a query cost in all.
+/// Total cost of a query.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Summary {
-    /// Bytes of lines looked at.
+    /// Bytes of lines processed.
     pub(crate) total_bytes_processed: u64,
-    /// Lines looked at.
+    /// Lines processed.
     pub(crate) total_lines_processed: u64,
     /// Lines returned.
     pub(crate) total_entries_returned: u64,
-    /// Seconds it took.
+    /// Execution time in seconds.
     pub(crate) exec_time: f64,
-    /// Seconds it waited before.
+    /// Time in the queue, in seconds.
     pub(crate) queue_time: f64,
 }
 
@@ -157,18 +157,18 @@ pub(crate) struct DroppedEntry {
     /// Nanoseconds since the epoch.
     #[serde(deserialize_with = "integer")]
     pub(crate) timestamp: i64,
-    /// Of its stream.
+    /// Labels of the stream.
     #[serde(deserialize_with = "labels")]
     pub(crate) labels: Labels,
 }
 
-/// Bare answer of `index/stats`.
+/// Response of `index/stats`, which has no envelope.
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub(crate) struct IndexStats {
     /// Streams that match.
     pub(crate) streams: u64,
-    /// Pieces of storage that hold them.
+    /// Chunks of storage that hold the streams.
     pub(crate) chunks: u64,
     /// Bytes of lines.
     pub(crate) bytes: u64,
@@ -176,14 +176,14 @@ pub(crate) struct IndexStats {
     pub(crate) entries: u64,
 }
 
-/// Label sets travel as objects. Volumes by name have labels with empty values.
+/// Deserializes labels from an object. Keeps empty values, which occur in volumes aggregated by name.
 pub(crate) fn labels<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Labels, D::Error> {
     let pairs = BTreeMap::<String, String>::deserialize(deserializer)?;
     Ok(Labels::from_all_pairs(pairs))
 }
 
-/// Nanoseconds travel as strings, because JavaScript cannot count that far; some servers' dropped
-/// entries carry RFC 3339.
+/// Deserializes a timestamp. Nanoseconds are sent as strings because they exceed JavaScript's integers. Some servers
+/// use RFC 3339 for dropped entries.
 fn integer<'de, D: Deserializer<'de>>(deserializer: D) -> Result<i64, D::Error> {
     let text = String::deserialize(deserializer)?;
     let rfc3339 = || text.parse::<jiff::Timestamp>().ok().and_then(|t| i64::try_from(t.as_nanosecond()).ok());

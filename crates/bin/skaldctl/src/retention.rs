@@ -1,4 +1,4 @@
-//! `retention preview`: what the tenants' retention periods would remove.
+//! `retention preview`: shows how much data each tenant's retention periods would remove.
 
 use std::{
     io::{self, Write},
@@ -39,7 +39,7 @@ struct Amount {
 /// Runs `retention preview`.
 ///
 /// # Errors
-/// When the compactor cannot be asked, refuses, or the output takes no more.
+/// If the request to the compactor fails, or writing to stdout fails.
 pub(crate) async fn preview(session: &Session, args: &RetentionPreviewArgs) -> anyhow::Result<()> {
     let at = session.now.saturating_add(i64::try_from(args.after.as_nanos()).unwrap_or(i64::MAX));
     let params = vec![("at", (at / 1_000_000_000).to_string())];

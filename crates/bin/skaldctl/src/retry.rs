@@ -1,4 +1,4 @@
-//! Trying again what may succeed the next time.
+//! Delays between retries of requests.
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use reqwest::StatusCode;
 
 use crate::client::ServerError;
 
-/// Pause after a first failure; each further one doubles it.
+/// Delay after the first failure. It doubles with each further failure.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
-/// No pause is longer, whatever the server asks for.
+/// Maximum delay, even if the server requests a longer one.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Between try number `tries` and the next; `asked` is what the server wants.

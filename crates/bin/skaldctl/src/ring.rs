@@ -1,4 +1,4 @@
-//! `ring`: who is in a ring, and how each of them does.
+//! `ring`: lists the members of a ring and their state.
 
 use std::io::{self, Write};
 
@@ -13,7 +13,7 @@ use crate::{
     table::{self, Align},
 };
 
-/// A ring's page as JSON. Everything beyond Loki's own fields may be missing.
+/// The JSON form of a ring page. Fields that Loki lacks are optional.
 #[derive(Debug, Deserialize)]
 struct Ring {
     #[serde(default)]
@@ -29,10 +29,10 @@ struct Member {
     state: String,
     address: String,
     zone: String,
-    /// Of the last heartbeat.
+    /// Time of the last heartbeat.
     timestamp: String,
     read_only: bool,
-    /// Others may have the last copies of rows that were on its disk.
+    /// The member lost rows from its disk, so other replicas may hold the only ones left.
     lost_rows: bool,
     ownership: Option<f64>,
     writer: String,
@@ -43,7 +43,7 @@ struct Member {
 /// Runs `ring`.
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, or the output takes no more.
+/// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &RingArgs) -> anyhow::Result<()> {
     let ring: Ring = session.client.get(&path(&args.ring), Vec::new()).await?;
     let text = text(&ring, session.palette);
@@ -52,7 +52,7 @@ pub(crate) async fn run(session: &Session, args: &RingArgs) -> anyhow::Result<()
     Ok(())
 }
 
-/// Where Loki's processes, and ours, show each ring.
+/// Path of a ring's page, which is the same in Loki and Skald.
 fn path(ring: &str) -> String {
     match ring {
         "ingester" => "ring".to_owned(),
@@ -109,7 +109,8 @@ fn or_dash(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { text.to_owned() }
 }
 
-/// By the server's own clock, which may differ from ours; what is no time is shown as it came.
+/// Age of a heartbeat by the server's clock, which may differ from the local one. An unparsable time is shown
+/// unchanged.
 fn age(heartbeat: &str, now: &str) -> String {
     match (heartbeat.parse::<Timestamp>(), now.parse::<Timestamp>()) {
         (Ok(heartbeat), Ok(now)) => {

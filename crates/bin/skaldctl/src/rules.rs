@@ -1,5 +1,5 @@
-//! `rules`: alerting and recording rules: checked and tested as files (`files`), compared with a server's, sent to it
-//! and fetched from it (`sync`), shown as they are (`list`).
+//! `rules`: alerting and recording rules. `files` checks and tests rule files, `sync` compares, uploads and downloads
+//! them, and `list` shows their state on a server.
 
 mod files;
 mod list;
@@ -10,7 +10,7 @@ use crate::{cli::RulesCommand, session::Session};
 /// Runs a command of `rules`.
 ///
 /// # Errors
-/// When files are wrong, tests fail, or the server cannot be asked or refuses.
+/// If a file is invalid, a test fails, or a request fails.
 pub(crate) async fn run(session: &Session, command: &RulesCommand) -> anyhow::Result<()> {
     match command {
         RulesCommand::Check(args) => files::check(session, &args.files),

@@ -1,4 +1,4 @@
-//! Secrets on their way from a person, and files that hold some.
+//! Prompts for secrets, and files that store them.
 
 use std::{
     fs,
@@ -8,10 +8,10 @@ use std::{
 
 use anyhow::{Context, ensure};
 
-/// Asks for a secret without showing it; where stdin is no terminal, takes its first line.
+/// Prompts for a secret without echo. If stdin is not a terminal, reads its first line instead.
 ///
 /// # Errors
-/// When there is none.
+/// If the secret cannot be read or is empty.
 pub(crate) fn ask(what: &str) -> anyhow::Result<String> {
     let mut text = String::new();
     if io::stdin().is_terminal() {
@@ -24,10 +24,10 @@ pub(crate) fn ask(what: &str) -> anyhow::Result<String> {
     Ok(text.to_owned())
 }
 
-/// Puts `text` at `path` at once, readable for its owner only.
+/// Atomically writes `text` to `path`, readable only by its owner.
 ///
 /// # Errors
-/// When the file cannot be written.
+/// If the file cannot be written.
 pub(crate) fn write_private(path: &Path, text: &str) -> anyhow::Result<()> {
     let write = || {
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));

@@ -1,7 +1,6 @@
-//! `segment inspect`: what a segment object holds, on disk or in the bucket, and whether it is whole.
+//! `segment inspect`: describes and verifies a segment object, in a file or in the bucket.
 //!
-//! Without `--verify` only the directory and the index regions are read, so that large objects are
-//! answered at once.
+//! Without `--verify` it reads only the directory and the indexes, so it is fast even for large objects.
 
 use std::{
     io::{self, Write},
@@ -19,19 +18,19 @@ use crate::{
     time::rfc3339_millis,
 };
 
-/// How much to look at.
+/// Depth of an inspection.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Depth {
-    /// The streams of each section as well.
+    /// List the streams of each section.
     pub(crate) streams: bool,
-    /// Every page.
+    /// Verify every page.
     pub(crate) verify: bool,
 }
 
 /// Runs `segment inspect`.
 ///
 /// # Errors
-/// When the object cannot be read, is no segment object or is damaged, or the output takes no more.
+/// If the object is unreadable, damaged or not a segment object, or writing to stdout fails.
 pub(crate) async fn inspect(session: &Session, args: &InspectArgs) -> anyhow::Result<()> {
     let file = Path::new(&args.object);
     let is_key = ["log/", "seg/"].iter().any(|prefix| args.object.starts_with(prefix));
@@ -43,10 +42,10 @@ pub(crate) async fn inspect(session: &Session, args: &InspectArgs) -> anyhow::Re
     show(session, object, Depth { streams: args.streams, verify: args.verify }).await
 }
 
-/// Prints what `object` holds.
+/// Prints the contents of `object`.
 ///
 /// # Errors
-/// As [`inspect`].
+/// See [`inspect`].
 pub(crate) async fn show(session: &Session, mut object: Object, depth: Depth) -> anyhow::Result<()> {
     let name = object.name.clone();
     let directory = directory(&mut object).await.with_context(|| format!("{name} cannot be understood"))?;
@@ -67,7 +66,7 @@ pub(crate) async fn show(session: &Session, mut object: Object, depth: Depth) ->
     if depth.verify {
         let found = verify(&object.read(0..object.len).await?);
         writeln!(out, "verified: {} rows in {} pages can be read", found.rows, found.pages).map_err(of_output)?;
-        // Indexes that are damaged were reported once already.
+        // Replace the list, because `verify` reports the damaged indexes again.
         faults = found.faults.iter().map(ToString::to_string).collect();
     }
     out.flush().map_err(of_output)?;

@@ -1,4 +1,4 @@
-//! `series`: streams, or how many values each of their labels has.
+//! `series`: lists streams, or the number of values of each label.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,7 +24,7 @@ struct Stream(#[serde(deserialize_with = "response::labels")] Labels);
 /// Runs `series`.
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, or the output takes no more.
+/// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &SeriesArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
     let mut params = vec![("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
@@ -42,7 +42,7 @@ pub(crate) async fn run(session: &Session, args: &SeriesArgs) -> anyhow::Result<
     Ok(())
 }
 
-/// The labels with most values first: those that make streams many.
+/// A table of the labels, highest cardinality first, since those multiply the streams.
 fn analysis(streams: &BTreeSet<Labels>, heading: Style) -> String {
     let mut by_name: BTreeMap<&str, (BTreeSet<&str>, usize)> = BTreeMap::new();
     for (name, value) in streams.iter().flat_map(Labels::iter) {

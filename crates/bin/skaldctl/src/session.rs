@@ -1,4 +1,4 @@
-//! What every command works with: the server, the time zone, the colours, the clock's reading.
+//! State shared by all commands: the client, time zone, colours and start time.
 
 use std::{env, io, io::IsTerminal};
 
@@ -15,7 +15,7 @@ use crate::{
     time::Format,
 };
 
-/// When to colour.
+/// Value of `--color`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ColorChoice {
     /// On a terminal, unless `NO_COLOR` is set.
@@ -28,31 +28,31 @@ pub(crate) enum ColorChoice {
 
 /// One run of the program.
 pub(crate) struct Session {
-    /// The server.
+    /// Client for the server.
     pub(crate) client: Client,
-    /// What to say beside results.
+    /// Messages on stderr.
     pub(crate) notes: Notes,
-    /// How results look.
+    /// Output mode.
     pub(crate) mode: Mode,
     /// Colours of stdout.
     pub(crate) palette: Palette,
-    /// How the times of lines look to people; `None`: RFC 3339 with milliseconds.
+    /// Timestamp format of the default output; `None` for RFC 3339 with milliseconds.
     pub(crate) time_format: Option<Format>,
     /// Whether to query stdin instead of the server.
     pub(crate) stdin: bool,
-    /// Whether to say what the server says about a query's cost.
+    /// Whether to print the statistics of queries.
     pub(crate) stats: bool,
     /// The zone of printed times.
     pub(crate) zone: TimeZone,
-    /// When the program started, nanoseconds since the epoch: all ranges of one run end at one `now`.
+    /// Start of the program in nanoseconds since the epoch. All ranges of a run share this `now`.
     pub(crate) now: i64,
 }
 
 impl Session {
-    /// From the global options and the environment.
+    /// Creates a session from the global options and the environment.
     ///
     /// # Errors
-    /// When an option makes no sense (a usage error).
+    /// If an option is invalid (a usage error).
     pub(crate) fn new(global: &Global) -> anyhow::Result<Self> {
         let no_color = env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         let coloured = match global.color {
@@ -74,7 +74,7 @@ impl Session {
     }
 }
 
-/// The clock's reading, nanoseconds since the epoch.
+/// Current time in nanoseconds since the epoch.
 pub(crate) fn now() -> i64 {
     i64::try_from(jiff::Timestamp::now().as_nanosecond()).expect("the year lies before 2262")
 }

@@ -1,4 +1,4 @@
-//! `stats`: how much data a selector covers.
+//! `stats`: shows how much data a selector covers.
 
 use std::io::{self, Write};
 
@@ -7,7 +7,7 @@ use crate::{cli::StatsArgs, error::of_output, query::nanos_param, response::Inde
 /// Runs `stats`.
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, or the output takes no more.
+/// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &StatsArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
     let params =

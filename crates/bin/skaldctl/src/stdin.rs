@@ -1,4 +1,4 @@
-//! `query --stdin`: log queries over lines that no server has.
+//! `query --stdin`: runs a log query over stdin, without a server.
 
 use skald_logql::{LogEntry, LogEvaluator, LogParams, parse_log_selector_allow_empty, syntax::ast::LogExpr};
 use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
@@ -11,10 +11,10 @@ use crate::{
     session::Session,
 };
 
-/// Prints what the query leaves of the lines, as they come. They have no labels, so a selector may be left out.
+/// Prints matching lines as they arrive. The lines have no labels, so the selector is optional.
 ///
 /// # Errors
-/// When the query is none for lines, stdin cannot be read, or the output takes no more.
+/// If the query is not a valid log query, or reading stdin or writing to stdout fails.
 pub(crate) fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
     let whole = if args.query.trim_start().starts_with('{') { "" } else { "{} " };
     let query = parse_log_selector_allow_empty(&format!("{whole}{}", args.query))?;
@@ -36,8 +36,8 @@ pub(crate) fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
     outcome
 }
 
-/// What is left of `chunk`, whose first line is of the instant `start`. Each line has an instant of its own, because
-/// equal lines of one instant count as copies.
+/// Runs `query` over `chunk`. Lines get consecutive timestamps from `start`, because equal lines with equal timestamps
+/// would be deduplicated.
 fn evaluate(query: &LogExpr, chunk: &Chunk, start: i64) -> anyhow::Result<Vec<Line>> {
     let mut rows = RowsBuilder::new();
     for (line, time) in chunk.iter().zip(start..) {

@@ -1,10 +1,10 @@
-//! Columns of text, and amounts as people read them.
+//! Text tables and human-readable sizes.
 
 use std::fmt::Write;
 
 use anstyle::Style;
 
-/// How a column is laid out.
+/// Alignment of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Align {
     /// For words.
@@ -13,10 +13,10 @@ pub(crate) enum Align {
     Right,
 }
 
-/// A cell and how it looks.
+/// Text and style of a cell.
 pub(crate) type Cell = (String, Style);
 
-/// Rows under headings, two blanks between columns, none at the end of a line.
+/// Renders rows under headings, with two spaces between columns and no padding after the last.
 pub(crate) fn render(heads: &[(&str, Align)], rows: &[Vec<Cell>], heading: Style) -> String {
     let heads_row = heads.iter().map(|(head, _)| ((*head).to_owned(), heading)).collect();
     let all: Vec<&Vec<Cell>> = std::iter::once(&heads_row).chain(rows).collect();
@@ -40,7 +40,7 @@ pub(crate) fn render(heads: &[(&str, Align)], rows: &[Vec<Cell>], heading: Style
     out
 }
 
-/// `1.5 MB`: decimal units, as the server's messages have them.
+/// Formats a size like `1.5 MB`, in decimal units as in the server's messages.
 pub(crate) fn bytes(count: u64) -> String {
     const UNITS: [&str; 6] = ["kB", "MB", "GB", "TB", "PB", "EB"];
     if count < 1000 {

@@ -1,8 +1,7 @@
-//! `tail`: lines as they arrive, over a websocket that is opened again when it is lost.
+//! `tail`: follows lines over a websocket, and reconnects when the connection is lost.
 //!
-//! A new connection begins at the newest instant that was printed, and leaves out the lines of that
-//! instant that were printed. Lines that were on their way with older timestamps when a connection
-//! broke can be missed; a query shows them.
+//! A new connection starts at the newest printed timestamp and skips the lines already printed there. Older lines that
+//! were in flight when the connection broke can be missed, but a query still finds them.
 
 use std::{io::Write, time::Duration};
 
@@ -23,25 +22,25 @@ use crate::{
     time::{Moment, rfc3339_millis},
 };
 
-/// After this much silence the server is asked for a sign of life (Loki's pings come each second), and
-/// after as much again the connection counts as lost.
+/// Idle time before a ping is sent. After the same time again, the connection counts as lost. Loki sends its own pings
+/// every second.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
-/// A connection that lasted this long or brought lines was a good one: the next failure is a first one.
+/// A connection that lasts this long, or delivers lines, resets the count of failures.
 const GOOD_AFTER: Duration = Duration::from_secs(10);
-/// So many failures in a row, with the pauses between them about a minute, are no hiccup any more.
+/// Consecutive failures before giving up. With the backoff they take about a minute.
 const FAILURES_MAX: u32 = 10;
-/// Pause after the first failure; each further one doubles it, up to [`PAUSE_MAX`].
+/// Delay after the first failure. It doubles with each further failure, up to [`DELAY_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
-/// How many lines a reconnection asks for: those of an outage, not the few of a first look.
+/// Line limit after a reconnection. It must cover an outage, so it exceeds the small initial limit.
 const CATCH_UP_LINES: u64 = 1000;
 
 /// Runs `tail` until interrupted.
 ///
 /// # Errors
-/// When the server cannot be reached or refuses, when it stays away, or the output takes no more.
+/// If the server is unreachable at first or for too long, rejects the request, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &TailArgs) -> anyhow::Result<()> {
-    // Dropping the connection is all there is to clean up: every message is printed whole.
+    // Cancellation only drops the connection, since every message is printed in one step.
     tokio::select! {
         done = follow(session, args) => done,
         interrupted = tokio::signal::ctrl_c() => interrupted.context("cannot wait for an interrupt"),
@@ -80,7 +79,7 @@ async fn follow(session: &Session, args: &TailArgs) -> anyhow::Result<()> {
     }
 }
 
-/// Prints what arrives until the connection is lost, and says why it was.
+/// Prints lines until the connection is lost, and returns the reason.
 async fn read<W: Write>(
     session: &Session,
     socket: &mut WebSocket,
@@ -129,19 +128,19 @@ async fn read<W: Write>(
 fn params<'a>(args: &TailArgs, position: &Position, again: bool) -> Vec<(&'a str, String)> {
     let limit = if again { args.limit.max(CATCH_UP_LINES) } else { args.limit };
     let mut params = vec![("query", args.query.clone()), ("start", nanos_param(position.start()))];
-    // Without a limit the server's own holds.
+    // Without a limit, the server's default applies.
     params.extend((limit > 0).then(|| ("limit", limit.to_string())));
     params.extend((args.delay_for > 0).then(|| ("delay_for", args.delay_for.to_string())));
     params
 }
 
-/// How far the tail has come.
+/// Progress of the tail.
 struct Position {
     from: i64,
     printed: u64,
     /// The newest instant printed, and its lines.
     newest: Edge,
-    /// Lines of the newest instant that this connection may send again.
+    /// Lines at the newest timestamp that this connection may send again.
     again: Edge,
 }
 
@@ -191,7 +190,7 @@ mod tests {
         let mut position = Position::new(5);
         assert_eq!(position.start(), 5);
         position.reconnected();
-        // A repeated line within a connection is a line of its own.
+        // A line repeated within one connection is not a duplicate.
         let first = lines(&[(8, "b"), (7, "a"), (8, "b")]);
         assert_eq!(position.accept(first), lines(&[(7, "a"), (8, "b"), (8, "b")]));
         position.accept(lines(&[(6, "late")]));

@@ -1,4 +1,4 @@
-//! Durations and instants as people write them, and instants as the program prints them.
+//! Time ranges and the formatting of timestamps.
 
 use std::time::Duration;
 
@@ -22,23 +22,23 @@ const UNITS: [(&str, f64); 10] = [
     ("y", 31_536_000e9),
 ];
 
-/// An instant as it was typed; it becomes one only with a clock and a time zone.
+/// A time as typed by the user. Resolving it needs the current time and a time zone.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Moment {
     /// Nanoseconds since the epoch.
     At(i64),
     /// This long before now.
     BeforeNow(Duration),
-    /// A date and time of the session's zone.
+    /// A date and time in the session's time zone.
     Civil(civil::DateTime),
 }
 
-/// A time range in nanoseconds since the epoch; the end does not belong to it.
+/// A half-open time range, in nanoseconds since the epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Range {
-    /// First instant.
+    /// Start, inclusive.
     pub(crate) start: i64,
-    /// The instant after the last.
+    /// End, exclusive.
     pub(crate) end: i64,
 }
 
@@ -46,7 +46,7 @@ impl Moment {
     /// Nanoseconds since the epoch.
     ///
     /// # Errors
-    /// For a time that does not exist or that nanoseconds cannot hold (a usage error).
+    /// If the time does not exist or overflows nanoseconds (a usage error).
     pub(crate) fn resolve(&self, now: i64, zone: &TimeZone) -> anyhow::Result<i64> {
         match self {
             Self::At(nanos) => Ok(*nanos),
@@ -62,10 +62,10 @@ impl Moment {
 }
 
 impl RangeArgs {
-    /// The range they mean.
+    /// Resolves the options into a range.
     ///
     /// # Errors
-    /// When it is empty, or an end of it is no instant (usage errors).
+    /// If the range is empty or one of its ends is invalid (usage errors).
     pub(crate) fn resolve(&self, now: i64, zone: &TimeZone) -> anyhow::Result<Range> {
         let end = self.to.resolve(now, zone)?;
         let start = match &self.from {
@@ -80,7 +80,7 @@ impl RangeArgs {
     }
 }
 
-/// `5m`, `1h30m`, `1.5h`, `7d`, `250ms`; a bare number is seconds.
+/// Parses `5m`, `1h30m`, `1.5h`, `7d` or `250ms`. A bare number is seconds.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let wrong = || format!("{text:?} is no duration, expected for example 30s, 5m, 1h30m or 7d");
     if let Ok(seconds) = text.parse::<u32>() {
@@ -97,15 +97,15 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
         total += number * unit.ok_or_else(wrong)?;
         rest = &after[len..];
     }
-    // Above 2^53 ns (104 days) a float no longer counts every nanosecond, which nobody types.
+    // Above 2^53 ns (104 days) a float loses nanosecond precision, which is fine for typed input.
     if text.is_empty() || total > i64::MAX as f64 {
         return Err(wrong());
     }
     Ok(Duration::from_nanos(total as u64))
 }
 
-/// RFC 3339, a date, a date and time, `now`, `now-1h`, or a Unix time: its number of digits tells
-/// whether it counts seconds (up to 11), milliseconds (to 14), microseconds (to 17) or nanoseconds.
+/// Parses RFC 3339, a date, a date and time, `now`, `now-1h` or a Unix time. The number of digits gives the unit of a
+/// Unix time: seconds (up to 11), milliseconds (up to 14), microseconds (up to 17) or nanoseconds.
 pub(crate) fn parse_moment(text: &str) -> Result<Moment, String> {
     let wrong = || {
         format!("{text:?} is no time, expected for example 2024-01-31T10:00:00Z, 2024-01-31, now-15m or a Unix time")
@@ -123,14 +123,14 @@ pub(crate) fn parse_moment(text: &str) -> Result<Moment, String> {
     if let Ok(timestamp) = text.parse::<Timestamp>() {
         return nanos(timestamp).map(Moment::At);
     }
-    // A zone in brackets would be ignored, and the session's taken instead.
+    // The parser would ignore a zone in brackets, and the session's zone would apply instead.
     if text.contains('[') {
         return Err(wrong());
     }
     text.parse::<civil::DateTime>().map(Moment::Civil).map_err(|_| wrong())
 }
 
-/// `None` for what is no number, `Some(None)` for one out of range.
+/// Parses a Unix time. Returns `None` if `text` is not a number, and `Some(None)` if it is out of range.
 fn unix(text: &str) -> Option<Option<i64>> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     if let Some((whole, fraction)) = digits.split_once('.') {
@@ -157,12 +157,12 @@ fn nanos(timestamp: Timestamp) -> Result<i64, String> {
     i64::try_from(timestamp.as_nanosecond()).map_err(|_| format!("{timestamp} lies outside the years 1677 to 2262"))
 }
 
-/// RFC 3339 with milliseconds: what people read, always equally long.
+/// RFC 3339 with milliseconds: a fixed width, for people.
 pub(crate) fn rfc3339_millis(nanos: i64, zone: &TimeZone) -> String {
     format(nanos, zone, "%Y-%m-%dT%H:%M:%S%.3f")
 }
 
-/// RFC 3339 with as many digits as the instant has: what programs read.
+/// RFC 3339 with full precision, for programs.
 pub(crate) fn rfc3339_nanos(nanos: i64, zone: &TimeZone) -> String {
     format(nanos, zone, "%Y-%m-%dT%H:%M:%S%.f")
 }
@@ -173,7 +173,7 @@ fn format(nanos: i64, zone: &TimeZone, pattern: &str) -> String {
     format!("{}{offset}", zoned.strftime(pattern))
 }
 
-/// Date and time in whole seconds, for names of files.
+/// Date and time in whole seconds, for file names.
 pub(crate) fn compact(nanos: i64, zone: &TimeZone) -> String {
     zoned(nanos, zone).strftime("%Y%m%dT%H%M%S").to_string()
 }
@@ -183,7 +183,7 @@ fn zoned(nanos: i64, zone: &TimeZone) -> Zoned {
     timestamp.expect("the calendar is wider than 64 bits of nanoseconds").to_zoned(zone.clone())
 }
 
-/// How the times of lines may look; the names are those of `logcli`, and of Go's `time` package.
+/// Timestamp format of log lines. The names come from `logcli` and Go's `time` package.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
     Rfc3339,
@@ -197,7 +197,7 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    /// An instant as text.
+    /// Formats a timestamp.
     pub(crate) fn show(self, nanos: i64, zone: &TimeZone) -> String {
         let pattern = match self {
             Self::Rfc3339 => return format(nanos, zone, "%Y-%m-%dT%H:%M:%S"),
@@ -213,7 +213,7 @@ impl Format {
     }
 }
 
-/// The seconds of a step or interval parameter, as the server reads them.
+/// A step or interval as a parameter, in seconds.
 pub(crate) fn seconds(duration: Duration) -> String {
     duration.as_secs_f64().to_string()
 }

@@ -1,4 +1,4 @@
-//! `users`: entries of the users file. No server is asked.
+//! `users`: creates and lists entries of the users file, without a server.
 
 use std::{
     collections::BTreeMap,
@@ -18,13 +18,13 @@ use crate::{
     table::{self, Align},
 };
 
-/// The beginning of a file, before its entries.
+/// Start of a users file, before the entries.
 const HEAD: &str = "users:\n";
 
 /// Runs `users`.
 ///
 /// # Errors
-/// When the user or the file is wrong.
+/// If the user or the file is invalid.
 pub(crate) fn run(command: &UsersCommand) -> anyhow::Result<()> {
     let text = match command {
         UsersCommand::Add(args) => add(args)?,
@@ -33,7 +33,7 @@ pub(crate) fn run(command: &UsersCommand) -> anyhow::Result<()> {
     Ok(io::stdout().write_all(text.as_bytes()).map_err(of_output)?)
 }
 
-/// The result is the entry, or with a file the token.
+/// Returns the text to print: the entry, or with `--file` the token if there is one.
 fn add(args: &UsersAddArgs) -> anyhow::Result<String> {
     let token = new_token(rand::random());
     let mut entry = Entry {
@@ -44,7 +44,7 @@ fn add(args: &UsersAddArgs) -> anyhow::Result<String> {
         rights: args.rights.clone(),
         selectors: selectors(&args.selectors)?,
     };
-    // Checked before anybody types a password.
+    // Validate the entry before prompting for a password.
     Users::parse(&format!("{HEAD}{}", entry.to_yaml())).map_err(Usage)?;
     if !args.token {
         (entry.password, entry.tokens) = (Some(password()?.as_str().to_owned()), Vec::new());
@@ -82,7 +82,7 @@ fn selectors(given: &[String]) -> anyhow::Result<BTreeMap<String, String>> {
     Ok(selectors)
 }
 
-/// Appends, so that comments, owner and mode of the file stay.
+/// Appends the entry, which preserves the file's comments, owner and mode.
 fn append(file: &Path, entry: &Entry) -> anyhow::Result<()> {
     let before = match fs::read_to_string(file) {
         Ok(text) if !text.trim().is_empty() => text,

@@ -1,4 +1,4 @@
-//! `volume`: bytes of lines by label, in all or over time.
+//! `volume`: shows bytes of lines by label, in total or over time.
 
 use std::io::{self, Write};
 
@@ -18,7 +18,7 @@ use crate::{
 /// Runs `volume`.
 ///
 /// # Errors
-/// When the server cannot be asked, refuses, or the output takes no more.
+/// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &VolumeArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
     let mut params = vec![

@@ -1,16 +1,16 @@
-//! `bucket compact`: has a compactor fold and merge at once.
+//! `bucket compact`: makes a compactor fold and merge now.
 
 use std::time::Duration;
 
 use crate::{cli::CompactArgs, session::Session};
 
-/// Without `--wait`, a request that has gone this far has arrived: the compactor goes on without us.
+/// Without `--wait`, a request still pending after this time counts as delivered. The compactor continues on its own.
 const ARRIVED_AFTER: Duration = Duration::from_secs(1);
 
 /// Runs `bucket compact`.
 ///
 /// # Errors
-/// When the server cannot be reached, is no compactor, or fails.
+/// If the server is unreachable, is not a compactor, or fails.
 pub(crate) async fn compact(session: &Session, args: &CompactArgs) -> anyhow::Result<()> {
     let run = session.client.post("compactor/run");
     if args.wait {

@@ -1,4 +1,4 @@
-//! One object, in the bucket or as a file, of which only what is needed is read.
+//! Ranged reads of one object.
 
 use std::{
     fs::File,
@@ -12,11 +12,11 @@ use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use skald_blob::{BlobError, BlobStore};
 
-/// See the module.
+/// An object in a bucket or in a local file.
 pub(crate) struct Object {
-    /// What people call it.
+    /// Key or path, for messages.
     pub(crate) name: String,
-    /// Its size in bytes.
+    /// Size in bytes.
     pub(crate) len: u64,
     place: Place,
 }
@@ -27,10 +27,10 @@ enum Place {
 }
 
 impl Object {
-    /// The object in `file`.
+    /// Opens the object in `file`.
     ///
     /// # Errors
-    /// When it cannot be read or is no regular file.
+    /// If it cannot be read or is not a regular file.
     pub(crate) fn in_file(file: &Path) -> anyhow::Result<Self> {
         let name = file.display().to_string();
         let open = || {
@@ -45,10 +45,10 @@ impl Object {
         Ok(Self { name, len, place: Place::File(file) })
     }
 
-    /// The object under `key`.
+    /// Opens the object at `key`.
     ///
     /// # Errors
-    /// When it does not exist, or the bucket fails.
+    /// If it does not exist or the bucket fails.
     pub(crate) async fn in_bucket(bucket: Arc<dyn BlobStore>, key: &str) -> anyhow::Result<Self> {
         let meta = match bucket.head(key).await {
             Err(BlobError::NotFound { .. }) => return Err(anyhow!("cannot read {key}: the bucket has no such object")),
@@ -57,7 +57,7 @@ impl Object {
         Ok(Self { name: key.to_owned(), len: meta.size, place: Place::Bucket(bucket) })
     }
 
-    /// `range` lies within the object: it is checked before memory is taken for it.
+    /// Reads `range`. Its bounds are checked before the buffer is allocated.
     pub(crate) async fn read(&mut self, range: Range<u64>) -> anyhow::Result<Bytes> {
         let len = range.end.checked_sub(range.start).filter(|_| range.end <= self.len);
         let len = len.ok_or_else(|| anyhow!("bytes {range:?} lie outside of its {} bytes", self.len))?;

@@ -1,4 +1,5 @@
-//! `bucket verify`: whether everything that the catalog names is there and whole, and what else lies in the bucket.
+//! `bucket verify`: checks that every object in the catalog exists and is intact, and summarises the rest of the
+//! bucket.
 
 use std::{
     fmt::Write as _,
@@ -22,16 +23,16 @@ use crate::{
     time::rfc3339_millis,
 };
 
-/// Objects read at once: hides the latency of a bucket; each takes up to 128 MB of memory.
+/// Concurrent reads of whole objects. They hide the bucket's latency, and each takes up to 128 MB of memory.
 const OBJECT_READS_MAX: usize = 4;
 
-/// The same when only their ends are read.
+/// Concurrent reads with `--quick`, which reads only the end of each object.
 const QUICK_READS_MAX: usize = 32;
 
 /// Runs `bucket verify`.
 ///
 /// # Errors
-/// When the bucket cannot be read, something in it is missing or damaged, or the output takes no more.
+/// If the bucket cannot be read, an object is missing or damaged, or writing to stdout fails.
 pub(crate) async fn verify(session: &Session, args: &VerifyArgs) -> anyhow::Result<()> {
     let catalog = Catalog::new(bucket::open(&args.bucket)?, SHARD_ZERO);
     let listing = progress(session, None);
@@ -62,7 +63,7 @@ pub(crate) async fn verify(session: &Session, args: &VerifyArgs) -> anyhow::Resu
     Ok(())
 }
 
-/// What reading the objects has shown.
+/// Results of reading the objects.
 #[derive(Default)]
 struct Found {
     rows: u64,
@@ -83,7 +84,7 @@ impl Found {
         }
     }
 
-    /// One line for everything that is not as it ought to be.
+    /// One line per problem.
     fn text(&self, stock: &Stock) -> String {
         let mut lines: Vec<String> = Vec::new();
         lines.extend(stock.losses.iter().map(|loss| format!("missing      {}: {}", loss.key, loss.reason)));
@@ -144,7 +145,7 @@ fn conclusion(stock: &Stock, found: &Found, quick: bool) -> String {
     )
 }
 
-/// All of an object; `None` when it is gone.
+/// Checks a whole object. Returns `None` if it no longer exists.
 async fn check(catalog: &Catalog, live: &LiveObject) -> anyhow::Result<Option<Checked>> {
     let store: &Arc<dyn BlobStore> = catalog.store();
     let body = match store.get(&live.key).await {
@@ -155,12 +156,12 @@ async fn check(catalog: &Catalog, live: &LiveObject) -> anyhow::Result<Option<Ch
     Ok(Some(tokio::task::spawn_blocking(move || check_object(&live, &body)).await?))
 }
 
-/// The end of an object; `None` when it is gone.
+/// Checks the end of an object. Returns `None` if it no longer exists.
 async fn check_end(catalog: &Catalog, live: &LiveObject) -> anyhow::Result<Option<Checked>> {
     Ok(catalog.check_end(live).await?)
 }
 
-/// Drawn on stderr, and there only when it is a terminal.
+/// A progress bar on stderr, drawn only on a terminal.
 fn progress(session: &Session, bytes: Option<u64>) -> ProgressBar {
     if session.notes.quiet {
         return ProgressBar::hidden();

@@ -1,20 +1,20 @@
-//! Commands that look into a bucket.
+//! Options of the commands that inspect a bucket.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-/// Which bucket to look at. Without any of these, that of a `skald` started here without a configuration.
+/// Options that select a bucket. The default is the bucket of a `skald` started here without a configuration.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Which bucket")]
 pub(crate) struct BucketArgs {
     /// The servers' configuration file, whose storage_config names the bucket
     #[arg(long = "config.file", alias = "config-file", value_name = "FILE")]
     pub(crate) config_file: Option<PathBuf>,
-    /// Replace ${NAME} in the configuration file by environment variables, as the servers do
+    /// Replace ${NAME} in the configuration file with environment variables, as the servers do
     #[arg(long = "config.expand-env", alias = "config-expand-env", requires = "config_file")]
     pub(crate) expand_env: bool,
-    /// A folder that serves as bucket (storage_config.filesystem.directory)
+    /// Folder of a filesystem bucket (storage_config.filesystem.directory)
     #[arg(long, value_name = "FOLDER", conflicts_with = "config_file")]
     pub(crate) folder: Option<PathBuf>,
 }
@@ -26,13 +26,13 @@ impl BucketArgs {
     }
 }
 
-/// What to do with a bucket.
+/// Subcommands of `bucket`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum BucketCommand {
-    /// Check that everything the catalog names is there and whole; works beside running servers and writes
-    /// nothing. Exits with 1 when rows are lost
+    /// Check that every object in the catalog exists and is intact; read-only and safe while servers run. Exits with 1
+    /// if rows are lost
     Verify(VerifyArgs),
-    /// Ask a compactor (--addr) to fold and merge at once
+    /// Make a compactor (--addr) fold and merge now
     Compact(CompactArgs),
 }
 
@@ -52,25 +52,25 @@ pub(crate) struct CompactArgs {
     pub(crate) wait: bool,
 }
 
-/// What to do with a catalog.
+/// Subcommands of `catalog`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum CatalogCommand {
-    /// Show an object of the bucket in words: a root, a page, a SEAL, a flushed or a folded object
+    /// Print an object of the bucket in readable form: a root, a page, a SEAL, a flushed or a folded object
     Inspect(CatalogInspectArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CatalogInspectArgs {
-    /// Its key, for example log/ingester-0-1f/00000000000000000007; without it the newest root
+    /// Key of the object, for example log/ingester-0-1f/00000000000000000007; defaults to the newest root
     pub(crate) key: Option<String>,
     #[command(flatten)]
     pub(crate) bucket: BucketArgs,
 }
 
-/// What to do with a segment object.
+/// Subcommands of `segment`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SegmentCommand {
-    /// Show what a segment object holds
+    /// Show the contents of a segment object
     Inspect(InspectArgs),
 }
 

@@ -1,4 +1,4 @@
-//! Commands that ask a server what there is, and how to ask for it.
+//! Options of the commands that explore streams, fields and patterns, and of `format`.
 
 use std::time::Duration;
 
@@ -33,16 +33,16 @@ pub(crate) struct VolumeArgs {
     /// For example '{app="shop"}'; '{}' for all
     #[arg(value_name = "SELECTOR")]
     pub(crate) matcher: String,
-    /// Add up by the values of these labels, separated by commas [default: those of the selector]
+    /// Group by the values of these labels, separated by commas [default: the labels of the selector]
     #[arg(long, alias = "targetLabels", value_name = "NAMES", value_delimiter = ',')]
     pub(crate) target_labels: Vec<String>,
-    /// Add up by the names of labels instead of their values
+    /// Group by label names instead of values
     #[arg(long, alias = "aggregateByLabels")]
     pub(crate) aggregate_by_labels: bool,
-    /// How many volumes to show at most, the largest ones
+    /// Maximum number of volumes to show, largest first
     #[arg(long, value_name = "N", default_value_t = 30)]
     pub(crate) limit: u64,
-    /// Show the volumes of each step instead of those of the whole time
+    /// Show volumes per step instead of for the whole range
     #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
     pub(crate) step: Option<Duration>,
     #[command(flatten)]
@@ -53,12 +53,12 @@ pub(crate) struct VolumeArgs {
 pub(crate) struct DetectedFieldsArgs {
     /// For example '{app="shop"}'
     pub(crate) query: String,
-    /// The field whose values to list; without it the fields are listed
+    /// List the values of this field instead of the fields
     pub(crate) field: Option<String>,
-    /// How many fields or values to list at most
+    /// Maximum number of fields or values to list
     #[arg(long, value_name = "N", default_value_t = 1000)]
     pub(crate) limit: u64,
-    /// How many of the newest lines are looked at in any case, however large the range
+    /// Number of newest lines that are always examined, however large the range
     #[arg(long, value_name = "N", default_value_t = 1000)]
     pub(crate) line_limit: u64,
     #[command(flatten)]
@@ -69,13 +69,13 @@ pub(crate) struct DetectedFieldsArgs {
 pub(crate) struct PatternsArgs {
     /// For example '{app="shop"}'
     pub(crate) query: String,
-    /// How many patterns to show at most, those of most lines; 0 for all
+    /// Maximum number of patterns to show, most frequent first; 0 for all
     #[arg(long, value_name = "N", default_value_t = 30)]
     pub(crate) limit: usize,
-    /// Compare with the range of the same length before: which patterns are new, which are gone
+    /// Compare with the preceding range of the same length, to show new and vanished patterns
     #[arg(long)]
     pub(crate) compare: bool,
-    /// Distance of the points in time for which jsonl has counts
+    /// Time between the counts of the jsonl output
     #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
     pub(crate) step: Option<Duration>,
     #[command(flatten)]

@@ -1,23 +1,23 @@
-//! Commands about rules.
+//! Options of `rules`.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-/// What to do with rules.
+/// Subcommands of `rules`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RulesCommand {
-    /// Say what is wrong with rule files
+    /// Check rule files for errors
     Check(RulesFilesArgs),
-    /// Run the tests in files, as `promtool test rules` does; log lines go in, alerts come out
+    /// Run rule tests like `promtool test rules`, with log lines as input and alerts as output
     Test(RulesFilesArgs),
-    /// Show the rules of a server and how they do
+    /// Show a server's rules and their state
     List(RulesListArgs),
-    /// Show which groups of rule files a server has not or has otherwise
+    /// Show the groups of rule files that are missing or different on a server
     Diff(RulesSyncArgs),
-    /// Send what `diff` shows
+    /// Apply the changes shown by `diff`
     Push(RulesSyncArgs),
-    /// Write the rules of a server, Loki's or ours, to files that `push` takes, one for each namespace
+    /// Download the rules of a Loki or Skald server into files for `push`, one per namespace
     Pull(RulesPullArgs),
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct RulesFilesArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct RulesListArgs {
-    /// Only those of this namespace
+    /// Show only rules of this namespace
     #[arg(long, value_name = "NAME")]
     pub(crate) namespace: Option<String>,
 }
@@ -40,17 +40,17 @@ pub(crate) struct RulesSyncArgs {
     /// Rule files
     #[arg(required = true, value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
-    /// The namespace of all groups; else what a file says in `namespace`, or its name
+    /// Namespace of all groups; defaults to a file's `namespace` field, or else its name
     #[arg(long, value_name = "NAME")]
     pub(crate) namespace: Option<String>,
-    /// Remove groups that the files do not have from the namespaces that they do
+    /// Remove groups that are not in the files, within the files' namespaces
     #[arg(long)]
     pub(crate) prune: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RulesPullArgs {
-    /// The folder of the files; those of the same names are replaced
+    /// Output folder; files with the same names are replaced
     #[arg(default_value = ".", value_name = "FOLDER")]
     pub(crate) folder: PathBuf,
 }

@@ -1,4 +1,4 @@
-//! How to reach the server; the names and variables are those of `logcli`.
+//! Connection options. Names and environment variables match `logcli`.
 
 use std::{env, time::Duration};
 
@@ -6,10 +6,10 @@ use clap::{Args, builder::FalseyValueParser};
 
 use crate::time;
 
-/// Where a server is looked for when nothing says otherwise.
+/// Default address of the server.
 const ADDR_DEFAULT: &str = "http://localhost:3100";
 
-/// Options about the server. An empty one counts as not given, as scripts pass variables on.
+/// Connection options. An empty value counts as unset, because scripts pass on unset variables.
 #[derive(Debug, Default, Args)]
 #[command(next_help_heading = "The server")]
 pub(crate) struct ServerArgs {
@@ -25,7 +25,7 @@ pub(crate) struct ServerArgs {
     /// The user (basic authentication)
     #[arg(long, global = true, value_name = "NAME", env = "LOKI_USERNAME", hide_env_values = true)]
     pub(crate) username: Option<String>,
-    /// The password to --username
+    /// The password for --username
     #[arg(long, global = true, value_name = "TEXT", env = "LOKI_PASSWORD", hide_env_values = true)]
     pub(crate) password: Option<String>,
     /// A token instead of name and password
@@ -34,22 +34,22 @@ pub(crate) struct ServerArgs {
     /// The file that holds the token
     #[arg(long, global = true, value_name = "FILE", env = "LOKI_BEARER_TOKEN_FILE", hide_env_values = true)]
     pub(crate) bearer_token_file: Option<String>,
-    /// Certificates (PEM) to trust in place of the system's
+    /// Certificates (PEM) to trust instead of the system's
     #[arg(long, global = true, value_name = "FILE", env = "LOKI_CA_CERT_PATH", hide_env_values = true)]
     pub(crate) ca_cert: Option<String>,
     /// Trust any certificate
     #[arg(long, global = true, env = "LOKI_TLS_SKIP_VERIFY", hide_env_values = true, value_parser = FalseyValueParser::new())]
     pub(crate) tls_skip_verify: bool,
-    /// The certificate (PEM) to show to the server
+    /// The client certificate (PEM)
     #[arg(long, global = true, value_name = "FILE", env = "LOKI_CLIENT_CERT_PATH", hide_env_values = true)]
     pub(crate) cert: Option<String>,
-    /// The key (PEM) to --cert
+    /// The key (PEM) for --cert
     #[arg(long, global = true, value_name = "FILE", env = "LOKI_CLIENT_KEY_PATH", hide_env_values = true)]
     pub(crate) key: Option<String>,
-    /// How long one request may take; for tail, to connect
+    /// Timeout of a request; for tail, of connecting
     #[arg(long, global = true, value_name = "DURATION", default_value = "2m", value_parser = time::parse_duration)]
     pub(crate) timeout: Duration,
-    /// How often to ask again when the server does not answer, is busy or fails
+    /// Number of retries when the server is unreachable, busy or fails
     #[arg(
         long,
         global = true,
@@ -67,12 +67,12 @@ impl ServerArgs {
         self.named_addr().unwrap_or_else(|| ADDR_DEFAULT.to_owned())
     }
 
-    /// The server's address, if one is named.
+    /// The server's address, if one is given.
     pub(crate) fn named_addr(&self) -> Option<String> {
         option_or_env(&self.addr, &["SKALD_ADDR", "LOKI_ADDR"])
     }
 
-    /// The tenant, if one is named.
+    /// The tenant, if one is given.
     pub(crate) fn org_id(&self) -> Option<String> {
         option_or_env(&self.org_id, &["SKALD_ORG_ID", "LOKI_ORG_ID"])
     }

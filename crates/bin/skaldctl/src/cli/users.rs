@@ -1,16 +1,16 @@
-//! Commands about the users file.
+//! Options of `users`.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use skald_access::Right;
 
-/// Commands for the users file.
+/// Subcommands of `users`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum UsersCommand {
-    /// Make the entry of a user; the password is asked for, or is the first line of stdin
+    /// Create a user's entry; prompts for the password, or reads it from the first line of stdin
     Add(UsersAddArgs),
-    /// Check a users file, and show who may do what
+    /// Check a users file, and show each user's rights
     List(UsersListArgs),
 }
 
@@ -24,13 +24,14 @@ pub(crate) struct UsersAddArgs {
     /// Any of push, query, rules, delete and operate, separated by commas
     #[arg(long, required = true, value_name = "RIGHTS", value_delimiter = ',')]
     pub(crate) rights: Vec<Right>,
-    /// The streams that the user sees: '{env="prod"}' in all tenants, 'shop={env="prod"}' in one; may be given more than once
+    /// Streams visible to the user: '{env="prod"}' in all tenants, 'shop={env="prod"}' in one; may be given more than
+    /// once
     #[arg(long = "selector", value_name = "SELECTOR")]
     pub(crate) selectors: Vec<String>,
-    /// Make a random token instead of taking a password; it is shown once
+    /// Generate a random token instead of using a password; it is shown only once
     #[arg(long)]
     pub(crate) token: bool,
-    /// Add the entry to this users file, which is made if it is missing, instead of printing it
+    /// Append the entry to this users file, created if missing, instead of printing it
     #[arg(long, value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
 }

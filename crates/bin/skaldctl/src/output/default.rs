@@ -1,4 +1,4 @@
-//! The mode for people: `time {labels that differ} line`, and series as headed columns.
+//! The default mode: `time {labels that differ} line`, and series as columns under headings.
 
 use std::io::{self, Write};
 
@@ -12,7 +12,7 @@ use crate::{
     time::{Format, rfc3339_millis},
 };
 
-/// How a line is laid out.
+/// Layout of a log line.
 pub(super) struct Columns<'a> {
     /// Labels are padded to this many characters.
     pub(super) width: usize,
@@ -23,7 +23,7 @@ pub(super) struct Columns<'a> {
 }
 
 impl Columns<'_> {
-    /// One log line; `labels` is what is shown of its labels.
+    /// Prints a log line with the selected `labels`.
     pub(super) fn line(&self, out: &mut impl Write, line: &Line, labels: Option<&str>) -> io::Result<()> {
         let faint = self.palette.faint();
         let time = match self.time_format {
@@ -39,7 +39,7 @@ impl Columns<'_> {
     }
 }
 
-/// Series, each under its labels; at an instant one a line, the values first and aligned.
+/// Prints each series under its labels. Instant results take one line each, with the aligned value first.
 pub(super) fn metric(out: &mut impl Write, palette: &Palette, zone: &TimeZone, result: &QueryResult) -> io::Result<()> {
     match result {
         QueryResult::Streams(_) => Err(io::Error::other("lines are no series")),

@@ -1,4 +1,4 @@
-//! The mode for programs: one JSON object a line, with the keys of `logcli`.
+//! The `jsonl` mode: one JSON object per line, with the same keys as `logcli`.
 
 use std::{
     collections::BTreeMap,
@@ -20,7 +20,7 @@ struct Object<'a> {
     timestamp: String,
 }
 
-/// One log line; `labels` is what is shown of its labels.
+/// Prints a log line with the selected `labels`.
 pub(super) fn line(out: &mut impl Write, zone: &TimeZone, line: &Line, labels: Option<&Labels>) -> io::Result<()> {
     let labels = labels.map(|labels| labels.iter().collect());
     let object = Object { labels, line: &line.line, timestamp: rfc3339_nanos(line.timestamp, zone) };
@@ -28,8 +28,8 @@ pub(super) fn line(out: &mut impl Write, zone: &TimeZone, line: &Line, labels: O
     writeln!(out)
 }
 
-/// One object a series: `{"metric":{..},"values":[[seconds,"value"],..]}`, at an instant with `value`;
-/// a scalar is one `[seconds,"value"]`.
+/// Prints one object per series: `{"metric":{..},"values":[[seconds,"value"],..]}`. Instant results have `value`
+/// instead of `values`, and a scalar is a bare `[seconds,"value"]`.
 pub(super) fn metric(out: &mut impl Write, result: &QueryResult) -> io::Result<()> {
     match result {
         QueryResult::Streams(_) => Err(io::Error::other("lines are no series")),

@@ -1,9 +1,9 @@
-//! Colours. A stream has the same one in every run, so that eyes learn them.
+//! Colours. A stream has the same colour in every run, so that users recognise it.
 
 use anstyle::{AnsiColor, Style};
 use skald_model::Labels;
 
-/// Colours of streams: those that can be read on dark and on light ground and do not say "error".
+/// Stream colours: readable on dark and light backgrounds, and without red, which suggests an error.
 const STREAM_COLORS: [AnsiColor; 9] = [
     AnsiColor::Green,
     AnsiColor::Yellow,
@@ -16,34 +16,34 @@ const STREAM_COLORS: [AnsiColor; 9] = [
     AnsiColor::BrightCyan,
 ];
 
-/// Styles, all of them plain when colours are off.
+/// Text styles. All are plain when colours are off.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Palette {
     on: bool,
 }
 
 impl Palette {
-    /// Coloured or not.
+    /// A palette with colours on or off.
     pub(crate) fn new(on: bool) -> Self {
         Self { on }
     }
 
-    /// For times and other things that should not draw the eye.
+    /// Style of timestamps and other secondary text.
     pub(crate) fn faint(self) -> Style {
         if self.on { Style::new().dimmed() } else { Style::new() }
     }
 
-    /// For headings.
+    /// Style of headings.
     pub(crate) fn heading(self) -> Style {
         if self.on { Style::new().bold() } else { Style::new() }
     }
 
-    /// For what needs attention.
+    /// Style of problems.
     pub(crate) fn alarm(self) -> Style {
         if self.on { AnsiColor::Red.on_default() } else { Style::new() }
     }
 
-    /// For a stream: by the stored hash of its labels, which never changes.
+    /// Style of a stream, chosen by the stable hash of its labels.
     pub(crate) fn stream(self, labels: &Labels) -> Style {
         if !self.on {
             return Style::new();

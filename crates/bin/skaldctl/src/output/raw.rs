@@ -1,17 +1,16 @@
-//! The mode that adds nothing: lines alone; for metrics the server's own JSON, indented, in the form
-//! that scripts written for `logcli` read.
+//! The `raw` mode: bare lines, and metrics as the server's JSON, indented as scripts written for `logcli` expect.
 
 use std::io::{self, Write};
 
 use super::{point_json, series_json};
 use crate::{paging::Line, response::QueryResult};
 
-/// One log line.
+/// Prints a log line.
 pub(super) fn line(out: &mut impl Write, line: &Line) -> io::Result<()> {
     writeln!(out, "{}", line.line.strip_suffix('\n').unwrap_or(&line.line))
 }
 
-/// The `result` of the answer.
+/// Prints the `result` member of the response.
 pub(super) fn metric(out: &mut impl Write, result: &QueryResult) -> io::Result<()> {
     let json: serde_json::Value = match result {
         QueryResult::Streams(_) => return Err(io::Error::other("lines are no series")),

@@ -1,4 +1,4 @@
-//! What is printed, to the byte.
+//! Tests of the exact output.
 
 use super::*;
 use crate::response::{Sample, Series};
@@ -17,7 +17,7 @@ fn two() -> Vec<Line> {
     vec![line(0, "app=shop,pod=a", "first"), line(7, "app=shop,level=error,pod=b", "second \"q\"")]
 }
 
-/// What pages print, and the common labels of each.
+/// Returns the printed text and the common labels of each page.
 fn print(mode: Mode, view: LabelView, colours: bool, pages: &[Vec<Line>]) -> (String, Vec<String>) {
     let mut printer = Printer::new(mode, Palette::new(colours), TimeZone::UTC, view, Vec::new());
     let said =
@@ -120,7 +120,7 @@ fn a_trailing_newline_is_not_doubled() {
 
 #[test]
 fn streams_keep_their_colours() {
-    // A colour that changed between versions would unlearn eyes, so the bytes stand here.
+    // Colours must not change between versions, so the exact bytes are pinned.
     let (text, _) = print(Mode::Default, LabelView::default(), true, &[two()]);
     assert_eq!(
         text,

@@ -1,26 +1,26 @@
-//! Lines collected into push requests.
+//! Batching of lines into push requests.
 
 use bytes::Bytes;
 use prost::Message;
 use skald_http_formats::logproto::{EntryAdapter, PushRequest, StreamAdapter};
 use skald_model::Labels;
 
-/// A request is sent when its lines take this much: large enough that its cost per line is small, and
-/// a fraction of the second's worth of lines that rate limits allow at once.
+/// Target size of a request. It makes the overhead per line small, and is a fraction of the one second's worth of lines
+/// that rate limits allow as a burst.
 const BATCH_BYTES: usize = 1_000_000;
-/// What an entry takes beside its line, about: many empty lines are a large request, too.
+/// Approximate overhead of an entry, so that many empty lines also fill a batch.
 const ENTRY_BYTES: usize = 16;
 
 /// The lines of one request.
 #[derive(Debug)]
 pub(super) struct Batch {
     request: PushRequest,
-    /// Bytes that were read for it, line ends included.
+    /// Input bytes of the batch, including line endings.
     pub(super) read_bytes: u64,
 }
 
 impl Batch {
-    /// How many lines it holds.
+    /// Number of lines.
     pub(super) fn lines(&self) -> u64 {
         self.request.streams.iter().map(|stream| stream.entries.len() as u64).sum()
     }
@@ -42,23 +42,23 @@ pub(super) struct Batcher {
 }
 
 impl Batcher {
-    /// Of the stream `labels`.
+    /// A batcher for the stream `labels`.
     pub(super) fn new(labels: &Labels) -> Self {
         Self { labels: labels.to_string(), entries: Vec::new(), bytes: 0, read_bytes: 0, last: i64::MIN }
     }
 
-    /// Takes a line as it was read, its end included. Returns the batch that it did not fit into.
+    /// Adds a line, including its line ending. Returns the previous batch if the line did not fit into it.
     pub(super) fn add(&mut self, line: Vec<u8>, now: i64) -> Option<Batch> {
         let text = line.strip_suffix(b"\n").map_or(&*line, |text| text.strip_suffix(b"\r").unwrap_or(text));
         let size = text.len() + ENTRY_BYTES;
         let full = if self.bytes + size > BATCH_BYTES { self.take() } else { None };
-        // Every line gets an instant of its own: two equal ones at one instant would be stored once.
+        // Timestamps are unique, because equal lines with equal timestamps would be deduplicated.
         self.last = now.max(self.last.saturating_add(1));
         let timestamp = prost_types::Timestamp {
             seconds: self.last.div_euclid(1_000_000_000),
             nanos: self.last.rem_euclid(1_000_000_000) as i32,
         };
-        // The field is text; what is none has the bytes replaced that are wrong.
+        // The protobuf field is a string, so invalid UTF-8 is replaced.
         let text = String::from_utf8_lossy(text).into_owned();
         self.entries.push(EntryAdapter { timestamp: Some(timestamp), line: text, structured_metadata: Vec::new() });
         self.bytes += size;
@@ -66,7 +66,7 @@ impl Batcher {
         full
     }
 
-    /// What was collected; `None` when it is nothing.
+    /// Takes the current batch, unless it is empty.
     pub(super) fn take(&mut self) -> Option<Batch> {
         if self.entries.is_empty() {
             return None;
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn batches_are_about_a_megabyte() {
-        // Count and length of the lines, lines of each batch.
+        // Number and length of the lines; expected lines per batch.
         let cases: &[(&[(usize, usize)], &[u64])] = &[
             (&[], &[]),
             (&[(1, 0)], &[1]),

@@ -1,4 +1,4 @@
-//! What a file of lines is by its first bytes, whatever its name: compressed or not, UTF-8 or UTF-16.
+//! Detection of an input's compression and text encoding from its first bytes. File names are ignored.
 
 use std::io::{self, BufReader, Cursor, Read};
 
@@ -7,10 +7,10 @@ use flate2::read::MultiGzDecoder;
 
 use super::utf16::{Order, Utf16};
 
-/// Bytes that are read at once.
+/// Size of the read buffer.
 const READ_BYTES: usize = 256 * 1024;
 
-/// Bytes by which a format is known; [`ANY`] stands for each.
+/// Magic bytes of a format. [`ANY`] matches any byte.
 type Mark = &'static [u16];
 
 const ANY: u16 = 256;
@@ -20,14 +20,14 @@ enum Compression {
     Gzip,
     Zstd,
     Bzip2,
-    /// Its name, and the program that undoes it.
+    /// An unsupported format: its name, and a command that decompresses it.
     Foreign(&'static str, &'static str),
 }
 
 const COMPRESSIONS: [(Mark, Compression); 9] = [
     (&[0x1f, 0x8b, 0x08], Compression::Gzip),
     (&[0x28, 0xb5, 0x2f, 0xfd], Compression::Zstd),
-    // "BZh", the level, and the mark of a block, or of the end in an empty file.
+    // "BZh", the level, and the magic of a block or, in an empty file, of the end of the stream.
     (&[0x42, 0x5a, 0x68, ANY, 0x31, 0x41, 0x59, 0x26, 0x53, 0x59], Compression::Bzip2),
     (&[0x42, 0x5a, 0x68, ANY, 0x17, 0x72, 0x45, 0x38, 0x50, 0x90], Compression::Bzip2),
     (&[0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00], Compression::Foreign("xz", "xz -dc")),
@@ -54,11 +54,11 @@ const MARKS: [(Mark, Encoding); 5] = [
     (&[0xfe, 0xff], Encoding::Utf16(Order::Big)),
 ];
 
-/// The text in `input` as UTF-8 without a byte order mark, and what the input was taken for; nothing where it is
-/// plain text.
+/// Returns the names of the detected formats (none for plain text), and a reader of the text as UTF-8 without a byte
+/// order mark.
 ///
 /// # Errors
-/// When it cannot be read, or is something that this program does not read.
+/// If the input cannot be read or its format is unsupported.
 pub(super) fn open<'a>(mut input: impl Read + 'a) -> io::Result<(Vec<&'static str>, Box<dyn Read + 'a>)> {
     let mut forms = Vec::new();
     let head = head(&mut input, |head| COMPRESSIONS.iter().any(|(mark, _)| may_become(mark, head)))?;
@@ -99,10 +99,10 @@ pub(super) fn open<'a>(mut input: impl Read + 'a) -> io::Result<(Vec<&'static st
     Ok((forms, text))
 }
 
-/// True when the input is text that needs no decoding.
+/// Whether the input is text that needs no decoding.
 ///
 /// # Errors
-/// As [`open`].
+/// See [`open`].
 pub(super) fn is_plain(input: impl Read) -> io::Result<bool> {
     open(input).map(|(forms, _)| forms.is_empty())
 }
@@ -111,7 +111,7 @@ fn refused(why: &str) -> io::Error {
     io::Error::new(io::ErrorKind::Unsupported, why)
 }
 
-/// The first bytes, for as long as `wants_more` of them: a slow source must not hold back its first line.
+/// Reads single bytes while `wants_more` holds. Reading ahead would delay the first line of a slow source.
 fn head(input: &mut impl Read, wants_more: impl Fn(&[u8]) -> bool) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
     while wants_more(&head) && input.by_ref().take(1).read_to_end(&mut head)? > 0 {}
@@ -130,22 +130,22 @@ fn may_become(mark: Mark, head: &[u8]) -> bool {
     head.len() < mark.len() && fits(mark, head)
 }
 
-/// The encoding of a text other than plain UTF-8, and how long its byte order mark is.
+/// The encoding and the length of its byte order mark, or `None` for plain UTF-8.
 fn encoding(head: &[u8]) -> Option<(Encoding, usize)> {
     let marked = MARKS.iter().find(|(mark, _)| begins(head, mark)).map(|(mark, encoding)| (*encoding, mark.len()));
     marked.or(match *head {
-        // Without a mark: two characters of ASCII, as most lines begin.
+        // Without a mark, look for two ASCII characters, with which most lines start.
         [1..=255, 0, 1..=255, 0] => Some((Encoding::Utf16(Order::Little), 0)),
         [0, 1..=255, 0, 1..=255] => Some((Encoding::Utf16(Order::Big), 0)),
         _ => None,
     })
 }
 
-/// True when more bytes would tell more of the encoding.
+/// Whether more bytes are needed to detect the encoding.
 fn is_encoding_open(head: &[u8]) -> bool {
     let unmarked = match *head {
         [] => true,
-        // The end of an empty line: what follows may take its time.
+        // After an empty line, the next byte may be long in coming.
         [first] => first != b'\n',
         [first, second] | [first, second, _] => (first == 0) != (second == 0),
         _ => false,
@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn a_first_line_is_not_held_back() {
-        /// Has a line, and then nothing for a long time.
+        /// A source that yields one line and then stalls.
         struct Paused(&'static [u8]);
         impl Read for Paused {
             fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {

@@ -1,7 +1,6 @@
-//! Lines out of files and stdin, in chunks; `form` undoes compressions and encodings.
+//! Reading of lines from files and stdin, in chunks. `format` decompresses and decodes the input.
 //!
-//! A chunk ends where the source has no whole line ready, so that the lines of a slow source are not
-//! held back until there are more.
+//! A chunk ends when no complete line is buffered, so that lines of a slow source are not delayed.
 
 use std::{
     fs::{self, File},
@@ -13,17 +12,17 @@ use anyhow::{Context, anyhow, ensure};
 
 use super::form;
 
-/// Bytes that are read at once.
+/// Size of the read buffer.
 const READ_BYTES: usize = 256 * 1024;
-/// A chunk ends when its lines take this much, so that memory between reader and sender is bounded.
+/// Target size of a chunk, which bounds the memory between reader and sender.
 const CHUNK_BYTES: usize = 64 * 1024;
-/// Longer lines are no log lines; servers refuse them from 256 kB by default.
+/// Longer lines are not log lines. By default, servers reject lines from 256 kB.
 const LINE_BYTES_MAX: usize = 8 << 20;
 
-/// Lines as they were read, their ends included.
+/// Raw lines, including their line endings.
 pub(crate) type Chunk = Vec<Vec<u8>>;
 
-/// Where lines come from.
+/// A source of lines.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Source {
     /// `-`
@@ -32,10 +31,10 @@ pub(crate) enum Source {
     File(PathBuf),
 }
 
-/// The sources that `files` name, and their bytes in all if these are known.
+/// The sources named by `files`, and their total size if it is known.
 ///
 /// # Errors
-/// When a file is missing or is a directory.
+/// If a file is missing or is a directory.
 pub(crate) fn sources(files: &[PathBuf]) -> anyhow::Result<(Vec<Source>, Option<u64>)> {
     let mut total = Some(0);
     let mut sources = Vec::new();
@@ -47,7 +46,7 @@ pub(crate) fn sources(files: &[PathBuf]) -> anyhow::Result<(Vec<Source>, Option<
         }
         let metadata = fs::metadata(file).with_context(|| format!("cannot read {}", file.display()))?;
         ensure!(!metadata.is_dir(), "cannot read {}: it is a directory", file.display());
-        // What a compressed file holds is not known before it is read.
+        // The decoded size of a compressed file is not known in advance.
         let is_plain = metadata.is_file()
             && File::open(file).and_then(form::is_plain).with_context(|| format!("cannot read {}", file.display()))?;
         total = total.filter(|_| is_plain).map(|sum: u64| sum.saturating_add(metadata.len()));
@@ -56,8 +55,8 @@ pub(crate) fn sources(files: &[PathBuf]) -> anyhow::Result<(Vec<Source>, Option<
     Ok((sources, total))
 }
 
-/// Hands over the lines of `sources`, one source after the other, until one fails or `emit` wants no more. `say` is told
-/// what a source was taken for that is not plain text.
+/// Passes the lines of each source in turn to `emit`, until a source fails or `emit` returns false. Calls `note` with
+/// the detected format of each source that is not plain text.
 pub(crate) fn read(sources: Vec<Source>, say: impl Fn(&str), mut emit: impl FnMut(anyhow::Result<Chunk>) -> bool) {
     for source in sources {
         let done = match &source {
@@ -73,7 +72,7 @@ pub(crate) fn read(sources: Vec<Source>, say: impl Fn(&str), mut emit: impl FnMu
             Ok(true) => {}
             Ok(false) => return,
             Err(error) => {
-                // Whether it is taken makes no difference: this is the end either way.
+                // Reading stops regardless of the result.
                 let _ = emit(Err(error));
                 return;
             }
@@ -90,7 +89,7 @@ fn text<'a>(name: &str, input: impl Read + 'a, say: impl Fn(&str)) -> anyhow::Re
     Ok(text)
 }
 
-/// False when `emit` wants no more.
+/// Splits `input` into chunks. Returns false if `emit` did.
 fn chunks(name: &str, input: impl Read, emit: &mut impl FnMut(anyhow::Result<Chunk>) -> bool) -> anyhow::Result<bool> {
     let mut input = BufReader::with_capacity(READ_BYTES, input);
     let mut chunk = Chunk::new();
@@ -99,7 +98,7 @@ fn chunks(name: &str, input: impl Read, emit: &mut impl FnMut(anyhow::Result<Chu
         let mut line = Vec::new();
         let read = (&mut input).take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut line);
         if let Err(error) = read {
-            // A file that was cut off has whole lines before the cut.
+            // Emit the complete lines before the error, as in a truncated file.
             return if emit(Ok(chunk)) { Err(error).with_context(|| format!("cannot read {name}")) } else { Ok(false) };
         }
         if line.is_empty() {
@@ -124,7 +123,7 @@ fn chunks(name: &str, input: impl Read, emit: &mut impl FnMut(anyhow::Result<Chu
 mod tests {
     use super::*;
 
-    /// Yields one part a read, as a pipe does.
+    /// Yields one part per read, like a pipe.
     struct Parts(Vec<&'static [u8]>);
 
     impl Read for Parts {

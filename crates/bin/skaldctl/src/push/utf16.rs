@@ -1,23 +1,23 @@
-//! UTF-16 as UTF-8, as it is read.
+//! Streaming conversion of UTF-16 to UTF-8.
 
 use std::io::{self, Cursor, Read};
 
-/// Bytes that are decoded at once.
+/// Bytes decoded at a time.
 const BLOCK_BYTES: usize = 64 * 1024;
 
-/// Which byte of a unit comes first.
+/// Byte order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
     Little,
     Big,
 }
 
-/// A reader that turns UTF-16 into UTF-8. Halves of characters become U+FFFD.
+/// A reader that converts UTF-16 to UTF-8. Incomplete characters become U+FFFD.
 #[derive(Debug)]
 pub(super) struct Utf16<R> {
     input: R,
     order: Order,
-    /// The beginning of a character whose end has not been read.
+    /// Bytes of an incomplete character from the previous read.
     bytes: Vec<u8>,
     text: Cursor<Vec<u8>>,
 }
@@ -27,7 +27,7 @@ impl<R: Read> Utf16<R> {
         Self { input, order, bytes: Vec::new(), text: Cursor::default() }
     }
 
-    /// Decodes the next block; false at the end.
+    /// Decodes the next block. Returns false at the end of the input.
     fn next_block(&mut self) -> io::Result<bool> {
         let begun = self.bytes.len();
         self.bytes.resize(begun + BLOCK_BYTES, 0);
@@ -37,7 +37,7 @@ impl<R: Read> Utf16<R> {
         let unit = |bytes: &[u8]| match (bytes, self.order) {
             (&[a, b], Order::Little) => u16::from_le_bytes([a, b]),
             (&[a, b], Order::Big) => u16::from_be_bytes([a, b]),
-            // Half a unit becomes U+FFFD, as the second half of a pair does without the first.
+            // An odd byte is treated as an unpaired low surrogate, which becomes U+FFFD.
             _ => 0xdc00,
         };
         let mut whole = self.bytes.len();
@@ -69,7 +69,7 @@ impl<R: Read> Read for Utf16<R> {
 mod tests {
     use super::*;
 
-    /// Yields no more than so many bytes a read.
+    /// Yields at most the given number of bytes per read.
     struct Slow<'a>(&'a [u8], usize);
 
     impl Read for Slow<'_> {
@@ -93,7 +93,7 @@ mod tests {
                 assert_eq!(got, text, "{order:?} {step}");
             }
         }
-        // Halves of characters, in the middle and at the end.
+        // Incomplete characters, in the middle and at the end.
         for (bytes, expect) in
             [(&b"a\0\x3d\xd8b\0"[..], "a\u{fffd}b"), (b"a\0b", "a\u{fffd}"), (b"\x3d\xd8", "\u{fffd}")]
         {

@@ -1,4 +1,4 @@
-//! Rule files and their tests, without any server.
+//! `rules check` and `rules test`, which need no server.
 
 use std::{
     fs,
@@ -17,7 +17,7 @@ pub(super) fn read(path: &Path) -> anyhow::Result<RuleFile> {
     RuleFile::parse(&text).with_context(|| path.display().to_string())
 }
 
-/// `rules check`: every fault of every file.
+/// `rules check`: reports every error in every file.
 pub(super) fn check(session: &Session, files: &[PathBuf]) -> anyhow::Result<()> {
     let mut wrong = 0;
     for path in files {
@@ -40,7 +40,7 @@ pub(super) fn check(session: &Session, files: &[PathBuf]) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// `rules test`: every test of every file.
+/// `rules test`: runs every test in every file.
 pub(super) fn test(session: &Session, files: &[PathBuf]) -> anyhow::Result<()> {
     let (mut passed, mut failed) = (0, 0);
     for path in files {

@@ -1,4 +1,4 @@
-//! What a ruler evaluates, and how that goes.
+//! `rules list`: shows a ruler's rules and their state.
 
 use std::io::{self, Write};
 

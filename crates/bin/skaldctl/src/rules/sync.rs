@@ -1,4 +1,4 @@
-//! Rule files against a server's rules: what differs, and making it the same, there or here.
+//! `rules diff`, `push` and `pull`: comparison and synchronisation of rule files with a server.
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +26,7 @@ const API: &str = "loki/api/v1/rules";
 /// Groups by namespace and name.
 type Groups = BTreeMap<(String, String), RuleGroup>;
 
-/// What must happen to a group.
+/// A change to a group on the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Change {
     Add,
@@ -97,7 +97,7 @@ fn show(changes: &[((String, String), Change)]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The groups of the files, and what must happen so that the server has the same.
+/// Returns the groups of the files, and the changes that make the server match them.
 async fn plan(session: &Session, args: &RulesSyncArgs) -> anyhow::Result<(Groups, Vec<((String, String), Change)>)> {
     let (mut wanted, mut namespaces) = (Groups::new(), Vec::new());
     for path in &args.files {
@@ -132,13 +132,13 @@ async fn rules_of(session: &Session) -> anyhow::Result<BTreeMap<String, Vec<Rule
     }
 }
 
-/// Loki answers 404 where there are no rules at all.
+/// Whether `error` is the 404 that Loki returns when there are no rules.
 fn is_empty(error: &anyhow::Error) -> bool {
     let server = error.downcast_ref::<ServerError>();
     server.is_some_and(|e| e.status == StatusCode::NOT_FOUND && e.to_string().contains("no rule groups found"))
 }
 
-/// Groups that the files do not have go from the namespaces in `pruned`.
+/// Changes that turn `remote` into `local`. Groups are removed only from the namespaces in `pruned`.
 fn changes(wanted: &Groups, there: &Groups, pruned: &[String]) -> Vec<((String, String), Change)> {
     let mut changes = Vec::new();
     for (key, group) in wanted {
@@ -170,7 +170,7 @@ mod tests {
         };
         let wanted = groups(&[("a", "new", 1), ("a", "same", 1), ("a", "other", 2)]);
         let there = groups(&[("a", "same", 1), ("a", "other", 1), ("a", "old", 1), ("b", "foreign", 1)]);
-        // A file of `b` that holds nothing any more empties the namespace.
+        // An empty file for `b` empties that namespace.
         for (pruned, expect) in
             [(&[][..], "+new ~other "), (&["a"], "+new ~other -old "), (&["a", "b"], "+new ~other -old -foreign ")]
         {

@@ -1,5 +1,4 @@
-//! Buckets on disk, whole and with damage made on purpose, as `bucket verify`, `catalog inspect` and `segment
-//! inspect` show them.
+//! Tests of `bucket verify`, `catalog inspect` and `segment inspect` on intact and deliberately damaged buckets.
 
 use std::{fs, path::PathBuf, sync::Arc};
 
@@ -91,8 +90,7 @@ async fn a_whole_bucket_is_whole() {
 async fn damage_is_found_and_named() {
     let flushed = keys::log_key(&Writer::new("alive").unwrap(), 2);
     let root = keys::root_key(0, 1);
-    // What is damaged, whether its file goes or one byte of its middle changes | what is said | whether the quick check
-    // sees it as well.
+    // Key; whether to delete the file or to corrupt one byte; expected output; whether `--quick` also detects it.
     let cases = [
         (FOLDED, true, "missing      seg/0/20260101/FOLDED: is not there; the newest root names 40 rows", true),
         (FOLDED, false, "damaged      seg/0/20260101/FOLDED: ", false),

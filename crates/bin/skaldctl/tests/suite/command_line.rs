@@ -9,7 +9,7 @@ use crate::support::{Server, command, finish};
 
 #[tokio::test]
 async fn errors_have_their_status_and_text() {
-    // Arguments, the server's answer, exit status, what stderr holds.
+    // Arguments, response, exit status, part of stderr.
     let cases: &[(&[&str], (u16, &'static str), i32, &str)] = &[
         (&["query"], (200, ""), 2, "Usage:"),
         (&["query", "x", "--from", "now", "--to", "now-1h"], (200, ""), 2, "error: the range is empty"),
@@ -120,7 +120,7 @@ async fn passing_failures_are_asked_again_when_wanted() {
 
 #[tokio::test]
 async fn lists_are_sorted_and_asked_for_rightly() {
-    // Arguments, answer, stdout, what the request's address holds.
+    // Arguments, response, stdout, part of the request's URI.
     let cases: &[(&[&str], &'static str, &str, &str)] = &[
         (&["labels"], r#"{"data":["b","a"]}"#, "a\nb\n", "/loki/api/v1/labels?start="),
         (&["labels", "a/b"], r#"{"status":"success"}"#, "", "/loki/api/v1/label/a%2Fb/values?"),
@@ -195,7 +195,7 @@ async fn segments_are_described_and_verified() {
         assert!(run.stdout.contains(text), "{text:?} is not in {}", run.stdout);
     }
 
-    // Damage is found where it is looked for, and cut or foreign files are refused.
+    // Only `--verify` finds a damaged page. Truncated and foreign files are always rejected.
     let mut damaged = object.clone();
     damaged[12] ^= 0xff;
     let cases: &[(&[u8], &[&str], i32, &str)] = &[

@@ -1,9 +1,9 @@
-//! Commands that show what there is: what is asked, and what is printed.
+//! Requests and output of `volume`, `detected-fields`, `patterns` and `format`.
 
 use crate::support::Server;
 
 const RANGE: [&str; 4] = ["--from", "1700000000", "--to", "1700000010"];
-/// The answer to the count of all lines, which `patterns` asks for last.
+/// Response to the count of all lines, the last request of `patterns`.
 const TOTAL: &str = r#"{"data":{"result":[{"value":[1,"15"]}]}}"#;
 
 #[tokio::test]
@@ -17,7 +17,7 @@ async fn answers_are_shown_in_each_mode() {
         {"label":"pod","type":"string","cardinality":2,"parsers":null}],"limit":1000}"#;
     let patterns = r#"{"data":[{"pattern":"job \u003c_\u003e\n","level":"info","samples":[[1700000000,2],[1700000005,1]]},
         {"pattern":"say \"\u003c_\u003e\"","level":"","samples":[[1700000000,12]]}],"warnings":["of a sample"]}"#;
-    // Arguments, answer, stdout, stderr, what was asked.
+    // Arguments, response, stdout, stderr, part of the request's URI.
     let cases: &[(&[&str], &'static str, &str, &str, &str)] = &[
         (
             &["volume", "{app=~\".+\"}"],

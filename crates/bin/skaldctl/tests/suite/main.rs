@@ -1,5 +1,4 @@
-//! The program as its users meet it: the built binary against a server of the test's own.
-// A panic is how a test fails, and the type of a table of cases is no interface.
+//! End-to-end tests of the built binary against mock servers.
 #![cfg(test)]
 
 mod buckets;

@@ -1,4 +1,4 @@
-//! Pushing: what arrives, and what happens when the server does not take it.
+//! Requests of `push`, and its handling of error responses.
 
 use prost::Message;
 use skald_http_formats::logproto::PushRequest;
@@ -36,7 +36,7 @@ async fn files_and_stdin_arrive_in_order() {
 async fn files_are_read_as_what_they_are() {
     let utf16 = "\u{feff}1\r\nzwölf\r\n".encode_utf16().flat_map(u16::to_be_bytes).collect::<Vec<_>>();
     let zipped = zstd::encode_all(&utf16[..], 1).unwrap();
-    // What is sent, exit status, lines that arrive, how stderr begins.
+    // Input, exit status, pushed lines, start of stderr.
     let cases: [(&[u8], i32, &[&str], &str); 4] = [
         (b"\xef\xbb\xbf1\n2", 0, &["1", "2"], "stdin is read as UTF-8 with a byte order mark\nsent 2 lines"),
         (&utf16, 0, &["1", "zwölf"], "stdin is read as UTF-16, big endian\nsent 2 lines"),
@@ -82,7 +82,7 @@ async fn a_terminal_shows_how_far_it_is() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "1\n2\n").unwrap();
     let server = Server::start([(204, "")]).await;
-    // `script` is a terminal to the program it runs.
+    // `script` gives the program a terminal.
     let push = format!("{} push -l app=shop {}", env!("CARGO_BIN_EXE_skaldctl"), file.path().display());
     let mut command = Command::new("script");
     command.args(["--quiet", "--return", "--command", &push, "/dev/null"]);
@@ -106,7 +106,7 @@ async fn large_inputs_are_cut_into_requests() {
 
 #[tokio::test]
 async fn answers_that_are_no_success() {
-    // Answers, exit status, requests made, what stderr ends with.
+    // Responses, exit status, number of requests, end of stderr.
     let cases: &[(&[(u16, &'static str)], i32, usize, &str)] = &[
         (&[(503, "busy"), (204, "")], 0, 2, "sent 2 lines (4 B) in 1 requests\n"),
         (

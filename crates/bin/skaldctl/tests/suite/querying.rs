@@ -1,4 +1,4 @@
-//! Queries: what is asked, page by page, and what is printed.
+//! Requests and output of queries, including pagination.
 
 use std::collections::HashMap;
 
@@ -52,7 +52,7 @@ async fn options_reach_the_server_and_the_screen() {
         "stats":{"summary":{"totalBytesProcessed":1500,"totalLinesProcessed":7,"execTime":0.25,"totalEntriesReturned":2}}}}"#;
     let matrix = r#"{"data":{"resultType":"matrix","result":[{"metric":{"app":"shop"},"values":[[1700000000,"2"]]}]},"warnings":["slow"]}"#;
     let scalar = r#"{"data":{"resultType":"scalar","result":[1700000010,"2"]}}"#;
-    // Options, answer, stdout, stderr, what the request's address holds.
+    // Options, response, stdout, stderr, part of the request's URI.
     let cases: &[(&[&str], &'static str, &str, &str, &str)] = &[
         (&["--forward", "-o", "raw"], streams, "x\ny\n", "", "direction=forward"),
         (
@@ -112,7 +112,7 @@ async fn options_reach_the_server_and_the_screen() {
 
 #[tokio::test]
 async fn long_ranges_are_read_in_parts() {
-    // Of every range its first second has a line, which says how far into the whole it is.
+    // Each range has one line at its start, whose text is its offset in seconds within the whole range.
     let answer = |Query(params): Query<HashMap<String, String>>| async move {
         let (start, line) = (&params["start"], &params["start"][8..10]);
         format!(
@@ -153,7 +153,7 @@ async fn long_ranges_are_read_in_parts() {
             ("p_20231114T221326_20231114T221330.part", "06\n"),
         ]
     );
-    // What is there is not read again, unless that is wanted.
+    // Existing parts are read again only with `--overwrite-completed-parts`.
     std::fs::write(folder.path().join(names[1].0), "kept\n").unwrap();
     assert_eq!(run(&[&into_files[..], &["--merge-parts", "--keep-parts"]].concat()).await, "06\nkept\n00\n");
     assert_eq!(files().len(), 3);

@@ -1,4 +1,4 @@
-//! Runs the binary and serves it canned answers.
+//! Runs the binary and serves it canned responses.
 
 use std::{
     collections::VecDeque,
@@ -10,7 +10,7 @@ use std::{
 use axum::{Router, body::Bytes, extract::Request, http::StatusCode, response::Response};
 use tokio::{net::TcpListener, process::Command};
 
-/// What a run printed, and how it ended.
+/// Output and exit status of a run.
 #[derive(Debug)]
 pub(crate) struct Run {
     pub(crate) code: Option<i32>,
@@ -18,7 +18,7 @@ pub(crate) struct Run {
     pub(crate) stderr: String,
 }
 
-/// The binary, with an environment in which nothing of the outside speaks.
+/// A command for the binary, with a cleared environment.
 pub(crate) fn command(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_skaldctl"));
     command.args(args).env_clear().env("TZ", "UTC").kill_on_drop(true);
@@ -28,7 +28,7 @@ pub(crate) fn command(args: &[&str]) -> Command {
 
 /// Runs `command` to its end with `input` on stdin.
 pub(crate) async fn finish(mut command: Command, input: &[u8]) -> Run {
-    // All of it is there from the start: what comes late may be sent apart from the rest.
+    // A file makes all input available at once. Late input could end up in a separate request.
     let mut stdin = tempfile::tempfile().unwrap();
     stdin.write_all(input).unwrap();
     stdin.rewind().unwrap();
@@ -49,7 +49,7 @@ pub(crate) struct Seen {
     pub(crate) body: Bytes,
 }
 
-/// A server that answers each request with the next of its answers.
+/// A server that returns canned responses in order.
 #[derive(Clone)]
 pub(crate) struct Server {
     pub(crate) addr: String,
@@ -57,7 +57,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Serves `answers`, in their order; after the last one 410.
+    /// Serves `responses` in order, and then status 410.
     pub(crate) async fn start(answers: impl IntoIterator<Item = (u16, &'static str)>) -> Self {
         let answers: Arc<Mutex<VecDeque<_>>> = Arc::new(Mutex::new(answers.into_iter().collect()));
         let seen: Arc<Mutex<Vec<Seen>>> = Arc::default();
@@ -80,12 +80,12 @@ impl Server {
         Self { addr: serve(app).await, seen }
     }
 
-    /// What was asked.
+    /// Requests received so far.
     pub(crate) fn seen(&self) -> Vec<Seen> {
         self.seen.lock().unwrap().clone()
     }
 
-    /// The binary with `args`, asking this server.
+    /// Runs the binary with `args` against this server.
     pub(crate) async fn run(&self, args: &[&str], input: &[u8]) -> Run {
         let mut command = command(args);
         command.env("SKALD_ADDR", &self.addr);
@@ -93,7 +93,7 @@ impl Server {
     }
 }
 
-/// Serves `app` on a port of its own until the test ends; returns its address.
+/// Serves `app` on a free port until the test ends, and returns its address.
 pub(crate) async fn serve(app: Router) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = format!("http://{}", listener.local_addr().unwrap());

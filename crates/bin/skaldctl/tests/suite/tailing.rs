@@ -1,4 +1,4 @@
-//! Tailing: lines as they arrive, and again after a connection was lost.
+//! Tests of `tail`, including reconnection.
 
 use std::sync::{Arc, Mutex};
 
@@ -21,7 +21,7 @@ const FIRST: &str = r#"{"streams":[{"stream":{"app":"a"},"values":[["17000000010
 const SECOND: &str = r#"{"streams":[{"stream":{"app":"bb"},"values":[["1700000002000000000","two"],["1700000003000000000","three"]]}],
     "dropped_entries":[{"timestamp":"1700000002500000000","labels":{"app":"x"}}]}"#;
 
-/// Serves the first connection with a line and an end, the second with the rest, refuses others.
+/// Serves `FIRST` on the first connection and `SECOND` on the second, closing each. Rejects later connections.
 async fn server() -> (String, Arc<Mutex<Vec<String>>>) {
     let seen: Arc<Mutex<Vec<String>>> = Arc::default();
     let record = seen.clone();
@@ -89,7 +89,7 @@ async fn lines_are_printed_at_once_and_an_interrupt_ends_in_peace() {
     let hold = |upgrade: WebSocketUpgrade| async {
         upgrade.on_upgrade(|mut socket| async move {
             socket.send(Message::Text(FIRST.into())).await.unwrap();
-            // Until the client goes away.
+            // Wait until the client disconnects.
             while socket.recv().await.is_some() {}
         })
     };

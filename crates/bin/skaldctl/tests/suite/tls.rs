@@ -1,4 +1,4 @@
-//! A server with a certificate of its own making, which lets in only who shows the same one.
+//! Tests against a server with a self-signed certificate, which requires the same certificate from clients.
 
 use std::{
     io::{BufRead, BufReader, Write},
@@ -15,7 +15,7 @@ use rustls::{
 
 use crate::support::{command, finish};
 
-/// Makes a certificate for this machine that vouches for itself, and its key.
+/// Creates a self-signed certificate for 127.0.0.1, and its key.
 fn make_certificate(certificate: &str, key: &str) {
     let made = Command::new("openssl")
         .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"])
@@ -26,9 +26,9 @@ fn make_certificate(certificate: &str, key: &str) {
     assert!(made.status.success(), "no certificate: {}", String::from_utf8_lossy(&made.stderr));
 }
 
-/// Answers every request with a list of one label; returns its address.
+/// Starts a server that responds with a list of one label, and returns its address.
 fn serve(certificate: &str, key: &str) -> String {
-    // An error means that a provider is installed already, which serves as well.
+    // This fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let own = CertificateDer::from_pem_file(certificate).unwrap();
     let mut known = RootCertStore::empty();
@@ -42,7 +42,7 @@ fn serve(certificate: &str, key: &str) -> String {
         for socket in listener.incoming() {
             let tls = ServerConnection::new(config.clone()).unwrap();
             let mut stream = BufReader::new(StreamOwned::new(tls, socket.unwrap()));
-            // An error is a visitor who did not like the certificate, or had none.
+            // A read fails if the client rejected the certificate or presented none.
             if (&mut stream).lines().map_while(Result::ok).any(|line| line.is_empty()) {
                 let answer = "HTTP/1.1 200 OK\r\ncontent-length: 14\r\nconnection: close\r\n\r\n{\"data\":[\"a\"]}";
                 stream.get_mut().write_all(answer.as_bytes()).unwrap();
@@ -60,7 +60,7 @@ async fn private_authorities_are_trusted_when_named() {
     make_certificate(certificate, key);
     let addr = serve(certificate, key);
     let own = ["--cert", certificate, "--key", key];
-    // Environment, options, whether the server answers.
+    // Environment, options, whether the request succeeds.
     let cases: &[(&[(&str, &str)], &[&str], bool)] = &[
         (&[], &[&own[..], &["--ca-cert", certificate]].concat(), true),
         (&[], &[&own[..], &["--tls-skip-verify"]].concat(), true),

@@ -1,4 +1,4 @@
-//! Entries of the users file, and logins that are kept.
+//! Entries of the users file, and saved logins.
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
