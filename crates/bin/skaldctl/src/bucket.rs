@@ -1,8 +1,6 @@
 //! Direct access to a bucket and its objects, without a server.
 
-mod compact;
 mod object;
-mod verify;
 
 use std::sync::Arc;
 
@@ -10,9 +8,7 @@ use anyhow::{Context, anyhow, ensure};
 use skald_blob::BlobStore;
 use skald_config::{Backend, Config};
 
-pub(crate) use compact::compact;
 pub(crate) use object::Object;
-pub(crate) use verify::verify;
 
 use crate::{cli::BucketArgs, error::Usage};
 

@@ -1,9 +1,10 @@
 //! Commands and options. Names and defaults match Loki's `logcli` wherever the meaning is the same, so that existing
 //! scripts and habits keep working.
 
-mod ask;
 mod bucket;
 mod explore;
+mod query;
+mod range;
 mod rules;
 mod server;
 mod users;
@@ -13,16 +14,13 @@ use std::{path::PathBuf, time::Duration};
 use clap::{Args, Parser, Subcommand};
 use skald_model::Labels;
 
-use crate::{
-    labels, output,
-    session::ColorChoice,
-    time::{self, Moment},
-};
-pub(crate) use ask::{InstantArgs, LabelsArgs, PartsArgs, QueryArgs, TailArgs};
+use crate::values::{self, ColorChoice, Mode, TimestampFormat};
 pub(crate) use bucket::{
     BucketArgs, BucketCommand, CatalogCommand, CatalogInspectArgs, CompactArgs, InspectArgs, SegmentCommand, VerifyArgs,
 };
 pub(crate) use explore::{DetectedFieldsArgs, FormatArgs, PatternsArgs, SeriesArgs, StatsArgs, VolumeArgs};
+pub(crate) use query::{InstantArgs, LabelsArgs, PartsArgs, QueryArgs, TailArgs};
+pub(crate) use range::RangeArgs;
 pub(crate) use rules::{RulesCommand, RulesListArgs, RulesPullArgs, RulesSyncArgs};
 pub(crate) use server::ServerArgs;
 pub(crate) use users::{UsersAddArgs, UsersCommand};
@@ -43,7 +41,7 @@ pub(crate) struct Cli {
 pub(crate) struct Global {
     /// default: for people; raw: the lines alone; jsonl: one JSON object a line
     #[arg(long, short, global = true, value_enum, value_name = "MODE", default_value = "default")]
-    pub(crate) output: output::Mode,
+    pub(crate) output: Mode,
     /// Print results only: no common labels, progress or summaries
     #[arg(long, short, global = true)]
     pub(crate) quiet: bool,
@@ -64,7 +62,7 @@ pub(crate) struct Global {
     pub(crate) timezone: String,
     /// Timestamp format of the default output [default: RFC 3339 with milliseconds]
     #[arg(long, global = true, value_enum, value_name = "FORMAT")]
-    pub(crate) output_timestamp_format: Option<time::Format>,
+    pub(crate) output_timestamp_format: Option<TimestampFormat>,
     #[command(flatten)]
     pub(crate) server: ServerArgs,
 }
@@ -140,20 +138,6 @@ impl Cli {
     }
 }
 
-/// A time range. Times are RFC 3339, a date, `now`, `now-15m`, or a Unix time in s, ms, µs or ns.
-#[derive(Debug, Clone, Args)]
-pub(crate) struct RangeArgs {
-    /// Length of the range, unless --from is given
-    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_duration)]
-    pub(crate) since: Duration,
-    /// Start of the range, for example 2024-01-31T10:00:00Z, now-15m or a Unix time in s, ms, µs or ns
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = time::parse_moment)]
-    pub(crate) from: Option<Moment>,
-    /// End of the range, exclusive
-    #[arg(long, value_name = "TIME", default_value = "now", allow_hyphen_values = true, value_parser = time::parse_moment)]
-    pub(crate) to: Moment,
-}
-
 /// Options for printing labels.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct OutputArgs {
@@ -177,7 +161,7 @@ pub(crate) struct OutputArgs {
 #[derive(Debug, Args)]
 pub(crate) struct PushArgs {
     /// Labels of the stream: app=shop,env=prod or '{app="shop"}'
-    #[arg(long, short, value_name = "LABELS", value_parser = labels::parse_labels)]
+    #[arg(long, short, value_name = "LABELS", value_parser = values::parse_labels)]
     pub(crate) labels: Labels,
     /// Files to push; - for stdin
     #[arg(default_value = "-", value_name = "FILE")]
@@ -201,14 +185,14 @@ pub(crate) enum RetentionCommand {
 #[derive(Debug, Args)]
 pub(crate) struct RetentionPreviewArgs {
     /// Preview this far into the future, assuming that no more data arrives
-    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = time::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = values::parse_duration)]
     pub(crate) after: Duration,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ReadyArgs {
     /// Keep polling for this long while the process is not ready
-    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = time::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = values::parse_duration)]
     pub(crate) wait: Duration,
 }
 

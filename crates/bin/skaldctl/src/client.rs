@@ -65,6 +65,12 @@ impl fmt::Display for ServerError {
 
 impl std::error::Error for ServerError {}
 
+/// Whether a retry cannot fix `error`, as with an invalid query or tenant.
+pub(crate) fn is_final(error: &anyhow::Error) -> bool {
+    let status = error.downcast_ref::<ServerError>().map(|e| e.status);
+    status.is_some_and(|status| status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS)
+}
+
 impl Client {
     /// Creates a client without connecting.
     ///
@@ -104,7 +110,7 @@ impl Client {
         let body = loop {
             let again = request.try_clone().expect("a body in memory can be sent again");
             match self.read(again).await {
-                Err(error) if tries < self.retries && !retry::is_final(&error) => {
+                Err(error) if tries < self.retries && !is_final(&error) => {
                     tries += 1;
                     tokio::time::sleep(retry::pause(tries, None)).await;
                 }

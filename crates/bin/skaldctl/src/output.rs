@@ -5,12 +5,11 @@
 
 mod default;
 mod jsonl;
-mod palette;
+
 mod raw;
 
 use std::io::{self, BufWriter, Stdout, Write};
 
-use clap::ValueEnum;
 use jiff::tz::TimeZone;
 use skald_model::Labels;
 
@@ -18,23 +17,11 @@ use crate::{
     cli::OutputArgs,
     error,
     paging::Line,
+    palette::Palette,
     response::{Point, QueryResult},
     session::Session,
-    time::Format,
+    values::{Mode, TimestampFormat},
 };
-
-pub(crate) use palette::Palette;
-
-/// Output mode.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Mode {
-    /// For people: time, the labels that differ, line.
-    Default,
-    /// Lines alone; metrics as the server's JSON.
-    Raw,
-    /// One JSON object a line.
-    Jsonl,
-}
 
 /// Selection and padding of printed labels.
 #[derive(Clone, Debug, Default)]
@@ -68,7 +55,7 @@ pub(crate) struct Printer<W: Write> {
     mode: Mode,
     palette: Palette,
     zone: TimeZone,
-    time_format: Option<Format>,
+    time_format: Option<TimestampFormat>,
     view: LabelView,
     common: Labels,
     /// Widest labels so far, which keeps successive lines aligned.

@@ -2,10 +2,6 @@
 
 use std::time::Duration;
 
-use reqwest::StatusCode;
-
-use crate::client::ServerError;
-
 /// Delay after the first failure. It doubles with each further failure.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 /// Maximum delay, even if the server requests a longer one.
@@ -15,12 +11,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 pub(crate) fn pause(tries: u32, asked: Option<Duration>) -> Duration {
     let own = PAUSE_MIN * 2u32.saturating_pow(tries - 1);
     own.max(asked.unwrap_or_default()).min(PAUSE_MAX)
-}
-
-/// What a repetition would not change: the query, the tenant.
-pub(crate) fn is_final(error: &anyhow::Error) -> bool {
-    let status = error.downcast_ref::<ServerError>().map(|e| e.status);
-    status.is_some_and(|status| status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::{env, io, io::IsTerminal};
 
 use anyhow::anyhow;
-use clap::ValueEnum;
+
 use jiff::tz::TimeZone;
 
 use crate::{
@@ -11,20 +11,11 @@ use crate::{
     client::Client,
     error::Usage,
     notes::Notes,
-    output::{Mode, Palette},
-    time::Format,
+    palette::Palette,
+    response::Stats,
+    table,
+    values::{ColorChoice, Mode, TimestampFormat},
 };
-
-/// Value of `--color`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum ColorChoice {
-    /// On a terminal, unless `NO_COLOR` is set.
-    Auto,
-    /// Always.
-    Always,
-    /// Never.
-    Never,
-}
 
 /// One run of the program.
 pub(crate) struct Session {
@@ -37,7 +28,7 @@ pub(crate) struct Session {
     /// Colours of stdout.
     pub(crate) palette: Palette,
     /// Timestamp format of the default output; `None` for RFC 3339 with milliseconds.
-    pub(crate) time_format: Option<Format>,
+    pub(crate) time_format: Option<TimestampFormat>,
     /// Whether to query stdin instead of the server.
     pub(crate) stdin: bool,
     /// Whether to print the statistics of queries.
@@ -71,6 +62,24 @@ impl Session {
             zone: zone(&global.timezone)?,
             now: now(),
         })
+    }
+
+    /// Prints the warnings and statistics that came with a result.
+    pub(crate) fn report(&self, warnings: &[String], stats: Option<&Stats>) {
+        for warning in warnings {
+            self.notes.say(&format!("warning: {warning}"));
+        }
+        if let Some(Stats { summary, .. }) = stats.filter(|_| self.stats) {
+            // `--stats` is an explicit request, so `--quiet` does not suppress it.
+            crate::notes::say(&format!(
+                "{} and {} lines processed in {:.3} s ({:.3} s queued), {} lines returned",
+                table::bytes(summary.total_bytes_processed),
+                summary.total_lines_processed,
+                summary.exec_time,
+                summary.queue_time,
+                summary.total_entries_returned
+            ));
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::RangeArgs;
-use crate::time;
+use crate::values;
 
 #[derive(Debug, Args)]
 pub(crate) struct SeriesArgs {
@@ -43,7 +43,7 @@ pub(crate) struct VolumeArgs {
     #[arg(long, value_name = "N", default_value_t = 30)]
     pub(crate) limit: u64,
     /// Show volumes per step instead of for the whole range
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = values::parse_duration)]
     pub(crate) step: Option<Duration>,
     #[command(flatten)]
     pub(crate) range: RangeArgs,
@@ -76,7 +76,7 @@ pub(crate) struct PatternsArgs {
     #[arg(long)]
     pub(crate) compare: bool,
     /// Time between the counts of the jsonl output
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = values::parse_duration)]
     pub(crate) step: Option<Duration>,
     #[command(flatten)]
     pub(crate) range: RangeArgs,

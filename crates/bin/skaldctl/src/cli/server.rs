@@ -4,7 +4,7 @@ use std::{env, time::Duration};
 
 use clap::{Args, builder::FalseyValueParser};
 
-use crate::time;
+use crate::values;
 
 /// Default address of the server.
 const ADDR_DEFAULT: &str = "http://localhost:3100";
@@ -47,7 +47,7 @@ pub(crate) struct ServerArgs {
     #[arg(long, global = true, value_name = "FILE", env = "LOKI_CLIENT_KEY_PATH", hide_env_values = true)]
     pub(crate) key: Option<String>,
     /// Timeout of a request; for tail, of connecting
-    #[arg(long, global = true, value_name = "DURATION", default_value = "2m", value_parser = time::parse_duration)]
+    #[arg(long, global = true, value_name = "DURATION", default_value = "2m", value_parser = values::parse_duration)]
     pub(crate) timeout: Duration,
     /// Number of retries when the server is unreachable, busy or fails
     #[arg(

@@ -5,11 +5,12 @@ use std::io::{self, Write};
 use jiff::tz::TimeZone;
 use skald_model::Labels;
 
-use super::Palette;
 use crate::{
     paging::Line,
+    palette::Palette,
     response::{Point, QueryResult},
-    time::{Format, rfc3339_millis},
+    time::rfc3339_millis,
+    values::TimestampFormat,
 };
 
 /// Layout of a log line.
@@ -19,7 +20,7 @@ pub(super) struct Columns<'a> {
     pub(super) palette: &'a Palette,
     pub(super) zone: &'a TimeZone,
     /// `None`: RFC 3339 with milliseconds.
-    pub(super) time_format: Option<Format>,
+    pub(super) time_format: Option<TimestampFormat>,
 }
 
 impl Columns<'_> {

@@ -14,7 +14,6 @@ use crate::{
     cli::{OutputArgs, PartsArgs, QueryArgs},
     error::of_output,
     output::Printer,
-    query,
     session::Session,
     time::{self, Range},
 };
@@ -50,7 +49,7 @@ async fn read(session: &Session, args: &QueryArgs, part: Range, file: Option<&Pa
     // Common labels can differ between parts, so every line gets all its labels.
     let look = OutputArgs { include_common_labels: true, ..args.output.clone() };
     let mut printer = Printer::of(session, &look, Vec::new());
-    query::pages(session, args, part, 0, &mut printer).await?;
+    super::pages(session, args, part, 0, &mut printer).await?;
     let text = printer.into_inner();
     if let Some(file) = file {
         // Renaming ensures that a file with the final name is complete.

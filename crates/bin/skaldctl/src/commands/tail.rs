@@ -12,14 +12,14 @@ use tokio_tungstenite::tungstenite::Message;
 
 use crate::{
     cli::TailArgs,
-    client::WebSocket,
+    client::{WebSocket, is_final},
     output::Printer,
     paging::{Edge, Line, lines},
-    query::nanos_param,
+    params::nanos_param,
     response::TailMessage,
-    retry::is_final,
     session::Session,
-    time::{Moment, rfc3339_millis},
+    time::rfc3339_millis,
+    values::Moment,
 };
 
 /// Idle time before a ping is sent. After the same time again, the connection counts as lost. Loki sends its own pings

@@ -8,11 +8,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     cli::DetectedFieldsArgs,
     error::of_output,
-    labels::path_segment,
-    output::Mode,
-    query::{nanos_param, say_beside},
+    params::{nanos_param, path_segment},
     session::Session,
     table::{self, Align, Cell},
+    values::Mode,
 };
 
 /// A field, with the keys of the API.
@@ -54,7 +53,7 @@ pub(crate) async fn run(session: &Session, args: &DetectedFieldsArgs) -> anyhow:
         None => "loki/api/v1/detected_fields".to_owned(),
     };
     let found: Detected = session.client.get(&path, params).await?;
-    say_beside(session, &found.warnings, None);
+    session.report(&found.warnings, None);
     let mut fields = found.fields.unwrap_or_default();
     fields.sort_by(|a, b| a.label.cmp(&b.label));
     let mut values = found.values.unwrap_or_default();

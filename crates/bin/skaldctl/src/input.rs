@@ -2,6 +2,9 @@
 //!
 //! A chunk ends when no complete line is buffered, so that lines of a slow source are not delayed.
 
+mod format;
+mod utf16;
+
 use std::{
     fs::{self, File},
     io::{self, BufRead, BufReader, Read},
@@ -9,8 +12,6 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, ensure};
-
-use super::form;
 
 /// Size of the read buffer.
 const READ_BYTES: usize = 256 * 1024;
@@ -48,7 +49,9 @@ pub(crate) fn sources(files: &[PathBuf]) -> anyhow::Result<(Vec<Source>, Option<
         ensure!(!metadata.is_dir(), "cannot read {}: it is a directory", file.display());
         // The decoded size of a compressed file is not known in advance.
         let is_plain = metadata.is_file()
-            && File::open(file).and_then(form::is_plain).with_context(|| format!("cannot read {}", file.display()))?;
+            && File::open(file)
+                .and_then(format::is_plain)
+                .with_context(|| format!("cannot read {}", file.display()))?;
         total = total.filter(|_| is_plain).map(|sum: u64| sum.saturating_add(metadata.len()));
         sources.push(Source::File(file.clone()));
     }
@@ -82,7 +85,7 @@ pub(crate) fn read(sources: Vec<Source>, say: impl Fn(&str), mut emit: impl FnMu
 
 /// The text in `input`, decompressed and as UTF-8.
 fn text<'a>(name: &str, input: impl Read + 'a, say: impl Fn(&str)) -> anyhow::Result<Box<dyn Read + 'a>> {
-    let (forms, text) = form::open(input).with_context(|| format!("cannot read {name}"))?;
+    let (forms, text) = format::open(input).with_context(|| format!("cannot read {name}"))?;
     if !forms.is_empty() {
         say(&format!("{name} is read as {}", forms.join(", ")));
     }

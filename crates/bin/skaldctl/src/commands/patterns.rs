@@ -9,12 +9,12 @@ use skald_logql::syntax::quote;
 use crate::{
     cli::PatternsArgs,
     error::of_output,
-    output::Mode,
-    query::{nanos_param, say_beside},
+    params::{nanos_param, seconds},
     response::Envelope,
     session::Session,
     table::{self, Align, Cell},
-    time::{Range, seconds},
+    time::Range,
+    values::Mode,
 };
 
 /// A pattern, with the keys of the API.
@@ -105,7 +105,7 @@ async fn ask(session: &Session, args: &PatternsArgs, range: &Range) -> anyhow::R
         vec![("query", args.query.clone()), ("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
     params.extend(args.step.map(|step| ("step", seconds(step))));
     let mut answer: Envelope<Vec<Pattern>> = session.client.get("loki/api/v1/patterns", params).await?;
-    say_beside(session, &answer.warnings, None);
+    session.report(&answer.warnings, None);
     answer.data.sort_by_key(|pattern| std::cmp::Reverse(pattern.lines()));
     Ok(answer.data)
 }

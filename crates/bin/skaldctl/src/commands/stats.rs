@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use crate::{cli::StatsArgs, error::of_output, query::nanos_param, response::IndexStats, session::Session, table};
+use crate::{cli::StatsArgs, error::of_output, params::nanos_param, response::IndexStats, session::Session, table};
 
 /// Runs `stats`.
 ///

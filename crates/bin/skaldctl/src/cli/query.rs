@@ -8,7 +8,7 @@ use std::{
 use clap::Args;
 
 use super::{OutputArgs, RangeArgs};
-use crate::time::{self, Moment};
+use crate::values::{self, Moment};
 
 #[derive(Debug, Args)]
 pub(crate) struct QueryArgs {
@@ -26,10 +26,10 @@ pub(crate) struct QueryArgs {
     #[arg(long)]
     pub(crate) forward: bool,
     /// Time between the points of a metric query
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = values::parse_duration)]
     pub(crate) step: Option<Duration>,
     /// Return at most one line per stream and interval
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = values::parse_duration)]
     pub(crate) interval: Option<Duration>,
     /// Evaluate a metric query at one instant, --to
     #[arg(long, conflicts_with_all = ["forward", "step", "interval", "tail"])]
@@ -57,7 +57,7 @@ pub(crate) struct PartsArgs {
     #[arg(long, value_name = "N", default_value = "1")]
     pub(crate) parallel_max_workers: NonZeroUsize,
     /// Length of a part; its lines must fit into memory
-    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = values::parse_duration)]
     pub(crate) parallel_duration: Duration,
     /// Write each part to PREFIX_<start>_<end>.part instead of printing it; skips parts whose file exists
     #[arg(long, value_name = "PREFIX")]
@@ -85,7 +85,7 @@ pub(crate) struct InstantArgs {
     /// For example 'sum by (app) (count_over_time({app=~".+"}[5m]))'
     pub(crate) query: String,
     /// Time at which to evaluate the query
-    #[arg(long, alias = "now", value_name = "TIME", default_value = "now", allow_hyphen_values = true, value_parser = time::parse_moment)]
+    #[arg(long, alias = "now", value_name = "TIME", default_value = "now", allow_hyphen_values = true, value_parser = values::parse_moment)]
     pub(crate) time: Moment,
     /// Maximum number of series, if the server applies the limit
     #[arg(long, value_name = "N", default_value_t = 30)]
@@ -102,10 +102,10 @@ pub(crate) struct TailArgs {
     /// For example '{app="shop"} |= "error"'
     pub(crate) query: String,
     /// Start this long ago, unless --from is given
-    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = values::parse_duration)]
     pub(crate) since: Duration,
     /// Start time
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = values::parse_moment)]
     pub(crate) from: Option<Moment>,
     /// Maximum number of earlier lines to print
     #[arg(long, value_name = "N", default_value_t = 30)]

@@ -5,9 +5,9 @@ use skald_model::{Direction, Labels, RowsBuilder, Timestamp};
 
 use crate::{
     cli::QueryArgs,
+    input::{self, Chunk, Source},
     output::Printer,
     paging::Line,
-    push::lines::{self, Chunk, Source},
     session::Session,
 };
 
@@ -21,7 +21,7 @@ pub(crate) fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
     let mut printer = Printer::to_stdout(session, &args.output);
     let mut time = session.now;
     let mut outcome = Ok(());
-    lines::read(
+    input::read(
         vec![Source::Stdin],
         |text| session.notes.say(text),
         |chunk| {

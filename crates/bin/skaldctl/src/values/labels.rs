@@ -1,39 +1,7 @@
-//! `labels`: lists label names, or the values of one label.
-
-use std::io::{self, Write};
+//! Label sets as typed on the command line.
 
 use skald_http_formats::push::parse_label_text;
 use skald_model::Labels;
-
-use crate::{cli::LabelsArgs, error::of_output, query::nanos_param, response::Envelope, session::Session};
-
-/// Runs `labels`.
-///
-/// # Errors
-/// If a request fails, or writing to stdout fails.
-pub(crate) async fn run(session: &Session, args: &LabelsArgs) -> anyhow::Result<()> {
-    let range = args.range.resolve(session.now, &session.zone)?;
-    let mut params = vec![("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
-    params.extend(args.query.iter().map(|query| ("query", query.clone())));
-    let path = match &args.name {
-        Some(name) => format!("loki/api/v1/label/{}/values", path_segment(name)),
-        None => "loki/api/v1/labels".to_owned(),
-    };
-    let mut answer: Envelope<Vec<String>> = session.client.get(&path, params).await?;
-    // A response merged from several parts is sorted only within each part.
-    answer.data.sort_unstable();
-    let mut text = answer.data.join("\n");
-    text.extend((!text.is_empty()).then_some('\n'));
-    io::stdout().write_all(text.as_bytes()).map_err(of_output)?;
-    Ok(())
-}
-
-/// Percent-encodes `name` so that it stays a single segment of a path.
-pub(crate) fn path_segment(name: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
-    let encode = |byte: u8| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
-    name.bytes().map(encode).collect()
-}
 
 /// Parses `app=shop,env=prod`, or `{app="shop", env="prod"}` for values with commas.
 pub(crate) fn parse_labels(text: &str) -> Result<Labels, String> {
@@ -78,13 +46,6 @@ mod tests {
         ];
         for (text, expect) in cases {
             assert_eq!(parse_labels(text).ok().map(|l| l.to_string()).as_deref(), expect, "{text}");
-        }
-    }
-
-    #[test]
-    fn names_stay_in_their_place() {
-        for (name, expect) in [("app", "app"), ("../x?y", "%2E%2E%2Fx%3Fy"), ("é", "%C3%A9")] {
-            assert_eq!(path_segment(name), expect);
         }
     }
 }

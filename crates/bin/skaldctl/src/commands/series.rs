@@ -12,7 +12,7 @@ use skald_model::Labels;
 use crate::{
     cli::SeriesArgs,
     error::of_output,
-    query::nanos_param,
+    params::nanos_param,
     response::{self, Envelope},
     session::Session,
     table::{self, Align},

@@ -7,12 +7,12 @@ use anstyle::Style;
 use crate::{
     cli::{OutputArgs, VolumeArgs},
     error::of_output,
-    output::{Mode, Printer},
-    query::{nanos_param, say_beside},
+    output::Printer,
+    params::{nanos_param, seconds},
     response::{Envelope, QueryData, QueryResult, Sample},
     session::Session,
     table::{self, Align, Cell},
-    time::seconds,
+    values::Mode,
 };
 
 /// Runs `volume`.
@@ -37,7 +37,7 @@ pub(crate) async fn run(session: &Session, args: &VolumeArgs) -> anyhow::Result<
         None => "loki/api/v1/index/volume",
     };
     let answer: Envelope<QueryData> = session.client.get(path, params).await?;
-    say_beside(session, &answer.warnings, answer.data.stats.as_ref());
+    session.report(&answer.warnings, answer.data.stats.as_ref());
     match &answer.data.result {
         QueryResult::Vector(samples) if session.mode == Mode::Default => {
             let text = text(session, samples);

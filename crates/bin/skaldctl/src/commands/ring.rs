@@ -8,7 +8,7 @@ use serde::Deserialize;
 use crate::{
     cli::RingArgs,
     error::of_output,
-    output::Palette,
+    palette::Palette,
     session::Session,
     table::{self, Align},
 };

@@ -4,9 +4,6 @@
 //! in order. A retry has the same timestamps, so the server deduplicates it.
 
 mod batch;
-mod form;
-pub(crate) mod lines;
-mod utf16;
 
 use std::time::Duration;
 
@@ -18,9 +15,17 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-use crate::{cli::PushArgs, client, notes, retry::pause, session, session::Session, table};
+use crate::{
+    cli::PushArgs,
+    client,
+    input::{self, Source},
+    notes,
+    retry::pause,
+    session,
+    session::Session,
+    table,
+};
 use batch::{Batch, Batcher};
-use lines::Source;
 
 /// Maximum time that a line of a slow source waits for its batch to fill.
 const LINGER: Duration = Duration::from_secs(1);
@@ -38,7 +43,7 @@ const REFUSED_MAX: u64 = 10;
 /// If a file cannot be read, or the server rejects lines or stays unreachable or busy for too long.
 pub(crate) async fn run(session: &Session, args: &PushArgs) -> anyhow::Result<()> {
     // Check all files first, so that a typo does not leave a partial push.
-    let (sources, total) = lines::sources(&args.files)?;
+    let (sources, total) = input::sources(&args.files)?;
     let mut pusher = Pusher { session, progress: progress(session, total), sent: Sent::default() };
     let mut batcher = Batcher::new(&args.labels);
     let (progress, notes) = (pusher.progress.clone(), session.notes);
@@ -84,10 +89,10 @@ pub(crate) async fn run(session: &Session, args: &PushArgs) -> anyhow::Result<()
 fn read_in_background(
     sources: Vec<Source>,
     say: impl Fn(&str) + Send + 'static,
-) -> mpsc::Receiver<anyhow::Result<lines::Chunk>> {
+) -> mpsc::Receiver<anyhow::Result<input::Chunk>> {
     let (sender, chunks) = mpsc::channel(CHUNKS_MAX);
     // A plain thread, because the runtime would wait at exit for a read of stdin that never returns.
-    std::thread::spawn(move || lines::read(sources, say, |chunk| sender.blocking_send(chunk).is_ok()));
+    std::thread::spawn(move || input::read(sources, say, |chunk| sender.blocking_send(chunk).is_ok()));
     chunks
 }
 

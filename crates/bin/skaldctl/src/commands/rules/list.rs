@@ -8,7 +8,7 @@ use serde::Deserialize;
 use crate::{
     cli::RulesListArgs,
     error::of_output,
-    output::Palette,
+    palette::Palette,
     response::Envelope,
     session::Session,
     table::{self, Align},

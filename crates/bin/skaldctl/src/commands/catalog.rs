@@ -11,11 +11,11 @@ use bytes::Bytes;
 use skald_catalog::{Catalog, Entry, Root, SHARD_ZERO, decode_seal, is_seal, keys, read_page};
 use skald_model::Timestamp;
 
+use super::segment::{self, Depth};
 use crate::{
     bucket::{self, Object},
     cli::CatalogInspectArgs,
     error::of_output,
-    segment::{self, Depth},
     session::Session,
     table::{self, Align},
     time::rfc3339_millis,

@@ -17,7 +17,7 @@ use crate::{
     cli::{RulesPullArgs, RulesSyncArgs},
     client::ServerError,
     error::of_output,
-    labels::path_segment,
+    params::path_segment,
     session::Session,
 };
 

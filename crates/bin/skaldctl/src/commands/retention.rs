@@ -11,7 +11,7 @@ use serde::Deserialize;
 use crate::{
     cli::RetentionPreviewArgs,
     error::of_output,
-    output::Palette,
+    palette::Palette,
     session::Session,
     table::{self, Align},
     time::rfc3339_millis,

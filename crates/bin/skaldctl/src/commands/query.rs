@@ -1,20 +1,23 @@
 //! `query` and `instant-query`: LogQL over a range, read in pages, or at one instant.
 
+mod parts;
+mod stdin;
+
 use std::io::Write;
 
 use anyhow::Context;
 
+use super::tail;
 use crate::{
     cli::{InstantArgs, QueryArgs, TailArgs},
     client::ServerError,
     error::of_output,
     output::Printer,
     paging::{Page, Pager},
-    parts,
+    params::{nanos_param, seconds},
     response::{Envelope, QueryData, QueryResult, Stats},
     session::Session,
-    stdin, table, tail,
-    time::{Range, seconds},
+    time::Range,
 };
 
 /// Runs `query`.
@@ -70,7 +73,7 @@ pub(crate) async fn pages<W: Write>(
         if args.explain {
             return print_explanation(answer.data.stats);
         }
-        say_beside(session, &answer.warnings, answer.data.stats.as_ref());
+        session.report(&answer.warnings, answer.data.stats.as_ref());
         match answer.data.result {
             QueryResult::Streams(streams) => {
                 let lines = pager.accept(page, streams);
@@ -101,7 +104,7 @@ pub(crate) async fn run_instant(session: &Session, args: &InstantArgs) -> anyhow
     if args.explain {
         return print_explanation(answer.data.stats);
     }
-    say_beside(session, &answer.warnings, answer.data.stats.as_ref());
+    session.report(&answer.warnings, answer.data.stats.as_ref());
     Printer::to_stdout(session, &args.output).metric(&answer.data.result).context("cannot print the result")
 }
 
@@ -137,47 +140,4 @@ async fn ask(
             None => error,
         }
     })
-}
-
-/// Prints the warnings and statistics that came with a result.
-pub(crate) fn say_beside(session: &Session, warnings: &[String], stats: Option<&Stats>) {
-    for warning in warnings {
-        session.notes.say(&format!("warning: {warning}"));
-    }
-    if let Some(Stats { summary, .. }) = stats.filter(|_| session.stats) {
-        // `--stats` is an explicit request, so `--quiet` does not suppress it.
-        crate::notes::say(&format!(
-            "{} and {} lines processed in {:.3} s ({:.3} s queued), {} lines returned",
-            table::bytes(summary.total_bytes_processed),
-            summary.total_lines_processed,
-            summary.exec_time,
-            summary.queue_time,
-            summary.total_entries_returned
-        ));
-    }
-}
-
-/// A timestamp as a parameter. The server reads integers of up to ten digits as seconds, so the first seconds of 1970
-/// are sent as RFC 3339.
-pub(crate) fn nanos_param(nanos: i64) -> String {
-    let text = nanos.to_string();
-    if text.len() > 10 { text } else { crate::time::rfc3339_nanos(nanos, &jiff::tz::TimeZone::UTC) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::nanos_param;
-
-    #[test]
-    fn instants_are_never_taken_for_seconds() {
-        let cases = [
-            (1_700_000_000_000_000_000, "1700000000000000000"),
-            (10_000_000_000, "10000000000"),
-            (1_000_000_000, "1970-01-01T00:00:01Z"),
-            (0, "1970-01-01T00:00:00Z"),
-        ];
-        for (nanos, text) in cases {
-            assert_eq!(nanos_param(nanos), text);
-        }
-    }
 }

@@ -1,0 +1,59 @@
+//! The commands, one module each.
+
+mod bucket;
+mod catalog;
+mod detected_fields;
+mod format;
+mod labels;
+mod login;
+mod patterns;
+mod push;
+mod query;
+mod ready;
+mod retention;
+mod ring;
+mod rules;
+mod segment;
+mod series;
+mod stats;
+mod tail;
+mod users;
+mod volume;
+
+use crate::{
+    cli::{BucketCommand, CatalogCommand, Cli, Command, RetentionCommand, SegmentCommand},
+    session::Session,
+};
+
+/// Runs the command of `cli`.
+pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
+    if !matches!(cli.command, Command::Login | Command::Logout) {
+        let needs_user = cli.needs_user();
+        login::recall(&mut cli.global.server, needs_user)?;
+    }
+    let session = Session::new(&cli.global)?;
+    match cli.command {
+        Command::Query(args) => query::run(&session, &args).await,
+        Command::InstantQuery(args) => query::run_instant(&session, &args).await,
+        Command::Tail(args) => tail::run(&session, &args).await,
+        Command::Labels(args) => labels::run(&session, &args).await,
+        Command::Series(args) => series::run(&session, &args).await,
+        Command::Stats(args) => stats::run(&session, &args).await,
+        Command::Volume(args) => volume::run(&session, &args).await,
+        Command::DetectedFields(args) => detected_fields::run(&session, &args).await,
+        Command::Patterns(args) => patterns::run(&session, &args).await,
+        Command::Format(args) => format::run(&session, &args).await,
+        Command::Push(args) => push::run(&session, &args).await,
+        Command::Ring(args) => ring::run(&session, &args).await,
+        Command::Retention(RetentionCommand::Preview(args)) => retention::preview(&session, &args).await,
+        Command::Ready(args) => ready::run(&session, &args).await,
+        Command::Rules(command) => rules::run(&session, &command).await,
+        Command::Bucket(BucketCommand::Verify(args)) => bucket::verify(&session, &args).await,
+        Command::Bucket(BucketCommand::Compact(args)) => bucket::compact(&session, &args).await,
+        Command::Catalog(CatalogCommand::Inspect(args)) => catalog::inspect(&session, &args).await,
+        Command::Segment(SegmentCommand::Inspect(args)) => segment::inspect(&session, &args).await,
+        Command::Users(command) => users::run(&command),
+        Command::Login => login::login(cli.global.server, session.notes).await,
+        Command::Logout => login::logout(),
+    }
+}

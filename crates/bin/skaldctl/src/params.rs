@@ -1,0 +1,47 @@
+//! Encoding of values in requests.
+
+use std::time::Duration;
+
+/// A timestamp as a parameter. The server reads integers of up to ten digits as seconds, so the first seconds of 1970
+/// are sent as RFC 3339.
+pub(crate) fn nanos_param(nanos: i64) -> String {
+    let text = nanos.to_string();
+    if text.len() > 10 { text } else { crate::time::rfc3339_nanos(nanos, &jiff::tz::TimeZone::UTC) }
+}
+
+/// A step or interval as a parameter, in seconds.
+pub(crate) fn seconds(duration: Duration) -> String {
+    duration.as_secs_f64().to_string()
+}
+
+/// Percent-encodes `name` so that it stays a single segment of a path.
+pub(crate) fn path_segment(name: &str) -> String {
+    let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
+    let encode = |byte: u8| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
+    name.bytes().map(encode).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn instants_are_never_taken_for_seconds() {
+        let cases = [
+            (1_700_000_000_000_000_000, "1700000000000000000"),
+            (10_000_000_000, "10000000000"),
+            (1_000_000_000, "1970-01-01T00:00:01Z"),
+            (0, "1970-01-01T00:00:00Z"),
+        ];
+        for (nanos, text) in cases {
+            assert_eq!(nanos_param(nanos), text);
+        }
+    }
+
+    #[test]
+    fn names_stay_in_their_place() {
+        for (name, expect) in [("app", "app"), ("../x?y", "%2E%2E%2Fx%3Fy"), ("é", "%C3%A9")] {
+            assert_eq!(path_segment(name), expect);
+        }
+    }
+}
