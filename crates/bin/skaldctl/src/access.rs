@@ -13,11 +13,11 @@ use crate::{cli::ServerArgs, error::Usage};
 /// # Errors
 /// If both a user name and a token are given (a usage error), or the token file cannot be read.
 pub(crate) fn authorization(args: &ServerArgs) -> anyhow::Result<Option<String>> {
-    let token = match given(&args.bearer_token_file) {
+    let token = match non_empty(&args.bearer_token_file) {
         Some(file) => Some(String::from_utf8_lossy(&read(file)?).trim().to_owned()),
-        None => given(&args.bearer_token).map(str::to_owned),
+        None => non_empty(&args.bearer_token).map(str::to_owned),
     };
-    match (given(&args.username), token) {
+    match (non_empty(&args.username), token) {
         (Some(_), Some(_)) => {
             Err(anyhow!(Usage("a user name and a bearer token are given, expected one of them".into())))
         }
@@ -37,13 +37,13 @@ pub(crate) fn tls(args: &ServerArgs, mut client: ClientBuilder) -> anyhow::Resul
     if args.tls_skip_verify {
         client = client.tls_danger_accept_invalid_certs(true);
     }
-    if let Some(file) = given(&args.ca_cert) {
+    if let Some(file) = non_empty(&args.ca_cert) {
         let trusted = Certificate::from_pem_bundle(&read(file)?);
         client = client.tls_certs_only(trusted.with_context(|| format!("{file} holds no certificates"))?);
     }
-    if let Some(file) = given(&args.cert) {
+    if let Some(file) = non_empty(&args.cert) {
         let mut pem = read(file)?;
-        if let Some(key) = given(&args.key) {
+        if let Some(key) = non_empty(&args.key) {
             pem.push(b'\n');
             pem.extend(read(key)?);
         }
@@ -54,7 +54,7 @@ pub(crate) fn tls(args: &ServerArgs, mut client: ClientBuilder) -> anyhow::Resul
 }
 
 /// Value of an option, unless it is empty.
-pub(crate) fn given(option: &Option<String>) -> Option<&str> {
+pub(crate) fn non_empty(option: &Option<String>) -> Option<&str> {
     option.as_deref().filter(|text| !text.is_empty())
 }
 

@@ -66,7 +66,7 @@ impl fmt::Display for ServerError {
 impl std::error::Error for ServerError {}
 
 /// Whether a retry cannot fix `error`, as with an invalid query or tenant.
-pub(crate) fn is_final(error: &anyhow::Error) -> bool {
+pub(crate) fn is_permanent(error: &anyhow::Error) -> bool {
     let status = error.downcast_ref::<ServerError>().map(|e| e.status);
     status.is_some_and(|status| status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS)
 }
@@ -106,13 +106,13 @@ impl Client {
             }
         };
         let request = request.header(header::ACCEPT, "application/json").timeout(self.timeout);
-        let mut tries = 0;
+        let (mut retries, mut backoff) = (0, retry::backoff());
         let body = loop {
-            let again = request.try_clone().expect("a body in memory can be sent again");
-            match self.read(again).await {
-                Err(error) if tries < self.retries && !is_final(&error) => {
-                    tries += 1;
-                    tokio::time::sleep(retry::pause(tries, None)).await;
+            let attempt = request.try_clone().expect("a body in memory can be sent again");
+            match self.read(attempt).await {
+                Err(error) if retries < self.retries && !is_permanent(&error) => {
+                    retries += 1;
+                    backoff.sleep().await;
                 }
                 outcome => break outcome?,
             }
@@ -122,7 +122,7 @@ impl Client {
     }
 
     async fn read(&self, request: RequestBuilder) -> anyhow::Result<Bytes> {
-        let response = accepted(self.send(request).await?).await?;
+        let response = error_for_status(self.send(request).await?).await?;
         response.bytes().await.with_context(|| format!("the answer of {} ended early", self.base))
     }
 
@@ -132,7 +132,7 @@ impl Client {
     /// If the server is unreachable or returns an error ([`ServerError`]).
     pub(crate) async fn text(&self, path: &str, timeout: Duration) -> anyhow::Result<String> {
         let request = self.http.get(self.url(path)).timeout(timeout.min(self.timeout));
-        let response = accepted(self.send(request).await?).await?;
+        let response = error_for_status(self.send(request).await?).await?;
         response.text().await.with_context(|| format!("the answer of {} ended early", self.base))
     }
 
@@ -142,7 +142,7 @@ impl Client {
     /// If the server is unreachable or returns an error ([`ServerError`]).
     pub(crate) async fn write(&self, method: Method, path: &str, body: String) -> anyhow::Result<()> {
         let request = self.http.request(method, self.url(path)).body(body).timeout(self.timeout);
-        accepted(self.send(request).await?).await.map(|_| ())
+        error_for_status(self.send(request).await?).await.map(|_| ())
     }
 
     /// Posts an empty body to `path` and returns the response as text. There is no timeout.
@@ -150,7 +150,7 @@ impl Client {
     /// # Errors
     /// If the server is unreachable or returns an error ([`ServerError`]).
     pub(crate) async fn post(&self, path: &str) -> anyhow::Result<String> {
-        let response = accepted(self.send(self.http.post(self.url(path))).await?).await?;
+        let response = error_for_status(self.send(self.http.post(self.url(path))).await?).await?;
         response.text().await.with_context(|| format!("the answer of {} ended early", self.base))
     }
 
@@ -188,7 +188,7 @@ impl Client {
         let response = tokio::time::timeout(self.timeout, self.send(request))
             .await
             .map_err(|_| anyhow!("{} did not answer within {:?}", self.base, self.timeout))??;
-        let response = accepted(response).await?;
+        let response = error_for_status(response).await?;
         let accept = response.headers().get(header::SEC_WEBSOCKET_ACCEPT).map(HeaderValue::as_bytes);
         if response.status() != StatusCode::SWITCHING_PROTOCOLS
             || accept != Some(derive_accept_key(key.as_bytes()).as_bytes())
@@ -206,18 +206,17 @@ impl Client {
     async fn send(&self, request: RequestBuilder) -> anyhow::Result<Response> {
         // The context names the address. reqwest's error would repeat it with the whole query.
         request.send().await.map_err(|error| {
-            let late = error.is_timeout();
-            let context = match late {
+            let context = match error.is_timeout() {
                 true => format!("{} did not answer within {:?}", self.base, self.timeout),
                 false => format!("cannot reach {}", self.base),
             };
-            root_causes(error.without_url()).context(context)
+            root_cause(error.without_url()).context(context)
         })
     }
 }
 
 /// The innermost cause. The layers added by reqwest and hyper say only that something failed.
-fn root_causes(error: reqwest::Error) -> anyhow::Error {
+fn root_cause(error: reqwest::Error) -> anyhow::Error {
     let mut root: &dyn std::error::Error = &error;
     while let Some(source) = root.source() {
         root = source;
@@ -229,7 +228,7 @@ fn root_causes(error: reqwest::Error) -> anyhow::Error {
 ///
 /// # Errors
 /// A [`ServerError`] for any other response.
-pub(crate) async fn accepted(response: Response) -> anyhow::Result<Response> {
+pub(crate) async fn error_for_status(response: Response) -> anyhow::Result<Response> {
     let status = response.status();
     if status.is_success() || status == StatusCode::SWITCHING_PROTOCOLS {
         return Ok(response);
@@ -255,13 +254,14 @@ fn query_string(params: &Params<'_>) -> String {
 
 /// Parses an address into a base URL for joining paths.
 pub(crate) fn base(addr: &str) -> anyhow::Result<Url> {
-    let wrong =
-        |why: &str| anyhow!(Usage(format!("the address {addr:?} {why}, expected for example http://localhost:3100")));
+    let invalid = |reason: &str| {
+        anyhow!(Usage(format!("the address {addr:?} {reason}, expected for example http://localhost:3100")))
+    };
     // "localhost:3100" parses as an address whose scheme is localhost.
     let with_scheme = if addr.contains("://") { addr.to_owned() } else { format!("http://{addr}") };
-    let mut url = Url::parse(&with_scheme).map_err(|error| wrong(&format!("is none ({error})")))?;
+    let mut url = Url::parse(&with_scheme).map_err(|error| invalid(&format!("is none ({error})")))?;
     if !matches!(url.scheme(), "http" | "https") || url.host().is_none() {
-        return Err(wrong("is not one of http or https"));
+        return Err(invalid("is not one of http or https"));
     }
     url.set_query(None);
     url.set_fragment(None);
@@ -320,8 +320,8 @@ mod tests {
     #[test]
     fn headers_are_parsed() {
         let of = |texts: &[&str]| {
-            let given = texts.iter().map(|&text| text.to_owned()).collect();
-            let args = ServerArgs { org_id: Some("t".into()), headers: given, ..ServerArgs::default() };
+            let typed = texts.iter().map(|&text| text.to_owned()).collect();
+            let args = ServerArgs { org_id: Some("t".into()), headers: typed, ..ServerArgs::default() };
             headers(&args).map(|map| map.iter().map(|(n, v)| format!("{n}={}", v.to_str().unwrap())).collect())
         };
         let cases: &[(&[&str], Option<&[&str]>)] = &[

@@ -29,7 +29,7 @@ use crate::{
 pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
     if !matches!(cli.command, Command::Login | Command::Logout) {
         let needs_user = cli.needs_user();
-        login::recall(&mut cli.global.server, needs_user)?;
+        login::apply_saved(&mut cli.global.server, needs_user)?;
     }
     let session = Session::new(&cli.global)?;
     match cli.command {

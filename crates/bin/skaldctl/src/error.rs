@@ -31,7 +31,7 @@ impl fmt::Display for OutputClosed {
 impl Error for OutputClosed {}
 
 /// Marks a broken pipe as [`OutputClosed`]. Use it for errors of writes to stdout.
-pub(crate) fn of_output(error: io::Error) -> io::Error {
+pub(crate) fn mark_closed_output(error: io::Error) -> io::Error {
     match error.kind() {
         io::ErrorKind::BrokenPipe => io::Error::new(io::ErrorKind::BrokenPipe, OutputClosed),
         _ => error,
@@ -43,7 +43,7 @@ pub(crate) fn report(failure: &anyhow::Error) -> ExitCode {
     if is_output_closed(failure) {
         return ExitCode::SUCCESS;
     }
-    notes::say(&format!("error: {}", text(failure)));
+    notes::print(&format!("error: {}", text(failure)));
     if failure.chain().any(|cause| cause.is::<Usage>()) {
         return ExitCode::from(2);
     }
@@ -76,7 +76,7 @@ mod tests {
     use anyhow::anyhow;
 
     #[test]
-    fn causes_are_said_once() {
+    fn causes_are_printed_once() {
         let io = || io::Error::from(io::ErrorKind::ConnectionRefused);
         let cases = [
             (anyhow!("a"), "a"),
@@ -92,8 +92,8 @@ mod tests {
     #[test]
     fn only_our_own_pipe_is_silent() {
         let broken = || io::Error::from(io::ErrorKind::BrokenPipe);
-        assert!(is_output_closed(&anyhow::Error::new(of_output(broken())).context("x")));
+        assert!(is_output_closed(&anyhow::Error::new(mark_closed_output(broken())).context("x")));
         assert!(!is_output_closed(&broken().into()));
-        assert!(!is_output_closed(&of_output(io::Error::from(io::ErrorKind::NotFound)).into()));
+        assert!(!is_output_closed(&mark_closed_output(io::Error::from(io::ErrorKind::NotFound)).into()));
     }
 }

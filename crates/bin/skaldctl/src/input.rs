@@ -60,14 +60,14 @@ pub(crate) fn sources(files: &[PathBuf]) -> anyhow::Result<(Vec<Source>, Option<
 
 /// Passes the lines of each source in turn to `emit`, until a source fails or `emit` returns false. Calls `note` with
 /// the detected format of each source that is not plain text.
-pub(crate) fn read(sources: Vec<Source>, say: impl Fn(&str), mut emit: impl FnMut(anyhow::Result<Chunk>) -> bool) {
+pub(crate) fn read(sources: Vec<Source>, note: impl Fn(&str), mut emit: impl FnMut(anyhow::Result<Chunk>) -> bool) {
     for source in sources {
         let done = match &source {
-            Source::Stdin => text("stdin", io::stdin(), &say).and_then(|text| chunks("stdin", text, &mut emit)),
+            Source::Stdin => text("stdin", io::stdin(), &note).and_then(|text| chunks("stdin", text, &mut emit)),
             Source::File(path) => {
                 File::open(path).with_context(|| format!("cannot read {}", path.display())).and_then(|file| {
                     let name = path.display().to_string();
-                    chunks(&name, text(&name, file, &say)?, &mut emit)
+                    chunks(&name, text(&name, file, &note)?, &mut emit)
                 })
             }
         };
@@ -84,10 +84,10 @@ pub(crate) fn read(sources: Vec<Source>, say: impl Fn(&str), mut emit: impl FnMu
 }
 
 /// The text in `input`, decompressed and as UTF-8.
-fn text<'a>(name: &str, input: impl Read + 'a, say: impl Fn(&str)) -> anyhow::Result<Box<dyn Read + 'a>> {
-    let (forms, text) = format::open(input).with_context(|| format!("cannot read {name}"))?;
-    if !forms.is_empty() {
-        say(&format!("{name} is read as {}", forms.join(", ")));
+fn text<'a>(name: &str, input: impl Read + 'a, note: impl Fn(&str)) -> anyhow::Result<Box<dyn Read + 'a>> {
+    let (formats, text) = format::open(input).with_context(|| format!("cannot read {name}"))?;
+    if !formats.is_empty() {
+        note(&format!("{name} is read as {}", formats.join(", ")));
     }
     Ok(text)
 }

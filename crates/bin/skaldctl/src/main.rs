@@ -6,8 +6,8 @@
 //! - `commands`: one module per command, and the dispatch.
 //! - `output`, `table`, `palette`, `notes`: printing. `paging` reads long results, `input` reads lines from files.
 //! - `session`: the state shared by all commands.
-//! - `client`, with `access`, `params`, `response`, `retry`: all HTTP. `bucket` opens buckets, `secret` reads
-//! passwords.
+//! - `client`, with `access`, `params`, `response` and `retry`: all HTTP.
+//! - `bucket`, `secret`: direct access to buckets, and prompts for passwords.
 //! - `cli`: the options of each command.
 //! - `values`: the types and parsers of option values.
 //! - `time`, `error`: timestamps and exit statuses.

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 /// Prints `text` as a line on stderr. Write errors are ignored.
-pub(crate) fn say(text: &str) {
+pub(crate) fn print(text: &str) {
     let _ = writeln!(io::stderr(), "{text}");
 }
 
@@ -16,9 +16,9 @@ pub(crate) struct Notes {
 
 impl Notes {
     /// Prints `text`, unless quiet.
-    pub(crate) fn say(self, text: &str) {
+    pub(crate) fn print(self, text: &str) {
         if !self.quiet {
-            say(text);
+            print(text);
         }
     }
 }

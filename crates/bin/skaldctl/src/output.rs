@@ -40,7 +40,7 @@ pub(crate) struct LabelView {
 
 impl LabelView {
     /// The labels to print, without those in `common`.
-    fn of(&self, labels: &Labels, common: &Labels) -> Labels {
+    fn select(&self, labels: &Labels, common: &Labels) -> Labels {
         let shown = |name: &str, value: &str| {
             (self.include.is_empty() || self.include.iter().any(|i| i == name))
                 && !self.exclude.iter().any(|e| e == name)
@@ -66,13 +66,13 @@ pub(crate) struct Printer<W: Write> {
 impl Printer<BufWriter<Stdout>> {
     /// A printer to stdout, configured by the options.
     pub(crate) fn to_stdout(session: &Session, args: &OutputArgs) -> Self {
-        Self::of(session, args, BufWriter::new(io::stdout()))
+        Self::with_options(session, args, BufWriter::new(io::stdout()))
     }
 }
 
 impl<W: Write> Printer<W> {
     /// A printer to `out`, configured by the options.
-    pub(crate) fn of(session: &Session, args: &OutputArgs, out: W) -> Self {
+    pub(crate) fn with_options(session: &Session, args: &OutputArgs, out: W) -> Self {
         let view = LabelView {
             hidden: args.no_labels,
             common: args.include_common_labels,
@@ -100,24 +100,24 @@ impl<W: Write> Printer<W> {
     /// # Errors
     /// If writing fails.
     pub(crate) fn page(&mut self, lines: &[Line]) -> io::Result<Option<Labels>> {
-        let mut said = None;
+        let mut changed = None;
         if self.mode == Mode::Default && !self.view.hidden && !self.view.common && !lines.is_empty() {
             let common = common(lines);
             if common != self.common {
-                said = Some(self.view.of(&common, &Labels::empty()));
+                changed = Some(self.view.select(&common, &Labels::empty()));
                 self.common = common;
             }
         }
-        self.lines(lines).map_err(error::of_output)?;
-        Ok(said.filter(|labels| !labels.is_empty()))
+        self.lines(lines).map_err(error::mark_closed_output)?;
+        Ok(changed.filter(|labels| !labels.is_empty()))
     }
 
     /// Prints lines as they arrive, each with all its labels.
     ///
     /// # Errors
     /// If writing fails.
-    pub(crate) fn arrived(&mut self, lines: &[Line]) -> io::Result<()> {
-        self.lines(lines).map_err(error::of_output)
+    pub(crate) fn live_lines(&mut self, lines: &[Line]) -> io::Result<()> {
+        self.lines(lines).map_err(error::mark_closed_output)
     }
 
     /// Prints series.
@@ -131,7 +131,7 @@ impl<W: Write> Printer<W> {
             Mode::Jsonl => jsonl::metric(&mut self.out, result),
         }
         .and_then(|()| self.out.flush())
-        .map_err(error::of_output)
+        .map_err(error::mark_closed_output)
     }
 
     fn lines(&mut self, lines: &[Line]) -> io::Result<()> {
@@ -139,7 +139,7 @@ impl<W: Write> Printer<W> {
             Mode::Default => {
                 let labels: Vec<String> = match self.view.hidden {
                     true => Vec::new(),
-                    false => lines.iter().map(|l| self.view.of(&l.labels, &self.common).to_string()).collect(),
+                    false => lines.iter().map(|l| self.view.select(&l.labels, &self.common).to_string()).collect(),
                 };
                 let longest = labels.iter().map(|text| text.chars().count()).max().unwrap_or(0);
                 self.labels_width = self.labels_width.max(longest).max(self.view.length_min);
@@ -155,7 +155,7 @@ impl<W: Write> Printer<W> {
             }
             Mode::Raw => lines.iter().try_for_each(|line| raw::line(&mut self.out, line))?,
             Mode::Jsonl => lines.iter().try_for_each(|line| {
-                let labels = (!self.view.hidden).then(|| self.view.of(&line.labels, &Labels::empty()));
+                let labels = (!self.view.hidden).then(|| self.view.select(&line.labels, &Labels::empty()));
                 jsonl::line(&mut self.out, &self.zone, line, labels.as_ref())
             })?,
         }

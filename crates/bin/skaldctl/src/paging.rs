@@ -26,12 +26,15 @@ pub(crate) struct Line {
 
 /// All lines of `streams`, stream by stream.
 pub(crate) fn lines(streams: Vec<Stream>) -> Vec<Line> {
-    let of = |stream: Stream| {
-        let labels = stream.labels;
-        let line = move |Entry { timestamp, line }| Line { timestamp, labels: labels.clone(), line };
-        stream.values.into_iter().map(line)
-    };
-    streams.into_iter().flat_map(of).collect()
+    let mut lines = Vec::new();
+    for Stream { labels, values } in streams {
+        lines.extend(values.into_iter().map(|Entry { timestamp, line }| Line {
+            timestamp,
+            labels: labels.clone(),
+            line,
+        }));
+    }
+    lines
 }
 
 /// The latest timestamp reached (the earliest for backward queries), and the lines seen at it.
@@ -88,7 +91,7 @@ pub(crate) struct Pager {
     forward: bool,
     range: Range,
     /// Number of lines still to read; `None` for all.
-    left: Option<u64>,
+    remaining: Option<u64>,
     batch: u64,
     edge: Edge,
     done: bool,
@@ -97,27 +100,27 @@ pub(crate) struct Pager {
 impl Pager {
     /// A pager before its first page. A `limit` of 0 means no limit.
     pub(crate) fn new(range: Range, forward: bool, limit: u64, batch: NonZeroU64) -> Self {
-        let left = (limit > 0).then_some(limit);
-        Self { forward, range, left, batch: batch.get(), edge: Edge::default(), done: false }
+        let remaining = (limit > 0).then_some(limit);
+        Self { forward, range, remaining, batch: batch.get(), edge: Edge::default(), done: false }
     }
 
     /// The next page, or `None` at the end.
     pub(crate) fn page(&self) -> Option<Page> {
-        if self.done || self.left == Some(0) {
+        if self.done || self.remaining == Some(0) {
             return None;
         }
-        let (crowd, left) = (self.edge.len(), self.left.unwrap_or(u64::MAX));
+        let (edge_lines, remaining) = (self.edge.len(), self.remaining.unwrap_or(u64::MAX));
         // A batch may already be at the server's limit, so a page exceeds it only when necessary.
-        let limit = match crowd < self.batch {
-            true => self.batch.min(left.saturating_add(crowd)),
-            false => crowd.saturating_add(self.batch.min(left)),
+        let limit = match edge_lines < self.batch {
+            true => self.batch.min(remaining.saturating_add(edge_lines)),
+            false => edge_lines.saturating_add(self.batch.min(remaining)),
         };
         Some(Page { range: self.range, limit })
     }
 
     /// Number of lines seen at the next page's first timestamp, if they fill a batch.
-    pub(crate) fn crowd(&self) -> Option<u64> {
-        Some(self.edge.len()).filter(|&crowd| crowd >= self.batch)
+    pub(crate) fn edge_lines(&self) -> Option<u64> {
+        Some(self.edge.len()).filter(|&edge_lines| edge_lines >= self.batch)
     }
 
     /// Takes the response for [`Pager::page`] and returns its new lines in the query's direction.
@@ -129,11 +132,11 @@ impl Pager {
             false => received.sort_by_key(|line| std::cmp::Reverse(line.timestamp)),
         }
         let full = received.len() as u64 >= page.limit;
-        let mut known = self.edge.clone();
-        let mut fresh: Vec<Line> = received.into_iter().filter(|line| !known.take(line)).collect();
-        if let Some(left) = &mut self.left {
-            fresh.truncate(usize::try_from(*left).unwrap_or(usize::MAX));
-            *left -= fresh.len() as u64;
+        let mut seen = self.edge.clone();
+        let mut fresh: Vec<Line> = received.into_iter().filter(|line| !seen.take(line)).collect();
+        if let Some(remaining) = &mut self.remaining {
+            fresh.truncate(usize::try_from(*remaining).unwrap_or(usize::MAX));
+            *remaining -= fresh.len() as u64;
         }
         let Some(last) = fresh.last().map(|line| line.timestamp) else {
             self.done = true;
@@ -188,10 +191,10 @@ mod tests {
 
     #[test]
     fn every_line_once_in_order() {
-        let crowd: Vec<_> = (0..7).map(|i| (5, "a", ["l0", "l1", "l2", "l3", "l4", "l5", "l6"][i])).collect();
+        let edge_lines: Vec<_> = (0..7).map(|i| (5, "a", ["l0", "l1", "l2", "l3", "l4", "l5", "l6"][i])).collect();
         let same = vec![(5, "a", "x"), (5, "a", "x"), (5, "b", "x"), (5, "a", "x")];
         let mixed = vec![(1, "a", "p"), (2, "b", "q"), (2, "a", "r"), (3, "a", "s"), (9, "b", "t"), (99, "a", "u")];
-        for stored in [crowd, same, mixed, vec![]] {
+        for stored in [edge_lines, same, mixed, vec![]] {
             for forward in [true, false] {
                 let (whole, _) = read(&stored, forward, 0, 1000);
                 assert_eq!(whole.len(), stored.len());
@@ -215,8 +218,8 @@ mod tests {
         for (limit, batch, lines, pages) in
             [(3, 10, 3, 1), (3, 2, 3, 2), (10, 5, 10, 3), (0, 5, 10, 3), (0, 100, 10, 1), (20, 100, 10, 1)]
         {
-            let (got, asked) = read(&stored, false, limit, batch);
-            assert_eq!((got.len(), asked), (lines, pages), "limit {limit} batch {batch}");
+            let (got, requests) = read(&stored, false, limit, batch);
+            assert_eq!((got.len(), requests), (lines, pages), "limit {limit} batch {batch}");
             assert_eq!(got[0].0, 9);
         }
     }

@@ -2,11 +2,16 @@
 
 use std::time::Duration;
 
+use jiff::tz::TimeZone;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+use crate::time::rfc3339_nanos;
+
 /// A timestamp as a parameter. The server reads integers of up to ten digits as seconds, so the first seconds of 1970
 /// are sent as RFC 3339.
 pub(crate) fn nanos_param(nanos: i64) -> String {
     let text = nanos.to_string();
-    if text.len() > 10 { text } else { crate::time::rfc3339_nanos(nanos, &jiff::tz::TimeZone::UTC) }
+    if text.len() > 10 { text } else { rfc3339_nanos(nanos, &TimeZone::UTC) }
 }
 
 /// A step or interval as a parameter, in seconds.
@@ -16,9 +21,8 @@ pub(crate) fn seconds(duration: Duration) -> String {
 
 /// Percent-encodes `name` so that it stays a single segment of a path.
 pub(crate) fn path_segment(name: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
-    let encode = |byte: u8| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
-    name.bytes().map(encode).collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_').remove(b'-');
+    utf8_percent_encode(name, ESCAPED).to_string()
 }
 
 #[cfg(test)]
@@ -39,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn names_stay_in_their_place() {
+    fn names_stay_one_path_segment() {
         for (name, expect) in [("app", "app"), ("../x?y", "%2E%2E%2Fx%3Fy"), ("é", "%C3%A9")] {
             assert_eq!(path_segment(name), expect);
         }

@@ -2,15 +2,21 @@
 
 use std::time::Duration;
 
-/// Delay after the first failure. It doubles with each further failure.
-const PAUSE_MIN: Duration = Duration::from_millis(500);
-/// Maximum delay, even if the server requests a longer one.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+use skald_runtime::Backoff;
 
-/// Between try number `tries` and the next; `asked` is what the server wants.
-pub(crate) fn pause(tries: u32, asked: Option<Duration>) -> Duration {
-    let own = PAUSE_MIN * 2u32.saturating_pow(tries - 1);
-    own.max(asked.unwrap_or_default()).min(PAUSE_MAX)
+/// Delay after the first failure. It doubles with each further failure.
+const DELAY_MIN: Duration = Duration::from_millis(500);
+/// Maximum delay, even if the server requests a longer one.
+const DELAY_MAX: Duration = Duration::from_secs(30);
+
+/// The backoff for one request.
+pub(crate) fn backoff() -> Backoff {
+    Backoff::new(DELAY_MIN, DELAY_MAX)
+}
+
+/// The next delay of `backoff`, extended to the server's `Retry-After` if that is longer.
+pub(crate) fn next_delay(backoff: &mut Backoff, retry_after: Option<Duration>) -> Duration {
+    backoff.next_delay().max(retry_after.unwrap_or_default()).min(DELAY_MAX)
 }
 
 #[cfg(test)]
@@ -18,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_grow_up_to_a_bound() {
+    fn delays_grow_up_to_a_bound() {
         let seconds = |s| Some(Duration::from_secs(s));
         let cases = [
             (1, None, 500),
@@ -28,8 +34,10 @@ mod tests {
             (4, seconds(3), 4000),
             (1, seconds(3600), 30_000),
         ];
-        for (tries, asked, expect) in cases {
-            assert_eq!(pause(tries, asked), Duration::from_millis(expect), "{tries} {asked:?}");
+        for (tries, retry_after, expect) in cases {
+            let mut backoff = backoff();
+            let delay = (0..tries).map(|_| next_delay(&mut backoff, retry_after)).last().unwrap();
+            assert_eq!(delay, Duration::from_millis(expect), "{tries} {retry_after:?}");
         }
     }
 }

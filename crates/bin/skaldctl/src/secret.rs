@@ -12,15 +12,15 @@ use anyhow::{Context, ensure};
 ///
 /// # Errors
 /// If the secret cannot be read or is empty.
-pub(crate) fn ask(what: &str) -> anyhow::Result<String> {
+pub(crate) fn prompt(label: &str) -> anyhow::Result<String> {
     let mut text = String::new();
     if io::stdin().is_terminal() {
-        text = rpassword::prompt_password(format!("{what}: ")).context("cannot ask on the terminal")?;
+        text = rpassword::prompt_password(format!("{label}: ")).context("cannot ask on the terminal")?;
     } else {
         io::stdin().read_line(&mut text).context("cannot read stdin")?;
     }
     let text = text.trim_end_matches(['\r', '\n']);
-    ensure!(!text.is_empty(), "{what}: nothing was given");
+    ensure!(!text.is_empty(), "{label}: nothing was given");
     Ok(text.to_owned())
 }
 

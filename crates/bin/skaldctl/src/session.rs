@@ -67,11 +67,11 @@ impl Session {
     /// Prints the warnings and statistics that came with a result.
     pub(crate) fn report(&self, warnings: &[String], stats: Option<&Stats>) {
         for warning in warnings {
-            self.notes.say(&format!("warning: {warning}"));
+            self.notes.print(&format!("warning: {warning}"));
         }
         if let Some(Stats { summary, .. }) = stats.filter(|_| self.stats) {
             // `--stats` is an explicit request, so `--quiet` does not suppress it.
-            crate::notes::say(&format!(
+            crate::notes::print(&format!(
                 "{} and {} lines processed in {:.3} s ({:.3} s queued), {} lines returned",
                 table::bytes(summary.total_bytes_processed),
                 summary.total_lines_processed,

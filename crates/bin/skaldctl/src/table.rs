@@ -17,18 +17,18 @@ pub(crate) enum Align {
 pub(crate) type Cell = (String, Style);
 
 /// Renders rows under headings, with two spaces between columns and no padding after the last.
-pub(crate) fn render(heads: &[(&str, Align)], rows: &[Vec<Cell>], heading: Style) -> String {
-    let heads_row = heads.iter().map(|(head, _)| ((*head).to_owned(), heading)).collect();
-    let all: Vec<&Vec<Cell>> = std::iter::once(&heads_row).chain(rows).collect();
+pub(crate) fn render(headings: &[(&str, Align)], rows: &[Vec<Cell>], heading: Style) -> String {
+    let heading_row = headings.iter().map(|(head, _)| ((*head).to_owned(), heading)).collect();
+    let all: Vec<&Vec<Cell>> = std::iter::once(&heading_row).chain(rows).collect();
     let width_of = |column: usize| all.iter().map(|row| row[column].0.chars().count()).max().unwrap_or(0);
-    let widths: Vec<usize> = (0..heads.len()).map(width_of).collect();
+    let widths: Vec<usize> = (0..headings.len()).map(width_of).collect();
     let mut out = String::new();
     for row in all {
         for (column, (text, style)) in row.iter().enumerate() {
             let pad = " ".repeat(widths[column] - text.chars().count());
-            let last = column + 1 == heads.len();
+            let last = column + 1 == headings.len();
             let gap = if column == 0 { "" } else { "  " };
-            let written = match heads[column].1 {
+            let written = match headings[column].1 {
                 Align::Right => write!(out, "{gap}{pad}{style}{text}{style:#}"),
                 Align::Left if last => write!(out, "{gap}{style}{text}{style:#}"),
                 Align::Left => write!(out, "{gap}{style}{text}{style:#}{pad}"),
@@ -63,11 +63,11 @@ mod tests {
     #[test]
     fn columns_line_up() {
         let plain = |text: &str| (text.to_owned(), Style::new());
-        let heads = [("NAME", Align::Left), ("ROWS", Align::Right), ("NOTE", Align::Left)];
+        let headings = [("NAME", Align::Left), ("ROWS", Align::Right), ("NOTE", Align::Left)];
         let rows = [vec![plain("ingester-0"), plain("7"), plain("")], vec![plain("ü"), plain("12345"), plain("x")]];
-        let text = render(&heads, &rows, Style::new());
+        let text = render(&headings, &rows, Style::new());
         assert_eq!(text, "NAME         ROWS  NOTE\ningester-0      7  \nü           12345  x\n");
-        assert_eq!(render(&heads, &[], Style::new()), "NAME  ROWS  NOTE\n");
+        assert_eq!(render(&headings, &[], Style::new()), "NAME  ROWS  NOTE\n");
     }
 
     #[test]

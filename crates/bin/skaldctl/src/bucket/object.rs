@@ -18,10 +18,10 @@ pub(crate) struct Object {
     pub(crate) name: String,
     /// Size in bytes.
     pub(crate) len: u64,
-    place: Place,
+    location: Location,
 }
 
-enum Place {
+enum Location {
     File(File),
     Bucket(Arc<dyn BlobStore>),
 }
@@ -42,7 +42,7 @@ impl Object {
             Ok((file, metadata.len()))
         };
         let (file, len) = open().with_context(|| format!("cannot read {name}"))?;
-        Ok(Self { name, len, place: Place::File(file) })
+        Ok(Self { name, len, location: Location::File(file) })
     }
 
     /// Opens the object at `key`.
@@ -52,18 +52,18 @@ impl Object {
     pub(crate) async fn in_bucket(bucket: Arc<dyn BlobStore>, key: &str) -> anyhow::Result<Self> {
         let meta = match bucket.head(key).await {
             Err(BlobError::NotFound { .. }) => return Err(anyhow!("cannot read {key}: the bucket has no such object")),
-            answer => answer?,
+            response => response?,
         };
-        Ok(Self { name: key.to_owned(), len: meta.size, place: Place::Bucket(bucket) })
+        Ok(Self { name: key.to_owned(), len: meta.size, location: Location::Bucket(bucket) })
     }
 
     /// Reads `range`. Its bounds are checked before the buffer is allocated.
     pub(crate) async fn read(&mut self, range: Range<u64>) -> anyhow::Result<Bytes> {
         let len = range.end.checked_sub(range.start).filter(|_| range.end <= self.len);
         let len = len.ok_or_else(|| anyhow!("bytes {range:?} lie outside of its {} bytes", self.len))?;
-        match &mut self.place {
-            Place::Bucket(bucket) => Ok(bucket.get_range(&self.name, range).await?),
-            Place::File(file) => {
+        match &mut self.location {
+            Location::Bucket(bucket) => Ok(bucket.get_range(&self.name, range).await?),
+            Location::File(file) => {
                 let mut bytes = vec![0; usize::try_from(len)?];
                 file.seek(SeekFrom::Start(range.start))?;
                 file.read_exact(&mut bytes)?;

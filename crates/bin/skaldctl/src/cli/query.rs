@@ -75,7 +75,7 @@ pub(crate) struct PartsArgs {
 
 impl PartsArgs {
     /// Whether to read the range in parts.
-    pub(crate) fn are_wanted(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.parallel_max_workers.get() > 1 || self.part_path_prefix.is_some()
     }
 }

@@ -15,7 +15,7 @@ use super::segment::{self, Depth};
 use crate::{
     bucket::{self, Object},
     cli::CatalogInspectArgs,
-    error::of_output,
+    error::mark_closed_output,
     session::Session,
     table::{self, Align},
     time::rfc3339_millis,
@@ -35,11 +35,11 @@ pub(crate) async fn inspect(session: &Session, args: &CatalogInspectArgs) -> any
     let mut object = Object::in_bucket(catalog.store().clone(), key).await?;
     let unreadable = || format!("{key} cannot be understood");
     if keys::parse_root_key(SHARD_ZERO, key).is_some() {
-        let root = Root::decode(&whole(&mut object).await?).with_context(unreadable)?;
+        let root = Root::decode(&read_all(&mut object).await?).with_context(unreadable)?;
         return print(&root_text(session, &root));
     }
     if key.starts_with(&keys::pages_prefix(SHARD_ZERO)) {
-        let (generation, entries) = read_page(&whole(&mut object).await?).with_context(unreadable)?;
+        let (generation, entries) = read_page(&read_all(&mut object).await?).with_context(unreadable)?;
         let text = format!("page of {} sections, written for root {generation}\n", entries.len());
         return print(&(text + &sections_text(session, &entries)));
     }
@@ -58,12 +58,12 @@ pub(crate) async fn inspect(session: &Session, args: &CatalogInspectArgs) -> any
 /// Maximum size of a SEAL, which holds only a writer's id and a number.
 const SEAL_BYTES_MAX: u64 = 1024;
 
-async fn whole(object: &mut Object) -> anyhow::Result<Bytes> {
+async fn read_all(object: &mut Object) -> anyhow::Result<Bytes> {
     object.read(0..object.len).await
 }
 
 fn print(text: &str) -> anyhow::Result<()> {
-    Ok(io::stdout().write_all(text.as_bytes()).map_err(of_output)?)
+    Ok(io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
 }
 
 fn root_text(session: &Session, root: &Root) -> String {
@@ -97,18 +97,18 @@ fn root_text(session: &Session, root: &Root) -> String {
 }
 
 fn logs_text(session: &Session, root: &Root) -> String {
-    let heads =
+    let headings =
         [("LOG", Align::Left), ("FOLDED UP TO", Align::Right), ("DELETED UP TO", Align::Right), ("", Align::Left)];
     let row = |(writer, seq): (&skald_model::Writer, u64)| {
         let ended = if root.ended.contains(writer) { "ended" } else { "" };
         row([writer.to_string(), seq.to_string(), root.collected.get(writer).to_string(), ended.to_owned()])
     };
     let rows: Vec<_> = root.consumed.iter().map(row).collect();
-    table::render(&heads, &rows, session.palette.heading())
+    table::render(&headings, &rows, session.palette.heading())
 }
 
 fn pages_text(session: &Session, root: &Root) -> String {
-    let heads = [
+    let headings = [
         ("PAGE", Align::Left),
         ("SECTIONS", Align::Right),
         ("SIZE", Align::Right),
@@ -122,11 +122,11 @@ fn pages_text(session: &Session, root: &Root) -> String {
             row([key, page.entries.to_string(), table::bytes(page.bytes), from, to])
         })
         .collect();
-    table::render(&heads, &rows, session.palette.heading())
+    table::render(&headings, &rows, session.palette.heading())
 }
 
 fn sections_text(session: &Session, entries: &[Entry]) -> String {
-    let heads = [
+    let headings = [
         ("TENANT", Align::Left),
         ("FROM", Align::Left),
         ("TO", Align::Left),
@@ -143,7 +143,7 @@ fn sections_text(session: &Session, entries: &[Entry]) -> String {
             row([entry.tenant().to_string(), from, to, section.rows.to_string(), raw, stored, entry.object.to_string()])
         })
         .collect();
-    table::render(&heads, &rows, session.palette.heading())
+    table::render(&headings, &rows, session.palette.heading())
 }
 
 fn row<const N: usize>(cells: [String; N]) -> Vec<table::Cell> {

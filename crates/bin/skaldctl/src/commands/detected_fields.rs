@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     cli::DetectedFieldsArgs,
-    error::of_output,
+    error::mark_closed_output,
     params::{nanos_param, path_segment},
     session::Session,
     table::{self, Align, Cell},
@@ -60,23 +60,23 @@ pub(crate) async fn run(session: &Session, args: &DetectedFieldsArgs) -> anyhow:
     values.sort_unstable();
     let text = match session.mode {
         _ if args.field.is_some() => values.iter().map(|value| format!("{value}\n")).collect(),
-        Mode::Default => in_columns(&fields, session.palette.heading()),
+        Mode::Default => render_table(&fields, session.palette.heading()),
         Mode::Raw => fields.iter().map(|field| format!("{}\n", field.label)).collect(),
         Mode::Jsonl => {
             let lines = fields.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
             lines.iter().map(|line| format!("{line}\n")).collect()
         }
     };
-    io::stdout().write_all(text.as_bytes()).map_err(of_output)?;
+    io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
     Ok(())
 }
 
-fn in_columns(fields: &[Field], heading: Style) -> String {
+fn render_table(fields: &[Field], heading: Style) -> String {
     let row = |field: &Field| -> Vec<Cell> {
         let parsers = field.parsers.as_ref().map_or_else(|| "metadata".to_owned(), |parsers| parsers.join(", "));
         let cells = [field.label.clone(), field.kind.clone(), field.cardinality.to_string(), parsers];
         cells.into_iter().map(|cell| (cell, Style::new())).collect()
     };
-    let heads = [("Field", Align::Left), ("Type", Align::Left), ("Values", Align::Right), ("Found By", Align::Left)];
-    table::render(&heads, &fields.iter().map(row).collect::<Vec<_>>(), heading)
+    let headings = [("Field", Align::Left), ("Type", Align::Left), ("Values", Align::Right), ("Found By", Align::Left)];
+    table::render(&headings, &fields.iter().map(row).collect::<Vec<_>>(), heading)
 }

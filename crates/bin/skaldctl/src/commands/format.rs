@@ -6,11 +6,11 @@ use anyhow::{Context, anyhow};
 use reqwest::StatusCode;
 use serde::Deserialize;
 
-use crate::{cli::FormatArgs, client::ServerError, error::of_output, response::Envelope, session::Session};
+use crate::{cli::FormatArgs, client::ServerError, error::mark_closed_output, response::Envelope, session::Session};
 
 /// Response to an invalid query.
 #[derive(Deserialize)]
-struct Refusal {
+struct Rejection {
     error: String,
 }
 
@@ -24,14 +24,15 @@ pub(crate) async fn run(session: &Session, args: &FormatArgs) -> anyhow::Result<
         query.clear();
         io::stdin().read_to_string(&mut query).context("cannot read stdin")?;
     }
-    let answer: Envelope<String> =
+    let response: Envelope<String> =
         session.client.get("loki/api/v1/format_query", vec![("query", query)]).await.map_err(|error| {
-            let refused = error.downcast_ref::<ServerError>().filter(|error| error.status == StatusCode::BAD_REQUEST);
-            match refused.and_then(|error| serde_json::from_str::<Refusal>(&error.text).ok()) {
-                Some(refusal) => anyhow!(refusal.error),
+            let bad_request =
+                error.downcast_ref::<ServerError>().filter(|error| error.status == StatusCode::BAD_REQUEST);
+            match bad_request.and_then(|error| serde_json::from_str::<Rejection>(&error.text).ok()) {
+                Some(rejection) => anyhow!(rejection.error),
                 None => error,
             }
         })?;
-    io::stdout().write_all(format!("{}\n", answer.data).as_bytes()).map_err(of_output)?;
+    io::stdout().write_all(format!("{}\n", response.data).as_bytes()).map_err(mark_closed_output)?;
     Ok(())
 }

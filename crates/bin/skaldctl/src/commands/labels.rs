@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use crate::{
     cli::LabelsArgs,
-    error::of_output,
+    error::mark_closed_output,
     params::{nanos_param, path_segment},
     response::Envelope,
     session::Session,
@@ -22,11 +22,11 @@ pub(crate) async fn run(session: &Session, args: &LabelsArgs) -> anyhow::Result<
         Some(name) => format!("loki/api/v1/label/{}/values", path_segment(name)),
         None => "loki/api/v1/labels".to_owned(),
     };
-    let mut answer: Envelope<Vec<String>> = session.client.get(&path, params).await?;
+    let mut response: Envelope<Vec<String>> = session.client.get(&path, params).await?;
     // A response merged from several parts is sorted only within each part.
-    answer.data.sort_unstable();
-    let mut text = answer.data.join("\n");
+    response.data.sort_unstable();
+    let mut text = response.data.join("\n");
     text.extend((!text.is_empty()).then_some('\n'));
-    io::stdout().write_all(text.as_bytes()).map_err(of_output)?;
+    io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
     Ok(())
 }

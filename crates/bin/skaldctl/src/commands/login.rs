@@ -14,7 +14,7 @@ use anyhow::{Context, anyhow};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    access::given,
+    access::non_empty,
     cli::ServerArgs,
     client::{self, Client},
     error::Usage,
@@ -25,7 +25,7 @@ use crate::{
 /// Content of the login file.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-struct Saved {
+struct SavedLogin {
     addr: String,
     org_id: Option<String>,
     username: Option<String>,
@@ -38,7 +38,7 @@ struct Saved {
 
 /// Response of `whoami`.
 #[derive(Deserialize)]
-struct Me {
+struct Identity {
     user: Option<String>,
     #[serde(default)]
     tenants: Vec<String>,
@@ -61,34 +61,36 @@ pub(crate) async fn login(mut args: ServerArgs, notes: Notes) -> anyhow::Result<
     if !addr.username().is_empty() || addr.password().is_some() {
         return Err(anyhow!(Usage("the address is kept, so it must hold no credentials; use --username".into())));
     }
-    match given(&args.username) {
-        Some(name) if given(&args.password).is_none() => {
-            args.password = Some(secret::ask(&format!("Password of {name}"))?)
+    match non_empty(&args.username) {
+        Some(name) if non_empty(&args.password).is_none() => {
+            args.password = Some(secret::prompt(&format!("Password of {name}"))?)
         }
-        None if !has_credentials(&args) => args.bearer_token = Some(secret::ask("Token")?),
+        None if !has_credentials(&args) => args.bearer_token = Some(secret::prompt("Token")?),
         _ => {}
     }
-    let me: Me = Client::new(&args)?.get("loki/api/v1/whoami", Vec::new()).await?;
-    let owned = |option: &Option<String>| given(option).map(str::to_owned);
+    let identity: Identity = Client::new(&args)?.get("loki/api/v1/whoami", Vec::new()).await?;
+    let owned = |option: &Option<String>| non_empty(option).map(str::to_owned);
     let absolute = |option: &Option<String>| {
-        given(option).map(|file| path::absolute(file).map(|file| file.display().to_string())).transpose()
+        non_empty(option).map(|file| path::absolute(file).map(|file| file.display().to_string())).transpose()
     };
-    let saved = Saved {
+    let saved = SavedLogin {
         addr: addr.to_string(),
         org_id: args.org_id(),
         username: owned(&args.username),
-        bearer_token: owned(&args.bearer_token).filter(|_| given(&args.bearer_token_file).is_none()),
+        bearer_token: owned(&args.bearer_token).filter(|_| non_empty(&args.bearer_token_file).is_none()),
         bearer_token_file: absolute(&args.bearer_token_file)?,
         ca_cert: absolute(&args.ca_cert)?,
         cert: absolute(&args.cert)?,
         key: absolute(&args.key)?,
     };
     secret::write_private(&file, &serde_json::to_string_pretty(&saved)?)?;
-    notes.say(&match me.user {
-        Some(user) => format!("{user} at {addr}: tenants {}; rights {}", me.tenants.join(", "), me.rights.join(", ")),
+    notes.print(&match identity.user {
+        Some(user) => {
+            format!("{user} at {addr}: tenants {}; rights {}", identity.tenants.join(", "), identity.rights.join(", "))
+        }
         None => format!("{addr} has no users of its own"),
     });
-    notes.say(&match (&saved.username, &saved.bearer_token) {
+    notes.print(&match (&saved.username, &saved.bearer_token) {
         (Some(_), _) => "The password is not kept: commands ask for it, or take LOKI_PASSWORD.".to_owned(),
         (None, Some(_)) => format!("The token is kept in {}, which only you can read.", file.display()),
         (None, None) => "The token is read from its file by every command.".to_owned(),
@@ -115,25 +117,25 @@ pub(crate) fn logout() -> anyhow::Result<()> {
 ///
 /// # Errors
 /// If the login file is corrupt, or a password is needed and there is no terminal.
-pub(crate) fn recall(args: &mut ServerArgs, needs_user: bool) -> anyhow::Result<()> {
+pub(crate) fn apply_saved(args: &mut ServerArgs, needs_user: bool) -> anyhow::Result<()> {
     // An unreadable home directory, as in containers, counts as no login.
     let Some((text, file)) = file().and_then(|file| Some((fs::read_to_string(&file).ok()?, file))) else {
         return Ok(());
     };
-    let saved: Saved = serde_json::from_str(&text)
+    let saved: SavedLogin = serde_json::from_str(&text)
         .map_err(|_| anyhow!("{} is broken; `skaldctl logout` removes it", file.display()))?;
     if args.named_addr().is_some_and(|named| client::base(&named).ok().is_none_or(|named| named.as_str() != saved.addr))
     {
         return Ok(());
     }
     let fill = |option: &mut Option<String>, saved: Option<String>| {
-        if given(option).is_none() {
+        if non_empty(option).is_none() {
             *option = saved;
         }
     };
     (args.addr, args.org_id) = (Some(saved.addr), args.org_id().or(saved.org_id));
     fill(&mut args.ca_cert, saved.ca_cert);
-    if given(&args.cert).is_none() {
+    if non_empty(&args.cert).is_none() {
         (args.cert, args.key) = (saved.cert, saved.key);
     }
     if has_credentials(args) || !needs_user {
@@ -141,7 +143,7 @@ pub(crate) fn recall(args: &mut ServerArgs, needs_user: bool) -> anyhow::Result<
     }
     (args.username, args.bearer_token) = (saved.username, saved.bearer_token);
     args.bearer_token_file = saved.bearer_token_file;
-    if let (Some(name), None) = (&args.username, given(&args.password)) {
+    if let (Some(name), None) = (&args.username, non_empty(&args.password)) {
         // Never read the password from stdin, which may hold the lines to push.
         if !io::stderr().is_terminal() {
             return Err(anyhow!(Usage(format!(
@@ -154,5 +156,5 @@ pub(crate) fn recall(args: &mut ServerArgs, needs_user: bool) -> anyhow::Result<
 }
 
 fn has_credentials(args: &ServerArgs) -> bool {
-    [&args.username, &args.bearer_token, &args.bearer_token_file].into_iter().any(|option| given(option).is_some())
+    [&args.username, &args.bearer_token, &args.bearer_token_file].into_iter().any(|option| non_empty(option).is_some())
 }

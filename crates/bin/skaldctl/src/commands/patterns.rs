@@ -8,7 +8,7 @@ use skald_logql::syntax::quote;
 
 use crate::{
     cli::PatternsArgs,
-    error::of_output,
+    error::mark_closed_output,
     params::{nanos_param, seconds},
     response::Envelope,
     session::Session,
@@ -62,13 +62,13 @@ impl Pattern {
 /// If a request fails, or writing to stdout fails.
 pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Result<()> {
     let range = args.range.resolve(session.now, &session.zone)?;
-    let mut patterns = ask(session, args, &range).await?;
+    let mut patterns = fetch(session, args, &range).await?;
     let limit = if args.limit == 0 { usize::MAX } else { args.limit };
     let hidden = patterns.split_off(limit.min(patterns.len()));
     if args.compare {
         let before =
             Range { start: range.start.saturating_sub_unsigned(range.end.abs_diff(range.start)), end: range.start };
-        let mut earlier = ask(session, args, &before).await?;
+        let mut earlier = fetch(session, args, &before).await?;
         // The same lines can yield different patterns in two ranges, so only a count proves that a pattern is absent.
         for pattern in &mut patterns {
             pattern.before = Some(match earlier.iter().find(|old| old.pattern == pattern.pattern) {
@@ -87,7 +87,7 @@ pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Resul
         Mode::Default => {
             // A line can match several patterns, so the total is not the sum of their counts.
             let total = count(session, &args.query, None, &range).await?;
-            in_columns(&patterns, total, args.compare, session.palette.heading())
+            render_table(&patterns, total, args.compare, session.palette.heading())
         }
         Mode::Raw => patterns.iter().map(|pattern| format!("{}\n", quote(&pattern.pattern))).collect(),
         Mode::Jsonl => {
@@ -95,19 +95,19 @@ pub(crate) async fn run(session: &Session, args: &PatternsArgs) -> anyhow::Resul
             lines.iter().map(|line| format!("{line}\n")).collect()
         }
     };
-    io::stdout().write_all(text.as_bytes()).map_err(of_output)?;
+    io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
     Ok(())
 }
 
 /// Fetches the patterns of a range, most frequent first.
-async fn ask(session: &Session, args: &PatternsArgs, range: &Range) -> anyhow::Result<Vec<Pattern>> {
+async fn fetch(session: &Session, args: &PatternsArgs, range: &Range) -> anyhow::Result<Vec<Pattern>> {
     let mut params =
         vec![("query", args.query.clone()), ("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
     params.extend(args.step.map(|step| ("step", seconds(step))));
-    let mut answer: Envelope<Vec<Pattern>> = session.client.get("loki/api/v1/patterns", params).await?;
-    session.report(&answer.warnings, None);
-    answer.data.sort_by_key(|pattern| std::cmp::Reverse(pattern.lines()));
-    Ok(answer.data)
+    let mut response: Envelope<Vec<Pattern>> = session.client.get("loki/api/v1/patterns", params).await?;
+    session.report(&response.warnings, None);
+    response.data.sort_by_key(|pattern| std::cmp::Reverse(pattern.lines()));
+    Ok(response.data)
 }
 
 /// Counts the lines of `query` in a range that match `pattern`, or all of them.
@@ -121,12 +121,12 @@ async fn count(session: &Session, query: &str, pattern: Option<&Pattern>, range:
     // The line break ends a comment in the query.
     let query = format!("sum(count_over_time({query}\n{stages}[{millis}ms]))");
     let params = vec![("query", query), ("time", nanos_param(range.end - 1))];
-    let answer: Envelope<Vector> = session.client.get("loki/api/v1/query", params).await?;
-    Ok(answer.data.result.first().map_or(Ok(0.0), |sample| sample.value.1.parse::<f64>())? as u64)
+    let response: Envelope<Vector> = session.client.get("loki/api/v1/query", params).await?;
+    Ok(response.data.result.first().map_or(Ok(0.0), |sample| sample.value.1.parse::<f64>())? as u64)
 }
 
 /// Renders the table. Shares are relative to `total` lines.
-fn in_columns(patterns: &[Pattern], total: u64, compares: bool, heading: Style) -> String {
+fn render_table(patterns: &[Pattern], total: u64, compares: bool, heading: Style) -> String {
     let row = |pattern: &Pattern| -> Vec<Cell> {
         let share = 100.0 * pattern.lines() as f64 / total.max(1) as f64;
         let mut cells = vec![pattern.lines().to_string(), format!("{share:.1}%")];
@@ -136,10 +136,10 @@ fn in_columns(patterns: &[Pattern], total: u64, compares: bool, heading: Style) 
         cells.extend([pattern.level.clone(), quote(&pattern.pattern)]);
         cells.into_iter().map(|cell| (cell, Style::new())).collect()
     };
-    let mut heads = vec![("Lines", Align::Right), ("Share", Align::Right)];
+    let mut headings = vec![("Lines", Align::Right), ("Share", Align::Right)];
     if compares {
-        heads.extend([("Before", Align::Right), ("Change", Align::Right)]);
+        headings.extend([("Before", Align::Right), ("Change", Align::Right)]);
     }
-    heads.extend([("Level", Align::Left), ("Pattern", Align::Left)]);
-    table::render(&heads, &patterns.iter().map(row).collect::<Vec<_>>(), heading)
+    headings.extend([("Level", Align::Left), ("Pattern", Align::Left)]);
+    table::render(&headings, &patterns.iter().map(row).collect::<Vec<_>>(), heading)
 }

@@ -19,9 +19,7 @@ use crate::{
     cli::PushArgs,
     client,
     input::{self, Source},
-    notes,
-    retry::pause,
-    session,
+    notes, retry, session,
     session::Session,
     table,
 };
@@ -35,7 +33,7 @@ const CHUNKS_MAX: usize = 16;
 /// Attempts per request. With the backoff they take about two minutes, which is longer than a server's restart.
 const TRIES_MAX: u32 = 10;
 /// The push stops after this many requests with rejected lines, since later ones would probably be rejected too.
-const REFUSED_MAX: u64 = 10;
+const REJECTED_MAX: u64 = 10;
 
 /// Runs `push`.
 ///
@@ -47,7 +45,7 @@ pub(crate) async fn run(session: &Session, args: &PushArgs) -> anyhow::Result<()
     let mut pusher = Pusher { session, progress: progress(session, total), sent: Sent::default() };
     let mut batcher = Batcher::new(&args.labels);
     let (progress, notes) = (pusher.progress.clone(), session.notes);
-    let mut chunks = read_in_background(sources, move |text| progress.suspend(|| notes.say(text)));
+    let mut chunks = read_in_background(sources, move |text| progress.suspend(|| notes.print(text)));
     let mut flush_at: Option<Instant> = None;
     loop {
         let next = match flush_at {
@@ -72,7 +70,7 @@ pub(crate) async fn run(session: &Session, args: &PushArgs) -> anyhow::Result<()
                 }
                 flush_at = flush_at.or_else(|| Some(Instant::now() + LINGER));
             }
-            Err(_late) => {
+            Err(_elapsed) => {
                 flush_at = None;
                 if let Some(batch) = batcher.take() {
                     pusher.push(batch).await?;
@@ -88,11 +86,11 @@ pub(crate) async fn run(session: &Session, args: &PushArgs) -> anyhow::Result<()
 
 fn read_in_background(
     sources: Vec<Source>,
-    say: impl Fn(&str) + Send + 'static,
+    note: impl Fn(&str) + Send + 'static,
 ) -> mpsc::Receiver<anyhow::Result<input::Chunk>> {
     let (sender, chunks) = mpsc::channel(CHUNKS_MAX);
     // A plain thread, because the runtime would wait at exit for a read of stdin that never returns.
-    std::thread::spawn(move || input::read(sources, say, |chunk| sender.blocking_send(chunk).is_ok()));
+    std::thread::spawn(move || input::read(sources, note, |chunk| sender.blocking_send(chunk).is_ok()));
     chunks
 }
 
@@ -120,7 +118,7 @@ struct Sent {
     lines: u64,
     bytes: u64,
     requests: u64,
-    refused: u64,
+    rejected: u64,
 }
 
 struct Pusher<'a> {
@@ -133,7 +131,7 @@ struct Pusher<'a> {
 enum Outcome {
     Stored,
     /// Some lines were rejected and the others stored.
-    Refused(anyhow::Error),
+    Rejected(anyhow::Error),
     /// A transient failure, with the server's `Retry-After` if any.
     Busy(anyhow::Error, Option<Duration>),
 }
@@ -141,25 +139,25 @@ enum Outcome {
 impl Pusher<'_> {
     async fn push(&mut self, batch: Batch) -> anyhow::Result<()> {
         let body = batch.snappy().context("cannot compress a request")?;
-        let mut tries = 0;
+        let (mut tries, mut backoff) = (0, retry::backoff());
         loop {
             match self.attempt(body.clone()).await? {
                 Outcome::Stored => break,
-                Outcome::Refused(error) => {
-                    self.sent.refused += 1;
-                    self.say(&format!("warning: lines were refused: {error:#}"));
-                    ensure!(self.sent.refused < REFUSED_MAX, "lines of {REFUSED_MAX} requests were refused");
+                Outcome::Rejected(error) => {
+                    self.sent.rejected += 1;
+                    self.print(&format!("warning: lines were refused: {error:#}"));
+                    ensure!(self.sent.rejected < REJECTED_MAX, "lines of {REJECTED_MAX} requests were refused");
                     break;
                 }
-                Outcome::Busy(error, asked) => {
+                Outcome::Busy(error, retry_after) => {
                     tries += 1;
                     if tries >= TRIES_MAX {
                         let sent = self.sent.lines;
                         return Err(error.context(format!("given up after {tries} tries and {sent} lines sent")));
                     }
-                    let pause = pause(tries, asked);
-                    self.say(&format!("{error:#}; trying again in {:.1} s", pause.as_secs_f64()));
-                    sleep(pause).await;
+                    let delay = retry::next_delay(&mut backoff, retry_after);
+                    self.print(&format!("{error:#}; trying again in {:.1} s", delay.as_secs_f64()));
+                    sleep(delay).await;
                 }
             }
         }
@@ -181,28 +179,28 @@ impl Pusher<'_> {
             Err(error) => return Ok(Outcome::Busy(error, None)),
         };
         let status = response.status();
-        let asked = retry_after(&response);
-        match client::accepted(response).await {
+        let retry_after = retry_after(&response);
+        match client::error_for_status(response).await {
             Ok(_) => Ok(Outcome::Stored),
-            Err(error) if status == StatusCode::BAD_REQUEST => Ok(Outcome::Refused(error)),
+            Err(error) if status == StatusCode::BAD_REQUEST => Ok(Outcome::Rejected(error)),
             Err(error) if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() => {
-                Ok(Outcome::Busy(error, asked))
+                Ok(Outcome::Busy(error, retry_after))
             }
             Err(error) => Err(error.context(format!("stopped after {} lines", self.sent.lines))),
         }
     }
 
-    fn say(&self, text: &str) {
-        self.progress.suspend(|| notes::say(text));
+    fn print(&self, text: &str) {
+        self.progress.suspend(|| notes::print(text));
     }
 
     fn finish(self) -> anyhow::Result<()> {
         self.progress.finish_and_clear();
-        let Sent { lines, bytes, requests, refused } = self.sent;
-        self.session.notes.say(&format!("sent {lines} lines ({}) in {requests} requests", table::bytes(bytes)));
-        match refused {
+        let Sent { lines, bytes, requests, rejected } = self.sent;
+        self.session.notes.print(&format!("sent {lines} lines ({}) in {requests} requests", table::bytes(bytes)));
+        match rejected {
             0 => Ok(()),
-            _ => Err(anyhow!("lines of {refused} of {requests} requests were refused")),
+            _ => Err(anyhow!("lines of {rejected} of {requests} requests were refused")),
         }
     }
 }

@@ -11,7 +11,7 @@ use super::tail;
 use crate::{
     cli::{InstantArgs, QueryArgs, TailArgs},
     client::ServerError,
-    error::of_output,
+    error::mark_closed_output,
     output::Printer,
     paging::{Page, Pager},
     params::{nanos_param, seconds},
@@ -50,17 +50,17 @@ pub(crate) async fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<(
         return run_instant(session, &args).await;
     }
     let range = args.range.resolve(session.now, &session.zone)?;
-    if args.parts.are_wanted() && !args.explain {
+    if args.parts.is_enabled() && !args.explain {
         return parts::run(session, args, range).await;
     }
-    pages(session, args, range, args.limit, &mut Printer::to_stdout(session, &args.output)).await
+    print_pages(session, args, range, args.limit, &mut Printer::to_stdout(session, &args.output)).await
 }
 
 /// Prints the series of `range`, or up to `limit` of its lines (0 for all).
 ///
 /// # Errors
 /// If a request fails, or writing to stdout fails.
-pub(crate) async fn pages<W: Write>(
+pub(crate) async fn print_pages<W: Write>(
     session: &Session,
     args: &QueryArgs,
     range: Range,
@@ -69,17 +69,17 @@ pub(crate) async fn pages<W: Write>(
 ) -> anyhow::Result<()> {
     let mut pager = Pager::new(range, args.forward, limit, args.batch);
     while let Some(page) = pager.page() {
-        let answer = ask(session, args, page, pager.crowd()).await?;
+        let response = fetch_page(session, args, page, pager.edge_lines()).await?;
         if args.explain {
-            return print_explanation(answer.data.stats);
+            return print_explanation(response.data.stats);
         }
-        session.report(&answer.warnings, answer.data.stats.as_ref());
-        match answer.data.result {
+        session.report(&response.warnings, response.data.stats.as_ref());
+        match response.data.result {
             QueryResult::Streams(streams) => {
                 let lines = pager.accept(page, streams);
-                let spoken = printer.page(&lines)?;
-                if let Some(common) = spoken {
-                    session.notes.say(&format!("Common labels: {common}"));
+                let new_common = printer.page(&lines)?;
+                if let Some(common) = new_common {
+                    session.notes.print(&format!("Common labels: {common}"));
                 }
             }
             series => return Ok(printer.metric(&series)?),
@@ -100,25 +100,25 @@ pub(crate) async fn run_instant(session: &Session, args: &InstantArgs) -> anyhow
         params.push(("limit", args.limit.to_string()));
     }
     params.extend(args.explain.then(|| ("explain", "true".to_owned())));
-    let answer: Envelope<QueryData> = session.client.get("loki/api/v1/query", params).await?;
+    let response: Envelope<QueryData> = session.client.get("loki/api/v1/query", params).await?;
     if args.explain {
-        return print_explanation(answer.data.stats);
+        return print_explanation(response.data.stats);
     }
-    session.report(&answer.warnings, answer.data.stats.as_ref());
-    Printer::to_stdout(session, &args.output).metric(&answer.data.result).context("cannot print the result")
+    session.report(&response.warnings, response.data.stats.as_ref());
+    Printer::to_stdout(session, &args.output).metric(&response.data.result).context("cannot print the result")
 }
 
 fn print_explanation(stats: Option<Stats>) -> anyhow::Result<()> {
     let explanation = stats.and_then(|stats| stats.explanation);
     let text = explanation.context("the server does not tell how it runs queries: it is no Skald, or an older one")?;
-    Ok(std::io::stdout().write_all(text.as_bytes()).map_err(of_output)?)
+    Ok(std::io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
 }
 
-async fn ask(
+async fn fetch_page(
     session: &Session,
     args: &QueryArgs,
     page: Page,
-    crowd: Option<u64>,
+    edge_lines: Option<u64>,
 ) -> anyhow::Result<Envelope<QueryData>> {
     let mut params = vec![
         ("query", args.query.clone()),
@@ -131,10 +131,10 @@ async fn ask(
     params.extend(args.interval.map(|interval| ("interval", seconds(interval))));
     params.extend(args.explain.then(|| ("explain", "true".to_owned())));
     session.client.get("loki/api/v1/query_range", params).await.map_err(|error| {
-        let refused = error.downcast_ref::<ServerError>().is_some_and(|e| e.status.is_client_error());
-        match crowd.filter(|_| refused) {
-            Some(crowd) => error.context(format!(
-                "at least {crowd} lines share one instant, and the server returns no {} at once; narrow the query",
+        let rejected = error.downcast_ref::<ServerError>().is_some_and(|e| e.status.is_client_error());
+        match edge_lines.filter(|_| rejected) {
+            Some(edge_lines) => error.context(format!(
+                "at least {edge_lines} lines share one instant, and the server returns no {} at once; narrow the query",
                 page.limit
             )),
             None => error,

@@ -8,13 +8,13 @@ use std::{
 
 use anyhow::Context;
 
-use crate::{cli::ReadyArgs, error::of_output, session::Session};
+use crate::{cli::ReadyArgs, error::mark_closed_output, session::Session};
 
 /// Delay between two requests.
-const PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Timeout of one request, so that a hanging process is polled again.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs `ready`.
 ///
@@ -23,13 +23,13 @@ const ANSWER_MAX: Duration = Duration::from_secs(5);
 pub(crate) async fn run(session: &Session, args: &ReadyArgs) -> anyhow::Result<()> {
     let start = Instant::now();
     loop {
-        match session.client.text("ready", ANSWER_MAX).await {
+        match session.client.text("ready", REQUEST_TIMEOUT).await {
             Ok(text) => {
-                io::stdout().write_all(text.as_bytes()).map_err(of_output)?;
+                io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
                 return Ok(());
             }
             Err(error) if start.elapsed() >= args.wait => return Err(error).context("not ready"),
-            Err(_) => tokio::time::sleep(PAUSE).await,
+            Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
 }

@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use crate::{
     cli::RetentionPreviewArgs,
-    error::of_output,
+    error::mark_closed_output,
     palette::Palette,
     session::Session,
     table::{self, Align},
@@ -26,8 +26,10 @@ struct Preview {
 #[derive(Debug, Deserialize)]
 struct Tenant {
     tenant: String,
-    goes: Amount,
-    stays: Amount,
+    #[serde(rename = "goes")]
+    removed: Amount,
+    #[serde(rename = "stays")]
+    kept: Amount,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
@@ -44,16 +46,16 @@ pub(crate) async fn preview(session: &Session, args: &RetentionPreviewArgs) -> a
     let at = session.now.saturating_add(i64::try_from(args.after.as_nanos()).unwrap_or(i64::MAX));
     let params = vec![("at", (at / 1_000_000_000).to_string())];
     let preview: Preview = session.client.get("compactor/retention", params).await?;
-    io::stdout().write_all(text(&preview, session.palette).as_bytes()).map_err(of_output)?;
-    let goes: u64 = preview.tenants.iter().map(|tenant| tenant.goes.stored_bytes).sum();
+    io::stdout().write_all(text(&preview, session.palette).as_bytes()).map_err(mark_closed_output)?;
+    let removed: u64 = preview.tenants.iter().map(|tenant| tenant.removed.stored_bytes).sum();
     let when = if args.after == Duration::ZERO { "now".to_owned() } else { rfc3339_millis(at, &session.zone) };
     let off = if preview.enabled { "" } else { "; compactor.retention_enabled is false, so nothing does" };
-    session.notes.say(&format!("{} would go by {when}{off}", table::bytes(goes)));
+    session.notes.print(&format!("{} would go by {when}{off}", table::bytes(removed)));
     Ok(())
 }
 
 fn text(preview: &Preview, palette: Palette) -> String {
-    let heads = [
+    let headings = [
         ("TENANT", Align::Left),
         ("LINES THAT GO", Align::Right),
         ("STORED", Align::Right),
@@ -64,14 +66,14 @@ fn text(preview: &Preview, palette: Palette) -> String {
     let row = |tenant: &Tenant| {
         vec![
             plain(tenant.tenant.clone()),
-            plain(tenant.goes.lines.to_string()),
-            plain(table::bytes(tenant.goes.stored_bytes)),
-            plain(tenant.stays.lines.to_string()),
-            plain(table::bytes(tenant.stays.stored_bytes)),
+            plain(tenant.removed.lines.to_string()),
+            plain(table::bytes(tenant.removed.stored_bytes)),
+            plain(tenant.kept.lines.to_string()),
+            plain(table::bytes(tenant.kept.stored_bytes)),
         ]
     };
     let rows: Vec<_> = preview.tenants.iter().map(row).collect();
-    table::render(&heads, &rows, palette.heading())
+    table::render(&headings, &rows, palette.heading())
 }
 
 #[cfg(test)]
@@ -80,9 +82,9 @@ mod tests {
 
     #[test]
     fn a_preview_as_text() {
-        let answer = r#"{"enabled":true,"at":1700000000,"tenants":[
+        let response = r#"{"enabled":true,"at":1700000000,"tenants":[
             {"tenant":"a","goes":{"sections":1,"lines":20,"stored_bytes":1500},"stays":{"sections":0,"lines":0,"stored_bytes":0}}]}"#;
-        let preview: Preview = serde_json::from_str(answer).unwrap();
+        let preview: Preview = serde_json::from_str(response).unwrap();
         assert_eq!(
             text(&preview, Palette::new(false)),
             "TENANT  LINES THAT GO  STORED  LINES THAT STAY  STORED\n\

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::{
     cli::RingArgs,
-    error::of_output,
+    error::mark_closed_output,
     palette::Palette,
     session::Session,
     table::{self, Align},
@@ -47,8 +47,8 @@ struct Member {
 pub(crate) async fn run(session: &Session, args: &RingArgs) -> anyhow::Result<()> {
     let ring: Ring = session.client.get(&path(&args.ring), Vec::new()).await?;
     let text = text(&ring, session.palette);
-    io::stdout().write_all(text.as_bytes()).map_err(of_output)?;
-    session.notes.say(&format!("{} of {} members active", active(&ring), ring.shards.len()));
+    io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
+    session.notes.print(&format!("{} of {} members active", active(&ring), ring.shards.len()));
     Ok(())
 }
 
@@ -67,7 +67,7 @@ fn active(ring: &Ring) -> usize {
 }
 
 fn text(ring: &Ring, palette: Palette) -> String {
-    let heads = [
+    let headings = [
         ("ID", Align::Left),
         ("STATE", Align::Left),
         ("ZONE", Align::Left),
@@ -102,7 +102,7 @@ fn text(ring: &Ring, palette: Palette) -> String {
         ]
     };
     let rows: Vec<_> = ring.shards.iter().map(row).collect();
-    table::render(&heads, &rows, palette.heading())
+    table::render(&headings, &rows, palette.heading())
 }
 
 fn or_dash(text: &str) -> String {

@@ -13,7 +13,7 @@ use skald_segment::{Directory, Located, SUFFIX_BYTES, SectionIndex, describe, ve
 use crate::{
     bucket::{self, Object},
     cli::InspectArgs,
-    error::of_output,
+    error::mark_closed_output,
     session::Session,
     time::rfc3339_millis,
 };
@@ -59,17 +59,18 @@ pub(crate) async fn show(session: &Session, mut object: Object, depth: Depth) ->
         }
     }
     let mut out = io::BufWriter::new(io::stdout());
-    write!(out, "{}", describe(&directory, &indexes)).map_err(of_output)?;
+    write!(out, "{}", describe(&directory, &indexes)).map_err(mark_closed_output)?;
     if depth.streams {
-        indexes.iter().try_for_each(|index| streams(&mut out, session, index)).map_err(of_output)?;
+        indexes.iter().try_for_each(|index| streams(&mut out, session, index)).map_err(mark_closed_output)?;
     }
     if depth.verify {
         let found = verify(&object.read(0..object.len).await?);
-        writeln!(out, "verified: {} rows in {} pages can be read", found.rows, found.pages).map_err(of_output)?;
+        writeln!(out, "verified: {} rows in {} pages can be read", found.rows, found.pages)
+            .map_err(mark_closed_output)?;
         // Replace the list, because `verify` reports the damaged indexes again.
         faults = found.faults.iter().map(ToString::to_string).collect();
     }
-    out.flush().map_err(of_output)?;
+    out.flush().map_err(mark_closed_output)?;
     ensure!(faults.is_empty(), "{name} is damaged: {}", faults.join("; "));
     Ok(())
 }

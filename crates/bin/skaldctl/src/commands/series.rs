@@ -11,7 +11,7 @@ use skald_model::Labels;
 
 use crate::{
     cli::SeriesArgs,
-    error::of_output,
+    error::mark_closed_output,
     params::nanos_param,
     response::{self, Envelope},
     session::Session,
@@ -29,8 +29,8 @@ pub(crate) async fn run(session: &Session, args: &SeriesArgs) -> anyhow::Result<
     let range = args.range.resolve(session.now, &session.zone)?;
     let mut params = vec![("start", nanos_param(range.start)), ("end", nanos_param(range.end))];
     params.extend(args.matchers.iter().map(|matcher| ("match[]", matcher.clone())));
-    let answer: Envelope<Vec<Stream>> = session.client.get("loki/api/v1/series", params).await?;
-    let streams: BTreeSet<Labels> = answer.data.into_iter().map(|stream| stream.0).collect();
+    let response: Envelope<Vec<Stream>> = session.client.get("loki/api/v1/series", params).await?;
+    let streams: BTreeSet<Labels> = response.data.into_iter().map(|stream| stream.0).collect();
     let text = match args.analyze_labels {
         true => analysis(&streams, session.palette.heading()),
         false => {
@@ -38,7 +38,7 @@ pub(crate) async fn run(session: &Session, args: &SeriesArgs) -> anyhow::Result<
             streams.iter().map(|l| format!("{}{l}{:#}\n", style(l), style(l))).collect()
         }
     };
-    io::stdout().write_all(text.as_bytes()).map_err(of_output)?;
+    io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
     Ok(())
 }
 
@@ -53,13 +53,13 @@ fn analysis(streams: &BTreeSet<Labels>, heading: Style) -> String {
     let mut labels: Vec<(&str, usize, usize)> =
         by_name.into_iter().map(|(name, (values, found))| (name, values.len(), found)).collect();
     labels.sort_by_key(|&(name, values, _)| (std::cmp::Reverse(values), name));
-    let heads = [("Label Name", Align::Left), ("Unique Values", Align::Right), ("Found In Streams", Align::Right)];
+    let headings = [("Label Name", Align::Left), ("Unique Values", Align::Right), ("Found In Streams", Align::Right)];
     let plain = |text: String| (text, Style::new());
     let row = |&(name, values, found): &(&str, usize, usize)| {
         vec![plain(name.to_owned()), plain(values.to_string()), plain(found.to_string())]
     };
     let rows: Vec<_> = labels.iter().map(row).collect();
-    let table = table::render(&heads, &rows, heading);
+    let table = table::render(&headings, &rows, heading);
     format!("Total Streams:  {}\nUnique Labels:  {}\n\n{table}", streams.len(), labels.len())
 }
 

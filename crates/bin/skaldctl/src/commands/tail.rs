@@ -7,12 +7,13 @@ use std::{io::Write, time::Duration};
 
 use anyhow::{Context, anyhow};
 use futures::{SinkExt, StreamExt};
+use skald_runtime::Backoff;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::{
     cli::TailArgs,
-    client::{WebSocket, is_final},
+    client::{WebSocket, is_permanent},
     output::Printer,
     paging::{Edge, Line, lines},
     params::nanos_param,
@@ -24,14 +25,14 @@ use crate::{
 
 /// Idle time before a ping is sent. After the same time again, the connection counts as lost. Loki sends its own pings
 /// every second.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A connection that lasts this long, or delivers lines, resets the count of failures.
-const GOOD_AFTER: Duration = Duration::from_secs(10);
+const STABLE_AFTER: Duration = Duration::from_secs(10);
 /// Consecutive failures before giving up. With the backoff they take about a minute.
 const FAILURES_MAX: u32 = 10;
 /// Delay after the first failure. It doubles with each further failure, up to [`DELAY_MAX`].
-const PAUSE_MIN: Duration = Duration::from_millis(500);
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+const DELAY_MIN: Duration = Duration::from_millis(500);
+const DELAY_MAX: Duration = Duration::from_secs(10);
 /// Line limit after a reconnection. It must cover an outage, so it exceeds the small initial limit.
 const CATCH_UP_LINES: u64 = 1000;
 
@@ -51,31 +52,32 @@ async fn follow(session: &Session, args: &TailArgs) -> anyhow::Result<()> {
     let from = args.from.clone().unwrap_or(Moment::BeforeNow(args.since));
     let mut position = Position::new(from.resolve(session.now, &session.zone)?);
     let mut printer = Printer::to_stdout(session, &args.output);
-    let mut failures = 0;
+    let (mut failures, mut backoff) = (0, Backoff::new(DELAY_MIN, DELAY_MAX));
     let mut connected_once = false;
     loop {
-        let begun = Instant::now();
+        let started = Instant::now();
         let printed_before = position.printed;
         let lost = match session.client.websocket("loki/api/v1/tail", params(args, &position, connected_once)).await {
             Ok(mut socket) => {
                 connected_once = true;
                 position.reconnected();
                 let reason = read(session, &mut socket, &mut position, &mut printer).await?;
-                if position.printed > printed_before || begun.elapsed() > GOOD_AFTER {
+                if position.printed > printed_before || started.elapsed() > STABLE_AFTER {
                     failures = 0;
+                    backoff.reset();
                 }
                 reason
             }
-            Err(error) if !connected_once || is_final(&error) => return Err(error),
+            Err(error) if !connected_once || is_permanent(&error) => return Err(error),
             Err(error) => format!("{error:#}"),
         };
         failures += 1;
         if failures > FAILURES_MAX {
             return Err(anyhow!("{lost} (tried {FAILURES_MAX} times)"));
         }
-        let pause = PAUSE_MAX.min(PAUSE_MIN * 2u32.pow(failures - 1));
-        session.notes.say(&format!("{lost}; reconnecting in {:.1} s", pause.as_secs_f64()));
-        sleep(pause).await;
+        let delay = backoff.next_delay();
+        session.notes.print(&format!("{lost}; reconnecting in {:.1} s", delay.as_secs_f64()));
+        sleep(delay).await;
     }
 }
 
@@ -86,22 +88,22 @@ async fn read<W: Write>(
     position: &mut Position,
     printer: &mut Printer<W>,
 ) -> anyhow::Result<String> {
-    let mut asked = false;
+    let mut ping_sent = false;
     loop {
-        let message = match timeout(SILENCE_MAX, socket.next()).await {
+        let message = match timeout(IDLE_TIMEOUT, socket.next()).await {
             Ok(Some(Ok(message))) => message,
             Ok(Some(Err(error))) => return Ok(format!("the connection was lost ({error})")),
             Ok(None) => return Ok("the server closed the connection".to_owned()),
-            Err(_) if asked => return Ok("the server fell silent".to_owned()),
+            Err(_) if ping_sent => return Ok("the server fell silent".to_owned()),
             Err(_) => {
                 if let Err(error) = socket.send(Message::Ping(Default::default())).await {
                     return Ok(format!("the connection was lost ({error})"));
                 }
-                asked = true;
+                ping_sent = true;
                 continue;
             }
         };
-        asked = false;
+        ping_sent = false;
         let body = match message {
             Message::Text(text) => bytes::Bytes::from(text),
             Message::Binary(body) => body,
@@ -114,19 +116,19 @@ async fn read<W: Write>(
         let message: TailMessage = serde_json::from_slice(&body).context("the server sent no tail message")?;
         let dropped = message.dropped_entries.unwrap_or_default();
         if let Some(first) = dropped.first() {
-            session.notes.say(&format!(
+            session.notes.print(&format!(
                 "{} lines were dropped, because this tail is too slow; the first is of {} at {}",
                 dropped.len(),
                 first.labels,
                 rfc3339_millis(first.timestamp, &session.zone)
             ));
         }
-        printer.arrived(&position.accept(lines(message.streams)))?;
+        printer.live_lines(&position.accept(lines(message.streams)))?;
     }
 }
 
-fn params<'a>(args: &TailArgs, position: &Position, again: bool) -> Vec<(&'a str, String)> {
-    let limit = if again { args.limit.max(CATCH_UP_LINES) } else { args.limit };
+fn params<'a>(args: &TailArgs, position: &Position, is_reconnect: bool) -> Vec<(&'a str, String)> {
+    let limit = if is_reconnect { args.limit.max(CATCH_UP_LINES) } else { args.limit };
     let mut params = vec![("query", args.query.clone()), ("start", nanos_param(position.start()))];
     // Without a limit, the server's default applies.
     params.extend((limit > 0).then(|| ("limit", limit.to_string())));
@@ -141,12 +143,12 @@ struct Position {
     /// The newest instant printed, and its lines.
     newest: Edge,
     /// Lines at the newest timestamp that this connection may send again.
-    again: Edge,
+    duplicates: Edge,
 }
 
 impl Position {
     fn new(from: i64) -> Self {
-        Self { from, printed: 0, newest: Edge::default(), again: Edge::default() }
+        Self { from, printed: 0, newest: Edge::default(), duplicates: Edge::default() }
     }
 
     fn start(&self) -> i64 {
@@ -154,13 +156,13 @@ impl Position {
     }
 
     fn reconnected(&mut self) {
-        self.again = self.newest.clone();
+        self.duplicates = self.newest.clone();
     }
 
     /// The lines to print, oldest first.
     fn accept(&mut self, mut lines: Vec<Line>) -> Vec<Line> {
         lines.sort_by_key(|line| line.timestamp);
-        lines.retain(|line| !self.again.take(line));
+        lines.retain(|line| !self.duplicates.take(line));
         for line in &lines {
             if self.newest.timestamp.is_none_or(|newest| line.timestamp >= newest) {
                 self.newest.add(line.timestamp, line);

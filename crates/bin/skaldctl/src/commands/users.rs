@@ -13,7 +13,7 @@ use skald_access::{ANY_TENANT, Entry, PasswordHash, Right, TokenHash, User, User
 
 use crate::{
     cli::{UsersAddArgs, UsersCommand},
-    error::{Usage, of_output},
+    error::{Usage, mark_closed_output},
     notes, secret,
     table::{self, Align},
 };
@@ -30,7 +30,7 @@ pub(crate) fn run(command: &UsersCommand) -> anyhow::Result<()> {
         UsersCommand::Add(args) => add(args)?,
         UsersCommand::List(args) => list(&args.file)?,
     };
-    Ok(io::stdout().write_all(text.as_bytes()).map_err(of_output)?)
+    Ok(io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?)
 }
 
 /// Returns the text to print: the entry, or with `--file` the token if there is one.
@@ -51,7 +51,7 @@ fn add(args: &UsersAddArgs) -> anyhow::Result<String> {
     }
     let Some(file) = &args.file else {
         if args.token {
-            notes::say(&format!("The token, which is not shown again: {token}"));
+            notes::print(&format!("The token, which is not shown again: {token}"));
         }
         return Ok(entry.to_yaml());
     };
@@ -60,14 +60,14 @@ fn add(args: &UsersAddArgs) -> anyhow::Result<String> {
 }
 
 fn password() -> anyhow::Result<PasswordHash> {
-    let password = secret::ask("Password")?;
-    ensure!(!io::stdin().is_terminal() || secret::ask("The same again")? == password, "the passwords differ");
+    let password = secret::prompt("Password")?;
+    ensure!(!io::stdin().is_terminal() || secret::prompt("The same again")? == password, "the passwords differ");
     PasswordHash::new(&password, rand::random()).map_err(|error| anyhow!(error))
 }
 
-fn selectors(given: &[String]) -> anyhow::Result<BTreeMap<String, String>> {
+fn selectors(options: &[String]) -> anyhow::Result<BTreeMap<String, String>> {
     let mut selectors = BTreeMap::new();
-    for text in given {
+    for text in options {
         let (tenant, selector) = match text.split_once('=') {
             Some(pair) if !text.trim_start().starts_with('{') => pair,
             _ => (ANY_TENANT, text.as_str()),
@@ -112,6 +112,6 @@ fn list(file: &Path) -> anyhow::Result<String> {
         ];
         cells.map(|text| (if text.is_empty() { "-".to_owned() } else { text }, Style::new())).to_vec()
     };
-    let heads = ["NAME", "TENANTS", "RIGHTS", "SELECTORS"].map(|head| (head, Align::Left));
-    Ok(table::render(&heads, &users.iter().map(row).collect::<Vec<_>>(), Style::new()))
+    let headings = ["NAME", "TENANTS", "RIGHTS", "SELECTORS"].map(|head| (head, Align::Left));
+    Ok(table::render(&headings, &users.iter().map(row).collect::<Vec<_>>(), Style::new()))
 }

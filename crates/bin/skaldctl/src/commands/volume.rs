@@ -6,7 +6,7 @@ use anstyle::Style;
 
 use crate::{
     cli::{OutputArgs, VolumeArgs},
-    error::of_output,
+    error::mark_closed_output,
     output::Printer,
     params::{nanos_param, seconds},
     response::{Envelope, QueryData, QueryResult, Sample},
@@ -36,12 +36,12 @@ pub(crate) async fn run(session: &Session, args: &VolumeArgs) -> anyhow::Result<
         }
         None => "loki/api/v1/index/volume",
     };
-    let answer: Envelope<QueryData> = session.client.get(path, params).await?;
-    session.report(&answer.warnings, answer.data.stats.as_ref());
-    match &answer.data.result {
+    let response: Envelope<QueryData> = session.client.get(path, params).await?;
+    session.report(&response.warnings, response.data.stats.as_ref());
+    match &response.data.result {
         QueryResult::Vector(samples) if session.mode == Mode::Default => {
             let text = text(session, samples);
-            io::stdout().write_all(text.as_bytes()).map_err(of_output)?;
+            io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
         }
         result => Printer::to_stdout(session, &OutputArgs::default()).metric(result)?,
     }
@@ -58,6 +58,6 @@ fn text(session: &Session, samples: &[Sample]) -> String {
             (sample.metric.to_string(), style),
         ]
     };
-    let heads = [("Bytes", Align::Right), ("", Align::Right), ("Labels", Align::Left)];
-    table::render(&heads, &samples.iter().map(row).collect::<Vec<_>>(), session.palette.heading())
+    let headings = [("Bytes", Align::Right), ("", Align::Right), ("Labels", Align::Left)];
+    table::render(&headings, &samples.iter().map(row).collect::<Vec<_>>(), session.palette.heading())
 }

@@ -11,7 +11,7 @@ use super::utf16::{Order, Utf16};
 const READ_BYTES: usize = 256 * 1024;
 
 /// Magic bytes of a format. [`ANY`] matches any byte.
-type Mark = &'static [u16];
+type Magic = &'static [u16];
 
 const ANY: u16 = 256;
 
@@ -21,20 +21,20 @@ enum Compression {
     Zstd,
     Bzip2,
     /// An unsupported format: its name, and a command that decompresses it.
-    Foreign(&'static str, &'static str),
+    Unsupported(&'static str, &'static str),
 }
 
-const COMPRESSIONS: [(Mark, Compression); 9] = [
+const COMPRESSIONS: [(Magic, Compression); 9] = [
     (&[0x1f, 0x8b, 0x08], Compression::Gzip),
     (&[0x28, 0xb5, 0x2f, 0xfd], Compression::Zstd),
     // "BZh", the level, and the magic of a block or, in an empty file, of the end of the stream.
     (&[0x42, 0x5a, 0x68, ANY, 0x31, 0x41, 0x59, 0x26, 0x53, 0x59], Compression::Bzip2),
     (&[0x42, 0x5a, 0x68, ANY, 0x17, 0x72, 0x45, 0x38, 0x50, 0x90], Compression::Bzip2),
-    (&[0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00], Compression::Foreign("xz", "xz -dc")),
-    (&[0x04, 0x22, 0x4d, 0x18], Compression::Foreign("lz4", "lz4 -dc")),
-    (&[0x1f, 0x9d], Compression::Foreign("compress", "gzip -dc")),
-    (&[0x50, 0x4b, 0x03, 0x04], Compression::Foreign("zip", "unzip -p")),
-    (&[0x37, 0x7a, 0xbc, 0xaf, 0x27, 0x1c], Compression::Foreign("7z", "7z x -so")),
+    (&[0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00], Compression::Unsupported("xz", "xz -dc")),
+    (&[0x04, 0x22, 0x4d, 0x18], Compression::Unsupported("lz4", "lz4 -dc")),
+    (&[0x1f, 0x9d], Compression::Unsupported("compress", "gzip -dc")),
+    (&[0x50, 0x4b, 0x03, 0x04], Compression::Unsupported("zip", "unzip -p")),
+    (&[0x37, 0x7a, 0xbc, 0xaf, 0x27, 0x1c], Compression::Unsupported("7z", "7z x -so")),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ enum Encoding {
 }
 
 /// Encodings by their byte order marks.
-const MARKS: [(Mark, Encoding); 5] = [
+const MARKS: [(Magic, Encoding); 5] = [
     (&[0xef, 0xbb, 0xbf], Encoding::Utf8),
     (&[0xff, 0xfe, 0x00, 0x00], Encoding::Utf32),
     (&[0x00, 0x00, 0xfe, 0xff], Encoding::Utf32),
@@ -60,26 +60,27 @@ const MARKS: [(Mark, Encoding); 5] = [
 /// # Errors
 /// If the input cannot be read or its format is unsupported.
 pub(super) fn open<'a>(mut input: impl Read + 'a) -> io::Result<(Vec<&'static str>, Box<dyn Read + 'a>)> {
-    let mut forms = Vec::new();
-    let head = head(&mut input, |head| COMPRESSIONS.iter().any(|(mark, _)| may_become(mark, head)))?;
-    let compression = COMPRESSIONS.iter().find(|(mark, _)| begins(&head, mark)).map(|(_, compression)| *compression);
-    let whole = BufReader::with_capacity(READ_BYTES, Cursor::new(head).chain(input));
+    let mut formats = Vec::new();
+    let head = head(&mut input, |head| COMPRESSIONS.iter().any(|(mark, _)| may_match(mark, head)))?;
+    let compression =
+        COMPRESSIONS.iter().find(|(mark, _)| starts_with(&head, mark)).map(|(_, compression)| *compression);
+    let buffered = BufReader::with_capacity(READ_BYTES, Cursor::new(head).chain(input));
     let mut text: Box<dyn Read + 'a> = match compression {
-        None => Box::new(whole),
-        Some(Compression::Gzip) => Box::new(MultiGzDecoder::new(whole)),
-        Some(Compression::Zstd) => Box::new(zstd::stream::read::Decoder::with_buffer(whole)?),
-        Some(Compression::Bzip2) => Box::new(MultiBzDecoder::new(whole)),
-        Some(Compression::Foreign(name, program)) => {
-            return Err(refused(&format!("it is compressed with {name}; send what {program} makes of it")));
+        None => Box::new(buffered),
+        Some(Compression::Gzip) => Box::new(MultiGzDecoder::new(buffered)),
+        Some(Compression::Zstd) => Box::new(zstd::stream::read::Decoder::with_buffer(buffered)?),
+        Some(Compression::Bzip2) => Box::new(MultiBzDecoder::new(buffered)),
+        Some(Compression::Unsupported(name, program)) => {
+            return Err(unsupported(&format!("it is compressed with {name}; send what {program} makes of it")));
         }
     };
-    forms.extend(match compression {
+    formats.extend(match compression {
         Some(Compression::Gzip) => Some("gzip"),
         Some(Compression::Zstd) => Some("zstd"),
         Some(Compression::Bzip2) => Some("bzip2"),
-        Some(Compression::Foreign(..)) | None => None,
+        Some(Compression::Unsupported(..)) | None => None,
     });
-    let head = self::head(&mut text, is_encoding_open)?;
+    let head = self::head(&mut text, is_encoding_undecided)?;
     let (encoding, mark) = encoding(&head).map_or((None, 0), |(encoding, mark)| (Some(encoding), mark));
     let mut rest = Cursor::new(head);
     rest.set_position(mark as u64);
@@ -87,16 +88,18 @@ pub(super) fn open<'a>(mut input: impl Read + 'a) -> io::Result<(Vec<&'static st
     let text: Box<dyn Read + 'a> = match encoding {
         None => Box::new(text),
         Some(Encoding::Utf8) => {
-            forms.push("UTF-8 with a byte order mark");
+            formats.push("UTF-8 with a byte order mark");
             Box::new(text)
         }
         Some(Encoding::Utf16(order)) => {
-            forms.push(if order == Order::Little { "UTF-16, little endian" } else { "UTF-16, big endian" });
+            formats.push(if order == Order::Little { "UTF-16, little endian" } else { "UTF-16, big endian" });
             Box::new(Utf16::new(text, order))
         }
-        Some(Encoding::Utf32) => return Err(refused("it is UTF-32; send what iconv -f utf-32 -t utf-8 makes of it")),
+        Some(Encoding::Utf32) => {
+            return Err(unsupported("it is UTF-32; send what iconv -f utf-32 -t utf-8 makes of it"));
+        }
     };
-    Ok((forms, text))
+    Ok((formats, text))
 }
 
 /// Whether the input is text that needs no decoding.
@@ -104,11 +107,11 @@ pub(super) fn open<'a>(mut input: impl Read + 'a) -> io::Result<(Vec<&'static st
 /// # Errors
 /// See [`open`].
 pub(super) fn is_plain(input: impl Read) -> io::Result<bool> {
-    open(input).map(|(forms, _)| forms.is_empty())
+    open(input).map(|(formats, _)| formats.is_empty())
 }
 
-fn refused(why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::Unsupported, why)
+fn unsupported(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::Unsupported, reason)
 }
 
 /// Reads single bytes while `wants_more` holds. Reading ahead would delay the first line of a slow source.
@@ -118,21 +121,21 @@ fn head(input: &mut impl Read, wants_more: impl Fn(&[u8]) -> bool) -> io::Result
     Ok(head)
 }
 
-fn fits(mark: Mark, head: &[u8]) -> bool {
+fn matches_so_far(mark: Magic, head: &[u8]) -> bool {
     mark.iter().zip(head).all(|(mark, byte)| *mark == ANY || *mark == u16::from(*byte))
 }
 
-fn begins(head: &[u8], mark: Mark) -> bool {
-    head.len() >= mark.len() && fits(mark, head)
+fn starts_with(head: &[u8], mark: Magic) -> bool {
+    head.len() >= mark.len() && matches_so_far(mark, head)
 }
 
-fn may_become(mark: Mark, head: &[u8]) -> bool {
-    head.len() < mark.len() && fits(mark, head)
+fn may_match(mark: Magic, head: &[u8]) -> bool {
+    head.len() < mark.len() && matches_so_far(mark, head)
 }
 
 /// The encoding and the length of its byte order mark, or `None` for plain UTF-8.
 fn encoding(head: &[u8]) -> Option<(Encoding, usize)> {
-    let marked = MARKS.iter().find(|(mark, _)| begins(head, mark)).map(|(mark, encoding)| (*encoding, mark.len()));
+    let marked = MARKS.iter().find(|(mark, _)| starts_with(head, mark)).map(|(mark, encoding)| (*encoding, mark.len()));
     marked.or(match *head {
         // Without a mark, look for two ASCII characters, with which most lines start.
         [1..=255, 0, 1..=255, 0] => Some((Encoding::Utf16(Order::Little), 0)),
@@ -142,7 +145,7 @@ fn encoding(head: &[u8]) -> Option<(Encoding, usize)> {
 }
 
 /// Whether more bytes are needed to detect the encoding.
-fn is_encoding_open(head: &[u8]) -> bool {
+fn is_encoding_undecided(head: &[u8]) -> bool {
     let unmarked = match *head {
         [] => true,
         // After an empty line, the next byte may be long in coming.
@@ -150,7 +153,7 @@ fn is_encoding_open(head: &[u8]) -> bool {
         [first, second] | [first, second, _] => (first == 0) != (second == 0),
         _ => false,
     };
-    unmarked || MARKS.iter().any(|(mark, _)| may_become(mark, head))
+    unmarked || MARKS.iter().any(|(mark, _)| may_match(mark, head))
 }
 
 #[cfg(test)]
@@ -160,10 +163,10 @@ mod tests {
     use super::*;
 
     fn read(input: &[u8]) -> Result<(String, String), String> {
-        let (forms, mut text) = open(input).map_err(|error| error.to_string())?;
+        let (formats, mut text) = open(input).map_err(|error| error.to_string())?;
         let mut got = String::new();
         text.read_to_string(&mut got).map_err(|error| error.to_string())?;
-        Ok((forms.join(", "), got))
+        Ok((formats.join(", "), got))
     }
 
     fn gzip(text: &[u8]) -> Vec<u8> {
@@ -179,12 +182,12 @@ mod tests {
     }
 
     #[test]
-    fn files_are_known_by_their_bytes() {
+    fn formats_are_detected_by_content() {
         let zstd = |text: &[u8]| zstd::encode_all(text, 1).unwrap();
         let utf16 = |text: &str, first: &[u8]| {
             [first, &text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()].concat()
         };
-        let turned = |bytes: Vec<u8>| bytes.chunks(2).flat_map(|pair| [pair[1], pair[0]]).collect::<Vec<_>>();
+        let swapped = |bytes: Vec<u8>| bytes.chunks(2).flat_map(|pair| [pair[1], pair[0]]).collect::<Vec<_>>();
         let (little, big) = ("UTF-16, little endian", "UTF-16, big endian");
         let table = [
             (b"a\nb".to_vec(), "", "a\nb"),
@@ -195,10 +198,10 @@ mod tests {
             (b"\0\0\0".to_vec(), "", "\0\0\0"),
             (b"\xef\xbb\xbfa\n".to_vec(), "UTF-8 with a byte order mark", "a\n"),
             (utf16("ü\r\n", b"\xff\xfe"), little, "ü\r\n"),
-            (turned(utf16("ü\r\n", b"\xff\xfe")), big, "ü\r\n"),
+            (swapped(utf16("ü\r\n", b"\xff\xfe")), big, "ü\r\n"),
             (b"\xff\xfe".to_vec(), little, ""),
             (utf16("no mark", b""), little, "no mark"),
-            (turned(utf16("no mark", b"")), big, "no mark"),
+            (swapped(utf16("no mark", b"")), big, "no mark"),
             (gzip(b"a\nb"), "gzip", "a\nb"),
             ([gzip(b"a\n"), gzip(b"b\n")].concat(), "gzip", "a\nb\n"),
             (zstd(b"a\nb"), "zstd", "a\nb"),
@@ -208,8 +211,8 @@ mod tests {
             (bzip2(b""), "bzip2", ""),
             (gzip(&utf16("a\n", b"\xff\xfe")), "gzip, UTF-16, little endian", "a\n"),
         ];
-        for (input, forms, text) in table {
-            assert_eq!(read(&input), Ok((forms.to_owned(), text.to_owned())), "{input:?}");
+        for (input, formats, text) in table {
+            assert_eq!(read(&input), Ok((formats.to_owned(), text.to_owned())), "{input:?}");
         }
     }
 
@@ -227,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_first_line_is_not_held_back() {
+    fn first_line_is_not_delayed() {
         /// A source that yields one line and then stalls.
         struct Paused(&'static [u8]);
         impl Read for Paused {

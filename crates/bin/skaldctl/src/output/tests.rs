@@ -20,9 +20,9 @@ fn two() -> Vec<Line> {
 /// Returns the printed text and the common labels of each page.
 fn print(mode: Mode, view: LabelView, colours: bool, pages: &[Vec<Line>]) -> (String, Vec<String>) {
     let mut printer = Printer::new(mode, Palette::new(colours), TimeZone::UTC, view, Vec::new());
-    let said =
+    let common =
         pages.iter().map(|page| printer.page(page).unwrap().map(|l| l.to_string()).unwrap_or_default()).collect();
-    (String::from_utf8(printer.out).unwrap(), said)
+    (String::from_utf8(printer.out).unwrap(), common)
 }
 
 fn metric(mode: Mode, result: &QueryResult) -> String {
@@ -94,20 +94,20 @@ fn lines_in_each_mode() {
 }
 
 #[test]
-fn common_labels_are_said_when_they_change() {
+fn common_labels_are_returned_when_they_change() {
     let pages = [
         vec![line(0, "app=a", "1")],
         vec![line(1, "app=a", "2")],
         vec![line(2, "app=a", "3"), line(3, "app=b", "4")],
         vec![],
     ];
-    let (text, said) = print(Mode::Default, LabelView::default(), false, &pages);
+    let (text, common) = print(Mode::Default, LabelView::default(), false, &pages);
     assert_eq!(
         text,
         "2023-11-14T22:13:20.000Z {} 1\n2023-11-14T22:13:20.001Z {} 2\n\
          2023-11-14T22:13:20.002Z {app=\"a\"} 3\n2023-11-14T22:13:20.003Z {app=\"b\"} 4\n"
     );
-    assert_eq!(said, [r#"{app="a"}"#, "", "", ""]);
+    assert_eq!(common, [r#"{app="a"}"#, "", "", ""]);
 }
 
 #[test]

@@ -57,7 +57,7 @@ impl Moment {
 
 /// Parses `5m`, `1h30m`, `1.5h`, `7d` or `250ms`. A bare number is seconds.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("{text:?} is no duration, expected for example 30s, 5m, 1h30m or 7d");
+    let invalid = || format!("{text:?} is no duration, expected for example 30s, 5m, 1h30m or 7d");
     if let Ok(seconds) = text.parse::<u32>() {
         return Ok(Duration::from_secs(seconds.into()));
     }
@@ -65,16 +65,16 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let mut rest = text;
     while !rest.is_empty() {
         let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
-        let number: f64 = rest[..digits].parse().map_err(|_| wrong())?;
+        let number: f64 = rest[..digits].parse().map_err(|_| invalid())?;
         let after = &rest[digits..];
         let len = after.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(after.len());
         let unit = UNITS.iter().find(|(unit, _)| *unit == &after[..len]).map(|(_, nanos)| nanos);
-        total += number * unit.ok_or_else(wrong)?;
+        total += number * unit.ok_or_else(invalid)?;
         rest = &after[len..];
     }
     // Above 2^53 ns (104 days) a float loses nanosecond precision, which is fine for typed input.
     if text.is_empty() || total > i64::MAX as f64 {
-        return Err(wrong());
+        return Err(invalid());
     }
     Ok(Duration::from_nanos(total as u64))
 }
@@ -82,27 +82,27 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
 /// Parses RFC 3339, a date, a date and time, `now`, `now-1h` or a Unix time. The number of digits gives the unit of a
 /// Unix time: seconds (up to 11), milliseconds (up to 14), microseconds (up to 17) or nanoseconds.
 pub(crate) fn parse_moment(text: &str) -> Result<Moment, String> {
-    let wrong = || {
+    let invalid = || {
         format!("{text:?} is no time, expected for example 2024-01-31T10:00:00Z, 2024-01-31, now-15m or a Unix time")
     };
     if let Some(rest) = text.strip_prefix("now") {
         return match rest.strip_prefix('-') {
             None if rest.is_empty() => Ok(Moment::BeforeNow(Duration::ZERO)),
             Some(before) => Ok(Moment::BeforeNow(parse_duration(before)?)),
-            None => Err(wrong()),
+            None => Err(invalid()),
         };
     }
     if let Some(nanos) = unix(text) {
-        return nanos.map(Moment::At).ok_or_else(wrong);
+        return nanos.map(Moment::At).ok_or_else(invalid);
     }
     if let Ok(timestamp) = text.parse::<Timestamp>() {
         return nanos(timestamp).map(Moment::At);
     }
     // The parser would ignore a zone in brackets, and the session's zone would apply instead.
     if text.contains('[') {
-        return Err(wrong());
+        return Err(invalid());
     }
-    text.parse::<civil::DateTime>().map(Moment::Civil).map_err(|_| wrong())
+    text.parse::<civil::DateTime>().map(Moment::Civil).map_err(|_| invalid())
 }
 
 /// Parses a Unix time. Returns `None` if `text` is not a number, and `Some(None)` if it is out of range.

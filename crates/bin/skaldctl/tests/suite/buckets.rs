@@ -22,8 +22,8 @@ impl Bucket {
         let folder = tempfile::tempdir().unwrap();
         let store = skald_blob::open(&StoreConfig::Filesystem { directory: folder.path().to_owned() }).unwrap();
         let catalog = Catalog::new(store.clone(), 0);
-        let (alive, gone) = (Writer::new("alive").unwrap(), Writer::new("gone").unwrap());
-        for writer in [&alive, &gone] {
+        let (alive, sealed) = (Writer::new("alive").unwrap(), Writer::new("gone").unwrap());
+        for writer in [&alive, &sealed] {
             catalog.register_writer(writer).await.unwrap();
         }
         for seq in 1..=2 {
@@ -31,12 +31,12 @@ impl Bucket {
             let outcome = catalog.commit_flush(&alive, seq, 7, FlushBody::Bytes(body.into())).await.unwrap();
             assert_eq!(outcome, FlushOutcome::Committed);
         }
-        assert!(catalog.seal_log(&LogPosition { writer: gone.clone(), seq: 1 }).await.unwrap());
+        assert!(catalog.seal_log(&LogPosition { writer: sealed.clone(), seq: 1 }).await.unwrap());
         let (body, directory) = object(None);
         store.put(FOLDED, body.into()).await.unwrap();
         let added = directory.sections.into_iter().map(|section| Entry::new(FOLDED.into(), section)).collect();
-        let consumed: CommitVector = [(alive, 1), (gone.clone(), 1)].into_iter().collect();
-        let change = Change { consumed, ended: vec![gone], added, ..Change::default() };
+        let consumed: CommitVector = [(alive, 1), (sealed.clone(), 1)].into_iter().collect();
+        let change = Change { consumed, ended: vec![sealed], added, ..Change::default() };
         let commit = catalog.commit(&Content::genesis(0), CommitId(1), Timestamp(0), change).await.unwrap();
         assert!(matches!(commit, RootOutcome::Committed(_)));
         Self { folder, store }
@@ -73,7 +73,7 @@ fn object(position: Option<LogPosition>) -> (Vec<u8>, Directory) {
 }
 
 #[tokio::test]
-async fn a_whole_bucket_is_whole() {
+async fn intact_bucket_passes() {
     let bucket = Bucket::new().await;
     let run = bucket.run("bucket verify").await;
     assert_eq!(run.code, Some(0), "{run:?}");
@@ -98,10 +98,10 @@ async fn damage_is_found_and_named() {
         (root.as_str(), false, "missing      cat/0/r/fffffffffffffffe: ", true),
         ("writers/alive", true, "missing      writers/alive: ", true),
     ];
-    for (key, gone, said, quickly) in cases {
+    for (key, delete, message, quick_detects) in cases {
         let bucket = Bucket::new().await;
         let file = bucket.file(key);
-        if gone {
+        if delete {
             fs::remove_file(file).unwrap();
         } else {
             let mut body = fs::read(&file).unwrap();
@@ -110,13 +110,13 @@ async fn damage_is_found_and_named() {
         }
         let run = bucket.run("bucket verify").await;
         assert_eq!(run.code, Some(1), "{key}: {run:?}");
-        assert!(run.stdout.contains(said) && run.stderr.contains("error: rows are lost"), "{key}: {run:?}");
-        assert_eq!(bucket.run("bucket verify --quick").await.code == Some(1), quickly, "{key}");
+        assert!(run.stdout.contains(message) && run.stderr.contains("error: rows are lost"), "{key}: {run:?}");
+        assert_eq!(bucket.run("bucket verify --quick").await.code == Some(1), quick_detects, "{key}");
     }
 }
 
 #[tokio::test]
-async fn any_object_is_shown_in_words() {
+async fn any_object_can_be_inspected() {
     let bucket = Bucket::new().await;
     let page = {
         let (_, directory) = object(None);
@@ -137,9 +137,9 @@ async fn any_object_is_shown_in_words() {
         ("catalog inspect writers/alive".to_owned(), "registration: alive"),
         (format!("segment inspect --streams --verify {FOLDED}"), "verified: 40 rows"),
     ];
-    for (words, said) in cases {
+    for (words, message) in cases {
         let run = bucket.run(&words).await;
-        assert!(run.code == Some(0) && run.stdout.contains(said), "{words}: {run:?}");
+        assert!(run.code == Some(0) && run.stdout.contains(message), "{words}: {run:?}");
     }
     let run = bucket.run("catalog inspect seg/0/none").await;
     assert!(run.code == Some(1) && run.stderr.contains("the bucket has no such object"), "{run:?}");
@@ -158,11 +158,11 @@ async fn the_bucket_of_a_configuration() {
 }
 
 #[tokio::test]
-async fn compacting_is_the_servers_work() {
+async fn compact_calls_the_compactor() {
     let server = Server::start([(200, r#"{"folds":2}"#), (204, ""), (500, "no")]).await;
     let run = server.run(&["bucket", "compact", "--wait"], b"").await;
     assert!(run.code == Some(0) && run.stdout.contains(r#""folds":2"#), "{run:?}");
     assert!(server.run(&["bucket", "compact", "--wait"], b"").await.stderr.contains("nothing to do"));
     assert_eq!(server.run(&["bucket", "compact"], b"").await.code, Some(1));
-    assert!(server.seen().iter().all(|request| request.uri == "/compactor/run"));
+    assert!(server.received().iter().all(|request| request.uri == "/compactor/run"));
 }

@@ -32,8 +32,8 @@ async fn errors_have_their_status_and_text() {
         (&["segment", "inspect", "/nowhere/x"], (200, ""), 1, "error: cannot read /nowhere/x: No such file"),
         (&["push", "-l", "a=b", "/nowhere/x"], (200, ""), 1, "error: cannot read /nowhere/x: No such file"),
     ];
-    for (args, answer, code, stderr) in cases {
-        let run = Server::start([*answer]).await.run(args, b"").await;
+    for (args, response, code, stderr) in cases {
+        let run = Server::start([*response]).await.run(args, b"").await;
         assert_eq!(run.code, Some(*code), "{args:?}: {run:?}");
         assert!(run.stderr.contains(stderr), "{args:?}: {run:?}");
         assert_eq!(run.stdout, "", "{args:?}");
@@ -41,7 +41,7 @@ async fn errors_have_their_status_and_text() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_there_is_named() {
+async fn unreachable_server_is_named() {
     // A port that was free a moment ago.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = format!("http://{}", listener.local_addr().unwrap());
@@ -66,14 +66,14 @@ async fn address_and_tenant_come_from_options_then_environment() {
         let mut command = command(&["labels", "--header", "X-Extra: 1"]);
         command.args(*options).env("LOKI_ADDR", &server.addr).envs(env.iter().copied());
         assert_eq!(finish(command, b"").await.code, Some(0));
-        let seen = server.seen();
-        let header = |name: &str| seen[0].headers.get(name).map(|value| value.to_str().unwrap());
+        let received = server.received();
+        let header = |name: &str| received[0].headers.get(name).map(|value| value.to_str().unwrap());
         assert_eq!((header("x-scope-orgid"), header("x-extra")), (*tenant, Some("1")), "{env:?} {options:?}");
     }
 }
 
 #[tokio::test]
-async fn proxies_are_told_who_asks() {
+async fn credentials_are_sent() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "from file\n").unwrap();
     let file = file.path().to_str().unwrap();
@@ -93,8 +93,9 @@ async fn proxies_are_told_who_asks() {
         command.args(*options).envs(env.iter().copied());
         let run = finish(command, b"").await;
         assert_eq!(run.code, Some(0), "{env:?} {options:?}: {}", run.stderr);
-        let seen = server.seen();
-        let headers: Vec<_> = seen[0].headers.get_all("authorization").iter().map(|v| v.to_str().unwrap()).collect();
+        let received = server.received();
+        let headers: Vec<_> =
+            received[0].headers.get_all("authorization").iter().map(|v| v.to_str().unwrap()).collect();
         assert_eq!(headers, expect.iter().copied().collect::<Vec<_>>(), "{env:?} {options:?}");
     }
     let run = finish(command(&["labels", "--username", "u", "--bearer-token", "t"]), b"").await;
@@ -102,7 +103,7 @@ async fn proxies_are_told_who_asks() {
 }
 
 #[tokio::test]
-async fn passing_failures_are_asked_again_when_wanted() {
+async fn transient_failures_are_retried_if_enabled() {
     let (busy, wrong, fine) = ((503, "busy"), (400, "wrong"), (200, r#"{"data":["a"]}"#));
     // Retries, answers, exit status, requests.
     let cases: &[(&str, &[(u16, &'static str)], i32, usize)] = &[
@@ -111,15 +112,20 @@ async fn passing_failures_are_asked_again_when_wanted() {
         ("1", &[busy, busy, fine], 1, 2),
         ("9", &[wrong], 1, 1),
     ];
-    for (retries, answers, code, requests) in cases {
-        let server = Server::start(answers.iter().copied()).await;
+    for (retries, responses, code, requests) in cases {
+        let server = Server::start(responses.iter().copied()).await;
         let run = server.run(&["labels", "--retries", retries], b"").await;
-        assert_eq!((run.code, server.seen().len()), (Some(*code), *requests), "{retries} {answers:?}: {}", run.stderr);
+        assert_eq!(
+            (run.code, server.received().len()),
+            (Some(*code), *requests),
+            "{retries} {responses:?}: {}",
+            run.stderr
+        );
     }
 }
 
 #[tokio::test]
-async fn lists_are_sorted_and_asked_for_rightly() {
+async fn lists_are_requested_and_sorted() {
     // Arguments, response, stdout, part of the request's URI.
     let cases: &[(&[&str], &'static str, &str, &str)] = &[
         (&["labels"], r#"{"data":["b","a"]}"#, "a\nb\n", "/loki/api/v1/labels?start="),
@@ -144,11 +150,11 @@ async fn lists_are_sorted_and_asked_for_rightly() {
             "/distributor/ring",
         ),
     ];
-    for (args, answer, stdout, uri) in cases {
-        let server = Server::start([(200, *answer)]).await;
+    for (args, response, stdout, uri) in cases {
+        let server = Server::start([(200, *response)]).await;
         let run = server.run(args, b"").await;
         assert_eq!((run.code, &*run.stdout), (Some(0), *stdout), "{args:?}: {}", run.stderr);
-        assert!(server.seen()[0].uri.contains(uri), "{args:?}: {}", server.seen()[0].uri);
+        assert!(server.received()[0].uri.contains(uri), "{args:?}: {}", server.received()[0].uri);
     }
 }
 
@@ -163,11 +169,11 @@ async fn readiness_is_an_exit_status() {
     let server = Server::start([not_yet, not_yet, (200, "ready\n")]).await;
     let run = server.run(&["ready", "--wait", "1m"], b"").await;
     assert_eq!((run.code, &*run.stdout), (Some(0), "ready\n"), "{}", run.stderr);
-    assert!(server.seen().iter().all(|seen| seen.uri == "/ready"));
+    assert!(server.received().iter().all(|received| received.uri == "/ready"));
 }
 
 #[tokio::test]
-async fn a_reader_that_leaves_is_no_error() {
+async fn closed_stdout_is_not_an_error() {
     let server = Server::start([(200, r#"{"data":["a"]}"#)]).await;
     let mut command = command(&["labels"]);
     let (reader, writer) = std::io::pipe().unwrap();

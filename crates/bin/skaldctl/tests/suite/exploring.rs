@@ -7,7 +7,7 @@ const RANGE: [&str; 4] = ["--from", "1700000000", "--to", "1700000010"];
 const TOTAL: &str = r#"{"data":{"result":[{"value":[1,"15"]}]}}"#;
 
 #[tokio::test]
-async fn answers_are_shown_in_each_mode() {
+async fn responses_are_printed_in_each_mode() {
     let volume = r#"{"data":{"resultType":"vector","result":[
         {"metric":{"app":"shop"},"value":[1700000010,"2500"]},{"metric":{"app":"bank"},"value":[1700000010,"70"]}]}}"#;
     let names = r#"{"data":{"resultType":"vector","result":[{"metric":{"app":""},"value":[1700000010,"70"]}]}}"#;
@@ -79,23 +79,23 @@ async fn answers_are_shown_in_each_mode() {
             "/loki/api/v1/patterns?query=%7B%7D&start=1700000000000000000&end=1700000010000000000",
         ),
     ];
-    for (args, answer, stdout, stderr, uri) in cases {
-        let server = Server::start([(200, *answer), (200, TOTAL)]).await;
+    for (args, response, stdout, stderr, uri) in cases {
+        let server = Server::start([(200, *response), (200, TOTAL)]).await;
         let run = server.run(&[args, &RANGE[..]].concat(), b"").await;
         assert_eq!((run.code, &*run.stdout, &*run.stderr), (Some(0), *stdout, *stderr), "{args:?}");
-        assert!(server.seen()[0].uri.contains(uri), "{args:?}: {}", server.seen()[0].uri);
+        assert!(server.received()[0].uri.contains(uri), "{args:?}: {}", server.received()[0].uri);
     }
 }
 
 #[tokio::test]
-async fn queries_are_laid_out_by_the_server() {
-    let laid_out = r#"{"status":"success","data":"{app=\"x\"}\n  |= \"y\""}"#;
-    let refused = r#"{"status":"invalid-query","error":"parse error at line 1, col 2"}"#;
+async fn queries_are_formatted_by_the_server() {
+    let formatted = r#"{"status":"success","data":"{app=\"x\"}\n  |= \"y\""}"#;
+    let rejected = r#"{"status":"invalid-query","error":"parse error at line 1, col 2"}"#;
     for (args, input) in [(&["format", "q"][..], ""), (&["fmt"], "q")] {
-        let server = Server::start([(200, laid_out), (400, refused)]).await;
+        let server = Server::start([(200, formatted), (400, rejected)]).await;
         let run = server.run(args, input.as_bytes()).await;
         assert_eq!((run.code, &*run.stdout), (Some(0), "{app=\"x\"}\n  |= \"y\"\n"), "{}", run.stderr);
-        assert_eq!(server.seen()[0].uri, "/loki/api/v1/format_query?query=q");
+        assert_eq!(server.received()[0].uri, "/loki/api/v1/format_query?query=q");
         let run = server.run(args, input.as_bytes()).await;
         assert_eq!((run.code, &*run.stderr), (Some(1), "error: parse error at line 1, col 2\n"));
     }
@@ -118,8 +118,8 @@ async fn patterns_are_new_or_gone_only_where_their_filter_finds_nothing() {
         r#"    0   0.0%       2    gone         "backup""#,
     ];
     assert_eq!(run.stdout.lines().collect::<Vec<_>>(), expect, "{}", run.stderr);
-    let seen = server.seen();
-    assert!(seen[1].uri.ends_with("start=1699999990000000000&end=1700000000000000000"));
-    assert!(seen[3].uri.contains("panic") && seen[3].uri.ends_with("time=1699999999999999999"));
-    assert!(seen[5].uri.contains("backup") && seen[5].uri.ends_with("time=1700000009999999999"));
+    let received = server.received();
+    assert!(received[1].uri.ends_with("start=1699999990000000000&end=1700000000000000000"));
+    assert!(received[3].uri.contains("panic") && received[3].uri.ends_with("time=1699999999999999999"));
+    assert!(received[5].uri.contains("backup") && received[5].uri.ends_with("time=1700000009999999999"));
 }

@@ -4,16 +4,16 @@ use prost::Message;
 use skald_http_formats::logproto::PushRequest;
 use tokio::process::Command;
 
-use crate::support::{Seen, Server, finish};
+use crate::support::{Received, Server, finish};
 
-fn lines(seen: &[Seen]) -> Vec<Vec<String>> {
-    let of = |seen: &Seen| {
-        let body = snap::raw::Decoder::new().decompress_vec(&seen.body).unwrap();
+fn lines(received: &[Received]) -> Vec<Vec<String>> {
+    let of = |received: &Received| {
+        let body = snap::raw::Decoder::new().decompress_vec(&received.body).unwrap();
         let request = PushRequest::decode(&*body).unwrap();
         assert_eq!(request.streams[0].labels, r#"{app="shop"}"#);
         request.streams[0].entries.iter().map(|entry| entry.line.clone()).collect()
     };
-    seen.iter().map(of).collect()
+    received.iter().map(of).collect()
 }
 
 #[tokio::test]
@@ -25,15 +25,15 @@ async fn files_and_stdin_arrive_in_order() {
     let run = server.run(&["push", "--labels", "app=shop", file.to_str().unwrap(), "-"], b"3\n4").await;
     assert_eq!((run.code, &*run.stdout), (Some(0), ""), "{}", run.stderr);
     assert_eq!(run.stderr, "sent 4 lines (7 B) in 1 requests\n");
-    let seen = server.seen();
-    assert_eq!(lines(&seen), [["1", "2", "3", "4"]]);
-    assert_eq!(seen[0].uri, "/loki/api/v1/push");
-    assert_eq!(seen[0].headers["content-type"], "application/x-protobuf");
-    assert_eq!(seen[0].headers["content-encoding"], "snappy");
+    let received = server.received();
+    assert_eq!(lines(&received), [["1", "2", "3", "4"]]);
+    assert_eq!(received[0].uri, "/loki/api/v1/push");
+    assert_eq!(received[0].headers["content-type"], "application/x-protobuf");
+    assert_eq!(received[0].headers["content-encoding"], "snappy");
 }
 
 #[tokio::test]
-async fn files_are_read_as_what_they_are() {
+async fn input_formats_are_detected() {
     let utf16 = "\u{feff}1\r\nzwölf\r\n".encode_utf16().flat_map(u16::to_be_bytes).collect::<Vec<_>>();
     let zipped = zstd::encode_all(&utf16[..], 1).unwrap();
     // Input, exit status, pushed lines, start of stderr.
@@ -48,19 +48,19 @@ async fn files_are_read_as_what_they_are() {
             "error: cannot read stdin: it is compressed with lz4; send what lz4 -dc makes of it",
         ),
     ];
-    for (input, code, expect, said) in cases {
+    for (input, code, expect, message) in cases {
         let server = Server::start([(204, "")]).await;
         let run = server.run(&["push", "-l", "app=shop"], input).await;
         assert_eq!(
-            (run.code, lines(&server.seen()).concat()),
+            (run.code, lines(&server.received()).concat()),
             (Some(code), expect.iter().map(ToString::to_string).collect())
         );
-        assert!(run.stderr.starts_with(said), "{}", run.stderr);
+        assert!(run.stderr.starts_with(message), "{}", run.stderr);
     }
 }
 
 #[tokio::test]
-async fn of_a_damaged_file_whole_lines_arrive() {
+async fn complete_lines_of_a_truncated_file_are_pushed() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let noise = |i: u32| format!("{:08x}\n", i.wrapping_mul(2_654_435_761));
     let whole = zstd::encode_all((0..100_000).map(noise).collect::<String>().as_bytes(), 1).unwrap();
@@ -68,7 +68,7 @@ async fn of_a_damaged_file_whole_lines_arrive() {
     let server = Server::start([(204, ""); 9]).await;
     let run = server.run(&["push", "-q", "-l", "app=shop", file.path().to_str().unwrap()], b"").await;
     assert_eq!(run.code, Some(1));
-    let sent = lines(&server.seen()).concat();
+    let sent = lines(&server.received()).concat();
     assert!(!sent.is_empty() && sent.iter().zip(0..).all(|(line, i)| *line == noise(i).trim_end()), "{}", sent.len());
     assert!(
         run.stderr.starts_with(&format!("error: stopped after {} lines: cannot read", sent.len())),
@@ -78,7 +78,7 @@ async fn of_a_damaged_file_whole_lines_arrive() {
 }
 
 #[tokio::test]
-async fn a_terminal_shows_how_far_it_is() {
+async fn terminal_shows_progress() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "1\n2\n").unwrap();
     let server = Server::start([(204, "")]).await;
@@ -100,12 +100,12 @@ async fn large_inputs_are_cut_into_requests() {
     let server = Server::start([(204, ""); 9]).await;
     let run = server.run(&["push", "-q", "-l", "app=shop"], input.as_bytes()).await;
     assert_eq!((run.code, &*run.stderr), (Some(0), ""));
-    let counts: Vec<usize> = lines(&server.seen()).iter().map(Vec::len).collect();
+    let counts: Vec<usize> = lines(&server.received()).iter().map(Vec::len).collect();
     assert_eq!(counts, [984, 984, 532]);
 }
 
 #[tokio::test]
-async fn answers_that_are_no_success() {
+async fn error_responses() {
     // Responses, exit status, number of requests, end of stderr.
     let cases: &[(&[(u16, &'static str)], i32, usize, &str)] = &[
         (&[(503, "busy"), (204, "")], 0, 2, "sent 2 lines (4 B) in 1 requests\n"),
@@ -123,12 +123,12 @@ async fn answers_that_are_no_success() {
             "error: stopped after 0 lines: the server answered 401 Unauthorized: no org id (name the tenant with --org-id)\n",
         ),
     ];
-    for (answers, code, requests, stderr) in cases {
-        let server = Server::start(answers.iter().copied()).await;
+    for (responses, code, requests, stderr) in cases {
+        let server = Server::start(responses.iter().copied()).await;
         let run = server.run(&["push", "-l", "app=shop"], b"1\n2\n").await;
-        assert_eq!((run.code, server.seen().len()), (Some(*code), *requests), "{run:?}");
-        assert!(run.stderr.ends_with(stderr), "{answers:?}: {}", run.stderr);
-        let bodies: Vec<_> = server.seen().iter().map(|seen| seen.body.clone()).collect();
+        assert_eq!((run.code, server.received().len()), (Some(*code), *requests), "{run:?}");
+        assert!(run.stderr.ends_with(stderr), "{responses:?}: {}", run.stderr);
+        let bodies: Vec<_> = server.received().iter().map(|received| received.body.clone()).collect();
         assert!(bodies.iter().all(|body| *body == bodies[0]), "a repetition sends the same bytes");
     }
 }

@@ -34,10 +34,10 @@ async fn lines_are_read_in_pages() {
          2023-11-14T22:13:21.000Z {}        l1\n"
     );
     assert_eq!(run.stderr, "Common labels: {app=\"shop\"}\nCommon labels: {app=\"shop\", pod=\"a\"}\n");
-    let asked: Vec<String> = server.seen().iter().map(|seen| seen.uri.clone()).collect();
+    let uris: Vec<String> = server.received().iter().map(|received| received.uri.clone()).collect();
     let query = "/loki/api/v1/query_range?query=%7Bapp%3D%22shop%22%7D&start=1700000000000000000";
     assert_eq!(
-        asked,
+        uris,
         [
             format!("{query}&end=1700000010000000000&limit=3&direction=backward"),
             format!("{query}&end=1700000005000000001&limit=3&direction=backward"),
@@ -100,26 +100,26 @@ async fn options_reach_the_server_and_the_screen() {
             "",
         ),
     ];
-    for (options, answer, stdout, stderr, uri) in cases {
-        let server = Server::start([(200, *answer)]).await;
+    for (options, response, stdout, stderr, uri) in cases {
+        let server = Server::start([(200, *response)]).await;
         let run = server.run(&[&["query", "q"][..], &RANGE, options].concat(), b"").await;
         assert_eq!((run.code, &*run.stdout), (Some(0), *stdout), "{options:?}: {}", run.stderr);
-        let said = run.stderr.replace("Common labels: {app=\"shop\"}\n", "");
-        assert_eq!(said, *stderr, "{options:?}");
-        assert!(server.seen()[0].uri.contains(uri), "{options:?}: {}", server.seen()[0].uri);
+        let message = run.stderr.replace("Common labels: {app=\"shop\"}\n", "");
+        assert_eq!(message, *stderr, "{options:?}");
+        assert!(server.received()[0].uri.contains(uri), "{options:?}: {}", server.received()[0].uri);
     }
 }
 
 #[tokio::test]
 async fn long_ranges_are_read_in_parts() {
     // Each range has one line at its start, whose text is its offset in seconds within the whole range.
-    let answer = |Query(params): Query<HashMap<String, String>>| async move {
+    let response = |Query(params): Query<HashMap<String, String>>| async move {
         let (start, line) = (&params["start"], &params["start"][8..10]);
         format!(
             r#"{{"data":{{"resultType":"streams","result":[{{"stream":{{"a":"b"}},"values":[["{start}","{line}"]]}}]}}}}"#
         )
     };
-    let addr = serve(Router::new().fallback(answer)).await;
+    let addr = serve(Router::new().fallback(response)).await;
     let folder = tempfile::tempdir().unwrap();
     let prefix = folder.path().join("p").to_str().unwrap().to_owned();
     let files = || -> Vec<(String, String)> {
@@ -184,23 +184,25 @@ async fn instant_queries_print_series() {
     let server = Server::start([(200, vector)]).await;
     let run = server.run(&["instant-query", "q", "--time", "4"], b"").await;
     assert_eq!((run.code, &*run.stdout), (Some(0), "2  {app=\"a\"}\n"));
-    assert_eq!(server.seen()[0].uri, "/loki/api/v1/query?query=q&time=1970-01-01T00%3A00%3A04Z&limit=30");
+    assert_eq!(server.received()[0].uri, "/loki/api/v1/query?query=q&time=1970-01-01T00%3A00%3A04Z&limit=30");
 }
 
 #[tokio::test]
-async fn long_queries_travel_as_a_form() {
+async fn long_queries_are_sent_as_a_form() {
     let server = Server::start([(200, r#"{"data":{"resultType":"streams","result":[]}}"#)]).await;
     let query = format!("{{app=\"{}\"}}", "x".repeat(20_000));
     let run = server.run(&["query", &query], b"").await;
     assert_eq!((run.code, &*run.stdout), (Some(0), ""), "{}", run.stderr);
-    let seen = server.seen();
-    assert_eq!(seen[0].uri, "/loki/api/v1/query_range");
-    assert_eq!(seen[0].headers["content-type"], "application/x-www-form-urlencoded");
-    assert!(seen[0].body.starts_with(b"query=%7Bapp%3D%22xxx") && seen[0].body.ends_with(b"&direction=backward"));
+    let received = server.received();
+    assert_eq!(received[0].uri, "/loki/api/v1/query_range");
+    assert_eq!(received[0].headers["content-type"], "application/x-www-form-urlencoded");
+    assert!(
+        received[0].body.starts_with(b"query=%7Bapp%3D%22xxx") && received[0].body.ends_with(b"&direction=backward")
+    );
 }
 
 #[tokio::test]
-async fn a_crowded_instant_is_explained() {
+async fn too_many_lines_at_one_timestamp_are_explained() {
     let page = r#"{"data":{"resultType":"streams","result":[
         {"stream":{"a":"b"},"values":[["1700000005000000000","x"],["1700000005000000000","y"]]}]}}"#;
     let server = Server::start([(200, page), (400, "max entries limit per query exceeded")]).await;
@@ -215,13 +217,14 @@ async fn a_crowded_instant_is_explained() {
 
 #[tokio::test]
 async fn queries_are_explained_by_the_server() {
-    let told = r#"{"data":{"resultType":"streams","result":[],"stats":{"summary":{},"explanation":"Cost\n  time\n"}}}"#;
+    let explained =
+        r#"{"data":{"resultType":"streams","result":[],"stats":{"summary":{},"explanation":"Cost\n  time\n"}}}"#;
     let silent = r#"{"data":{"resultType":"streams","result":[],"stats":{"summary":{}}}}"#;
     for command in [&["query", "q", "--explain"][..], &["instant-query", "q", "--explain"]] {
-        let server = Server::start([(200, told)]).await;
+        let server = Server::start([(200, explained)]).await;
         let run = server.run(command, b"").await;
         assert_eq!((run.code, &*run.stdout), (Some(0), "Cost\n  time\n"), "{}", run.stderr);
-        assert!(server.seen()[0].uri.ends_with("&explain=true"), "{}", server.seen()[0].uri);
+        assert!(server.received()[0].uri.ends_with("&explain=true"), "{}", server.received()[0].uri);
         let run = Server::start([(200, silent)]).await.run(command, b"").await;
         assert_eq!(run.code, Some(1));
         assert!(run.stderr.contains("does not tell how it runs queries"), "{}", run.stderr);

@@ -42,7 +42,7 @@ pub(crate) async fn finish(mut command: Command, input: &[u8]) -> Run {
 
 /// A request as the server saw it.
 #[derive(Clone, Debug)]
-pub(crate) struct Seen {
+pub(crate) struct Received {
     /// Path and query string, not decoded.
     pub(crate) uri: String,
     pub(crate) headers: axum::http::HeaderMap,
@@ -53,22 +53,22 @@ pub(crate) struct Seen {
 #[derive(Clone)]
 pub(crate) struct Server {
     pub(crate) addr: String,
-    seen: Arc<Mutex<Vec<Seen>>>,
+    received: Arc<Mutex<Vec<Received>>>,
 }
 
 impl Server {
     /// Serves `responses` in order, and then status 410.
-    pub(crate) async fn start(answers: impl IntoIterator<Item = (u16, &'static str)>) -> Self {
-        let answers: Arc<Mutex<VecDeque<_>>> = Arc::new(Mutex::new(answers.into_iter().collect()));
-        let seen: Arc<Mutex<Vec<Seen>>> = Arc::default();
-        let record = seen.clone();
+    pub(crate) async fn start(responses: impl IntoIterator<Item = (u16, &'static str)>) -> Self {
+        let responses: Arc<Mutex<VecDeque<_>>> = Arc::new(Mutex::new(responses.into_iter().collect()));
+        let received: Arc<Mutex<Vec<Received>>> = Arc::default();
+        let record = received.clone();
         let app = Router::new().fallback(move |request: Request| {
-            let (answers, record) = (answers.clone(), record.clone());
+            let (responses, record) = (responses.clone(), record.clone());
             async move {
                 let (parts, body) = request.into_parts();
                 let body = axum::body::to_bytes(body, 1 << 30).await.unwrap();
-                record.lock().unwrap().push(Seen { uri: parts.uri.to_string(), headers: parts.headers, body });
-                let (status, text) = answers.lock().unwrap().pop_front().unwrap_or((410, "no answer left"));
+                record.lock().unwrap().push(Received { uri: parts.uri.to_string(), headers: parts.headers, body });
+                let (status, text) = responses.lock().unwrap().pop_front().unwrap_or((410, "no answer left"));
                 let status = StatusCode::from_u16(status).unwrap();
                 Response::builder()
                     .status(status)
@@ -77,12 +77,12 @@ impl Server {
                     .unwrap()
             }
         });
-        Self { addr: serve(app).await, seen }
+        Self { addr: serve(app).await, received }
     }
 
     /// Requests received so far.
-    pub(crate) fn seen(&self) -> Vec<Seen> {
-        self.seen.lock().unwrap().clone()
+    pub(crate) fn received(&self) -> Vec<Received> {
+        self.received.lock().unwrap().clone()
     }
 
     /// Runs the binary with `args` against this server.

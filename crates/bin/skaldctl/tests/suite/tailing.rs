@@ -23,28 +23,28 @@ const SECOND: &str = r#"{"streams":[{"stream":{"app":"bb"},"values":[["170000000
 
 /// Serves `FIRST` on the first connection and `SECOND` on the second, closing each. Rejects later connections.
 async fn server() -> (String, Arc<Mutex<Vec<String>>>) {
-    let seen: Arc<Mutex<Vec<String>>> = Arc::default();
-    let record = seen.clone();
+    let received: Arc<Mutex<Vec<String>>> = Arc::default();
+    let record = received.clone();
     let handler = move |uri: Uri, upgrade: WebSocketUpgrade| {
         let record = record.clone();
         async move {
             let number = {
-                let mut seen = record.lock().unwrap();
-                seen.push(uri.to_string());
-                seen.len()
+                let mut received = record.lock().unwrap();
+                received.push(uri.to_string());
+                received.len()
             };
             match number {
                 1 => upgrade.on_upgrade(|socket| talk(socket, FIRST, "reached tail max duration limit")),
                 2 => upgrade.on_upgrade(|socket| talk(socket, SECOND, "all ingesters closed the connection")),
-                _ => refuse(),
+                _ => reject(),
             }
         }
     };
     let app = Router::new().route("/loki/api/v1/tail", any(handler));
-    (serve(app).await, seen)
+    (serve(app).await, received)
 }
 
-fn refuse() -> Response {
+fn reject() -> Response {
     (axum::http::StatusCode::BAD_REQUEST, "parse error : unexpected end").into_response()
 }
 
@@ -55,8 +55,8 @@ async fn talk(mut socket: WebSocket, text: &'static str, reason: &'static str) {
 }
 
 #[tokio::test]
-async fn a_tail_goes_on_where_it_was_cut() {
-    let (addr, seen) = server().await;
+async fn tail_resumes_after_a_reconnection() {
+    let (addr, received) = server().await;
     let run =
         finish(command(&["tail", "{app=~\".+\"}", "--from", "1700000000", "--limit", "5", "--addr", &addr]), b"").await;
     assert_eq!(
@@ -75,7 +75,7 @@ async fn a_tail_goes_on_where_it_was_cut() {
     assert_eq!(run.code, Some(1));
     let query = "/loki/api/v1/tail?query=%7Bapp%3D%7E%22.%2B%22%7D";
     assert_eq!(
-        *seen.lock().unwrap(),
+        *received.lock().unwrap(),
         [
             format!("{query}&start=1700000000000000000&limit=5"),
             format!("{query}&start=1700000002000000000&limit=1000"),
@@ -85,7 +85,7 @@ async fn a_tail_goes_on_where_it_was_cut() {
 }
 
 #[tokio::test]
-async fn lines_are_printed_at_once_and_an_interrupt_ends_in_peace() {
+async fn lines_are_printed_at_once_and_an_interrupt_exits_cleanly() {
     let hold = |upgrade: WebSocketUpgrade| async {
         upgrade.on_upgrade(|mut socket| async move {
             socket.send(Message::Text(FIRST.into())).await.unwrap();

@@ -31,10 +31,10 @@ fn serve(certificate: &str, key: &str) -> String {
     // This fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let own = CertificateDer::from_pem_file(certificate).unwrap();
-    let mut known = RootCertStore::empty();
-    known.add(own.clone()).unwrap();
-    let visitors = WebPkiClientVerifier::builder(known.into()).build().unwrap();
-    let config = ServerConfig::builder().with_client_cert_verifier(visitors);
+    let mut roots = RootCertStore::empty();
+    roots.add(own.clone()).unwrap();
+    let verifier = WebPkiClientVerifier::builder(roots.into()).build().unwrap();
+    let config = ServerConfig::builder().with_client_cert_verifier(verifier);
     let config = Arc::new(config.with_single_cert(vec![own], PrivateKeyDer::from_pem_file(key).unwrap()).unwrap());
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = format!("https://{}", listener.local_addr().unwrap());
@@ -44,8 +44,8 @@ fn serve(certificate: &str, key: &str) -> String {
             let mut stream = BufReader::new(StreamOwned::new(tls, socket.unwrap()));
             // A read fails if the client rejected the certificate or presented none.
             if (&mut stream).lines().map_while(Result::ok).any(|line| line.is_empty()) {
-                let answer = "HTTP/1.1 200 OK\r\ncontent-length: 14\r\nconnection: close\r\n\r\n{\"data\":[\"a\"]}";
-                stream.get_mut().write_all(answer.as_bytes()).unwrap();
+                let response = "HTTP/1.1 200 OK\r\ncontent-length: 14\r\nconnection: close\r\n\r\n{\"data\":[\"a\"]}";
+                stream.get_mut().write_all(response.as_bytes()).unwrap();
             }
         }
     });
@@ -79,11 +79,11 @@ async fn private_authorities_are_trusted_when_named() {
         (&[], &["--ca-cert", key], false),
         (&[], &["--cert", certificate, "--tls-skip-verify"], false),
     ];
-    for (env, options, answers) in cases {
+    for (env, options, succeeds) in cases {
         let mut command = command(&["labels", "--addr", &addr]);
         command.args(*options).envs(env.iter().copied());
         let run = finish(command, b"").await;
-        let expect = if *answers { (Some(0), "a\n") } else { (Some(1), "") };
+        let expect = if *succeeds { (Some(0), "a\n") } else { (Some(1), "") };
         assert_eq!((run.code, &*run.stdout), expect, "{env:?} {options:?}: {}", run.stderr);
     }
 }

@@ -41,10 +41,10 @@ async fn entries_make_a_file_that_the_server_takes() {
         (r#"users add b --tenants a --rights query --selector {x="1"} --selector {x="2"}"#, 2, "two selectors"),
         ("users add b --tenants a --rights query", 1, "nothing was given"),
     ] {
-        let refused = run(line, &home, "").await;
+        let rejected = run(line, &home, "").await;
         assert!(
-            refused.code == Some(code) && refused.stderr.contains(part) && refused.stdout.is_empty(),
-            "{refused:?}"
+            rejected.code == Some(code) && rejected.stderr.contains(part) && rejected.stdout.is_empty(),
+            "{rejected:?}"
         );
     }
     assert_eq!(fs::read_to_string(&file).unwrap(), text);
@@ -62,10 +62,10 @@ async fn a_kept_token_goes_to_its_server_only() {
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
 
     assert_eq!(run("labels", &home, "").await.code, Some(0));
-    let headers = &server.seen()[2].headers;
+    let headers = &server.received()[2].headers;
     assert!(headers["authorization"] == "Bearer secret" && headers["x-scope-orgid"] == "a", "{headers:?}");
     assert_eq!(run(&format!("labels --addr {}", other.addr), &home, "").await.code, Some(0));
-    assert!(!other.seen()[0].headers.contains_key("authorization"));
+    assert!(!other.received()[0].headers.contains_key("authorization"));
     assert_eq!(run("logout", &home, "").await.code, Some(0));
     assert!(!file.exists());
 }
@@ -79,12 +79,12 @@ async fn passwords_and_tokens_of_files_are_not_kept() {
     assert!(kept().contains("alice") && !kept().contains("hunter2") && !kept().contains("YWxpY2U6"), "{}", kept());
     assert!(run("labels", &home, "").await.stderr.contains("set LOKI_PASSWORD"));
     assert_eq!(run("labels --password hunter2", &home, "").await.code, Some(0));
-    assert_eq!(server.seen()[1].headers["authorization"], "Basic YWxpY2U6aHVudGVyMg==");
+    assert_eq!(server.received()[1].headers["authorization"], "Basic YWxpY2U6aHVudGVyMg==");
 
     fs::write(home.path().join("jwt"), "first\n").unwrap();
     run(&format!("login --addr {} --bearer-token-file jwt", server.addr), &home, "").await;
     assert!(!kept().contains("first"), "{}", kept());
     fs::write(home.path().join("jwt"), "second\n").unwrap();
     assert_eq!(run("labels", &home, "").await.code, Some(0));
-    assert_eq!(server.seen()[3].headers["authorization"], "Bearer second");
+    assert_eq!(server.received()[3].headers["authorization"], "Bearer second");
 }

@@ -17,7 +17,7 @@ use skald_catalog::{Catalog, Checked, GRACE, LiveObject, Role, SHARD_ZERO, Stock
 use crate::{
     bucket,
     cli::VerifyArgs,
-    error::of_output,
+    error::mark_closed_output,
     session::Session,
     table::{self, Align},
     time::rfc3339_millis,
@@ -40,7 +40,7 @@ pub(crate) async fn verify(session: &Session, args: &VerifyArgs) -> anyhow::Resu
     listing.finish_and_clear();
     let bytes = stock.live.iter().map(|live| live.size).sum();
     let bar = progress(session, Some(bytes));
-    let mut found = Found::default();
+    let mut findings = Findings::default();
     let reads_max = if args.quick { QUICK_READS_MAX } else { OBJECT_READS_MAX };
     let mut checks = stream::iter(&stock.live)
         .map(async |live| {
@@ -48,14 +48,14 @@ pub(crate) async fn verify(session: &Session, args: &VerifyArgs) -> anyhow::Resu
         })
         .buffer_unordered(reads_max);
     while let Some((live, checked)) = checks.next().await {
-        found.add(live, checked?);
+        findings.add(live, checked?);
         bar.inc(live.size);
     }
     bar.finish_and_clear();
     let text =
-        format!("{}{}{}", found.text(&stock), inventory(&stock, session), conclusion(&stock, &found, args.quick));
-    io::stdout().write_all(text.as_bytes()).map_err(of_output)?;
-    let (missing, damaged) = (stock.losses.len() + found.missing.len(), found.damaged.len());
+        format!("{}{}{}", findings.text(&stock), inventory(&stock, session), conclusion(&stock, &findings, args.quick));
+    io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
+    let (missing, damaged) = (stock.losses.len() + findings.missing.len(), findings.damaged.len());
     ensure!(
         missing + damaged == 0,
         "rows are lost: {missing} objects are missing or unreadable, {damaged} are damaged"
@@ -65,13 +65,13 @@ pub(crate) async fn verify(session: &Session, args: &VerifyArgs) -> anyhow::Resu
 
 /// Results of reading the objects.
 #[derive(Default)]
-struct Found {
+struct Findings {
     rows: u64,
     missing: Vec<String>,
     damaged: Vec<(String, Vec<String>)>,
 }
 
-impl Found {
+impl Findings {
     fn add(&mut self, live: &LiveObject, checked: Option<Checked>) {
         match checked {
             None => self.missing.push(live.key.clone()),
@@ -105,14 +105,14 @@ impl Found {
 }
 
 fn inventory(stock: &Stock, session: &Session) -> String {
-    let heads = [("OBJECTS", Align::Left), ("COUNT", Align::Right), ("SIZE", Align::Right), ("", Align::Left)];
+    let headings = [("OBJECTS", Align::Left), ("COUNT", Align::Right), ("SIZE", Align::Right), ("", Align::Left)];
     let row = |(role, (count, bytes)): (&Role, &(u64, u64))| {
         let (name, meaning) = describe(*role);
         let cells = [name.to_owned(), count.to_string(), table::bytes(*bytes), meaning.to_owned()];
         cells.map(|text| (text, Style::new())).to_vec()
     };
     let rows: Vec<_> = stock.roles.iter().map(row).collect();
-    let mut text = table::render(&heads, &rows, session.palette.heading());
+    let mut text = table::render(&headings, &rows, session.palette.heading());
     if let Some(root) = &stock.root {
         let at = rfc3339_millis(root.created_at.as_nanos(), &session.zone);
         writeln!(text, "by root {} of {at}", root.generation).expect("writing to a String does not fail");
@@ -131,15 +131,15 @@ fn describe(role: Role) -> (&'static str, &'static str) {
     }
 }
 
-fn conclusion(stock: &Stock, found: &Found, quick: bool) -> String {
+fn conclusion(stock: &Stock, findings: &Findings, quick: bool) -> String {
     let unmerged = stock.roles.get(&Role::Flushed).map_or(0, |(count, _)| *count);
     let read = if quick { "are named by whole directories" } else { "can be read" };
     format!(
         "{} rows in {} objects {read}; {} missing, {} damaged, {} orphaned, {} windows overlap, {unmerged} not folded yet\n",
-        found.rows,
+        findings.rows,
         stock.live.len(),
-        stock.losses.len() + found.missing.len(),
-        found.damaged.len(),
+        stock.losses.len() + findings.missing.len(),
+        findings.damaged.len(),
         stock.orphans.len(),
         stock.overlaps.len(),
     )
@@ -153,7 +153,7 @@ async fn check(catalog: &Catalog, live: &LiveObject) -> anyhow::Result<Option<Ch
         body => body?,
     };
     let live = live.clone();
-    Ok(Some(tokio::task::spawn_blocking(move || check_object(&live, &body)).await?))
+    Ok(Some(skald_runtime::blocking(move || check_object(&live, &body)).await?))
 }
 
 /// Checks the end of an object. Returns `None` if it no longer exists.

@@ -12,7 +12,7 @@ use jiff::tz::TimeZone;
 
 use crate::{
     cli::{OutputArgs, PartsArgs, QueryArgs},
-    error::of_output,
+    error::mark_closed_output,
     output::Printer,
     session::Session,
     time::{self, Range},
@@ -24,15 +24,15 @@ use crate::{
 /// If a request fails, or writing to a file or stdout fails.
 pub(crate) async fn run(session: &Session, args: &QueryArgs, range: Range) -> anyhow::Result<()> {
     let PartsArgs { part_path_prefix: prefix, merge_parts, keep_parts, .. } = &args.parts;
-    let parts = stream::iter(cut(range, &args.parts, args.forward));
+    let parts = stream::iter(split(range, &args.parts, args.forward));
     let read = parts.map(|part| async move {
-        let file = prefix.as_ref().map(|prefix| file_of(prefix, part));
+        let file = prefix.as_ref().map(|prefix| part_file(prefix, part));
         anyhow::Ok((read(session, args, part, file.as_deref()).await?, file))
     });
     let mut read = read.buffered(args.parts.parallel_max_workers.get());
     while let Some((text, file)) = read.try_next().await? {
         if file.is_none() || *merge_parts {
-            io::stdout().write_all(&text).map_err(of_output)?;
+            io::stdout().write_all(&text).map_err(mark_closed_output)?;
         }
         if let Some(file) = file.filter(|_| *merge_parts && !keep_parts) {
             fs::remove_file(&file).with_context(|| format!("cannot remove {}", file.display()))?;
@@ -47,21 +47,21 @@ async fn read(session: &Session, args: &QueryArgs, part: Range, file: Option<&Pa
         return fs::read(file).with_context(|| format!("cannot read {}", file.display()));
     }
     // Common labels can differ between parts, so every line gets all its labels.
-    let look = OutputArgs { include_common_labels: true, ..args.output.clone() };
-    let mut printer = Printer::of(session, &look, Vec::new());
-    super::pages(session, args, part, 0, &mut printer).await?;
+    let output = OutputArgs { include_common_labels: true, ..args.output.clone() };
+    let mut printer = Printer::with_options(session, &output, Vec::new());
+    super::print_pages(session, args, part, 0, &mut printer).await?;
     let text = printer.into_inner();
     if let Some(file) = file {
         // Renaming ensures that a file with the final name is complete.
-        let unfinished = file.with_extension("part.tmp");
-        let written = fs::write(&unfinished, &text).and_then(|()| fs::rename(&unfinished, file));
+        let temporary = file.with_extension("part.tmp");
+        let written = fs::write(&temporary, &text).and_then(|()| fs::rename(&temporary, file));
         written.with_context(|| format!("cannot write {}", file.display()))?;
     }
     Ok(text)
 }
 
 /// Splits `range` into parts, in output order.
-fn cut(range: Range, args: &PartsArgs, forward: bool) -> Vec<Range> {
+fn split(range: Range, args: &PartsArgs, forward: bool) -> Vec<Range> {
     let step = i64::try_from(args.parallel_duration.as_nanos()).unwrap_or(i64::MAX).max(1);
     let mut parts = Vec::new();
     let mut rest = range;
@@ -79,7 +79,7 @@ fn cut(range: Range, args: &PartsArgs, forward: bool) -> Vec<Range> {
     parts
 }
 
-fn file_of(prefix: &str, part: Range) -> PathBuf {
+fn part_file(prefix: &str, part: Range) -> PathBuf {
     let [start, end] = [part.start, part.end].map(|at| time::compact(at, &TimeZone::UTC));
     format!("{prefix}_{start}_{end}.part").into()
 }

@@ -16,19 +16,19 @@ use crate::{
 /// # Errors
 /// If the query is not a valid log query, or reading stdin or writing to stdout fails.
 pub(crate) fn run(session: &Session, args: &QueryArgs) -> anyhow::Result<()> {
-    let whole = if args.query.trim_start().starts_with('{') { "" } else { "{} " };
-    let query = parse_log_selector_allow_empty(&format!("{whole}{}", args.query))?;
+    let selector = if args.query.trim_start().starts_with('{') { "" } else { "{} " };
+    let query = parse_log_selector_allow_empty(&format!("{selector}{}", args.query))?;
     let mut printer = Printer::to_stdout(session, &args.output);
     let mut time = session.now;
     let mut outcome = Ok(());
     input::read(
         vec![Source::Stdin],
-        |text| session.notes.say(text),
+        |text| session.notes.print(text),
         |chunk| {
             outcome = chunk.and_then(|chunk| {
                 let lines = evaluate(&query, &chunk, time)?;
                 time += chunk.len() as i64;
-                Ok(printer.arrived(&lines)?)
+                Ok(printer.live_lines(&lines)?)
             });
             outcome.is_ok()
         },

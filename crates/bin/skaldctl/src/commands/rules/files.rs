@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context, bail};
 use skald_rules::{RuleFile, RuleGroup, unit::TestFile};
 
-use crate::{error::of_output, session::Session};
+use crate::{error::mark_closed_output, session::Session};
 
 /// Reads and checks a rule file.
 pub(super) fn read(path: &Path) -> anyhow::Result<RuleFile> {
@@ -19,24 +19,24 @@ pub(super) fn read(path: &Path) -> anyhow::Result<RuleFile> {
 
 /// `rules check`: reports every error in every file.
 pub(super) fn check(session: &Session, files: &[PathBuf]) -> anyhow::Result<()> {
-    let mut wrong = 0;
+    let mut invalid = 0;
     for path in files {
-        let said = match read(path) {
+        let report = match read(path) {
             Ok(file) => {
                 let rules: usize = file.groups.iter().map(|group| group.rules.len()).sum();
                 format!("{}: ok, {rules} rules in {} groups\n", path.display(), file.groups.len())
             }
             Err(error) => {
-                wrong += 1;
+                invalid += 1;
                 format!("{error:#}\n")
             }
         };
-        io::stdout().write_all(said.as_bytes()).map_err(of_output)?;
+        io::stdout().write_all(report.as_bytes()).map_err(mark_closed_output)?;
     }
-    if wrong > 0 {
-        bail!("{wrong} of {} files cannot be used", files.len());
+    if invalid > 0 {
+        bail!("{invalid} of {} files cannot be used", files.len());
     }
-    session.notes.say("all files can be used");
+    session.notes.print("all files can be used");
     Ok(())
 }
 
@@ -57,19 +57,19 @@ pub(super) fn test(session: &Session, files: &[PathBuf]) -> anyhow::Result<()> {
                 Ok(failures) => failures,
                 Err(error) => vec![format!("{error}\n")],
             };
-            let said = if failures.is_empty() {
+            let report = if failures.is_empty() {
                 passed += 1;
                 format!("{name}: ok\n")
             } else {
                 failed += 1;
                 format!("{name}: FAILED\n  {}", failures.join("  "))
             };
-            io::stdout().write_all(said.as_bytes()).map_err(of_output)?;
+            io::stdout().write_all(report.as_bytes()).map_err(mark_closed_output)?;
         }
     }
     if failed > 0 {
         bail!("{failed} tests failed, {passed} passed");
     }
-    session.notes.say(&format!("{passed} tests passed"));
+    session.notes.print(&format!("{passed} tests passed"));
     Ok(())
 }

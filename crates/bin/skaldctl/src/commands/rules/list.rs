@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::{
     cli::RulesListArgs,
-    error::of_output,
+    error::mark_closed_output,
     palette::Palette,
     response::Envelope,
     session::Session,
@@ -39,16 +39,16 @@ struct Rule {
 
 pub(super) async fn run(session: &Session, args: &RulesListArgs) -> anyhow::Result<()> {
     let filter = args.namespace.iter().map(|namespace| ("file", namespace.clone())).collect();
-    let answer: Envelope<Groups> = session.client.get("prometheus/api/v1/rules", filter).await?;
-    io::stdout().write_all(text(&answer.data.groups, session.palette).as_bytes()).map_err(of_output)?;
-    session.notes.say(&format!("{} groups", answer.data.groups.len()));
+    let response: Envelope<Groups> = session.client.get("prometheus/api/v1/rules", filter).await?;
+    io::stdout().write_all(text(&response.data.groups, session.palette).as_bytes()).map_err(mark_closed_output)?;
+    session.notes.print(&format!("{} groups", response.data.groups.len()));
     Ok(())
 }
 
 /// One line for each rule.
 fn text(groups: &[Group], palette: Palette) -> String {
-    let heads = ["NAMESPACE", "GROUP", "RULE", "STATE", "ALERTS", "HEALTH"];
-    let heads = heads.map(|head| (head, if head == "ALERTS" { Align::Right } else { Align::Left }));
+    let headings = ["NAMESPACE", "GROUP", "RULE", "STATE", "ALERTS", "HEALTH"];
+    let headings = headings.map(|head| (head, if head == "ALERTS" { Align::Right } else { Align::Left }));
     let plain = Style::new();
     let marked = |on: bool| if on { palette.alarm() } else { plain };
     let row = |group: &Group, rule: &Rule| {
@@ -67,7 +67,7 @@ fn text(groups: &[Group], palette: Palette) -> String {
         ]
     };
     let rows: Vec<_> = groups.iter().flat_map(|group| group.rules.iter().map(move |rule| row(group, rule))).collect();
-    table::render(&heads, &rows, palette.heading())
+    table::render(&headings, &rows, palette.heading())
 }
 
 #[cfg(test)]

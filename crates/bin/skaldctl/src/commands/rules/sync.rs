@@ -16,7 +16,7 @@ use super::files::read;
 use crate::{
     cli::{RulesPullArgs, RulesSyncArgs},
     client::ServerError,
-    error::of_output,
+    error::mark_closed_output,
     params::path_segment,
     session::Session,
 };
@@ -46,29 +46,29 @@ impl Change {
 
 /// `rules diff`.
 pub(super) async fn diff(session: &Session, args: &RulesSyncArgs) -> anyhow::Result<()> {
-    let (wanted, changes) = plan(session, args).await?;
+    let (local, changes) = plan(session, args).await?;
     show(&changes)?;
-    session.notes.say(&format!("{} of {} groups differ", changes.len(), wanted.len()));
+    session.notes.print(&format!("{} of {} groups differ", changes.len(), local.len()));
     Ok(())
 }
 
 /// `rules push`.
 pub(super) async fn push(session: &Session, args: &RulesSyncArgs) -> anyhow::Result<()> {
-    let (wanted, changes) = plan(session, args).await?;
+    let (local, changes) = plan(session, args).await?;
     for (key, change) in &changes {
         let (namespace, name) = key;
         let namespace = format!("{API}/{}", path_segment(namespace));
         let (method, path, body) = match change {
             Change::Remove => (Method::DELETE, format!("{namespace}/{}", path_segment(name)), String::new()),
-            Change::Add | Change::Replace => (Method::POST, namespace, wanted[key].to_yaml()),
+            Change::Add | Change::Replace => (Method::POST, namespace, local[key].to_yaml()),
         };
         session.client.write(method, &path, body).await.with_context(|| format!("{}/{name}", key.0))?;
         show(&[(key.clone(), *change)])?;
     }
-    session.notes.say(&format!(
+    session.notes.print(&format!(
         "{} groups changed, {} as they were",
         changes.len(),
-        wanted.len() - changes.len().min(wanted.len())
+        local.len() - changes.len().min(local.len())
     ));
     Ok(())
 }
@@ -76,16 +76,16 @@ pub(super) async fn push(session: &Session, args: &RulesSyncArgs) -> anyhow::Res
 /// `rules pull`.
 pub(super) async fn pull(session: &Session, args: &RulesPullArgs) -> anyhow::Result<()> {
     fs::create_dir_all(&args.folder).with_context(|| args.folder.display().to_string())?;
-    let there = rules_of(session).await?;
-    let files = there.len();
-    for (namespace, groups) in there {
+    let remote = fetch_rules(session).await?;
+    let files = remote.len();
+    for (namespace, groups) in remote {
         // Namespaces may hold slashes.
         let path = args.folder.join(format!("{}.yaml", path_segment(&namespace)));
         let text = RuleFile { namespace, groups }.to_yaml();
         fs::write(&path, text).with_context(|| path.display().to_string())?;
-        writeln!(io::stdout(), "{}", path.display()).map_err(of_output)?;
+        writeln!(io::stdout(), "{}", path.display()).map_err(mark_closed_output)?;
     }
-    session.notes.say(&format!("{files} files written"));
+    session.notes.print(&format!("{files} files written"));
     Ok(())
 }
 
@@ -93,13 +93,13 @@ fn show(changes: &[((String, String), Change)]) -> anyhow::Result<()> {
     let line =
         |((namespace, name), change): &((String, String), Change)| format!("{} {namespace}/{name}\n", change.sign());
     let text: String = changes.iter().map(line).collect();
-    io::stdout().write_all(text.as_bytes()).map_err(of_output)?;
+    io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
     Ok(())
 }
 
 /// Returns the groups of the files, and the changes that make the server match them.
 async fn plan(session: &Session, args: &RulesSyncArgs) -> anyhow::Result<(Groups, Vec<((String, String), Change)>)> {
-    let (mut wanted, mut namespaces) = (Groups::new(), Vec::new());
+    let (mut local, mut namespaces) = (Groups::new(), Vec::new());
     for path in &args.files {
         let file = read(path)?;
         let namespace = match (&args.namespace, file.namespace.as_str()) {
@@ -109,22 +109,22 @@ async fn plan(session: &Session, args: &RulesSyncArgs) -> anyhow::Result<(Groups
         };
         for group in file.groups {
             let key = (namespace.clone(), group.name.clone());
-            if wanted.insert(key, group).is_some() {
+            if local.insert(key, group).is_some() {
                 bail!("{}: a group of namespace {namespace} stands in several files", path.display());
             }
         }
         namespaces.push(namespace);
     }
-    let there = rules_of(session).await?.into_iter();
-    let there: Groups = there
+    let remote = fetch_rules(session).await?.into_iter();
+    let remote: Groups = remote
         .flat_map(|(namespace, groups)| groups.into_iter().map(move |g| ((namespace.clone(), g.name.clone()), g)))
         .collect();
-    let changes = changes(&wanted, &there, if args.prune { &namespaces } else { &[] });
-    Ok((wanted, changes))
+    let changes = changes(&local, &remote, if args.prune { &namespaces } else { &[] });
+    Ok((local, changes))
 }
 
 /// A server's groups by namespace.
-async fn rules_of(session: &Session) -> anyhow::Result<BTreeMap<String, Vec<RuleGroup>>> {
+async fn fetch_rules(session: &Session) -> anyhow::Result<BTreeMap<String, Vec<RuleGroup>>> {
     match session.client.text(API, Duration::MAX).await {
         Ok(text) => listing_from_yaml(&text).context("the server's rules"),
         Err(error) if is_empty(&error) => Ok(BTreeMap::new()),
@@ -139,17 +139,17 @@ fn is_empty(error: &anyhow::Error) -> bool {
 }
 
 /// Changes that turn `remote` into `local`. Groups are removed only from the namespaces in `pruned`.
-fn changes(wanted: &Groups, there: &Groups, pruned: &[String]) -> Vec<((String, String), Change)> {
+fn changes(local: &Groups, remote: &Groups, pruned: &[String]) -> Vec<((String, String), Change)> {
     let mut changes = Vec::new();
-    for (key, group) in wanted {
-        match there.get(key) {
+    for (key, group) in local {
+        match remote.get(key) {
             None => changes.push((key.clone(), Change::Add)),
             Some(other) if other != group => changes.push((key.clone(), Change::Replace)),
             Some(_) => {}
         }
     }
-    let gone = there.keys().filter(|key| !wanted.contains_key(*key) && pruned.contains(&key.0));
-    changes.extend(gone.map(|key| (key.clone(), Change::Remove)));
+    let removed = remote.keys().filter(|key| !local.contains_key(*key) && pruned.contains(&key.0));
+    changes.extend(removed.map(|key| (key.clone(), Change::Remove)));
     changes
 }
 
@@ -163,19 +163,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_must_change() {
+    fn changes_add_replace_and_prune() {
         let groups = |names: &[(&str, &str, usize)]| -> Groups {
             let group = |limit| RuleGroup { limit, ..RuleGroup::default() };
             names.iter().map(|(ns, name, limit)| (((*ns).to_owned(), (*name).to_owned()), group(*limit))).collect()
         };
-        let wanted = groups(&[("a", "new", 1), ("a", "same", 1), ("a", "other", 2)]);
-        let there = groups(&[("a", "same", 1), ("a", "other", 1), ("a", "old", 1), ("b", "foreign", 1)]);
+        let local = groups(&[("a", "new", 1), ("a", "same", 1), ("a", "other", 2)]);
+        let remote = groups(&[("a", "same", 1), ("a", "other", 1), ("a", "old", 1), ("b", "foreign", 1)]);
         // An empty file for `b` empties that namespace.
         for (pruned, expect) in
             [(&[][..], "+new ~other "), (&["a"], "+new ~other -old "), (&["a", "b"], "+new ~other -old -foreign ")]
         {
             let pruned: Vec<String> = pruned.iter().map(|namespace| (*namespace).to_owned()).collect();
-            let mut got = changes(&wanted, &there, &pruned);
+            let mut got = changes(&local, &remote, &pruned);
             got.sort_by_key(|(key, change)| (change.sign() == '-', key.clone()));
             let got: String = got.iter().map(|((_, name), change)| format!("{}{name} ", change.sign())).collect();
             assert_eq!(got, expect);
