@@ -1,6 +1,7 @@
 //! Why a query fails, by who can do something about it.
 
 use skald_model::Labels;
+use skald_template::go::bytes;
 
 use crate::syntax::ParseError;
 
@@ -37,7 +38,7 @@ pub enum QueryError {
     #[error(
         "the query needs more than {} of memory (max_query_memory); consider more specific stream selectors, grouping by \
          fewer labels, a larger step or a shorter time range",
-        crate::syntax::bytes::format(*limit)
+        bytes::format(*limit)
     )]
     Memory {
         /// How many bytes are allowed.

@@ -4,7 +4,7 @@
 //! network or clocks. The way through it:
 //!
 //! - [`syntax`]: text to tree ([`parse`]) and back; what does not parse fails with Loki's words.
-//! - [`Matcher`], [`regex_dialect`]: what a selector compares, in Go's dialect of regular expressions.
+//! - [`Matcher`]: what a selector compares, in Go's dialect of regular expressions.
 //! - [`Pipeline`]: the stages of a log query over a batch of rows with a selection; one file per stage
 //!   in `stage/`.
 //! - [`LineConditions`]: what a line must contain for a pipeline to keep it, for whoever stores lines.
@@ -24,21 +24,20 @@ mod budget;
 mod error;
 pub mod eval;
 mod fields;
+mod line_regex;
 mod matcher;
 mod metric;
 mod pipeline;
 mod plain_texts;
 pub mod plan;
-mod regex_dialect;
 mod regex_size;
 mod row;
 mod stage;
 pub mod syntax;
-mod text;
 
 /// Templates of alerts: the language of `line_format` with Prometheus' functions.
 pub mod template {
-    pub use crate::stage::template::alert::{AlertTemplate, Answers, RenderError, Sample, Surroundings};
+    pub use skald_template::{AlertTemplate, Answers, RenderError, Sample, Surroundings};
 }
 
 pub use answer::{LogEntries, LogEntry, Pairs};

@@ -4,8 +4,9 @@ use std::{fmt, sync::Arc};
 
 use regex::Regex;
 use skald_model::Labels;
+use skald_template::go::{literal::quote, regex_dialect};
 
-use crate::{plain_texts::TextSet, regex_dialect, syntax::quote};
+use crate::plain_texts::TextSet;
 
 /// How a matcher compares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -3,7 +3,7 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use crate::text::FOREIGN;
+use skald_template::go::text::FOREIGN;
 
 /// Characters that have a meaning in a pattern, outside of classes.
 const META: &str = r".+*?()[]{}^$";
@@ -51,7 +51,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::regex_dialect::{compile_anchored, compile_bytes};
+    use skald_template::go::regex_dialect::{compile_anchored, compile_bytes};
 
     #[test]
     fn patterns_and_their_texts() {

@@ -2,8 +2,9 @@
 //! thousand, each small enough: so what counts is all of them together.
 
 use regex_syntax::hir::{Class, Hir, HirKind};
+use skald_template::go::regex_dialect;
 
-use crate::{plain_texts::plain_texts, regex_dialect};
+use crate::plain_texts::plain_texts;
 
 /// Size of all regular expressions of a query: about a second of compiling. Texts alone cannot be as many.
 pub(crate) const SIZE_MAX: usize = 1_000_000;

@@ -23,7 +23,7 @@ mod pattern_filter;
 mod prefilter;
 mod regexp;
 mod sink;
-pub(crate) mod template;
+mod template;
 mod unpack;
 pub(crate) mod unwrap;
 mod words;

@@ -4,19 +4,18 @@
 //! the same tree) and [`pretty`] (for people). Whether a tree makes sense is checked in `validate`.
 
 pub mod ast;
-pub mod bytes;
 mod display;
-pub mod duration;
 mod lexer;
-mod literal;
 mod parser;
 mod pretty;
 mod token;
 mod validate;
 
-pub(crate) use literal::{format_number, unquote};
-pub use literal::{format_value, quote};
 pub use pretty::pretty;
+pub use skald_template::go::{
+    bytes, duration,
+    literal::{format_value, quote},
+};
 
 use crate::matcher::Matcher;
 use ast::{Expr, LogExpr};

@@ -12,8 +12,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
-use skald_logql::template::Sample;
 use skald_model::Labels;
+use skald_template::Sample;
 
 /// How long a resolved alert is remembered and reported.
 pub const RESOLVED_KEPT_NS: i64 = 15 * 60 * 1_000_000_000;

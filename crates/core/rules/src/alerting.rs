@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use skald_logql::template::{AlertTemplate, RenderError, Sample, Surroundings};
 use skald_model::Labels;
+use skald_template::{AlertTemplate, RenderError, Sample, Surroundings};
 
 use crate::{Found, Rule, RuleGroup};
 
@@ -73,7 +73,7 @@ fn expand(template: &AlertTemplate, sample: &Sample, around: &Surroundings<'_>) 
 
 #[cfg(test)]
 mod tests {
-    use skald_logql::template::Answers;
+    use skald_template::Answers;
 
     use super::*;
 

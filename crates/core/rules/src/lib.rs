@@ -31,4 +31,4 @@ pub use notice::{Notice, Notices};
 pub use recording::RecordingRule;
 pub use schedule::Schedule;
 pub use select::RuleSelector;
-pub use skald_logql::template::{Answers, Sample, Surroundings};
+pub use skald_template::{Answers, Sample, Surroundings};

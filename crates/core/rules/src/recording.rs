@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skald_logql::template::Sample;
 use skald_model::Labels;
+use skald_template::Sample;
 
 use crate::{Rule, RuleGroup};
 

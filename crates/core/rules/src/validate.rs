@@ -1,7 +1,8 @@
 //! What is wrong with a group, in the words Loki's users know.
 
-use skald_logql::{Expr, template::AlertTemplate};
+use skald_logql::Expr;
 use skald_model::is_label_name;
+use skald_template::AlertTemplate;
 
 use crate::{Rule, RuleGroup, RuleKind};
 

@@ -1,1 +1,33 @@
-//! Go templates.
+//! Go's `text/template` language, as used by `line_format`, `label_format` and alerts.
+//!
+//! - [`Template`]: a template with Loki's functions, rendered over a [`Row`].
+//! - [`AlertTemplate`]: a template with Prometheus' functions, rendered over a [`Sample`].
+//! - [`go`]: Go's literals, durations, sizes and regular expressions, which LogQL uses too.
+//!
+//! `lex` splits the text into tokens, `parse` builds the tree of `ast`, and `exec` runs it on the values of `value`.
+//! `functions` has one file per family of functions, and `methods` has the methods of times. `gofmt` prints like Go's
+//! `fmt`. `gotime` parses and formats dates by Go's layouts.
+//!
+//! Error messages are Go's. In LogQL a syntax error fails the query, while an execution error only marks the row.
+
+mod alert;
+mod ast;
+mod constant;
+mod exec;
+mod functions;
+pub mod go;
+mod gofmt;
+mod gotime;
+mod host;
+mod lex;
+mod methods;
+mod needed;
+mod parse;
+mod row;
+mod template;
+mod value;
+
+pub use alert::{AlertTemplate, RenderError};
+pub use host::{Answers, Sample, Surroundings};
+pub use row::{LabelId, Row};
+pub use template::Template;

@@ -2,6 +2,7 @@
 
 use hashbrown::HashMap;
 use skald_model::{Labels, LabelsBuilder};
+use skald_template::go::text;
 use smallvec::SmallVec;
 
 use super::known_names::KnownNames;
@@ -9,7 +10,6 @@ use crate::{
     answer::{LabelNames, LogEntries, Row},
     pipeline::Passed,
     row::{NameId, Names, RowLabels, StreamView},
-    text,
 };
 
 /// Of each line the parts that [`Row`] points to.

@@ -5,6 +5,7 @@ mod groups;
 use std::sync::Arc;
 
 use skald_model::{Labels, LabelsBuilder, MetadataColumn, Rows, Timestamp};
+use skald_template::go::text::text;
 use smallvec::SmallVec;
 
 use super::{
@@ -21,7 +22,6 @@ use crate::{
     row::{ERROR, NameId, Names},
     stage::unwrap::UnwrapExec,
     syntax::ast::{Grouping, LogExpr, RangeAggregation, RangeOp},
-    text::text,
 };
 
 /// What a row counts as.

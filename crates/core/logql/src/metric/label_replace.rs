@@ -2,9 +2,10 @@
 
 use regex::Regex;
 use skald_model::{Labels, LabelsBuilder};
+use skald_template::go::regex_dialect;
 
 use super::StepSeries;
-use crate::{regex_dialect, syntax::ast::LabelReplace};
+use crate::syntax::ast::LabelReplace;
 
 /// Checks the regular expression and the label to set.
 ///

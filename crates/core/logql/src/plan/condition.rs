@@ -8,6 +8,7 @@
 use std::collections::HashSet;
 
 use skald_model::LineCondition;
+use skald_template::go::text::{FOREIGN, text};
 
 use super::required::{equivalent_condition, regex_condition};
 use crate::{
@@ -15,7 +16,6 @@ use crate::{
     row::{ERROR_DETAILS_NAME, ERROR_NAME, EXTRACTED_SUFFIX},
     stage::pattern_literals,
     syntax::ast::{LabelFilter, LineFilter, LineFilterOp, LineFilterText, LogExpr, Stage},
-    text::{FOREIGN, text},
 };
 
 /// What stored lines contain for sure if the stages of a query keep them. Derived once for a query: each place where

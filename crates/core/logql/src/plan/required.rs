@@ -6,12 +6,12 @@
 
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, Hir, HirKind};
 use skald_model::LineCondition;
-
-use crate::{
-    plain_texts::plain_texts,
+use skald_template::go::{
     regex_dialect::tree,
     text::{FOREIGN, text},
 };
+
+use crate::plain_texts::plain_texts;
 
 /// Texts one stretch may stand for: more would only be searched for more slowly.
 const TEXTS_MAX: usize = 16;

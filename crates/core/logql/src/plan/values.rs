@@ -1,11 +1,11 @@
 //! Which values rows and streams must come with.
 
 use regex_syntax::hir::literal::Extractor;
+use skald_template::go::regex_dialect::tree;
 
 use super::required::only_texts;
 use crate::{
     matcher::{MatchOp, Matcher},
-    regex_dialect::tree,
     row::{ERROR_DETAILS_NAME, ERROR_NAME, EXTRACTED_SUFFIX},
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };

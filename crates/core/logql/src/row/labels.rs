@@ -3,10 +3,10 @@
 use std::{borrow::Cow, ops::Range};
 
 use skald_model::{Labels, LabelsBuilder, MetadataColumn, MetadataColumns};
+use skald_template::go::text::{self, text};
 use smallvec::SmallVec;
 
 use super::{ERROR, ERROR_DETAILS, NameId, Names};
-use crate::text::{self, text};
 
 /// What all rows of a run share: stream labels and the metadata columns under their visible names; and the metadata
 /// of rows that has no columns.

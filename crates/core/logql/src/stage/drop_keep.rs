@@ -1,11 +1,12 @@
 //! `| drop …` and `| keep …`: take labels away, by name or where a value matches.
 
+use skald_template::go::text::text;
+
 use super::RowContext;
 use crate::{
     matcher::Matcher,
     row::{ERROR, ERROR_DETAILS, NameId, Names},
     syntax::ast::NameOrMatcher,
-    text::text,
 };
 
 #[derive(Clone, Debug)]

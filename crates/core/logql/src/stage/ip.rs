@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use crate::syntax::quote;
+use skald_template::go::literal::quote;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct IpMatcher {

@@ -3,17 +3,14 @@
 //! A label that is missing fails every typed comparison; one that cannot be read keeps the row and
 //! marks it with `LabelFilterErr`.
 
-use super::{ip::IpMatcher, template::parse_float};
+use skald_template::go::{bytes, cast::parse_float, duration, literal::quote, regex_dialect, text::text};
+
+use super::ip::IpMatcher;
 use crate::{
     matcher::{MatchOp, Matcher},
     plain_texts::TextSet,
-    regex_dialect,
     row::{NameId, Names, RowLabels, StreamView},
-    syntax::{
-        ast::{Comparison, LabelFilter},
-        bytes, duration, quote,
-    },
-    text::text,
+    syntax::ast::{Comparison, LabelFilter},
 };
 
 const ERROR_VALUE: &str = "LabelFilterErr";

@@ -2,14 +2,16 @@
 //!
 //! Templates of one stage see the labels as they were before the first of them ran.
 
-use super::{RowContext, line_format::ERROR_VALUE, template::Template};
+use skald_template::Template;
+
+use super::{
+    RowContext,
+    template::{self, ERROR_VALUE, LABEL_FILE},
+};
 use crate::{
     row::{NameId, Names},
     syntax::ast::{LabelFormat, LabelFormatSource},
 };
-
-/// What messages call a template of a label.
-pub(super) const FILE: &str = "label";
 
 #[derive(Clone, Debug)]
 pub(crate) struct LabelFormats(Vec<(NameId, Source)>);
@@ -34,7 +36,7 @@ impl LabelFormats {
             let source = match &format.source {
                 LabelFormatSource::Label(source) => Source::Label(names.id(source)),
                 LabelFormatSource::Template(template) => Source::Template(
-                    Template::parse(FILE, template, names)
+                    template::parse(LABEL_FILE, template, names)
                         .map_err(|e| format!("invalid template for label '{}': {e}", format.label))?,
                 ),
             };

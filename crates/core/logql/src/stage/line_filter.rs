@@ -6,6 +6,7 @@
 use aho_corasick::AhoCorasick;
 use memchr::memmem;
 use skald_model::{LineColumn, LineCondition};
+use skald_template::go::text::FOREIGN;
 
 use super::{
     ip::IpMatcher,
@@ -14,10 +15,9 @@ use super::{
     prefilter::{Prefilter, keep},
 };
 use crate::{
+    line_regex::LineRegex,
     plan,
-    regex_dialect::LineRegex,
     syntax::ast::{LineFilter, LineFilterOp, LineFilterText},
-    text::FOREIGN,
 };
 
 /// Searching the whole buffer pays off while at least one line in this many is still selected.

@@ -1,19 +1,19 @@
 //! `| line_format "template"`: a new line from labels.
 
-use super::{RowContext, template::Template};
+use skald_template::Template;
+
+use super::{
+    RowContext,
+    template::{self, ERROR_VALUE, LINE_FILE},
+};
 use crate::row::Names;
-
-/// What messages call a template of a line.
-pub(super) const FILE: &str = "line";
-
-pub(super) const ERROR_VALUE: &str = "TemplateFormatErr";
 
 #[derive(Clone, Debug)]
 pub(crate) struct LineFormat(Template);
 
 impl LineFormat {
     pub(super) fn compile(template: &str, names: &mut Names) -> Result<Self, String> {
-        Template::parse(FILE, template, names).map(Self).map_err(|e| format!("invalid line template: {e}"))
+        template::parse(LINE_FILE, template, names).map(Self).map_err(|e| format!("invalid line template: {e}"))
     }
 
     pub(super) fn run(&self, row: &mut RowContext<'_>) {

@@ -1,12 +1,12 @@
 //! `| logfmt`: `key=value key="quoted value" bare` as labels.
 
+use skald_template::go::text::text;
 use smallvec::SmallVec;
 
 use super::{Needed, RowContext, json_text::unescape, keys::Keys, path, sink::Sink, words};
 use crate::{
     row::{NameId, Names, sanitize},
     syntax::ast::Extraction,
-    text::text,
 };
 
 const ERROR_VALUE: &str = "LogfmtParserErr";

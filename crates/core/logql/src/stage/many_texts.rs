@@ -2,12 +2,12 @@
 //! the lines.
 
 use aho_corasick::AhoCorasick;
+use skald_template::go::text::FOREIGN;
 
 use super::TEXTS_MAX;
 use crate::{
     plain_texts::plain_texts,
     syntax::ast::{LineFilter, LineFilterOp, LineFilterText},
-    text::FOREIGN,
 };
 
 /// Finds any of the texts of a line filter. `None` where these are few, or where it looks for more than plain texts.

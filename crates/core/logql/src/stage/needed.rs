@@ -1,8 +1,9 @@
 //! Which labels are still used after a stage: parsers extract no others.
 
+use skald_template::Template;
 use smallvec::SmallVec;
 
-use super::{label_format, line_format, template::Template};
+use super::template::{self, LABEL_FILE, LINE_FILE};
 use crate::{
     row::{ERROR, ERROR_DETAILS, NameId, Names},
     syntax::ast::{LabelFilter, LabelFormatSource, NameOrMatcher, Stage, Unwrap},
@@ -58,13 +59,13 @@ impl Needed {
     pub(crate) fn before(&mut self, stage: &Stage, names: &mut Names) -> Result<(), String> {
         match stage {
             Stage::LabelFilter(filter) => self.add_filter(filter, names),
-            Stage::LineFormat(template) => self.add_template(&Template::parse(line_format::FILE, template, names)?),
+            Stage::LineFormat(template) => self.add_template(&template::parse(LINE_FILE, template, names)?),
             Stage::LabelFormat(formats) => {
                 for format in formats {
                     match &format.source {
                         LabelFormatSource::Label(source) => self.add(names.id(source)),
                         LabelFormatSource::Template(template) => {
-                            self.add_template(&Template::parse(label_format::FILE, template, names)?);
+                            self.add_template(&template::parse(LABEL_FILE, template, names)?);
                         }
                     }
                 }
@@ -121,7 +122,7 @@ impl Needed {
 
     fn add_template(&mut self, template: &Template) {
         match template.labels() {
-            Some(labels) => labels.iter().for_each(|name| self.add(*name)),
+            Some(labels) => labels.iter().for_each(|id| self.add(NameId(id.0))),
             None => *self = Self::All,
         }
     }

@@ -2,12 +2,10 @@
 //! for the filters `|>` and `!>`.
 
 use memchr::memmem;
+use skald_template::go::text::text;
 
 use super::{Needed, RowContext};
-use crate::{
-    row::{NameId, Names},
-    text::text,
-};
+use crate::row::{NameId, Names};
 
 /// A piece of a pattern.
 #[derive(Clone, Debug, PartialEq)]

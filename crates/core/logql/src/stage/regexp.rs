@@ -2,7 +2,7 @@
 
 use super::{Needed, RowContext};
 use crate::{
-    regex_dialect::LineRegex,
+    line_regex::LineRegex,
     row::{NameId, Names},
 };
 

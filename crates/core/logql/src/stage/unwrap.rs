@@ -1,12 +1,11 @@
 //! `| unwrap label`: the sample's value from a label's text.
 
+use skald_template::go::{bytes, duration};
+
 use super::{LabelFilterExec, label_filter::read_number};
 use crate::{
     row::{NameId, Names, RowLabels, StreamView},
-    syntax::{
-        ast::{Conversion, Unwrap},
-        bytes, duration,
-    },
+    syntax::ast::{Conversion, Unwrap},
 };
 
 const ERROR_VALUE: &str = "SampleExtractionErr";

@@ -5,15 +5,15 @@ mod label_filter;
 
 use std::fmt::{self, Display, Formatter};
 
-use super::{
-    ast::{
-        Binary, Conversion, Expr, Extraction, Group, Grouping, LabelFormat, LabelFormatSource, LabelReplace,
-        LineFilter, LineFilterText, LogExpr, LogRange, MetricExpr, NameOrMatcher, RangeAggregation, Stage, Unwrap,
-        VectorAggregation, VectorMatching,
-    },
+use skald_template::go::{
     duration,
-    literal::format_general,
-    quote,
+    literal::{format_general, quote},
+};
+
+use super::ast::{
+    Binary, Conversion, Expr, Extraction, Group, Grouping, LabelFormat, LabelFormatSource, LabelReplace, LineFilter,
+    LineFilterText, LogExpr, LogRange, MetricExpr, NameOrMatcher, RangeAggregation, Stage, Unwrap, VectorAggregation,
+    VectorMatching,
 };
 
 /// Writes `items` with `separator` between them.

@@ -6,10 +6,9 @@
 //! The first thing that is no token becomes a [`Kind::Error`] token and ends the list: the parser
 //! reports it only if it gets that far.
 
-use super::{
-    bytes, duration, literal,
-    token::{Kind, function},
-};
+use skald_template::go::{bytes, duration, literal};
+
+use super::token::{Kind, function};
 
 /// A word, literal or operator of a query.
 #[derive(Clone, Debug, PartialEq)]

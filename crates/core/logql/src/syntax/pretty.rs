@@ -1,11 +1,11 @@
 //! Queries laid out for people, as Loki lays them out: what fits in a line stays in one, the rest is
 //! split with an indent of two blanks.
 
+use skald_template::go::{duration::format_prometheus, literal::quote};
+
 use super::{
     ast::{Binary, BinaryOp, Expr, Grouping, LogExpr, LogRange, MetricExpr, Stage},
     display::{GroupingText, Modifiers},
-    duration::format_prometheus,
-    quote,
 };
 
 /// The longest text of a part that stays in one line, in bytes and without the indent.

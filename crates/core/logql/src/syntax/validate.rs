@@ -1,9 +1,10 @@
 //! Checks of what the grammar allows but does not make sense, with the texts clients know.
 
+use skald_template::go::literal::format_number;
+
 use super::{
     ParseError,
     ast::{Expr, Grouping, LogExpr, RangeAggregation, RangeOp, VectorOp},
-    format_number,
 };
 
 /// A selector must have a matcher that refuses the empty value, else it would read everything.

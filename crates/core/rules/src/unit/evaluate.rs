@@ -1,7 +1,8 @@
 //! Queries over the few lines of a test.
 
-use skald_logql::{MetricEvaluator, MetricParams, MetricResult, parse, parse_matchers_allow_empty, template::Sample};
+use skald_logql::{MetricEvaluator, MetricParams, MetricResult, parse, parse_matchers_allow_empty};
 use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
+use skald_template::Sample;
 
 use super::InputStream;
 

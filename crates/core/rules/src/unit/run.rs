@@ -3,11 +3,9 @@
 use std::fmt::Write as _;
 
 use skald_limits::Period;
-use skald_logql::{
-    format_value,
-    template::{Answers, Sample, Surroundings},
-};
+use skald_logql::format_value;
 use skald_model::{Labels, Rows};
+use skald_template::{Answers, Sample, Surroundings};
 
 use super::{
     ExpectedAlert, ExpectedSample, UnitTest,

@@ -3,15 +3,14 @@
 
 use std::fmt::{self, Display, Formatter};
 
+use skald_template::go::{bytes, duration, literal::quote};
+
 use super::join;
 use crate::{
     matcher::MatchOp,
     syntax::{
         ast::{Comparison, LabelFilter},
-        bytes, duration,
-        literal::quote_regex,
         parser::DEPTH_MAX,
-        quote,
     },
 };
 
@@ -86,4 +85,20 @@ fn write_chain(
         write(f, operand, false)?;
         f.write_str(close)
     })
+}
+
+/// Quotes the regular expression of a label filter as Loki does: between backquotes where it is more than
+/// texts with something before or behind them.
+fn quote_regex(pattern: &str) -> String {
+    let plain = pattern.strip_prefix("(?i)").unwrap_or(pattern);
+    let plain = plain.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).unwrap_or(plain);
+    let is_text = |part: &str| {
+        let part = part.strip_prefix(".*").unwrap_or(part);
+        let part = part.strip_suffix(".*").unwrap_or(part).replace("\\.", "");
+        !part.contains(regex_syntax::is_meta_character)
+    };
+    // Single characters make a class.
+    let is_class = plain.contains('|') && plain.split('|').all(|part| part.chars().count() == 1);
+    let texts = plain == ".+" || (plain.split('|').all(is_text) && !is_class);
+    if texts || pattern.contains(['`', '\r']) { quote(pattern) } else { format!("`{pattern}`") }
 }

@@ -1,0 +1,128 @@
+//! Regular expressions over lines, which may hold any bytes.
+//!
+//! Nothing matches a byte that belongs to no character in the `regex` crate, where Go reads U+FFFD. So a line
+//! that is no UTF-8 is searched as [`text`] where the expression can tell the difference: where it matches U+FFFD,
+//! as `.` and `[^/]` do. Bytes and text have the same matches otherwise.
+
+use std::borrow::Cow;
+
+use regex::bytes::{Captures, Regex};
+use regex_syntax::hir::{Class, Hir, HirKind};
+use skald_template::go::{
+    regex_dialect::{compile_bytes, tree},
+    text::{FOREIGN, text},
+};
+
+/// An expression that may match anywhere in a line.
+#[derive(Clone, Debug)]
+pub(crate) struct LineRegex {
+    regex: Regex,
+    /// Whether a match may hold a byte that belongs to no character.
+    sees_foreign: bool,
+}
+
+impl LineRegex {
+    /// Compiles a pattern in Go's dialect.
+    ///
+    /// # Errors
+    /// What is wrong with it.
+    pub(crate) fn new(pattern: &str) -> Result<Self, String> {
+        let regex = compile_bytes(pattern)?;
+        Ok(Self { regex, sees_foreign: tree(pattern).is_none_or(|tree| matches_foreign(&tree)) })
+    }
+
+    /// Whether there is a match somewhere in the line.
+    #[inline]
+    pub(crate) fn matches(&self, line: &[u8]) -> bool {
+        // What matches the bytes matches the text as well, so most lines are searched as they are.
+        // `find`, not `is_match`: only the former uses inner literals.
+        self.regex.find(line).is_some() || (self.sees_foreign && self.matches_only_text(line))
+    }
+
+    fn matches_only_text(&self, line: &[u8]) -> bool {
+        matches!(text(line), Cow::Owned(text) if self.regex.find(text.as_bytes()).is_some())
+    }
+
+    /// The line as [`Self::captures`] must be given it.
+    pub(crate) fn view<'l>(&self, line: &'l [u8]) -> Cow<'l, [u8]> {
+        match self.sees_foreign {
+            true => match text(line) {
+                Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
+                Cow::Owned(text) => Cow::Owned(text.into_bytes()),
+            },
+            false => Cow::Borrowed(line),
+        }
+    }
+
+    /// The groups of the first match. All of them are UTF-8.
+    pub(crate) fn captures<'l>(&self, view: &'l [u8]) -> Option<Captures<'l>> {
+        self.regex.captures(view)
+    }
+
+    /// The names of the groups, by their numbers.
+    pub(crate) fn capture_names(&self) -> impl Iterator<Item = Option<&str>> {
+        self.regex.capture_names()
+    }
+}
+
+/// Whether some part of an expression matches U+FFFD.
+fn matches_foreign(tree: &Hir) -> bool {
+    match tree.kind() {
+        HirKind::Empty | HirKind::Look(_) => false,
+        HirKind::Literal(literal) => text(&literal.0).contains(FOREIGN),
+        HirKind::Class(Class::Unicode(class)) => class.iter().any(|c| (c.start()..=c.end()).contains(&FOREIGN)),
+        HirKind::Class(Class::Bytes(_)) => true,
+        HirKind::Repetition(repetition) => matches_foreign(&repetition.sub),
+        HirKind::Capture(capture) => matches_foreign(&capture.sub),
+        HirKind::Concat(parts) | HirKind::Alternation(parts) => parts.iter().any(matches_foreign),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_template::go::regex_dialect::*;
+
+    #[test]
+    fn foreign_bytes_are_characters() {
+        let cases: &[(&str, &[u8], bool)] = &[
+            ("WARN.*stopped", b"WARN Motor l\xe4uft nicht: stopped", true),
+            ("(?i)warn.+STOPPED$", b"WARN Motor l\xe4uft nicht: stopped", true),
+            ("l.uft", b"l\xe4uft", true),
+            ("l..uft", b"l\xe4uft", false),
+            ("l[^ ]uft", b"l\xe4uft", true),
+            ("l\\Wuft\\b", b"l\xe4uft", true),
+            ("l\u{fffd}uft", b"l\xe4uft", true),
+            ("l\u{e4}uft", b"l\xe4uft", false),
+            ("l[\\x{e0}-\\x{ef}]uft", b"l\xe4uft", false),
+            ("^.{3}$", b"\xe2\x82\x00", true),
+            ("^.{2}$", "€\u{fffd}".as_bytes(), true),
+            ("^.{4}$", b"\xe2\x82\xac\xf0\x9f\x98", true),
+            ("a.b", b"a\nb\xff", false),
+            ("^\\S+$", b"\xff\xfe", true),
+            ("uft", b"l\xe4uft", true),
+            ("^uft", b"l\xe4uft", false),
+            ("\\buft", b"l\xe4uft", true),
+        ];
+        for (pattern, line, expect) in cases {
+            assert_eq!(LineRegex::new(pattern).unwrap().matches(line), *expect, "{pattern} on {line:x?}");
+        }
+    }
+
+    #[test]
+    fn only_expressions_that_can_tell_look_twice() {
+        for (pattern, expect) in
+            [("error|warn", false), ("took=\\d+ms", false), ("a.b", true), ("a[^b]", true), ("(\\S)+", true)]
+        {
+            assert_eq!(LineRegex::new(pattern).unwrap().sees_foreign, expect, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn groups_are_text() {
+        let regex = LineRegex::new("user=(?P<user>\\S+) (?P<rest>.*)").unwrap();
+        let view = regex.view(b"\xffuser=j\xf6rg to S\xe3o");
+        let captures = regex.captures(&view).unwrap();
+        let group = |name| std::str::from_utf8(&captures[name]).unwrap();
+        assert_eq!((group("user"), group("rest")), ("j\u{fffd}rg", "to S\u{fffd}o"));
+    }
+}

@@ -1,0 +1,306 @@
+//! Runs a template over one row: `control` text, actions and control structures, `calls` functions and
+//! methods; here commands and what they name.
+//!
+//! Follows Go's `text/template` in what is evaluated when, because the part that messages show is the
+//! last one that was looked at. Steps, depth and output are bounded: a template is part of a query,
+//! and queries come from anybody.
+
+mod calls;
+mod control;
+
+use std::rc::Rc;
+
+use crate::{
+    ast::{Command, Invocation, Path, Pipe, Term, TermKind, Tree},
+    go::literal::quote,
+    host::Host,
+    methods,
+    row::{LabelId, Row},
+    value::{OUTPUT_BYTES_MAX, Value},
+};
+
+/// How many nodes and commands one row may cost.
+const STEPS_MAX: usize = 100_000;
+/// How many bytes of a text, or elements of a list, a function may look at for one step.
+const BYTES_PER_STEP: usize = 64;
+
+/// The part that was looked at last.
+#[derive(Clone, Copy)]
+enum At<'r> {
+    Start,
+    Term(&'r Term),
+    Pipe(&'r Pipe),
+    Command(&'r Command),
+    Invocation(&'r Invocation),
+}
+
+/// One run of a template.
+pub(crate) struct Execution<'r, 'o> {
+    tree: &'r Tree,
+    /// What messages call the file.
+    file: &'static str,
+    /// What messages call the template that runs.
+    name: &'r str,
+    row: &'r dyn Row,
+    /// Who expands the alert; `None` in queries.
+    host: Option<&'r Host<'r>>,
+    out: &'o mut Vec<u8>,
+    limit: usize,
+    variables: Vec<(&'r str, Value<'r>)>,
+    at: At<'r>,
+    steps: usize,
+    depth: usize,
+}
+
+impl<'r, 'o> Execution<'r, 'o> {
+    pub(crate) fn new(tree: &'r Tree, file: &'static str, row: &'r dyn Row, out: &'o mut Vec<u8>) -> Self {
+        let limit = out.len() + OUTPUT_BYTES_MAX;
+        let variables = Vec::new();
+        Self { tree, file, name: file, row, host: None, out, limit, variables, at: At::Start, steps: 0, depth: 0 }
+    }
+
+    /// Appends the result to the output; the dot is the labels of the row.
+    ///
+    /// # Errors
+    /// The message Go gives.
+    pub(crate) fn run(self) -> Result<(), String> {
+        self.run_with(Value::Labels)
+    }
+
+    /// As [`Execution::run`] for an alert: the dot is what it shows, and `host` answers questions.
+    ///
+    /// # Errors
+    /// The message Go gives.
+    pub(crate) fn run_alert(mut self, dot: Value<'r>, host: &'r Host<'r>) -> Result<(), String> {
+        self.host = Some(host);
+        self.run_with(dot)
+    }
+
+    fn run_with(mut self, dot: Value<'r>) -> Result<(), String> {
+        self.variables.push(("$", dot.clone()));
+        self.list(&self.tree.root, &dot).map(|_| ())
+    }
+
+    fn fail<T>(&self, message: impl std::fmt::Display) -> Result<T, String> {
+        let (at, context) = match self.at {
+            At::Start => return Err(format!("template: {}: {message}", self.file)),
+            At::Term(term) => (term.at, term.to_string()),
+            At::Pipe(pipe) => (pipe.at, pipe.to_string()),
+            At::Command(command) => (command.at, command.to_string()),
+            At::Invocation(t) => {
+                let pipe = t.pipe.as_ref().map_or_else(String::new, |pipe| format!(" {pipe}"));
+                (t.at, format!("{{{{template {}{pipe}}}}}", quote(&t.name)))
+            }
+        };
+        let before = &self.tree.text[..at];
+        let line = 1 + before.matches('\n').count();
+        let column = before.rfind('\n').map_or(at, |newline| at - newline - 1);
+        let (file, name) = (self.file, quote(self.name));
+        Err(format!("template: {file}:{line}:{column}: executing {name} at <{context}>: {message}"))
+    }
+
+    fn step(&mut self) -> Result<(), String> {
+        self.charge(1)
+    }
+
+    /// Work that goes through a value costs by its length.
+    fn charge_value(&mut self, value: &Value<'r>) -> Result<(), String> {
+        self.charge(value.len().unwrap_or(0) / BYTES_PER_STEP)
+    }
+
+    fn charge(&mut self, steps: usize) -> Result<(), String> {
+        self.steps += steps;
+        if self.steps > STEPS_MAX {
+            return self.fail(format!("template takes more than {STEPS_MAX} steps"));
+        }
+        if self.out.len() > self.limit {
+            return self.fail(format!("template writes more than {OUTPUT_BYTES_MAX} bytes"));
+        }
+        Ok(())
+    }
+
+    fn assign(&mut self, name: &str, value: Value<'r>) -> Result<(), String> {
+        match self.variables.iter_mut().rev().find(|(n, _)| *n == name) {
+            Some(variable) => {
+                variable.1 = value;
+                Ok(())
+            }
+            None => self.fail(format!("undefined variable: {name}")),
+        }
+    }
+
+    fn pipe(&mut self, pipe: &'r Pipe, dot: &Value<'r>) -> Result<Value<'r>, String> {
+        self.at = At::Pipe(pipe);
+        let mut value = None;
+        for command in &pipe.commands {
+            value = Some(dug(self.command(command, dot, value)?));
+        }
+        let value = value.unwrap_or(Value::Nil);
+        for name in &pipe.variables {
+            if pipe.assigns {
+                self.assign(name, value.clone())?;
+            } else {
+                self.variables.push((name, value.clone()));
+            }
+        }
+        Ok(value)
+    }
+
+    /// `last` is what the command before in the pipeline made: the last argument of this one.
+    fn command(&mut self, command: &'r Command, dot: &Value<'r>, last: Option<Value<'r>>) -> Result<Value<'r>, String> {
+        self.step()?;
+        let first = &command.terms[0];
+        let arguments = &command.terms[1..];
+        match &first.kind {
+            TermKind::Field(path) => {
+                self.at = At::Term(first);
+                self.fields(dot.clone(), path, dot, arguments, last)
+            }
+            TermKind::Chain(term, path) => {
+                self.at = At::Term(first);
+                self.chain(term, path, dot, arguments, last)
+            }
+            TermKind::Variable(name, path) => {
+                self.at = At::Term(first);
+                let value = self.variable(name)?;
+                if path.names.is_empty() {
+                    self.no_arguments(first, arguments, last.is_some())?;
+                    return Ok(value);
+                }
+                self.fields(value, path, dot, arguments, last)
+            }
+            TermKind::Function(_, function) => {
+                self.at = At::Term(first);
+                self.call(*function, Some(command), arguments, dot, last)
+            }
+            TermKind::Pipe(pipe) => {
+                self.no_arguments(first, arguments, last.is_some())?;
+                self.pipe(pipe, dot)
+            }
+            kind => {
+                self.at = At::Term(first);
+                self.no_arguments(first, arguments, last.is_some())?;
+                match kind {
+                    TermKind::Dot => Ok(dot.clone()),
+                    TermKind::Nil => self.fail("nil is not a command"),
+                    _ => Ok(self.constant(first)),
+                }
+            }
+        }
+    }
+
+    fn no_arguments(&self, first: &Term, arguments: &[Term], last: bool) -> Result<(), String> {
+        if arguments.is_empty() && !last {
+            return Ok(());
+        }
+        self.fail(format!("can't give argument to non-function {first}"))
+    }
+
+    fn variable(&mut self, name: &str) -> Result<Value<'r>, String> {
+        match self.variables.iter().rev().find(|(n, _)| *n == name) {
+            Some((_, value)) => {
+                let value = value.clone();
+                self.charge_value(&value)?;
+                Ok(value)
+            }
+            None => self.fail(format!("undefined variable: {name}")),
+        }
+    }
+
+    /// A constant as the value it is where nothing is asked of it.
+    fn constant(&self, term: &'r Term) -> Value<'r> {
+        match &term.kind {
+            TermKind::Bool(b) => Value::Bool(*b),
+            TermKind::Text { value, .. } => Value::text(value.as_str()),
+            TermKind::Number(number) => match (number.int, number.float) {
+                (Some(int), _) if !number.prefers_float => Value::int(int),
+                (_, Some(float)) => Value::Float(float),
+                _ => Value::Nil,
+            },
+            _ => Value::Nil,
+        }
+    }
+
+    fn chain(
+        &mut self,
+        term: &'r Term,
+        path: &'r Path,
+        dot: &Value<'r>,
+        arguments: &'r [Term],
+        last: Option<Value<'r>>,
+    ) -> Result<Value<'r>, String> {
+        if matches!(term.kind, TermKind::Nil) {
+            return self.fail(format!("indirection through explicit nil in {term}{path}"));
+        }
+        let value = self.argument(term, None, dot)?;
+        self.fields(value, path, dot, arguments, last)
+    }
+
+    /// Follows names; only the last one may be a method with arguments.
+    fn fields(
+        &mut self,
+        mut value: Value<'r>,
+        path: &'r Path,
+        dot: &Value<'r>,
+        arguments: &'r [Term],
+        last: Option<Value<'r>>,
+    ) -> Result<Value<'r>, String> {
+        let count = path.names.len();
+        let mut last = last;
+        for (i, name) in path.names.iter().enumerate() {
+            let label = path.label.filter(|_| i == 0);
+            let is_last = i + 1 == count;
+            let (arguments, piped) = if is_last { (arguments, last.take()) } else { (&[] as &[Term], None) };
+            value = self.field(value, name, label, dot, arguments, piped)?;
+        }
+        Ok(value)
+    }
+
+    fn field(
+        &mut self,
+        value: Value<'r>,
+        name: &str,
+        label: Option<LabelId>,
+        dot: &Value<'r>,
+        arguments: &'r [Term],
+        last: Option<Value<'r>>,
+    ) -> Result<Value<'r>, String> {
+        let has_arguments = !arguments.is_empty() || last.is_some();
+        let no_method = || format!("{name} is not a method but has arguments");
+        match &value {
+            Value::Nil => Ok(Value::Nil),
+            Value::Null => self.fail(format!("nil pointer evaluating interface {{}}.{name}")),
+            Value::Labels if has_arguments => self.fail(no_method()),
+            Value::Labels => Ok(Value::Text(match label {
+                Some(label) => self.row.label(label),
+                None => self.row.label_named(name).into(),
+            })),
+            Value::TextMap(_) | Value::Map(_) if has_arguments => self.fail(no_method()),
+            Value::TextMap(map) => Ok(Value::text(map.get(name).cloned().unwrap_or_default())),
+            Value::Map(map) => Ok(map.get(name).cloned().unwrap_or(Value::Null)),
+            value => match methods::find(value, name) {
+                Some(params) => {
+                    let values = self.method_arguments(name, params, dot, arguments, last)?;
+                    match methods::call(value, name, &values) {
+                        Ok(result) => Ok(result),
+                        Err(message) => self.fail(format!("error calling {name}: {message}")),
+                    }
+                }
+                None => self.fail(format!("can't evaluate field {name} in type {}", value.type_name())),
+            },
+        }
+    }
+
+    /// Labels become a map where they are used as a value.
+    fn collected(&self, value: Value<'r>) -> Value<'r> {
+        match value {
+            Value::Labels => Value::TextMap(Rc::new(self.row.all_labels())),
+            value => value,
+        }
+    }
+}
+
+/// What is inside of an interface.
+fn dug(value: Value<'_>) -> Value<'_> {
+    if matches!(value, Value::Null) { Value::Nil } else { value }
+}

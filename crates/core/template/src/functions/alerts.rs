@@ -1,0 +1,194 @@
+//! The functions Prometheus gives to templates of alerts.
+
+use std::{collections::BTreeMap, net::IpAddr, rc::Rc};
+
+use super::{
+    Body, Definition,
+    Param::{self, Any, Text},
+    WithHost, encoding, plain, regexes, variadic,
+};
+use crate::{
+    go::{cast, duration, literal::quote},
+    gofmt,
+    gotime::{Time, format},
+    value::{IntKind, Value},
+};
+
+pub(super) static TABLE: &[Definition] = &[
+    // --- whoever expands the alert
+    host("query", &[Text], |a, host| host.query(a[0].as_text())),
+    host("externalURL", &[], |_, host| owned(host.around.external_url)),
+    host("pathPrefix", &[], |_, host| owned(path_of(host.around.external_url))),
+    host("now", &[], |_, host| Ok(Value::Float(duration::seconds(host.around.now)))),
+    // --- samples
+    plain("first", &[Any], |a| match &a[0] {
+        Value::List(list) if !list.is_empty() => Ok(list[0].clone()),
+        _ => Err("first() called on vector with no elements".to_owned()),
+    }),
+    plain("label", &[Text, Any], |a| Ok(Value::text(label_of(&a[1], a[0].as_text())))),
+    plain("value", &[Any], |a| Ok(field_of(&a[0], "Value").unwrap_or(Value::Nil))),
+    plain("strvalue", &[Any], |a| Ok(Value::text(label_of(&a[0], "__value__")))),
+    plain("sortByLabel", &[Text, Any], |a| {
+        let Value::List(list) = &a[1] else { return Err("sortByLabel needs the answer of a query".to_owned()) };
+        let mut sorted = (**list).clone();
+        sorted.sort_by_cached_key(|sample| label_of(sample, a[0].as_text()));
+        Ok(Value::List(Rc::new(sorted)))
+    }),
+    variadic("args", &[], Any, |a| {
+        let named = a.iter().enumerate().map(|(i, value)| (format!("arg{i}"), value.clone()));
+        Ok(Value::Map(Rc::new(named.collect::<BTreeMap<_, _>>())))
+    }),
+    // --- texts
+    Definition {
+        name: "reReplaceAll",
+        params: &[Text, Text, Text],
+        rest: None,
+        body: Body::Regex(|regex, a| regexes::replace_all(regex, a[2].as_text(), a[1].as_text())),
+    },
+    Definition {
+        name: "match",
+        params: &[Text, Text],
+        rest: None,
+        body: Body::Regex(|regex, a| Ok(Value::Bool(regex.is_match(a[1].as_text())))),
+    },
+    plain("title", &[Text], |a| Ok(Value::text(super::strings::title(a[0].as_text())))),
+    plain("toUpper", &[Text], |a| Ok(Value::text(super::strings::upper(a[0].as_text())))),
+    plain("toLower", &[Text], |a| Ok(Value::text(a[0].as_text().to_lowercase()))),
+    plain("safeHtml", &[Text], |a| owned(a[0].as_text())),
+    plain("urlQueryEscape", &[Text], |a| Ok(Value::text(encoding::url(a[0].as_text())))),
+    plain("graphLink", &[Text], |a| Ok(link(a[0].as_text(), 0))),
+    plain("tableLink", &[Text], |a| Ok(link(a[0].as_text(), 1))),
+    plain("stripPort", &[Text], |a| owned(host_and_port(a[0].as_text()).map_or(a[0].as_text(), |(host, _)| host))),
+    plain("stripDomain", &[Text], |a| Ok(Value::text(without_domain(a[0].as_text())))),
+    // --- numbers
+    plain("humanize", &[Any], |a| scaled(number(&a[0])?, 1000.0, &LARGE, &SMALL).map(Value::text)),
+    plain("humanize1024", &[Any], |a| scaled(number(&a[0])?, 1024.0, &BINARY, &[]).map(Value::text)),
+    plain("humanizeDuration", &[Any], |a| spoken_duration(number(&a[0])?).map(Value::text)),
+    plain("humanizePercentage", &[Any], |a| Ok(Value::text(format!("{}%", short(number(&a[0])? * 100.0)?)))),
+    plain("humanizeTimestamp", &[Any], |a| {
+        let seconds = number(&a[0])?;
+        Ok(Value::text(if seconds.is_finite() { format::string(&instant(seconds)) } else { short(seconds)? }))
+    }),
+    plain("toTime", &[Any], |a| Ok(Value::Time(instant(number(&a[0])?)))),
+    plain("toDuration", &[Any], |a| Ok(Value::Int((number(&a[0])? * 1e9) as i64, IntKind::Duration))),
+    plain("parseDuration", &[Text], |a| {
+        Ok(Value::Float(duration::seconds(duration::parse_prometheus(a[0].as_text())?)))
+    }),
+];
+
+const fn host(name: &'static str, params: &'static [Param], body: WithHost) -> Definition {
+    Definition { name, params, rest: None, body: Body::Host(body) }
+}
+
+const LARGE: [&str; 8] = ["k", "M", "G", "T", "P", "E", "Z", "Y"];
+const SMALL: [&str; 8] = ["m", "u", "n", "p", "f", "a", "z", "y"];
+const BINARY: [&str; 8] = ["ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi"];
+
+fn owned<'r>(text: &str) -> Result<Value<'r>, String> {
+    Ok(Value::text(text.to_owned()))
+}
+
+fn field_of<'r>(sample: &Value<'r>, name: &str) -> Option<Value<'r>> {
+    if let Value::Map(fields) = sample { fields.get(name).cloned() } else { None }
+}
+
+fn label_of(sample: &Value<'_>, name: &str) -> String {
+    match field_of(sample, "Labels") {
+        Some(Value::TextMap(labels)) => labels.get(name).cloned().unwrap_or_default(),
+        _ => String::new(),
+    }
+}
+
+/// The path of a URL, without a slash at its end.
+fn path_of(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    rest.find('/').map_or("", |at| rest[at..].trim_end_matches('/'))
+}
+
+fn link<'r>(expression: &str, tab: u8) -> Value<'r> {
+    Value::text(format!("/graph?g0.expr={}&g0.tab={tab}", encoding::url(expression)))
+}
+
+/// Both parts of `host:port` or `[host]:port`.
+fn host_and_port(text: &str) -> Option<(&str, &str)> {
+    let (host, port) = text.rsplit_once(':')?;
+    match host.strip_prefix('[') {
+        Some(inner) => Some((inner.strip_suffix(']')?, port)),
+        None => (!host.contains(':')).then_some((host, port)),
+    }
+}
+
+/// The first part of a host's name; addresses stay whole.
+fn without_domain(text: &str) -> String {
+    let (host, port) = host_and_port(text).map_or((text, None), |(host, port)| (host, Some(port)));
+    if host.parse::<IpAddr>().is_ok() {
+        return text.to_owned();
+    }
+    let name = host.split('.').next().unwrap_or(host);
+    port.map_or_else(|| name.to_owned(), |port| format!("{name}:{port}"))
+}
+
+/// What can be read as a number; durations are seconds.
+fn number(value: &Value<'_>) -> Result<f64, String> {
+    match value {
+        Value::Float(n) => Ok(*n),
+        Value::Int(n, IntKind::Duration) => Ok(duration::seconds(*n)),
+        Value::Int(n, _) => Ok(*n as f64),
+        Value::Text(text) => cast::parse_float(text)
+            .ok_or_else(|| format!("strconv.ParseFloat: parsing {}: invalid syntax", quote(text))),
+        other => Err(format!("can't convert {} to float", other.type_name())),
+    }
+}
+
+/// Four digits that count.
+fn short(n: f64) -> Result<String, String> {
+    gofmt::sprintf("%.4g", &[Value::Float(n)])
+}
+
+/// A number and the prefix that keeps it near 1: one of `large`, or of `small` where there are such.
+fn scaled(mut n: f64, base: f64, large: &[&str], small: &[&str]) -> Result<String, String> {
+    let mut prefix = "";
+    if n != 0.0 && n.is_finite() {
+        if n.abs() >= 1.0 {
+            for next in large {
+                if n.abs() < base {
+                    break;
+                }
+                (prefix, n) = (next, n / base);
+            }
+        } else {
+            for next in small {
+                if n.abs() >= 1.0 {
+                    break;
+                }
+                (prefix, n) = (next, n * base);
+            }
+        }
+    }
+    Ok(format!("{}{prefix}", short(n)?))
+}
+
+/// `1d 2h 3m 4s`, or a fraction of seconds.
+fn spoken_duration(seconds: f64) -> Result<String, String> {
+    if !seconds.is_finite() {
+        return short(seconds);
+    }
+    if seconds.abs() < 1.0 {
+        return Ok(format!("{}s", scaled(seconds, 1000.0, &[], &SMALL)?));
+    }
+    let (sign, length) = if seconds < 0.0 { ("-", -seconds) } else { ("", seconds) };
+    let whole = length as u64;
+    let (days, hours, minutes, rest) = (whole / 86_400, whole / 3_600 % 24, whole / 60 % 60, whole % 60);
+    Ok(match (days, hours, minutes) {
+        (0, 0, 0) => format!("{sign}{}s", short(length)?),
+        (0, 0, _) => format!("{sign}{minutes}m {rest}s"),
+        (0, _, _) => format!("{sign}{hours}h {minutes}m {rest}s"),
+        _ => format!("{sign}{days}d {hours}h {minutes}m {rest}s"),
+    })
+}
+
+/// Seconds since 1970 as an instant, to the millisecond as Prometheus keeps time.
+fn instant(seconds: f64) -> Time {
+    let millis = (seconds * 1000.0).round() as i64;
+    Time::unix(millis.div_euclid(1000), (millis.rem_euclid(1000) * 1_000_000) as u32)
+}

@@ -1,0 +1,67 @@
+//! Instants: read and written by Go's layouts.
+
+use super::{
+    Body, Definition,
+    Param::{Any, Text, Time as Instant},
+    plain,
+};
+use crate::{
+    go::literal::quote,
+    gotime::{Time, Zone, format, parse},
+    value::Value,
+};
+
+pub(super) static TABLE: &[Definition] = &[
+    Definition { name: "now", params: &[], rest: None, body: Body::Now },
+    Definition {
+        name: "date",
+        params: &[Text, Any],
+        rest: None,
+        body: Body::Dated(|a, now| {
+            let time = match &a[1] {
+                Value::Time(time) => time.in_zone(Zone::Utc),
+                Value::Int(seconds, _) => Time::unix(*seconds, 0),
+                // Whatever else it is, it is taken for no date at all.
+                _ => Time::utc(now),
+            };
+            Ok(Value::text(format::format(&time, a[0].as_text())))
+        }),
+    },
+    plain("toDate", &[Text, Text], |a| Ok(Value::Time(read(a[0].as_text(), a[1].as_text(), &Zone::Utc)))),
+    plain("toDateInZone", &[Text, Text, Text], |a| {
+        let zone = Zone::load(a[1].as_text()).unwrap_or(Zone::Utc);
+        Ok(Value::Time(read(a[0].as_text(), a[2].as_text(), &zone)))
+    }),
+    plain("unixEpoch", &[Instant], |a| Ok(Value::text(a[0].as_time().seconds.to_string()))),
+    plain("unixEpochMillis", &[Instant], |a| Ok(Value::text(a[0].as_time().unix_scaled(1000).to_string()))),
+    plain("unixEpochNanos", &[Instant], |a| Ok(Value::text(a[0].as_time().unix_scaled(1_000_000_000).to_string()))),
+    plain("unixToTime", &[Text], |a| unix_to_time(a[0].as_text()).map(Value::Time)),
+];
+
+/// What does not fit the layout is the zero time.
+fn read(layout: &str, text: &str, zone: &Zone) -> Time {
+    parse::parse(layout, text, zone).unwrap_or_else(Time::zero)
+}
+
+/// Days, seconds, milli-, micro- or nanoseconds, as the number of digits says.
+fn unix_to_time(epoch: &str) -> Result<Time, String> {
+    let refused = |why: &str| Err(format!("unable to parse time '{epoch}': {why}"));
+    let Ok(n) = epoch.parse::<i64>() else {
+        let digits = epoch.strip_prefix(['+', '-']).unwrap_or(epoch);
+        let number = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
+        let why = if number { "value out of range" } else { "invalid syntax" };
+        return refused(&format!("strconv.ParseInt: parsing {}: {why}", quote(epoch)));
+    };
+    let parts = |per_second: i64| {
+        let nanos = n.rem_euclid(per_second) * (1_000_000_000 / per_second);
+        Ok(Time::unix(n.div_euclid(per_second), nanos as u32))
+    };
+    match epoch.len() {
+        5 => Ok(Time::unix(n.saturating_mul(86_400), 0)),
+        10 => parts(1),
+        13 => parts(1_000),
+        16 => parts(1_000_000),
+        19 => parts(1_000_000_000),
+        _ => refused("%!w(<nil>)"),
+    }
+}

@@ -1,0 +1,179 @@
+//! Texts made safe for other places: base64, URLs, HTML, JavaScript.
+
+use std::fmt::Write as _;
+
+use super::{
+    Definition,
+    Param::{Reflect, Text},
+    bounded, plain, variadic,
+};
+use crate::{go::literal::quote, gofmt, value::Value};
+
+pub(super) static TABLE: &[Definition] = &[
+    plain("b64enc", &[Text], |a| {
+        bounded(a[0].as_text().len() / 3 * 4)?;
+        Ok(Value::text(base64(a[0].as_text().as_bytes())))
+    }),
+    plain("b64dec", &[Text], |a| Ok(Value::text(unbase64(a[0].as_text()).unwrap_or_else(|error| error)))),
+    plain("urlencode", &[Text], |a| Ok(Value::text(url(a[0].as_text())))),
+    plain("urldecode", &[Text], |a| unurl(a[0].as_text()).map(Value::text)),
+    variadic("urlquery", &[], Reflect, |a| Ok(Value::text(url(&joined(a))))),
+    variadic("html", &[], Reflect, |a| Ok(Value::text(html(&joined(a))))),
+    variadic("js", &[], Reflect, |a| Ok(Value::text(javascript(&joined(a))))),
+];
+
+/// All arguments as one text.
+fn joined(values: &[Value<'_>]) -> String {
+    match values {
+        [Value::Text(text)] => text.clone().into_owned(),
+        values => gofmt::sprint(values),
+    }
+}
+
+const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+fn base64(bytes: &[u8]) -> String {
+    let mut out = String::with_capacity(bytes.len().div_ceil(3) * 4);
+    for chunk in bytes.chunks(3) {
+        let word = chunk.iter().fold(0u32, |word, b| word << 8 | u32::from(*b)) << (8 * (3 - chunk.len()));
+        for i in 0..4 {
+            let digit = ALPHABET[(word >> (18 - 6 * i)) as usize & 63];
+            out.push(if i <= chunk.len() { char::from(digit) } else { '=' });
+        }
+    }
+    out
+}
+
+/// The text, or what is wrong with it; missing padding is put right.
+fn unbase64(text: &str) -> Result<String, String> {
+    let digits: Vec<u8> = text.bytes().filter(|b| !matches!(b, b'\r' | b'\n')).collect();
+    let body = digits.iter().rposition(|b| *b != b'=').map_or(0, |last| last + 1);
+    let corrupt = |at: usize| Err(format!("illegal base64 data at input byte {at}"));
+    let padding = digits.len() - body;
+    // Three digits of four at least: one alone says less than a byte.
+    if let Some(odd) = digits[..body].iter().position(|b| !ALPHABET.contains(b)) {
+        return corrupt(odd);
+    }
+    if body % 4 == 1 || padding > 2 || (padding > 0 && !digits.len().is_multiple_of(4)) {
+        return corrupt(body.min(text.len()));
+    }
+    let mut out = Vec::with_capacity(body / 4 * 3 + 3);
+    let mut word = 0u32;
+    for (i, digit) in digits[..body].iter().enumerate() {
+        let value = ALPHABET.iter().position(|d| d == digit).expect("every digit was looked at");
+        word = word << 6 | value as u32;
+        if i % 4 == 3 {
+            out.extend_from_slice(&word.to_be_bytes()[1..]);
+            word = 0;
+        }
+    }
+    match body % 4 {
+        2 => out.push((word >> 4) as u8),
+        3 => out.extend_from_slice(&[(word >> 10) as u8, (word >> 2) as u8]),
+        _ => {}
+    }
+    Ok(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
+}
+
+pub(super) fn url(source: &str) -> String {
+    let mut out = String::with_capacity(source.len());
+    for b in source.bytes() {
+        match b {
+            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => out.push(char::from(b)),
+            b' ' => out.push('+'),
+            b => {
+                let _ = write!(out, "%{b:02X}");
+            }
+        }
+    }
+    out
+}
+
+fn unurl(source: &str) -> Result<String, String> {
+    let bytes = source.as_bytes();
+    let mut out = Vec::with_capacity(bytes.len());
+    let mut at = 0;
+    while at < bytes.len() {
+        let (byte, len) = match bytes[at] {
+            b'%' => {
+                let hex = |i: usize| bytes.get(at + i).and_then(|b| char::from(*b).to_digit(16));
+                let Some((high, low)) = hex(1).zip(hex(2)) else {
+                    let shown = String::from_utf8_lossy(&bytes[at..bytes.len().min(at + 3)]).into_owned();
+                    return Err(format!("invalid URL escape {}", quote(&shown)));
+                };
+                ((high * 16 + low) as u8, 3)
+            }
+            b'+' => (b' ', 1),
+            b => (b, 1),
+        };
+        out.push(byte);
+        at += len;
+    }
+    Ok(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
+}
+
+fn html(source: &str) -> String {
+    let mut out = String::with_capacity(source.len());
+    for c in source.chars() {
+        match c {
+            '\0' => out.push('\u{fffd}'),
+            '"' => out.push_str("&#34;"),
+            '\'' => out.push_str("&#39;"),
+            '&' => out.push_str("&amp;"),
+            '<' => out.push_str("&lt;"),
+            '>' => out.push_str("&gt;"),
+            c => out.push(c),
+        }
+    }
+    out
+}
+
+fn javascript(source: &str) -> String {
+    let mut out = String::with_capacity(source.len());
+    for c in source.chars() {
+        match c {
+            '\\' => out.push_str("\\\\"),
+            '\'' => out.push_str("\\'"),
+            '"' => out.push_str("\\\""),
+            '<' | '>' | '&' | '=' => {
+                let _ = write!(out, "\\u{:04X}", c as u32);
+            }
+            c if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}') => {
+                let _ = write!(out, "\\u{:04X}", c as u32);
+            }
+            c => out.push(c),
+        }
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn base64_both_ways() {
+        for (plain, coded) in [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foobar", "Zm9vYmFy")] {
+            assert_eq!(base64(plain.as_bytes()), coded);
+            assert_eq!(unbase64(coded).as_deref(), Ok(plain));
+            assert_eq!(unbase64(coded.trim_end_matches('=')).as_deref(), Ok(plain));
+        }
+        for (text, at) in [("Zm9v!", 4), ("*", 0), ("Z", 1), ("Zg==x", 2)] {
+            assert_eq!(unbase64(text), Err(format!("illegal base64 data at input byte {at}")), "{text}");
+        }
+    }
+
+    #[test]
+    fn urls() {
+        assert_eq!(url("a b/ü~"), "a+b%2F%C3%BC~");
+        assert_eq!(unurl("a%20b+c").as_deref(), Ok("a b c"));
+        assert_eq!(unurl("a%zz"), Err("invalid URL escape \"%zz\"".to_owned()));
+        assert_eq!(unurl("a%2"), Err("invalid URL escape \"%2\"".to_owned()));
+    }
+
+    #[test]
+    fn escapes() {
+        assert_eq!(html("<a href=\"x\">'&'"), "&lt;a href=&#34;x&#34;&gt;&#39;&amp;&#39;");
+        assert_eq!(javascript("'a'=\"<\\\n"), "\\'a\\'\\u003D\\\"\\u003C\\\\\\u000A");
+    }
+}

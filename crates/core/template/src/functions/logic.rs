@@ -1,0 +1,27 @@
+//! `and`, `or`, `not`, `default`, and what gives the row itself.
+
+use super::{Body, Definition, Param, plain, variadic};
+use crate::value::Value;
+
+pub(super) static TABLE: &[Definition] = &[
+    Definition {
+        name: "and",
+        params: &[Param::Reflect],
+        rest: Some(Param::Reflect),
+        body: Body::Choice { until: false },
+    },
+    Definition {
+        name: "or",
+        params: &[Param::Reflect],
+        rest: Some(Param::Reflect),
+        body: Body::Choice { until: true },
+    },
+    plain("not", &[Param::Reflect], |a| Ok(Value::Bool(!a[0].truth()))),
+    variadic("default", &[Param::Any], Param::Any, |a| {
+        let given = a.get(1).filter(|given| !given.is_empty());
+        Ok(given.unwrap_or(&a[0]).clone())
+    }),
+    Definition { name: "call", params: &[Param::Reflect], rest: Some(Param::Reflect), body: Body::Call },
+    Definition { name: "__line__", params: &[], rest: None, body: Body::Line },
+    Definition { name: "__timestamp__", params: &[], rest: None, body: Body::Timestamp },
+];

@@ -1,0 +1,46 @@
+//! Regular expressions. A constant one is compiled with the template.
+
+use regex::{NoExpand, Regex, Replacer};
+
+use super::{Body, Definition, Param::Text, bounded};
+use crate::value::Value;
+
+pub(super) static TABLE: &[Definition] = &[
+    Definition {
+        name: "regexReplaceAll",
+        params: &[Text, Text, Text],
+        rest: None,
+        body: Body::Regex(|regex, a| replace_all(regex, a[1].as_text(), a[2].as_text())),
+    },
+    Definition {
+        name: "regexReplaceAllLiteral",
+        params: &[Text, Text, Text],
+        rest: None,
+        body: Body::Regex(|regex, a| replace_all(regex, a[1].as_text(), NoExpand(a[2].as_text()))),
+    },
+    Definition {
+        name: "count",
+        params: &[Text, Text],
+        rest: None,
+        body: Body::Regex(|regex, a| Ok(Value::int(regex.find_iter(a[1].as_text()).count() as i64))),
+    },
+];
+
+/// Replaces match by match, so that a result that grows too long is noticed on the way.
+pub(super) fn replace_all<'r>(
+    regex: &Regex,
+    source: &str,
+    mut replacement: impl Replacer,
+) -> Result<Value<'r>, String> {
+    let mut out = String::with_capacity(source.len());
+    let mut at = 0;
+    for captures in regex.captures_iter(source) {
+        let found = captures.get(0).expect("group 0 is the match");
+        out.push_str(&source[at..found.start()]);
+        replacement.replace_append(&captures, &mut out);
+        at = found.end();
+        bounded(out.len())?;
+    }
+    out.push_str(&source[at..]);
+    Ok(Value::text(out))
+}

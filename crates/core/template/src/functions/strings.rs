@@ -1,0 +1,162 @@
+//! Text: the old names take the text first, the newer ones last, so that they stand in pipelines.
+
+use super::{
+    Definition,
+    Param::{Int, Text},
+    bounded, plain,
+};
+use crate::value::Value;
+
+pub(super) static TABLE: &[Definition] = &[
+    plain("ToLower", &[Text], |a| Ok(Value::text(a[0].as_text().to_lowercase()))),
+    plain("ToUpper", &[Text], |a| Ok(Value::text(upper(a[0].as_text())))),
+    plain("Replace", &[Text, Text, Text, Int], |a| {
+        replace(a[0].as_text(), a[1].as_text(), a[2].as_text(), a[3].as_int())
+    }),
+    plain("Trim", &[Text, Text], |a| owned(a[0].as_text().trim_matches(set(&a[1])))),
+    plain("TrimLeft", &[Text, Text], |a| owned(a[0].as_text().trim_start_matches(set(&a[1])))),
+    plain("TrimRight", &[Text, Text], |a| owned(a[0].as_text().trim_end_matches(set(&a[1])))),
+    plain("TrimPrefix", &[Text, Text], |a| owned(without_prefix(a[0].as_text(), a[1].as_text()))),
+    plain("TrimSuffix", &[Text, Text], |a| owned(without_suffix(a[0].as_text(), a[1].as_text()))),
+    plain("TrimSpace", &[Text], |a| owned(a[0].as_text().trim())),
+    plain("lower", &[Text], |a| Ok(Value::text(a[0].as_text().to_lowercase()))),
+    plain("upper", &[Text], |a| Ok(Value::text(upper(a[0].as_text())))),
+    plain("title", &[Text], |a| Ok(Value::text(title(a[0].as_text())))),
+    plain("trim", &[Text], |a| owned(a[0].as_text().trim())),
+    plain("trimAll", &[Text, Text], |a| owned(a[1].as_text().trim_matches(set(&a[0])))),
+    plain("trimPrefix", &[Text, Text], |a| owned(without_prefix(a[1].as_text(), a[0].as_text()))),
+    plain("trimSuffix", &[Text, Text], |a| owned(without_suffix(a[1].as_text(), a[0].as_text()))),
+    plain("replace", &[Text, Text, Text], |a| replace(a[2].as_text(), a[0].as_text(), a[1].as_text(), -1)),
+    plain("contains", &[Text, Text], |a| Ok(Value::Bool(a[1].as_text().contains(a[0].as_text())))),
+    plain("hasPrefix", &[Text, Text], |a| Ok(Value::Bool(a[1].as_text().starts_with(a[0].as_text())))),
+    plain("hasSuffix", &[Text, Text], |a| Ok(Value::Bool(a[1].as_text().ends_with(a[0].as_text())))),
+    plain("trunc", &[Int, Text], |a| owned(trunc(a[0].as_int(), a[1].as_text()))),
+    plain("substr", &[Int, Int, Text], |a| owned(substr(a[0].as_int(), a[1].as_int(), a[2].as_text())?)),
+    plain("repeat", &[Int, Text], |a| repeat(a[0].as_int(), a[1].as_text()).map(Value::text)),
+    plain("indent", &[Int, Text], |a| indent(a[0].as_int(), a[1].as_text()).map(Value::text)),
+    plain("nindent", &[Int, Text], |a| Ok(Value::text(format!("\n{}", indent(a[0].as_int(), a[1].as_text())?)))),
+    plain("alignLeft", &[Int, Text], |a| align(a[0].as_int(), a[1].as_text(), true).map(Value::text)),
+    plain("alignRight", &[Int, Text], |a| align(a[0].as_int(), a[1].as_text(), false).map(Value::text)),
+];
+
+fn owned<'r>(text: &str) -> Result<Value<'r>, String> {
+    Ok(Value::text(text.to_owned()))
+}
+
+/// Any of the characters of a text.
+fn set<'a>(value: &'a Value<'_>) -> impl Fn(char) -> bool + 'a + Copy {
+    let set = value.as_text();
+    move |c| set.contains(c)
+}
+
+fn replace<'r>(source: &str, from: &str, to: &str, count: i64) -> Result<Value<'r>, String> {
+    let most = if count < 0 { usize::MAX } else { count as usize };
+    let found = if from.is_empty() { source.chars().count() + 1 } else { source.len() / from.len() };
+    if to.len() > from.len() {
+        // The exact number is only counted where the bound is in sight.
+        if bounded(source.len() + found.min(most).saturating_mul(to.len())).is_err() {
+            bounded(source.len() + source.matches(from).count().min(most).saturating_mul(to.len()))?;
+        }
+    }
+    Ok(Value::text(if count < 0 { source.replace(from, to) } else { source.replacen(from, to, most) }))
+}
+
+fn without_prefix<'a>(source: &'a str, prefix: &str) -> &'a str {
+    source.strip_prefix(prefix).unwrap_or(source)
+}
+
+fn without_suffix<'a>(source: &'a str, suffix: &str) -> &'a str {
+    source.strip_suffix(suffix).unwrap_or(source)
+}
+
+/// A letter in upper case. One that would become several stays as it is, as in Go.
+fn upper_char(c: char) -> char {
+    let mut upper = c.to_uppercase();
+    upper.next().filter(|_| upper.next().is_none()).unwrap_or(c)
+}
+
+/// All letters in upper case.
+pub(super) fn upper(source: &str) -> String {
+    source.chars().map(upper_char).collect()
+}
+
+/// The first letter of every word in upper case; a word begins behind anything but letters, digits and
+/// underscores.
+pub(super) fn title(source: &str) -> String {
+    let mut out = String::with_capacity(source.len());
+    let mut begins = true;
+    for c in source.chars() {
+        if begins {
+            out.push(upper_char(c));
+        } else {
+            out.push(c);
+        }
+        // What separates words: beyond ASCII only blanks do.
+        begins = if c.is_ascii() { !c.is_ascii_alphanumeric() && c != '_' } else { c.is_whitespace() };
+    }
+    out
+}
+
+/// The first `len` bytes, or the last ones for a negative length. Never cuts a character in two.
+fn trunc(len: i64, source: &str) -> &str {
+    let wanted = usize::try_from(len.unsigned_abs()).unwrap_or(usize::MAX);
+    if wanted >= source.len() {
+        return source;
+    }
+    if len < 0 {
+        &source[source.ceil_char_boundary(source.len() - wanted)..]
+    } else {
+        &source[..source.floor_char_boundary(wanted)]
+    }
+}
+
+/// Bytes from `start` up to `end`; negative means: from the begin, to the end. Never cuts a character in two.
+fn substr(start: i64, end: i64, source: &str) -> Result<&str, String> {
+    let panic = |what: String| Err(format!("runtime error: slice bounds out of range {what}"));
+    let len = source.len() as i64;
+    let (from, to) = if start < 0 {
+        if end < 0 {
+            return panic(format!("[:{end}]"));
+        }
+        if end > len {
+            return panic(format!("[:{end}] with length {len}"));
+        }
+        (0, end)
+    } else if end < 0 || end > len {
+        if start > len {
+            return panic(format!("[{start}:{len}]"));
+        }
+        (start, len)
+    } else {
+        if start > end {
+            return panic(format!("[{start}:{end}]"));
+        }
+        (start, end)
+    };
+    Ok(&source[source.floor_char_boundary(from as usize)..source.floor_char_boundary(to as usize)])
+}
+
+fn repeat(count: i64, source: &str) -> Result<String, String> {
+    let Ok(count) = usize::try_from(count) else { return Err("strings: negative Repeat count".to_owned()) };
+    bounded(count.saturating_mul(source.len()))?;
+    Ok(source.repeat(count))
+}
+
+fn indent(spaces: i64, source: &str) -> Result<String, String> {
+    let lines = source.matches('\n').count() + 1;
+    let pad = repeat(spaces, " ")?;
+    bounded(source.len() + lines.saturating_mul(pad.len()))?;
+    Ok(format!("{pad}{}", source.replace('\n', &format!("\n{pad}"))))
+}
+
+/// Pads or cuts to `width` characters; a negative width leaves the text.
+fn align(width: i64, source: &str, left: bool) -> Result<String, String> {
+    let Ok(width) = usize::try_from(width) else { return Ok(source.to_owned()) };
+    let have = source.chars().count();
+    if have >= width {
+        let skip = if left { 0 } else { have - width };
+        return Ok(source.chars().skip(skip).take(width).collect());
+    }
+    let pad = repeat((width - have) as i64, " ")?;
+    Ok(if left { format!("{source}{pad}") } else { format!("{pad}{source}") })
+}

@@ -1,0 +1,17 @@
+//! Texts with units as numbers.
+
+use super::{Definition, Param::Text, plain};
+use crate::{
+    go::{bytes, duration},
+    value::Value,
+};
+
+pub(super) static TABLE: &[Definition] = &[
+    plain("bytes", &[Text], |a| Ok(Value::Float(bytes::read(a[0].as_text())? as f64))),
+    plain("duration", &[Text], |a| seconds(a[0].as_text())),
+    plain("duration_seconds", &[Text], |a| seconds(a[0].as_text())),
+];
+
+fn seconds<'r>(text: &str) -> Result<Value<'r>, String> {
+    Ok(Value::Float(duration::seconds(duration::read_go(text)?)))
+}

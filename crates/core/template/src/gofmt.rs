@@ -1,0 +1,47 @@
+//! Values as text, the way Go's `fmt` writes them.
+//!
+//! `verbs` reads a format, `argument` writes one value by one verb, `number` and `float` know digits,
+//! `spec` knows flags, width and padding.
+
+mod argument;
+mod float;
+mod number;
+mod spec;
+mod verbs;
+
+use crate::value::Value;
+
+use spec::Spec;
+
+pub(crate) use verbs::sprintf;
+
+/// Appends a value as `%v` does.
+pub(crate) fn print(value: &Value<'_>, out: &mut String) {
+    argument::write(value, 'v', &Spec::default(), out);
+}
+
+/// Go's `Sprint`: blanks only between operands neither of which is a text.
+pub(crate) fn sprint(values: &[Value<'_>]) -> String {
+    let mut out = String::new();
+    for (i, value) in values.iter().enumerate() {
+        let text = |value: &Value<'_>| matches!(value, Value::Text(_));
+        if i > 0 && !text(value) && !text(&values[i - 1]) {
+            out.push(' ');
+        }
+        print(value, &mut out);
+    }
+    out
+}
+
+/// Go's `Sprintln`: blanks between all operands, a newline at the end.
+pub(crate) fn sprintln(values: &[Value<'_>]) -> String {
+    let mut out = String::new();
+    for (i, value) in values.iter().enumerate() {
+        if i > 0 {
+            out.push(' ');
+        }
+        print(value, &mut out);
+    }
+    out.push('\n');
+    out
+}

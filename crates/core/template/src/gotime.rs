@@ -1,0 +1,187 @@
+//! Instants with a zone, and the calendar: what Go's `time.Time` shows of itself.
+
+pub(crate) mod format;
+mod layout;
+pub(crate) mod parse;
+mod zone;
+
+pub(crate) use zone::Zone;
+
+/// Seconds from the epoch to the first instant of year 1, Go's zero time.
+const ZERO_SECONDS: i64 = -62_135_596_800;
+const DAY_SECONDS: i64 = 86_400;
+
+pub(crate) const MONTHS: [&str; 12] = [
+    "January",
+    "February",
+    "March",
+    "April",
+    "May",
+    "June",
+    "July",
+    "August",
+    "September",
+    "October",
+    "November",
+    "December",
+];
+pub(crate) const WEEKDAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
+
+/// An instant, and the zone in which it is shown.
+#[derive(Clone, Debug)]
+pub(crate) struct Time {
+    /// Since the epoch.
+    pub(crate) seconds: i64,
+    pub(crate) nanos: u32,
+    pub(crate) zone: Zone,
+}
+
+/// What a clock and a calendar in the zone show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Civil {
+    pub(crate) year: i64,
+    /// From 1.
+    pub(crate) month: u8,
+    pub(crate) day: u8,
+    pub(crate) hour: u8,
+    pub(crate) minute: u8,
+    pub(crate) second: u8,
+    /// From Sunday.
+    pub(crate) weekday: u8,
+    /// From 1.
+    pub(crate) year_day: u16,
+}
+
+impl PartialEq for Time {
+    fn eq(&self, other: &Self) -> bool {
+        (self.seconds, self.nanos, &self.zone) == (other.seconds, other.nanos, &other.zone)
+    }
+}
+
+impl Time {
+    /// Seconds and nanoseconds since the epoch, shown in UTC.
+    pub(crate) fn unix(seconds: i64, nanos: u32) -> Self {
+        Self { seconds, nanos, zone: Zone::Utc }
+    }
+
+    /// Nanoseconds since the epoch, shown in UTC.
+    pub(crate) fn utc(nanos: i64) -> Self {
+        Self::unix(nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000) as u32)
+    }
+
+    /// What Go has where no time was set.
+    pub(crate) fn zero() -> Self {
+        Self::unix(ZERO_SECONDS, 0)
+    }
+
+    /// The same instant elsewhere.
+    pub(crate) fn in_zone(&self, zone: Zone) -> Self {
+        Self { zone, ..*self }
+    }
+
+    /// Units of `per_second` since the epoch; wraps as in Go.
+    pub(crate) fn unix_scaled(&self, per_second: i64) -> i64 {
+        self.seconds.wrapping_mul(per_second).wrapping_add(i64::from(self.nanos) / (1_000_000_000 / per_second))
+    }
+
+    pub(crate) fn plus(&self, nanos: i64) -> Self {
+        let sum = i64::from(self.nanos) + nanos.rem_euclid(1_000_000_000);
+        let seconds = self.seconds.saturating_add(nanos.div_euclid(1_000_000_000)).saturating_add(sum / 1_000_000_000);
+        Self { seconds, nanos: (sum % 1_000_000_000) as u32, zone: self.zone.clone() }
+    }
+
+    /// Some years, months and days later by the calendar; `None` far beyond it.
+    pub(crate) fn plus_date(&self, years: i64, months: i64, days: i64) -> Option<Self> {
+        let civil = self.civil();
+        let month = i64::from(civil.month) - 1 + months;
+        let year = civil.year.checked_add(years)?.checked_add(month.div_euclid(12))?;
+        if year.unsigned_abs() > 1_000_000 || days.unsigned_abs() > 1_000_000_000 {
+            return None;
+        }
+        let day = days_from_civil(year, month.rem_euclid(12) as u8 + 1, 1) + i64::from(civil.day) - 1 + days;
+        let clock = i64::from(civil.hour) * 3600 + i64::from(civil.minute) * 60 + i64::from(civil.second);
+        let seconds = self.zone.unix(day * DAY_SECONDS + clock);
+        Some(Self { seconds, nanos: self.nanos, zone: self.zone.clone() })
+    }
+
+    /// What clock and calendar show in the time's zone.
+    pub(crate) fn civil(&self) -> Civil {
+        let local = self.seconds.saturating_add(i64::from(self.zone.at(self.seconds).offset));
+        let days = local.div_euclid(DAY_SECONDS);
+        let clock = local.rem_euclid(DAY_SECONDS);
+        let (year, month, day) = civil_from_days(days);
+        Civil {
+            year,
+            month,
+            day,
+            hour: (clock / 3600) as u8,
+            minute: (clock / 60 % 60) as u8,
+            second: (clock % 60) as u8,
+            weekday: (days + 4).rem_euclid(7) as u8,
+            year_day: (days - days_from_civil(year, 1, 1) + 1) as u16,
+        }
+    }
+}
+
+/// The calendar's date of a day counted from the epoch.
+fn civil_from_days(days: i64) -> (i64, u8, u8) {
+    // Years that begin in March have the leap day at their end; 400 of them have 146 097 days.
+    let days = days + 719_468;
+    let era = days.div_euclid(146_097);
+    let of_era = days.rem_euclid(146_097);
+    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
+    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+    let from_march = (5 * of_year + 2) / 153;
+    let day = of_year - (153 * from_march + 2) / 5 + 1;
+    let month = if from_march < 10 { from_march + 3 } else { from_march - 9 };
+    (year_of_era + era * 400 + i64::from(month <= 2), month as u8, day as u8)
+}
+
+/// The day of a date, counted from the epoch.
+fn days_from_civil(year: i64, month: u8, day: u8) -> i64 {
+    let year = year - i64::from(month <= 2);
+    let era = year.div_euclid(400);
+    let of_era = year.rem_euclid(400);
+    let from_march = (i64::from(month) + 9) % 12;
+    let of_year = (153 * from_march + 2) / 5 + i64::from(day) - 1;
+    era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
+}
+
+fn is_leap(year: i64) -> bool {
+    year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
+}
+
+/// How many days a month has.
+fn days_in(year: i64, month: u8) -> u8 {
+    match month {
+        4 | 6 | 9 | 11 => 30,
+        2 if is_leap(year) => 29,
+        2 => 28,
+        _ => 31,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn calendar() {
+        for days in (-800_000..800_000).step_by(37) {
+            let (year, month, day) = civil_from_days(days);
+            assert_eq!(days_from_civil(year, month, day), days);
+            assert!((1..=days_in(year, month)).contains(&day));
+        }
+        let civil = Time::utc(1_661_486_015_300_000_000).civil();
+        assert_eq!((civil.year, civil.month, civil.day, civil.weekday, civil.year_day), (2022, 8, 26, 5, 238));
+        assert_eq!(Time::zero().civil().year, 1);
+    }
+
+    #[test]
+    fn dates_overflow_into_the_next_month() {
+        let january = Time::unix(1_706_659_200, 0); // 2024-01-31
+        let civil = january.plus_date(0, 1, 0).unwrap().civil();
+        assert_eq!((civil.year, civil.month, civil.day), (2024, 3, 2));
+        assert!(january.plus_date(i64::MAX, 0, 0).is_none());
+    }
+}

@@ -1,0 +1,367 @@
+//! Reading instants by a layout.
+
+use super::{
+    DAY_SECONDS, MONTHS, Time, WEEKDAYS, Zone, days_from_civil, days_in, is_leap,
+    layout::{self, Chunk, OffsetForm},
+};
+
+/// What has been read so far.
+#[derive(Default)]
+struct Parts {
+    year: i64,
+    month: Option<u8>,
+    day: Option<u8>,
+    year_day: Option<u16>,
+    hour: i64,
+    minute: i64,
+    second: i64,
+    nanos: u32,
+    pm: bool,
+    am: bool,
+    utc: bool,
+    offset: Option<i32>,
+    zone_name: String,
+}
+
+/// The instant a text says by a layout, in `zone` where the text names none. `None` for a text that
+/// does not fit the layout.
+pub(crate) fn parse(layout: &str, text: &str, zone: &Zone) -> Option<Time> {
+    let mut parts = Parts::default();
+    let (mut layout, mut text) = (layout, text);
+    while let Some((before, chunk, behind)) = layout::next(layout) {
+        text = skip(text, before)?;
+        layout = behind;
+        text = read(chunk, text, layout, &mut parts)?;
+    }
+    let left = skip(text, layout)?;
+    if !left.is_empty() {
+        return None;
+    }
+    parts.time(zone)
+}
+
+/// `text` behind `prefix`; a blank of the prefix stands for any number of them, none included at the end.
+fn skip<'a>(mut text: &'a str, prefix: &str) -> Option<&'a str> {
+    let mut prefix = prefix;
+    while let Some(c) = prefix.chars().next() {
+        if c == ' ' {
+            if !text.is_empty() && !text.starts_with(' ') {
+                return None;
+            }
+            prefix = prefix.trim_start_matches(' ');
+            text = text.trim_start_matches(' ');
+        } else {
+            text = text.strip_prefix(c)?;
+            prefix = &prefix[c.len_utf8()..];
+        }
+    }
+    Some(text)
+}
+
+/// One or two digits; two where `fixed`.
+fn number(text: &str, fixed: bool) -> Option<(i64, &str)> {
+    let digits = text.bytes().take(2).take_while(u8::is_ascii_digit).count();
+    if digits == 0 || (fixed && digits < 2) {
+        return None;
+    }
+    Some((text[..digits].parse().ok()?, &text[digits..]))
+}
+
+fn digits(text: &str, count: usize) -> Option<(i64, &str)> {
+    let head = text.get(..count)?;
+    head.bytes().all(|b| b.is_ascii_digit()).then_some(())?;
+    Some((head.parse().ok()?, &text[count..]))
+}
+
+/// The index of the name at the begin of the text, whatever its case.
+fn name<'a>(names: &[&str], len: Option<usize>, text: &'a str) -> Option<(usize, &'a str)> {
+    let short = |name: &str| len.unwrap_or(name.len());
+    let at = names.iter().position(|name| {
+        let head = text.get(..short(name));
+        head.is_some_and(|head| head.eq_ignore_ascii_case(&name[..short(name)]))
+    })?;
+    Some((at, &text[short(names[at])..]))
+}
+
+/// Reads what `chunk` stands for; `layout` is what follows it. Gives what is left of the text.
+fn read<'a>(chunk: Chunk, text: &'a str, layout: &str, parts: &mut Parts) -> Option<&'a str> {
+    let within = |n: i64, from: i64, to: i64| (from..=to).contains(&n).then_some(n);
+    Some(match chunk {
+        Chunk::Year => {
+            let (n, rest) = digits(text, 2)?;
+            parts.year = if n >= 69 { 1900 + n } else { 2000 + n };
+            rest
+        }
+        Chunk::LongYear => {
+            let (n, rest) = digits(text, 4)?;
+            parts.year = n;
+            rest
+        }
+        Chunk::LongMonth | Chunk::Month => {
+            let (n, rest) = name(&MONTHS, (chunk == Chunk::Month).then_some(3), text)?;
+            parts.month = Some(n as u8 + 1);
+            rest
+        }
+        Chunk::NumMonth | Chunk::ZeroMonth => {
+            let (n, rest) = number(text, chunk == Chunk::ZeroMonth)?;
+            parts.month = Some(within(n, 1, 12)? as u8);
+            rest
+        }
+        Chunk::LongWeekday | Chunk::Weekday => name(&WEEKDAYS, (chunk == Chunk::Weekday).then_some(3), text)?.1,
+        Chunk::Day | Chunk::UnderDay | Chunk::ZeroDay => {
+            let text = if chunk == Chunk::UnderDay { text.strip_prefix(' ').unwrap_or(text) } else { text };
+            let (n, rest) = number(text, chunk == Chunk::ZeroDay)?;
+            parts.day = Some(n as u8);
+            rest
+        }
+        Chunk::UnderYearDay | Chunk::ZeroYearDay => {
+            let padded = if chunk == Chunk::UnderYearDay { text.trim_start_matches(' ') } else { text };
+            let blanks = text.len() - padded.len();
+            if blanks > 2 {
+                return None;
+            }
+            let (n, rest) = digits(padded, 3 - blanks)?;
+            parts.year_day = Some(n as u16);
+            rest
+        }
+        Chunk::Hour => {
+            let (n, rest) = number(text, false)?;
+            parts.hour = within(n, 0, 23)?;
+            rest
+        }
+        Chunk::Hour12 | Chunk::ZeroHour12 => {
+            let (n, rest) = number(text, chunk == Chunk::ZeroHour12)?;
+            parts.hour = within(n, 0, 12)?;
+            rest
+        }
+        Chunk::Minute | Chunk::ZeroMinute => {
+            let (n, rest) = number(text, chunk == Chunk::ZeroMinute)?;
+            parts.minute = within(n, 0, 59)?;
+            rest
+        }
+        Chunk::Second | Chunk::ZeroSecond => {
+            let (n, rest) = number(text, chunk == Chunk::ZeroSecond)?;
+            parts.second = within(n, 0, 59)?;
+            // A fraction may follow even where the layout has none.
+            let expected =
+                matches!(layout::next(layout), Some(("", Chunk::Fraction { .. } | Chunk::TrimmedFraction { .. }, _)));
+            if expected { rest } else { optional_fraction(rest, parts) }
+        }
+        Chunk::UpperPm | Chunk::LowerPm => {
+            let (head, rest) = text.split_at_checked(2)?;
+            let names = if chunk == Chunk::UpperPm { ["AM", "PM"] } else { ["am", "pm"] };
+            parts.am |= head == names[0];
+            parts.pm |= head == names[1];
+            names.contains(&head).then_some(rest)?
+        }
+        Chunk::Offset(form) => offset(text, form, parts)?,
+        Chunk::ZoneName => {
+            if let Some(rest) = text.strip_prefix("UTC") {
+                parts.utc = true;
+                return Some(rest);
+            }
+            let len = zone_name_len(text)?;
+            text[..len].clone_into(&mut parts.zone_name);
+            &text[len..]
+        }
+        Chunk::Fraction { digits: count, .. } => {
+            let body = text.strip_prefix(['.', ','])?;
+            digits(body, count)?;
+            parts.nanos = nanos(&body[..count]);
+            &body[count..]
+        }
+        Chunk::TrimmedFraction { .. } => optional_fraction(text, parts),
+    })
+}
+
+fn optional_fraction<'a>(text: &'a str, parts: &mut Parts) -> &'a str {
+    let Some(body) = text.strip_prefix(['.', ',']) else { return text };
+    let count = body.bytes().take_while(u8::is_ascii_digit).count();
+    if count == 0 {
+        return text;
+    }
+    parts.nanos = nanos(&body[..count]);
+    &body[count..]
+}
+
+/// Digits behind a point as nanoseconds; further ones are cut.
+fn nanos(digits: &str) -> u32 {
+    let kept = &digits[..digits.len().min(9)];
+    kept.parse::<u32>().unwrap_or_default() * 10u32.pow(9 - kept.len() as u32)
+}
+
+fn offset<'a>(text: &'a str, form: OffsetForm, parts: &mut Parts) -> Option<&'a str> {
+    if form.zulu
+        && let Some(rest) = text.strip_prefix('Z')
+    {
+        parts.utc = true;
+        return Some(rest);
+    }
+    let sign = match text.as_bytes().first()? {
+        b'+' => 1,
+        b'-' => -1,
+        _ => return None,
+    };
+    let mut rest = &text[1..];
+    let mut total = 0;
+    for (unit, wanted, most) in [(3600, true, 24), (60, form.minutes, 60), (1, form.seconds, 60)] {
+        if !wanted {
+            continue;
+        }
+        if form.colon && unit < 3600 {
+            rest = rest.strip_prefix(':')?;
+        }
+        let (n, behind) = digits(rest, 2)?;
+        if n > most {
+            return None;
+        }
+        total += n as i32 * unit;
+        rest = behind;
+    }
+    parts.offset = Some(sign * total);
+    Some(rest)
+}
+
+/// `CEST`, `GMT+3`, `+03`: how long the zone's name is.
+fn zone_name_len(text: &str) -> Option<usize> {
+    // The only names that are not all in capitals.
+    if text.starts_with("ChST") || text.starts_with("MeST") {
+        return Some(4);
+    }
+    let signed = |text: &str| {
+        let digits = text.strip_prefix(['+', '-'])?.bytes().take_while(u8::is_ascii_digit).count();
+        let hours: u32 = text[1..=digits].parse().ok()?;
+        (hours <= 24).then_some(digits + 1)
+    };
+    if let Some(rest) = text.strip_prefix("GMT") {
+        return Some(3 + signed(rest).unwrap_or(0));
+    }
+    if text.starts_with(['+', '-']) {
+        return signed(text);
+    }
+    let capitals = text.bytes().take(6).take_while(u8::is_ascii_uppercase).count();
+    match capitals {
+        3 => Some(3),
+        4 if text.as_bytes()[3] == b'T' || text.starts_with("WITA") => Some(4),
+        5 if text.as_bytes()[4] == b'T' => Some(5),
+        _ => None,
+    }
+}
+
+impl Parts {
+    fn time(mut self, zone: &Zone) -> Option<Time> {
+        if self.pm && self.hour < 12 {
+            self.hour += 12;
+        } else if self.am && self.hour == 12 {
+            self.hour = 0;
+        }
+        if let Some(year_day) = self.year_day {
+            let most = if is_leap(self.year) { 366 } else { 365 };
+            if year_day == 0 || year_day > most {
+                return None;
+            }
+            let mut day = year_day;
+            let mut month = 1;
+            while day > u16::from(days_in(self.year, month)) {
+                day -= u16::from(days_in(self.year, month));
+                month += 1;
+            }
+            // Both ways of saying the date must agree.
+            if self.month.is_some_and(|m| m != month) || self.day.is_some_and(|d| u16::from(d) != day) {
+                return None;
+            }
+            self.month = Some(month);
+            self.day = Some(day as u8);
+        }
+        let (month, day) = (self.month.unwrap_or(1), self.day.unwrap_or(1));
+        if day == 0 || day > days_in(self.year, month) {
+            return None;
+        }
+        let clock = self.hour * 3600 + self.minute * 60 + self.second;
+        let local = days_from_civil(self.year, month, day) * DAY_SECONDS + clock;
+        let time = |seconds: i64, zone: Zone| Some(Time { seconds, nanos: self.nanos, zone });
+        if self.utc {
+            return time(local, Zone::Utc);
+        }
+        if let Some(offset) = self.offset {
+            let seconds = local - i64::from(offset);
+            let here = zone.at(seconds);
+            let same = here.offset == offset && (self.zone_name.is_empty() || *here.name == *self.zone_name);
+            return time(seconds, if same { zone.clone() } else { Zone::fixed(&self.zone_name, offset) });
+        }
+        if !self.zone_name.is_empty() {
+            if let Some(offset) = zone.named_offset(&self.zone_name, local) {
+                return time(local - i64::from(offset), zone.clone());
+            }
+            // A name from elsewhere says nothing, unless it says its offset.
+            let hours: i32 = self.zone_name.strip_prefix("GMT").and_then(|h| h.parse().ok()).unwrap_or(0);
+            return time(local - i64::from(hours) * 3600, Zone::fixed(&self.zone_name, hours * 3600));
+        }
+        time(zone.unix(local), zone.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::format::{format, string},
+        *,
+    };
+
+    #[test]
+    fn layouts() {
+        let cases = [
+            ("2006-01-02", "2021-11-02", "2021-11-02 00:00:00 +0000 UTC"),
+            ("2006-01-02T15:04:05Z07:00", "2022-08-26T03:53:35Z", "2022-08-26 03:53:35 +0000 UTC"),
+            ("2006-01-02T15:04:05Z07:00", "2022-08-26T03:53:35.25Z", "2022-08-26 03:53:35.25 +0000 UTC"),
+            ("2006-01-02T15:04:05Z07:00", "2022-08-26T03:53:35+02:00", "2022-08-26 03:53:35 +0200 +0200"),
+            ("Mon, 02 Jan 2006 15:04:05 MST", "Fri, 26 Aug 2022 03:53:35 CEST", "2022-08-26 03:53:35 +0000 CEST"),
+            ("02 Jan 06 15:04 MST", "26 Aug 22 03:53 GMT+2", "2022-08-26 03:53:00 +0200 GMT+2"),
+            ("Jan _2 15:04:05", "Feb  3 01:02:03", "0000-02-03 01:02:03 +0000 UTC"),
+            ("Jan _2 15:04:05", "feb 13 01:02:03", "0000-02-13 01:02:03 +0000 UTC"),
+            ("3:04PM", "3:53PM", "0000-01-01 15:53:00 +0000 UTC"),
+            ("3:04PM", "12:00AM", "0000-01-01 00:00:00 +0000 UTC"),
+            ("06-1-2", "69-1-2", "1969-01-02 00:00:00 +0000 UTC"),
+            ("06-1-2", "68-12-31", "2068-12-31 00:00:00 +0000 UTC"),
+            ("2006 002", "2024 366", "2024-12-31 00:00:00 +0000 UTC"),
+            ("15:04:05.000", "01:02:03.456", "0000-01-01 01:02:03.456 +0000 UTC"),
+            ("15:04:05.999", "01:02:03", "0000-01-01 01:02:03 +0000 UTC"),
+            ("15:04:05", "01:02:03,5", "0000-01-01 01:02:03.5 +0000 UTC"),
+            ("Monday 2006", "friday 2022", "2022-01-01 00:00:00 +0000 UTC"),
+        ];
+        for (layout, text, expect) in cases {
+            let got = parse(layout, text, &Zone::Utc);
+            assert_eq!(got.as_ref().map(string).as_deref(), Some(expect), "{layout} {text}");
+        }
+        let refused = [
+            ("2006-01-02", "2021-13-02"),
+            ("2006-01-02", "2021-02-30"),
+            ("2006-01-02", "2021-1-02"),
+            ("2006-01-02", "2021-01-02 "),
+            ("2006-01-02", "21-01-02"),
+            ("15:04", "24:00"),
+            ("3:04PM", "3:04"),
+            ("15:04:05.000", "01:02:03.45"),
+            ("2006-01-02T15:04:05Z07:00", "2022-08-26T03:53:35"),
+            ("2006 002", "2023 366"),
+            ("Mon", "xyz"),
+            ("MST", "abc"),
+        ];
+        for (layout, text) in refused {
+            assert!(parse(layout, text, &Zone::Utc).is_none(), "{layout} {text}");
+        }
+    }
+
+    #[test]
+    fn zones() {
+        let berlin = Zone::load("Europe/Berlin").unwrap();
+        let time = parse("2006-01-02 15:04", "2022-08-26 12:00", &berlin).unwrap();
+        assert_eq!(string(&time), "2022-08-26 12:00:00 +0200 CEST");
+        assert_eq!(format(&time.in_zone(Zone::Utc), "15:04"), "10:00");
+        let winter = parse("2006-01-02 MST", "2022-08-26 CET", &berlin).unwrap();
+        assert_eq!(winter.seconds, 1_661_472_000 - 3600);
+        // An hour that does not exist, and one that is there twice.
+        assert!(parse("2006-01-02 15:04", "2022-03-27 02:30", &berlin).is_some());
+        assert!(parse("2006-01-02 15:04", "2022-10-30 02:30", &berlin).is_some());
+    }
+}

@@ -1,0 +1,63 @@
+//! What a template reads, found before it runs: parsers extract only labels that somebody uses.
+
+use crate::{
+    ast::{Command, Node, Pipe, Term, TermKind, Tree},
+    functions::Body,
+    row::LabelId,
+};
+
+#[derive(Debug, Default)]
+pub(crate) struct Used {
+    pub(crate) labels: Vec<LabelId>,
+    /// The labels as a whole are used as a value.
+    pub(crate) all_labels: bool,
+    pub(crate) line: bool,
+}
+
+impl Used {
+    pub(crate) fn of(tree: &Tree) -> Self {
+        let mut used = Self::default();
+        used.nodes(&tree.root);
+        tree.defined.values().for_each(|nodes| used.nodes(nodes));
+        used.labels.sort_unstable();
+        used.labels.dedup();
+        used
+    }
+
+    fn nodes(&mut self, nodes: &[Node]) {
+        for node in nodes {
+            match node {
+                Node::Text(_) | Node::Break | Node::Continue => {}
+                Node::Label(name) => self.labels.push(*name),
+                Node::Action(pipe) => self.pipe(pipe),
+                Node::If(branch) | Node::With(branch) | Node::Range(branch) => {
+                    self.pipe(&branch.pipe);
+                    self.nodes(&branch.body);
+                    self.nodes(&branch.otherwise);
+                }
+                Node::Template(invocation) => invocation.pipe.iter().for_each(|pipe| self.pipe(pipe)),
+            }
+        }
+    }
+
+    fn pipe(&mut self, pipe: &Pipe) {
+        pipe.commands.iter().for_each(|command: &Command| command.terms.iter().for_each(|term| self.term(term)));
+    }
+
+    fn term(&mut self, term: &Term) {
+        match &term.kind {
+            // A field of anything else than the labels is taken for one of theirs: too many do no harm.
+            TermKind::Field(path) => self.labels.extend(path.label),
+            TermKind::Variable(name, path) => match path.label {
+                Some(label) => self.labels.push(label),
+                // Other variables hold the labels only where a dot or `$` was given to them.
+                None => self.all_labels |= name == "$",
+            },
+            TermKind::Dot => self.all_labels = true,
+            TermKind::Chain(term, _) => self.term(term),
+            TermKind::Pipe(pipe) => self.pipe(pipe),
+            TermKind::Function(_, function) => self.line |= matches!(function.definition().body, Body::Line),
+            TermKind::Nil | TermKind::Bool(_) | TermKind::Number(_) | TermKind::Text { .. } => {}
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Templates of `line_format` and `label_format`, rendered once per row.
+
+use std::sync::Arc;
+
+use crate::{
+    ast::{Node, Tree},
+    exec::Execution,
+    functions::Library,
+    needed, parse,
+    row::{LabelId, Row},
+};
+
+/// A parsed template. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Template {
+    tree: Arc<Tree>,
+    /// Name of the template in error messages.
+    file: &'static str,
+    labels: Option<Arc<[LabelId]>>,
+    reads_line: bool,
+}
+
+impl Template {
+    /// Parses a template. `file` is its name in error messages. `label_id` assigns an id to each label name in it.
+    ///
+    /// # Errors
+    /// Go's message for the syntax error.
+    pub fn parse(file: &'static str, text: &str, mut label_id: impl FnMut(&str) -> LabelId) -> Result<Self, String> {
+        let tree = parse::parse(file, text, Library::Queries, &mut label_id)?;
+        let used = needed::Used::of(&tree);
+        let labels = (!used.all_labels).then(|| used.labels.into());
+        Ok(Self { tree: Arc::new(tree), file, labels, reads_line: used.line })
+    }
+
+    /// Returns the labels that the template reads, or `None` if it may read any.
+    pub fn labels(&self) -> Option<&[LabelId]> {
+        self.labels.as_deref()
+    }
+
+    /// Returns whether the template reads the line.
+    pub fn reads_line(&self) -> bool {
+        self.reads_line
+    }
+
+    /// Renders the template for `row` and appends the result to `out`.
+    ///
+    /// # Errors
+    /// Go's message for the failed execution. `out` may then contain partial output.
+    pub fn render(&self, row: &impl Row, out: &mut Vec<u8>) -> Result<(), String> {
+        // Fast path: text and labels alone need neither the interpreter nor dynamic dispatch.
+        let plain = |node: &Node| matches!(node, Node::Text(_) | Node::Label(_));
+        if self.tree.root.iter().all(plain) {
+            for node in &self.tree.root {
+                match node {
+                    Node::Text(text) => out.extend_from_slice(text),
+                    Node::Label(name) => out.extend_from_slice(row.label(*name).as_bytes()),
+                    _ => {}
+                }
+            }
+            return Ok(());
+        }
+        Execution::new(&self.tree, self.file, row, out).run()
+    }
+}

@@ -1,0 +1,193 @@
+//! What flows through a template: values with Go's kinds, so that types are told apart where Go does.
+//!
+//! Texts are borrowed from the row or the template where they can be. What a function makes is owned.
+
+use std::{borrow::Cow, collections::BTreeMap, rc::Rc};
+
+use crate::{go::cast, gotime::Time};
+
+/// How long the result of one row may become; lines cannot be longer when they are written.
+pub(crate) const OUTPUT_BYTES_MAX: usize = 1 << 20;
+
+/// A value of a template.
+#[derive(Clone, Debug)]
+pub(crate) enum Value<'r> {
+    /// No value at all: `<no value>` when printed.
+    Nil,
+    /// An interface without a value: a `null` or a missing field of parsed JSON.
+    Null,
+    Bool(bool),
+    Int(i64, IntKind),
+    Float(f64),
+    Text(Cow<'r, str>),
+    Time(Time),
+    /// `[]interface {}`
+    List(Rc<Vec<Value<'r>>>),
+    /// `map[string]interface {}`
+    Map(Rc<BTreeMap<String, Value<'r>>>),
+    /// `map[string]string`
+    TextMap(Rc<BTreeMap<String, String>>),
+    /// The labels of the row, not yet collected into a map.
+    Labels,
+}
+
+/// Go's integer types as far as templates meet them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IntKind {
+    Int,
+    Int64,
+    /// A byte of a text.
+    Uint8,
+    Month,
+    Weekday,
+    /// Nanoseconds.
+    Duration,
+}
+
+/// What comparisons tell apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BasicKind {
+    Bool,
+    Int,
+    Uint,
+    Float,
+    Text,
+}
+
+impl<'r> Value<'r> {
+    pub(crate) fn text(text: impl Into<Cow<'r, str>>) -> Self {
+        Self::Text(text.into())
+    }
+
+    pub(crate) fn int(n: i64) -> Self {
+        Self::Int(n, IntKind::Int)
+    }
+
+    pub(crate) fn int64(n: i64) -> Self {
+        Self::Int(n, IntKind::Int64)
+    }
+
+    /// The type's name in Go.
+    pub(crate) fn type_name(&self) -> &'static str {
+        match self {
+            Self::Nil | Self::Null => "interface {}",
+            Self::Bool(_) => "bool",
+            Self::Int(_, kind) => kind.type_name(),
+            Self::Float(_) => "float64",
+            Self::Text(_) => "string",
+            Self::Time(_) => "time.Time",
+            Self::List(_) => "[]interface {}",
+            Self::Map(_) => "map[string]interface {}",
+            Self::TextMap(_) | Self::Labels => "map[string]string",
+        }
+    }
+
+    pub(crate) fn is_nil(&self) -> bool {
+        matches!(self, Self::Nil | Self::Null)
+    }
+
+    /// `None` for what cannot be ordered.
+    pub(crate) fn basic_kind(&self) -> Option<BasicKind> {
+        Some(match self {
+            Self::Bool(_) => BasicKind::Bool,
+            Self::Int(_, IntKind::Uint8) => BasicKind::Uint,
+            Self::Int(..) => BasicKind::Int,
+            Self::Float(_) => BasicKind::Float,
+            Self::Text(_) => BasicKind::Text,
+            _ => return None,
+        })
+    }
+
+    /// What `if`, `and`, `or`, `not` make of it: not empty and not zero.
+    pub(crate) fn truth(&self) -> bool {
+        match self {
+            Self::Nil | Self::Null => false,
+            Self::Bool(b) => *b,
+            Self::Int(n, _) => *n != 0,
+            Self::Float(n) => *n != 0.0,
+            Self::Text(text) => !text.is_empty(),
+            Self::List(list) => !list.is_empty(),
+            Self::Map(map) => !map.is_empty(),
+            Self::TextMap(map) => !map.is_empty(),
+            // A struct; labels are collected before anybody asks.
+            Self::Time(_) | Self::Labels => true,
+        }
+    }
+
+    /// What `default` replaces. Unlike [`Self::truth`] a structure is never full.
+    pub(crate) fn is_empty(&self) -> bool {
+        !matches!(self, Self::Time(_)) && !self.truth()
+    }
+
+    /// As a whole number, the way the functions that take any value read it: 0 for what is none.
+    pub(crate) fn to_int(&self) -> i64 {
+        match self {
+            Self::Bool(b) => i64::from(*b),
+            Self::Int(n, _) => *n,
+            Self::Float(n) => *n as i64,
+            Self::Text(text) => cast::int(text),
+            _ => 0,
+        }
+    }
+
+    /// As a number, the way the functions that take any value read it: 0 for what is none.
+    pub(crate) fn to_float(&self) -> f64 {
+        match self {
+            Self::Bool(b) => f64::from(u8::from(*b)),
+            Self::Int(n, _) => *n as f64,
+            Self::Float(n) => *n,
+            Self::Text(text) => cast::float(text),
+            _ => 0.0,
+        }
+    }
+
+    /// How many elements or bytes; `None` where Go's `len` fails.
+    pub(crate) fn len(&self) -> Option<usize> {
+        Some(match self {
+            Self::Text(text) => text.len(),
+            Self::List(list) => list.len(),
+            Self::Map(map) => map.len(),
+            Self::TextMap(map) => map.len(),
+            _ => return None,
+        })
+    }
+}
+
+impl IntKind {
+    pub(crate) fn type_name(self) -> &'static str {
+        match self {
+            Self::Int => "int",
+            Self::Int64 => "int64",
+            Self::Uint8 => "uint8",
+            Self::Month => "time.Month",
+            Self::Weekday => "time.Weekday",
+            Self::Duration => "time.Duration",
+        }
+    }
+}
+
+impl Value<'_> {
+    /// The text of an argument whose parameter is a text.
+    pub(crate) fn as_text(&self) -> &str {
+        match self {
+            Self::Text(text) => text,
+            _ => "",
+        }
+    }
+
+    /// The number of an argument whose parameter is an integer.
+    pub(crate) fn as_int(&self) -> i64 {
+        match self {
+            Self::Int(n, _) => *n,
+            _ => 0,
+        }
+    }
+
+    /// The instant of an argument whose parameter is a time.
+    pub(crate) fn as_time(&self) -> Time {
+        match self {
+            Self::Time(time) => time.clone(),
+            _ => Time::zero(),
+        }
+    }
+}
