@@ -19,6 +19,7 @@
 //!
 //! Errors speak in Loki's texts, because clients match on them: [`ParseError`], [`QueryError`].
 
+mod analysis;
 mod answer;
 mod budget;
 mod error;
@@ -27,10 +28,12 @@ mod fields;
 mod line_regex;
 mod matcher;
 mod metric;
+mod parse;
 mod pipeline;
 mod plain_texts;
 pub mod plan;
 mod regex_size;
+mod required;
 mod row;
 mod stage;
 pub mod syntax;
@@ -40,6 +43,7 @@ pub mod template {
     pub use skald_template::{AlertTemplate, Answers, RenderError, Sample, Surroundings};
 }
 
+pub use analysis::{LineConditions, only_values, required_values};
 pub use answer::{LogEntries, LogEntry, Pairs};
 pub use budget::Budget;
 pub use error::{QueryError, StatusClass};
@@ -49,12 +53,14 @@ pub use eval::{
 pub use fields::{FieldPlan, FieldQuery};
 pub use matcher::{MatchOp, Matcher};
 pub use metric::Counted;
-pub use pipeline::{Pipeline, Step, StepKind};
-pub use plan::{LineConditions, only_values, required_values};
-pub use stage::PatternFilter;
+pub use parse::{
+    parse, parse_allow_empty, parse_log_selector, parse_log_selector_allow_empty, parse_matchers,
+    parse_matchers_allow_empty,
+};
+pub use pipeline::Pipeline;
+pub use stage::{PatternFilter, Step, StepKind};
 pub use syntax::{
     ParseError,
     ast::{Expr, LogExpr, MetricExpr},
-    format_value, parse, parse_allow_empty, parse_log_selector, parse_log_selector_allow_empty, parse_matchers,
-    parse_matchers_allow_empty, pretty,
+    format_value, pretty,
 };

@@ -80,7 +80,7 @@ fn matches_foreign(tree: &Hir) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use skald_template::go::regex_dialect::*;
+    use super::*;
 
     #[test]
     fn foreign_bytes_are_characters() {

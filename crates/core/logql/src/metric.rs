@@ -8,6 +8,7 @@
 
 mod binary;
 mod grid;
+mod groups;
 mod label_replace;
 mod matching;
 mod range;
@@ -16,10 +17,10 @@ mod sum;
 mod topk;
 mod vector;
 
-pub(crate) use binary::{scalar_op, scalar_with_vector, vector_with_scalar};
+pub(crate) use binary::{scalar_with_vector, vector_with_scalar};
 pub use grid::Counted;
 pub(crate) use grid::{Grid, Steps};
-pub(crate) use label_replace::{check as check_label_replace, label_replace};
+pub(crate) use label_replace::label_replace;
 pub(crate) use matching::vector_with_vector;
 pub(crate) use range::{RangeStore, RunSeries, RunValues, new_store};
 pub(crate) use series::{ABSENT, StepSeries, is_absent};

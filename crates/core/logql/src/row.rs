@@ -6,11 +6,13 @@
 
 mod labels;
 mod names;
+mod view;
 
-pub(crate) use labels::{RowLabels, StreamView};
+pub(crate) use labels::RowLabels;
 pub(crate) use names::{
     ERROR, ERROR_DETAILS, ERROR_DETAILS_NAME, ERROR_NAME, EXTRACTED_SUFFIX, NameId, Names, sanitize,
 };
+pub(crate) use view::StreamView;
 
 /// The line of a row, replaced by some stages.
 #[derive(Debug, Default)]

@@ -23,6 +23,7 @@ mod pattern_filter;
 mod prefilter;
 mod regexp;
 mod sink;
+mod step;
 mod template;
 mod unpack;
 pub(crate) mod unwrap;
@@ -31,12 +32,11 @@ mod words;
 pub(crate) use label_filter::LabelFilterExec;
 pub(crate) use line_filter::{DENSE_SHARE, LineFilterExec};
 pub(crate) use needed::Needed;
-pub(crate) use pattern::{Piece as PatternPiece, literals as pattern_literals, pieces as pattern_pieces};
 pub use pattern_filter::PatternFilter;
 pub(crate) use prefilter::{Prefilter, TEXT_BYTES_MIN, TEXTS_MAX, keep};
+pub use step::{Step, StepKind};
 
 use crate::{
-    pipeline::{Step, StepKind},
     row::{LineBuffer, Names, RowLabels, StreamView},
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };

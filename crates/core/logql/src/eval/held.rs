@@ -7,7 +7,7 @@ use skald_model::{Direction, Labels, Rows};
 
 use super::{
     columns::Columns,
-    log::{LogParams, turned},
+    log_params::{LogParams, turned},
 };
 use crate::{
     answer::{LogEntries, Row},

@@ -5,31 +5,19 @@
 
 use skald_model::{Direction, Labels, Rows, Timestamp};
 
-use super::held::Held;
+use super::{
+    held::Held,
+    log_params::{LogParams, turned},
+};
 use crate::{
     answer::LogEntries,
     budget::{Account, Budget},
     error::QueryError,
-    pipeline::{Program, Step, selected_runs},
+    pipeline::{Program, selected_runs},
     row::Names,
-    stage::Needed,
+    stage::{Needed, Step},
     syntax::ast::LogExpr,
 };
-
-/// What a log query asks for beside its expression.
-#[derive(Clone, Copy, Debug)]
-pub struct LogParams {
-    /// First instant that counts.
-    pub start: Timestamp,
-    /// First instant that does not count any more; equal to `start`: exactly that instant counts.
-    pub end: Timestamp,
-    /// Which end of the range comes first.
-    pub direction: Direction,
-    /// How many lines at most.
-    pub limit: usize,
-    /// After a line only lines this many nanoseconds further on; 0 for all lines.
-    pub interval_ns: i64,
-}
 
 /// Evaluates one log query.
 #[derive(Debug)]
@@ -147,13 +135,5 @@ impl LogEvaluator {
     /// The answer: its lines in the query's direction.
     pub fn finish(self) -> LogEntries {
         self.held.finish()
-    }
-}
-
-/// Timestamps of backward queries are compared turned around; turning twice gives the timestamp back.
-pub(super) fn turned(direction: Direction, timestamp: i64) -> i64 {
-    match direction {
-        Direction::Forward => timestamp,
-        Direction::Backward => !timestamp,
     }
 }

@@ -1,91 +1,21 @@
 //! Metric queries: what has to be read, where the samples go, and the operators over what they become.
 
-use std::sync::Arc;
-
-use skald_model::{GroupedRows, Labels, Rows, Timestamp};
+use skald_model::{GroupedRows, Rows, Timestamp};
 
 use super::{
-    metric_result::{MetricResult, Sample, Series},
-    operators::{Operands, Value, evaluate},
+    metric_params::{MetricParams, steps_of},
+    metric_result::{MetricResult, answer},
+    operators::{Operands, evaluate},
+    range_need::{RangeNeed, RowCounts},
     range_state::RangeState,
 };
 use crate::{
     budget::Budget,
     error::QueryError,
-    fields::FieldPlan,
-    metric::{Counted, Grid, StepSeries, Steps, aggregate, is_absent},
-    pipeline::Step,
-    syntax::ast::{Expr, Grouping, LogExpr, MetricExpr, RangeAggregation, RangeOp, VectorAggregation, VectorOp},
+    metric::{Grid, StepSeries, Steps, aggregate},
+    stage::Step,
+    syntax::ast::{Expr, Grouping, MetricExpr, RangeAggregation, RangeOp, VectorAggregation, VectorOp},
 };
-
-/// How many steps a query may have; the API allows far fewer.
-const STEPS_MAX: i64 = 1_000_000;
-
-/// What a metric query asks for beside its expression.
-#[derive(Clone, Copy, Debug)]
-pub struct MetricParams {
-    /// The first instant of evaluation.
-    pub start: Timestamp,
-    /// No instant of evaluation is later.
-    pub end: Timestamp,
-    /// Nanoseconds between two; 0 for an instant query at `start`.
-    pub step_ns: i64,
-    /// How many series the answer may have.
-    pub max_series: usize,
-}
-
-/// What one range selector of the query reads.
-#[derive(Clone, Debug)]
-pub struct RangeNeed {
-    /// Its number, for [`MetricEvaluator::push`].
-    pub index: usize,
-    /// Which lines; rows may be narrowed by its stages or only by its matchers before they are pushed.
-    pub selector: LogExpr,
-    /// The first instant needed.
-    pub from: Timestamp,
-    /// The first instant not needed any more.
-    pub to: Timestamp,
-    /// False where lines may be blank.
-    pub needs_lines: bool,
-    /// True where of lines only the lengths matter: any bytes may stand in place of theirs.
-    pub only_lengths: bool,
-    /// False where structured metadata may be left out.
-    pub needs_metadata: bool,
-    /// The labels and metadata keys whose values matter; `None`: all may.
-    pub labels: Option<Vec<Arc<str>>>,
-    /// True where rows that agree in these labels may come counted: [`MetricEvaluator::push_counts`].
-    pub takes_counts: bool,
-    /// The fields that are read, where whole lines are not needed. Rows that agree in them may come in groups:
-    /// [`MetricEvaluator::push_groups`].
-    pub fields: Option<Arc<FieldPlan>>,
-    pub(super) grid: Grid,
-}
-
-impl RangeNeed {
-    /// True when steps are longer than the range, so that some instants lie in no window.
-    pub fn has_gaps(&self) -> bool {
-        self.grid.has_gaps()
-    }
-
-    /// True when an instant between `from` and `to` lies in a window.
-    pub fn is_in_window(&self, timestamp: i64) -> bool {
-        self.grid.locate(timestamp).is_some()
-    }
-
-    /// For which steps rows with `after < timestamp <= until` count.
-    pub fn counted(&self, after: Timestamp, until: Timestamp) -> Counted {
-        self.grid.counted(after.0, until.0)
-    }
-}
-
-/// How many rows one row stands for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct RowCounts {
-    /// Rows.
-    pub rows: u64,
-    /// Bytes of their lines.
-    pub line_bytes: u64,
-}
 
 /// Evaluates one metric query.
 #[derive(Debug)]
@@ -262,56 +192,6 @@ fn collected(expr: &MetricExpr) -> Option<&RangeAggregation> {
     }
 }
 
-/// The answer of a query from the value of its tree.
-///
-/// # Errors
-/// More series than allowed.
-pub(crate) fn answer(
-    expr: &MetricExpr,
-    value: Value,
-    steps: Steps,
-    params: &MetricParams,
-) -> Result<MetricResult, QueryError> {
-    let result = match value {
-        Value::Scalar(value) if params.step_ns == 0 => {
-            return Ok(MetricResult::Scalar { timestamp_ms: millis(steps.start), value });
-        }
-        Value::Scalar(value) => vec![StepSeries { labels: Labels::empty(), values: vec![value; steps.count] }],
-        Value::Vector(series) => series,
-    };
-    let mut series: Vec<StepSeries> = result.into_iter().filter(|series| !series.is_empty()).collect();
-    if series.len() > params.max_series {
-        return Err(QueryError::SeriesLimit { limit: params.max_series });
-    }
-    series.sort_by_cached_key(|series| series.labels.to_string());
-    if params.step_ns == 0 { Ok(vector_result(expr, series, steps)) } else { Ok(matrix_result(series, steps)) }
-}
-
-/// The instants at which a query is evaluated.
-///
-/// # Errors
-/// There are none, or too many.
-pub(crate) fn steps_of(params: &MetricParams) -> Result<Steps, QueryError> {
-    let MetricParams { start, end, step_ns, .. } = *params;
-    if step_ns == 0 {
-        return Ok(Steps { start: start.0, step: 1, count: 1 });
-    }
-    if step_ns < 0 {
-        return Err(QueryError::BadRequest(
-            "zero or negative query resolution step widths are not accepted. Try a positive integer".to_owned(),
-        ));
-    }
-    let span = end.0.checked_sub(start.0).filter(|span| *span >= 0);
-    let span = span
-        .ok_or_else(|| QueryError::BadRequest("end timestamp must not be before or equal to start time".to_owned()))?;
-    if span / step_ns >= STEPS_MAX {
-        return Err(QueryError::BadRequest(
-            "exceeded maximum resolution of 11,000 points per time series. Try increasing the value of the step parameter".to_owned(),
-        ));
-    }
-    Ok(Steps { start: start.0, step: step_ns, count: (span / step_ns) as usize + 1 })
-}
-
 /// Whether a vector aggregation's groups may be made while samples are collected.
 fn lends(vector: &VectorAggregation) -> bool {
     let MetricExpr::Range(range) = &vector.inner else { return false };
@@ -320,40 +200,4 @@ fn lends(vector: &VectorAggregation) -> bool {
         RangeOp::CountOverTime | RangeOp::Rate | RangeOp::BytesOverTime | RangeOp::BytesRate | RangeOp::SumOverTime
     );
     vector.op == VectorOp::Sum && adds_up && range.grouping.is_none()
-}
-
-/// As timestamps of answers are given.
-pub(crate) fn millis(nanos: i64) -> i64 {
-    Timestamp(nanos).as_millis()
-}
-
-fn vector_result(expr: &MetricExpr, series: Vec<StepSeries>, steps: Steps) -> MetricResult {
-    let timestamp_ms = millis(steps.start);
-    let sample = |series: StepSeries| Sample { timestamp_ms, value: series.values[0], labels: series.labels };
-    let mut samples: Vec<Sample> = series.into_iter().map(sample).collect();
-    match sorting(expr) {
-        Some(VectorOp::Sort) => samples.sort_by(|a, b| a.value.total_cmp(&b.value)),
-        Some(_) => samples.sort_by(|a, b| a.value.is_nan().cmp(&b.value.is_nan()).then(b.value.total_cmp(&a.value))),
-        None => {}
-    }
-    MetricResult::Vector(samples)
-}
-
-/// The `sort` or `sort_desc` nearest to the root.
-fn sorting(expr: &MetricExpr) -> Option<VectorOp> {
-    match expr {
-        MetricExpr::Vector(vector) if matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc) => Some(vector.op),
-        MetricExpr::Vector(vector) => sorting(&vector.inner),
-        MetricExpr::Binary(binary) => sorting(&binary.left).or_else(|| sorting(&binary.right)),
-        MetricExpr::LabelReplace(replace) => sorting(&replace.inner),
-        MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => None,
-    }
-}
-
-fn matrix_result(series: Vec<StepSeries>, steps: Steps) -> MetricResult {
-    let points = |values: Vec<f64>| {
-        let present = values.into_iter().enumerate().filter(|(_, value)| !is_absent(*value));
-        present.map(|(i, value)| (millis(steps.at(i)), value)).collect()
-    };
-    MetricResult::Matrix(series.into_iter().map(|s| Series { labels: s.labels, points: points(s.values) }).collect())
 }

@@ -1,6 +1,13 @@
 //! The answer of a metric query.
 
-use skald_model::Labels;
+use skald_model::{Labels, Timestamp};
+
+use super::{metric_params::MetricParams, operators::Value};
+use crate::{
+    error::QueryError,
+    metric::{StepSeries, Steps, is_absent},
+    syntax::ast::{MetricExpr, VectorOp},
+};
 
 /// One value of an instant query.
 #[derive(Clone, Debug, PartialEq)]
@@ -48,4 +55,65 @@ impl MetricResult {
             Self::Matrix(series) => series,
         }
     }
+}
+
+/// The answer of a query from the value of its tree.
+///
+/// # Errors
+/// More series than allowed.
+pub(crate) fn answer(
+    expr: &MetricExpr,
+    value: Value,
+    steps: Steps,
+    params: &MetricParams,
+) -> Result<MetricResult, QueryError> {
+    let result = match value {
+        Value::Scalar(value) if params.step_ns == 0 => {
+            return Ok(MetricResult::Scalar { timestamp_ms: millis(steps.start), value });
+        }
+        Value::Scalar(value) => vec![StepSeries { labels: Labels::empty(), values: vec![value; steps.count] }],
+        Value::Vector(series) => series,
+    };
+    let mut series: Vec<StepSeries> = result.into_iter().filter(|series| !series.is_empty()).collect();
+    if series.len() > params.max_series {
+        return Err(QueryError::SeriesLimit { limit: params.max_series });
+    }
+    series.sort_by_cached_key(|series| series.labels.to_string());
+    if params.step_ns == 0 { Ok(vector_result(expr, series, steps)) } else { Ok(matrix_result(series, steps)) }
+}
+
+/// As timestamps of answers are given.
+pub(crate) fn millis(nanos: i64) -> i64 {
+    Timestamp(nanos).as_millis()
+}
+
+fn vector_result(expr: &MetricExpr, series: Vec<StepSeries>, steps: Steps) -> MetricResult {
+    let timestamp_ms = millis(steps.start);
+    let sample = |series: StepSeries| Sample { timestamp_ms, value: series.values[0], labels: series.labels };
+    let mut samples: Vec<Sample> = series.into_iter().map(sample).collect();
+    match sorting(expr) {
+        Some(VectorOp::Sort) => samples.sort_by(|a, b| a.value.total_cmp(&b.value)),
+        Some(_) => samples.sort_by(|a, b| a.value.is_nan().cmp(&b.value.is_nan()).then(b.value.total_cmp(&a.value))),
+        None => {}
+    }
+    MetricResult::Vector(samples)
+}
+
+/// The `sort` or `sort_desc` nearest to the root.
+fn sorting(expr: &MetricExpr) -> Option<VectorOp> {
+    match expr {
+        MetricExpr::Vector(vector) if matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc) => Some(vector.op),
+        MetricExpr::Vector(vector) => sorting(&vector.inner),
+        MetricExpr::Binary(binary) => sorting(&binary.left).or_else(|| sorting(&binary.right)),
+        MetricExpr::LabelReplace(replace) => sorting(&replace.inner),
+        MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => None,
+    }
+}
+
+fn matrix_result(series: Vec<StepSeries>, steps: Steps) -> MetricResult {
+    let points = |values: Vec<f64>| {
+        let present = values.into_iter().enumerate().filter(|(_, value)| !is_absent(*value));
+        present.map(|(i, value)| (millis(steps.at(i)), value)).collect()
+    };
+    MetricResult::Matrix(series.into_iter().map(|s| Series { labels: s.labels, points: points(s.values) }).collect())
 }

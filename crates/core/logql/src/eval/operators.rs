@@ -5,10 +5,7 @@ use skald_model::Labels;
 use crate::{
     budget::Budget,
     error::QueryError,
-    metric::{
-        StepSeries, Steps, aggregate, label_replace, scalar_op, scalar_with_vector, vector_with_scalar,
-        vector_with_vector,
-    },
+    metric::{StepSeries, Steps, aggregate, label_replace, scalar_with_vector, vector_with_scalar, vector_with_vector},
     syntax::ast::MetricExpr,
 };
 
@@ -62,7 +59,7 @@ pub(crate) fn evaluate(expr: &MetricExpr, operands: &mut dyn Operands, steps: St
             let left = evaluate(&binary.left, operands, steps)?;
             let right = evaluate(&binary.right, operands, steps)?;
             match (left, right) {
-                (Value::Scalar(left), Value::Scalar(right)) => Value::Scalar(scalar_op(binary.op, left, right)),
+                (Value::Scalar(left), Value::Scalar(right)) => Value::Scalar(binary.op.apply(left, right)),
                 (Value::Vector(left), Value::Scalar(right)) => Value::Vector(vector_with_scalar(binary, left, right)),
                 (Value::Scalar(left), Value::Vector(right)) => Value::Vector(scalar_with_vector(binary, left, right)),
                 (Value::Vector(left), Value::Vector(right)) => {

@@ -1,6 +1,7 @@
 //! One range aggregation while its rows come in: which series a row belongs to and what it counts as.
 
 mod groups;
+mod rows;
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use smallvec::SmallVec;
 
 use super::{
     by_column,
-    metric::{RangeNeed, RowCounts},
+    range_need::{RangeNeed, RowCounts},
     series::{Identities, Keying, SeriesTable},
 };
 use crate::{
@@ -18,9 +19,9 @@ use crate::{
     error::QueryError,
     fields::FieldPlan,
     metric::{ABSENT, Grid, RangeStore, RunSeries, RunValues, StepSeries, is_absent, new_store},
-    pipeline::{Passed, Program, Step, selected_runs},
+    pipeline::{Program, selected_runs},
     row::{ERROR, NameId, Names},
-    stage::unwrap::UnwrapExec,
+    stage::{Step, unwrap::UnwrapExec},
     syntax::ast::{Grouping, LogExpr, RangeAggregation, RangeOp},
 };
 
@@ -246,101 +247,6 @@ impl RangeState {
         let series = RunSeries::Several { series: &series, numbers: &numbers };
         let grown = self.store.add_run(series, &rows.timestamps, selected, self.kind.of_rows(rows));
         self.account.add(grown)
-    }
-
-    /// Rows one by one.
-    fn push_rows(
-        &mut self,
-        rows: &Rows,
-        labels: &Labels,
-        selected: &[u32],
-        mut samples: Samples<'_>,
-    ) -> Result<(), QueryError> {
-        let Self {
-            program,
-            keying,
-            kind,
-            keeps_errors,
-            identities,
-            account,
-            series,
-            store,
-            key,
-            previous,
-            builder,
-            ..
-        } = self;
-        let view = program.view(labels, rows, selected);
-        // The series of the row before, whose key is in `previous`.
-        let mut number = None;
-        program.run(rows, &view, selected, |passed| {
-            let Passed { row, view, line, labels, names } = passed;
-            let value = match &*kind {
-                SampleKind::Line => 1.0,
-                SampleKind::LineBytes => line.len() as f64,
-                SampleKind::Unwrapped(unwrap) => match unwrap.value(view, labels) {
-                    Some(value) => value,
-                    None => return Ok(()),
-                },
-            };
-            let timestamp = rows.timestamps[row];
-            let mut add = |series: u32| match &mut samples {
-                Samples::Each => store.add(series, timestamp, value),
-                Samples::Kept(kept) => {
-                    kept[row] = Some((series, value));
-                    0
-                }
-                Samples::Counted(counts) => {
-                    let RowCounts { rows, line_bytes } = counts[row];
-                    let sum = if matches!(kind, SampleKind::LineBytes) { line_bytes } else { rows };
-                    store.add_sum(series, timestamp, rows, sum)
-                }
-            };
-            if let Some(error) = labels.error()
-                && !*keeps_errors
-            {
-                let series = labels.build(view, names, builder, &[]);
-                return Err(QueryError::Pipeline { kind: error.to_owned(), series });
-            }
-            key.clear();
-            match &*keying {
-                Keying::By(list) => {
-                    for name in list {
-                        let value = labels.get(view, *name).unwrap_or_default();
-                        key.extend_from_slice(&(value.len() as u32).to_le_bytes());
-                        key.extend_from_slice(value);
-                    }
-                }
-                Keying::Without(list) => labels.identity(view, list, key),
-            }
-            if let Some(number) = number
-                && *key == *previous
-            {
-                return account.add(add(number));
-            }
-            let found = match identities.series(key) {
-                Some(number) => number,
-                None => {
-                    let made = match &*keying {
-                        Keying::By(list) => {
-                            builder.clear();
-                            for name in list {
-                                let value = labels.get(view, *name).unwrap_or_default();
-                                builder.push(names.text(*name), &text(value));
-                            }
-                            builder.build()
-                        }
-                        Keying::Without(list) => labels.build(view, names, builder, list),
-                    };
-                    let number = series.number(made, account)?;
-                    identities.remember(key, number, account)?;
-                    number
-                }
-            };
-            number = Some(found);
-            std::mem::swap(key, previous);
-            account.add(add(found))
-        })
     }
 
     /// The series one by one, in an order that does not depend on that of the rows; of each the samples are freed

@@ -9,24 +9,24 @@ use memchr::memmem;
 use skald_model::{ExampleLine, LineShape, ShapeUse};
 
 use super::plan::{FieldPlan, Role};
-use crate::stage::PatternPiece;
+use crate::syntax::pattern::Piece;
 
 /// Adds the slots that `pattern` reads to `used`. Breaks where a filter drops every line of the shape by its text alone.
 pub(super) fn add(
-    pattern: &[PatternPiece],
+    pattern: &[Piece],
     plan: &FieldPlan,
     taken: &[String],
     shape: &dyn LineShape,
     used: &mut ShapeUse,
 ) -> ControlFlow<()> {
-    let role = |piece: &PatternPiece| match piece {
-        PatternPiece::Capture(Some(name)) => plan.role(name, taken),
+    let role = |piece: &Piece| match piece {
+        Piece::Capture(Some(name)) => plan.role(name, taken),
         _ => None,
     };
     let Some(last) = pattern.iter().rposition(|piece| role(piece).is_some()) else { return ControlFlow::Continue(()) };
     let ExampleLine { text, values } = shape.example();
     let (mut start, mut rest) = (0, &values[..]);
-    if let Some(PatternPiece::Literal(prefix)) = pattern.first() {
+    if let Some(Piece::Literal(prefix)) = pattern.first() {
         let fixed = &text[..values.first().map_or(text.len(), |value| value.varying.start)];
         if !fixed.starts_with(prefix) {
             used.compared.extend(values.iter().map(|value| value.slot).filter(|_| prefix.starts_with(fixed)));
@@ -35,9 +35,9 @@ pub(super) fn add(
         start = prefix.len();
     }
     for (at, piece) in pattern[..=last].iter().enumerate() {
-        let PatternPiece::Capture(name) = piece else { continue };
+        let Piece::Capture(name) = piece else { continue };
         let (found, touching) = match pattern.get(at + 1) {
-            Some(PatternPiece::Literal(literal)) => {
+            Some(Piece::Literal(literal)) => {
                 let found = memmem::find(&text[start..], literal).map(|at| start + at..start + at + literal.len());
                 (found, shape.slots_touching(literal, false))
             }

@@ -5,12 +5,16 @@ use std::collections::BTreeSet;
 use skald_model::LineCondition;
 
 use crate::{
-    plan::{decided_by, value_prefixes},
+    analysis::value_prefixes,
+    required::decided_by,
     row::{EXTRACTED_SUFFIX, Names},
-    stage::{Needed, PatternPiece, pattern_literals, pattern_pieces},
-    syntax::ast::{
-        Conversion, Grouping, LabelFilter, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, LogExpr,
-        NameOrMatcher, RangeAggregation, RangeOp, Stage,
+    stage::Needed,
+    syntax::{
+        ast::{
+            Conversion, Grouping, LabelFilter, LabelFormatSource, LineFilter, LineFilterOp, LineFilterText, LogExpr,
+            NameOrMatcher, RangeAggregation, RangeOp, Stage,
+        },
+        pattern::{self, Piece},
     },
 };
 
@@ -36,7 +40,7 @@ pub struct FieldPlan {
     pub(super) has_gaps: bool,
     /// The `json` and `logfmt` stages.
     pub(super) parsers: Vec<Stage>,
-    pub(super) patterns: Vec<Vec<PatternPiece>>,
+    pub(super) patterns: Vec<Vec<Piece>>,
     /// Captures that are filtered right behind the only parser, with the texts of which each must begin with one.
     pub(super) prefixes: Vec<(String, Vec<Vec<u8>>)>,
     /// Labels that stages or series use.
@@ -58,7 +62,7 @@ impl FieldPlan {
             match stage {
                 Stage::LineFilter(filter) => plan.add_line_filter(filter)?,
                 Stage::Json(_) | Stage::Logfmt { .. } => plan.parsers.push(stage.clone()),
-                Stage::Pattern(pattern) => plan.patterns.push(pattern_pieces(pattern).ok()?),
+                Stage::Pattern(pattern) => plan.patterns.push(pattern::pieces(pattern).ok()?),
                 Stage::LabelFilter(_) | Stage::Drop(_) | Stage::Keep(_) => {}
                 // Templates can read the line and the timestamp.
                 Stage::LabelFormat(formats)
@@ -144,7 +148,7 @@ impl FieldPlan {
         self.has_gaps = true;
         for alternative in &filter.alternatives {
             let LineFilterText::Text(pattern) = alternative else { return None };
-            self.literals.extend(pattern_literals(pattern).into_iter().map(|literal| (literal.into(), false)));
+            self.literals.extend(pattern::literals(pattern).into_iter().map(|literal| (literal.into(), false)));
         }
         Some(())
     }

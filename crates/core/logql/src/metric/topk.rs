@@ -12,7 +12,7 @@ use std::{
 
 use skald_model::Labels;
 
-use super::{ABSENT, StepSeries, is_absent, vector::Groups};
+use super::{ABSENT, StepSeries, groups::Groups, is_absent};
 use crate::{budget::Budget, error::QueryError, syntax::ast::Grouping};
 
 /// Which series, and how many of a group.

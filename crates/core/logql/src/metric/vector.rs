@@ -1,11 +1,10 @@
 //! Vector aggregations that make one series of a group: `sum avg min max count stddev stdvar`.
 //! `topk` and `bottomk` are in [`super::topk`].
 
-use hashbrown::HashMap;
-use skald_model::{Labels, LabelsBuilder};
-
 use super::{
-    ABSENT, StepSeries, is_absent,
+    ABSENT, StepSeries,
+    groups::Groups,
+    is_absent,
     sum::Sum,
     topk::{Choice, select},
 };
@@ -35,39 +34,6 @@ pub(crate) fn aggregate(
         }
         (VectorOp::Bottomk, Some(k)) => select(series, grouping, Choice { k, top: false }, steps, budget),
         (op, _) => reduce(op, series, grouping, steps, budget),
-    }
-}
-
-/// The groups of an aggregation, numbered in the order of their first series.
-pub(super) struct Groups<'a> {
-    grouping: Option<&'a Grouping>,
-    numbers: HashMap<Labels, usize>,
-    /// The labels of each.
-    pub(super) labels: Vec<Labels>,
-    builder: LabelsBuilder,
-}
-
-impl<'a> Groups<'a> {
-    pub(super) fn new(grouping: Option<&'a Grouping>) -> Self {
-        Self { grouping, numbers: HashMap::new(), labels: Vec::new(), builder: LabelsBuilder::new() }
-    }
-
-    /// The group of a series.
-    pub(super) fn of(&mut self, labels: &Labels) -> usize {
-        if self.grouping.is_none() && !self.labels.is_empty() {
-            return 0;
-        }
-        self.builder.clear();
-        for (name, value) in labels.iter() {
-            if self.grouping.is_some_and(|by| by.labels.iter().any(|label| label == name) != by.without) {
-                self.builder.push(name, value);
-            }
-        }
-        let all = &mut self.labels;
-        *self.numbers.entry(self.builder.build()).or_insert_with_key(|group| {
-            all.push(group.clone());
-            all.len() - 1
-        })
     }
 }
 
@@ -150,6 +116,8 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use skald_model::Labels;
+
     use super::*;
     use crate::syntax::ast::{Expr, MetricExpr};
 

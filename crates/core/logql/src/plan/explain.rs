@@ -2,11 +2,12 @@
 
 use skald_model::{Direction, LineCondition, Timestamp};
 
-use super::{Distribution, LineConditions, Merge};
+use super::{Distribution, Merge};
 use crate::{
+    analysis::LineConditions,
     error::QueryError,
     eval::{LogEvaluator, LogParams, MetricEvaluator, MetricParams},
-    pipeline::Step,
+    stage::Step,
     syntax::ast::{Expr, LogExpr, MetricExpr},
 };
 
@@ -108,7 +109,7 @@ fn above(query: &str, parts: &[Part]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pipeline::StepKind;
+    use crate::stage::StepKind;
 
     fn explain(query: &str) -> Explanation {
         Explanation::of(&crate::parse(query).unwrap()).unwrap()

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     line_regex::LineRegex,
-    plan,
+    required,
     syntax::ast::{LineFilter, LineFilterOp, LineFilterText},
 };
 
@@ -57,11 +57,11 @@ impl LineFilterExec {
         }
         let compile = |text| Test::compile(filter.op, text);
         let tests = filter.alternatives.iter().map(compile).collect::<Result<Vec<_>, _>>()?;
-        let decisive = plan::decided_by(filter);
+        let decisive = required::decided_by(filter);
         let exact = decisive.is_some();
         let prefilter = match tests.as_slice() {
             [Test::Literal(finder)] => Some(Prefilter::exactly(finder.needle())),
-            _ => Prefilter::new(&decisive.unwrap_or_else(|| plan::found_by(filter))),
+            _ => Prefilter::new(&decisive.unwrap_or_else(|| required::found_by(filter))),
         };
         Ok(Self { tests, negative: filter.op.is_negative(), prefilter, exact })
     }
@@ -134,7 +134,7 @@ impl Test {
 
     fn regex(pattern: &str) -> Result<Self, String> {
         let regex = LineRegex::new(pattern)?;
-        Ok(match plan::equivalent_condition(pattern) {
+        Ok(match required::equivalent_condition(pattern) {
             Some(LineCondition::Always) => Self::Always,
             Some(LineCondition::Literal { bytes, case_insensitive: false }) => Self::literal(&bytes),
             _ => Self::Regex(regex),

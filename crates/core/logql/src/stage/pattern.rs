@@ -5,57 +5,10 @@ use memchr::memmem;
 use skald_template::go::text::text;
 
 use super::{Needed, RowContext};
-use crate::row::{NameId, Names};
-
-/// A piece of a pattern.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Piece {
-    Literal(Vec<u8>),
-    /// `<name>`; `None` for `<_>`.
-    Capture(Option<String>),
-}
-
-/// Splits a pattern. Something in angle brackets that is no name is literal.
-pub(crate) fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
-    let mut out: Vec<Piece> = Vec::new();
-    let mut rest = pattern;
-    while !rest.is_empty() {
-        if let Some((name, behind)) = capture(rest) {
-            if let Some(Piece::Capture(before)) = out.last() {
-                let text = |name: &Option<String>| format!("<{}>", name.as_deref().unwrap_or("_"));
-                let here = (name != "_").then(|| name.to_owned());
-                return Err(format!("found consecutive capture '{}{}': invalid expression", text(before), text(&here)));
-            }
-            out.push(Piece::Capture((name != "_").then(|| name.to_owned())));
-            rest = behind;
-            continue;
-        }
-        let first = rest.chars().next().map_or(1, char::len_utf8);
-        match out.last_mut() {
-            Some(Piece::Literal(literal)) => literal.extend_from_slice(&rest.as_bytes()[..first]),
-            _ => out.push(Piece::Literal(rest.as_bytes()[..first].to_vec())),
-        }
-        rest = &rest[first..];
-    }
-    Ok(out)
-}
-
-/// The literals of a pattern in order; none where it does not parse.
-pub(crate) fn literals(pattern: &str) -> Vec<Vec<u8>> {
-    let literal = |piece| match piece {
-        Piece::Literal(literal) => Some(literal),
-        Piece::Capture(_) => None,
-    };
-    pieces(pattern).into_iter().flatten().filter_map(literal).collect()
-}
-
-/// The name of the capture at the start of `text`, and what follows it.
-fn capture(text: &str) -> Option<(&str, &str)> {
-    let (name, behind) = text.strip_prefix('<')?.split_once('>')?;
-    let valid = name.starts_with(|c: char| c == '_' || c.is_ascii_alphabetic())
-        && name.chars().all(|c| c == '_' || c.is_ascii_alphanumeric());
-    valid.then_some((name, behind))
-}
+use crate::{
+    row::{NameId, Names},
+    syntax::pattern::{Piece, pieces},
+};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Pattern {

@@ -2,7 +2,7 @@
 
 use memchr::memmem;
 
-use super::pattern::{Piece, pieces};
+use crate::syntax::pattern::{Piece, pieces};
 
 /// The filter `|>`, compiled.
 #[derive(Clone, Debug)]

@@ -2,12 +2,13 @@
 
 mod label_filter;
 mod metric;
+mod range;
 mod selector;
 mod stage;
 
 use super::{
     ParseError,
-    ast::Expr,
+    ast::{Expr, Stage},
     lexer::{Token, Value, tokens},
     token::{Kind, function},
 };
@@ -24,9 +25,13 @@ pub(super) const DEPTH_MAX: usize = 2 * HEIGHT_MAX + 3;
 /// What comes of an expression in parentheses before it is known which kind it is.
 pub(super) type Parsed<T> = Result<T, ParseError>;
 
-/// Parses a whole query.
-pub(super) fn parse(query: &str) -> Parsed<Expr> {
-    let mut parser = Parser { tokens: tokens(query), at: 0, depth: 0, height: 0, regex_size: 0 };
+/// Checks that a stage compiles, and returns the error message if it does not.
+type StageCheck = fn(&Stage) -> Result<(), String>;
+
+/// Parses a whole query. Calls `check_stage` on each `regexp` and `pattern` stage as soon as it is parsed, because Loki
+/// reports their errors before any later syntax error.
+pub(crate) fn parse(query: &str, check_stage: StageCheck) -> Parsed<Expr> {
+    let mut parser = Parser { tokens: tokens(query), at: 0, depth: 0, height: 0, regex_size: 0, check_stage };
     let expr = parser.expr()?;
     parser.end()?;
     Ok(expr)
@@ -41,6 +46,7 @@ pub(super) struct Parser {
     height: usize,
     /// Size of all regular expressions so far.
     regex_size: usize,
+    check_stage: StageCheck,
 }
 
 impl Parser {

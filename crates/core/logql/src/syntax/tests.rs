@@ -1,6 +1,7 @@
 //! Tables of queries: what parses and as what, and what is refused with which words.
 
 use super::{ast::*, *};
+use crate::parse::{parse, *};
 
 /// Query and its canonical form.
 const CANONICAL: &[(&str, &str)] = &[

@@ -4,37 +4,8 @@ use skald_template::go::literal::format_number;
 
 use super::{
     ParseError,
-    ast::{Expr, Grouping, LogExpr, RangeAggregation, RangeOp, VectorOp},
+    ast::{Grouping, LabelReplace, RangeAggregation, RangeOp, VectorOp},
 };
-
-/// A selector must have a matcher that refuses the empty value, else it would read everything.
-pub(super) fn selector(log: &LogExpr) -> Result<(), ParseError> {
-    if log.matchers.iter().all(crate::matcher::Matcher::matches_empty) {
-        return Err(ParseError::general(
-            "queries require at least one regexp or equality matcher that does not have an empty-compatible value. \
-             For instance, app=~\".*\" does not meet this requirement, but app=~\".+\" will",
-        ));
-    }
-    Ok(())
-}
-
-/// What can be known to fail before there is data, beyond what the parser itself refuses.
-pub(super) fn expr(expr: &Expr) -> Result<(), ParseError> {
-    for log in expr.selectors() {
-        crate::stage::check(log).map_err(ParseError::general)?;
-    }
-    let mut problem = Ok(());
-    if let Expr::Metric(metric) = expr {
-        metric.for_each_range(&mut |range| {
-            for filter in range.range.unwrap.iter().flat_map(|unwrap| &unwrap.filters) {
-                if problem.is_ok() {
-                    problem = crate::stage::check_label_filter(filter).map_err(ParseError::general);
-                }
-            }
-        });
-    }
-    problem
-}
 
 pub(super) fn range_aggregation(aggregation: &RangeAggregation) -> Result<(), ParseError> {
     use RangeOp::*;
@@ -108,4 +79,15 @@ pub(super) fn vector_param(
         (VectorOp::ApproxTopk, Some(_)) => error("grouping not allowed for approx_topk aggregation".to_owned()),
         _ => Ok(k),
     }
+}
+
+/// Checks the regular expression and the label to set.
+///
+/// # Errors
+/// What is wrong with them.
+pub(super) fn label_replace(replace: &LabelReplace) -> Result<(), String> {
+    replace.compile_regex()?;
+    let valid = replace.dst.starts_with(|c: char| c == '_' || c.is_ascii_alphabetic())
+        && replace.dst.chars().all(|c| c == '_' || c.is_ascii_alphanumeric());
+    if valid { Ok(()) } else { Err(format!("invalid destination label name in label_replace: {}", replace.dst)) }
 }

@@ -1,5 +1,8 @@
 //! Metric queries: ranges of lines, and what is made of their series.
 
+use regex::Regex;
+use skald_template::go::regex_dialect;
+
 use super::{BinaryOp, LabelFilter, LogExpr, RangeOp, VectorOp};
 
 /// A query that answers with numbers.
@@ -168,5 +171,14 @@ impl MetricExpr {
             Self::LabelReplace(replace) => replace.inner.for_each_range_mut(visit),
             Self::Literal(_) | Self::VectorLiteral(_) => {}
         }
+    }
+}
+
+impl LabelReplace {
+    /// Compiles `regex`, anchored at both ends.
+    pub(crate) fn compile_regex(&self) -> Result<Regex, String> {
+        // Errors show the pattern with its anchors.
+        regex_dialect::compile_text(&format!("^(?:{})$", self.regex))
+            .map_err(|error| format!("invalid regex in label_replace: {error}"))
     }
 }

@@ -159,3 +159,46 @@ impl BinaryOp {
         })
     }
 }
+
+impl BinaryOp {
+    /// `left op right` for two numbers; comparisons answer 1 or 0. Set operators have no numbers and answer NaN.
+    #[inline]
+    pub(crate) fn apply(self, left: f64, right: f64) -> f64 {
+        if let Some(comparison) = self.comparison() {
+            return f64::from(u8::from(comparison.holds(&left, &right)));
+        }
+        match self {
+            Self::Add => left + right,
+            Self::Sub => left - right,
+            Self::Mul => left * right,
+            // Dividing by zero is NaN here, unlike in PromQL.
+            Self::Div | Self::Mod if right == 0.0 => f64::NAN,
+            Self::Div => left / right,
+            Self::Mod => left % right,
+            Self::Pow => left.powf(right),
+            _ => f64::NAN,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers() {
+        use BinaryOp::*;
+        let cases = [
+            (Add, 1.0, 2.0, 3.0),
+            (Mod, 7.0, 4.0, 3.0),
+            (Mod, -7.0, 4.0, -3.0),
+            (Pow, 2.0, 10.0, 1024.0),
+            (Gt, 1.0, 2.0, 0.0),
+            (Lte, 2.0, 2.0, 1.0),
+        ];
+        for (op, left, right, expect) in cases {
+            assert_eq!(op.apply(left, right), expect, "{left} {} {right}", op.name());
+        }
+        assert!(Div.apply(1.0, 0.0).is_nan() && Mod.apply(1.0, 0.0).is_nan());
+    }
+}

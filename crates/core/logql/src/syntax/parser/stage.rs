@@ -91,7 +91,7 @@ impl Parser {
             _ => Stage::Keep(self.names_or_matchers()?),
         };
         if matches!(stage, Stage::Regexp(_) | Stage::Pattern(_)) {
-            crate::stage::check_stage(&stage).map_err(ParseError::general)?;
+            (self.check_stage)(&stage).map_err(ParseError::general)?;
         }
         Ok(stage)
     }

@@ -3,9 +3,9 @@
 use regex_syntax::hir::literal::Extractor;
 use skald_template::go::regex_dialect::tree;
 
-use super::required::only_texts;
 use crate::{
     matcher::{MatchOp, Matcher},
+    required::only_texts,
     row::{ERROR_DETAILS_NAME, ERROR_NAME, EXTRACTED_SUFFIX},
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };

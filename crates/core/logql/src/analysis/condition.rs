@@ -10,12 +10,11 @@ use std::collections::HashSet;
 use skald_model::LineCondition;
 use skald_template::go::text::{FOREIGN, text};
 
-use super::required::{equivalent_condition, regex_condition};
 use crate::{
     matcher::{MatchOp, Matcher},
+    required::{found_by, regex_condition},
     row::{ERROR_DETAILS_NAME, ERROR_NAME, EXTRACTED_SUFFIX},
-    stage::pattern_literals,
-    syntax::ast::{LabelFilter, LineFilter, LineFilterOp, LineFilterText, LogExpr, Stage},
+    syntax::ast::{LabelFilter, LogExpr, Stage},
 };
 
 /// What stored lines contain for sure if the stages of a query keep them. Derived once for a query: each place where
@@ -165,38 +164,6 @@ pub(crate) fn hints(log: &LogExpr) -> Vec<Hint> {
         }
     }
     out
-}
-
-/// What a line contains for sure in which a line filter finds something, be it to drop the line.
-pub(crate) fn found_by(filter: &LineFilter) -> LineCondition {
-    LineCondition::any(filter.alternatives.iter().map(|text| match (filter.op, text) {
-        (_, LineFilterText::Ip(_)) => LineCondition::Always,
-        (LineFilterOp::Contains | LineFilterOp::NotContains, LineFilterText::Text(text)) => {
-            LineCondition::all(text.split(FOREIGN).map(|part| LineCondition::literal(part.as_bytes())))
-        }
-        (LineFilterOp::Regex | LineFilterOp::NotRegex, LineFilterText::Text(pattern)) => regex_condition(pattern),
-        (LineFilterOp::Pattern | LineFilterOp::NotPattern, LineFilterText::Text(pattern)) => {
-            LineCondition::all(pattern_literals(pattern).into_iter().map(LineCondition::literal))
-        }
-    }))
-}
-
-/// The condition that decides alone whether a line filter finds something, where there is one.
-pub(crate) fn decided_by(filter: &LineFilter) -> Option<LineCondition> {
-    // A condition does not name more texts than so many.
-    if filter.alternatives.len() > LineCondition::LITERALS_MAX {
-        return None;
-    }
-    let conditions = filter.alternatives.iter().map(|text| match (filter.op, text) {
-        (LineFilterOp::Contains | LineFilterOp::NotContains, LineFilterText::Text(text)) => {
-            (!text.contains(FOREIGN)).then(|| LineCondition::literal(text.as_bytes()))
-        }
-        (LineFilterOp::Regex | LineFilterOp::NotRegex, LineFilterText::Text(pattern)) => equivalent_condition(pattern),
-        _ => None,
-    });
-    let conditions = conditions.collect::<Option<Vec<_>>>()?;
-    let literals: usize = conditions.iter().map(LineCondition::literals).sum();
-    (literals <= LineCondition::LITERALS_MAX).then(|| LineCondition::any(conditions))
 }
 
 /// Where the values of labels may have come from at some point of a pipeline.

@@ -1,0 +1,108 @@
+//! The row-by-row path: runs the stages on each row and finds its series.
+
+use skald_model::{Labels, Rows};
+use skald_template::go::text::text;
+
+use super::{RangeState, SampleKind, Samples};
+use crate::{
+    error::QueryError,
+    eval::{RowCounts, series::Keying},
+    pipeline::Passed,
+};
+
+impl RangeState {
+    /// Rows one by one.
+    pub(super) fn push_rows(
+        &mut self,
+        rows: &Rows,
+        labels: &Labels,
+        selected: &[u32],
+        mut samples: Samples<'_>,
+    ) -> Result<(), QueryError> {
+        let Self {
+            program,
+            keying,
+            kind,
+            keeps_errors,
+            identities,
+            account,
+            series,
+            store,
+            key,
+            previous,
+            builder,
+            ..
+        } = self;
+        let view = program.view(labels, rows, selected);
+        // The series of the row before, whose key is in `previous`.
+        let mut number = None;
+        program.run(rows, &view, selected, |passed| {
+            let Passed { row, view, line, labels, names } = passed;
+            let value = match &*kind {
+                SampleKind::Line => 1.0,
+                SampleKind::LineBytes => line.len() as f64,
+                SampleKind::Unwrapped(unwrap) => match unwrap.value(view, labels) {
+                    Some(value) => value,
+                    None => return Ok(()),
+                },
+            };
+            let timestamp = rows.timestamps[row];
+            let mut add = |series: u32| match &mut samples {
+                Samples::Each => store.add(series, timestamp, value),
+                Samples::Kept(kept) => {
+                    kept[row] = Some((series, value));
+                    0
+                }
+                Samples::Counted(counts) => {
+                    let RowCounts { rows, line_bytes } = counts[row];
+                    let sum = if matches!(kind, SampleKind::LineBytes) { line_bytes } else { rows };
+                    store.add_sum(series, timestamp, rows, sum)
+                }
+            };
+            if let Some(error) = labels.error()
+                && !*keeps_errors
+            {
+                let series = labels.build(view, names, builder, &[]);
+                return Err(QueryError::Pipeline { kind: error.to_owned(), series });
+            }
+            key.clear();
+            match &*keying {
+                Keying::By(list) => {
+                    for name in list {
+                        let value = labels.get(view, *name).unwrap_or_default();
+                        key.extend_from_slice(&(value.len() as u32).to_le_bytes());
+                        key.extend_from_slice(value);
+                    }
+                }
+                Keying::Without(list) => labels.identity(view, list, key),
+            }
+            if let Some(number) = number
+                && *key == *previous
+            {
+                return account.add(add(number));
+            }
+            let found = match identities.series(key) {
+                Some(number) => number,
+                None => {
+                    let made = match &*keying {
+                        Keying::By(list) => {
+                            builder.clear();
+                            for name in list {
+                                let value = labels.get(view, *name).unwrap_or_default();
+                                builder.push(names.text(*name), &text(value));
+                            }
+                            builder.build()
+                        }
+                        Keying::Without(list) => labels.build(view, names, builder, list),
+                    };
+                    let number = series.number(made, account)?;
+                    identities.remember(key, number, account)?;
+                    number
+                }
+            };
+            number = Some(found);
+            std::mem::swap(key, previous);
+            account.add(add(found))
+        })
+    }
+}
