@@ -2,6 +2,15 @@
 
 use std::fmt::Write as _;
 
+use base64::{
+    Engine as _, alphabet,
+    engine::{
+        GeneralPurpose,
+        general_purpose::{NO_PAD, STANDARD},
+    },
+};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 use super::{
     Definition,
     Param::{Reflect, Text},
@@ -30,18 +39,14 @@ fn joined(values: &[Value<'_>]) -> String {
     }
 }
 
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+/// Decoder for unpadded digits. Like Go's, it ignores the unused bits of the last digit.
+const UNPADDED: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
+
+/// Bytes that Go's `url.QueryEscape` escapes.
+const QUERY_ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 fn base64(bytes: &[u8]) -> String {
-    let mut out = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for chunk in bytes.chunks(3) {
-        let word = chunk.iter().fold(0u32, |word, b| word << 8 | u32::from(*b)) << (8 * (3 - chunk.len()));
-        for i in 0..4 {
-            let digit = ALPHABET[(word >> (18 - 6 * i)) as usize & 63];
-            out.push(if i <= chunk.len() { char::from(digit) } else { '=' });
-        }
-    }
-    out
+    STANDARD.encode(bytes)
 }
 
 /// The text, or what is wrong with it; missing padding is put right.
@@ -50,45 +55,25 @@ fn unbase64(text: &str) -> Result<String, String> {
     let body = digits.iter().rposition(|b| *b != b'=').map_or(0, |last| last + 1);
     let corrupt = |at: usize| Err(format!("illegal base64 data at input byte {at}"));
     let padding = digits.len() - body;
-    // Three digits of four at least: one alone says less than a byte.
-    if let Some(odd) = digits[..body].iter().position(|b| !ALPHABET.contains(b)) {
+    // Validated here, because the error must name the same offset as Go's.
+    if let Some(odd) = digits[..body].iter().position(|b| !b.is_ascii_alphanumeric() && !matches!(b, b'+' | b'/')) {
         return corrupt(odd);
     }
+    // A single digit in the last group holds less than a byte.
     if body % 4 == 1 || padding > 2 || (padding > 0 && !digits.len().is_multiple_of(4)) {
         return corrupt(body.min(text.len()));
     }
-    let mut out = Vec::with_capacity(body / 4 * 3 + 3);
-    let mut word = 0u32;
-    for (i, digit) in digits[..body].iter().enumerate() {
-        let value = ALPHABET.iter().position(|d| d == digit).expect("every digit was looked at");
-        word = word << 6 | value as u32;
-        if i % 4 == 3 {
-            out.extend_from_slice(&word.to_be_bytes()[1..]);
-            word = 0;
-        }
-    }
-    match body % 4 {
-        2 => out.push((word >> 4) as u8),
-        3 => out.extend_from_slice(&[(word >> 10) as u8, (word >> 2) as u8]),
-        _ => {}
-    }
+    let Ok(out) = UNPADDED.decode(&digits[..body]) else { return corrupt(body) };
     Ok(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
 }
 
 pub(super) fn url(source: &str) -> String {
     let mut out = String::with_capacity(source.len());
-    for b in source.bytes() {
-        match b {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => out.push(char::from(b)),
-            b' ' => out.push('+'),
-            b => {
-                let _ = write!(out, "%{b:02X}");
-            }
-        }
-    }
+    out.extend(utf8_percent_encode(source, QUERY_ESCAPED).map(|part| if part == "%20" { "+" } else { part }));
     out
 }
 
+/// Go's `url.QueryUnescape`. Hand-written because `percent-encoding` accepts invalid escapes, which Go rejects.
 fn unurl(source: &str) -> Result<String, String> {
     let bytes = source.as_bytes();
     let mut out = Vec::with_capacity(bytes.len());
@@ -158,6 +143,7 @@ mod tests {
             assert_eq!(unbase64(coded).as_deref(), Ok(plain));
             assert_eq!(unbase64(coded.trim_end_matches('=')).as_deref(), Ok(plain));
         }
+        assert_eq!(unbase64("Zh==").as_deref(), Ok("f"));
         for (text, at) in [("Zm9v!", 4), ("*", 0), ("Z", 1), ("Zg==x", 2)] {
             assert_eq!(unbase64(text), Err(format!("illegal base64 data at input byte {at}")), "{text}");
         }
