@@ -1,12 +1,12 @@
-//! How fast queries read lines that are in memory: one core, mixed logs, by the thread's own CPU time,
-//! each beside the limit that must hold. Run with `cargo bench -p skald-logql --bench scan`; words after
-//! `--` choose the rows that contain one of them.
+//! Throughput of queries over lines in memory, measured in CPU time on one core with mixed logs. Each result is printed
+//! next to its required minimum. Run with `cargo bench -p skald-logql --bench scan`. Words after `--` select the
+//! benchmarks whose names contain one of them.
 //!
-//! Every query runs whole, from rows to its answer. Filters see all sorts of lines; queries with a parser
-//! see only lines of the form it reads, because others would fail at their first byte and flatter it.
+//! Every query runs end to end, from rows to result. Filters get all kinds of lines. Queries with a parser get only
+//! lines in that parser's format, because other lines would fail at their first byte and inflate the rate.
 //!
-//! Every limit was reached when last measured, on a quiet machine; closest were `logfmt` with an equality (1503 of 1200
-//! MB/s), `json` with an expression (1258 of 1000) and `unwrap` (1015 of 800).
+//! All minimums were met when last measured, on a quiet machine. The closest were `logfmt` with an equality (1503 MB/s
+//! against 1200), `json` with an expression (1258 against 1000) and `unwrap` (1015 against 800).
 #![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 use std::sync::LazyLock;
@@ -15,10 +15,10 @@ use skald_bench_corpus::{Kind, Random, line};
 use skald_logql::{LogEvaluator, LogParams, MetricEvaluator, MetricParams, parse, parse_log_selector};
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 
-/// Lines of one form; the forms are mixed as services write them.
+/// Total size of the lines in each data set.
 const LINE_BYTES: usize = 48 << 20;
 const STREAMS: u64 = 64;
-/// Rows of one batch: about what a page of a section holds.
+/// Rows per batch, about as many as a page of a section has.
 const BATCH_ROWS: usize = 8192;
 const START: i64 = 1_767_225_600;
 /// Seconds that the rows span.
@@ -116,9 +116,9 @@ fn main() {
     }
 }
 
-/// MB of lines per second of CPU of the best of five measurements, each long enough for the clock.
+/// Returns the best of five measurements in MB of lines per CPU second.
 fn best_of(batches: &[Rows], mut run: impl FnMut(&[Rows])) -> f64 {
-    /// The scheduler accounts for CPU time at its ticks of some milliseconds: so it is right to two in a hundred.
+    /// Minimum length of a measurement. CPU time advances in ticks of a few milliseconds, so the error is about 2%.
     const LEAST_NANOS: u64 = 240_000_000;
     let mut best = 0f64;
     for _ in 0..5 {
@@ -150,7 +150,7 @@ fn metric(batches: &[Rows], query: &str) -> f64 {
     })
 }
 
-/// Every line of every batch becomes an entry with its labels.
+/// Measures a log query that turns every line into an entry with its labels.
 fn log(batches: &[Rows], query: &str) -> f64 {
     let expr = parse_log_selector(query).unwrap();
     let params = LogParams {
@@ -169,7 +169,7 @@ fn log(batches: &[Rows], query: &str) -> f64 {
     })
 }
 
-/// CPU time of this thread so far: the first number of its scheduler statistics.
+/// Returns this thread's CPU time so far, the first field of its scheduler statistics.
 fn cpu_nanos() -> u64 {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").expect("the bench runs on Linux");
     text.split_whitespace().next().unwrap().parse().unwrap()
@@ -187,7 +187,7 @@ static MIXED: LazyLock<Vec<Rows>> = LazyLock::new(|| batches(&Kind::of_stream));
 static JSON: LazyLock<Vec<Rows>> = LazyLock::new(|| batches(&|_| Kind::Json));
 static LOGFMT: LazyLock<Vec<Rows>> = LazyLock::new(|| batches(&|_| Kind::Logfmt));
 
-/// Rows as a merge of sections hands them on: stream by stream, within a stream by time.
+/// Generates rows in the order of a merge of sections: by stream, then by time.
 fn batches(kind_of: &dyn Fn(u64) -> Kind) -> Vec<Rows> {
     let mut random = Random::new(7);
     let (mut batches, mut text) = (Vec::new(), String::new());
@@ -201,7 +201,7 @@ fn batches(kind_of: &dyn Fn(u64) -> Kind) -> Vec<Rows> {
         ]);
         let (mut bytes, mut row) = (0, 0u64);
         while bytes < LINE_BYTES / STREAMS as usize {
-            // Lines of 200 bytes are about the number of rows; what is beyond the span is clipped.
+            // Assumes lines of 200 bytes to spread the rows over the span. Timestamps beyond it are clamped.
             let seconds = START + (row as i64 * SPAN * STREAMS as i64 * 200 / LINE_BYTES as i64).min(SPAN - 1);
             line(&mut text, kind_of(stream), seconds, &mut random);
             let level = *random.pick(&["info", "info", "info", "warn", "error"]);

@@ -1,8 +1,8 @@
-//! The answer of a log query: its lines in columns.
+//! The result of a log query, stored in columns.
 //!
-//! Most answers have a few streams and a few sets of names, and values that are all different. So an entry
-//! holds the numbers of its stream and of its names, and its values lie side by side with those of others:
-//! neither making, sending nor reading an entry needs memory of its own.
+//! Most results have few streams and few sets of label names, but mostly distinct values. An entry therefore stores
+//! indexes of its stream and its name set, and all values share one buffer. Building, sending and reading an entry need
+//! no allocation of their own.
 
 mod codec;
 mod join;
@@ -12,23 +12,23 @@ use std::sync::Arc;
 use bytes::Bytes;
 use skald_model::{Labels, Timestamp};
 
-/// The names of an entry's labels beside those of its stream.
+/// The names of an entry's labels, excluding its stream labels.
 #[derive(Clone, Debug)]
 pub(crate) struct LabelNames {
-    /// Those of structured metadata in ascending order, then those that stages made, likewise.
+    /// Sorted names of structured metadata, followed by sorted names of parsed labels.
     pub(crate) texts: Box<[Arc<str>]>,
-    /// How many are of structured metadata.
+    /// Number of structured metadata names.
     pub(crate) metadata: usize,
 }
 
 impl LabelNames {
-    /// Bytes in memory, without the texts that others share.
+    /// Returns the size in memory, excluding the shared strings.
     pub(crate) fn heap_bytes(&self) -> usize {
         size_of::<Self>() + size_of_val(&*self.texts)
     }
 }
 
-/// The entries of an answer in the query's direction.
+/// The entries of a log query's result, in the query's direction.
 #[derive(Clone, Debug, Default)]
 pub struct LogEntries {
     pub(crate) rows: Vec<Row>,
@@ -36,51 +36,51 @@ pub struct LogEntries {
     pub(crate) names: Vec<LabelNames>,
     pub(crate) lines: Bytes,
     pub(crate) values: String,
-    /// Where each value ends, counted from where those of its entry begin.
+    /// End offset of each value, relative to the first value of its entry.
     pub(crate) ends: Vec<u32>,
 }
 
-/// Where the parts of an entry lie.
+/// An entry, as offsets into the columns.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Row {
     pub(crate) timestamp: i64,
     pub(crate) arrival: u64,
-    /// Where its line begins.
+    /// Offset of the line.
     pub(crate) line: usize,
-    /// Where its values begin: those of structured metadata, then parsed ones.
+    /// Offset of the values: structured metadata first, then parsed labels.
     pub(crate) values: usize,
-    /// Where their ends begin.
+    /// Index of the first end offset.
     pub(crate) ends: usize,
     pub(crate) line_len: u32,
     pub(crate) values_len: u32,
-    /// Number of the stream.
+    /// Index of the stream.
     pub(crate) stream: u32,
-    /// Number of the names.
+    /// Index of the name set.
     pub(crate) names: u32,
 }
 
 impl LogEntries {
-    /// How many entries.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.rows.len()
     }
 
-    /// True when there is no entry.
+    /// Returns whether there are no entries.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
 
-    /// The entries in their order.
+    /// Iterates over the entries in order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = LogEntry<'_>> {
         self.rows.iter().map(|row| LogEntry { entries: self, row })
     }
 
-    /// About how much memory the entries take.
+    /// Returns the approximate size in memory.
     pub fn bytes(&self) -> usize {
         self.lines.len() + self.values.len() + size_of_val(&*self.rows) + size_of_val(&*self.ends)
     }
 
-    /// The entry at `index`, which must be less than their number.
+    /// Returns the entry at `index`, which must be in bounds.
     pub fn get(&self, index: usize) -> LogEntry<'_> {
         LogEntry { entries: self, row: &self.rows[index] }
     }
@@ -90,16 +90,15 @@ impl LogEntries {
         self.rows.truncate(len);
     }
 
-    /// Keeps the entries for whose timestamps `keep` says yes; it is asked in their order. The others take no memory any
-    /// more.
+    /// Keeps the entries whose timestamp satisfies `keep`, which is called in order. Frees the memory of the others.
     pub fn retain(&mut self, mut keep: impl FnMut(Timestamp) -> bool) {
         self.rows.retain(|row| keep(Timestamp(row.timestamp)));
-        // The bytes have only what is left.
+        // The encoding contains only the remaining entries, so a round trip compacts the buffers.
         *self = Self::decode(&self.encode().into()).expect("these are entries");
     }
 }
 
-/// A line of an answer.
+/// An entry of a log query's result.
 #[derive(Clone, Copy, Debug)]
 pub struct LogEntry<'a> {
     entries: &'a LogEntries,
@@ -107,51 +106,51 @@ pub struct LogEntry<'a> {
 }
 
 impl<'a> LogEntry<'a> {
-    /// When.
+    /// Returns the timestamp.
     pub fn timestamp(self) -> Timestamp {
         Timestamp(self.row.timestamp)
     }
 
-    /// Its place among lines of its stored stream with one timestamp, see [`skald_model::Rows::arrivals`].
+    /// Returns the order among lines with the same stored stream and timestamp. See [`skald_model::Rows::arrivals`].
     pub fn arrival(self) -> u64 {
         self.row.arrival
     }
 
-    /// The line after all stages; normally UTF-8.
+    /// Returns the line after all stages. It is usually, but not always, UTF-8.
     pub fn line(self) -> &'a [u8] {
         &self.entries.lines[self.row.line..][..self.row.line_len as usize]
     }
 
-    /// Labels of the stored stream that are still visible.
+    /// Returns the stream labels that are still visible.
     pub fn stream(self) -> &'a Labels {
         &self.entries.streams[self.row.stream as usize]
     }
 
-    /// Visible structured metadata, in the order of names.
+    /// Returns the visible structured metadata, sorted by name.
     pub fn structured_metadata(self) -> Pairs<'a> {
         let LabelNames { texts, metadata } = self.names();
         self.pairs(&texts[..*metadata], 0)
     }
 
-    /// Labels that stages made, errors among them, in the order of names. Values may be empty.
+    /// Returns the labels set by stages, including error labels, sorted by name. Values may be empty.
     pub fn parsed(self) -> Pairs<'a> {
         let LabelNames { texts, metadata } = self.names();
         self.pairs(&texts[*metadata..], *metadata)
     }
 
-    /// Pairs with these names, whose values come behind `before` others.
+    /// Pairs `names` with the entry's values, skipping the first `before` values.
     fn pairs(self, names: &'a [Arc<str>], before: usize) -> Pairs<'a> {
         let ends = self.ends();
         let start = if before == 0 { 0 } else { ends[before - 1] as usize };
         Pairs { names: names.iter(), ends: ends[before..].iter(), start, values: self.values() }
     }
 
-    /// All of these, in the order of names.
+    /// Returns the labels of all three categories, sorted by name.
     pub fn labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         merged(merged(self.stream().iter(), self.structured_metadata()), self.parsed())
     }
 
-    /// True when `other` is an entry of the same answer with the same labels in the same categories.
+    /// Returns whether `other` belongs to the same result and has the same labels in the same categories.
     pub fn same_labels(self, other: Self) -> bool {
         std::ptr::eq(self.entries, other.entries)
             && (self.row.stream, self.row.names) == (other.row.stream, other.row.names)
@@ -172,12 +171,12 @@ impl<'a> LogEntry<'a> {
     }
 }
 
-/// Names and values of one category of an entry.
+/// Iterator over the names and values of one category of an entry's labels.
 #[derive(Clone, Debug)]
 pub struct Pairs<'a> {
     names: std::slice::Iter<'a, Arc<str>>,
     ends: std::slice::Iter<'a, u32>,
-    /// Where the next value begins.
+    /// Offset of the next value.
     start: usize,
     values: &'a str,
 }
@@ -200,7 +199,7 @@ impl<'a> Iterator for Pairs<'a> {
 
 impl ExactSizeIterator for Pairs<'_> {}
 
-/// The pairs of two sets in the order of names; of a name that both have, that of `b`.
+/// Merges two iterators sorted by name. If both have a name, the pair from `right` wins.
 fn merged<'a>(
     a: impl Iterator<Item = (&'a str, &'a str)>,
     b: impl Iterator<Item = (&'a str, &'a str)>,

@@ -1,12 +1,11 @@
-//! Memory that a query may use while it is evaluated.
+//! The memory budget of a query.
 //!
-//! Evaluators charge what grows with the data: series with their label sets, buckets of windows, samples
-//! that must be kept, identities of rows, lines that wait for the answer, values of steps. What is bounded
-//! anyway (one batch of rows, one row on its way through the stages) is not charged. Growth is charged
-//! when it has happened, so that a query exceeds its budget by no more than one row can add.
+//! Evaluators charge all memory that grows with the data: series and their labels, window buckets, retained samples,
+//! row identities, buffered lines and step values. Bounded memory, such as one batch or the row in the pipeline, is not
+//! charged. Growth is charged after the fact, so a query can exceed its budget by the cost of one row.
 //!
-//! What a query uses is part of the memory of its process as well ([`Budget::within`]), where it may have to end for
-//! others.
+//! With [`Budget::within`] the usage also counts against the memory of the process, which may cancel the query to make
+//! room for others.
 
 use std::sync::{
     Arc,
@@ -17,7 +16,7 @@ use skald_memory::Share;
 
 use crate::error::QueryError;
 
-/// The memory of one query; clones share it.
+/// The memory budget of one query. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Budget(Arc<Shared>);
 
@@ -29,36 +28,36 @@ struct Shared {
 }
 
 impl Budget {
-    /// At most `max` bytes.
+    /// Creates a budget of `max` bytes.
     pub fn new(max: u64) -> Self {
         Self(Arc::new(Shared { used: AtomicU64::new(0), max, share: None }))
     }
 
-    /// At most `max` bytes, which `share` holds.
+    /// Creates a budget of `max` bytes whose usage is also charged to `share`.
     pub fn within(share: Share, max: u64) -> Self {
         Self(Arc::new(Shared { used: AtomicU64::new(0), max, share: Some(share) }))
     }
 
-    /// The share of the process's memory that the query holds, if that is counted.
+    /// Returns the query's share of the process's memory, if it has one.
     pub fn share(&self) -> Option<&Share> {
         self.0.share.as_ref()
     }
 
-    /// As many bytes as there are.
+    /// Creates a budget without a limit.
     pub fn unlimited() -> Self {
         Self::new(u64::MAX)
     }
 
-    /// Bytes in use.
+    /// Returns the bytes in use.
     pub fn used(&self) -> u64 {
         self.0.used.load(Ordering::Relaxed)
     }
 
-    /// Notes that `bytes` more are in use.
+    /// Adds `bytes` to the usage.
     ///
     /// # Errors
-    /// [`QueryError::Memory`] when these are more than allowed, [`QueryError::Shortage`] when the process has no room for
-    /// them; they count nevertheless.
+    /// [`QueryError::Memory`] if the limit is exceeded, or [`QueryError::Shortage`] if the process is out of memory.
+    /// The bytes stay charged in both cases.
     pub fn charge(&self, bytes: usize) -> Result<(), QueryError> {
         let Shared { used, max, share } = &*self.0;
         let used = used.fetch_add(bytes as u64, Ordering::Relaxed).saturating_add(bytes as u64);
@@ -68,7 +67,7 @@ impl Budget {
         share.as_ref().map_or(Ok(()), |share| Ok(share.hold(used)?))
     }
 
-    /// Notes that `bytes` that were charged are free again.
+    /// Releases `bytes` that were charged earlier.
     pub fn release(&self, bytes: usize) {
         let used = self.0.used.fetch_sub(bytes as u64, Ordering::Relaxed).saturating_sub(bytes as u64);
         if let Some(share) = &self.0.share {
@@ -77,7 +76,7 @@ impl Budget {
     }
 }
 
-/// What one part of an evaluator has charged; released when it is dropped.
+/// The bytes charged by one part of an evaluator. They are released on drop.
 #[derive(Debug)]
 pub(crate) struct Account {
     budget: Budget,
@@ -102,7 +101,7 @@ impl Account {
         self.budget.charge(bytes)
     }
 
-    /// Gives back `bytes` that were added.
+    /// Releases `bytes` that were added earlier.
     pub(crate) fn sub(&mut self, bytes: usize) {
         self.charged -= bytes;
         self.budget.release(bytes);

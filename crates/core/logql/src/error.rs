@@ -1,14 +1,14 @@
-//! Why a query fails, by who can do something about it.
+//! Query errors and their HTTP status classes.
 
 use skald_model::Labels;
 use skald_template::go::bytes;
 
 use crate::syntax::ParseError;
 
-/// Why a query has no answer. `Display` is the text clients of Loki know.
+/// The reason a query failed. `Display` gives the message that Loki's clients expect.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum QueryError {
-    /// The text is no query.
+    /// The query does not parse.
     #[error(transparent)]
     Parse(#[from] ParseError),
     /// A sample of a metric query carries an error label.
@@ -24,14 +24,14 @@ pub enum QueryError {
         /// Labels of the sample.
         series: Labels,
     },
-    /// The answer has more series than allowed.
+    /// The result has more series than allowed.
     #[error(
         "maximum number of series ({limit}) reached for a single query; consider reducing query cardinality by adding more \
          specific stream selectors, reducing the time range, or aggregating results with functions like sum(), count() or topk(); \
          the limit is limits_config.max_query_series"
     )]
     SeriesLimit {
-        /// How many are allowed.
+        /// Maximum number of series.
         limit: usize,
     },
     /// The query needs more memory than allowed.
@@ -41,35 +41,35 @@ pub enum QueryError {
         bytes::format(*limit)
     )]
     Memory {
-        /// How many bytes are allowed.
+        /// The limit in bytes.
         limit: u64,
     },
-    /// The process has no memory for the query beside others.
+    /// Other work leaves the process too little memory for the query.
     #[error(transparent)]
     Shortage(#[from] skald_memory::Shortage),
-    /// Something the query asks for makes no sense or is beyond a limit.
+    /// The query is invalid or exceeds a fixed limit.
     #[error("{0}")]
     BadRequest(String),
-    /// The engine was used wrongly or broke a promise of its own.
+    /// The engine was misused or violated an invariant.
     #[error("{0}")]
     Internal(String),
 }
 
-/// Which kind of status an error becomes.
+/// The class of HTTP status for an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StatusClass {
     /// The query is at fault: 400.
     BadRequest,
-    /// The query is beyond a limit of its tenant: 400, and counted apart.
+    /// The query exceeds a tenant limit: 400, but counted separately.
     Limit,
-    /// There is too much to do at once: 429.
+    /// The server is overloaded: 429.
     Busy,
-    /// We are at fault: 500.
+    /// The server is at fault: 500.
     Internal,
 }
 
 impl QueryError {
-    /// Who is at fault.
+    /// Returns the class of HTTP status for this error.
     pub fn status_class(&self) -> StatusClass {
         match self {
             Self::Parse(_) | Self::Pipeline { .. } | Self::BadRequest(_) => StatusClass::BadRequest,

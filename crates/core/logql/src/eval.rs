@@ -1,4 +1,4 @@
-//! Rows in, answers out: one file for log queries, one for metric queries.
+//! Evaluators, which turn batches of rows into query results: [`LogEvaluator`] and [`MetricEvaluator`].
 
 mod by_column;
 mod columns;

@@ -1,7 +1,7 @@
-//! Queries over lines that are stored as columns of their fields: the slots of a shape that can change an answer.
+//! Field pushdown for lines stored as columns of fields: finds the slots of a shape that can affect a query's result.
 //!
-//! Nothing is evaluated here. Storage groups rows by these slots, and the ordinary stages run on one line a group. Naming
-//! a slot too many only costs time.
+//! Nothing is evaluated here. Storage groups rows by these slots, and the ordinary stages run on one line per group.
+//! Reporting an unnecessary slot only costs time.
 //!
 //! - `plan`: the literals, parsers and labels of a query.
 //! - `probe`: the slots that `json` and `logfmt` turn into used labels.
@@ -24,14 +24,14 @@ use crate::{error::QueryError, stage::unwrap, syntax::ast::Stage};
 #[derive(Debug)]
 pub struct FieldQuery {
     plan: Arc<FieldPlan>,
-    /// Those of the plan's renamable names that the page at hand has as labels or metadata.
+    /// The plan's renamable names that the current page has as stream labels or metadata.
     taken: Vec<String>,
     probe: Probe,
     samples: KnownSamples,
 }
 
 impl FieldQuery {
-    /// A reader for one thread.
+    /// Creates a reader for use by one thread.
     ///
     /// # Errors
     /// A parser of the query does not compile.
@@ -85,7 +85,7 @@ impl FieldReader for FieldQuery {
     }
 
     fn sample(&self, value: &[u8]) -> Option<f64> {
-        // No number has a backslash, so a value that converts needs no unescaping.
+        // A number contains no backslash, so a value that converts needs no unescaping.
         let text = str::from_utf8(value).ok().filter(|text| !text.is_empty())?;
         unwrap::convert(self.plan.unwrapped.as_ref()?.1, text).ok()
     }
@@ -95,8 +95,8 @@ impl FieldReader for FieldQuery {
     }
 }
 
-/// False when values in this page can make `logfmt` see other pairs than the shape shows: a bad escape ends a strict
-/// parser, and an equals sign makes a pair in a line of another syntax.
+/// Returns false if values in this page can make `logfmt` see pairs that differ from the shape's. An invalid escape
+/// stops a strict parser, and an equals sign creates a pair in a line that is not logfmt.
 fn follows_shape(parser: &Stage, shape: &dyn LineShape) -> bool {
     let lacks = |byte: u8| shape.slots_touching(&[byte], false).is_empty() && !shape.example().text.contains(&byte);
     match parser {

@@ -1,23 +1,21 @@
-//! LogQL: syntax, plan and vectorised operators.
+//! LogQL: syntax, planning and vectorised evaluation.
 //!
-//! This crate is a boundary: it knows rows in columns ([`skald_model::Rows`]) and nothing of storage,
-//! network or clocks. The way through it:
+//! This crate is a boundary. It works on rows in columns ([`skald_model::Rows`]) and knows nothing of storage, the
+//! network or clocks. Its layers, from the bottom, each use only those before them:
 //!
-//! - [`syntax`]: text to tree ([`parse`]) and back; what does not parse fails with Loki's words.
-//! - [`Matcher`]: what a selector compares, in Go's dialect of regular expressions.
-//! - [`Pipeline`]: the stages of a log query over a batch of rows with a selection; one file per stage
-//!   in `stage/`.
-//! - [`LineConditions`]: what a line must contain for a pipeline to keep it, for whoever stores lines.
-//! - [`FieldPlan`], [`FieldQuery`]: the fields that a query reads of lines that are stored as columns.
-//! - [`LogEvaluator`], [`MetricEvaluator`]: rows in, the answer of a query out; `metric/` holds the
-//!   families of range aggregations, vector aggregations and binary operators.
-//! - [`LogEntries`]: the answer of a log query in columns, and as bytes between services.
-//! - [`PatternFilter`]: the filter `|>` by itself, for whoever makes patterns.
-//! - [`template`]: the language of `line_format` for labels and annotations of alerts.
-//! - [`Budget`]: the memory a query may use, charged by the evaluators.
-//! - [`plan`]: how a query is distributed over shards of its streams and put together again.
+//! 1. Go's literals, durations, sizes and regex dialect, from [`skald_template::go`]. [`Matcher`] builds on them.
+//! 2. [`syntax`]: from text to a tree and back.
+//! 3. `required`: the literals that a line must contain to match a filter.
+//! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own.
+//! 5. [`parse()`] and its variants: parsing plus validation of the stages.
+//! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
+//! 7. [`Pipeline`]: runs the stages over a batch of rows. [`FieldPlan`] and [`FieldQuery`] find the fields that a query
+//!    reads from lines stored as columns.
+//! 8. [`eval`]: [`LogEvaluator`] produces [`LogEntries`], and [`MetricEvaluator`] produces a [`MetricResult`] with the
+//!    operators in `metric`. Both charge their memory to a [`Budget`].
+//! 9. [`plan`]: distributes a query over shards of its streams, and explains it.
 //!
-//! Errors speak in Loki's texts, because clients match on them: [`ParseError`], [`QueryError`].
+//! [`ParseError`] and [`QueryError`] use Loki's messages, because clients match on them.
 
 mod analysis;
 mod answer;
@@ -38,7 +36,7 @@ mod row;
 mod stage;
 pub mod syntax;
 
-/// Templates of alerts: the language of `line_format` with Prometheus' functions.
+/// Alert templates, re-exported from [`skald_template`].
 pub mod template {
     pub use skald_template::{AlertTemplate, Answers, RenderError, Sample, Surroundings};
 }

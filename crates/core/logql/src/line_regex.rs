@@ -1,8 +1,8 @@
-//! Regular expressions over lines, which may hold any bytes.
+//! Regular expressions over lines, which may contain arbitrary bytes.
 //!
-//! Nothing matches a byte that belongs to no character in the `regex` crate, where Go reads U+FFFD. So a line
-//! that is no UTF-8 is searched as [`text`] where the expression can tell the difference: where it matches U+FFFD,
-//! as `.` and `[^/]` do. Bytes and text have the same matches otherwise.
+//! Go reads each invalid UTF-8 byte as U+FFFD, whereas the `regex` crate never matches it. If an expression can match
+//! U+FFFD, as `.` and `[^/]` do, an invalid line is therefore searched as [`text`]. For other expressions, bytes and
+//! text have the same matches.
 
 use std::borrow::Cow;
 
@@ -17,7 +17,7 @@ use skald_template::go::{
 #[derive(Clone, Debug)]
 pub(crate) struct LineRegex {
     regex: Regex,
-    /// Whether a match may hold a byte that belongs to no character.
+    /// Whether a match may contain an invalid UTF-8 byte.
     sees_foreign: bool,
 }
 
@@ -25,17 +25,17 @@ impl LineRegex {
     /// Compiles a pattern in Go's dialect.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The pattern is invalid.
     pub(crate) fn new(pattern: &str) -> Result<Self, String> {
         let regex = compile_bytes(pattern)?;
         Ok(Self { regex, sees_foreign: tree(pattern).is_none_or(|tree| matches_foreign(&tree)) })
     }
 
-    /// Whether there is a match somewhere in the line.
+    /// Returns whether the expression matches anywhere in the line.
     #[inline]
     pub(crate) fn matches(&self, line: &[u8]) -> bool {
-        // What matches the bytes matches the text as well, so most lines are searched as they are.
-        // `find`, not `is_match`: only the former uses inner literals.
+        // A match in the bytes implies a match in the text, so most lines need no conversion. `find` is used because
+        // `is_match` does not use inner literals.
         self.regex.find(line).is_some() || (self.sees_foreign && self.matches_only_text(line))
     }
 
@@ -43,7 +43,7 @@ impl LineRegex {
         matches!(text(line), Cow::Owned(text) if self.regex.find(text.as_bytes()).is_some())
     }
 
-    /// The line as [`Self::captures`] must be given it.
+    /// Converts a line to the form that [`Self::captures`] requires.
     pub(crate) fn view<'l>(&self, line: &'l [u8]) -> Cow<'l, [u8]> {
         match self.sees_foreign {
             true => match text(line) {
@@ -54,18 +54,18 @@ impl LineRegex {
         }
     }
 
-    /// The groups of the first match. All of them are UTF-8.
+    /// Returns the groups of the first match. All of them are valid UTF-8.
     pub(crate) fn captures<'l>(&self, view: &'l [u8]) -> Option<Captures<'l>> {
         self.regex.captures(view)
     }
 
-    /// The names of the groups, by their numbers.
+    /// Returns the names of the groups in index order.
     pub(crate) fn capture_names(&self) -> impl Iterator<Item = Option<&str>> {
         self.regex.capture_names()
     }
 }
 
-/// Whether some part of an expression matches U+FFFD.
+/// Returns whether any part of an expression matches U+FFFD.
 fn matches_foreign(tree: &Hir) -> bool {
     match tree.kind() {
         HirKind::Empty | HirKind::Look(_) => false,

@@ -1,4 +1,4 @@
-//! Label matchers: `name="value"` and its kin.
+//! Label matchers, such as `name="value"`.
 
 use std::{fmt, sync::Arc};
 
@@ -8,7 +8,7 @@ use skald_template::go::{literal::quote, regex_dialect};
 
 use crate::plain_texts::TextSet;
 
-/// How a matcher compares.
+/// The operator of a matcher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MatchOp {
     /// `=`
@@ -22,7 +22,7 @@ pub enum MatchOp {
 }
 
 impl MatchOp {
-    /// As written in a query.
+    /// Returns the operator as written in a query.
     pub fn symbol(self) -> &'static str {
         match self {
             Self::Eq => "=",
@@ -33,7 +33,7 @@ impl MatchOp {
     }
 }
 
-/// A condition on one label. A label that is missing has the empty value.
+/// A condition on one label. A missing label has the empty value.
 #[derive(Clone)]
 pub struct Matcher {
     name: Arc<str>,
@@ -42,22 +42,22 @@ pub struct Matcher {
     test: Test,
 }
 
-/// How the value of a label is compared.
+/// The compiled test of a label's value.
 #[derive(Clone)]
 enum Test {
     /// Equal to the matcher's value.
     Equal,
-    /// At least so many bytes: `.*` and `.+`, which most dashboards use and every service would compile.
+    /// Has at least this many bytes. Avoids compiling `.*` and `.+`, which most dashboards use, in every service.
     AnyText(usize),
     OneOf(TextSet),
     Regex(Arc<Regex>),
 }
 
 impl Matcher {
-    /// A matcher; compiles the regular expression if there is one.
+    /// Creates a matcher and compiles its regular expression, if any.
     ///
     /// # Errors
-    /// What is wrong with the regular expression.
+    /// The regular expression is invalid.
     pub fn new(name: &str, op: MatchOp, value: &str) -> Result<Self, String> {
         let test = match op {
             MatchOp::Eq | MatchOp::Ne => Test::Equal,
@@ -71,22 +71,22 @@ impl Matcher {
         Ok(Self { name: name.into(), op, value: value.into(), test })
     }
 
-    /// The label.
+    /// Returns the label name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The comparison.
+    /// Returns the operator.
     pub fn op(&self) -> MatchOp {
         self.op
     }
 
-    /// The text or regular expression compared with.
+    /// Returns the string or regular expression to compare with.
     pub fn value(&self) -> &str {
         &self.value
     }
 
-    /// Whether a label with this value passes; pass the empty text for a missing label.
+    /// Returns whether `value` matches. Pass the empty string for a missing label.
     pub fn matches_value(&self, value: &str) -> bool {
         let found = match &self.test {
             Test::Equal => *self.value == *value,
@@ -97,12 +97,12 @@ impl Matcher {
         found == matches!(self.op, MatchOp::Eq | MatchOp::Re)
     }
 
-    /// Whether a stream with these labels passes.
+    /// Returns whether a stream with these labels matches.
     pub fn matches(&self, labels: &Labels) -> bool {
         self.matches_value(labels.get(&self.name).unwrap_or(""))
     }
 
-    /// Whether a stream without the label passes.
+    /// Returns whether a stream without the label matches.
     pub fn matches_empty(&self) -> bool {
         self.matches_value("")
     }

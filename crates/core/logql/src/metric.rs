@@ -1,10 +1,10 @@
-//! Numbers over time: windows, aggregations and operators on dense step-indexed series.
+//! Windows, aggregations and operators on dense series with one value per step.
 //!
-//! - [`grid`]: which bucket of time a sample falls into, and which buckets make a step's window.
-//! - [`range`]: the families of range aggregations, one file each.
-//! - [`series`]: what all operators work on: labels and one value per step.
-//! - [`sum`]: sums that do not depend on the order of what is added.
-//! - [`vector`], [`topk`], [`binary`], [`label_replace`]: the operators.
+//! - [`grid`]: maps samples to time buckets, and buckets to the window of each step.
+//! - [`range`]: range aggregations, one file per family.
+//! - [`series`]: the series type that all operators work on.
+//! - [`sum`]: compensated sums, which barely depend on the order of addition.
+//! - [`vector`], [`topk`], [`binary`], [`matching`], [`mod@label_replace`]: the operators.
 
 mod binary;
 mod grid;

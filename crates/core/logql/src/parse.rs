@@ -11,13 +11,13 @@ use crate::{
     },
 };
 
-/// The longest query, in bytes.
+/// Limit on the length of a query in bytes.
 pub(crate) const QUERY_BYTES_MAX: usize = 131_072;
 
-/// Parses and checks a query.
+/// Parses and validates a query.
 ///
 /// # Errors
-/// The first thing that is wrong with it.
+/// The first error in the query.
 pub fn parse(query: &str) -> Result<Expr, ParseError> {
     let expr = parse_unchecked(query)?;
     for selector in expr.selectors() {
@@ -27,19 +27,21 @@ pub fn parse(query: &str) -> Result<Expr, ParseError> {
     Ok(expr)
 }
 
-/// Parses a query whose selectors may match every stream, for whoever compiles it next: what is wrong with its patterns
-/// shows then, and compiling them takes longer than all the rest.
+/// Parses a query, allowing selectors that match every stream.
+///
+/// Skips validation of the stages, which costs more than the rest of parsing. It is meant for callers that compile the
+/// query next and get those errors then.
 ///
 /// # Errors
-/// The first thing that is wrong with its syntax.
+/// The first syntax error in the query.
 pub fn parse_allow_empty(query: &str) -> Result<Expr, ParseError> {
     parse_unchecked(query)
 }
 
-/// Parses and checks a query that must answer with log lines.
+/// Parses and validates a log query.
 ///
 /// # Errors
-/// The first thing that is wrong with it.
+/// The first error in the query, or it is a metric query.
 pub fn parse_log_selector(query: &str) -> Result<LogExpr, ParseError> {
     match parse(query)? {
         Expr::Log(log) => Ok(log),
@@ -47,10 +49,10 @@ pub fn parse_log_selector(query: &str) -> Result<LogExpr, ParseError> {
     }
 }
 
-/// As [`parse_allow_empty`] for a query that must answer with log lines.
+/// Like [`parse_allow_empty`], for a log query.
 ///
 /// # Errors
-/// The first thing that is wrong with it.
+/// The first syntax error in the query, or it is a metric query.
 pub fn parse_log_selector_allow_empty(query: &str) -> Result<LogExpr, ParseError> {
     match parse_unchecked(query)? {
         Expr::Log(log) => Ok(log),
@@ -58,20 +60,20 @@ pub fn parse_log_selector_allow_empty(query: &str) -> Result<LogExpr, ParseError
     }
 }
 
-/// Parses a selector without a pipeline; one matcher must refuse the empty value.
+/// Parses a selector without a pipeline. At least one matcher must reject the empty value.
 ///
 /// # Errors
-/// The first thing that is wrong with it.
+/// The first error in the selector.
 pub fn parse_matchers(query: &str) -> Result<Vec<Matcher>, ParseError> {
     let log = bare_selector(query)?;
     check_selector(&log)?;
     Ok(log.matchers)
 }
 
-/// Parses a selector without a pipeline; `{}` and selectors that match every stream are allowed.
+/// Parses a selector without a pipeline, allowing `{}` and selectors that match every stream.
 ///
 /// # Errors
-/// The first thing that is wrong with it.
+/// The first error in the selector.
 pub fn parse_matchers_allow_empty(query: &str) -> Result<Vec<Matcher>, ParseError> {
     Ok(bare_selector(query)?.matchers)
 }
@@ -86,7 +88,7 @@ fn bare_selector(query: &str) -> Result<LogExpr, ParseError> {
 fn parse_unchecked(query: &str) -> Result<Expr, ParseError> {
     check_length(query)?;
     let expr = syntax::parse(query, stage::check_stage)?;
-    // Between services queries travel in their canonical text, which may be longer.
+    // Services send each other the canonical text, which may be longer than the original.
     check_length(&expr.to_string())?;
     Ok(expr)
 }
@@ -98,7 +100,7 @@ fn check_length(query: &str) -> Result<(), ParseError> {
     Ok(())
 }
 
-/// A selector must have a matcher that refuses the empty value, else it would read everything.
+/// Requires a matcher that rejects the empty value. Without one, the query would read every stream.
 fn check_selector(log: &LogExpr) -> Result<(), ParseError> {
     if log.matchers.iter().all(Matcher::matches_empty) {
         return Err(ParseError::general(
@@ -109,7 +111,7 @@ fn check_selector(log: &LogExpr) -> Result<(), ParseError> {
     Ok(())
 }
 
-/// What can be known to fail before there is data, beyond what the parser itself refuses.
+/// Compiles all stages and unwrap filters to find the errors that the parser does not detect.
 fn check_stages(expr: &Expr) -> Result<(), ParseError> {
     for log in expr.selectors() {
         stage::check(log).map_err(ParseError::general)?;

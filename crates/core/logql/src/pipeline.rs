@@ -1,9 +1,10 @@
-//! The stages of a log query over batches of rows.
+//! Runs the stages of a log query over batches of rows.
 //!
-//! Line filters that every line passes are left out, so that lines need not even be read for them. Those
-//! that stand before anything that changes lines run first, over the whole column. Then
-//! come hints: what lines must contain for a later label filter to pass, in runs where the label can
-//! only come from the line. What is left of the selection goes row by row through the other stages.
+//! Line filters that every line passes are removed, so they never cause lines to be read. The rest runs in this order:
+//!
+//! 1. Line filters before the first line-changing stage, over the whole column of lines.
+//! 2. Hints: searches for text that a later label filter requires, in runs where its label can only come from the line.
+//! 3. The other stages, row by row, over the remaining selection.
 
 mod hint;
 mod program;
@@ -20,7 +21,7 @@ use crate::{
 
 pub(crate) use program::{Passed, Program};
 
-/// Splits an ascending selection into the parts of the runs of `rows`; parts without rows are left out.
+/// Splits an ascending selection by the runs of `rows`. Skips runs without selected rows.
 pub(crate) fn selected_runs<'a>(rows: &'a Rows, selection: &'a [u32]) -> impl Iterator<Item = (&'a Labels, &'a [u32])> {
     let mut rest = selection;
     rows.streams().filter_map(move |(labels, range)| {
@@ -31,7 +32,7 @@ pub(crate) fn selected_runs<'a>(rows: &'a Rows, selection: &'a [u32]) -> impl It
     })
 }
 
-/// Which rows of a batch pass the stages of a log query: for whoever narrows rows before they travel.
+/// Selects the rows of a batch that pass the stages of a log query, for filtering rows before they are sent.
 #[derive(Debug)]
 pub struct Pipeline {
     program: Program,
@@ -39,15 +40,14 @@ pub struct Pipeline {
 }
 
 impl Pipeline {
-    /// Compiles the stages of `log`; its matchers are the caller's business. `now` is what templates take
-    /// for the present.
+    /// Compiles the stages of `log`. The caller must apply its matchers. `now` is the value of `now` in templates.
     ///
     /// # Errors
-    /// What is wrong with a pattern, template or regular expression.
+    /// A pattern, template or regular expression is invalid.
     pub fn compile(log: &LogExpr, now: Timestamp) -> Result<Self, QueryError> {
-        // Only the decision is asked for, no label of the result.
+        // Only the selection is needed, not the resulting labels.
         let mut needed = Needed::none();
-        // Rows with errors pass filters of addresses, so parsers must read on to an error as they do for a whole answer.
+        // Rows with errors pass `ip()` filters, so parsers must not stop early and miss an error.
         if log.stages.iter().any(|stage| matches!(stage, Stage::LabelFilter(filter) if filter.tests_addresses())) {
             needed.add(ERROR);
         }
@@ -56,14 +56,14 @@ impl Pipeline {
         Ok(Self { program, needs_metadata })
     }
 
-    /// The same without hints, to compare with.
+    /// Removes the hints, for comparison in tests.
     #[cfg(test)]
     pub(crate) fn without_hints(mut self) -> Self {
         self.program.hints.clear();
         self
     }
 
-    /// Replaces `out` by the rows that pass, ascending.
+    /// Replaces the contents of `out` with the indexes of the passing rows, in ascending order.
     ///
     /// # Errors
     /// None at present; reserved for stages with a budget.
@@ -86,12 +86,12 @@ impl Pipeline {
         Ok(())
     }
 
-    /// True when the decision depends on lines.
+    /// Returns whether the selection depends on lines.
     pub fn needs_lines(&self) -> bool {
         self.program.reads_lines()
     }
 
-    /// True when the decision may depend on structured metadata.
+    /// Returns whether the selection may depend on structured metadata.
     pub fn needs_metadata(&self) -> bool {
         self.needs_metadata
     }

@@ -1,14 +1,15 @@
-//! Patterns that are nothing but alternatives of plain texts: `a|b|c`, or `(a|b|c)`. Dashboards write them for a variable,
-//! and with thousands of values a table of them costs far less than a regular expression.
+//! Regular expressions that are only alternatives of literals: `a|b|c` or `(a|b|c)`.
+//!
+//! Dashboards generate them from variables. With thousands of values, a hash set is far cheaper than a regex.
 
 use std::{collections::HashSet, sync::Arc};
 
 use skald_template::go::text::FOREIGN;
 
-/// Characters that have a meaning in a pattern, outside of classes.
+/// Metacharacters outside of character classes.
 const META: &str = r".+*?()[]{}^$";
 
-/// The texts that `pattern` stands for; `None` where it says more than that.
+/// Returns the alternatives of `pattern`, or `None` if it has anything but literals.
 pub(crate) fn plain_texts(pattern: &str) -> Option<Vec<String>> {
     let inner = pattern.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
     let alternatives = inner.map_or(pattern, |inner| inner.strip_prefix("?:").unwrap_or(inner));
@@ -21,7 +22,7 @@ pub(crate) fn plain_texts(pattern: &str) -> Option<Vec<String>> {
                 continue;
             }
             '\\' => chars.next().filter(char::is_ascii_punctuation)?,
-            // U+FFFD also stands for any byte that is no text.
+            // U+FFFD is no plain literal, because it also matches any invalid UTF-8 byte.
             c if META.contains(c) || c == FOREIGN => return None,
             c => c,
         };
@@ -30,12 +31,12 @@ pub(crate) fn plain_texts(pattern: &str) -> Option<Vec<String>> {
     Some(texts)
 }
 
-/// The texts of a plain pattern, to be looked up.
+/// The set of alternatives of a literal-only pattern.
 #[derive(Clone, Debug)]
 pub(crate) struct TextSet(Arc<HashSet<Box<[u8]>>>);
 
 impl TextSet {
-    /// `None` where `pattern` stands for more than plain texts.
+    /// Returns `None` if `pattern` has anything but literals.
     pub(crate) fn of(pattern: &str) -> Option<Self> {
         let texts = plain_texts(pattern)?;
         Some(Self(Arc::new(texts.into_iter().map(|text| text.into_bytes().into()).collect())))

@@ -1,18 +1,21 @@
-//! Size of regular expressions before they are compiled. One takes up to a quarter of a second and a query may have ten
-//! thousand, each small enough: so what counts is all of them together.
+//! Estimates the size of regular expressions before they are compiled.
+//!
+//! Compiling one takes up to a quarter of a second, and a query may have ten thousand that are each within the size
+//! limit. The limit here therefore applies to their total.
 
 use regex_syntax::hir::{Class, Hir, HirKind};
 use skald_template::go::regex_dialect;
 
 use crate::plain_texts::plain_texts;
 
-/// Size of all regular expressions of a query: about a second of compiling. Texts alone cannot be as many.
+/// Limit on the total size of a query's regular expressions: about a second of compile time. Plain literals alone
+/// cannot reach it.
 pub(crate) const SIZE_MAX: usize = 1_000_000;
-/// Size that each expression has beside its characters.
+/// Fixed size added for each expression.
 const EACH: usize = 50;
 
-/// Size of `pattern`, in Go's dialect: its characters and ranges of characters, as often as they are repeated. What does
-/// not compile has none.
+/// Returns the size of `pattern`, which is in Go's dialect: the number of characters and character ranges, multiplied
+/// by their repetitions. An invalid pattern has size 0.
 pub(crate) fn size(pattern: &str) -> usize {
     if plain_texts(pattern).is_some() {
         return EACH + pattern.len();

@@ -12,7 +12,7 @@ use crate::syntax::{
 
 pub(crate) use self::regex::{equivalent_condition, only_texts, regex_condition};
 
-/// What a line contains for sure in which a line filter finds something, be it to drop the line.
+/// Returns a condition met by every line in which `filter` finds a match, even if the filter then drops the line.
 pub(crate) fn found_by(filter: &LineFilter) -> LineCondition {
     LineCondition::any(filter.alternatives.iter().map(|text| match (filter.op, text) {
         (_, LineFilterText::Ip(_)) => LineCondition::Always,
@@ -26,9 +26,9 @@ pub(crate) fn found_by(filter: &LineFilter) -> LineCondition {
     }))
 }
 
-/// The condition that decides alone whether a line filter finds something, where there is one.
+/// Returns a condition that holds exactly when `filter` finds a match, if there is one.
 pub(crate) fn decided_by(filter: &LineFilter) -> Option<LineCondition> {
-    // A condition does not name more texts than so many.
+    // A condition cannot have more literals than this.
     if filter.alternatives.len() > LineCondition::LITERALS_MAX {
         return None;
     }

@@ -1,8 +1,8 @@
-//! One row on its way through a pipeline: its line and its labels in their three categories.
+//! The state of one row in a pipeline: its line, stream labels, structured metadata and parsed labels.
 //!
-//! Label names are numbers ([`NameId`]) so that looking a label up compares integers. Nothing is
-//! copied until a stage produces something: stream labels and metadata are read where they are,
-//! parsed values lie in one arena that is reused from row to row.
+//! Label names are interned ([`NameId`]), so a lookup compares integers. Nothing is copied until a stage produces
+//! output. Stream labels and metadata are read in place, and parsed values live in an arena that is reused for each
+//! row.
 
 mod labels;
 mod names;
@@ -14,7 +14,7 @@ pub(crate) use names::{
 };
 pub(crate) use view::StreamView;
 
-/// The line of a row, replaced by some stages.
+/// The line of a row, which some stages replace.
 #[derive(Debug, Default)]
 pub(crate) struct LineBuffer {
     bytes: Vec<u8>,
@@ -22,17 +22,17 @@ pub(crate) struct LineBuffer {
 }
 
 impl LineBuffer {
-    /// Forgets a replaced line.
+    /// Discards the replacement line.
     pub(crate) fn reset(&mut self) {
         self.replaced = false;
     }
 
-    /// The line as it is now; `original` is the stored one.
+    /// Returns the current line. `original` is the stored line.
     pub(crate) fn get<'a>(&'a self, original: &'a [u8]) -> &'a [u8] {
         if self.replaced { &self.bytes } else { original }
     }
 
-    /// Replaces the line by what is in `scratch`, which gets the old memory.
+    /// Replaces the line with the contents of `scratch`, which receives the old buffer.
     pub(crate) fn replace(&mut self, scratch: &mut Vec<u8>) {
         std::mem::swap(&mut self.bytes, scratch);
         self.replaced = true;

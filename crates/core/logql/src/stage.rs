@@ -1,8 +1,8 @@
-//! The stages of a pipeline, compiled: one file per stage.
+//! Compiled pipeline stages, one file per stage.
 //!
-//! A stage sees one row at a time ([`RowContext`]); what can run over whole columns is taken out of
-//! the list before ([`crate::pipeline`]). Compilation needs to know which labels later stages and the
-//! query's answer use ([`Needed`]): parsers extract only those.
+//! A stage processes one row at a time ([`RowContext`]). [`crate::pipeline`] first takes out the stages that can run
+//! over whole columns. Compilation tracks which labels later stages and the result use ([`Needed`]), and parsers
+//! extract only those.
 
 mod decolorize;
 mod drop_keep;
@@ -41,19 +41,19 @@ use crate::{
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };
 
-/// A row on its way through the stages.
+/// The row that the stages are processing.
 pub(crate) struct RowContext<'a> {
-    /// The line as stored; `line` may hold another.
+    /// The stored line. `line` may have a replacement.
     pub(crate) original: &'a [u8],
     /// Nanoseconds since the epoch.
     pub(crate) timestamp: i64,
-    /// What templates take for the present, likewise.
+    /// Value of `now` in templates, in nanoseconds since the epoch.
     pub(crate) now: i64,
     pub(crate) view: &'a StreamView<'a>,
     pub(crate) line: &'a mut LineBuffer,
     pub(crate) labels: &'a mut RowLabels,
     pub(crate) names: &'a mut Names,
-    /// Memory for whoever builds a line or value.
+    /// Buffer for building a line or a value.
     pub(crate) scratch: &'a mut Vec<u8>,
 }
 
@@ -76,7 +76,7 @@ pub(crate) enum StageExec {
 }
 
 impl StageExec {
-    /// Applies the stage; false drops the row.
+    /// Applies the stage. Returns false to drop the row.
     #[inline]
     pub(crate) fn run(&mut self, row: &mut RowContext<'_>) -> bool {
         match self {
@@ -97,7 +97,7 @@ impl StageExec {
         true
     }
 
-    /// True when the stage reads the line.
+    /// Returns whether the stage reads the line.
     pub(crate) fn reads_line(&self) -> bool {
         match self {
             Self::LineFilter(_)
@@ -115,12 +115,14 @@ impl StageExec {
     }
 }
 
-/// Compiles the stages of `log`, each with what is to be said of it; `needed` is what the query's answer
-/// uses of the labels. Parsers nobody needs are left out. Also says what is needed of the labels that rows
-/// come with; parsers may look at others.
+/// Compiles the stages of `log`, omitting parsers whose labels are unused. `needed` has the labels that the result
+/// uses.
+///
+/// Returns each stage with its description, and the input labels that the pipeline needs. Parsers may look at other
+/// input labels too.
 ///
 /// # Errors
-/// What is wrong with a pattern, expression, template or regular expression.
+/// A pattern, expression, template or regular expression is invalid.
 pub(crate) fn compile(
     log: &LogExpr,
     names: &mut Names,
@@ -140,7 +142,7 @@ pub(crate) fn compile(
     Ok((out, needed))
 }
 
-/// True for parsers that extract what later stages need.
+/// Returns whether the stage is a parser that extracts only the needed labels.
 fn extracts_needed(stage: &Stage) -> bool {
     match stage {
         Stage::Json(extractions) | Stage::Logfmt { extractions, .. } => extractions.is_empty(),
@@ -149,7 +151,7 @@ fn extracts_needed(stage: &Stage) -> bool {
     }
 }
 
-/// Errors of stages name the stage, except those of parsers that are made while the query is read.
+/// Prefixes an error with its stage, except for the stages that are checked during parsing.
 fn stage_error(stage: &Stage, error: String) -> String {
     match stage {
         Stage::Regexp(_) | Stage::Pattern(_) => error,
@@ -194,19 +196,19 @@ fn compile_one(stage: &Stage, names: &mut Names, needed: &Needed) -> Result<Opti
     }))
 }
 
-/// Checks one stage.
+/// Checks that a stage compiles.
 ///
 /// # Errors
-/// What is wrong with its pattern, expression, template or regular expression.
+/// Its pattern, expression, template or regular expression is invalid.
 pub(crate) fn check_stage(stage: &Stage) -> Result<(), String> {
     compile_one(stage, &mut Names::new(), &Needed::All).map(|_| ())
 }
 
-/// Checks everything of the stages that can be known to fail before there is data.
+/// Checks that all stages of `log` compile.
 ///
 /// # Errors
-/// The first problem in the order in which Loki makes the stages: it runs line filters as one stage in front
-/// of others that leave the line alone.
+/// The first error in the order in which Loki builds the stages. Loki runs line filters as one stage, ahead of other
+/// stages that do not change the line.
 pub(crate) fn check(log: &LogExpr) -> Result<(), String> {
     for stages in log.stages.split_inclusive(Stage::changes_line) {
         let (filters, others): (Vec<&Stage>, Vec<&Stage>) =
@@ -224,10 +226,10 @@ pub(crate) fn check(log: &LogExpr) -> Result<(), String> {
     Ok(())
 }
 
-/// The same for one label filter.
+/// Checks that a label filter compiles.
 ///
 /// # Errors
-/// The first problem.
+/// The first error in the filter.
 pub(crate) fn check_label_filter(filter: &LabelFilter) -> Result<(), String> {
     LabelFilterExec::compile(filter, &mut Names::new()).map(|_| ())
 }

@@ -1,7 +1,8 @@
-//! The syntax of LogQL: text to tree and back.
+//! The syntax of LogQL: from text to a tree and back.
 //!
-//! [`parse`] is the way in. The tree is in [`ast`], its text form in `display` (one line, re-parses to
-//! the same tree) and [`pretty`] (for people). Whether a tree makes sense is checked in `validate`.
+//! The tree is in [`ast`]. `display` prints the canonical single-line text, which parses to the same tree, and
+//! [`pretty()`] prints a multi-line layout. `validate` has the semantic checks that run during parsing. The entry point
+//! is [`crate::parse()`], which also validates the stages.
 
 pub mod ast;
 mod display;
@@ -19,24 +20,24 @@ pub use skald_template::go::{
     literal::{format_value, quote},
 };
 
-/// The label that a key of a line becomes; of nested keys, those joined by `_`.
+/// Returns the label name for a key in a line. Nested keys must already be joined by `_`.
 pub fn label_name(key: &str) -> String {
     crate::row::sanitize(key)
 }
 
-/// Why a text is no query. `Display` is the text clients of Loki know.
+/// An error in a query's text. `Display` gives the message that Loki's clients expect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ParseError {
-    /// Line from 1; 0 where the position is not known or was lost by reading ahead.
+    /// Line number, from 1. It is 0 if the position is unknown or was lost by reading ahead.
     pub line: u32,
-    /// Column from 1 in characters; 0 where the position is not known.
+    /// Column in characters, from 1. It is 0 if the position is unknown.
     pub col: u32,
-    /// What is wrong.
+    /// Description of the error.
     pub message: String,
 }
 
 impl ParseError {
-    /// An error about the query as a whole.
+    /// Creates an error without a position.
     pub(crate) fn general(message: impl Into<String>) -> Self {
         Self { line: 0, col: 0, message: message.into() }
     }

@@ -1,9 +1,9 @@
-//! From a pipeline to the condition that every line it keeps meets.
+//! Derives a condition that every line passing a pipeline must meet.
 //!
-//! Only stages before the first one that changes lines count. Beside line filters, a label filter says
-//! something about the line where its label can have come from nowhere else: parsers copy bytes of the
-//! line, unless escapes are resolved (then the line has a backslash) or bytes that are no UTF-8 become
-//! blanks or U+FFFD (then the text is required between these).
+//! Only stages before the first line-changing stage count. Line filters contribute directly. A label filter contributes
+//! if its label can only have come from the line, because parsers copy bytes of the line. There are two exceptions. If
+//! a parser resolved escapes, the line contains a backslash instead. If invalid UTF-8 became spaces or U+FFFD, only the
+//! text between those characters is required.
 
 use std::collections::HashSet;
 
@@ -17,14 +17,15 @@ use crate::{
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };
 
-/// What stored lines contain for sure if the stages of a query keep them. Derived once for a query: each place where
-/// lines are stored then says which labels its rows may have otherwise, and gets its condition without another look at
-/// the query.
+/// Literals that a stored line must contain to pass the stages of a query.
+///
+/// Derived once per query. Each storage unit then calls [`LineConditions::given`] with the labels its rows may already
+/// have, without analysing the query again.
 #[derive(Clone, Debug)]
 pub struct LineConditions(Part);
 
 impl LineConditions {
-    /// The conditions that the stages of `log` put on lines.
+    /// Derives the conditions from the stages of `log`.
     pub fn of(log: &LogExpr) -> Self {
         let mut all = Vec::new();
         let mut origin = Origin::default();
@@ -39,20 +40,21 @@ impl LineConditions {
         Self(Part::all(all))
     }
 
-    /// The condition on lines of one place. `elsewhere` tells which labels a row may have there from its stream or its
-    /// structured metadata: a filter on such a label says nothing about the line. It answers true where that is not
-    /// known.
+    /// Returns the condition for one storage unit.
+    ///
+    /// `may_have_label` returns whether a row there may get a label from its stream or structured metadata, and must
+    /// return true if unsure. A filter on such a label does not constrain the line.
     pub fn given(&self, elsewhere: &dyn Fn(&str) -> bool) -> LineCondition {
         self.0.given(elsewhere)
     }
 }
 
-/// A part of the conditions of a query.
+/// A node in the tree of conditions.
 #[derive(Clone, Debug)]
 enum Part {
-    /// Holds whatever labels there are.
+    /// Applies regardless of labels.
     Line(LineCondition),
-    /// Holds where the label can only come from the line.
+    /// Applies if the label can only come from the line.
     Label(String, LineCondition),
     All(Vec<Part>),
     Any(Vec<Part>),
@@ -61,7 +63,7 @@ enum Part {
 impl Part {
     const ALWAYS: Self = Self::Line(LineCondition::Always);
 
-    /// All of `parts`, as many as a condition can have: what is left out only makes it weaker.
+    /// Returns the conjunction of `parts`. Parts beyond the literal limit are omitted, which only weakens it.
     fn all(parts: impl IntoIterator<Item = Self>) -> Self {
         let mut room = LineCondition::LITERALS_MAX;
         let mut kept = Vec::new();
@@ -76,7 +78,7 @@ impl Part {
         Self::All(kept)
     }
 
-    /// One of `parts`; no condition where one of them is none, or where they are too many for one.
+    /// Returns the disjunction of `parts`, or [`Self::ALWAYS`] if a part always holds or the literal limit is exceeded.
     fn any(parts: impl IntoIterator<Item = Self>) -> Self {
         let mut room = LineCondition::LITERALS_MAX;
         let mut kept = Vec::new();
@@ -98,7 +100,7 @@ impl Part {
         }
     }
 
-    /// Number of its literals; a condition without any, which no line meets, counts as one.
+    /// Returns the number of literals. The unsatisfiable condition has none but counts as one.
     fn size(&self) -> usize {
         match self {
             Self::Line(condition) | Self::Label(_, condition) => condition.literals().max(1),
@@ -109,7 +111,7 @@ impl Part {
     fn given(&self, elsewhere: &dyn Fn(&str) -> bool) -> LineCondition {
         let each = |parts: &[Self]| parts.iter().map(|part| part.given(elsewhere)).collect::<Vec<_>>();
         match self {
-            // Metadata under the name of a stream label is seen as `_extracted`.
+            // Metadata that collides with a stream label appears with the suffix `_extracted`.
             Self::Label(name, _) if elsewhere(name) || plain_name(name).is_some_and(elsewhere) => LineCondition::Always,
             Self::Line(condition) | Self::Label(_, condition) => condition.clone(),
             Self::All(parts) => LineCondition::all(each(parts)),
@@ -130,21 +132,21 @@ impl Part {
     }
 }
 
-/// The name under which a label called `…_extracted` may have been metadata.
+/// Strips `_extracted` from a label name, giving the metadata key it may have come from.
 fn plain_name(name: &str) -> Option<&str> {
     name.strip_suffix(EXTRACTED_SUFFIX)
 }
 
-/// A condition on lines that holds where a run's streams and metadata have none of some labels.
+/// A condition on lines that applies to a run whose stream labels and metadata lack certain labels.
 #[derive(Clone, Debug)]
 pub(crate) struct Hint {
-    /// The labels.
+    /// Labels that must be absent.
     pub(crate) absent: Vec<String>,
-    /// What the line must contain then.
+    /// Condition that the line must then meet.
     pub(crate) condition: LineCondition,
 }
 
-/// What the label filters of a pipeline require of lines.
+/// Derives hints from the label filters of a pipeline.
 pub(crate) fn hints(log: &LogExpr) -> Vec<Hint> {
     let mut out = Vec::new();
     let mut origin = Origin::default();
@@ -166,19 +168,19 @@ pub(crate) fn hints(log: &LogExpr) -> Vec<Hint> {
     out
 }
 
-/// Where the values of labels may have come from at some point of a pipeline.
+/// Possible sources of label values at one point in a pipeline.
 #[derive(Clone, Debug, Default)]
 struct Origin<'a> {
     /// Some parser has run.
     parsed: bool,
     /// Some parser that resolves escapes has run.
     unescaped: bool,
-    /// Labels that were computed.
+    /// Labels set by `label_format`.
     made: HashSet<&'a str>,
 }
 
 impl<'a> Origin<'a> {
-    /// Goes on behind a stage.
+    /// Advances past `stage`.
     fn after(&mut self, stage: &'a Stage) {
         match stage {
             Stage::Json(_) | Stage::Logfmt { .. } => (self.parsed, self.unescaped) = (true, true),
@@ -188,7 +190,7 @@ impl<'a> Origin<'a> {
         }
     }
 
-    /// The condition on the line if a value taken from it meets `value`.
+    /// Converts a condition on a parsed value into a condition on its line.
     fn of_line(&self, value: LineCondition) -> LineCondition {
         if !self.parsed {
             return LineCondition::NEVER;
@@ -198,7 +200,7 @@ impl<'a> Origin<'a> {
     }
 }
 
-/// The same condition of text of which any blank and any U+FFFD may have been something else.
+/// Splits the literals of a condition at spaces and U+FFFD, which may have been other bytes in the line.
 fn between_blanks(value: LineCondition) -> LineCondition {
     match value {
         LineCondition::Always => LineCondition::Always,
@@ -215,13 +217,13 @@ fn between_blanks(value: LineCondition) -> LineCondition {
     }
 }
 
-/// What a label filter requires of the line.
+/// Returns the condition that a label filter puts on the line.
 fn filter_part(filter: &LabelFilter, origin: &Origin<'_>) -> Part {
     match filter {
         LabelFilter::Matcher(matcher) => matcher_part(matcher, origin),
         LabelFilter::And(filters) => Part::all(filters.iter().map(|filter| filter_part(filter, origin))),
         LabelFilter::Or(filters) => Part::any(filters.iter().map(|filter| filter_part(filter, origin))),
-        // Numbers are written in many ways, and an error lets a row pass.
+        // A number has many spellings, and a conversion error lets the row pass.
         LabelFilter::Number(_) | LabelFilter::Duration(_) | LabelFilter::Bytes(_) | LabelFilter::Ip { .. } => {
             Part::ALWAYS
         }

@@ -1,19 +1,19 @@
-//! Line filters that see the same lines, put together: every one left is a search through all of them.
+//! Reorders and merges line filters, since each remaining filter costs a search through all lines.
 //!
-//! Filters that stand before anything that changes lines come first, whatever their place among parsers and
-//! label filters: dropping rows early changes no answer.
+//! Filters before the first line-changing stage move ahead of parsers and label filters. Dropping rows early does not
+//! change the result.
 
 use crate::{
     stage::TEXT_BYTES_MIN,
     syntax::ast::{LineFilter, LineFilterOp, LineFilterText, LogExpr, Stage},
 };
 
-/// Filters that a further one is compared with, and pairs of texts that are compared for it: a dashboard's query has
-/// thousands of texts, and comparing all with all would take longer than the searches that it saves.
+/// Limits on the filters that a new filter is compared with, and on the pairs of texts per comparison. A dashboard's
+/// query can have thousands of texts, and comparing all pairs would cost more than the searches it saves.
 const FILTERS_COMPARED_MAX: usize = 32;
 const PAIRS_COMPARED_MAX: usize = 64;
 
-/// The same query with its line filters ahead as far as that is possible, and as few of them.
+/// Returns an equivalent query with its line filters merged and moved as far forward as possible.
 pub(crate) fn with_filters_first(log: &LogExpr) -> LogExpr {
     let movable = log.stages.iter().position(Stage::changes_line).unwrap_or(log.stages.len());
     let (mut filters, mut others) = (Vec::new(), Vec::new());
@@ -27,7 +27,7 @@ pub(crate) fn with_filters_first(log: &LogExpr) -> LogExpr {
     LogExpr { matchers: log.matchers.clone(), stages: stages.chain(log.stages[movable..].iter().cloned()).collect() }
 }
 
-/// Adds a filter that lines must pass as well.
+/// Adds `filter` to a conjunction of filters.
 fn add(filters: &mut Vec<LineFilter>, filter: LineFilter) {
     let compared = filters.len().saturating_sub(FILTERS_COMPARED_MAX)..;
     if filters[compared.clone()].iter().any(|known| implies(known, &filter)) {
@@ -35,7 +35,7 @@ fn add(filters: &mut Vec<LineFilter>, filter: LineFilter) {
     }
     filters.extract_if(compared.clone(), |known| implies(&filter, known)).for_each(drop);
     let compared = filters.len().saturating_sub(FILTERS_COMPARED_MAX)..;
-    // Lines without one text and without another are lines without either: one search finds both.
+    // `!= a != b` is equivalent to excluding `a or b`, which needs only one search.
     let together = searched_together(&filter);
     let joined = filters[compared].iter_mut().find(|known| together && searched_together(known));
     match joined {
@@ -44,17 +44,17 @@ fn add(filters: &mut Vec<LineFilter>, filter: LineFilter) {
     }
 }
 
-/// Whether the lines without the texts of a filter may be found together with those of another. The first text tells: a
-/// query has a filter for each text that it excludes, and only such as can be found together are joined.
+/// Returns whether a negative filter can share a search with others. Checking the first text is enough: the parser
+/// creates one filter per excluded text, and only eligible filters are merged.
 fn searched_together(filter: &LineFilter) -> bool {
     let text = filter.alternatives.first();
     let long = matches!(text, Some(LineFilterText::Text(text)) if text.len() >= TEXT_BYTES_MIN);
     filter.op == LineFilterOp::NotContains && long
 }
 
-/// Whether every line that passes `a` passes `b`, as far as their texts tell.
+/// Returns whether every line that passes `a` also passes `b`, judging by their texts alone.
 fn implies(a: &LineFilter, b: &LineFilter) -> bool {
-    // Whatever contains a text contains its parts.
+    // A line that contains a text also contains its substrings.
     let finds = |outer: &LineFilterText, inner: &LineFilterText| match (outer, inner) {
         (LineFilterText::Text(outer), LineFilterText::Text(inner)) => outer.contains(inner.as_str()),
         _ => outer == inner,

@@ -1,4 +1,4 @@
-//! Conditions against pipelines: whatever passes meets the condition.
+//! Checks that every line that passes a pipeline meets the pipeline's condition.
 
 use proptest::prelude::*;
 use skald_model::{Labels, LineCondition, Rows, RowsBuilder, Timestamp};
@@ -123,7 +123,7 @@ fn one_row(line: &[u8], in_stream: bool, in_metadata: bool) -> Rows {
     builder.finish()
 }
 
-/// Conditions as their parts have them, without what the constructors leave out.
+/// Generates raw conditions, without the simplifications of the constructors.
 fn plain() -> impl Strategy<Value = LineCondition> {
     let text = prop_oneof![Just(""), Just("a"), Just("b"), Just("ab"), Just("k"), Just("ba")];
     let literal = (text, any::<bool>()).prop_map(|(text, any_case)| match (text, any_case) {
@@ -136,7 +136,7 @@ fn plain() -> impl Strategy<Value = LineCondition> {
     })
 }
 
-/// The same condition, built with the constructors.
+/// Rebuilds a condition with the constructors.
 fn built(condition: &LineCondition) -> LineCondition {
     match condition {
         LineCondition::All(parts) => LineCondition::all(parts.iter().map(built)),

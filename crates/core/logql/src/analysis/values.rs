@@ -1,4 +1,4 @@
-//! Which values rows and streams must come with.
+//! Label values that rows and streams must have to pass a query.
 
 use regex_syntax::hir::literal::Extractor;
 use skald_template::go::regex_dialect::tree;
@@ -10,8 +10,9 @@ use crate::{
     syntax::ast::{LabelFilter, LogExpr, Stage},
 };
 
-/// Comparisons for equality that every row which `log` keeps meets with the labels or the structured metadata that
-/// it came with: those of label filters before any stage that may give it others. None is with the empty value.
+/// Returns equality matchers that every row passing `log` satisfies with its stream labels or structured metadata.
+///
+/// They come from the label filters before any stage that may change labels. None of them matches the empty value.
 pub fn required_values(log: &LogExpr) -> Vec<&Matcher> {
     let mut found = Vec::new();
     for stage in &log.stages {
@@ -24,7 +25,7 @@ pub fn required_values(log: &LogExpr) -> Vec<&Matcher> {
     found
 }
 
-/// The only values that pass `matcher`, where they are few and none is empty: those of `pod="a"` and `pod=~"a|b"`.
+/// Returns all values that pass `matcher`, if they are few and none is empty, as for `pod="a"` and `pod=~"a|b"`.
 pub fn only_values(matcher: &Matcher) -> Option<Vec<String>> {
     let values = match matcher.op() {
         MatchOp::Eq => vec![matcher.value().to_owned()],
@@ -34,7 +35,7 @@ pub fn only_values(matcher: &Matcher) -> Option<Vec<String>> {
     (!matcher.matches_empty()).then_some(values)
 }
 
-/// Texts of which every value that passes `matcher` begins with one, where they are known.
+/// Returns prefixes such that every value passing `matcher` starts with one of them, if they can be determined.
 pub(crate) fn value_prefixes(matcher: &Matcher) -> Option<Vec<Vec<u8>>> {
     /// Longer expressions are lists of values, too many to compare with each shape.
     const REGEX_BYTES_MAX: usize = 1024;
@@ -52,7 +53,7 @@ fn collect<'a>(filter: &'a LabelFilter, found: &mut Vec<&'a Matcher>) {
     match filter {
         LabelFilter::Matcher(matcher) => {
             let name = matcher.name();
-            // Metadata under the name of a stream label is seen as `_extracted`.
+            // Metadata that collides with a stream label appears with the suffix `_extracted`.
             let made = name == ERROR_NAME || name == ERROR_DETAILS_NAME || name.ends_with(EXTRACTED_SUFFIX);
             if matcher.op() == MatchOp::Eq && !matcher.matches_empty() && !made {
                 found.push(matcher);

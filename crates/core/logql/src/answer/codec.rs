@@ -1,6 +1,6 @@
-//! Entries as the bytes that travel from querier to frontend.
+//! Wire encoding of entries, from querier to frontend.
 //!
-//! Streams and sets of names first, then the numbers of each entry, then all lines and all values.
+//! Layout: streams, name sets, the integers of each entry, all lines, all values.
 
 use std::ops::Range;
 
@@ -12,11 +12,11 @@ use skald_model::{
 
 use super::{LabelNames, LogEntries, Row};
 
-/// The numbers of an entry take a byte each at least: so many entries can be in some bytes, and no more.
+/// Minimum encoded size of an entry: one byte per integer. Bounds the entry count that a buffer can claim.
 const ROW_BYTES_MIN: usize = 5;
 
 impl LogEntries {
-    /// The entries as bytes, for [`LogEntries::decode`].
+    /// Encodes the entries for [`LogEntries::decode`].
     pub fn encode(&self) -> Vec<u8> {
         let (mut lines, mut values) = (0, 0);
         let (mut streams, mut names) = (Used::new(self.streams.len()), Used::new(self.names.len()));
@@ -26,7 +26,7 @@ impl LogEntries {
             streams.add(row.stream);
             names.add(row.names);
         }
-        /// About what the numbers of an entry take.
+        /// Approximate encoded size of an entry's integers.
         const NUMBERS: usize = 24;
         let mut out = Vec::with_capacity(lines + values + self.rows.len() * NUMBERS);
         put_u64(&mut out, streams.order.len() as u64);
@@ -65,8 +65,8 @@ impl LogEntries {
         row.ends..row.ends + self.names[row.names as usize].texts.len()
     }
 
-    /// Reads what [`LogEntries::encode`] wrote, and no entries from no bytes; `None` for anything else. Lines stay in
-    /// these bytes.
+    /// Decodes the output of [`LogEntries::encode`] without copying the lines. Empty input gives no entries. Returns
+    /// `None` for malformed input.
     pub fn decode(bytes: &Bytes) -> Option<Self> {
         if bytes.is_empty() {
             return Some(Self::default());
@@ -102,7 +102,7 @@ impl LogEntries {
         (reader.remaining() == 0 && entries.values_are_whole()).then_some(entries)
     }
 
-    /// True when no value ends inside of a character.
+    /// Returns whether every value ends on a character boundary.
     fn values_are_whole(&self) -> bool {
         let whole = |row: &Row| {
             let whole = |end: &u32| self.values.is_char_boundary(row.values + *end as usize);
@@ -112,10 +112,10 @@ impl LogEntries {
     }
 }
 
-/// Which items of a table are in use, numbered anew in the order in which they came up: an answer that was cut has
-/// streams and names that no entry refers to any more.
+/// The used items of a table, renumbered in order of first use. A truncated result has streams and name sets that no
+/// entry refers to.
 struct Used {
-    /// For each item one more than its new number; 0: not in use.
+    /// New index of each item plus one, or 0 if the item is unused.
     numbers: Vec<u32>,
     order: Vec<u32>,
 }
@@ -186,7 +186,7 @@ mod tests {
         assert!(bytes.len() < whole.len() / 2, "{} {}", bytes.len(), whole.len());
     }
 
-    /// Another service sent the bytes: whatever they are, reading them and what they say must be safe.
+    /// The bytes come from another service, so decoding them and reading the entries must be safe for any input.
     #[test]
     fn damaged_bytes_are_refused_or_harmless() {
         let bytes = answer(5).encode();

@@ -1,4 +1,4 @@
-//! One answer from several that cover the same time, such as those of several tenants.
+//! Merging of results that cover the same time range, such as those of several tenants.
 
 use std::cmp::Reverse;
 
@@ -12,13 +12,13 @@ impl LogEntries {
         self.streams.iter_mut().for_each(|labels| *labels = change(labels));
     }
 
-    /// Renames a label of structured metadata or of a stage. `to` must sort where `from` does.
+    /// Renames a structured metadata key or a parsed label. `to` must sort in the same position as `from`.
     pub fn rename(&mut self, from: &str, to: &str) {
         let names = self.names.iter_mut().flat_map(|names| names.texts.iter_mut());
         names.filter(|name| ***name == *from).for_each(|name| *name = to.into());
     }
 
-    /// The entries of all `parts` in `direction`; those of one timestamp stay in the order of their parts.
+    /// Merges `parts` by timestamp in `direction`. Entries with equal timestamps keep the order of their parts.
     pub fn interleave(parts: Vec<Self>, direction: Direction) -> Self {
         let (mut all, mut lines) =
             (Self::default(), Vec::with_capacity(parts.iter().map(|part| part.lines.len()).sum()));

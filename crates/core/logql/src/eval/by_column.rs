@@ -1,12 +1,12 @@
-//! The values of one metadata column as small numbers.
+//! Dictionary encoding of one metadata column.
 
 use hashbrown::HashMap;
 use skald_model::LineColumn;
 
-/// Values remembered by their first bytes: most columns have a handful of them, which seldom meet in one place.
+/// Size of the cache keyed by a value's first bytes. Most columns have a handful of values, which rarely collide.
 const PLACES: usize = 64;
 
-/// A value whose number is known.
+/// A cached value and its number.
 #[derive(Clone, Copy)]
 struct Known {
     head: u64,
@@ -14,7 +14,7 @@ struct Known {
     number: u32,
 }
 
-/// The number of each selected row's value, and the values by number: in the order of their first rows.
+/// Returns the number of each selected row's value, and the distinct values in order of first appearance.
 pub(super) fn numbers<'a>(column: &'a LineColumn, selected: &[u32]) -> (Vec<u32>, Vec<&'a [u8]>) {
     let mut values: Vec<&[u8]> = Vec::new();
     let mut all: HashMap<&[u8], u32, rapidhash::fast::RandomState> = HashMap::default();
@@ -43,11 +43,11 @@ pub(super) fn numbers<'a>(column: &'a LineColumn, selected: &[u32]) -> (Vec<u32>
     (numbers, values)
 }
 
-/// The first eight bytes of a value of `len` bytes as a number, filled up with zeros.
+/// Returns the first eight bytes of a value of `len` bytes as an integer, padded with zeros.
 #[inline]
 fn head(values: &LineColumn, row: usize, len: usize) -> u64 {
     let start = values.start(row);
-    // Mostly there are eight bytes behind a value's start, be they of the next ones.
+    // Usually eight bytes can be read from the start of a value, even if some belong to later values.
     match values.buffer().get(start..start + 8) {
         Some(chunk) => {
             let word = u64::from_le_bytes(chunk.try_into().expect("the slice has eight bytes"));

@@ -1,4 +1,4 @@
-//! The columns of an answer while lines come and go.
+//! The columns of a log query's result while it is being built.
 
 use hashbrown::HashMap;
 use skald_model::{Labels, LabelsBuilder};
@@ -12,7 +12,7 @@ use crate::{
     row::{NameId, Names, RowLabels, StreamView},
 };
 
-/// Of each line the parts that [`Row`] points to.
+/// The buffers and tables that [`Row`]s point into.
 #[derive(Debug, Default)]
 pub(super) struct Columns {
     lines: Vec<u8>,
@@ -22,17 +22,17 @@ pub(super) struct Columns {
     streams: Vec<Labels>,
     known_names: KnownNames,
     known_streams: HashMap<Labels, u32>,
-    /// Which labels of the run's stream the last line showed, and the number of the stream they make.
+    /// The visible stream labels of the previous line in this run, and the index of the stream they form.
     shown: Option<(SmallVec<[NameId; 8]>, u32)>,
     builder: LabelsBuilder,
-    /// Bytes of names and streams.
+    /// Size of `names` and `streams` in bytes.
     tables: usize,
-    /// Bytes in use after the last time that what belongs to no line was dropped.
+    /// Bytes in use after the last compaction.
     compacted: usize,
 }
 
 impl Columns {
-    /// Makes room for so many bytes of lines at once, since growing copies what is there.
+    /// Reserves `line_bytes` for lines up front, because growing the buffer copies it.
     pub(super) fn reserve(&mut self, line_bytes: usize) {
         self.lines.reserve(line_bytes);
     }
@@ -65,7 +65,7 @@ impl Columns {
         Row { timestamp, arrival, line, line_len, values, values_len, ends, names: names_number, stream }
     }
 
-    /// The number of the stream that a line's visible labels make.
+    /// Returns the index of the stream formed by a line's visible stream labels.
     fn stream(&mut self, view: &StreamView<'_>, labels: &RowLabels, names: &Names) -> u32 {
         let visible = || labels.stream_pairs(view).map(|(name, _)| name);
         if let Some((shown, number)) = &self.shown
@@ -94,30 +94,30 @@ impl Columns {
         })
     }
 
-    /// To be called when lines of another stream come.
+    /// Starts a run of lines from another stream.
     pub(super) fn begin_run(&mut self) {
         self.shown = None;
     }
 
-    /// To be called when numbers of names begin anew.
+    /// Clears the cached name sets. Must be called when name ids are reset.
     pub(super) fn forget_names(&mut self) {
         self.known_names = KnownNames::default();
     }
 
-    /// Bytes in use.
+    /// Returns the bytes in use.
     pub(super) fn bytes(&self) -> usize {
         self.lines.len() + self.values.len() + self.ends.len() * size_of::<u32>() + self.tables
     }
 
-    /// True when more than half seems to belong to others than these rows.
+    /// Returns whether more than half of the memory appears to be unused by `rows`.
     pub(super) fn is_sparse<'r>(&self, rows: impl Iterator<Item = &'r Row>) -> bool {
-        /// Less is never worth the copying.
+        /// Smaller columns are never worth compacting.
         const SMALL: usize = 16 << 10;
         let used: usize = rows.map(|row| row.line_len as usize + row.values_len as usize).sum();
         self.bytes() > SMALL.max(used * 2).max(self.compacted * 2)
     }
 
-    /// Keeps only what belongs to these rows.
+    /// Drops all data that `rows` do not refer to, and updates their offsets.
     pub(super) fn compact<'r>(&mut self, rows: impl Iterator<Item = &'r mut Row>) {
         let before = std::mem::take(self);
         let (mut names, mut streams) = (HashMap::new(), HashMap::new());
@@ -139,7 +139,7 @@ impl Columns {
         self.compacted = self.bytes();
     }
 
-    /// The answer with these rows.
+    /// Builds the result from `rows`.
     pub(super) fn finish(self, rows: Vec<Row>) -> LogEntries {
         let Self { lines, values, ends, names, streams, .. } = self;
         LogEntries { rows, streams, names, lines: lines.into(), values, ends }

@@ -1,7 +1,7 @@
-//! The best lines found so far.
+//! A buffer of the best lines found so far.
 //!
-//! New lines are put behind those that are held. When a quarter more than wanted have come together, all are
-//! put in order, freed of copies and cut: less work for each than a place in a tree.
+//! New lines are appended. Once the buffer exceeds the limit by a quarter, it is sorted, deduplicated and truncated.
+//! This costs less per line than inserting into a tree.
 
 use skald_model::{Direction, Labels, Rows};
 
@@ -16,30 +16,30 @@ use crate::{
     pipeline::Passed,
 };
 
-/// So many lines beyond those wanted come together at least before they are cut.
+/// Minimum number of lines beyond the limit before the buffer is truncated.
 const EXCESS_MIN: usize = 64;
 
-/// Bytes that are used before the account hears of them.
+/// Maximum number of bytes in use but not yet charged to the account.
 const UNCHARGED_MAX: usize = 16 << 10;
 
-/// With an interval every line may turn out to be the next one to show, so all are held: up to so many.
+/// Maximum number of lines buffered for a query with an interval. Any line may end up in its result, so all are kept.
 const INTERVAL_CANDIDATES_MAX: usize = 1_000_000;
 
-/// See the module.
+/// The best lines found so far.
 #[derive(Debug)]
 pub(super) struct Held {
     params: LogParams,
     candidates: Vec<Candidate>,
-    /// How many of these are in order, without copies and not too many.
+    /// Length of the prefix of `candidates` that is sorted, deduplicated and within the limit.
     settled: usize,
-    /// The last place once as many lines as wanted are held: what comes behind it cannot enter.
+    /// Key of the last line once the buffer is full. Lines with a greater key are rejected.
     worst: Option<Place>,
     columns: Columns,
     account: Account,
     charged: usize,
 }
 
-/// A line and its place. Timestamps and arrivals of backward queries are turned around.
+/// A buffered line. In backward queries its timestamp and arrival are inverted.
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
     stream_hash: u64,
@@ -47,7 +47,7 @@ struct Candidate {
     row: Row,
 }
 
-/// Place of a line in the answer, lesser places are better: time, stream, arrival, row.
+/// Sort key of a line, best first: timestamp, stream hash, arrival, row hash.
 type Place = (i64, u64, u64, u64);
 
 impl Candidate {
@@ -55,7 +55,7 @@ impl Candidate {
         (self.row.timestamp, self.stream_hash, self.row.arrival, self.row_hash)
     }
 
-    /// Equal for copies of a row.
+    /// Returns a key that is equal for duplicates of a row.
     fn identity(&self) -> (i64, u64, u64) {
         (self.row.timestamp, self.stream_hash, self.row_hash)
     }
@@ -74,32 +74,32 @@ impl Held {
         }
     }
 
-    /// How many lines may be in the answer, as far as is known before its end.
+    /// Returns the number of lines that must be kept until the query ends.
     fn capacity(&self) -> usize {
         if self.params.interval_ns > 0 { INTERVAL_CANDIDATES_MAX + 1 } else { self.params.limit }
     }
 
-    /// The turned timestamp behind which nothing can enter any more.
+    /// Returns the directed timestamp beyond which lines are rejected.
     pub(super) fn worst_time(&self) -> Option<i64> {
         self.worst.map(|(time, ..)| time)
     }
 
-    /// To be called before the lines of a batch, of which `selected` may come.
+    /// Starts a batch that adds at most `selected` lines.
     pub(super) fn begin_batch(&mut self, rows: &Rows, selected: usize) {
         let expected = selected.min(self.capacity());
         self.candidates.reserve(expected);
         self.columns.reserve(expected * (rows.lines.buffer().len() / rows.len().max(1)));
     }
 
-    /// To be called before the lines of a run.
+    /// Starts a run.
     pub(super) fn begin_run(&mut self) {
         self.columns.begin_run();
     }
 
-    /// Takes a row of the stream `labels` that passed all stages, unless it is too bad.
+    /// Adds a row of the stream `labels` that passed all stages, unless it cannot be part of the result.
     ///
     /// # Errors
-    /// A budget of the query is exceeded.
+    /// The budget or the limit on buffered lines is exceeded.
     #[inline]
     pub(super) fn add(&mut self, rows: &Rows, labels: &Labels, passed: &Passed<'_>) -> Result<(), QueryError> {
         let (i, direction) = (passed.row, self.params.direction);
@@ -127,10 +127,10 @@ impl Held {
         Ok(())
     }
 
-    /// To be called after the last line of a batch: from here on it is known which lines are too bad.
+    /// Ends a batch and updates the bound for rejecting lines.
     ///
     /// # Errors
-    /// As [`Held::add`].
+    /// Same as [`Held::add`].
     pub(super) fn end_batch(&mut self) -> Result<(), QueryError> {
         if self.candidates.len() >= self.capacity() {
             self.settle()?;
@@ -138,12 +138,12 @@ impl Held {
         self.charge()
     }
 
-    /// To be called when numbers of names begin anew.
+    /// Clears cached name ids. Must be called when they are reset.
     pub(super) fn forget_names(&mut self) {
         self.columns.forget_names();
     }
 
-    /// Puts the lines in order and drops copies and those that are too many.
+    /// Sorts and deduplicates the lines, and drops those beyond the capacity.
     fn settle(&mut self) -> Result<(), QueryError> {
         if self.settled == self.candidates.len() {
             return Ok(());
@@ -153,7 +153,7 @@ impl Held {
         candidates.dedup_by(|later, kept| {
             let copy = later.identity() == kept.identity();
             if copy {
-                // The row stands where its first arrival puts it.
+                // A duplicated row is ordered by its earliest arrival.
                 kept.row.arrival = match direction {
                     Direction::Forward => kept.row.arrival.min(later.row.arrival),
                     Direction::Backward => kept.row.arrival.max(later.row.arrival),
@@ -188,9 +188,9 @@ impl Held {
         self.account.add(bytes.saturating_sub(before))
     }
 
-    /// The lines in the query's direction, as many as are wanted.
+    /// Returns up to `limit` lines in the query's direction.
     pub(super) fn finish(mut self) -> LogEntries {
-        // With too many lines for an interval the query has failed before.
+        // If there were too many lines for an interval, the query has already failed.
         let _ = self.settle();
         let LogParams { direction, limit, interval_ns, .. } = self.params;
         let mut rows: Vec<Row> = self.candidates.into_iter().map(|candidate| candidate.row).collect();

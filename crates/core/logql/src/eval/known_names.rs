@@ -1,5 +1,6 @@
-//! The names of a line's labels, recognised by their numbers: lines of one program have the same ones in the
-//! same order, so that these are sorted once and not for each line.
+//! A cache of sorted label name sets, keyed by name ids.
+//!
+//! Lines from one program have the same names in the same order, so the names are sorted once instead of per line.
 
 use hashbrown::HashMap;
 use smallvec::SmallVec;
@@ -9,35 +10,35 @@ use crate::{
     row::{NameId, Names},
 };
 
-/// Sets of names in the order in which lines had them.
+/// Name sets in order of first appearance.
 #[derive(Debug, Default)]
 pub(super) struct KnownNames {
     sets: Vec<KnownSet>,
-    /// Sets by how many of their names are of structured metadata, and all names.
+    /// Index into `sets`, keyed by the number of metadata names and by all names.
     places: HashMap<(usize, SmallVec<[NameId; 16]>), usize, rapidhash::fast::RandomState>,
-    /// The set of the last line: mostly that of the next one.
+    /// Set of the previous line, which the next line usually shares.
     last: usize,
 }
 
-/// Names as lines have them.
+/// Label names in the order a line has them.
 #[derive(Debug)]
 pub(super) struct KnownSet {
     names: Box<[NameId]>,
     metadata: usize,
-    /// Places of values among those of a line, so that they follow one another as in [`LabelNames`].
+    /// Permutation that puts a line's values into the order of [`LabelNames`].
     pub(super) order: Box<[u32]>,
-    /// What `learn` said of them.
+    /// The number that `register` returned for this set.
     pub(super) number: u32,
 }
 
 impl KnownNames {
-    /// About the bytes that a set of so many names takes here, in both tables.
+    /// Returns the approximate size of a set of `names` names in both tables.
     pub(super) const fn set_bytes(names: usize) -> usize {
         size_of::<KnownSet>() + size_of::<(usize, SmallVec<[NameId; 16]>, usize)>() + names * 2 * size_of::<NameId>()
     }
 
-    /// The set with these names, of which the first `metadata` are of structured metadata. A new one is given to
-    /// `learn`, which returns its number.
+    /// Returns the set of the names `found`, of which the first `metadata` are structured metadata. A new set is passed
+    /// to `register`, which returns its number.
     #[inline]
     pub(super) fn of(
         &mut self,
@@ -67,7 +68,7 @@ impl KnownNames {
             let text = |i: &u32| names.text(found[*i as usize]);
             let sorted = |from: usize, to: usize| {
                 let mut order: Vec<u32> = (from as u32..to as u32).collect();
-                // Of equal names the last one counts.
+                // If a name is repeated, the last one wins.
                 order.sort_by(|a, b| text(a).cmp(text(b)).then(b.cmp(a)));
                 order.dedup_by(|later, kept| text(later) == text(kept));
                 order

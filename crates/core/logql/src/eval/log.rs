@@ -1,7 +1,7 @@
-//! Log queries: the best `limit` lines of all that pass the pipeline.
+//! Evaluation of log queries: the first `limit` lines, in the query's direction, that pass the pipeline.
 //!
-//! Rows come in any order and possibly more than once (replicas). Little more than `limit` entries are held;
-//! what cannot enter any more is not even run through the stages.
+//! Rows arrive in any order, and replicas may send duplicates. Only slightly more than `limit` entries are buffered.
+//! Rows that can no longer be part of the result skip the stages.
 
 use skald_model::{Direction, Labels, Rows, Timestamp};
 
@@ -32,7 +32,7 @@ impl LogEvaluator {
     /// Compiles the query.
     ///
     /// # Errors
-    /// What is wrong with a pattern, template or regular expression.
+    /// A pattern, template or regular expression is invalid.
     pub fn new(log: &LogExpr, params: LogParams) -> Result<Self, QueryError> {
         Ok(Self {
             program: Program::compile(log, Names::new(), Needed::All, params.end)?,
@@ -42,32 +42,32 @@ impl LogEvaluator {
         })
     }
 
-    /// Says what templates take for the present; without it that is the end of the range.
+    /// Sets the value of `now` in templates. The default is the end of the range.
     pub fn set_now(&mut self, now: Timestamp) {
         self.program.set_now(now);
     }
 
-    /// What rows go through, in this order.
+    /// Returns the steps of the pipeline in execution order.
     pub fn steps(&self) -> &[Step] {
         self.program.steps()
     }
 
-    /// How many rows were offered to the steps so far, and how many were left after each.
+    /// Returns the number of input rows so far, followed by the number left after each step.
     pub fn rows_left(&self) -> Vec<u64> {
         self.program.rows_left()
     }
 
-    /// Charges the lines that are held to `budget`; to be called before rows are pushed.
+    /// Charges buffered lines to `budget`. Must be called before rows are pushed.
     #[must_use]
     pub fn with_budget(mut self, budget: &Budget) -> Self {
         self.held = Held::new(self.params, Account::new(budget.clone()));
         self
     }
 
-    /// Takes rows of streams that match the query's matchers.
+    /// Processes rows from streams that match the query's matchers.
     ///
     /// # Errors
-    /// A budget of the query is exceeded.
+    /// The budget or the limit on buffered lines is exceeded.
     pub fn push(&mut self, rows: &Rows) -> Result<(), QueryError> {
         let (from, to) = self.range();
         let mut selection = std::mem::take(&mut self.selection);
@@ -85,7 +85,7 @@ impl LogEvaluator {
         self.held.begin_batch(rows, selection.len());
         let mut part = Vec::new();
         for (labels, selected) in selected_runs(rows, &selection) {
-            // A run that ends with the best rows is looked at from there, so that the others need no stages.
+            // Start at the end of the run that has the best rows, so that the others can skip the stages.
             part.clear();
             part.extend_from_slice(selected);
             if self.params.direction == Direction::Backward {
@@ -104,7 +104,7 @@ impl LogEvaluator {
         let Self { program, params, held, .. } = self;
         let view = program.view(labels, rows, selected);
         held.begin_run();
-        // Rows too bad to enter are dropped in chunks, since the bound moves while rows enter.
+        // The bound tightens as rows are added, so it is checked again for each chunk.
         const CHUNK: usize = 64;
         for chunk in selected.chunks(CHUNK) {
             let worst = held.worst_time();
@@ -116,7 +116,7 @@ impl LogEvaluator {
         Ok(())
     }
 
-    /// First and last instant that count.
+    /// Returns the time range with both ends inclusive.
     fn range(&self) -> (i64, i64) {
         let LogParams { start, end, .. } = self.params;
         (start.0, if start == end { end.0 } else { end.0.saturating_sub(1) })
@@ -126,13 +126,13 @@ impl LogEvaluator {
         turned(self.params.direction, timestamp)
     }
 
-    /// Once `limit` entries are held: rows beyond this timestamp can no longer enter (later ones for a
-    /// forward query, earlier ones for a backward query), so a reader may stop there.
+    /// Returns the timestamp at which a reader may stop, once `limit` entries are buffered. Later rows cannot be part
+    /// of a forward query's result, nor earlier rows of a backward query's.
     pub fn bound(&self) -> Option<Timestamp> {
         self.held.worst_time().map(|time| Timestamp(turned(self.params.direction, time)))
     }
 
-    /// The answer: its lines in the query's direction.
+    /// Returns the result, ordered in the query's direction.
     pub fn finish(self) -> LogEntries {
         self.held.finish()
     }

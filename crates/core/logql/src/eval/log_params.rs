@@ -2,22 +2,22 @@
 
 use skald_model::{Direction, Timestamp};
 
-/// What a log query asks for beside its expression.
+/// Parameters of a log query.
 #[derive(Clone, Copy, Debug)]
 pub struct LogParams {
-    /// First instant that counts.
+    /// Start of the time range, inclusive.
     pub start: Timestamp,
-    /// First instant that does not count any more; equal to `start`: exactly that instant counts.
+    /// End of the time range, exclusive. If it equals `start`, the range is exactly that instant.
     pub end: Timestamp,
-    /// Which end of the range comes first.
+    /// Order of the result.
     pub direction: Direction,
-    /// How many lines at most.
+    /// Maximum number of lines.
     pub limit: usize,
-    /// After a line only lines this many nanoseconds further on; 0 for all lines.
+    /// Minimum time between two returned lines in nanoseconds, or 0 to return all lines.
     pub interval_ns: i64,
 }
 
-/// Timestamps of backward queries are compared turned around; turning twice gives the timestamp back.
+/// Inverts the timestamp for backward queries, so that smaller values always come first. It is its own inverse.
 pub(super) fn turned(direction: Direction, timestamp: i64) -> i64 {
     match direction {
         Direction::Forward => timestamp,

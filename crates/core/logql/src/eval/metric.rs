@@ -1,4 +1,4 @@
-//! Metric queries: what has to be read, where the samples go, and the operators over what they become.
+//! Evaluation of metric queries: plans the input, collects samples per range aggregation and applies the operators.
 
 use skald_model::{GroupedRows, Rows, Timestamp};
 
@@ -31,7 +31,7 @@ impl MetricEvaluator {
     /// Compiles the query.
     ///
     /// # Errors
-    /// It is a log query; or what is wrong with a pattern, template or regular expression.
+    /// `expr` is a log query, or a pattern, template or regular expression is invalid.
     pub fn new(expr: &Expr, params: MetricParams) -> Result<Self, QueryError> {
         let Expr::Metric(expr) = expr else {
             return Err(QueryError::BadRequest("a log query has no numeric answer".to_owned()));
@@ -42,20 +42,20 @@ impl MetricEvaluator {
         Ok(evaluator)
     }
 
-    /// Says what templates take for the present; without it that is the end of the range.
+    /// Sets the value of `now` in templates. The default is the end of the range.
     pub fn set_now(&mut self, now: Timestamp) {
         self.ranges.iter_mut().for_each(|range| range.set_now(now));
     }
 
-    /// Charges what grows with the data to `budget`; to be called before rows are pushed.
+    /// Charges memory that grows with the data to `budget`. Must be called before rows are pushed.
     #[must_use]
     pub fn with_budget(mut self, budget: &Budget) -> Self {
         self.ranges.iter_mut().for_each(|range| range.set_budget(budget));
         self
     }
 
-    /// One state per range aggregation, in the order of the tree. A sum right above an aggregation that
-    /// adds up lends it its grouping, so that no series are kept apart only to be added.
+    /// Creates one state per range aggregation, in tree order. A `sum` directly above an additive aggregation pushes
+    /// its grouping down, which avoids building series only to add them up.
     fn plan(&mut self, expr: &MetricExpr, lent: Option<&Grouping>) -> Result<(), QueryError> {
         match expr {
             MetricExpr::Range(aggregation) => {
@@ -79,24 +79,26 @@ impl MetricEvaluator {
         }
     }
 
-    /// What has to be read: one need per range selector.
+    /// Returns the required input, one entry per range selector.
     pub fn needs(&self) -> &[RangeNeed] {
         &self.needs
     }
 
-    /// What rows of one need go through, in this order.
+    /// Returns the pipeline steps of range selector `need` in execution order.
     pub fn steps(&self, need: usize) -> &[Step] {
         self.ranges.get(need).map_or(&[], RangeState::steps)
     }
 
-    /// How many rows of one need were offered to its steps so far, and how many were left after each.
+    /// Returns the number of input rows of range selector `need` so far, followed by the number left after each step.
     pub fn rows_left(&self, need: usize) -> Vec<u64> {
         self.ranges.get(need).map_or_else(Vec::new, RangeState::rows_left)
     }
 
-    /// Takes rows of one need, of streams that match its matchers and without copies. Rows of a stream
-    /// come in time order; streams in any order and in any number of calls. Rows outside of the need's
-    /// time are ignored.
+    /// Processes rows for range selector `need`.
+    ///
+    /// The rows must be deduplicated and come from streams that match the selector's matchers. Rows of one stream must
+    /// be in time order. Streams may come in any order and across any number of calls. Rows outside the selector's time
+    /// range are ignored.
     ///
     /// # Errors
     /// A sample carries an error label, or there are too many series, or the budget is exceeded.
@@ -107,12 +109,13 @@ impl MetricEvaluator {
         state.push(rows, need.from.0, need.to.0)
     }
 
-    /// Takes rows of a need that others have counted, where it takes counts: each row of `rows` stands for
-    /// those of `counts` in its place, which agree with it in the labels that matter and count for the steps
-    /// that its timestamp counts for.
+    /// Processes pre-counted rows. Requires [`RangeNeed::takes_counts`].
+    ///
+    /// Row `i` represents the rows counted in `counts[i]`. They must agree with it in [`RangeNeed::labels`] and fall
+    /// into the same windows as its timestamp.
     ///
     /// # Errors
-    /// As [`MetricEvaluator::push`].
+    /// Same as [`MetricEvaluator::push`].
     pub fn push_counts(&mut self, need: usize, rows: &Rows, counts: &[RowCounts]) -> Result<(), QueryError> {
         match self.ranges.get_mut(need) {
             Some(state) if self.needs[need].takes_counts && counts.len() == rows.len() => {
@@ -122,10 +125,10 @@ impl MetricEvaluator {
         }
     }
 
-    /// Takes rows that were grouped by [`RangeNeed::fields`]. All of them must lie in a window of the need.
+    /// Processes rows that were grouped by [`RangeNeed::fields`]. Every row must fall into a window of the selector.
     ///
     /// # Errors
-    /// As [`MetricEvaluator::push`].
+    /// Same as [`MetricEvaluator::push`].
     pub fn push_groups(&mut self, need: usize, rows: &GroupedRows) -> Result<(), QueryError> {
         match self.ranges.get_mut(need) {
             Some(state) if self.needs[need].fields.is_some() => state.push_groups(rows),
@@ -133,10 +136,10 @@ impl MetricEvaluator {
         }
     }
 
-    /// The answer.
+    /// Returns the result.
     ///
     /// # Errors
-    /// Series that cannot be matched, or more series than allowed.
+    /// Vector matching fails, or the result has too many series.
     pub fn finish(self) -> Result<MetricResult, QueryError> {
         let Self { expr, params, steps, ranges, .. } = self;
         let value = evaluate(&expr, &mut Collected { ranges: ranges.into_iter(), steps }, steps)?;
@@ -144,14 +147,14 @@ impl MetricEvaluator {
     }
 }
 
-/// The range aggregations in the order of the tree.
+/// The states of the range aggregations, in tree order.
 struct Collected {
     ranges: std::vec::IntoIter<RangeState>,
     steps: Steps,
 }
 
 impl Collected {
-    /// The series of the next range aggregation, and what they are charged to.
+    /// Returns the series of the next range aggregation and the budget to charge them to.
     fn next(&mut self, range: &RangeAggregation) -> Result<(impl Iterator<Item = StepSeries>, Budget), QueryError> {
         let missing = || QueryError::Internal("a range aggregation was not planned".to_owned());
         let state = self.ranges.next().ok_or_else(missing)?;
@@ -174,7 +177,7 @@ impl Operands for Collected {
         match expr {
             MetricExpr::Vector(vector) if !matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc) => {
                 let Some(range) = collected(&vector.inner) else { return Ok(None) };
-                // Aggregated one by one, the series are never there all together.
+                // Aggregating the series one by one avoids having them all in memory.
                 let (series, budget) = self.next(range)?;
                 aggregate(vector, series, steps, &budget).map(Some)
             }
@@ -183,7 +186,7 @@ impl Operands for Collected {
     }
 }
 
-/// The range aggregation whose series are those of `expr` as they are collected.
+/// Returns the range aggregation whose collected series are already the value of `expr`.
 fn collected(expr: &MetricExpr) -> Option<&RangeAggregation> {
     match expr {
         MetricExpr::Range(range) => Some(range),
@@ -192,7 +195,7 @@ fn collected(expr: &MetricExpr) -> Option<&RangeAggregation> {
     }
 }
 
-/// Whether a vector aggregation's groups may be made while samples are collected.
+/// Returns whether a vector aggregation's grouping can be applied while samples are collected.
 fn lends(vector: &VectorAggregation) -> bool {
     let MetricExpr::Range(range) = &vector.inner else { return false };
     let adds_up = matches!(

@@ -4,26 +4,26 @@ use skald_model::Timestamp;
 
 use crate::{error::QueryError, metric::Steps};
 
-/// How many steps a query may have; the API allows far fewer.
+/// Maximum number of steps of a query. The API allows far fewer.
 const STEPS_MAX: i64 = 1_000_000;
 
-/// What a metric query asks for beside its expression.
+/// Parameters of a metric query.
 #[derive(Clone, Copy, Debug)]
 pub struct MetricParams {
-    /// The first instant of evaluation.
+    /// Time of the first step.
     pub start: Timestamp,
-    /// No instant of evaluation is later.
+    /// Inclusive upper bound for the time of the last step.
     pub end: Timestamp,
-    /// Nanoseconds between two; 0 for an instant query at `start`.
+    /// Nanoseconds between steps, or 0 for an instant query at `start`.
     pub step_ns: i64,
-    /// How many series the answer may have.
+    /// Maximum number of series in the result.
     pub max_series: usize,
 }
 
-/// The instants at which a query is evaluated.
+/// Returns the steps at which a query is evaluated.
 ///
 /// # Errors
-/// There are none, or too many.
+/// There are no steps, or too many.
 pub(crate) fn steps_of(params: &MetricParams) -> Result<Steps, QueryError> {
     let MetricParams { start, end, step_ns, .. } = *params;
     if step_ns == 0 {

@@ -1,4 +1,4 @@
-//! The answer of a metric query.
+//! The result of a metric query.
 
 use skald_model::{Labels, Timestamp};
 
@@ -12,7 +12,7 @@ use crate::{
 /// One value of an instant query.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample {
-    /// Whose value.
+    /// Labels of the series.
     pub labels: Labels,
     /// Milliseconds since the epoch.
     pub timestamp_ms: i64,
@@ -23,30 +23,30 @@ pub struct Sample {
 /// The values of one series of a range query.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Series {
-    /// Whose values.
+    /// Labels of the series.
     pub labels: Labels,
-    /// Milliseconds since the epoch and value, ascending; steps without a value are left out.
+    /// Pairs of milliseconds since the epoch and value, in time order. Steps without a value are omitted.
     pub points: Vec<(i64, f64)>,
 }
 
-/// The answer of a metric query.
+/// The result of a metric query.
 #[derive(Clone, Debug, PartialEq)]
 pub enum MetricResult {
-    /// Of an instant query whose expression is a number.
+    /// Result of an instant query whose expression is a scalar.
     Scalar {
         /// Milliseconds since the epoch.
         timestamp_ms: i64,
         /// The number.
         value: f64,
     },
-    /// Of an instant query: by labels, or by value where the query sorts.
+    /// Result of an instant query, sorted by labels, or by value if the query uses `sort` or `sort_desc`.
     Vector(Vec<Sample>),
-    /// Of a range query: by labels; no series is empty.
+    /// Result of a range query, sorted by labels. No series is empty.
     Matrix(Vec<Series>),
 }
 
 impl MetricResult {
-    /// All values as series; those of an instant query are series of one point.
+    /// Converts the result to series. An instant query gives series of one point.
     pub fn into_series(self) -> Vec<Series> {
         let one = |labels, timestamp_ms, value| Series { labels, points: vec![(timestamp_ms, value)] };
         match self {
@@ -57,10 +57,10 @@ impl MetricResult {
     }
 }
 
-/// The answer of a query from the value of its tree.
+/// Builds a query's result from the value of its expression.
 ///
 /// # Errors
-/// More series than allowed.
+/// The result has too many series.
 pub(crate) fn answer(
     expr: &MetricExpr,
     value: Value,
@@ -82,7 +82,7 @@ pub(crate) fn answer(
     if params.step_ns == 0 { Ok(vector_result(expr, series, steps)) } else { Ok(matrix_result(series, steps)) }
 }
 
-/// As timestamps of answers are given.
+/// Converts nanoseconds to the milliseconds used in results.
 pub(crate) fn millis(nanos: i64) -> i64 {
     Timestamp(nanos).as_millis()
 }
@@ -99,7 +99,7 @@ fn vector_result(expr: &MetricExpr, series: Vec<StepSeries>, steps: Steps) -> Me
     MetricResult::Vector(samples)
 }
 
-/// The `sort` or `sort_desc` nearest to the root.
+/// Returns the `sort` or `sort_desc` nearest to the root.
 fn sorting(expr: &MetricExpr) -> Option<VectorOp> {
     match expr {
         MetricExpr::Vector(vector) if matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc) => Some(vector.op),

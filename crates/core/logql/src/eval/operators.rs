@@ -1,4 +1,4 @@
-//! The tree of a metric query over the series of its range aggregations.
+//! Evaluation of a metric query's operators over the series of its range aggregations.
 
 use skald_model::Labels;
 
@@ -9,25 +9,25 @@ use crate::{
     syntax::ast::MetricExpr,
 };
 
-/// Where the series at the bottom of the tree come from.
+/// Source of the series at the leaves of an expression.
 pub(crate) trait Operands {
-    /// The series of `expr`; `None` where they are made of its own operands. Asked from left to right.
+    /// Returns the series of `expr`, or `None` if they must be computed from its operands. Called from left to right.
     ///
     /// # Errors
-    /// What is wrong with the series.
+    /// The series cannot be produced.
     fn take(&mut self, expr: &MetricExpr) -> Result<Option<Vec<StepSeries>>, QueryError>;
 }
 
-/// What a part of the query evaluates to.
+/// The value of a subexpression.
 pub(crate) enum Value {
     Scalar(f64),
     Vector(Vec<StepSeries>),
 }
 
-/// The value of `expr`.
+/// Evaluates `expr`.
 ///
 /// # Errors
-/// Series that cannot be matched, or numbers where series should be.
+/// Vector matching fails, or an operator that needs a vector gets a scalar.
 pub(crate) fn evaluate(expr: &MetricExpr, operands: &mut dyn Operands, steps: Steps) -> Result<Value, QueryError> {
     if let Some(series) = operands.take(expr)? {
         return Ok(Value::Vector(series));
@@ -41,7 +41,7 @@ pub(crate) fn evaluate(expr: &MetricExpr, operands: &mut dyn Operands, steps: St
             return Err(QueryError::Internal("a range aggregation was not planned".to_owned()));
         }
         MetricExpr::Vector(aggregation) => match evaluate(&aggregation.inner, operands, steps)? {
-            // There are no more series afterwards than before.
+            // No budget is needed, because aggregation never increases the number of series.
             Value::Vector(series) => {
                 Value::Vector(aggregate(aggregation, series.into_iter(), steps.count, &Budget::unlimited())?)
             }

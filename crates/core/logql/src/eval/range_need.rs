@@ -10,55 +10,56 @@ use crate::{
     syntax::ast::LogExpr,
 };
 
-/// What one range selector of the query reads.
+/// The input required by one range selector of a query.
 #[derive(Clone, Debug)]
 pub struct RangeNeed {
-    /// Its number, for [`MetricEvaluator::push`].
+    /// Index of the selector, for [`MetricEvaluator::push`](super::MetricEvaluator::push).
     pub index: usize,
-    /// Which lines; rows may be narrowed by its stages or only by its matchers before they are pushed.
+    /// The log query. The caller must apply its matchers, and may also filter rows by its stages.
     pub selector: LogExpr,
-    /// The first instant needed.
+    /// Start of the time range, inclusive.
     pub from: Timestamp,
-    /// The first instant not needed any more.
+    /// End of the time range, exclusive.
     pub to: Timestamp,
-    /// False where lines may be blank.
+    /// Whether lines are needed. If not, they may be empty.
     pub needs_lines: bool,
-    /// True where of lines only the lengths matter: any bytes may stand in place of theirs.
+    /// Whether only the lengths of lines matter, so that their bytes may be arbitrary.
     pub only_lengths: bool,
-    /// False where structured metadata may be left out.
+    /// Whether structured metadata is needed.
     pub needs_metadata: bool,
-    /// The labels and metadata keys whose values matter; `None`: all may.
+    /// The labels and metadata keys whose values matter, or `None` if any may.
     pub labels: Option<Vec<Arc<str>>>,
-    /// True where rows that agree in these labels may come counted: [`MetricEvaluator::push_counts`].
+    /// Whether rows that agree in `labels` may be pre-counted. See
+    /// [`MetricEvaluator::push_counts`](super::MetricEvaluator::push_counts).
     pub takes_counts: bool,
-    /// The fields that are read, where whole lines are not needed. Rows that agree in them may come in groups:
-    /// [`MetricEvaluator::push_groups`].
+    /// The fields to read, if whole lines are not needed. Rows that agree in them may be grouped. See
+    /// [`MetricEvaluator::push_groups`](super::MetricEvaluator::push_groups).
     pub fields: Option<Arc<FieldPlan>>,
     pub(super) grid: Grid,
 }
 
 impl RangeNeed {
-    /// True when steps are longer than the range, so that some instants lie in no window.
+    /// Returns whether the step is longer than the range, which leaves gaps between windows.
     pub fn has_gaps(&self) -> bool {
         self.grid.has_gaps()
     }
 
-    /// True when an instant between `from` and `to` lies in a window.
+    /// Returns whether a timestamp between `from` and `to` falls into a window.
     pub fn is_in_window(&self, timestamp: i64) -> bool {
         self.grid.locate(timestamp).is_some()
     }
 
-    /// For which steps rows with `after < timestamp <= until` count.
+    /// Returns how rows with `after < timestamp <= until` fall into windows.
     pub fn counted(&self, after: Timestamp, until: Timestamp) -> Counted {
         self.grid.counted(after.0, until.0)
     }
 }
 
-/// How many rows one row stands for.
+/// Totals of the rows that one pre-counted row represents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RowCounts {
-    /// Rows.
+    /// Number of rows.
     pub rows: u64,
-    /// Bytes of their lines.
+    /// Total size of their lines in bytes.
     pub line_bytes: u64,
 }

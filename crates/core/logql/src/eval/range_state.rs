@@ -1,4 +1,4 @@
-//! One range aggregation while its rows come in: which series a row belongs to and what it counts as.
+//! The state of one range aggregation: turns rows into samples and assigns them to series.
 
 mod groups;
 mod rows;
@@ -25,7 +25,7 @@ use crate::{
     syntax::ast::{Grouping, LogExpr, RangeAggregation, RangeOp},
 };
 
-/// What a row counts as.
+/// The source of a row's sample value.
 #[derive(Debug)]
 enum SampleKind {
     Line,
@@ -34,7 +34,7 @@ enum SampleKind {
 }
 
 impl SampleKind {
-    /// The values of rows that need no stages.
+    /// Returns the sample values of rows that need no row-by-row stages.
     fn of_rows<'a>(&self, rows: &'a Rows) -> RunValues<'a> {
         match self {
             Self::LineBytes => RunValues::LineBytes(&rows.lines),
@@ -43,24 +43,24 @@ impl SampleKind {
     }
 }
 
-/// What becomes of the rows that passed the stages.
+/// Destination of the rows that passed the stages.
 enum Samples<'a> {
-    /// A sample each.
+    /// Each row adds one sample to the store.
     Each,
-    /// As many as these say.
+    /// Each row adds the number of samples given here.
     Counted(&'a [RowCounts]),
-    /// Series and value are kept for each row.
+    /// The series and value of each row are written here instead of to the store.
     Kept(&'a mut [Option<(u32, f64)>]),
 }
 
-/// One range aggregation while its rows come in.
+/// The state of one range aggregation.
 #[derive(Debug)]
 pub(super) struct RangeState {
     program: Program,
     keying: Keying,
     fields: Option<Arc<FieldPlan>>,
     kind: SampleKind,
-    /// Rows with errors make samples instead of failing the query.
+    /// Whether rows with errors produce samples instead of failing the query.
     keeps_errors: bool,
     grid: Grid,
     identities: Identities,
@@ -74,12 +74,12 @@ pub(super) struct RangeState {
 }
 
 impl RangeState {
-    /// Replaces what templates take for the present.
+    /// Sets the value of `now` in templates.
     pub(super) fn set_now(&mut self, now: Timestamp) {
         self.program.set_now(now);
     }
 
-    /// `now` is what templates take for the present.
+    /// Compiles the aggregation. `now` is the value of `now` in templates.
     pub(super) fn new(
         aggregation: &RangeAggregation,
         grid: Grid,
@@ -90,7 +90,7 @@ impl RangeState {
         let unwrap = aggregation.range.unwrap.as_ref();
         let nothing = Grouping { without: false, labels: Vec::new() };
         let grouping = match aggregation.op {
-            // Nobody asks which series was there.
+            // Only the presence of samples matters, not their series.
             RangeOp::AbsentOverTime => Some(&nothing),
             _ => aggregation.grouping.as_ref().or(lent),
         };
@@ -106,7 +106,7 @@ impl RangeState {
             (None, RangeOp::BytesOverTime | RangeOp::BytesRate) => SampleKind::LineBytes,
             (None, _) => SampleKind::Line,
         };
-        // An unwrapped label would make a series of every value.
+        // Exclude the unwrapped label, or each distinct value would create a series.
         if let (SampleKind::Unwrapped(unwrap), Keying::Without(labels)) = (&kind, &mut keying) {
             labels.push(unwrap.label);
         }
@@ -136,7 +136,7 @@ impl RangeState {
         self.program.rows_left()
     }
 
-    /// To be called before rows come.
+    /// Sets the budget. Must be called before rows are pushed.
     pub(super) fn set_budget(&mut self, budget: &Budget) {
         self.account = Account::new(budget.clone());
     }
@@ -212,16 +212,16 @@ impl RangeState {
 
     fn end_batch(&mut self) {
         if self.program.end_batch() {
-            // Identities hold numbers of names, which begin anew.
+            // Identities contain name ids, which were just reset.
             self.identities.forget(&mut self.account);
         }
     }
 
-    /// The series of a run's rows of which only the labels kept and one metadata value are known.
+    /// Returns the series for rows identified by their stream labels and at most one metadata value.
     fn plain_series(&mut self, labels: &Labels, metadata: Option<(NameId, &[u8])>) -> Result<u32, QueryError> {
         self.builder.clear();
         for (name, value) in labels.iter() {
-            // Names are known since the run's view was made.
+            // Creating the run's view interned all its names.
             if self.program.names.find(name).is_some_and(|id| self.keying.keeps(id)) {
                 self.builder.push(name, value);
             }
@@ -233,7 +233,7 @@ impl RangeState {
         self.series.number(labels, &mut self.account)
     }
 
-    /// Rows of the run differ in the value of one metadata column: one series for each.
+    /// Adds the rows of a run whose series depends on one metadata column, with one series per value.
     fn push_by_column(
         &mut self,
         rows: &Rows,
@@ -249,8 +249,8 @@ impl RangeState {
         self.account.add(grown)
     }
 
-    /// The series one by one, in an order that does not depend on that of the rows; of each the samples are freed
-    /// when its values are made.
+    /// Yields the series in an order that is independent of the order of the rows. The samples of each series are freed
+    /// as its values are computed.
     pub(super) fn into_series(self, aggregation: &RangeAggregation) -> Box<dyn Iterator<Item = StepSeries>> {
         let Self { series, mut store, account, .. } = self;
         if aggregation.op == RangeOp::AbsentOverTime {
@@ -274,7 +274,7 @@ impl RangeState {
     }
 }
 
-/// What a selector says for sure about the streams it would have found: names compared once, for equality.
+/// Returns the labels for `absent_over_time`: those with exactly one matcher in the selector, which must be `=`.
 fn absent_labels(selector: &LogExpr) -> Labels {
     let once = |name: &str| selector.matchers.iter().filter(|m| m.name() == name).count() == 1;
     let equal = selector.matchers.iter().filter(|m| m.op() == crate::MatchOp::Eq && once(m.name()));

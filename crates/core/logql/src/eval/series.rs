@@ -1,4 +1,4 @@
-//! The series of one range aggregation, and how rows find theirs.
+//! The series of one range aggregation, and the lookup from rows to series.
 
 use hashbrown::HashMap;
 use skald_model::Labels;
@@ -11,29 +11,29 @@ use crate::{
     syntax::ast::Grouping,
 };
 
-/// Series one range aggregation may have before anything is aggregated further: bounds memory.
+/// Maximum number of series of one range aggregation, before any further aggregation. Bounds memory.
 const RANGE_SERIES_MAX: usize = 200_000;
 
-/// What a series takes beside its labels and buckets: its places in table and lists.
+/// Overhead of a series in the map and lists, excluding its labels and buckets.
 const SERIES_BYTES: usize = 128;
 
-/// How many identities of rows are remembered.
+/// Maximum number of cached row identities.
 const IDENTITIES_MAX: usize = 100_000;
 
-/// What an identity takes beside its bytes: its place in the table, its allocation.
+/// Overhead of an identity's map entry and allocation, excluding its bytes.
 const IDENTITY_BYTES: usize = 48;
 
-/// Which labels make a series.
+/// The labels that identify a series.
 #[derive(Debug)]
 pub(super) enum Keying {
-    /// These, where they are.
+    /// Only these labels, if present.
     By(Vec<NameId>),
-    /// All but these.
+    /// All labels except these.
     Without(Vec<NameId>),
 }
 
 impl Keying {
-    /// As `grouping` says; without one, all labels.
+    /// Creates the keying for `grouping`. Without a grouping, all labels identify a series.
     pub(super) fn new(grouping: Option<&Grouping>, names: &mut Names) -> Self {
         let Some(grouping) = grouping else { return Self::Without(Vec::new()) };
         let mut ids: Vec<NameId> = grouping.labels.iter().map(|label| names.id(label)).collect();
@@ -45,7 +45,7 @@ impl Keying {
         Self::By(ids)
     }
 
-    /// The labels without which no series can be told.
+    /// Returns the labels needed to identify a series.
     pub(super) fn needed(&self) -> Needed {
         let Self::By(labels) = self else { return Needed::All };
         let mut needed = Needed::none();
@@ -53,7 +53,7 @@ impl Keying {
         needed
     }
 
-    /// Whether a label of this name tells series apart.
+    /// Returns whether the label is part of a series' identity.
     pub(super) fn keeps(&self, name: NameId) -> bool {
         match self {
             Self::By(list) => list.contains(&name),
@@ -62,7 +62,7 @@ impl Keying {
     }
 }
 
-/// All series so far, numbered as they come.
+/// All series so far, numbered in order of first appearance.
 #[derive(Debug, Default)]
 pub(super) struct SeriesTable {
     numbers: HashMap<Labels, u32>,
@@ -70,10 +70,10 @@ pub(super) struct SeriesTable {
 }
 
 impl SeriesTable {
-    /// The number of the series with these labels.
+    /// Returns the number of the series with these labels, adding it if it is new.
     ///
     /// # Errors
-    /// When there are too many series, or no memory for one more.
+    /// The series limit or the budget is exceeded.
     pub(super) fn number(&mut self, labels: Labels, account: &mut Account) -> Result<u32, QueryError> {
         if let Some(number) = self.numbers.get(&labels) {
             return Ok(*number);
@@ -88,30 +88,29 @@ impl SeriesTable {
         Ok(number)
     }
 
-    /// The labels of all series, by number.
+    /// Returns the labels of all series, indexed by number.
     pub(super) fn into_labels(self) -> Vec<Labels> {
         self.labels
     }
 }
 
-/// Series by what a row's identity is made of, so that labels are built once; several identities may mean
-/// one series.
+/// A cache from row identity to series, so that labels are built only once. Several identities may map to one series.
 #[derive(Debug, Default)]
 pub(super) struct Identities {
     series: HashMap<Box<[u8]>, u32, rapidhash::fast::RandomState>,
-    /// What of the account is for them.
+    /// Bytes charged to the account for the cache.
     bytes: usize,
 }
 
 impl Identities {
-    /// The series of rows with this identity, if it is remembered.
+    /// Returns the cached series for `identity`.
     pub(super) fn series(&self, identity: &[u8]) -> Option<u32> {
         self.series.get(identity).copied()
     }
 
-    /// Remembers the series of rows with this identity.
+    /// Caches the series for `identity`.
     pub(super) fn remember(&mut self, identity: &[u8], series: u32, account: &mut Account) -> Result<(), QueryError> {
-        // They may be as many as rows where an unwrapped label is left out of the series.
+        // There can be one identity per row if an unwrapped label is excluded from the series.
         if self.series.len() >= IDENTITIES_MAX {
             self.forget(account);
         }
@@ -122,7 +121,7 @@ impl Identities {
         Ok(())
     }
 
-    /// Forgets all of them.
+    /// Clears the cache.
     pub(super) fn forget(&mut self, account: &mut Account) {
         self.series.clear();
         account.sub(std::mem::take(&mut self.bytes));

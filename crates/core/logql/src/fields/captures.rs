@@ -1,7 +1,7 @@
 //! The slots of a shape that a `pattern` turns into used labels.
 //!
-//! A capture ends at the same place in all lines of a shape as long as no value before that place can touch the literal
-//! that ends it. From the first value that can, the rest of the line counts.
+//! A capture ends at the same position in all lines of a shape, provided that no earlier value can overlap the literal
+//! that ends it. From the first value that can, the whole rest of the line is used.
 
 use std::ops::ControlFlow;
 
@@ -11,7 +11,8 @@ use skald_model::{ExampleLine, LineShape, ShapeUse};
 use super::plan::{FieldPlan, Role};
 use crate::syntax::pattern::Piece;
 
-/// Adds the slots that `pattern` reads to `used`. Breaks where a filter drops every line of the shape by its text alone.
+/// Adds the slots that `pattern` reads to `used`. Breaks if the shape's fixed text alone shows that a filter drops all
+/// its lines.
 pub(super) fn add(
     pattern: &[Piece],
     plan: &FieldPlan,
@@ -65,7 +66,7 @@ pub(super) fn add(
     ControlFlow::Continue(())
 }
 
-/// True when a filter drops every row whose capture `name` begins with `fixed`.
+/// Returns whether a filter drops every row whose capture `name` starts with `fixed`.
 fn is_dropped(plan: &FieldPlan, name: &str, fixed: &[u8]) -> bool {
     let mut filters = plan.prefixes.iter().filter(|(label, _)| label == name);
     filters.any(|(_, prefixes)| !prefixes.iter().any(|prefix| prefix.starts_with(fixed) || fixed.starts_with(prefix)))

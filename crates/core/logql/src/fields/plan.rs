@@ -1,4 +1,4 @@
-//! The literals, parsers and labels through which a query looks at lines.
+//! The literals, parsers and labels through which a query reads lines.
 
 use std::collections::BTreeSet;
 
@@ -18,41 +18,41 @@ use crate::{
     },
 };
 
-/// Bounds of the work for each shape of each page. Larger queries read whole lines.
+/// Limits on the work per shape and page. Larger queries read whole lines.
 const LITERALS_MAX: usize = 16;
 const STAGES_MAX: usize = 32;
 
-/// The part that a label has in an answer.
+/// The way a label affects the result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// It decides whether a row passes, or its series.
+    /// It decides whether a row passes, or which series it belongs to.
     Compared,
-    /// It only gives the value of the sample.
+    /// It only provides the sample value.
     Sampled,
 }
 
-/// The view that a query has of lines, where it is less than the whole line.
+/// The parts of a line that a query reads, if it does not need the whole line.
 #[derive(Debug, Default)]
 pub struct FieldPlan {
-    /// Texts whose occurrences decide the line filters; true where case is ignored.
+    /// Literals whose occurrences decide the line filters, each with a flag for ignoring case.
     pub(super) literals: Vec<(Box<[u8]>, bool)>,
-    /// True with a filter `|>`, whose gaps must not be empty.
+    /// Whether there is a pattern filter (`|>`), whose gaps must not be empty.
     pub(super) has_gaps: bool,
     /// The `json` and `logfmt` stages.
     pub(super) parsers: Vec<Stage>,
     pub(super) patterns: Vec<Vec<Piece>>,
-    /// Captures that are filtered right behind the only parser, with the texts of which each must begin with one.
+    /// Captures filtered directly after the only parser, each with the prefixes that its value may start with.
     pub(super) prefixes: Vec<(String, Vec<Vec<u8>>)>,
     /// Labels that stages or series use.
     named: BTreeSet<String>,
-    /// The exceptions, where all labels tell series apart.
+    /// If set, all labels except these identify a series.
     all_but: Option<BTreeSet<String>>,
     pub(super) unwrapped: Option<(String, Conversion)>,
     pub(super) reads_lengths: bool,
 }
 
 impl FieldPlan {
-    /// The plan of the decision whether a row passes `log`; `None` where that takes whole lines.
+    /// Returns the plan for deciding whether a row passes `log`, or `None` if that needs whole lines.
     pub fn of_filters(log: &LogExpr) -> Option<Self> {
         if log.stages.len() > STAGES_MAX {
             return None;
@@ -87,7 +87,7 @@ impl FieldPlan {
         (plan.literals.len() <= LITERALS_MAX).then_some(plan)
     }
 
-    /// The plan of a range aggregation whose series are told apart by `grouping`.
+    /// Returns the plan for a range aggregation whose series are identified by `grouping`.
     pub(crate) fn of_aggregation(aggregation: &RangeAggregation, grouping: Option<&Grouping>) -> Option<Self> {
         let log = &aggregation.range.selector;
         let mut plan = Self::of_filters(log)?;
@@ -110,9 +110,9 @@ impl FieldPlan {
         Some(plan)
     }
 
-    /// The role of a field or metadata key, in a page whose streams or metadata have the names `taken`.
+    /// Returns the role of a field or metadata key. `taken` has the page's stream label and metadata names.
     pub(super) fn role(&self, name: &str, taken: &[String]) -> Option<Role> {
-        // A field whose name is taken goes on as `…_extracted`, which is not removed with it.
+        // A field whose name is taken is renamed to `…_extracted`, and so survives removal of the original name.
         let is_renamed = taken.iter().any(|taken| taken == name);
         if self.named.contains(name) || is_renamed {
             return Some(Role::Compared);
@@ -120,26 +120,26 @@ impl FieldPlan {
         if self.unwrapped.as_ref().is_some_and(|(label, _)| label == name) {
             return Some(Role::Sampled);
         }
-        // So do fields with the name of an error, or of metadata that was renamed itself.
+        // The same applies to fields named like an error label, or like metadata that was itself renamed.
         let may_be_renamed = name.starts_with("__error") || name.ends_with(EXTRACTED_SUFFIX);
         self.all_but.as_ref().filter(|removed| !removed.contains(name) || may_be_renamed).map(|_| Role::Compared)
     }
 
-    /// The names whose role changes when a stream or its metadata has them.
+    /// Returns the names whose role changes if a stream or its metadata has them.
     pub(super) fn renamable(&self) -> impl Iterator<Item = &str> {
         let unwrapped = self.unwrapped.iter().map(|(label, _)| label);
         let filtered = self.prefixes.iter().map(|(label, _)| label);
         self.all_but.iter().flatten().chain(unwrapped).chain(filtered).map(String::as_str)
     }
 
-    /// Marks a label as used, and the fields that can be renamed to it.
+    /// Marks a label as used, along with the fields that can be renamed to it.
     fn name(&mut self, label: &str) {
         let names = std::iter::successors(Some(label), |name| name.strip_suffix(EXTRACTED_SUFFIX));
-        // Metadata is renamed once, and a field that meets it once more.
+        // Metadata is renamed once, and a field that collides with the new name is renamed again.
         self.named.extend(names.take(3).map(str::to_owned));
     }
 
-    /// `None` where the filter needs more than the places of literals.
+    /// Adds a filter's literals. Returns `None` if the positions of literals do not decide the filter.
     fn add_line_filter(&mut self, filter: &LineFilter) -> Option<()> {
         if !matches!(filter.op, LineFilterOp::Pattern | LineFilterOp::NotPattern) {
             self.add_literals(decided_by(filter)?);
@@ -176,8 +176,8 @@ impl FieldPlan {
     }
 }
 
-/// The labels that are in no series: `without`, and those dropped behind the last parser. `None` where a `keep` names
-/// the others.
+/// Returns the labels that are in no series: `without` and those dropped after the last parser. Returns `None` if a
+/// `keep` stage lists the remaining labels instead.
 fn removed(log: &LogExpr, without: &[String]) -> Option<BTreeSet<String>> {
     let mut removed: BTreeSet<String> = without.iter().cloned().collect();
     for stage in log.stages.iter().rev() {

@@ -1,5 +1,7 @@
-//! The slots of a shape that `json` and `logfmt` turn into used labels. The parsers themselves tell, from a line with a
-//! mark in each slot, so nested keys, duplicates and cleaned names need no second implementation.
+//! The slots of a shape that `json` and `logfmt` turn into used labels.
+//!
+//! The real parsers run on a line with a mark in each slot, so nested keys, duplicate keys and name sanitizing need no
+//! second implementation.
 
 use std::{convert::Infallible, sync::Arc};
 
@@ -15,10 +17,11 @@ use crate::{
     syntax::ast::{LogExpr, Stage},
 };
 
-/// Bytes of shapes and classes that are remembered.
+/// Size limit of the cache of shapes and classes.
 const REMEMBERED_BYTES_MAX: usize = 4 << 20;
 
-/// A mark is this text and the number of its slot: a number to every parser. It does not overlap itself.
+/// Prefix of a mark, followed by the slot number. Every parser reads a mark as a number. The prefix cannot overlap
+/// itself.
 const MARK: &str = "90817263";
 const SLOT_DIGITS: usize = 4;
 const SLOTS_MAX: usize = 10usize.pow(SLOT_DIGITS as u32);
@@ -32,29 +35,29 @@ struct Found {
 }
 
 impl Found {
-    /// The slots whose marks the value contains.
+    /// Returns the slots whose marks the value contains.
     fn slots(&self) -> impl Iterator<Item = usize> {
         self.value
             .match_indices(MARK)
             .filter_map(|(at, _)| self.value.get(at + MARK.len()..)?.get(..SLOT_DIGITS)?.parse().ok())
     }
 
-    /// The slot that is the whole value.
+    /// Returns the slot if the value consists of exactly one mark.
     fn only_slot(&self) -> Option<usize> {
         self.slots().next().filter(|_| self.value.len() == MARK.len() + SLOT_DIGITS)
     }
 }
 
-/// The used labels of a shape: parser, name, and rank of the slot among the compared ones (`Err`: the sampled one).
+/// The used labels of a shape: parser, name, and the slot's rank among the compared slots (`Err` for the sampled slot).
 type Signature = (LineKind, Vec<(usize, Arc<str>, Option<Result<usize, ()>>)>);
 
-/// The parsers of a query, and their answers so far.
+/// The parsers of a query, with a cache of their results per shape.
 #[derive(Debug)]
 pub(super) struct Probe {
     parsers: Vec<Program>,
     uses: HashMap<Box<[u8]>, Option<Arc<ShapeUse>>>,
     classes: HashMap<Signature, u32>,
-    /// Never used twice, so that forgetting within a page merges no classes.
+    /// Class ids are never reused, so clearing the cache within a page cannot merge two classes.
     next_class: u32,
     remembered_bytes: usize,
 }
@@ -74,9 +77,9 @@ impl Probe {
         self.remembered_bytes = 0;
     }
 
-    /// The slots that the parsers read; `None`: any part of a line may matter.
+    /// Returns the slots that the parsers read, or `None` if any part of a line may matter.
     pub(super) fn uses(&mut self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
-        // Without parsers all shapes are the same here.
+        // Without parsers, all shapes are equivalent here.
         let id = if self.parsers.is_empty() { &[] } else { shape.id() };
         if let Some(known) = self.uses.get(id) {
             return known.clone();
@@ -93,7 +96,7 @@ impl Probe {
 
     fn probe(&mut self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape) -> Option<ShapeUse> {
         let line = marked(shape, &[]);
-        // `json` gives up at the first byte of most other lines, whatever follows.
+        // `json` rejects most non-JSON lines at their first byte, regardless of the rest.
         let resembles_json = shape.kind() != LineKind::Json
             && line.first().is_none_or(|first| matches!(first, 0..=b' ' | b'{' | b'[' | b'"'));
         if shape.slots() > SLOTS_MAX
@@ -103,7 +106,7 @@ impl Probe {
         }
         let (found, has_error) = self.parse(plan, taken, shape.kind(), &line);
         let compared = slots_of(&found, shape);
-        // A bad escape hides a value, and a duplicate key may take its place. Such lines are read whole.
+        // An invalid escape hides a value, and a duplicate key may then replace it. Such lines are read whole.
         let (escaped, _) = self.parse(plan, taken, shape.kind(), &marked(shape, &compared));
         if slots_of(&escaped, shape).iter().any(|slot| compared.binary_search(slot).is_err()) {
             return None;
@@ -132,7 +135,7 @@ impl Probe {
         *self.classes.entry((kind, labels.collect())).or_insert(self.next_class)
     }
 
-    /// The used labels that parsers of the line's own syntax find; true when one of them fails.
+    /// Runs the parsers that match the line's syntax. Returns the used labels they find, and whether any failed.
     fn parse(&mut self, plan: &FieldPlan, taken: &[String], kind: LineKind, line: &[u8]) -> (Vec<Found>, bool) {
         let (stream, mut rows) = (Labels::empty(), RowsBuilder::new());
         rows.push(&stream, Timestamp(0), 0, line, []);
@@ -161,7 +164,7 @@ impl Probe {
     }
 }
 
-/// A line with a mark in each slot, but with a bad escape in the quoted ones of `hidden`.
+/// Builds a line with a mark in each slot, except for an invalid escape in the quoted slots of `hidden`.
 fn marked(shape: &dyn LineShape, hidden: &[usize]) -> Vec<u8> {
     shape.line(&mut |slot, line| {
         if shape.is_quoted(slot) && hidden.binary_search(&slot).is_ok() {
@@ -172,7 +175,7 @@ fn marked(shape: &dyn LineShape, hidden: &[usize]) -> Vec<u8> {
     })
 }
 
-/// The slots in the values of `found`, ascending.
+/// Returns the sorted slots that occur in the values of `found`.
 fn slots_of(found: &[Found], shape: &dyn LineShape) -> Vec<usize> {
     let mut slots: Vec<usize> = found.iter().flat_map(Found::slots).filter(|&slot| slot < shape.slots()).collect();
     slots.sort_unstable();

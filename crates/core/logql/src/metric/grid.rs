@@ -1,48 +1,47 @@
-//! Time cut into buckets, so that every step's window is a row of whole buckets.
+//! Divides time into buckets so that each step's window is a sequence of whole buckets.
 //!
-//! Windows of neighbouring steps overlap; a sample goes into one bucket, and a window's value is
-//! merged from its buckets. With `q = range / step` and `r = range % step`, a step's interval is cut
-//! where a window begins in it:
+//! Windows of neighbouring steps overlap. Each sample goes into one bucket, and a window's value is merged from its
+//! buckets. With `q = range / step` and `r = range % step`, each step's interval is split where a window starts:
 //!
 //! ```text
 //!   t(i-1)            t(i) - r        t(i)
 //!     |------- A -------|------ B ------|        window i = B(i-q) A(i-q+1) B(i-q+1) … A(i) B(i)
 //! ```
 //!
-//! Where the range is longer than all steps together, everything that lies in every window is one bucket.
-//! The number of buckets is therefore bounded by four times the number of steps.
+//! If the range is longer than all steps together, the time shared by all windows is one bucket. The number of buckets
+//! is therefore at most four times the number of steps.
 
 /// The instants at which a query is evaluated.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Steps {
-    /// The first, in nanoseconds.
+    /// Time of the first step in nanoseconds.
     pub(crate) start: i64,
-    /// Nanoseconds between two; at least 1.
+    /// Nanoseconds between steps, at least 1.
     pub(crate) step: i64,
-    /// How many; at least 1.
+    /// Number of steps, at least 1.
     pub(crate) count: usize,
 }
 
 impl Steps {
-    /// The instant of step `i`, in nanoseconds.
+    /// Returns the time of step `i` in nanoseconds.
     pub(crate) fn at(&self, i: usize) -> i64 {
         self.start + i as i64 * self.step
     }
 }
 
-/// Where samples of one range aggregation go.
+/// The bucket layout of one range aggregation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Grid {
     steps: Steps,
     range: i64,
     offset: i64,
-    /// Whole steps in a range.
+    /// Number of whole steps in the range.
     whole: i64,
-    /// What is left of it.
+    /// Remainder of the range in nanoseconds.
     rest: i64,
 }
 
-/// A bucket: its number, and the samples it takes: `after < timestamp <= until`.
+/// A bucket's id and its time interval, `after < timestamp <= until`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Bucket {
     pub(crate) id: usize,
@@ -50,14 +49,14 @@ pub(crate) struct Bucket {
     pub(crate) until: i64,
 }
 
-/// For which steps the samples of a stretch of time count.
+/// The way the samples of a time interval fall into windows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Counted {
-    /// All for the same ones; stretches with one number have the same steps.
+    /// All samples fall into the same windows. Intervals with the same number share their windows.
     Together(usize),
-    /// Some for others than the rest.
+    /// The samples do not all fall into the same windows.
     Apart,
-    /// For none.
+    /// No sample falls into a window.
     Nowhere,
 }
 
@@ -70,44 +69,44 @@ impl Grid {
         self.steps
     }
 
-    /// The last instant of step `i`'s window.
+    /// Returns the inclusive end of step `i`'s window.
     pub(crate) fn window_end(&self, i: usize) -> i64 {
         self.steps.at(i).saturating_sub(self.offset)
     }
 
-    /// The first instant of all windows and the first one behind them, in nanoseconds.
+    /// Returns the half-open interval that covers all windows, in nanoseconds.
     pub(crate) fn bounds(&self) -> (i64, i64) {
         let first = self.steps.start.saturating_sub(self.range).saturating_sub(self.offset);
         let last = self.steps.at(self.steps.count - 1).saturating_sub(self.offset);
         (first.saturating_add(1), last.saturating_add(1))
     }
 
-    /// True where instants between the windows of neighbouring steps are in no window.
+    /// Returns whether there are gaps between the windows of neighbouring steps.
     pub(crate) fn has_gaps(&self) -> bool {
         self.whole == 0 && self.steps.count > 1
     }
 
-    /// True where the range reaches over all steps.
+    /// Returns whether the range spans all steps.
     fn long(&self) -> bool {
         self.whole >= self.steps.count as i64
     }
 
-    /// How many buckets a window has.
+    /// Returns the number of buckets in a window.
     pub(crate) fn window_len(&self) -> usize {
         if self.long() { self.steps.count } else { self.whole as usize * self.width() + usize::from(self.rest > 0) }
     }
 
-    /// Buckets per step.
+    /// Returns the number of buckets per step.
     fn width(&self) -> usize {
         if !self.long() && self.rest > 0 { 2 } else { 1 }
     }
 
-    /// The first bucket of step `i`'s window.
+    /// Returns the first bucket of step `i`'s window.
     pub(crate) fn window_start(&self, i: usize) -> usize {
         i * self.width() + 1
     }
 
-    /// For which steps samples with `after < timestamp <= until` count.
+    /// Returns how samples with `after < timestamp <= until` fall into windows.
     pub(crate) fn counted(&self, after: i64, until: i64) -> Counted {
         let (from, to) = self.bounds();
         let (first, last) = (after.saturating_add(1).max(from), until.min(to.saturating_sub(1)));
@@ -119,13 +118,13 @@ impl Grid {
             (Some(a), Some(b)) if a.id == b.id && (first, last) == (after.saturating_add(1), until) => {
                 Counted::Together(a.id)
             }
-            // Both between the same two windows.
+            // Both ends are in the same gap between windows.
             (None, None) if step(first) == step(last) => Counted::Nowhere,
             _ => Counted::Apart,
         }
     }
 
-    /// The bucket of a sample; `None` when it is in no window.
+    /// Returns the bucket of a sample, or `None` if it is in no window.
     #[inline]
     pub(crate) fn locate(&self, timestamp: i64) -> Option<Bucket> {
         let (from, to) = self.bounds();
@@ -150,7 +149,7 @@ impl Grid {
             let id = ceil_div(x - start, step);
             return bucket(count as i64 + id, start + (id - 1) * step, start + id * step);
         }
-        // The step whose interval holds the sample; negative before the first one.
+        // The step whose interval contains the sample. Negative before the first step.
         let j = ceil_div(x - start, step);
         let end = start + j * step;
         let id = j + self.whole;
@@ -199,7 +198,7 @@ mod tests {
         }
     }
 
-    /// Every sample lies in exactly the windows that hold it by definition.
+    /// Every sample ends up in exactly the windows that contain it by definition.
     #[test]
     fn buckets_make_windows() {
         for (start, step, count) in [(100, 10, 5), (0, 1, 1), (7, 3, 4), (50, 60, 2), (100, 10, 1)] {

@@ -9,7 +9,7 @@ use crate::syntax::ast::Grouping;
 pub(super) struct Groups<'a> {
     grouping: Option<&'a Grouping>,
     numbers: HashMap<Labels, usize>,
-    /// The labels of each.
+    /// Labels of each group.
     pub(super) labels: Vec<Labels>,
     builder: LabelsBuilder,
 }
@@ -19,7 +19,7 @@ impl<'a> Groups<'a> {
         Self { grouping, numbers: HashMap::new(), labels: Vec::new(), builder: LabelsBuilder::new() }
     }
 
-    /// The group of a series.
+    /// Returns the group of a series, adding the group if it is new.
     pub(super) fn of(&mut self, labels: &Labels) -> usize {
         if self.grouping.is_none() && !self.labels.is_empty() {
             return 0;

@@ -5,8 +5,8 @@ use skald_model::{Labels, LabelsBuilder};
 use super::StepSeries;
 use crate::syntax::ast::LabelReplace;
 
-/// Sets `dst` where `src` matches; an empty replacement deletes it. Series that become equal stay apart, in
-/// the order of the labels that they had.
+/// Sets `dst` in each series whose `src` matches. An empty replacement deletes `dst`. Series whose labels become equal
+/// are not merged, and are ordered by their original labels.
 ///
 /// # Errors
 /// The regular expression does not compile.

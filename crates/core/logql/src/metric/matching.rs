@@ -1,4 +1,4 @@
-//! Binary operators between two vectors: how their series find one another.
+//! Binary operators between two vectors, and the matching of their series.
 
 use hashbrown::HashMap;
 use skald_model::{Labels, LabelsBuilder};
@@ -9,10 +9,10 @@ use crate::{
     syntax::ast::{Binary, BinaryOp, Group, VectorMatching},
 };
 
-/// `left op right` over `steps` steps.
+/// Evaluates `left op right` over `steps` steps.
 ///
 /// # Errors
-/// More than one series on a side that may have only one.
+/// Several series match on a side that allows only one.
 pub(crate) fn vector_with_vector(
     binary: &Binary,
     left: Vec<StepSeries>,
@@ -31,7 +31,7 @@ pub(crate) fn vector_with_vector(
     Ok(result)
 }
 
-/// The labels by which a series is matched.
+/// Returns the labels by which a series is matched.
 fn signature(labels: &Labels, matching: Option<&VectorMatching>, builder: &mut LabelsBuilder) -> Labels {
     let Some(VectorMatching { on, labels: names, .. }) = matching else { return labels.clone() };
     if !on && names.is_empty() {
@@ -44,8 +44,8 @@ fn signature(labels: &Labels, matching: Option<&VectorMatching>, builder: &mut L
     builder.build()
 }
 
-/// One side by signature. Series with equal signatures may follow one another in time; that two of them
-/// have a value at one step is an error on a side that may have only one.
+/// The series of one operand, grouped by signature. Series with equal signatures may follow each other in time. On a
+/// side that allows only one match, it is an error if two of them have a value at the same step.
 struct Side {
     index: HashMap<Labels, usize>,
     groups: Vec<Vec<StepSeries>>,
@@ -75,7 +75,7 @@ impl Side {
     }
 }
 
-/// Whether two series of a group have a value at one of the steps asked for.
+/// Returns whether two series of a group have a value at the same step, among the steps that are `relevant`.
 fn clash(group: &[StepSeries], asked: impl Fn(usize) -> bool) -> bool {
     let [first, rest @ ..] = group else { return false };
     let twice = |step: usize| {
@@ -85,7 +85,7 @@ fn clash(group: &[StepSeries], asked: impl Fn(usize) -> bool) -> bool {
     !rest.is_empty() && (0..first.values.len()).any(twice)
 }
 
-/// The values of a group without clashes laid over one another.
+/// Merges the values of a group without clashes into one series.
 fn laid_over(group: &[StepSeries], steps: usize) -> Vec<f64> {
     let mut values = vec![ABSENT; steps];
     for series in group {
@@ -118,7 +118,7 @@ fn one_to_one(
     }
     let left = Side::new(left, matching);
     let mut out = Vec::new();
-    // What `on` or `ignoring` leaves of the labels is both the signature and the result's labels.
+    // The labels left by `on` or `ignoring` are both the signature and the result's labels.
     for (labels, at) in left.index {
         let Some(other) = right.get(&labels).map(|other| laid_over(other, steps)) else { continue };
         let group = &left.groups[at];
@@ -149,7 +149,7 @@ fn many_to_one(
     }
     let mut builder = LabelsBuilder::new();
     let mut out: Vec<StepSeries> = Vec::new();
-    // Steps at which a series of the result has its match, be the value filtered out there.
+    // For each result series, the steps at which it has a match, even if a comparison filtered the value out.
     let mut matched: Vec<Vec<bool>> = Vec::new();
     let mut index: HashMap<Labels, usize> = HashMap::new();
     for many in &many {
@@ -176,7 +176,7 @@ fn many_to_one(
     Ok(out)
 }
 
-/// The many side's labels with those named taken from the one side; empty ones there delete.
+/// Returns the labels of `many`, with those in `include` taken from `one`. A label that is empty in `one` is removed.
 fn included(many: &Labels, one: &Labels, include: &[String], builder: &mut LabelsBuilder) -> Labels {
     if include.is_empty() {
         return many.clone();
@@ -192,7 +192,7 @@ fn included(many: &Labels, one: &Labels, include: &[String], builder: &mut Label
 fn set_operation(binary: &Binary, left: Vec<StepSeries>, right: Vec<StepSeries>, steps: usize) -> Vec<StepSeries> {
     let matching = binary.matching.as_ref();
     let mut builder = LabelsBuilder::new();
-    // Which steps have any series of a signature, on the side that decides.
+    // For each signature, the steps at which the deciding side has a value.
     let mut present: HashMap<Labels, Vec<bool>> = HashMap::new();
     let deciding = if binary.op == BinaryOp::Or { &left } else { &right };
     for series in deciding {
@@ -221,7 +221,7 @@ fn set_operation(binary: &Binary, left: Vec<StepSeries>, right: Vec<StepSeries>,
     }
 }
 
-/// All series of both; where both have one with the same labels, they never have values at the same step.
+/// Returns the series of both sides, merging those with equal labels. These never have values at the same step.
 fn union(mut left: Vec<StepSeries>, added: Vec<StepSeries>) -> Vec<StepSeries> {
     let index: HashMap<Labels, usize> = left.iter().enumerate().map(|(i, series)| (series.labels.clone(), i)).collect();
     for series in added {

@@ -1,4 +1,4 @@
-//! Range aggregations: samples into buckets, buckets into the values of steps. One file per family.
+//! Range aggregations: collect samples in buckets and merge buckets into step values. One file per family.
 
 mod counter;
 mod counting;
@@ -20,7 +20,7 @@ use moments::{Spread, Sums};
 use order::{First, Last};
 use store::Store;
 
-/// What a bucket's value depends on beside its samples.
+/// Parameters for computing a window's value from its samples.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Finish {
     op: RangeOp,
@@ -28,7 +28,7 @@ pub(super) struct Finish {
     range_ns: i64,
     /// The quantile.
     param: f64,
-    /// The last instant of the window, nanoseconds.
+    /// Inclusive end of the window in nanoseconds.
     window_end: i64,
 }
 
@@ -38,30 +38,30 @@ impl Finish {
     }
 }
 
-/// Samples of one stretch of time, merged or side by side.
+/// The samples of one time interval, either aggregated or stored individually.
 pub(super) trait Bucket: Default + Clone + Send + std::fmt::Debug + 'static {
-    /// Whether merging two costs the same however many samples they hold.
+    /// Whether the cost of a merge is independent of the number of samples.
     const MERGES_IN_CONSTANT_TIME: bool = true;
 
-    /// Whether only how many samples there are and what they add up to counts: see [`Bucket::add_sum`].
+    /// Whether only the count and the sum of the samples matter. See [`Bucket::add_sum`].
     const COUNTS: bool = false;
 
-    /// Bytes that every sample adds; lists that double may be half empty.
+    /// Memory per sample. Allows for a doubling vector being half empty.
     const BYTES_PER_SAMPLE: usize = 0;
 
     fn add(&mut self, timestamp: i64, value: f64);
 
-    /// Adds `samples` samples whose sum is `sum`, where [`Bucket::COUNTS`].
+    /// Adds `samples` samples whose sum is `sum`. Requires [`Bucket::COUNTS`].
     fn add_sum(&mut self, _samples: u64, _sum: u64) {}
 
-    /// Takes in the samples of a bucket that is later in time.
+    /// Merges in the samples of a later bucket.
     fn merge(&mut self, later: &Self);
 
-    /// The value of a window; [`super::ABSENT`] without samples. May reorder what it holds.
+    /// Returns the value of a window, or [`super::ABSENT`] if it has no samples. May reorder the samples.
     fn value(&mut self, finish: &Finish) -> f64;
 }
 
-/// The place where the samples of an aggregation are collected.
+/// Creates the sample store for an aggregation.
 pub(crate) fn new_store(aggregation: &RangeAggregation, grid: Grid) -> Box<dyn RangeStore> {
     let op = aggregation.op;
     let finish =

@@ -1,12 +1,11 @@
-//! Labels with one value per step.
+//! Series with one value per step.
 
 use skald_model::Labels;
 
-/// Stands where a series has no value at a step. A NaN with a payload of its own, so that it is not
-/// taken for a NaN that was computed.
+/// Marks a step without a value. It is a NaN with a unique payload, so it differs from any computed NaN.
 pub(crate) const ABSENT: f64 = f64::from_bits(0x7ff8_0000_5ca1_d000);
 
-/// True for [`ABSENT`] and nothing else.
+/// Returns whether `value` is exactly [`ABSENT`].
 #[inline]
 pub(crate) fn is_absent(value: f64) -> bool {
     value.to_bits() == ABSENT.to_bits()
@@ -16,17 +15,17 @@ pub(crate) fn is_absent(value: f64) -> bool {
 #[derive(Clone, Debug)]
 pub(crate) struct StepSeries {
     pub(crate) labels: Labels,
-    /// One per step; [`ABSENT`] where there is none.
+    /// One value per step, or [`ABSENT`].
     pub(crate) values: Vec<f64>,
 }
 
 impl StepSeries {
-    /// True when no step has a value.
+    /// Returns whether no step has a value.
     pub(crate) fn is_empty(&self) -> bool {
         self.values.iter().all(|value| is_absent(*value))
     }
 
-    /// Applies `f` to every value that is there.
+    /// Applies `f` to every present value.
     pub(crate) fn map(&mut self, mut f: impl FnMut(f64) -> f64) {
         for value in self.values.iter_mut().filter(|value| !is_absent(**value)) {
             *value = f(*value);

@@ -1,9 +1,9 @@
-//! Sums that remember what rounding lost (Neumaier).
+//! Compensated summation (Neumaier).
 //!
-//! Of `n` values the result differs from the exact sum `S` by at most `ε·|S| + 2·n²·ε²·Σ|x|` with
-//! `ε = 2⁻⁵³`: however the values are ordered, and however they are cut into parts that are merged.
+//! For `n` values, the result differs from the exact sum `S` by at most `ε·|S| + 2·n²·ε²·Σ|x|`, with `ε = 2⁻⁵³`. The
+//! bound holds for any order of the values and any split into partial sums.
 
-/// A sum and what is missing to the exact one.
+/// A sum and its accumulated rounding error.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Sum {
     sum: f64,
@@ -11,7 +11,7 @@ pub(crate) struct Sum {
 }
 
 impl Sum {
-    /// What [`Sum::parts`] took apart.
+    /// Rebuilds a sum from the output of [`Sum::parts`].
     pub(crate) fn of((sum, lost): (f64, f64)) -> Self {
         Self { sum, lost }
     }
@@ -34,7 +34,7 @@ impl Sum {
     }
 
     pub(crate) fn value(self) -> f64 {
-        // Infinities leave no number behind that could be lost.
+        // After an infinity, the compensation is not finite and must be ignored.
         if self.lost.is_finite() { self.sum + self.lost } else { self.sum }
     }
 }

@@ -1,9 +1,9 @@
-//! `topk`, `bottomk`: at each step the k series of a group with the largest (smallest) values. Series
-//! keep their labels; NaN loses against everything; of equal values the series whose labels come first
-//! stays, so that the answer does not depend on the order in which series are found.
+//! `topk`, `bottomk`: at each step, the k series of a group with the largest or smallest values.
 //!
-//! Series come one by one, and of each only the values among the best so far are held: there may be very
-//! many series.
+//! Series keep their labels. NaN ranks last. Ties go to the series whose labels sort first, so the result is
+//! independent of the order in which series are found.
+//!
+//! There may be very many series, so they are processed one by one and only the best values so far are kept.
 
 use std::{
     cmp::Ordering,
@@ -15,15 +15,15 @@ use skald_model::Labels;
 use super::{ABSENT, StepSeries, groups::Groups, is_absent};
 use crate::{budget::Budget, error::QueryError, syntax::ast::Grouping};
 
-/// Which series, and how many of a group.
+/// The number of series to select per group, and from which end.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Choice {
     pub(super) k: usize,
-    /// The largest values; otherwise the smallest.
+    /// Whether to select the largest values instead of the smallest.
     pub(super) top: bool,
 }
 
-/// The chosen of `series` over `steps` steps.
+/// Selects from `series` at each of `steps` steps.
 ///
 /// # Errors
 /// The budget is exceeded.
@@ -35,7 +35,7 @@ pub(super) fn select(
     budget: &Budget,
 ) -> Result<Vec<StepSeries>, QueryError> {
     let mut groups = Groups::new(grouping);
-    // The best of each step, group by group.
+    // One heap of best values per group and step.
     let mut best: Vec<BinaryHeap<Ranked>> = Vec::new();
     for (number, StepSeries { labels, values }) in series.enumerate() {
         let group = groups.of(&labels);
@@ -57,7 +57,7 @@ pub(super) fn select(
 }
 
 impl Choice {
-    /// Holds a value if it is among the best; true when one more is held than before.
+    /// Inserts a value if it is among the best. Returns whether the heap grew.
     fn offer(self, best: &mut BinaryHeap<Ranked>, value: f64, labels: &Labels, series: usize) -> bool {
         let full = best.len() >= self.k;
         if full {
@@ -73,7 +73,7 @@ impl Choice {
     }
 }
 
-/// Best first, NaN last.
+/// Orders values best first, with NaN last.
 fn order(top: bool, a: (f64, &Labels), b: (f64, &Labels)) -> Ordering {
     let by_value = match (a.0.is_nan(), b.0.is_nan()) {
         (false, false) if top => b.0.partial_cmp(&a.0).unwrap_or(Ordering::Equal),
@@ -83,13 +83,13 @@ fn order(top: bool, a: (f64, &Labels), b: (f64, &Labels)) -> Ordering {
     by_value.then_with(|| a.1.cmp(b.1))
 }
 
-/// A value among the best of its step; the greatest is the worst of them.
+/// A heap entry. The greatest entry is the worst.
 #[derive(Debug)]
 struct Ranked {
     value: f64,
     top: bool,
     labels: Labels,
-    /// The series' number: several may have equal labels.
+    /// Index of the series. Needed because several series may have equal labels.
     series: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Vector aggregations that make one series of a group: `sum avg min max count stddev stdvar`.
+//! Vector aggregations that reduce each group to one series: `sum avg min max count stddev stdvar`.
 //! `topk` and `bottomk` are in [`super::topk`].
 
 use super::{
@@ -14,7 +14,7 @@ use crate::{
     syntax::ast::{Grouping, VectorAggregation, VectorOp},
 };
 
-/// Applies an aggregation to series over `steps` steps, taken one by one; what grows with their number is charged to
+/// Aggregates series of `steps` steps, consuming them one by one. Memory that grows with their number is charged to
 /// `budget`.
 ///
 /// # Errors
@@ -27,7 +27,7 @@ pub(crate) fn aggregate(
 ) -> Result<Vec<StepSeries>, QueryError> {
     let grouping = aggregation.grouping.as_ref();
     match (aggregation.op, aggregation.k) {
-        // The order of an answer's values is made at the very end.
+        // Sorting happens when the final result is built.
         (VectorOp::Sort | VectorOp::SortDesc, _) => Ok(series.collect()),
         (VectorOp::Topk | VectorOp::ApproxTopk, Some(k)) => {
             select(series, grouping, Choice { k, top: true }, steps, budget)
@@ -37,13 +37,13 @@ pub(crate) fn aggregate(
     }
 }
 
-/// What a group has seen at one step.
+/// The accumulator of one group at one step.
 #[derive(Clone, Copy, Debug, Default)]
 struct State {
     count: u32,
-    /// The sum, the smallest or largest value, or the mean, as the operation needs.
+    /// The sum, minimum, maximum or mean, depending on the operation.
     value: f64,
-    /// What rounding took from the sum, or the squared distances from the mean.
+    /// The rounding error of the sum, or the sum of squared deviations from the mean.
     rest: f64,
 }
 
@@ -84,7 +84,7 @@ impl State {
                 sum.add(value);
                 (self.value, self.rest) = sum.parts();
             }
-            // A NaN gives way to any number.
+            // Any number replaces a NaN.
             VectorOp::Min if self.count == 1 || value < self.value || self.value.is_nan() => self.value = value,
             VectorOp::Max if self.count == 1 || value > self.value || self.value.is_nan() => self.value = value,
             VectorOp::Stddev | VectorOp::Stdvar => {

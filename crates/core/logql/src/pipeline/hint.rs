@@ -7,17 +7,17 @@ use crate::{
     stage::{DENSE_SHARE, Prefilter, Step, StepKind, keep},
 };
 
-/// A hint and how it fares.
+/// A compiled hint.
 #[derive(Debug)]
 pub(super) struct HintExec {
     hint: Hint,
-    /// `None` where no line can pass.
+    /// `None` if no line can pass.
     prefilter: Option<Prefilter>,
-    /// Rows that it is not tried on, because it dropped too few of those before.
+    /// Number of rows for which the hint is still skipped, because it recently dropped too few.
     rest: usize,
 }
 
-/// How many rows a hint rests after it dropped less than half of a run.
+/// Number of rows for which a hint is skipped after it dropped less than half of a run.
 const HINT_REST_ROWS: usize = 50_000;
 
 impl HintExec {
@@ -32,7 +32,7 @@ impl HintExec {
         Step { text: condition.to_string(), kind: StepKind::Hint { absent: absent.clone() } }
     }
 
-    /// Narrows rows of one run.
+    /// Filters the selected rows of one run.
     pub(super) fn select(&mut self, rows: &Rows, labels: &Labels, selected: &mut Vec<u32>) {
         let (Some(first), Some(last)) = (selected.first(), selected.last()) else { return };
         let before = selected.len();

@@ -13,28 +13,28 @@ use crate::{
     syntax::ast::LogExpr,
 };
 
-/// The compiled stages of one query and the memory they work in.
+/// The compiled stages of one query, with their working memory.
 #[derive(Debug)]
 pub(crate) struct Program {
     leading: Vec<LineFilterExec>,
     pub(super) hints: Vec<HintExec>,
     stages: Vec<StageExec>,
-    /// What all of these are, in the order in which they run.
+    /// Descriptions of the filters, hints and stages, in execution order.
     steps: Vec<Step>,
     tally: Tally,
-    /// What the stages and the caller use of the labels that rows come with.
+    /// The input labels that the stages and the caller use.
     used: Needed,
     pub(crate) names: Names,
     line: LineBuffer,
     labels: RowLabels,
     scratch: Vec<u8>,
-    /// What templates take for the present, nanoseconds since the epoch.
+    /// Value of `now` in templates, in nanoseconds since the epoch.
     now: i64,
 }
 
 /// A row that passed all stages.
 pub(crate) struct Passed<'a> {
-    /// Which row of the batch.
+    /// Index of the row in the batch.
     pub(crate) row: usize,
     pub(crate) view: &'a StreamView<'a>,
     pub(crate) line: &'a [u8],
@@ -43,8 +43,8 @@ pub(crate) struct Passed<'a> {
 }
 
 impl Program {
-    /// Compiles the stages of `log`. `names` holds what the caller has named already; `needed` is what it
-    /// uses of labels; `now` is what templates take for the present.
+    /// Compiles the stages of `log`. `names` has the names that the caller has already interned, and `needed` the
+    /// labels it uses. `now` is the value of `now` in templates.
     pub(crate) fn compile(log: &LogExpr, mut names: Names, needed: Needed, now: Timestamp) -> Result<Self, QueryError> {
         let log = &analysis::with_filters_first(log);
         let (compiled, used) = stage::compile(log, &mut names, needed).map_err(QueryError::BadRequest)?;
@@ -83,30 +83,30 @@ impl Program {
         })
     }
 
-    /// Replaces what templates take for the present.
+    /// Sets the value of `now` in templates.
     pub(crate) fn set_now(&mut self, now: Timestamp) {
         self.now = now.0;
     }
 
-    /// True when some stage reads lines.
+    /// Returns whether any stage reads lines.
     pub(crate) fn reads_lines(&self) -> bool {
         !self.leading.is_empty() || self.stages.iter().any(StageExec::reads_line)
     }
 
-    /// True when labels alone decide whether a row passes, and with which labels.
+    /// Returns whether labels alone determine if a row passes and which labels it ends up with.
     pub(crate) fn only_looks_at_labels(&self) -> bool {
         let at_labels =
             |stage: &StageExec| matches!(stage, StageExec::LabelFilter(_) | StageExec::Drop(_) | StageExec::Keep(_));
         self.leading.is_empty() && self.stages.iter().all(at_labels)
     }
 
-    /// The labels whose values matter of those that rows come with; `None`: all may.
+    /// Returns the input labels whose values matter, or `None` if any may.
     pub(crate) fn used_labels(&self) -> Option<Vec<Arc<str>>> {
         match &self.used {
-            // Parsers rename what they find under a name that is taken.
+            // A parser renames a label whose name is taken, so with a parser any input label may matter.
             Needed::Some { labels, .. } if !self.stages.iter().any(StageExec::reads_line) => {
                 let mut used: Vec<Arc<str>> = labels.iter().map(|name| self.names.text(*name).clone()).collect();
-                // So is metadata under the name of a stream label.
+                // Metadata that collides with a stream label is renamed too.
                 let renamed = |name: &Arc<str>| name.strip_suffix(EXTRACTED_SUFFIX).map(Arc::from);
                 used.extend(used.iter().filter_map(renamed).collect::<Vec<_>>());
                 Some(used)
@@ -115,22 +115,22 @@ impl Program {
         }
     }
 
-    /// True when rows that pass the line filters pass, with the labels they came with.
+    /// Returns whether there are only column filters, so that rows keep their labels.
     pub(crate) fn only_line_filters(&self) -> bool {
         self.stages.is_empty()
     }
 
-    /// What is run, in this order.
+    /// Returns the steps in execution order.
     pub(crate) fn steps(&self) -> &[Step] {
         &self.steps
     }
 
-    /// How many rows were offered, and how many were left after each step.
+    /// Returns the number of input rows, followed by the number left after each step.
     pub(crate) fn rows_left(&self) -> Vec<u64> {
         self.tally.rows()
     }
 
-    /// The counts so far, to be set again after rows that are not to be counted.
+    /// Returns the row counts so far, so that they can be restored after rows that must not be counted.
     pub(crate) fn tally(&self) -> Tally {
         self.tally.clone()
     }
@@ -139,12 +139,12 @@ impl Program {
         self.tally = tally;
     }
 
-    /// Counts each row of the next batch as so many; without weights, as one.
+    /// Sets the number of rows that each row of the next batch represents. An empty slice means one each.
     pub(crate) fn weigh(&mut self, weights: &[u32]) {
         weights.clone_into(&mut self.tally.weights);
     }
 
-    /// Narrows an ascending selection by the line filters that run over columns.
+    /// Applies the column filters and hints to an ascending selection.
     pub(crate) fn filter_lines(&mut self, rows: &Rows, selection: &mut Vec<u32>) {
         self.tally.left(0, selection);
         for (i, filter) in self.leading.iter().enumerate() {
@@ -170,14 +170,14 @@ impl Program {
         }
     }
 
-    /// What rows of a run share, and what those `selected` have beside that; ascending or descending.
+    /// Returns the view of a run's stream labels and metadata. `selected` may be ascending or descending.
     pub(crate) fn view<'a>(&mut self, labels: &'a Labels, rows: &'a Rows, selected: &[u32]) -> StreamView<'a> {
         let ends = selected.first().zip(selected.last());
         let range = ends.map_or(0..0, |(a, b)| *a.min(b) as usize..*a.max(b) as usize + 1);
         StreamView::new(labels, &rows.metadata, range, &mut self.names)
     }
 
-    /// Runs the other stages over rows of one stream, selected and already through [`Self::filter_lines`].
+    /// Runs the row-by-row stages over selected rows of one stream, which must have passed [`Self::filter_lines`].
     pub(crate) fn run<E>(
         &mut self,
         rows: &Rows,
@@ -212,7 +212,7 @@ impl Program {
         Ok(())
     }
 
-    /// To be called between batches: keeps the table of names bounded. True when numbers of names begin anew.
+    /// Keeps the name table bounded. Must be called between batches. Returns whether name ids were reset.
     pub(crate) fn end_batch(&mut self) -> bool {
         self.names.trim()
     }

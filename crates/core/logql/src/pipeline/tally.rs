@@ -1,25 +1,25 @@
-//! The steps of a pipeline as they are run, and how many rows come how far: what explains a query.
+//! Row counts per pipeline step, for explaining a query.
 
-/// Counts rows on their way through the steps.
+/// Counts the rows that reach each step.
 #[derive(Clone, Debug)]
 pub(crate) struct Tally {
-    /// Rows that were offered, then those left after each step over columns.
+    /// Input rows, followed by the rows left after each column step.
     columns: Vec<u64>,
-    /// Rows that entered the steps that run row by row.
+    /// Rows that entered the row-by-row steps.
     pub(super) entered: u64,
-    /// Rows that each of those dropped.
+    /// Rows dropped by each row-by-row step.
     pub(super) dropped: Vec<u64>,
-    /// The number of rows that each row of the batch stands for; empty: one each.
+    /// Number of rows that each row of the batch represents. Empty means one each.
     pub(super) weights: Vec<u32>,
 }
 
 impl Tally {
-    /// For so many steps over columns and so many row by row.
+    /// Creates a tally for `columns` column steps and `rows` row-by-row steps.
     pub(super) fn new(columns: usize, rows: usize) -> Self {
         Self { columns: vec![0; columns + 1], entered: 0, dropped: vec![0; rows], weights: Vec::new() }
     }
 
-    /// Counts rows that are left after `steps` steps over columns.
+    /// Counts the rows left after `steps` column steps.
     pub(super) fn left(&mut self, steps: usize, rows: &[u32]) {
         self.columns[steps] += self.weight(rows);
     }
@@ -32,7 +32,7 @@ impl Tally {
         }
     }
 
-    /// Rows that were offered, then those left after each step.
+    /// Returns the number of input rows, followed by the number left after each step.
     pub(super) fn rows(&self) -> Vec<u64> {
         let mut left = self.entered;
         let after = self.dropped.iter().map(|dropped| {

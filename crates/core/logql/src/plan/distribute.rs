@@ -1,21 +1,22 @@
-//! Which parts of a metric query run on shards of the streams, and how their answers become one.
+//! Splits a metric query into parts that run on shards of the streams, and merges their results.
 //!
-//! A shard is a set of streams: all copies of a row are in one shard, and it drops them before it
-//! aggregates. The tree is cut into *leaves*, which every shard evaluates over its streams, and the rest
-//! above them, evaluated once over the merged leaves. A series of a range aggregation may have rows in
-//! several shards (one stream has a label that another one's lines or metadata bring), so what may be
-//! merged depends on the aggregation:
+//! A shard is a set of streams. All duplicates of a row are in the same shard, which deduplicates before it aggregates.
+//! The expression is split into *leaves*, which every shard evaluates over its streams, and the rest, which is
+//! evaluated once over the merged leaves.
 //!
-//! - counts, bytes, sums and rates add up, extremes compare, absence is absence everywhere: with them
-//!   `sum`, `min` and `max` right above are part of the leaf, so that little is sent;
-//! - the others need all samples of a series. Without a grouping two shards hardly ever have the same
-//!   series; where they do, [`CombineError::Overlap`] says that the leaf must be run whole. With a
-//!   grouping it is run whole at once.
+//! A series of a range aggregation may have rows in several shards, because a label of one stream may come from the
+//! lines or metadata of another. The merge therefore depends on the aggregation:
 //!
-//! All other vector aggregations (`avg count stddev stdvar topk bottomk approx_topk sort`) and operators
-//! work on whole series above the leaves. Answers are those of one evaluator over all rows; sums of
-//! floating-point numbers may differ by one rounding per shard: by `ε·Σ|Sᵢ|` beside the bound of a single
-//! sum, where `Sᵢ` are the sums of the shards and `ε = 2⁻⁵³`.
+//! - Counts, bytes, sums and rates are added. Minimums and maximums are compared. A series is absent if it is absent in
+//!   every shard. A matching `sum`, `min` or `max` directly above becomes part of the leaf, so that less data is sent.
+//! - The other aggregations need all samples of a series. Without a grouping, two shards rarely have the same series.
+//!   If they do, [`Distribution::merge`] returns `None` and the leaf must run unsharded. With a grouping, it runs
+//!   unsharded from the start.
+//!
+//! All other vector aggregations (`avg count stddev stdvar topk bottomk approx_topk sort`) and operators work on
+//! complete series above the leaves. Results equal those of one evaluator over all rows, except that floating-point
+//! sums may differ by one rounding per shard. That adds `ε·Σ|Sᵢ|` to the error bound of a single sum, where `Sᵢ` are
+//! the sums of the shards and `ε = 2⁻⁵³`.
 
 use hashbrown::HashMap;
 use skald_model::Labels;
@@ -27,62 +28,63 @@ use crate::{
     syntax::ast::{MetricExpr, RangeAggregation, RangeOp, VectorOp},
 };
 
-/// How the answers of shards to one leaf become the answer over all streams.
+/// The way the shards' results for one leaf are merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Merge {
-    /// Values of a series add up.
+    /// Values of a series are added.
     Sum,
-    /// The smallest one counts.
+    /// The smallest value wins.
     Min,
-    /// The largest one counts.
+    /// The largest value wins.
     Max,
-    /// A value is there where every shard has it.
+    /// A value is present only if every shard has it.
     Everywhere,
     /// Every series comes from one shard.
     Disjoint,
-    /// Not from shards: one task reads all streams.
+    /// Not sharded: one task reads all streams.
     Whole,
 }
 
 /// A part of the query that is evaluated over rows.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Leaf {
-    /// What every shard evaluates.
+    /// The expression that every shard evaluates.
     pub expr: MetricExpr,
-    /// What becomes of the answers.
+    /// The way the results are merged.
     pub merge: Merge,
 }
 
-/// A metric query cut into leaves and what is above them.
+/// A metric query split into leaves and the expression above them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
     expr: MetricExpr,
     leaves: Vec<Leaf>,
 }
 
-/// The answer to a leaf over all streams.
+/// The result of a leaf over all streams.
 #[derive(Clone, Debug)]
 pub struct MergedLeaf(Vec<StepSeries>);
 
 impl Distribution {
-    /// Cuts a query.
+    /// Splits a query.
     pub fn of(expr: &MetricExpr) -> Self {
         let mut leaves = Vec::new();
         collect(expr, &mut leaves);
         Self { expr: expr.clone(), leaves }
     }
 
-    /// The leaves from left to right; none for a query of numbers only.
+    /// Returns the leaves from left to right. A query of only constants has none.
     pub fn leaves(&self) -> &[Leaf] {
         &self.leaves
     }
 
-    /// One answer to the leaf with this number from those of all shards, or from the single one of a task
-    /// that read all streams. They were asked with the steps of `params` and without a bound of series.
-    /// `None`: a series has samples in two shards, so the leaf must be run over all streams at once.
+    /// Merges the results for leaf number `leaf`, either from all shards or from one task that read all streams. They
+    /// must have been evaluated with the steps of `params` and without a series limit.
+    ///
+    /// Returns `None` if a series has samples in two shards and cannot be merged. The leaf must then run unsharded.
     ///
     /// # Errors
-    /// `params` are no steps, or there is no such leaf.
+    /// `params` define no valid steps, or there is no such leaf.
     pub fn merge(
         &self,
         leaf: usize,
@@ -95,10 +97,10 @@ impl Distribution {
         Ok(merged(merge, parts, steps).map(MergedLeaf))
     }
 
-    /// The answer of the query from those to its leaves.
+    /// Computes the query's result from the results of its leaves.
     ///
     /// # Errors
-    /// Series that cannot be matched, or more than allowed.
+    /// Vector matching fails, or the result has too many series.
     pub fn combine(&self, params: &MetricParams, leaves: Vec<MergedLeaf>) -> Result<MetricResult, QueryError> {
         let steps = steps_of(params)?;
         let value = evaluate(&self.expr, &mut Leaves(leaves.into_iter()), steps)?;
@@ -135,13 +137,13 @@ fn collect(expr: &MetricExpr, leaves: &mut Vec<Leaf>) {
     }
 }
 
-/// How answers to `expr` merge; `None` where it is no leaf.
+/// Returns the merge for `expr`, or `None` if it is not a leaf.
 fn merge_of(expr: &MetricExpr) -> Option<Merge> {
     match expr {
         MetricExpr::Range(range) => Some(merge_of_range(range)),
         MetricExpr::Vector(vector) => {
             let MetricExpr::Range(range) = &vector.inner else { return None };
-            // Only where it makes no difference that parts of one series are aggregated apart.
+            // Only if aggregating parts of a series separately gives the same result.
             let merge = merge_of_range(range);
             let fits = matches!(
                 (vector.op, merge),
@@ -177,7 +179,7 @@ fn merge_of_range(range: &RangeAggregation) -> Merge {
     }
 }
 
-/// One set of series from the answers of shards; `None` where a series has values in two that must not.
+/// Merges the shards' results. Returns `None` if a series occurs in two shards and `merge` does not allow that.
 fn merged(merge: Merge, parts: Vec<MetricResult>, steps: Steps) -> Option<Vec<StepSeries>> {
     let shards = parts.len();
     let step_of: HashMap<i64, usize> = (0..steps.count).map(|i| (millis(steps.at(i)), i)).collect();
@@ -203,15 +205,15 @@ fn merged(merge: Merge, parts: Vec<MetricResult>, steps: Steps) -> Option<Vec<St
     Some(series.into_iter().map(|series| series.finish(merge, shards)).collect())
 }
 
-/// A series that shards have in common.
+/// A series being merged from several shards.
 struct Shared {
     labels: Labels,
-    /// How many shards have it.
+    /// Number of shards that have the series.
     parts: usize,
     values: Vec<f64>,
-    /// How many shards have a value at the step.
+    /// Number of shards that have a value, per step.
     counts: Vec<u32>,
-    /// What rounding took from the sum at the step; empty before the second shard.
+    /// Rounding error of the sum, per step. Empty until a second shard is added.
     lost: Vec<f64>,
 }
 
@@ -257,7 +259,7 @@ impl Shared {
     }
 }
 
-/// Labels and points of every series of an answer.
+/// Returns the labels and points of every series of a result.
 fn labelled(result: MetricResult) -> Vec<(Labels, Vec<(i64, f64)>)> {
     match result {
         MetricResult::Scalar { timestamp_ms, value } => vec![(Labels::empty(), vec![(timestamp_ms, value)])],
@@ -275,7 +277,7 @@ mod tests {
 
     #[test]
     fn leaves_of_queries() {
-        // Query, and its leaves with how they merge; R stands for a selector with a range.
+        // Query, then its leaves with their merges. R is a placeholder for a selector with a range.
         let table: &[(&str, &[(&str, Merge)])] = &[
             ("sum by (a) (rate(R))", &[("sum by (a) (rate(R))", Merge::Sum)]),
             ("topk(3, sum by (a) (rate(R)))", &[("sum by (a) (rate(R))", Merge::Sum)]),

@@ -1,4 +1,4 @@
-//! How a query is run, part by part, for people who want to know.
+//! A human-readable description of a query's execution.
 
 use skald_model::{Direction, LineCondition, Timestamp};
 
@@ -11,41 +11,41 @@ use crate::{
     syntax::ast::{Expr, LogExpr, MetricExpr},
 };
 
-/// A query taken apart.
+/// A query split into its parts.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Explanation {
-    /// What is made of the parts' answers, which stand as `#1`, `#2` … in it; empty where the only part
-    /// is the query.
+    /// The expression over the parts' results, which appear as `#1`, `#2` and so on. Empty if the only part is the
+    /// whole query.
     pub above: String,
-    /// What is evaluated over rows, from left to right; none for a query of numbers.
+    /// The parts that are evaluated over rows, from left to right. A query of only constants has none.
     pub parts: Vec<Part>,
 }
 
 /// A part that is evaluated over the rows of one selector.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Part {
-    /// What it evaluates.
+    /// The part's expression.
     pub query: String,
-    /// How answers over shards of the streams become one; `None` for a log query.
+    /// The way the shards' results are merged, or `None` for a log query.
     pub merge: Option<Merge>,
-    /// The selector with its stages, canonical.
+    /// Canonical text of the selector and its stages.
     pub selector: String,
     /// Whether lines are read.
     pub lines: bool,
     /// Whether structured metadata is read.
     pub metadata: bool,
-    /// What a line must contain to be kept, as far as streams and metadata lack the labels that are
-    /// filtered by: pages without it are not read.
+    /// Condition that a line must meet, assuming that streams and metadata lack the filtered labels. Pages that cannot
+    /// meet it are not read.
     pub condition: LineCondition,
-    /// What the rows go through.
+    /// The steps of the pipeline.
     pub steps: Vec<Step>,
 }
 
 impl Explanation {
-    /// Takes a query apart as it is when it is run.
+    /// Splits a query the same way as its execution does.
     ///
     /// # Errors
-    /// What is wrong with a pattern, template or regular expression.
+    /// A pattern, template or regular expression is invalid.
     pub fn of(expr: &Expr) -> Result<Self, QueryError> {
         match expr {
             Expr::Log(log) => Ok(Self { above: String::new(), parts: vec![log_part(log)?] }),
@@ -91,14 +91,14 @@ fn metric_part(leaf: &MetricExpr, merge: Merge) -> Result<Part, QueryError> {
     })
 }
 
-/// The query with `#n` in the places of its parts.
+/// Returns the query with each part replaced by `#n`.
 fn above(query: &str, parts: &[Part]) -> String {
     if matches!(parts, [part] if part.query == query) {
         return String::new();
     }
     let (mut out, mut rest) = (String::new(), query);
     for (i, part) in parts.iter().enumerate() {
-        // Parts stand in the query as they do alone, and from left to right.
+        // Each part prints the same inside the query as on its own, and parts are in left-to-right order.
         let Some((before, after)) = rest.split_once(part.query.as_str()) else { break };
         out.push_str(&format!("{before}#{}", i + 1));
         rest = after;
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn what_stands_above_the_parts() {
-        // Query, what is above, parts.
+        // Query, expression above the parts, parts.
         let table: &[(&str, &str, &[&str])] = &[
             ("{a=\"b\"} |= \"x\"", "", &["{a=\"b\"} |= \"x\""]),
             ("sum by (c) (rate({a=\"b\"}[1m]))", "", &["sum by (c)(rate({a=\"b\"}[1m]))"]),

@@ -1,8 +1,8 @@
 //! The literals that every match of a regular expression contains.
 //!
-//! A stretch of an expression that stands for few texts (literals, letters in either case, small classes
-//! and alternatives of these) is multiplied out; everything else ends the stretch and contributes what
-//! its own parts require.
+//! A stretch of the expression that matches only a few strings (literals, case-insensitive letters, small classes and
+//! their alternations) is expanded into those strings. Any other construct ends the stretch and contributes the
+//! requirements of its own parts.
 
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, Hir, HirKind};
 use skald_model::LineCondition;
@@ -13,16 +13,16 @@ use skald_template::go::{
 
 use crate::plain_texts::plain_texts;
 
-/// Texts one stretch may stand for: more would only be searched for more slowly.
+/// Maximum number of strings per stretch. More would only slow down the search.
 const TEXTS_MAX: usize = 16;
 const _: () = assert!(TEXTS_MAX <= LineCondition::LITERALS_MAX, "the condition of a stretch names all its texts");
-/// Bytes of such a text; what follows begins a new one.
+/// Maximum length of such a string. Beyond it, a new stretch starts.
 const TEXT_BYTES_MAX: usize = 256;
-/// Characters of a class that is multiplied out.
+/// Maximum size of a character class that is expanded.
 const CLASS_MAX: usize = 4;
 
-/// What every text that `pattern`, in Go's dialect, matches somewhere contains. A pattern that does not
-/// compile says nothing.
+/// Returns a condition met by every text in which `pattern`, in Go's dialect, has a match. An invalid pattern gives
+/// [`LineCondition::Always`].
 pub(crate) fn regex_condition(pattern: &str) -> LineCondition {
     match plain_texts(pattern) {
         Some(texts) => LineCondition::any(texts.into_iter().map(|text| LineCondition::literal(text.into_bytes()))),
@@ -30,18 +30,17 @@ pub(crate) fn regex_condition(pattern: &str) -> LineCondition {
     }
 }
 
-/// The condition that is as good as a pattern for telling whether a line matches: that it contains one of a
-/// few texts. `None` where no texts are.
+/// Returns a condition of the form "contains one of a few literals" that is equivalent to `pattern`, if there is one.
 pub(crate) fn equivalent_condition(pattern: &str) -> Option<LineCondition> {
     if let Some(texts) = plain_texts(pattern) {
         return (texts.len() <= TEXTS_MAX).then(|| regex_condition(pattern));
     }
     let hir = decisive(&tree(pattern)?);
-    // The condition says nothing about what stands around a text.
+    // A condition cannot express anchors or word boundaries.
     if hir.properties().look_set().is_empty() { texts(&hir).map(either) } else { None }
 }
 
-/// The only texts that `pattern`, in Go's dialect, matches as a whole, where they are few.
+/// Returns all strings that `pattern`, in Go's dialect, matches in full, if they are few.
 pub(crate) fn only_texts(pattern: &str) -> Option<Vec<String>> {
     if let Some(texts) = plain_texts(pattern) {
         return (texts.len() <= TEXTS_MAX).then_some(texts);
@@ -50,8 +49,8 @@ pub(crate) fn only_texts(pattern: &str) -> Option<Vec<String>> {
     texts(&tree(pattern)?)?.into_iter().map(text).collect()
 }
 
-/// What decides whether there is a match somewhere: what may be empty at either end does not, such as
-/// the dots and stars of `.*error.*`.
+/// Strips optional repetitions from both ends, such as the `.*` in `.*error.*`. They do not affect whether a match
+/// exists.
 fn decisive(hir: &Hir) -> Hir {
     let may_be_empty = |part: &Hir| matches!(part.kind(), HirKind::Repetition(repetition) if repetition.min == 0);
     match hir.kind() {
@@ -69,12 +68,12 @@ fn decisive(hir: &Hir) -> Hir {
     }
 }
 
-/// The condition of a pattern's tree.
+/// Returns the condition for a parsed pattern.
 fn required(hir: &Hir) -> LineCondition {
     match hir.kind() {
         HirKind::Concat(parts) => concat(parts),
         HirKind::Capture(capture) => required(&capture.sub),
-        // A literal with U+FFFD also matches bytes that are no text, so only what stands around it is required.
+        // U+FFFD also matches invalid UTF-8 bytes, so only the text around it is required.
         HirKind::Literal(literal) => {
             LineCondition::all(text(&literal.0).split(FOREIGN).map(|part| LineCondition::literal(part.as_bytes())))
         }
@@ -102,11 +101,11 @@ fn concat(parts: &[Hir]) -> LineCondition {
     LineCondition::all(all)
 }
 
-/// One of the texts that a stretch stands for.
+/// One of the strings that a stretch matches.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Text {
     bytes: Vec<u8>,
-    /// Whether each character may stand in another case; one without cases goes with both.
+    /// Whether the string is case-insensitive. `None` if it has no cased characters, and so combines with either.
     any_case: Option<bool>,
 }
 
@@ -117,7 +116,7 @@ fn either(texts: Vec<Text>) -> LineCondition {
     }))
 }
 
-/// Each of `left` followed by each of `right`; `None` where that is too much or mixes both meanings of case.
+/// Concatenates each of `left` with each of `right`. Returns `None` if that exceeds a limit or mixes case modes.
 fn product(left: &[Text], right: &[Text]) -> Option<Vec<Text>> {
     if left.len() * right.len() > TEXTS_MAX {
         return None;
@@ -139,7 +138,7 @@ fn product(left: &[Text], right: &[Text]) -> Option<Vec<Text>> {
     Some(out)
 }
 
-/// All texts that a part matches, where they are few. U+FFFD is none, since it matches any byte that is no text.
+/// Returns all strings that `hir` matches, if they are few. U+FFFD gives `None`, because it matches any invalid byte.
 fn texts(hir: &Hir) -> Option<Vec<Text>> {
     match hir.kind() {
         HirKind::Empty | HirKind::Look(_) => Some(vec![Text::default()]),
@@ -180,7 +179,7 @@ fn class_texts(class: &ClassUnicode) -> Option<Vec<Text>> {
         return None;
     }
     let text = |c: char| c.encode_utf8(&mut [0; 4]).as_bytes().to_vec();
-    // A letter in all its cases is one text.
+    // A class of all cases of one letter is a single case-insensitive string.
     let lower = chars.iter().copied().find(char::is_ascii_lowercase).unwrap_or(chars[0]);
     let mut folded = ClassUnicode::new([ClassUnicodeRange::new(lower, lower)]);
     folded.case_fold_simple();
@@ -191,7 +190,7 @@ fn class_texts(class: &ClassUnicode) -> Option<Vec<Text>> {
     Some(chars.into_iter().map(one).collect())
 }
 
-/// False for text whose characters have no other case.
+/// Returns false if no character of `text` can have another case.
 fn has_cases(text: &[u8]) -> bool {
     text.iter().any(|byte| byte.is_ascii_alphabetic() || !byte.is_ascii())
 }

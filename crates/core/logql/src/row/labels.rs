@@ -1,4 +1,4 @@
-//! The labels of one row: what the stream has, what its metadata adds, what stages parsed.
+//! The labels of one row: stream labels, structured metadata and parsed labels.
 
 use std::{borrow::Cow, ops::Range};
 
@@ -11,24 +11,24 @@ use super::{
     view::{StreamView, bit, is_error},
 };
 
-/// What stages did to the labels of one row. Reused from row to row.
+/// The changes that stages made to the labels of one row. Reused for each row.
 #[derive(Debug, Default)]
 pub(crate) struct RowLabels {
     parsed: SmallVec<[(NameId, Range<u32>); 16]>,
-    /// The bits of their names, and maybe others: most names that are looked for are not among them.
+    /// Bloom filter of the parsed names. Most lookups are misses.
     parsed_names: u64,
-    /// The values of these, side by side.
+    /// The parsed values, concatenated.
     arena: String,
-    /// Names of stream labels and metadata that are gone.
+    /// Names of deleted stream labels and metadata.
     deleted: SmallVec<[NameId; 8]>,
     error: Option<&'static str>,
     details: String,
-    /// Which row of the batch.
+    /// Index of the row in the batch.
     row: usize,
 }
 
 impl RowLabels {
-    /// Begins with row `row` of a batch.
+    /// Resets the state for row `row` of a batch.
     pub(crate) fn reset(&mut self, row: usize) {
         self.parsed.clear();
         self.parsed_names = 0;
@@ -39,7 +39,7 @@ impl RowLabels {
         self.row = row;
     }
 
-    /// The value of a label of any category.
+    /// Returns the value of a label of any category.
     #[inline]
     pub(crate) fn get<'s>(&'s self, view: &StreamView<'s>, name: NameId) -> Option<&'s [u8]> {
         if name == ERROR {
@@ -57,13 +57,13 @@ impl RowLabels {
         view.metadata_value(name, self.row).or_else(|| view.stream_value(name).map(str::as_bytes))
     }
 
-    /// Whether there is a label of the name, which is none of an error.
+    /// Returns whether the row has the label. `name` must not be an error label.
     #[inline]
     pub(crate) fn has(&self, view: &StreamView<'_>, name: NameId) -> bool {
         (view.may_have(name) || !self.parsed.is_empty()) && self.get(view, name).is_some()
     }
 
-    /// The value as text.
+    /// Returns the value of a label as text.
     #[inline]
     pub(crate) fn get_text<'s>(&'s self, view: &StreamView<'s>, name: NameId) -> Option<Cow<'s, str>> {
         if !is_error(name)
@@ -87,7 +87,7 @@ impl RowLabels {
         self.error
     }
 
-    /// Sets the error unless there is one.
+    /// Sets the error unless one is already set.
     pub(crate) fn set_error(&mut self, error: &'static str, details: impl FnOnce() -> String) {
         if self.error.is_none() {
             self.error = Some(error);
@@ -95,13 +95,13 @@ impl RowLabels {
         }
     }
 
-    /// Sets the error in place of one that is there.
+    /// Sets the error, replacing any existing one.
     pub(crate) fn replace_error(&mut self, error: &'static str, details: String) {
         self.error = Some(error);
         self.details = details;
     }
 
-    /// Takes the error away; its details stay.
+    /// Clears the error but keeps its details.
     pub(crate) fn clear_error(&mut self) {
         self.error = None;
     }
@@ -110,8 +110,10 @@ impl RowLabels {
         self.details.clear();
     }
 
-    /// The name under which a parser stores `name`: `_extracted` is added where the stored stream has it,
-    /// be it dropped or replaced since, or metadata has it still, and to the names of errors.
+    /// Returns the name under which a parser stores `name`.
+    ///
+    /// `_extracted` is appended if the name is an error label, visible metadata, or a label of the stored stream, even
+    /// one that has since been dropped or replaced.
     pub(crate) fn parsed_name(&self, view: &StreamView<'_>, names: &mut Names, name: NameId) -> NameId {
         let taken = is_error(name)
             || view.may_have(name)
@@ -125,17 +127,17 @@ impl RowLabels {
         self.parsed_names & bit(name) != 0 && self.parsed.iter().any(|(n, _)| *n == name)
     }
 
-    /// How many labels stages have set.
+    /// Returns the number of labels set by stages.
     pub(crate) fn parsed_len(&self) -> usize {
         self.parsed.len()
     }
 
-    /// Forgets all but the first `len` of them.
+    /// Keeps only the first `len` labels set by stages.
     pub(crate) fn truncate_parsed(&mut self, len: usize) {
         self.parsed.truncate(len);
     }
 
-    /// Adds a parsed value. Bytes that are no UTF-8 become blanks.
+    /// Adds a parsed value. Invalid UTF-8 bytes become spaces.
     #[inline]
     pub(crate) fn add_parsed(&mut self, name: NameId, value: &[u8]) {
         let start = self.arena.len();
@@ -146,7 +148,7 @@ impl RowLabels {
         self.add_value_from(name, start);
     }
 
-    /// Adds a parsed value that is text.
+    /// Adds a parsed value that is valid UTF-8.
     #[inline]
     pub(crate) fn add_text(&mut self, name: NameId, value: &str) {
         let start = self.arena.len();
@@ -154,7 +156,7 @@ impl RowLabels {
         self.add_value_from(name, start);
     }
 
-    /// Makes what the arena has from `start` on the value of a name.
+    /// Adds the label `name`, whose value is the arena from `start` to its end.
     #[inline]
     fn add_value_from(&mut self, name: NameId, start: usize) {
         self.parsed.push((name, start as u32..self.arena.len() as u32));
@@ -167,7 +169,7 @@ impl RowLabels {
         self.add_parsed(name, value);
     }
 
-    /// Sets a label as `label_format` does: the parsed value hides whatever else has the name.
+    /// Sets a label as `label_format` does: the new value hides any other label with that name.
     pub(crate) fn overwrite(&mut self, name: NameId, value: &[u8]) {
         self.delete(name);
         self.add_text(name, &text(value));
@@ -185,7 +187,7 @@ impl RowLabels {
         self.hide(name);
     }
 
-    /// Removes every label but the errors for which `keep` answers no.
+    /// Removes every label for which `keep` returns false. Error labels are always kept.
     pub(crate) fn retain(&mut self, view: &StreamView<'_>, mut keep: impl FnMut(NameId, &[u8]) -> bool) {
         let Self { parsed, arena, deleted, row, .. } = self;
         parsed.retain(|(name, range)| keep(*name, &arena.as_bytes()[range.start as usize..range.end as usize]));
@@ -209,12 +211,12 @@ impl RowLabels {
         }
     }
 
-    /// Visible stream labels: not deleted, not hidden by a parsed value.
+    /// Returns the stream labels that are neither deleted nor hidden by a parsed label.
     pub(crate) fn stream_pairs<'s>(&'s self, view: &'s StreamView<'_>) -> impl Iterator<Item = (NameId, &'s str)> {
         view.stream.iter().copied().filter(|(name, _)| !self.deleted.contains(name) && !self.has_parsed(*name))
     }
 
-    /// Visible metadata.
+    /// Returns the visible metadata.
     pub(crate) fn metadata_pairs<'s>(&'s self, view: &'s StreamView<'_>) -> impl Iterator<Item = (NameId, &'s [u8])> {
         let visible = |name: NameId| !self.deleted.contains(&name) && !self.has_parsed(name);
         let row = self.row;
@@ -222,18 +224,18 @@ impl RowLabels {
         columns.chain(view.sparse_pairs(row)).filter(move |(name, _)| visible(*name))
     }
 
-    /// Parsed labels, the errors among them.
+    /// Returns the parsed labels, including the error labels.
     pub(crate) fn parsed_pairs(&self) -> impl ExactSizeIterator<Item = (NameId, &str)> {
         (0..self.pairs_len()).map(|i| (self.pair_name(i), self.pair_value(i)))
     }
 
-    /// How many these are.
+    /// Returns the length of [`Self::parsed_pairs`].
     #[inline]
     pub(crate) fn pairs_len(&self) -> usize {
         self.parsed.len() + usize::from(self.error.is_some()) + usize::from(!self.details.is_empty())
     }
 
-    /// The name of the one at place `i` among them.
+    /// Returns the name of item `i` of [`Self::parsed_pairs`].
     #[inline]
     pub(crate) fn pair_name(&self, i: usize) -> NameId {
         match self.parsed.get(i) {
@@ -243,7 +245,7 @@ impl RowLabels {
         }
     }
 
-    /// Its value.
+    /// Returns the value of item `i` of [`Self::parsed_pairs`].
     #[inline]
     pub(crate) fn pair_value(&self, i: usize) -> &str {
         match (self.parsed.get(i), self.error) {
@@ -253,7 +255,7 @@ impl RowLabels {
         }
     }
 
-    /// Appends bytes that are equal for two rows only if their visible labels are, apart from `without`.
+    /// Appends a key to `out`. Two rows have equal keys only if their visible labels, ignoring `without`, are equal.
     pub(crate) fn identity(&self, view: &StreamView<'_>, without: &[NameId], out: &mut Vec<u8>) {
         out.extend_from_slice(&view.labels.hash64().to_le_bytes());
         out.extend_from_slice(&(self.deleted.len() as u32).to_le_bytes());
@@ -266,7 +268,7 @@ impl RowLabels {
         }
     }
 
-    /// All visible labels as one set, except `without`; an empty value is none.
+    /// Builds one label set from all visible labels except `without`. Labels with empty values are omitted.
     pub(crate) fn build(
         &self,
         view: &StreamView<'_>,

@@ -1,39 +1,39 @@
-//! Label names as numbers.
+//! Interning of label names.
 
 use std::sync::Arc;
 
 use hashbrown::HashMap;
 use skald_template::go::text::text;
 
-/// A label name of one pipeline.
+/// Id of a label name within one pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct NameId(pub(crate) u32);
 
 pub(crate) const ERROR_NAME: &str = "__error__";
 pub(crate) const ERROR_DETAILS_NAME: &str = "__error_details__";
-/// What a name gets at its end where it is taken already.
+/// Suffix appended to a name that is already taken.
 pub(crate) const EXTRACTED_SUFFIX: &str = "_extracted";
 
-/// [`ERROR_NAME`]
+/// Id of [`ERROR_NAME`].
 pub(crate) const ERROR: NameId = NameId(0);
-/// [`ERROR_DETAILS_NAME`]
+/// Id of [`ERROR_DETAILS_NAME`].
 pub(crate) const ERROR_DETAILS: NameId = NameId(1);
 
-/// Names learnt from data beyond this are forgotten between batches: keys of lines may be random.
+/// Number of names from data above which they are cleared between batches. Keys in lines may be random.
 const LEARNT_NAMES_MAX: usize = 50_000;
 
-/// The names a pipeline knows: those of its stages first, then those seen in data.
+/// The interned names of a pipeline: first those of its stages, then those seen in data.
 #[derive(Clone, Debug)]
 pub(crate) struct Names {
     ids: HashMap<Arc<str>, NameId, rapidhash::fast::RandomState>,
     texts: Vec<Arc<str>>,
-    /// Keys of parsed data as they were, and the sanitised name they became; `None` for keys without a name.
+    /// Map from raw keys in parsed data to their sanitized names. `None` if the sanitized name is empty.
     keys: HashMap<Box<[u8]>, Option<NameId>, rapidhash::fast::RandomState>,
-    /// `x_extracted` of each name, once asked for.
+    /// Id of `<name>_extracted` for each name, filled on demand.
     extracted: Vec<Option<NameId>>,
-    /// How many names the stages use; these stay.
+    /// Number of names used by the stages. These are never cleared.
     fixed: usize,
-    /// How often learnt names were forgotten.
+    /// Number of times the names from data were cleared.
     generation: u64,
 }
 
@@ -52,7 +52,7 @@ impl Names {
         names
     }
 
-    /// The number of `name`.
+    /// Returns the id of `name`, interning it if necessary.
     pub(crate) fn id(&mut self, name: &str) -> NameId {
         if let Some(id) = self.ids.get(name) {
             return *id;
@@ -65,7 +65,7 @@ impl Names {
         id
     }
 
-    /// The number of `name` if it is known.
+    /// Returns the id of `name` if it is interned.
     pub(crate) fn find(&self, name: &str) -> Option<NameId> {
         self.ids.get(name).copied()
     }
@@ -74,7 +74,7 @@ impl Names {
         &self.texts[id.0 as usize]
     }
 
-    /// The label a key of parsed data becomes; `None` when nothing of it is left.
+    /// Returns the label for a key in parsed data, or `None` if the sanitized key is empty.
     pub(crate) fn key(&mut self, key: &[u8]) -> Option<NameId> {
         if let Some(id) = self.keys.get(key) {
             return *id;
@@ -85,7 +85,7 @@ impl Names {
         id
     }
 
-    /// The number of `<name>_extracted`.
+    /// Returns the id of `<name>_extracted`.
     pub(crate) fn extracted(&mut self, id: NameId) -> NameId {
         if let Some(extracted) = self.extracted[id.0 as usize] {
             return extracted;
@@ -96,17 +96,18 @@ impl Names {
         extracted
     }
 
-    /// Changes when numbers of learnt names begin anew.
+    /// Returns a counter that changes whenever the ids of names from data are reset.
     pub(crate) fn generation(&self) -> u64 {
         self.generation
     }
 
-    /// Everything known so far stays for good: call it when all stages are compiled.
+    /// Makes all names so far permanent. Must be called once all stages are compiled.
     pub(crate) fn fix(&mut self) {
         self.fixed = self.texts.len();
     }
 
-    /// Between batches, when nobody holds numbers of learnt names: forgets them if they are too many. True when it did.
+    /// Clears the names from data if there are too many, and returns whether it did. Must only be called between
+    /// batches, when their ids are not in use.
     pub(crate) fn trim(&mut self) -> bool {
         let many = self.texts.len().max(self.keys.len()) > self.fixed.saturating_add(LEARNT_NAMES_MAX);
         if many {
@@ -122,8 +123,8 @@ impl Names {
     }
 }
 
-/// A label name from any key: blanks around it go, a leading digit gets `_` before it, every other
-/// character outside `[A-Za-z0-9_]` becomes `_`.
+/// Converts a key to a label name. Trims whitespace, prefixes a leading digit with `_`, and replaces each character
+/// outside `[A-Za-z0-9_]` with `_`.
 pub(crate) fn sanitize(key: &str) -> String {
     let key = key.trim();
     let mut out = String::with_capacity(key.len() + 1);

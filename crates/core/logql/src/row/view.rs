@@ -6,32 +6,31 @@ use skald_model::{Labels, MetadataColumn, MetadataColumns};
 
 use super::{ERROR, ERROR_DETAILS, NameId, Names};
 
-/// What all rows of a run share: stream labels and the metadata columns under their visible names; and the metadata
-/// of rows that has no columns.
+/// The stream labels and the metadata of a run, under their visible names. Metadata is either in columns or sparse.
 #[derive(Debug)]
 pub(crate) struct StreamView<'a> {
     pub(crate) labels: &'a Labels,
-    // Vectors, not small ones: those would make the lifetime invariant.
+    // `SmallVec` would make the lifetime invariant.
     pub(super) stream: Vec<(NameId, &'a str)>,
     pub(super) metadata: Vec<(NameId, &'a MetadataColumn)>,
-    /// Values of metadata without columns, sorted by row.
+    /// Metadata values that have no column, sorted by row.
     sparse: Vec<(u32, NameId, &'a [u8])>,
-    /// The bits of all names in these: most names that are looked for are in neither.
+    /// Bloom filter of all names in the view. Most lookups are misses.
     names: u64,
 }
 
-/// The bit of a name, which it shares with some others.
+/// Returns a name's bit in a 64-bit Bloom filter.
 pub(super) fn bit(name: NameId) -> u64 {
     1 << (name.0 % u64::BITS)
 }
 
-/// True for the names under which the errors of stages are seen: what rows bring along gives way.
+/// Returns whether `name` is reserved for stage errors. Such names hide a row's own labels.
 pub(super) fn is_error(name: NameId) -> bool {
     name == ERROR || name == ERROR_DETAILS
 }
 
 impl<'a> StreamView<'a> {
-    /// The view of the rows `range` of a run with these `labels`.
+    /// Creates the view of the rows `range` of a run with these `labels`.
     pub(crate) fn new(
         labels: &'a Labels,
         metadata: &'a MetadataColumns,
@@ -54,18 +53,18 @@ impl<'a> StreamView<'a> {
         Self { labels, names: all.fold(0, |bits, name| bits | bit(name)), metadata: columns, sparse, stream }
     }
 
-    /// False where neither the stream nor its metadata has the name.
+    /// Returns false only if neither the stream nor its metadata has the name.
     #[inline]
     pub(super) fn may_have(&self, name: NameId) -> bool {
         self.names & bit(name) != 0
     }
 
-    /// Metadata columns and the names under which they are seen.
+    /// Returns the metadata columns with their visible names.
     pub(crate) fn metadata(&self) -> &[(NameId, &'a MetadataColumn)] {
         &self.metadata
     }
 
-    /// Names of metadata that rows have beside these, one for each value.
+    /// Returns the name of each sparse metadata value.
     pub(crate) fn sparse_names(&self) -> impl Iterator<Item = NameId> {
         self.sparse.iter().map(|(_, name, _)| *name)
     }

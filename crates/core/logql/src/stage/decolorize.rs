@@ -1,4 +1,4 @@
-//! `| decolorize`: takes ANSI escape sequences out of the line.
+//! `| decolorize`: removes ANSI escape sequences from the line.
 
 use memchr::memchr;
 

@@ -1,4 +1,4 @@
-//! `| drop …` and `| keep …`: take labels away, by name or where a value matches.
+//! `| drop …` and `| keep …`: remove labels by name or by matching value.
 
 use skald_template::go::text::text;
 

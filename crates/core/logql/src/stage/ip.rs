@@ -1,4 +1,4 @@
-//! `ip("…")`: addresses in text compared with one address, a range `a-b` or a network `a/n`.
+//! `ip("…")`: matches addresses in text against an address, a range `a-b` or a network `a/n`.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -32,13 +32,13 @@ impl IpMatcher {
         address.is_ipv4() == self.low.is_ipv4() && self.low <= address && address <= self.high
     }
 
-    /// Whether any address in `text` matches.
+    /// Returns whether any address in `text` matches.
     pub(super) fn finds(&self, text: &[u8]) -> bool {
         let v4 = self.low.is_ipv4();
         let part =
             |b: u8| if v4 { b.is_ascii_digit() || b == b'.' } else { b.is_ascii_hexdigit() || b == b':' || b == b'.' };
         text.split(|b| !part(*b)).any(|word| {
-            // A sentence's full stop or a port's colon may stick to an address.
+            // An address may be followed by a full stop or by `:port`.
             let Ok(word) = std::str::from_utf8(word) else { return false };
             let plain = word.trim_matches('.');
             let candidates = [Some(word), Some(plain), plain.rsplit_once(':').map(|(address, _)| address)];

@@ -1,7 +1,7 @@
-//! `| json`: the fields of a JSON object as labels, nested ones joined by `_`; arrays are skipped.
+//! `| json`: extracts the fields of a JSON object as labels. Nested keys are joined by `_`, and arrays are skipped.
 //!
-//! A scanner of its own over bytes: it never builds a tree, skips what nobody wants without looking
-//! inside and stops when all wanted labels are found. Error details are those of the parser Loki uses.
+//! The custom scanner never builds a tree. It skips unneeded values without validating them, and stops once all needed
+//! labels are found. Error details match those of the parser that Loki uses.
 
 use super::{
     Needed, RowContext,
@@ -15,7 +15,7 @@ use crate::{
     syntax::ast::Extraction,
 };
 
-/// How deep objects may nest before the line counts as malformed.
+/// Maximum nesting depth of objects. Deeper lines are treated as malformed.
 const DEPTH_MAX: usize = 128;
 
 pub(super) const ERROR_VALUE: &str = "JSONParserErr";
@@ -66,7 +66,7 @@ fn object_fields(
         None => return Err(MALFORMED),
     }
     loop {
-        // Here is no blank: somebody has looked for what comes.
+        // Whitespace was already skipped by the preceding `peek`.
         let outer = path.len();
         let start = scanner.at;
         let rest = &scanner.bytes[start..];
@@ -83,7 +83,7 @@ fn object_fields(
                 if !scanner.accept(b':') {
                     return Err(MALFORMED);
                 }
-                // A key of the outermost object that stands for itself needs no path.
+                // A top-level key without escapes needs no path.
                 let plain = outer == 0 && !escaped && !key.trim_ascii().is_empty();
                 let token = &scanner.bytes[start..scanner.at];
                 let token = if token.len() == key.len() + 3 { token } else { b"" };
@@ -98,7 +98,7 @@ fn object_fields(
                 if first == Some(b'{') {
                     let (start, found) = (scanner.at, sink.found());
                     if let Err(details) = object_fields(scanner, path, sink, depth + 1) {
-                        // Of an object that breaks off nothing counts. Inside of one that ends all others do.
+                        // A truncated object yields no labels. A terminated one keeps those found before the error.
                         scanner.at = start;
                         let broken = depth == 0 && scanner.skip_value().is_err();
                         if broken {
@@ -124,7 +124,7 @@ fn object_fields(
             Some(_) => return Err(BAD_OBJECT),
             None => return Err(BAD_ARRAY),
         }
-        // A comma may stand before the end.
+        // A trailing comma is allowed.
         match scanner.peek() {
             Some(b'}') => {
                 scanner.at += 1;
@@ -136,7 +136,7 @@ fn object_fields(
     }
 }
 
-/// Appends a key to the path; a blank one adds nothing.
+/// Appends a key to the path. A blank key adds nothing.
 fn push_key(path: &mut Vec<u8>, key: &[u8]) -> Result<(), &'static str> {
     let outer = path.len();
     if !path.is_empty() {
@@ -156,7 +156,7 @@ fn push_key(path: &mut Vec<u8>, key: &[u8]) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// Reads the value that begins here with `first` and is no object. Where the path to it is `blank` it has no name.
+/// Reads a non-object value whose first byte is `first`. If its path is `blank`, it yields no label.
 #[inline]
 fn field(
     scanner: &mut Scanner<'_>,
@@ -210,7 +210,7 @@ impl Expressions {
         match line.first() {
             None => return,
             Some(b'{' | b'[' | b'"') => {}
-            // Only the begin of the line is looked at, and nothing said about it.
+            // Only the first byte is validated, and the error has no details.
             Some(_) => {
                 row.labels.replace_error(ERROR_VALUE, String::new());
                 return;
@@ -218,7 +218,7 @@ impl Expressions {
         }
         for (name, steps) in &self.wanted {
             let Some(value) = lookup(line, steps) else {
-                // Where a path leads nowhere the label is there all the same, empty unless it has a value.
+                // If the path is not found, the label is still created, empty unless it already has a value.
                 if row.labels.get(row.view, *name).is_none() {
                     row.labels.set_parsed(*name, b"");
                 }
@@ -232,7 +232,7 @@ impl Expressions {
     }
 }
 
-/// The text of a value: strings unescaped, `null` empty, everything else as it is.
+/// Appends a value as text: strings unescaped, `null` as nothing, and anything else verbatim.
 fn write_value(value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
     match value {
         b"null" => Ok(()),
@@ -244,13 +244,12 @@ fn write_value(value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
     }
 }
 
-/// The raw text of the value `steps` lead to.
+/// Returns the raw text of the value at the path `steps`.
 fn lookup<'a>(line: &'a [u8], steps: &[Step]) -> Option<&'a [u8]> {
     find(&mut Scanner { bytes: line, at: 0 }, steps)
 }
 
-/// The same from the value at the scanner's position. A key may be there twice: what one value does not
-/// have, the next one may.
+/// Like [`lookup`], starting at the scanner's position. If a key is repeated, each of its values is tried in turn.
 fn find<'a>(scanner: &mut Scanner<'a>, steps: &[Step]) -> Option<&'a [u8]> {
     let Some((step, deeper)) = steps.split_first() else {
         scanner.skip_blank();

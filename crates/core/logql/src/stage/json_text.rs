@@ -1,6 +1,6 @@
-//! Reading JSON text without building anything: strings, numbers and whole values by their ends.
+//! An allocation-free JSON scanner that finds the ends of strings, numbers and whole values.
 //!
-//! Errors are the words of the parser Loki uses.
+//! Error messages match those of the parser that Loki uses.
 
 use super::words;
 
@@ -25,7 +25,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// The next byte that is no blank.
+    /// Skips whitespace and returns the next byte.
     pub(super) fn peek(&mut self) -> Option<u8> {
         self.skip_blank();
         self.bytes.get(self.at).copied()
@@ -38,18 +38,18 @@ impl<'a> Scanner<'a> {
         found
     }
 
-    /// A string's text between its quotes, escapes as they are.
+    /// Reads a string and returns the text between its quotes, still escaped.
     pub(super) fn string(&mut self) -> Result<&'a [u8], &'static str> {
         self.string_with_escapes().map(|(text, _)| text)
     }
 
-    /// The same, and whether there are escapes.
+    /// Like [`Self::string`], and also returns whether the string has escapes.
     #[inline]
     pub(super) fn string_with_escapes(&mut self) -> Result<(&'a [u8], bool), &'static str> {
         if self.accept(b'"') { self.rest_of_string() } else { Err(MALFORMED) }
     }
 
-    /// The same behind the first quote.
+    /// Like [`Self::string_with_escapes`], after the opening quote was consumed.
     #[inline]
     pub(super) fn rest_of_string(&mut self) -> Result<(&'a [u8], bool), &'static str> {
         let start = self.at;
@@ -68,7 +68,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// A number, `true`, `false` or `null`, which begins here.
+    /// Reads a number, `true`, `false` or `null` at the current position.
     #[inline]
     pub(super) fn bare(&mut self) -> Result<&'a [u8], &'static str> {
         let start = self.at;
@@ -81,7 +81,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Moves behind a value of any kind without looking closely at what is inside.
+    /// Skips a value of any kind without validating its contents.
     pub(super) fn skip_value(&mut self) -> Result<(), &'static str> {
         match self.peek() {
             Some(b'"') => self.string().map(|_| ()),
@@ -106,7 +106,7 @@ impl<'a> Scanner<'a> {
                 }
             }
             _ => {
-                // At the end of an expression's value nothing need follow.
+                // A value selected by an expression may end the input.
                 let start = self.at;
                 self.at = words::end_of_json_word(self.bytes, start);
                 if self.at == start { Err(MALFORMED) } else { Ok(()) }
@@ -115,7 +115,7 @@ impl<'a> Scanner<'a> {
     }
 }
 
-/// Appends a string's text with its escapes resolved: JSON's, and the apostrophe's that logfmt has.
+/// Appends a string with its escapes resolved. Accepts JSON's escapes and logfmt's `\'`.
 pub(super) fn unescape(text: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
     let mut rest = text;
     while let Some(at) = memchr::memchr(b'\\', rest) {
@@ -143,7 +143,7 @@ pub(super) fn unescape(text: &[u8], out: &mut Vec<u8>) -> Result<(), &'static st
     Ok(())
 }
 
-/// The character whose `\u` has just been read, and how many bytes it took.
+/// Decodes the digits after `\u`. Returns the character and the number of bytes consumed.
 fn unicode_escape(text: &[u8]) -> Option<(char, usize)> {
     let hex = |text: &[u8]| u32::from_str_radix(std::str::from_utf8(text.get(..4)?).ok()?, 16).ok();
     let high = hex(text)?;
@@ -153,7 +153,7 @@ fn unicode_escape(text: &[u8]) -> Option<(char, usize)> {
     let low = text[4..].strip_prefix(b"\\u").and_then(hex).filter(|low| (0xdc00..0xe000).contains(low));
     match low {
         Some(low) if high < 0xdc00 => Some((char::from_u32(0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00))?, 10)),
-        // Half a pair: what Go makes of it, then a blank as for any broken text.
+        // Go turns a lone surrogate into U+FFFD, which becomes a space like all invalid text.
         _ => Some((' ', 4)),
     }
 }

@@ -1,21 +1,22 @@
-//! The keys of a parser's lines and the labels they become, remembered by their place in the line: lines
-//! of one program have the same keys in the same order, so that one comparison finds the label.
+//! A parser's cache from keys to labels, indexed by the key's position in the line.
+//!
+//! Lines from one program have the same keys in the same order, so one comparison usually finds the label.
 
 use super::Needed;
 use crate::row::{EXTRACTED_SUFFIX, NameId, Names};
 
-/// Places remembered; keys behind them are looked up.
+/// Number of cached positions. Later keys need a hash lookup.
 const PLACES_MAX: usize = 64;
-/// Longer keys are not remembered: comparing them costs as much as looking them up.
+/// Maximum length of a cached key. Comparing longer keys costs as much as a hash lookup.
 const KEY_BYTES_MAX: usize = 48;
 
-/// See the module.
+/// The cached keys of one parser.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Keys {
     places: Vec<Place>,
-    /// Keys that are no UTF-8 become no labels.
+    /// Whether keys that are invalid UTF-8 are ignored.
     only_text: bool,
-    /// Place of the next key of this line.
+    /// Position of the next key in the current line.
     next: usize,
     /// [`Names::generation`] to which the labels belong.
     generation: u64,
@@ -24,16 +25,16 @@ pub(super) struct Keys {
 #[derive(Clone, Debug, Default)]
 struct Place {
     key: Vec<u8>,
-    /// The key with what stands around it up to its value; empty where that is not always the same.
+    /// The key with its punctuation, up to the value. Empty if that text can vary.
     token: Token,
     label: Option<NameId>,
 }
 
-/// A text that many others are compared with: mostly a short one, for which a number is enough and no call is made.
+/// A string that is compared often. It is usually short, so an integer comparison avoids a call to `memcmp`.
 #[derive(Clone, Debug, Default)]
 struct Token {
     bytes: Vec<u8>,
-    /// The first bytes as a number, and which of its bits are theirs.
+    /// The first bytes as an integer, and the mask of the bits they occupy.
     head: u128,
     mask: u128,
 }
@@ -49,7 +50,7 @@ impl Token {
         (self.head, self.mask) = (u128::from_le_bytes(head), u128::from_le_bytes(mask));
     }
 
-    /// Whether `text` begins with this.
+    /// Returns whether `text` starts with this token.
     #[inline]
     fn begins(&self, text: &[u8]) -> bool {
         match text.first_chunk() {
@@ -62,12 +63,12 @@ impl Token {
 }
 
 impl Keys {
-    /// Keys that are no UTF-8 become no labels.
+    /// Creates a cache that ignores keys that are invalid UTF-8.
     pub(super) fn of_text() -> Self {
         Self { only_text: true, ..Self::default() }
     }
 
-    /// Begins with a line.
+    /// Starts a new line.
     #[inline]
     pub(super) fn begin(&mut self, names: &Names) {
         self.next = 0;
@@ -77,8 +78,8 @@ impl Keys {
         }
     }
 
-    /// If the line goes on with the token of the key that stood here in the line before: the token's
-    /// length and the key's label.
+    /// If `rest` starts with the token that the previous line had at this position, returns the token's length and its
+    /// label.
     #[inline]
     pub(super) fn expected(&mut self, rest: &[u8]) -> Option<(usize, Option<NameId>)> {
         let place = self.places.get(self.next)?;
@@ -89,8 +90,9 @@ impl Keys {
         Some((place.token.bytes.len(), place.label))
     }
 
-    /// The label that `key` becomes, before `_extracted`; `None` for keys without a name and for labels
-    /// that nobody needs. `token` is for [`Keys::expected`]: it decides what the key is, or is empty.
+    /// Returns the label for `key`, before any `_extracted` suffix, or `None` if it is empty or not needed.
+    ///
+    /// `token` is cached for [`Keys::expected`]. It must either determine the key or be empty.
     #[inline]
     pub(super) fn label(&mut self, key: &[u8], token: &[u8], names: &mut Names, needed: &Needed) -> Option<NameId> {
         let at = self.next;
@@ -124,7 +126,7 @@ impl Keys {
     }
 }
 
-/// Whether the label is needed under its own name or, where that is taken, with `_extracted`.
+/// Returns whether the label is needed, either under its own name or with the suffix `_extracted`.
 fn wanted(label: NameId, names: &Names, needed: &Needed) -> bool {
     match needed {
         Needed::All => true,

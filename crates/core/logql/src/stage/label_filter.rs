@@ -1,7 +1,7 @@
-//! `| name op value`: conditions on labels of every type.
+//! `| name op value`: filters rows by a label's text, number, duration, size or address.
 //!
-//! A label that is missing fails every typed comparison; one that cannot be read keeps the row and
-//! marks it with `LabelFilterErr`.
+//! A missing label fails every typed comparison. A value that cannot be converted keeps the row and marks it with
+//! `LabelFilterErr`.
 
 use skald_template::go::{bytes, cast::parse_float, duration, literal::quote, regex_dialect, text::text};
 
@@ -27,7 +27,7 @@ pub(crate) enum LabelFilterExec {
     Any(Vec<LabelFilterExec>),
 }
 
-/// How text is compared.
+/// The compiled test of a label's text.
 #[derive(Clone, Debug)]
 pub(crate) enum TextTest {
     Equal(Box<[u8]>),
@@ -40,7 +40,7 @@ impl LabelFilterExec {
     /// Compiles a filter.
     ///
     /// # Errors
-    /// What is wrong with a regular expression or address.
+    /// A regular expression or address is invalid.
     pub(crate) fn compile(filter: &LabelFilter, names: &mut Names) -> Result<Self, String> {
         let all = |filters: &[LabelFilter], names: &mut Names| {
             filters.iter().map(|filter| Self::compile(filter, names)).collect::<Result<Vec<_>, _>>()
@@ -70,7 +70,7 @@ impl LabelFilterExec {
         Ok(Self::Text { name: names.id(matcher.name()), test, negative })
     }
 
-    /// Whether the row passes; may mark it with an error.
+    /// Returns whether the row passes. May mark the row with an error.
     pub(crate) fn matches(&self, view: &StreamView<'_>, labels: &mut RowLabels) -> bool {
         match self {
             Self::Text { name, test, negative } => {
@@ -91,17 +91,17 @@ impl LabelFilterExec {
                 }
                 labels.get(view, *name).is_some_and(|value| matcher.finds(value) != *negative)
             }
-            // Both sides of an `and` are looked at, so that an error in either marks the row.
+            // `and` does not short-circuit, so that an error on either side marks the row.
             Self::All(filters) => filters.iter().filter(|filter| !filter.matches(view, labels)).count() == 0,
             Self::Any(filters) => filters.iter().any(|filter| filter.matches(view, labels)),
         }
     }
 }
 
-/// A number as Go's `strconv.ParseFloat` reads it.
+/// Parses a number like Go's `strconv.ParseFloat`.
 ///
 /// # Errors
-/// Go's text.
+/// Go's error message.
 pub(super) fn read_number(text: &str) -> Result<f64, String> {
     let refused = |why: &str| Err(format!("strconv.ParseFloat: parsing {}: {why}", quote(text)));
     match parse_float(text) {
@@ -122,7 +122,7 @@ fn quantity<T: PartialOrd>(
     match read(&text) {
         Ok(value) => comparison.op.holds(&value, &comparison.value),
         Err(details) => {
-            // An error from before says more.
+            // Keep an earlier error, which is more informative.
             labels.set_error(ERROR_VALUE, || details);
             true
         }

@@ -1,6 +1,6 @@
 //! `| label_format dst=src, dst="template"`: renames and sets labels.
 //!
-//! Templates of one stage see the labels as they were before the first of them ran.
+//! All templates of one stage see the labels as they were before the first template ran.
 
 use skald_template::Template;
 
@@ -50,8 +50,8 @@ impl LabelFormats {
     }
 
     pub(super) fn run(&self, row: &mut RowContext<'_>) {
-        // Values of templates wait in `texts` until all templates have seen the labels unchanged by
-        // one another; renames take effect in order.
+        // All templates are rendered into `texts` before any is applied, so they do not see each other's results.
+        // Renames take effect in order.
         let mut texts: Vec<(NameId, Result<Vec<u8>, String>)> = Vec::new();
         let mut rendered = false;
         for (label, source) in &self.0 {

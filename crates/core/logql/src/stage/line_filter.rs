@@ -1,7 +1,7 @@
 //! Line filters: `|=`, `!=`, `|~`, `!~`, `|>`, `!>` and `ip()`.
 //!
-//! A filter answers for one line ([`LineFilterExec::matches`]) or narrows a selection of a column of
-//! lines ([`LineFilterExec::select`]), where a literal is searched in the whole buffer at once.
+//! A filter tests one line ([`LineFilterExec::matches`]) or narrows a selection over a column of lines
+//! ([`LineFilterExec::select`]). The latter searches the whole buffer for a literal at once.
 
 use aho_corasick::AhoCorasick;
 use memchr::memmem;
@@ -27,11 +27,11 @@ pub(crate) const DENSE_SHARE: usize = 4;
 #[derive(Clone, Debug)]
 pub(crate) struct LineFilterExec {
     tests: Vec<Test>,
-    /// Lines pass where no test does.
+    /// Whether a line passes only if no test matches.
     negative: bool,
-    /// What every line contains that a test finds.
+    /// Search for text that every matching line contains.
     prefilter: Option<Prefilter>,
-    /// The other way round too: a line that the search finds passes a test.
+    /// Whether every line found by the prefilter also matches a test.
     exact: bool,
 }
 
@@ -49,7 +49,7 @@ impl LineFilterExec {
     /// Compiles a filter.
     ///
     /// # Errors
-    /// What is wrong with a regular expression, pattern or address.
+    /// A regular expression, pattern or address is invalid.
     pub(crate) fn compile(filter: &LineFilter) -> Result<Self, String> {
         if let Some(texts) = many_texts(filter) {
             let tests = vec![Test::Texts(texts)];
@@ -66,7 +66,7 @@ impl LineFilterExec {
         Ok(Self { tests, negative: filter.op.is_negative(), prefilter, exact })
     }
 
-    /// Filters are tried in descending order of this: first what costs little and drops much, among texts the
+    /// Returns the key by which filters run, highest first. Cheap, selective filters come first, and among literals the
     /// longest.
     pub(crate) fn promise(&self) -> (bool, bool, usize) {
         let length = match self.tests.as_slice() {
@@ -76,12 +76,12 @@ impl LineFilterExec {
         (self.prefilter.is_some(), !self.negative, length)
     }
 
-    /// True when every line passes, as with the empty text that a dashboard's unused field leaves.
+    /// Returns whether every line passes, as with the empty string from a dashboard's unused field.
     pub(crate) fn passes_all(&self) -> bool {
         !self.negative && self.tests.iter().any(|test| matches!(test, Test::Always))
     }
 
-    /// Whether a line passes.
+    /// Returns whether a line passes.
     #[inline]
     pub(crate) fn matches(&self, line: &[u8]) -> bool {
         self.finds(line) != self.negative
@@ -92,7 +92,7 @@ impl LineFilterExec {
         self.tests.iter().any(|test| test.matches(line))
     }
 
-    /// Keeps of `selection` (ascending row numbers) the lines that pass.
+    /// Keeps the rows of the ascending `selection` whose lines pass.
     pub(crate) fn select(&self, lines: &LineColumn, selection: &mut Vec<u32>) {
         let (Some(first), Some(last)) = (selection.first(), selection.last()) else { return };
         let rows = *first as usize..*last as usize + 1;
@@ -118,7 +118,7 @@ impl Test {
             (LineFilterText::Ip(_), _) => return Err("ip: invalid operation".to_owned()),
         };
         Ok(match op {
-            // A text with U+FFFD also finds bytes that are shown as that, as a regular expression does.
+            // As in a regular expression, U+FFFD also matches the invalid bytes that are displayed as U+FFFD.
             LineFilterOp::Contains | LineFilterOp::NotContains if text.contains(FOREIGN) => {
                 Self::regex(&regex_syntax::escape(text))?
             }

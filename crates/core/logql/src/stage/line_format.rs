@@ -1,4 +1,4 @@
-//! `| line_format "template"`: a new line from labels.
+//! `| line_format "template"`: replaces the line with a rendered template.
 
 use skald_template::Template;
 

@@ -1,4 +1,4 @@
-//! `| logfmt`: `key=value key="quoted value" bare` as labels.
+//! `| logfmt`: extracts `key=value key="quoted value" bare` as labels.
 
 use skald_template::go::text::text;
 use smallvec::SmallVec;
@@ -15,7 +15,7 @@ const ERROR_VALUE: &str = "LogfmtParserErr";
 pub(crate) struct Logfmt {
     strict: bool,
     keep_empty: bool,
-    /// Key in the line and label; empty for all keys.
+    /// Keys to extract, each with its label. Empty means all keys.
     wanted: Vec<(Box<[u8]>, NameId)>,
     needed: Needed,
     keys: Keys,
@@ -87,7 +87,7 @@ impl Logfmt {
             match pair {
                 Ok(Pair { value, .. }) if value.text.is_empty() && !self.keep_empty => {}
                 Ok(Pair { key: written, value }) => {
-                    // A key is meant as it is written, or as the name it would become.
+                    // An extraction matches a key as written or in its sanitized form.
                     let name = names_of(written);
                     for ((_, name), found) in self
                         .wanted
@@ -109,7 +109,7 @@ impl Logfmt {
                 Err(_) => {}
             }
         }
-        // What was asked for exists, be it empty.
+        // A requested label that was not found is created empty.
         for (_, name) in self.wanted.iter().zip(found).filter(|(_, found)| !found).map(|(wanted, _)| wanted) {
             let taken = row.labels.parsed_name(row.view, row.names, *name) != *name;
             if !taken && !row.labels.has_parsed(*name) {
@@ -122,14 +122,14 @@ impl Logfmt {
     }
 }
 
-/// The label name a key would become, where that is another text.
+/// Returns the sanitized form of a key, or `None` if it needs no sanitizing.
 fn names_of(key: &[u8]) -> Option<Vec<u8>> {
     let plain =
         key.iter().all(|b| *b == b'_' || b.is_ascii_alphanumeric()) && !key.first().is_some_and(u8::is_ascii_digit);
     (!plain).then(|| sanitize(&text(key)).into_bytes())
 }
 
-/// A key and what belongs to it.
+/// A key and its value.
 struct Pair<'a> {
     key: &'a [u8],
     value: Value<'a>,
@@ -137,7 +137,7 @@ struct Pair<'a> {
 
 struct Value<'a> {
     text: &'a [u8],
-    /// The text was quoted and has escapes, which [`unescape`] knows.
+    /// Whether the text was quoted and has escapes, all of which [`unescape`] accepts.
     escaped: bool,
 }
 
@@ -151,9 +151,9 @@ impl Value<'_> {
     }
 }
 
-/// What is wrong with a pair.
+/// A syntax error in a pair.
 struct Bad {
-    /// Where the line was read up to.
+    /// Offset at which the error was detected.
     at: usize,
     what: &'static str,
 }
@@ -164,7 +164,7 @@ impl Bad {
     }
 }
 
-/// The pairs of a line; an error is one bad pair, the next call goes on behind it.
+/// Iterator over the pairs of a line. An error covers one malformed pair, and iteration resumes after it.
 struct Pairs<'a> {
     line: &'a [u8],
     at: usize,
@@ -209,7 +209,7 @@ impl<'a> Pairs<'a> {
         }
     }
 
-    /// The value of a key whose `=` has been read.
+    /// Reads a value after its `=` was consumed.
     #[inline]
     fn value(&mut self) -> Result<Value<'a>, Bad> {
         let line = self.line;
@@ -249,7 +249,7 @@ impl<'a> Pairs<'a> {
     }
 }
 
-/// Whether [`unescape`] knows every escape of a quoted value.
+/// Returns whether [`unescape`] accepts every escape of a quoted value.
 fn resolvable(mut text: &[u8]) -> bool {
     while let Some(at) = memchr::memchr(b'\\', text) {
         let hex = |digits: &[u8]| digits.iter().all(u8::is_ascii_hexdigit);

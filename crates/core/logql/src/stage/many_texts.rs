@@ -1,5 +1,4 @@
-//! One search for all texts of a filter that has many of them: trying each on every line would cost their number times
-//! the lines.
+//! A single Aho-Corasick search for a filter with many literals, which avoids one search per literal and line.
 
 use aho_corasick::AhoCorasick;
 use skald_template::go::text::FOREIGN;
@@ -10,7 +9,7 @@ use crate::{
     syntax::ast::{LineFilter, LineFilterOp, LineFilterText},
 };
 
-/// Finds any of the texts of a line filter. `None` where these are few, or where it looks for more than plain texts.
+/// Builds a search for any literal of `filter`. Returns `None` if there are few, or if it has anything but literals.
 pub(super) fn many_texts(filter: &LineFilter) -> Option<AhoCorasick> {
     let mut texts = Vec::new();
     for alternative in &filter.alternatives {
@@ -26,10 +25,9 @@ pub(super) fn many_texts(filter: &LineFilter) -> Option<AhoCorasick> {
             _ => return None,
         }
     }
-    // The search keeps the same text as often as it is given.
+    // The automaton does not deduplicate its patterns.
     texts.sort_unstable();
     texts.dedup();
-    // Building the search fails only for more text than a query can have; without it the texts are looked for one by
-    // one.
+    // Building fails only for more text than a query can contain. The fallback searches for the literals one by one.
     if texts.len() > TEXTS_MAX { AhoCorasick::new(texts).ok() } else { None }
 }

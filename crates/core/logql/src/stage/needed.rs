@@ -1,4 +1,4 @@
-//! Which labels are still used after a stage: parsers extract no others.
+//! Tracks the labels that are used after a stage, so that parsers extract only those.
 
 use skald_template::Template;
 use smallvec::SmallVec;
@@ -9,13 +9,13 @@ use crate::{
     syntax::ast::{LabelFilter, LabelFormatSource, NameOrMatcher, Stage, Unwrap},
 };
 
-/// A set of labels, or all there are.
+/// A set of labels, or all labels.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Needed {
     All,
     Some {
         labels: SmallVec<[NameId; 8]>,
-        /// Somebody asks for errors: parsers may not stop before the end of the line.
+        /// Whether errors are used. If so, parsers must read to the end of the line.
         errors: bool,
     },
 }
@@ -42,7 +42,7 @@ impl Needed {
         }
     }
 
-    /// The labels by name; `None` for all there are.
+    /// Returns the names of the labels, or `None` for all labels.
     pub(crate) fn texts(&self, names: &Names) -> Option<Vec<String>> {
         match self {
             Self::All => None,
@@ -50,12 +50,12 @@ impl Needed {
         }
     }
 
-    /// True when a parser has nothing to do at all.
+    /// Returns whether no label or error is needed, so that a parser can be skipped.
     pub(crate) fn nothing(&self) -> bool {
         matches!(self, Self::Some { labels, errors: false } if labels.is_empty())
     }
 
-    /// From what is needed after `stage` to what is needed before it.
+    /// Converts the set needed after `stage` into the set needed before it.
     pub(crate) fn before(&mut self, stage: &Stage, names: &mut Names) -> Result<(), String> {
         match stage {
             Stage::LabelFilter(filter) => self.add_filter(filter, names),
@@ -78,7 +78,7 @@ impl Needed {
                 }
             }
             Stage::Keep(items) => {
-                // Whatever is not listed is gone afterwards, so nobody can need it; errors survive.
+                // Unlisted labels are removed here, so later stages cannot need them. Errors survive.
                 let errors = !matches!(self, Self::Some { errors: false, .. });
                 *self = Self::Some { labels: SmallVec::new(), errors };
                 for item in items {
@@ -99,7 +99,7 @@ impl Needed {
         Ok(())
     }
 
-    /// Adds what an unwrap reads.
+    /// Adds the labels that an unwrap reads.
     pub(crate) fn add_unwrap(&mut self, unwrap: &Unwrap, names: &mut Names) {
         self.add(names.id(&unwrap.label));
         for filter in &unwrap.filters {

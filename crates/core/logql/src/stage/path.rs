@@ -1,7 +1,6 @@
-//! Where the labels of `json a="p.q[0]"` and `logfmt a="k"` come from: small languages of their own,
-//! with the words of their errors.
+//! Parsers for the expressions in `json a="p.q[0]"` and `logfmt a="k"`, with Loki's error messages.
 
-/// How many steps a path may have: values are searched recursively.
+/// Maximum number of steps in a path. Bounds the recursion of the lookup.
 const STEPS_MAX: usize = 128;
 
 /// One step into a JSON value.
@@ -11,7 +10,7 @@ pub(super) enum Step {
     Index(usize),
 }
 
-/// What a path is made of.
+/// A token of a path.
 #[derive(Clone, Debug, PartialEq)]
 enum Token {
     Field(String),
@@ -21,12 +20,12 @@ enum Token {
     Close,
     Dot,
     End,
-    /// The message.
+    /// An invalid token, with its error message.
     Bad(String),
 }
 
 impl Token {
-    /// As messages call it.
+    /// Returns the token's name in error messages.
     fn name(&self) -> &'static str {
         match self {
             Self::Field(_) => "FIELD",
@@ -35,7 +34,7 @@ impl Token {
             Self::Open => "LSB",
             Self::Close => "RSB",
             Self::Dot => "DOT",
-            // A piece that is none ends the path where something else was expected.
+            // Where a specific token was expected, an invalid one is reported as the end of the path.
             Self::End | Self::Bad(_) => "$end",
         }
     }
@@ -46,10 +45,10 @@ impl Token {
     }
 }
 
-/// `a.b["c d"][0]`
+/// Parses a JSON path such as `a.b["c d"][0]`.
 ///
 /// # Errors
-/// What does not belong where it stands.
+/// The first syntax error.
 pub(super) fn parse(text: &str) -> Result<Vec<Step>, String> {
     let mut rest = text;
     let mut steps = Vec::new();
@@ -75,7 +74,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Step>, String> {
     }
 }
 
-/// What stands behind a `[`, the `]` included.
+/// Parses the step after a `[`, including the `]`.
 fn bracketed(rest: &mut &str) -> Result<Step, String> {
     let step = match token(rest) {
         Token::Text(name) => Step::Field(name),
@@ -106,7 +105,7 @@ fn token(rest: &mut &str) -> Token {
             }
         }
         '"' => {
-            // A bracket ends a text as well.
+            // A closing bracket also ends a string.
             let body = &rest[1..];
             let len = body.find(['"', ']']).unwrap_or(body.len());
             let text = body[..len].to_owned();
@@ -137,10 +136,10 @@ fn word_len(text: &str) -> usize {
     text.find(|c: char| c != '_' && !c.is_ascii_alphanumeric()).unwrap_or(text.len())
 }
 
-/// The key that an expression of `logfmt` names: a word, or any text in quotes.
+/// Parses the key of a `logfmt` expression: a word or a quoted string.
 ///
 /// # Errors
-/// What does not belong where it stands.
+/// The first syntax error.
 pub(super) fn parse_key(text: &str) -> Result<String, String> {
     let mut rest = text;
     let key = match token(&mut rest) {

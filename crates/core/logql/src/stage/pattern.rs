@@ -1,5 +1,4 @@
-//! `| pattern "<ip> - <user> <_>"`: literals and captures, left to right. Also the reader of patterns
-//! for the filters `|>` and `!>`.
+//! `| pattern "<ip> - <user> <_>"`: matches literals and captures from left to right.
 
 use memchr::memmem;
 use skald_template::go::text::text;

@@ -1,23 +1,23 @@
-//! `|> "<_> text <_>"`: the whole line is literals with at least one byte for every `<_>`.
+//! `|> "<_> text <_>"`: matches the whole line against literals, with at least one byte for each `<_>`.
 
 use memchr::memmem;
 
 use crate::syntax::pattern::{Piece, pieces};
 
-/// The filter `|>`, compiled.
+/// A compiled `|>` filter.
 #[derive(Clone, Debug)]
 pub struct PatternFilter {
-    /// Literals in order, each with the search for it.
+    /// A searcher for each literal, in order.
     literals: Vec<memmem::Finder<'static>>,
     starts_with_gap: bool,
     ends_with_gap: bool,
 }
 
 impl PatternFilter {
-    /// Compiles a pattern, not quoted.
+    /// Compiles an unquoted pattern.
     ///
     /// # Errors
-    /// It has captures with names, or two that follow one another.
+    /// The pattern has a named capture or two consecutive captures.
     pub fn compile(pattern: &str) -> Result<Self, String> {
         let pieces = pieces(pattern)?;
         let named =
@@ -36,7 +36,7 @@ impl PatternFilter {
         })
     }
 
-    /// True when the pattern finds the line.
+    /// Returns whether the pattern matches the line.
     pub fn matches(&self, line: &[u8]) -> bool {
         let Some((last, inner)) = self.literals.split_last() else {
             return if self.starts_with_gap { !line.is_empty() } else { line.is_empty() };
@@ -53,7 +53,7 @@ impl PatternFilter {
         if self.ends_with_gap {
             return find(last, line, at, gap).is_some_and(|end| end < line.len());
         }
-        // The last literal closes the line: only its last place counts, gaps before it may be long.
+        // The last literal must end the line, so only that position matters. The gap before it may be of any length.
         let needle = last.needle();
         match (gap, line.len().checked_sub(needle.len())) {
             (true, Some(start)) => start > at && line.ends_with(needle),
@@ -63,7 +63,7 @@ impl PatternFilter {
     }
 }
 
-/// Where a literal ends that begins at `at`, or with a gap anywhere after it.
+/// Returns the end of a literal that starts at `at`, or anywhere after `at` if `gap` is set.
 fn find(finder: &memmem::Finder<'_>, line: &[u8], at: usize, gap: bool) -> Option<usize> {
     let rest = line.get(at + usize::from(gap)..)?;
     let start = if gap { finder.find(rest)? } else { rest.starts_with(finder.needle()).then_some(0)? };

@@ -1,7 +1,6 @@
-//! Which lines of a column may meet a condition, found by one search through the buffer of all lines.
+//! Finds the lines of a column that may meet a condition, with one search through the buffer of all lines.
 //!
-//! Of a condition with several parts the part that is likely to be rarest is searched for: the one whose
-//! shortest text is longest.
+//! For a conjunction, it searches for the part that is probably rarest: the one whose shortest literal is longest.
 
 use std::{cmp::Reverse, fmt::Write, ops::Range};
 
@@ -9,27 +8,27 @@ use memchr::memmem;
 use regex::bytes::{Regex, RegexBuilder};
 use skald_model::{LineColumn, LineCondition};
 
-/// Texts searched for at a time: the search for a few is vectorised.
+/// Maximum number of literals in one search. The search is vectorised only for a few.
 pub(crate) const TEXTS_MAX: usize = 16;
-/// Bytes of a text below which too many lines would be found.
+/// Minimum length of a literal. Shorter ones would match too many lines.
 pub(crate) const TEXT_BYTES_MIN: usize = 2;
-/// Searches whose tables grow larger are not worth it.
+/// Size limit of a compiled search. A larger one does not pay off.
 const COMPILED_BYTES_MAX: usize = 1 << 20;
 
-/// See the module.
+/// A search for candidate lines.
 #[derive(Clone, Debug)]
 pub(crate) enum Prefilter {
     One(Box<memmem::Finder<'static>>),
-    /// Literals joined by `|`, shorter ones first: of those that match at one place the shortest is found,
-    /// so that one that reaches into the next line does not hide it.
+    /// An alternation of literals, shortest first. The shortest match at a position wins, so a longer one that extends
+    /// into the next line cannot hide it.
     Several(Regex),
 }
 
-/// A text, and whether its letters may stand in any case.
+/// A literal and whether it is case-insensitive.
 type Text<'a> = (&'a [u8], bool);
 
 impl Prefilter {
-    /// A search for lines that may meet `condition`; `None` where it would find too many.
+    /// Creates a search for lines that may meet `condition`. Returns `None` if it would find too many.
     pub(crate) fn new(condition: &LineCondition) -> Option<Self> {
         let mut texts = best(condition)?;
         if weight(&texts) < TEXT_BYTES_MIN || texts.len() > TEXTS_MAX {
@@ -50,12 +49,12 @@ impl Prefilter {
         RegexBuilder::new(&pattern).size_limit(COMPILED_BYTES_MAX).build().ok().map(Self::Several)
     }
 
-    /// A search for lines that contain `text`, which is not empty.
+    /// Creates a search for lines that contain `text`, which must not be empty.
     pub(crate) fn exactly(text: &[u8]) -> Self {
         Self::One(Box::new(memmem::Finder::new(text).into_owned()))
     }
 
-    /// Lines among `rows` that may meet the condition, ascending.
+    /// Returns the lines among `rows` that may meet the condition, in ascending order.
     pub(crate) fn candidates(&self, lines: &LineColumn, rows: Range<usize>) -> Vec<u32> {
         match self {
             Self::One(finder) => {
@@ -67,7 +66,7 @@ impl Prefilter {
     }
 }
 
-/// The texts of which every line that meets the condition contains one; `None` where nothing is known.
+/// Returns literals such that every line meeting the condition contains one of them, or `None` if there are none.
 fn best(condition: &LineCondition) -> Option<Vec<Text<'_>>> {
     match condition {
         LineCondition::Always => None,
@@ -82,7 +81,7 @@ fn best(condition: &LineCondition) -> Option<Vec<Text<'_>>> {
     }
 }
 
-/// The length of the shortest text; a lone backslash is as rare as a word.
+/// Returns the length of the shortest literal. A lone backslash is rated as rare as a word.
 fn weight(texts: &[Text<'_>]) -> usize {
     texts.iter().map(|(bytes, _)| if *bytes == b"\\" { TEXT_BYTES_MIN } else { bytes.len() }).min().unwrap_or(0)
 }
@@ -105,14 +104,14 @@ fn search(lines: &LineColumn, rows: Range<usize>, find: impl Fn(&[u8]) -> Option
             // One hit per line is enough.
             at = line_end;
         } else {
-            // The hit lies across the end of a line: none.
+            // The hit spans the end of a line and does not count.
             at = start + 1;
         }
     }
     out
 }
 
-/// How many of `ends` are at or before `position`: an exponential search, since hits may be dense or rare.
+/// Counts the `ends` at or before `position`. Uses exponential search, since hits may be dense or rare.
 fn advance(ends: &[u32], position: usize) -> usize {
     let before = |end: &u32| *end as usize <= position;
     let mut bound = 1;
@@ -123,7 +122,8 @@ fn advance(ends: &[u32], position: usize) -> usize {
     low + ends[low..bound.min(ends.len())].partition_point(before)
 }
 
-/// Keeps of `selection` what is in `hits` and passes `test` (or the others, if negative); both ascend.
+/// Keeps the rows of `selection` that are in `hits` and pass `test`, or all other rows if `negative`. Both lists must
+/// be ascending.
 pub(crate) fn keep(selection: &mut Vec<u32>, hits: &[u32], negative: bool, test: impl Fn(u32) -> bool) {
     let mut next = 0;
     selection.retain(|row| {
@@ -161,7 +161,7 @@ mod tests {
                 for row in 0..texts.len() as u32 {
                     let inside = rows.contains(&(row as usize));
                     let wanted = condition.matches(texts[row as usize].as_bytes());
-                    // A conjunction is searched for by one of its parts.
+                    // A conjunction is searched by only one of its parts.
                     let exact = !text.contains('&');
                     let hit = found.contains(&row);
                     assert!(

@@ -1,4 +1,4 @@
-//! `| regexp "(?P<name>…)"`: named groups as labels. A line that does not match is left alone.
+//! `| regexp "(?P<name>…)"`: extracts named groups as labels. A line that does not match passes unchanged.
 
 use super::{Needed, RowContext};
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
 #[derive(Clone, Debug)]
 pub(crate) struct Regexp {
     regex: LineRegex,
-    /// Number of the group and its label, those that are needed.
+    /// Index and label of each named group.
     groups: Vec<(usize, NameId)>,
     needed: Needed,
 }
@@ -44,7 +44,7 @@ impl Regexp {
     }
 }
 
-/// The first name that two groups have: Go compiles that, and clients know another message for it.
+/// Returns the first repeated group name. Go's regexp accepts those, so Loki reports them with its own message.
 fn repeated_name(pattern: &str) -> Option<&str> {
     let mut names = Vec::new();
     for (at, _) in pattern.match_indices("(?") {

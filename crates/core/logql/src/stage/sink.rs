@@ -1,9 +1,9 @@
-//! Where parsers put what they find: decides the label's final name and whether anybody wants it.
+//! The output side of parsers: picks each label's final name and drops unneeded labels.
 
 use super::{Needed, json_text::unescape, keys::Keys};
 use crate::row::{EXTRACTED_SUFFIX, NameId, Names, RowLabels, StreamView};
 
-/// Takes the labels one parser finds in one line.
+/// Receives the labels that one parser finds in one line.
 pub(super) struct Sink<'a> {
     pub(super) labels: &'a mut RowLabels,
     pub(super) names: &'a mut Names,
@@ -11,7 +11,7 @@ pub(super) struct Sink<'a> {
     needed: &'a Needed,
     keys: &'a mut Keys,
     scratch: &'a mut Vec<u8>,
-    /// How many wanted labels are still to come; `usize::MAX` where the end of the line must be seen.
+    /// Number of needed labels not found yet, or `usize::MAX` if the whole line must be read.
     missing: usize,
 }
 
@@ -27,8 +27,8 @@ impl<'a> Sink<'a> {
         keys.begin(names);
         let missing = match needed {
             Needed::Some { labels: wanted, errors: false } => {
-                // What the row has already cannot come from this parser, since it would be `_extracted`;
-                // such a name in turn may be there as metadata, which a parsed value hides.
+                // A label that the row already has cannot come from this parser, which would add `_extracted`. The
+                // exception is metadata whose name ends in `_extracted`, which a parsed value hides.
                 let hides = |name: NameId| names.text(name).ends_with(EXTRACTED_SUFFIX) && !labels.has_parsed(name);
                 wanted.iter().filter(|name| !labels.has(view, **name) || hides(**name)).count()
             }
@@ -37,17 +37,17 @@ impl<'a> Sink<'a> {
         Self { labels, names, view, needed, keys, scratch, missing }
     }
 
-    /// True when everything wanted has been found.
+    /// Returns whether all needed labels have been found.
     pub(super) fn done(&self) -> bool {
         self.missing == 0
     }
 
-    /// How many labels the row has from parsers, for [`Sink::forget`].
+    /// Returns the number of parsed labels, as a checkpoint for [`Sink::forget`].
     pub(super) fn found(&self) -> usize {
         self.labels.parsed_len()
     }
 
-    /// Takes back what was added since there were `found`.
+    /// Removes the labels added since the checkpoint `found`.
     #[cold]
     pub(super) fn forget(&mut self, found: usize) {
         self.labels.truncate_parsed(found);
@@ -59,20 +59,20 @@ impl<'a> Sink<'a> {
         self.keys.expected(rest)
     }
 
-    /// The label that `key` of the line becomes unless it is taken; see [`Keys::label`].
+    /// Returns the label for `key`, before any renaming. See [`Keys::label`].
     #[inline]
     pub(super) fn label(&mut self, key: &[u8], token: &[u8]) -> Option<NameId> {
         self.keys.label(key, token, self.names, self.needed)
     }
 
-    /// Where the value of a label goes, `None` when it is not wanted there or taken already.
+    /// Returns the final name for a label, or `None` if that name is not needed or was already parsed.
     #[inline]
     pub(super) fn accept(&mut self, label: Option<NameId>) -> Option<NameId> {
         let name = self.labels.parsed_name(self.view, self.names, label?);
         (self.needed.contains(name) && !self.labels.has_parsed(name)).then_some(name)
     }
 
-    /// Stores the value of a name that was accepted. One with an escape that does not exist is empty.
+    /// Stores the value for an accepted name. A value with an invalid escape is stored as empty.
     #[inline]
     pub(super) fn add(&mut self, name: NameId, value: &[u8], escaped: bool) {
         if escaped {

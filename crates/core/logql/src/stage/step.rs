@@ -3,26 +3,26 @@
 /// A step of a pipeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// The stage in the query's words; of a hint what it requires of lines.
+    /// The stage as written in a query, or the condition of a hint.
     pub text: String,
-    /// How it is run.
+    /// The way the step is executed.
     pub kind: StepKind,
 }
 
-/// How a step is run.
+/// The way a step is executed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepKind {
-    /// Over the column of all lines, before anything else and wherever the query has it.
+    /// Over the column of lines, before all other steps, regardless of its position in the query.
     Column,
-    /// Likewise, in streams that have these labels neither themselves nor in their metadata. Derived from a
-    /// label filter further on, and left out for a while where it drops little.
+    /// Over the column of lines, in streams that have none of the `absent` labels, not even as metadata. Derived from a
+    /// later label filter, and skipped for a while when it drops few rows.
     Hint {
-        /// The labels.
+        /// Labels that must be absent.
         absent: Vec<String>,
     },
     /// Row by row.
     Row {
-        /// Of a parser the labels that it extracts, since nobody uses others; `None`: all there are.
+        /// The labels that a parser extracts, because no others are used. `None` means all labels.
         labels: Option<Vec<String>>,
     },
 }

@@ -1,4 +1,4 @@
-//! `| unpack`: undoes what Promtail's pack stage did: the packed labels come back, `_entry` becomes the line.
+//! `| unpack`: reverses Promtail's pack stage. Restores the packed labels and makes `_entry` the line.
 
 use super::{
     RowContext,
@@ -17,7 +17,7 @@ pub(super) fn run(row: &mut RowContext<'_>) {
         row.labels.replace_error(ERROR_VALUE, "expecting json object(6), but it is not".to_owned());
         return;
     }
-    // Labels count only where an entry exists, so the line is read for it first.
+    // Labels are extracted only if `_entry` exists, so look for it first.
     row.scratch.clear();
     let mut has_entry = false;
     let scratch = &mut *row.scratch;

@@ -1,4 +1,4 @@
-//! `| unwrap label`: the sample's value from a label's text.
+//! `| unwrap label`: converts a label's text to the sample value.
 
 use skald_template::go::{bytes, duration};
 
@@ -32,8 +32,8 @@ impl UnwrapExec {
         })
     }
 
-    /// The row's value; `None` where there is none or a filter drops the row. A value that cannot be
-    /// read is 0 and marks the row.
+    /// Returns the row's value, or `None` if it has none or a filter drops the row. A value that cannot be converted is
+    /// 0 and marks the row with an error.
     pub(crate) fn value(&self, view: &StreamView<'_>, labels: &mut RowLabels) -> Option<f64> {
         let text = labels.get_text(view, self.label).filter(|text| !text.is_empty())?;
         let value = convert(self.conversion, &text).unwrap_or_else(|details| {
@@ -44,7 +44,7 @@ impl UnwrapExec {
     }
 }
 
-/// The number that `text` stands for.
+/// Converts `text` to a number.
 ///
 /// # Errors
 /// The details of the sample's error.

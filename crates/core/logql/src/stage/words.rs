@@ -1,13 +1,12 @@
 //! Searches for the ends of short words, eight bytes at a time.
 //!
-//! Keys and values of log lines are a few bytes long, where a call of a vectorised search costs more
-//! than the search. The tests for bytes of a word answer falsely only above a byte they find, so the
-//! lowest hit is right.
+//! Keys and values in log lines are only a few bytes long, so calling a vectorised search costs more than the search
+//! itself. The bit tricks here give false positives only above a true hit, so the lowest hit is always correct.
 
 const ONES: u64 = 0x0101_0101_0101_0101;
 const HIGHS: u64 = 0x8080_8080_8080_8080;
 
-/// Eight bytes at `at`, filled up with `filler` behind the end.
+/// Loads eight bytes at `at`, padded with `filler` past the end.
 #[inline(always)]
 fn word(bytes: &[u8], at: usize, filler: u8) -> u64 {
     if let Some(chunk) = bytes.get(at..).and_then(<[u8]>::first_chunk) {
@@ -16,28 +15,28 @@ fn word(bytes: &[u8], at: usize, filler: u8) -> u64 {
     let (filler, rest) = (ONES * u64::from(filler), bytes.len().saturating_sub(at) as u32);
     match bytes.last_chunk() {
         _ if rest == 0 => filler,
-        // What is left are the upper bytes of the last eight.
+        // The remaining bytes are the upper bytes of the last eight.
         Some(last) => (u64::from_le_bytes(*last) >> (64 - 8 * rest)) | (filler << (8 * rest)),
         None => bytes[at..].iter().rfold(filler, |word, byte| (word << 8) | u64::from(*byte)),
     }
 }
 
-/// High bits where bytes are `byte`; right up to the lowest one.
+/// Sets the high bit of each byte equal to `byte`. Exact up to the lowest hit.
 #[inline(always)]
 fn equal(word: u64, byte: u8) -> u64 {
     below(word ^ (ONES * u64::from(byte)), 1)
 }
 
-/// High bits where bytes are below `bound`, which is at most 128; right up to the lowest one.
+/// Sets the high bit of each byte below `bound`, which must be at most 128. Exact up to the lowest hit.
 #[inline(always)]
 fn below(word: u64, bound: u8) -> u64 {
     word.wrapping_sub(ONES * u64::from(bound)) & !word & HIGHS
 }
 
-/// Where the first `"` or `\\` from `at` on stands.
+/// Returns the position of the first `"` or `\` at or after `at`.
 #[inline]
 pub(super) fn quote_or_backslash(bytes: &[u8], at: usize) -> Option<usize> {
-    /// Beyond this many bytes a text is long enough for a vectorised search.
+    /// Length beyond which a vectorised search pays off.
     const SHORT: usize = 40;
     let short = at + SHORT;
     let mut at = at;
@@ -55,7 +54,7 @@ pub(super) fn quote_or_backslash(bytes: &[u8], at: usize) -> Option<usize> {
     memchr::memchr2(b'"', b'\\', &bytes[at..]).map(|found| at + found)
 }
 
-/// Where the first blank or control byte, `=` or `"` from `at` on stands, or the end.
+/// Returns the position of the first space, control byte, `=` or `"` at or after `at`, or the end of `bytes`.
 #[inline]
 pub(super) fn end_of_logfmt_word(bytes: &[u8], at: usize) -> usize {
     let mut at = at;
@@ -69,13 +68,13 @@ pub(super) fn end_of_logfmt_word(bytes: &[u8], at: usize) -> usize {
     }
 }
 
-/// Where the first blank, comma or closing bracket from `at` on stands, or the end.
+/// Returns the position of the first whitespace, comma or closing bracket at or after `at`, or the end of `bytes`.
 #[inline]
 pub(super) fn end_of_json_word(bytes: &[u8], at: usize) -> usize {
     let mut at = at;
     loop {
         let word = word(bytes, at, b' ');
-        // Numbers have no byte below a comma but `+`; whatever else is there is looked at.
+        // The only byte below a comma in a number is `+`, so false hits are rare. The match below skips them.
         let hits = below(word, b',' + 1) | equal(word, b'}') | equal(word, b']');
         if hits == 0 {
             at += 8;

@@ -1,4 +1,4 @@
-//! What a query means, as a tree. [`super::display`] writes it back as text that parses to the same tree.
+//! The syntax tree of a query. Its `Display` output parses to the same tree.
 
 mod label_filter;
 mod log;
@@ -18,15 +18,14 @@ pub use operations::{BinaryOp, RangeOp, VectorOp};
 /// A whole query.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Expr {
-    /// Answers with log lines.
+    /// A query that returns log lines.
     Log(LogExpr),
-    /// Answers with numbers over time.
+    /// A query that returns numbers over time.
     Metric(MetricExpr),
 }
 
 impl Expr {
-    /// The selectors of the query in the order in which they are written: one for a log query, one
-    /// per range aggregation of a metric query.
+    /// Returns the selectors in source order: one for a log query, and one per range aggregation for a metric query.
     pub fn selectors(&self) -> Vec<&LogExpr> {
         match self {
             Self::Log(log) => vec![log],
@@ -38,7 +37,7 @@ impl Expr {
         }
     }
 
-    /// The longest `[range]` of the query in nanoseconds, 0 without one.
+    /// Returns the longest `[range]` of the query in nanoseconds, or 0 if there is none.
     pub fn longest_range_ns(&self) -> i64 {
         let mut longest = 0;
         if let Self::Metric(metric) = self {

@@ -1,5 +1,4 @@
-//! The canonical text of a query: one line that parses to the same tree. It serves as cache key and
-//! in messages.
+//! The canonical text of a query: a single line that parses to the same tree. Used in cache keys and messages.
 
 mod label_filter;
 
@@ -125,7 +124,7 @@ impl Display for NameOrMatcher {
     }
 }
 
-/// A number as text that folds to the same number: the language has no literals for NaN and infinities.
+/// Prints a number as an expression that folds to the same value. LogQL has no literals for NaN and infinities.
 struct ScalarLiteral(f64);
 
 impl Display for ScalarLiteral {
@@ -138,7 +137,7 @@ impl Display for ScalarLiteral {
     }
 }
 
-/// Six decimals, or as many as say the same number.
+/// Formats a number with six decimals, or more if they are needed to round-trip.
 fn vector_literal(value: f64) -> String {
     let text = format!("{value:.6}");
     if text.parse() == Ok(value) { text } else { format_general(value) }
@@ -181,7 +180,7 @@ impl Display for LogRange {
 }
 
 impl Unwrap {
-    /// Without the filters behind it.
+    /// Returns the text without the filters that follow.
     pub(super) fn head(&self) -> String {
         let label = &self.label;
         match self.conversion {
@@ -212,7 +211,7 @@ impl Display for VectorAggregation {
     }
 }
 
-/// `by (a,b)`, with this between the names.
+/// Prints `by (a,b)`. The second field is the separator between names.
 pub(super) struct GroupingText<'a>(pub(super) &'a Grouping, pub(super) &'a str);
 
 impl Display for GroupingText<'_> {
@@ -228,8 +227,8 @@ impl Display for Binary {
     }
 }
 
-/// What stands between a binary operator and its right side, with this between the names. The blank
-/// behind `on (…)` is there with and without a group.
+/// Prints the modifiers between a binary operator and its right operand. The second field is the separator between
+/// names. The space after `on (…)` is printed even without a group modifier.
 pub(super) struct Modifiers<'a>(pub(super) &'a Binary, pub(super) &'a str);
 
 impl Display for Modifiers<'_> {

@@ -1,10 +1,11 @@
-//! From query text to tokens.
+//! Splits query text into tokens.
 //!
-//! The rules are those of Go's `text/scanner` with LogQL's additions, because error positions and
-//! the few oddities (`//` starts a comment) are visible to users. A token that was recognised by
-//! reading ahead (two-character operators, durations, ranges) reports line 0, as clients know it.
-//! The first thing that is no token becomes a [`Kind::Error`] token and ends the list: the parser
-//! reports it only if it gets that far.
+//! The rules are those of Go's `text/scanner` with LogQL's additions, because users see its error positions and quirks
+//! (`//` starts a comment). As in Loki, a token recognised by reading ahead reports line 0. That applies to
+//! two-character operators, durations and ranges.
+//!
+//! The first invalid input becomes a [`Kind::Error`] token and ends the list. The parser reports it only if it gets
+//! that far.
 
 use skald_template::go::{bytes, duration, literal};
 
@@ -16,11 +17,11 @@ pub(crate) struct Token {
     pub(crate) kind: Kind,
     pub(crate) value: Value,
     pub(crate) line: u32,
-    /// In characters, from 1.
+    /// Column in characters, from 1.
     pub(crate) col: u32,
 }
 
-/// What a token carries beside its kind.
+/// The payload of a token.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Value {
     None,
@@ -32,12 +33,12 @@ pub(crate) enum Value {
     Bytes(u64),
 }
 
-/// Splits `query`; the last token is [`Kind::End`] or [`Kind::Error`].
+/// Splits `query` into tokens. The last one is [`Kind::End`] or [`Kind::Error`].
 pub(crate) fn tokens(query: &str) -> Vec<Token> {
-    // Files of some editors begin with a byte order mark, and so does what is copied from them.
+    // Some editors start files with a byte order mark, which then gets copied into queries.
     let query = query.strip_prefix('\u{feff}').unwrap_or(query);
     if query.is_empty() {
-        // Nothing has no position.
+        // An empty query has no position.
         return vec![Token { kind: Kind::End, value: Value::None, line: 0, col: 0 }];
     }
     let mut lexer = Lexer { text: query, at: 0, line: 1, col: 1 };
@@ -52,8 +53,8 @@ pub(crate) fn tokens(query: &str) -> Vec<Token> {
     }
 }
 
-/// The longest duration or size in bytes: these are tried wherever a number begins, and what is no number may go on for
-/// the rest of a query.
+/// Maximum length of a duration or size in bytes. Both are tried at every number, and without a limit each attempt
+/// could scan the rest of the query.
 const QUANTITY_BYTES_MAX: usize = 256;
 
 struct Lexer<'a> {
@@ -113,7 +114,7 @@ impl Lexer<'_> {
         Token { kind, value, line: if read_ahead { 0 } else { line }, col }
     }
 
-    /// Kind, payload, and whether the position's line is lost by reading ahead.
+    /// Scans a token. Returns its kind, its payload, and whether its line number is lost by reading ahead.
     fn scan(&mut self) -> (Kind, Value, bool) {
         let Some(c) = self.peek() else { return (Kind::End, Value::None, false) };
         match c {
@@ -157,7 +158,7 @@ impl Lexer<'_> {
         (Kind::String, Value::Text(value), false)
     }
 
-    /// Go's character constants are no strings here, but scanned like them.
+    /// Scans a Go character constant, which LogQL does not accept as a string.
     fn character(&mut self) -> (Kind, Value, bool) {
         let body = &self.text[self.at + 1..];
         let end = body.find(['\'', '\n']).filter(|end| body[*end..].starts_with('\''));
@@ -208,7 +209,7 @@ impl Lexer<'_> {
             return self.error("exponent has no digits", false);
         }
         match rest[..plain].parse::<f64>() {
-            // The canonical text could not say it.
+            // The canonical text could not represent it.
             Ok(number) if number.is_infinite() => self.error("number out of range", false),
             Ok(number) => {
                 self.skip(plain);
@@ -233,7 +234,7 @@ impl Lexer<'_> {
         (Kind::Identifier, Value::Text(word), false)
     }
 
-    /// `(`, `by (` or `without (` comes next: the word before it is a function.
+    /// Returns whether `(`, `by (` or `without (` comes next, which makes the preceding word a function.
     fn arguments_follow(&self) -> bool {
         let rest = self.rest().trim_start();
         let grouped = ["by", "without"].iter().any(|word| {
@@ -293,24 +294,24 @@ impl Lexer<'_> {
     }
 }
 
-/// How many bytes at the start of `text` are characters of `set`.
+/// Returns the length in bytes of the prefix of `text` that consists of characters in `set`.
 fn run_len(text: &str, set: &str) -> usize {
     text.find(|c: char| !set.contains(c)).unwrap_or(text.len())
 }
 
-/// The part of `text` that a duration or size at its start may have.
+/// Truncates `text` to the maximum length of a duration or size.
 fn quantity(text: &str) -> &str {
     &text[..text.floor_char_boundary(QUANTITY_BYTES_MAX)]
 }
 
-/// The duration that `text` begins with, in nanoseconds, and its length in bytes.
+/// Parses a duration at the start of `text`. Returns its nanoseconds and its length in bytes.
 fn duration_at(text: &str) -> Option<(i64, usize)> {
     let plain = number_len(text);
     let len = plain + run_len(quantity(&text[plain..]), "0123456789.nuµμmshdwy");
     if plain == 0 || len == plain { None } else { Some((duration::parse_literal(&text[..len])?, len)) }
 }
 
-/// How many bytes a plain decimal number at the start of `text` has.
+/// Returns the length in bytes of the decimal number at the start of `text`.
 fn number_len(text: &str) -> usize {
     let bytes = text.as_bytes();
     let digits = |from: usize| from + bytes[from..].iter().take_while(|b| b.is_ascii_digit()).count();

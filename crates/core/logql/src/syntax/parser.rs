@@ -1,4 +1,4 @@
-//! Recursive descent over the tokens: the cursor and its errors here, the grammar in one file per part.
+//! A recursive descent parser. This file has the token cursor and its errors, and the submodules have the grammar.
 
 mod label_filter;
 mod metric;
@@ -14,15 +14,16 @@ use super::{
 };
 use crate::regex_size::{self, SIZE_MAX};
 
-/// How high a tree of metric expressions may be: everybody walks it recursively.
+/// Maximum height of a metric expression tree, which is always traversed recursively.
 const HEIGHT_MAX: usize = 250;
 
-/// How deep parentheses and operators may nest; in a label filter anew. The canonical text of a tree has parentheses
-/// around every operation, and a right operand nests deeper than its operator. A number that the language has no
-/// literal for is an operation there.
+/// Maximum nesting depth of parentheses and operators. Each label filter starts again at 0.
+///
+/// It must admit the canonical text of the highest tree. That text parenthesises every operation, nests a right operand
+/// deeper than its operator, and prints NaN and infinities as operations.
 pub(super) const DEPTH_MAX: usize = 2 * HEIGHT_MAX + 3;
 
-/// What comes of an expression in parentheses before it is known which kind it is.
+/// The result of a grammar rule.
 pub(super) type Parsed<T> = Result<T, ParseError>;
 
 /// Checks that a stage compiles, and returns the error message if it does not.
@@ -40,11 +41,11 @@ pub(crate) fn parse(query: &str, check_stage: StageCheck) -> Parsed<Expr> {
 pub(super) struct Parser {
     tokens: Vec<Token>,
     at: usize,
-    /// How many levels of the text are open here.
+    /// Current nesting depth.
     depth: usize,
-    /// How high the tree of the expression read last is.
+    /// Height of the most recently parsed expression.
     height: usize,
-    /// Size of all regular expressions so far.
+    /// Total size of the regular expressions so far.
     regex_size: usize,
     check_stage: StageCheck,
 }
@@ -62,7 +63,7 @@ impl Parser {
         self.tokens.get(self.at + 1).map_or(Kind::End, |t| t.kind)
     }
 
-    /// Moves on; the last token stays, so that there always is one.
+    /// Moves to the next token, but never past the last, so there is always a current token.
     fn advance(&mut self) {
         if self.at + 1 < self.tokens.len() {
             self.at += 1;
@@ -81,7 +82,7 @@ impl Parser {
         if self.accept(kind) { Ok(()) } else { self.unexpected(&[kind]) }
     }
 
-    /// The text of the token here, which must be of this kind.
+    /// Consumes the current token, which must be of `kind`, and returns its text.
     fn expect_text(&mut self, kind: Kind) -> Parsed<String> {
         match &self.token().value {
             Value::Text(text) if self.kind() == kind => {
@@ -97,7 +98,7 @@ impl Parser {
         if self.kind() == Kind::End { Ok(()) } else { self.unexpected(&[]) }
     }
 
-    /// The error of a token that does not fit here. More than four expectations are not listed.
+    /// Returns the error for an unexpected token. Expected kinds are listed only if there are at most four.
     fn unexpected<T>(&self, expected: &[Kind]) -> Parsed<T> {
         let token = self.token();
         let message = match (&token.value, token.kind) {
@@ -121,7 +122,7 @@ impl Parser {
         result
     }
 
-    /// The tree of the expression read last becomes part of one that is `height` high.
+    /// Records that the most recent expression is now part of a tree of `height`, and checks the limit.
     fn grow(&mut self, height: usize) -> Parsed<()> {
         self.height = height;
         if height > HEIGHT_MAX { self.too_deep() } else { Ok(()) }
@@ -132,11 +133,11 @@ impl Parser {
         Err(ParseError { line, col, message: "query nests too deep".to_owned() })
     }
 
-    /// Counts a regular expression before it is compiled.
+    /// Adds a regular expression to the total size, before it is compiled.
     fn count_regex(&mut self, pattern: &str) -> Parsed<()> {
         let others = self.regex_size;
         self.regex_size = others.saturating_add(regex_size::size(pattern));
-        // One that is too large by itself is refused when it is compiled, which says which one it is.
+        // A single oversized expression is rejected when it is compiled, with an error that names it.
         if others == 0 || self.regex_size <= SIZE_MAX {
             return Ok(());
         }
@@ -147,7 +148,7 @@ impl Parser {
         )))
     }
 
-    /// `( name, name )`; may be empty.
+    /// Parses `( name, name )`. The list may be empty.
     fn names_in_parens(&mut self) -> Parsed<Vec<String>> {
         self.expect(Kind::OpenParen)?;
         let mut names = Vec::new();

@@ -8,7 +8,7 @@ pub(crate) enum Piece {
     Capture(Option<String>),
 }
 
-/// Splits a pattern. Something in angle brackets that is no name is literal.
+/// Splits a pattern into pieces. Text in angle brackets that is not a valid name is a literal.
 pub(crate) fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
     let mut out: Vec<Piece> = Vec::new();
     let mut rest = pattern;
@@ -33,7 +33,7 @@ pub(crate) fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
     Ok(out)
 }
 
-/// The literals of a pattern in order; none where it does not parse.
+/// Returns the literals of a pattern in order, or none if it does not parse.
 pub(crate) fn literals(pattern: &str) -> Vec<Vec<u8>> {
     let literal = |piece| match piece {
         Piece::Literal(literal) => Some(literal),
@@ -42,7 +42,7 @@ pub(crate) fn literals(pattern: &str) -> Vec<Vec<u8>> {
     pieces(pattern).into_iter().flatten().filter_map(literal).collect()
 }
 
-/// The name of the capture at the start of `text`, and what follows it.
+/// Returns the name of the capture at the start of `text`, and the text after it.
 fn capture(text: &str) -> Option<(&str, &str)> {
     let (name, behind) = text.strip_prefix('<')?.split_once('>')?;
     let valid = name.starts_with(|c: char| c == '_' || c.is_ascii_alphabetic())

@@ -1,5 +1,5 @@
-//! Queries laid out for people, as Loki lays them out: what fits in a line stays in one, the rest is
-//! split with an indent of two blanks.
+//! Pretty-printing of queries in Loki's layout. A part that fits stays on one line. Longer parts are split and indented
+//! by two spaces.
 
 use skald_template::go::{duration::format_prometheus, literal::quote};
 
@@ -8,10 +8,10 @@ use super::{
     display::{GroupingText, Modifiers},
 };
 
-/// The longest text of a part that stays in one line, in bytes and without the indent.
+/// Maximum length in bytes of a part that stays on one line, excluding the indent.
 const LINE_BYTES_MAX: usize = 100;
 
-/// The layout of a query.
+/// Pretty-prints a query.
 pub fn pretty(expr: &Expr) -> String {
     match expr {
         Expr::Log(log) => log_lines(log, 0),
@@ -30,7 +30,7 @@ fn log_lines(log: &LogExpr, level: usize) -> String {
     }
     let selector = LogExpr { matchers: log.matchers.clone(), stages: Vec::new() };
     let mut lines = vec![selector.to_string()];
-    // Line filters in a row share a line up to the first one for which there is no room.
+    // Consecutive line filters share a line until one does not fit.
     let (mut in_a_row, mut shares) = (false, false);
     for stage in &log.stages {
         let text = stage.to_string();
@@ -84,7 +84,7 @@ fn metric_lines(metric: &MetricExpr, level: usize) -> String {
         }
         MetricExpr::Binary(binary) => {
             let Binary { op, left, right, .. } = &**binary;
-            // `^` is the only operator that groups to the right.
+            // `^` is the only right-associative operator.
             let left = operand_lines(left, op.precedence() + u8::from(*op == BinaryOp::Pow), level + 1);
             let right = operand_lines(right, op.precedence() + u8::from(*op != BinaryOp::Pow), level + 1);
             format!("{left}\n{pad}{}{}\n{right}", op.name(), Modifiers(binary, ", "))
@@ -99,8 +99,8 @@ fn metric_lines(metric: &MetricExpr, level: usize) -> String {
     }
 }
 
-/// One side of an operator. An operation that is split over lines has parentheses only where it binds
-/// less than `min`, and would mean something else without them.
+/// Prints an operand. A multi-line operation gets parentheses only if its precedence is below `min`, where omitting
+/// them would change the meaning.
 fn operand_lines(operand: &MetricExpr, min: u8, level: usize) -> String {
     match operand {
         MetricExpr::Binary(binary) if binary.op.precedence() < min && operand.to_string().len() > LINE_BYTES_MAX => {

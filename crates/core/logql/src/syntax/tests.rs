@@ -1,4 +1,4 @@
-//! Tables of queries: what parses and as what, and what is refused with which words.
+//! Table-driven tests of canonical forms, layouts and error messages.
 
 use super::{ast::*, *};
 use crate::parse::{parse, *};
@@ -144,7 +144,7 @@ fn kinds_of_queries() {
     assert_eq!(parse_matchers_allow_empty("{}").map(|m| m.len()), Ok(0));
 }
 
-/// Queries longer than a line, as Loki lays them out but for the parentheses in the last one.
+/// Queries longer than a line, in Loki's layout except for the parentheses in the last one.
 const LAID_OUT: &[(&str, &str)] = &[
     (
         r#"{namespace="some-long-namespace"} |= "some long text" != "another one" |~ "and a rather long regular expression.*" !~ "x" | json |= "a" |= "b""#,
@@ -239,8 +239,8 @@ fn hostile_queries_are_refused_in_bounded_stack() {
     assert!(matches!(&log.stages[0], Stage::LabelFilter(LabelFilter::Or(filters)) if filters.len() == 15_001));
 }
 
-/// Queries that grow: what stands before, what is repeated, what is in the middle, what is repeated behind it as often
-/// and what ends them; and a count that must be accepted.
+/// Queries of variable size, each with a repeat count that must be accepted. The five parts are the prefix, a repeated
+/// opener, the middle, a closer repeated equally often, and the suffix.
 const GROWING: &[([&str; 5], usize)] = &[
     ([r#"{a="b"} | x=1"#, " or x=1", "", "", ""], 10_000),
     ([r#"{a="b"} | x=1"#, " and x=1", "", "", ""], 10_000),

@@ -1,15 +1,15 @@
 //! The kinds of tokens, in the order in which error messages list them.
 //!
-//! Clients match on texts such as `unexpected }, expecting = or =~ or !~ or !=`: names and order of
-//! the kinds are therefore part of the interface.
+//! Clients match on messages such as `unexpected }, expecting = or =~ or !~ or !=`, so the names and order of the kinds
+//! are part of the interface.
 
-/// What kind of token; payloads (names, numbers) lie beside it in [`super::lexer::Token`].
+/// The kind of a token. Payloads such as names and numbers are in [`super::lexer::Token`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Kind {
     End,
     Bytes,
     Identifier,
-    /// A sign that means nothing: clients know it as an identifier, but it is none.
+    /// A character without meaning. Error messages call it an identifier, as Loki's do.
     Stray,
     String,
     Number,
@@ -32,9 +32,9 @@ pub(crate) enum Kind {
     CloseParen,
     By,
     Without,
-    /// A function name followed by its argument list; which one stands in the token's text.
+    /// A function name followed by its argument list. The token's text has the name.
     Function,
-    /// `bytes(` behind `unwrap`, and its kin.
+    /// `bytes(` after `unwrap`. The next two kinds are its counterparts for durations.
     BytesConversion,
     DurationConversion,
     DurationSecondsConversion,
@@ -72,11 +72,11 @@ pub(crate) enum Kind {
     Div,
     Mod,
     Pow,
-    /// Something that is no token; the token's text is the message.
+    /// Invalid input. The token's text is the error message.
     Error,
 }
 
-/// Words that are no identifiers, with their kinds.
+/// Keywords and their kinds.
 const KEYWORDS: &[(&str, Kind)] = &[
     ("and", Kind::And),
     ("bool", Kind::Bool),
@@ -106,7 +106,7 @@ const KEYWORDS: &[(&str, Kind)] = &[
     ("without", Kind::Without),
 ];
 
-/// Names that are functions where an argument list follows, with the name error messages give them.
+/// Names that are functions if an argument list follows, each with its name in error messages.
 pub(crate) const FUNCTIONS: &[(&str, &str)] = &[
     ("absent_over_time", "ABSENT_OVER_TIME"),
     ("approx_topk", "APPROX_TOPK"),
@@ -140,18 +140,18 @@ pub(crate) const FUNCTIONS: &[(&str, &str)] = &[
 ];
 
 impl Kind {
-    /// The keyword `lower` (already in lower case) is.
+    /// Returns the kind of the keyword `lower`, which must be in lower case.
     pub(crate) fn keyword(lower: &str) -> Option<Self> {
         KEYWORDS.binary_search_by(|(word, _)| (*word).cmp(lower)).ok().map(|i| KEYWORDS[i].1)
     }
 
-    /// True for keywords that are names where no argument list follows.
+    /// Returns whether the keyword is an ordinary identifier unless an argument list follows.
     pub(crate) fn needs_arguments(self) -> bool {
         use Kind::{BytesConversion, DurationConversion, DurationSecondsConversion, Ip};
         matches!(self, Ip | BytesConversion | DurationConversion | DurationSecondsConversion)
     }
 
-    /// As error messages call it. A function's own name is in its token.
+    /// Returns the kind's name in error messages. A function's own name is in its token.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::End => "$end",
@@ -199,7 +199,7 @@ impl Kind {
     }
 }
 
-/// The function named `lower` (already in lower case), as error messages call it.
+/// Returns the name in error messages of the function `lower`, which must be in lower case.
 pub(crate) fn function(lower: &str) -> Option<&'static str> {
     FUNCTIONS.binary_search_by(|(name, _)| (*name).cmp(lower)).ok().map(|i| FUNCTIONS[i].1)
 }

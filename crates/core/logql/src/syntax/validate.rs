@@ -1,4 +1,4 @@
-//! Checks of what the grammar allows but does not make sense, with the texts clients know.
+//! Semantic checks that run during parsing, with the error messages that Loki's clients expect.
 
 use skald_template::go::literal::format_number;
 
@@ -46,7 +46,7 @@ pub(super) fn range_aggregation(aggregation: &RangeAggregation) -> Result<(), Pa
     }
 }
 
-/// The `k` of an aggregation, checked.
+/// Validates the parameter and grouping of a vector aggregation, and returns its `k`.
 pub(super) fn vector_param(
     op: VectorOp,
     param: Option<f64>,
@@ -81,10 +81,10 @@ pub(super) fn vector_param(
     }
 }
 
-/// Checks the regular expression and the label to set.
+/// Validates the regular expression and the destination label.
 ///
 /// # Errors
-/// What is wrong with them.
+/// Either of them is invalid.
 pub(super) fn label_replace(replace: &LabelReplace) -> Result<(), String> {
     replace.compile_regex()?;
     let valid = replace.dst.starts_with(|c: char| c == '_' || c.is_ascii_alphabetic())

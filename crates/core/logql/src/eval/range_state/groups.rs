@@ -1,4 +1,4 @@
-//! Rows that come in groups or counted: the stages run once for many of them.
+//! Grouped and pre-counted rows, for which the stages run once per group.
 
 use skald_model::{GroupedRows, Rows};
 
@@ -6,9 +6,9 @@ use super::{RangeState, SampleKind, Samples};
 use crate::{error::QueryError, eval::RowCounts, pipeline::selected_runs};
 
 impl RangeState {
-    /// Rows that stand for others; for aggregations that count.
+    /// Adds pre-counted rows. Only for counting aggregations.
     pub(in crate::eval) fn push_counts(&mut self, rows: &Rows, counts: &[RowCounts]) -> Result<(), QueryError> {
-        // The steps count rows, and these are none.
+        // These are not real rows, so they must not show up in the row counts of the steps.
         let tally = self.program.tally();
         for (labels, range) in rows.streams() {
             let selected: Vec<u32> = range.map(|row| row as u32).collect();
@@ -19,7 +19,7 @@ impl RangeState {
         Ok(())
     }
 
-    /// Rows that count as the examples of their groups do.
+    /// Adds grouped rows. Each row gets the outcome of its group's example row.
     pub(in crate::eval) fn push_groups(&mut self, rows: &GroupedRows) -> Result<(), QueryError> {
         let examples = &rows.examples;
         let mut selection: Vec<u32> = (0..examples.len() as u32).collect();

@@ -11,7 +11,7 @@ use crate::{
 };
 
 impl RangeState {
-    /// Rows one by one.
+    /// Processes the selected rows of one run individually.
     pub(super) fn push_rows(
         &mut self,
         rows: &Rows,
@@ -34,7 +34,7 @@ impl RangeState {
             ..
         } = self;
         let view = program.view(labels, rows, selected);
-        // The series of the row before, whose key is in `previous`.
+        // Series of the previous row, whose key is in `previous`.
         let mut number = None;
         program.run(rows, &view, selected, |passed| {
             let Passed { row, view, line, labels, names } = passed;

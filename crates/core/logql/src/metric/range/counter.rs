@@ -1,5 +1,5 @@
-//! `rate_counter`: the increase per second of a counter, with resets, extrapolated to the window's
-//! ends as Prometheus does. With fewer than two samples it is 0.
+//! `rate_counter`: the per-second increase of a counter. Like Prometheus, it handles resets and extrapolates to the
+//! ends of the window. A single sample gives 0.
 
 use super::{Bucket, Finish};
 use crate::metric::ABSENT;
@@ -40,7 +40,7 @@ fn rate(samples: &[(i64, f64)], finish: &Finish) -> f64 {
     let increase = last - first + resets;
     let sampled = seconds(last_at - first_at);
     let between = sampled / (samples.len() - 1) as f64;
-    // Gaps much longer than the usual distance are not filled: the counter may have begun or ended there.
+    // Do not extrapolate across gaps well above the average interval: the counter may have started or ended there.
     let reach = |gap: f64| if gap < between * 1.1 { gap } else { between / 2.0 };
     let mut before = reach(seconds(first_at - (finish.window_end - finish.range_ns)));
     let after = reach(seconds(finish.window_end - last_at));
@@ -65,7 +65,7 @@ mod tests {
             (&[(30 * S, 5.0), (30 * S, 9.0)], 0.0),
             (&[(10 * S, 100.0), (30 * S, 120.0), (50 * S, 140.0)], 1.0),
             (&[(10 * S, 100.0), (30 * S, 10.0), (50 * S, 30.0)], 30.0 * 1.5 / 60.0),
-            // Half of the usual distance is added in front, but nothing before the counter was zero.
+            // Extrapolation adds half the average interval at the start, but never goes back past the counter's zero.
             (&[(30 * S, 9.0), (50 * S, 19.0)], 10.0 * (20.0 + 10.0 + 10.0) / 20.0 / 60.0),
             (&[(50 * S, 1.0), (58 * S, 9.0)], 8.0 * (8.0 + 1.0 + 2.0) / 8.0 / 60.0),
         ];

@@ -1,5 +1,5 @@
-//! `count_over_time`, `rate`, `bytes_over_time`, `bytes_rate`: lines and their bytes, in whole numbers
-//! so that any order of merging gives the same.
+//! `count_over_time`, `rate`, `bytes_over_time`, `bytes_rate`. Lines and bytes are counted in integers, so the result
+//! is independent of the merge order.
 
 use super::{Bucket, Finish};
 use crate::{metric::ABSENT, syntax::ast::RangeOp};
@@ -16,7 +16,7 @@ impl Bucket for Counting {
     #[inline]
     fn add(&mut self, _timestamp: i64, value: f64) {
         self.lines += 1;
-        // Unwrapped values under `absent_over_time` may be anything.
+        // Saturate, because `absent_over_time` accepts arbitrary unwrapped values.
         self.sum = self.sum.saturating_add(value as u64);
     }
 

@@ -1,4 +1,4 @@
-//! `min_over_time`, `max_over_time`. A NaN counts only where there is nothing else.
+//! `min_over_time`, `max_over_time`. The result is NaN only if all samples are NaN.
 
 use super::{Bucket, Finish};
 use crate::metric::ABSENT;

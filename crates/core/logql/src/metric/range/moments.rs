@@ -33,7 +33,7 @@ impl Bucket for Sums {
     }
 }
 
-/// Mean and squared distance from it, updated sample by sample (Welford) and merged (Chan).
+/// Mean and sum of squared deviations. Updated with Welford's algorithm and merged with Chan's.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Spread {
     count: u64,

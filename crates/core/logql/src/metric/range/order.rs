@@ -1,5 +1,4 @@
-//! `first_over_time`, `last_over_time`: of samples with one timestamp the first pushed is the first,
-//! the last pushed the last.
+//! `first_over_time`, `last_over_time`. Samples with equal timestamps are ordered as they were pushed.
 
 use super::{Bucket, Finish};
 use crate::metric::ABSENT;

@@ -3,7 +3,7 @@
 use super::{Bucket, Finish};
 use crate::metric::ABSENT;
 
-/// Values as [`rank_of`] gives them.
+/// Sample values, encoded by [`rank_of`].
 #[derive(Clone, Debug, Default)]
 pub(super) struct Values(Vec<i64>);
 
@@ -24,7 +24,7 @@ impl Bucket for Values {
     }
 }
 
-/// An integer that sorts as the value does and costs less to compare. NaN comes first, as in Prometheus.
+/// Maps a value to an integer with the same order, which is cheaper to compare. NaN sorts first, as in Prometheus.
 fn rank_of(value: f64) -> i64 {
     if value.is_nan() { i64::MIN } else { turned(value.to_bits() as i64) }
 }
@@ -33,12 +33,12 @@ fn value_of(rank: i64) -> f64 {
     f64::from_bits(turned(rank) as u64)
 }
 
-/// Floats are a sign and a magnitude: turns the order of negative ones around, and back.
+/// Reverses the order of negative floats, which are stored as sign and magnitude. It is its own inverse.
 fn turned(bits: i64) -> i64 {
     if bits < 0 { bits ^ i64::MAX } else { bits }
 }
 
-/// The quantile `q` of values, which are not none and get reordered.
+/// Returns the quantile `q` of `values`, which must not be empty. Reorders them.
 fn quantile(q: f64, values: &mut [i64]) -> f64 {
     if q.is_nan() {
         return f64::NAN;

@@ -6,7 +6,7 @@ use skald_model::LineColumn;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RunSeries<'a> {
     One(u32),
-    /// The series of each row: its number's place in `series`.
+    /// Row `i` belongs to `series[numbers[i]]`.
     Several {
         numbers: &'a [u32],
         series: &'a [u32],
@@ -16,9 +16,9 @@ pub(crate) enum RunSeries<'a> {
 /// The values of the rows of a run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RunValues<'a> {
-    /// One each.
+    /// Each row has the value 1.
     Ones,
-    /// The length of their lines.
+    /// Each row's value is the length of its line.
     LineBytes(&'a LineColumn),
 }
 
@@ -31,7 +31,7 @@ impl RunValues<'_> {
         }
     }
 
-    /// The sum over ascending rows, of which there is one.
+    /// Returns the sum of the values of `rows`, which must be ascending and not empty.
     pub(super) fn sum(self, rows: &[u32]) -> u64 {
         let (first, last) = (rows[0] as usize, rows[rows.len() - 1] as usize);
         match self {

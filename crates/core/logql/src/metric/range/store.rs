@@ -1,24 +1,25 @@
-//! Buckets of all series of one aggregation, and how they become values of steps.
+//! The buckets of all series of one aggregation, and their merging into step values.
 
 use skald_model::GroupedRows;
 
 use super::{Bucket, Finish, RunSeries, RunValues};
 use crate::metric::{ABSENT, Grid, grid::Bucket as Bounds};
 
-/// Collects samples of many series; series are numbers from 0 on.
+/// Collects the samples of many series, which are numbered from 0.
+///
+/// The methods that add samples return the store's growth in bytes since it last reported any. They return 0 while the
+/// growth is too small to report.
 pub(crate) trait RangeStore: Send + std::fmt::Debug {
-    /// Adds one sample. Answers by how many bytes the store has grown since it last said so, or 0 while
-    /// that is too little to be worth saying.
+    /// Adds one sample.
     fn add(&mut self, series: u32, timestamp: i64, value: f64) -> usize;
 
-    /// Adds `samples` samples whose sum is `sum` and that count for the same steps as `timestamp` does;
-    /// only for aggregations that count. Answers as [`RangeStore::add`] does.
+    /// Adds `samples` samples whose sum is `sum`, in the windows of `timestamp`. Only for counting aggregations.
     fn add_sum(&mut self, series: u32, timestamp: i64, samples: u64, sum: u64) -> usize;
 
-    /// Adds selected rows; only for aggregations that count. Answers as [`RangeStore::add`] does.
+    /// Adds the selected rows. Only for counting aggregations.
     fn add_run(&mut self, series: RunSeries<'_>, timestamps: &[i64], selected: &[u32], values: RunValues<'_>) -> usize;
 
-    /// Adds the rows of those groups that have a series and a value in `kept`. Answers as [`RangeStore::add`] does.
+    /// Adds the rows of the groups that have a series and a value in `kept`.
     fn add_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
         let mut grown = 0;
         for (row, (&timestamp, &group)) in rows.timestamps.iter().zip(&rows.groups).enumerate() {
@@ -30,10 +31,10 @@ pub(crate) trait RangeStore: Send + std::fmt::Debug {
         grown
     }
 
-    /// The same where each row counts as one; only for aggregations that count.
+    /// Like [`RangeStore::add_groups`], with the value 1 for each row. Only for counting aggregations.
     fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize;
 
-    /// Takes the values of a series out, one per step.
+    /// Removes a series and returns its values, one per step.
     fn take(&mut self, series: u32) -> Vec<f64>;
 }
 
@@ -42,16 +43,16 @@ pub(super) struct Store<B> {
     grid: Grid,
     finish: Finish,
     series: Vec<Buckets<B>>,
-    /// Where the last sample went: the next one is often of the same stretch of time.
+    /// Bucket of the previous sample, which the next sample often shares.
     last: Bounds,
-    /// Bytes grown and not told yet.
+    /// Growth in bytes that has not been reported yet.
     grown: usize,
 }
 
-/// Growth below this many bytes waits until it is told.
+/// Minimum growth that is reported.
 const TOLD_AT_ONCE: usize = 4096;
 
-/// The buckets of one series from the first one touched to the last.
+/// The buckets of one series, from the first used bucket to the last.
 #[derive(Clone, Debug)]
 struct Buckets<B> {
     base: usize,
@@ -82,7 +83,7 @@ impl<B: Bucket> Buckets<B> {
         &mut self.list[at]
     }
 
-    /// Bytes of the buckets themselves.
+    /// Returns the size of the buckets, excluding their own allocations.
     fn bytes(&self) -> usize {
         self.list.capacity() * size_of::<B>()
     }
@@ -150,8 +151,8 @@ impl<B: Bucket> Store<B> {
         out
     }
 
-    /// Sliding windows by blocks of the window's length: a window is the tail of one block and the
-    /// head of the next, both kept merged, so that a step costs one merge whatever the range.
+    /// Computes sliding windows from blocks of one window's length. A window is a suffix of one block plus a prefix of
+    /// the next. Both are precomputed, so a step costs one merge regardless of the range.
     fn slide(&self, buckets: &Buckets<B>, out: &mut [f64]) {
         let len = self.grid.window_len();
         let end = buckets.base + buckets.list.len();
@@ -178,7 +179,7 @@ impl<B: Bucket> Store<B> {
             if start >= end || start + len <= buckets.base {
                 continue;
             }
-            // A window that begins before the first block ends inside of it.
+            // A window that starts before the first block ends inside it.
             let mut window = match start.checked_sub(offset) {
                 Some(start) => tails[start].clone(),
                 None => B::default(),
@@ -215,7 +216,7 @@ impl<B: Bucket> RangeStore for Store<B> {
     }
 
     fn add_run(&mut self, series: RunSeries<'_>, timestamps: &[i64], selected: &[u32], values: RunValues<'_>) -> usize {
-        // Of each of several series what is in the bucket, and which of them have something there.
+        // Count and sum per series in the current bucket, and the series that have samples in it.
         let mut sums = match series {
             RunSeries::One(_) => Vec::new(),
             RunSeries::Several { series, .. } => vec![(0, 0); series.len()],
@@ -227,7 +228,7 @@ impl<B: Bucket> RangeStore for Store<B> {
                 start += 1;
                 continue;
             };
-            // Rows come by time: many in a row share a bucket, found once.
+            // Rows are in time order, so consecutive rows share a bucket and one lookup.
             let inside = |row: &u32| {
                 let timestamp = timestamps[*row as usize];
                 timestamp > bucket.after && timestamp <= bucket.until
@@ -257,7 +258,7 @@ impl<B: Bucket> RangeStore for Store<B> {
     }
 
     fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
-        // The rows of each group in the bucket at hand, and the groups that have some.
+        // Row count per group in the current bucket, and the groups that have rows in it.
         let (mut counts, mut seen) = (vec![0u32; kept.len()], vec![0u32; kept.len() + 1]);
         let mut row = 0;
         while let Some(&first) = rows.timestamps.get(row) {

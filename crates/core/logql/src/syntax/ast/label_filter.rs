@@ -1,4 +1,4 @@
-//! Conditions on labels, and how quantities are compared.
+//! Label filters and their comparison operators.
 
 use crate::matcher::Matcher;
 
@@ -22,9 +22,9 @@ pub enum LabelFilter {
         /// An address, range or network.
         pattern: String,
     },
-    /// All must hold; at least two. Chains that group to the left are one list, so the first is no `And` itself.
+    /// Conjunction of at least two filters. Left-associative chains are flattened, so the first is never an `And`.
     And(Vec<LabelFilter>),
-    /// One must hold; at least two, the first of them no `Or` itself.
+    /// Disjunction of at least two filters. The first is never an `Or`.
     Or(Vec<LabelFilter>),
 }
 
@@ -33,9 +33,9 @@ pub enum LabelFilter {
 pub struct Comparison<T> {
     /// The label.
     pub name: String,
-    /// How.
+    /// The operator.
     pub op: CompareOp,
-    /// With what.
+    /// The quantity to compare with.
     pub value: T,
 }
 
@@ -57,7 +57,7 @@ pub enum CompareOp {
 }
 
 impl CompareOp {
-    /// As written in a query.
+    /// Returns the operator as written in a query.
     pub fn symbol(self) -> &'static str {
         match self {
             Self::Eq => "==",
@@ -69,7 +69,7 @@ impl CompareOp {
         }
     }
 
-    /// Whether `left op right` holds; comparisons with NaN hold only for `!=`.
+    /// Returns whether `left op right` holds. With NaN, only `!=` holds.
     pub fn holds<T: PartialOrd>(self, left: &T, right: &T) -> bool {
         match self {
             Self::Eq => left == right,
@@ -83,7 +83,7 @@ impl CompareOp {
 }
 
 impl LabelFilter {
-    /// True when a part of it is an `ip(…)`.
+    /// Returns whether the filter contains an `ip(…)`.
     pub(crate) fn tests_addresses(&self) -> bool {
         match self {
             Self::And(filters) | Self::Or(filters) => filters.iter().any(Self::tests_addresses),

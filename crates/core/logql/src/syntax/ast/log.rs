@@ -1,19 +1,19 @@
-//! Log queries: a selector and the stages behind it.
+//! Log queries: a selector followed by stages.
 
 use super::LabelFilter;
 use crate::matcher::Matcher;
 
-/// Which streams, and what happens to their lines.
+/// A stream selector and its pipeline.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogExpr {
-    /// All must match.
+    /// Matchers that a stream must all satisfy.
     pub matchers: Vec<Matcher>,
-    /// Applied in order to every line.
+    /// Stages applied to every line, in order.
     pub stages: Vec<Stage>,
 }
 
 impl LogExpr {
-    /// The query up to its last filter: later stages change rows, but drop none.
+    /// Returns the query up to its last filter. Later stages change rows but never drop them.
     #[must_use]
     pub fn filtering(&self) -> Self {
         let last = self.stages.iter().rposition(|stage| matches!(stage, Stage::LineFilter(_) | Stage::LabelFilter(_)));
@@ -24,13 +24,13 @@ impl LogExpr {
 /// One step of a pipeline.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Stage {
-    /// `|= "text"` and its kin.
+    /// A line filter, such as `|= "text"`.
     LineFilter(LineFilter),
     /// `| json`, with the labels to extract, or all when empty.
     Json(Vec<Extraction>),
     /// `| logfmt`.
     Logfmt {
-        /// Stop at the first bad pair with an error.
+        /// Stop with an error at the first malformed pair.
         strict: bool,
         /// Keep keys without a value.
         keep_empty: bool,
@@ -58,25 +58,25 @@ pub enum Stage {
 }
 
 impl Stage {
-    /// True when later stages may see another line.
+    /// Returns whether the stage may change the line.
     pub fn changes_line(&self) -> bool {
         matches!(self, Self::Unpack | Self::Decolorize | Self::LineFormat(_))
     }
 }
 
-/// A filter on the whole line: passes when one of the alternatives does (for negative operators: none).
+/// A filter on the whole line. A line passes if any alternative matches or, for a negative operator, if none does.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LineFilter {
-    /// How the alternatives are compared.
+    /// The operator.
     pub op: LineFilterOp,
-    /// Joined by `or`; at least one.
+    /// The alternatives, joined by `or`. Never empty.
     pub alternatives: Vec<LineFilterText>,
 }
 
-/// What a line filter looks for.
+/// An operand of a line filter.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LineFilterText {
-    /// Text, regular expression or pattern, as the operator says.
+    /// A string, regular expression or pattern, depending on the operator.
     Text(String),
     /// `ip("…")`: an address, range or network.
     Ip(String),
@@ -100,12 +100,12 @@ pub enum LineFilterOp {
 }
 
 impl LineFilterOp {
-    /// True for the operators that drop what they find.
+    /// Returns whether the operator drops matching lines.
     pub fn is_negative(self) -> bool {
         matches!(self, Self::NotContains | Self::NotRegex | Self::NotPattern)
     }
 
-    /// As written in a query.
+    /// Returns the operator as written in a query.
     pub fn symbol(self) -> &'static str {
         match self {
             Self::Contains => "|=",
@@ -123,7 +123,7 @@ impl LineFilterOp {
 pub struct Extraction {
     /// The label to set.
     pub label: String,
-    /// Where its value is.
+    /// The path or key of its value.
     pub source: String,
 }
 
@@ -132,11 +132,11 @@ pub struct Extraction {
 pub struct LabelFormat {
     /// The label to set.
     pub label: String,
-    /// From what.
+    /// The source of its value.
     pub source: LabelFormatSource,
 }
 
-/// Where `label_format` takes a value from.
+/// The source of a value in `label_format`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LabelFormatSource {
     /// Renames this label.
@@ -148,8 +148,8 @@ pub enum LabelFormatSource {
 /// An item of `drop` and `keep`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum NameOrMatcher {
-    /// Whatever the value.
+    /// A label with any value.
     Name(String),
-    /// Only where the value matches.
+    /// A label whose value matches.
     Matcher(Matcher),
 }

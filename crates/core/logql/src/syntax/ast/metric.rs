@@ -1,18 +1,18 @@
-//! Metric queries: ranges of lines, and what is made of their series.
+//! Metric queries: log ranges, aggregations and operators.
 
 use regex::Regex;
 use skald_template::go::regex_dialect;
 
 use super::{BinaryOp, LabelFilter, LogExpr, RangeOp, VectorOp};
 
-/// A query that answers with numbers.
+/// A query that returns numbers.
 #[derive(Clone, Debug, PartialEq)]
 pub enum MetricExpr {
     /// A function of the lines in a window.
     Range(Box<RangeAggregation>),
     /// A function of the series at one instant.
     Vector(Box<VectorAggregation>),
-    /// Two sides and an operator.
+    /// A binary operation.
     Binary(Box<Binary>),
     /// A number.
     Literal(f64),
@@ -25,26 +25,26 @@ pub enum MetricExpr {
 /// `op(param, range) by (…)`
 #[derive(Clone, Debug, PartialEq)]
 pub struct RangeAggregation {
-    /// Which function.
+    /// The function.
     pub op: RangeOp,
     /// The quantile.
     pub param: Option<f64>,
-    /// Of which lines.
+    /// The input lines.
     pub range: LogRange,
-    /// Which labels the series keep.
+    /// The labels that the series keep.
     pub grouping: Option<Grouping>,
 }
 
 /// The lines of a window that slides with the step.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogRange {
-    /// Which lines.
+    /// The log query that selects the lines.
     pub selector: LogExpr,
-    /// Nanoseconds.
+    /// Length of the window in nanoseconds.
     pub range_ns: i64,
-    /// How far into the past the window lies, nanoseconds; negative: into the future.
+    /// Shift of the window into the past in nanoseconds. A negative offset shifts it into the future.
     pub offset_ns: i64,
-    /// Which label is the sample's value; without it a sample is a line.
+    /// The label that provides the sample value. Without it, each line is one sample.
     pub unwrap: Option<Unwrap>,
 }
 
@@ -53,13 +53,13 @@ pub struct LogRange {
 pub struct Unwrap {
     /// The label that holds the value.
     pub label: String,
-    /// How its text becomes a number.
+    /// The conversion from text to number.
     pub conversion: Conversion,
     /// Applied after the conversion.
     pub filters: Vec<LabelFilter>,
 }
 
-/// How `unwrap` reads a label's value.
+/// The conversion that `unwrap` applies to a label's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Conversion {
     /// A number.
@@ -68,7 +68,7 @@ pub enum Conversion {
     Bytes,
     /// `duration(…)`: a Go duration, in seconds.
     Duration,
-    /// `duration_seconds(…)`: the same.
+    /// `duration_seconds(…)`: same as `duration(…)`.
     DurationSeconds,
 }
 
@@ -77,35 +77,35 @@ pub enum Conversion {
 pub struct Grouping {
     /// True for `without`.
     pub without: bool,
-    /// The labels named.
+    /// The listed labels.
     pub labels: Vec<String>,
 }
 
 /// `op by (…) (param, inner)`
 #[derive(Clone, Debug, PartialEq)]
 pub struct VectorAggregation {
-    /// Which function.
+    /// The function.
     pub op: VectorOp,
-    /// How many, for `topk`, `bottomk`, `approx_topk`; at least 1 there.
+    /// The `k` of `topk`, `bottomk` and `approx_topk`, at least 1.
     pub k: Option<usize>,
-    /// Of what.
+    /// The operand.
     pub inner: MetricExpr,
-    /// How series are grouped; `None`: all together.
+    /// The grouping. `None` puts all series into one group.
     pub grouping: Option<Grouping>,
 }
 
 /// `left op right`
 #[derive(Clone, Debug, PartialEq)]
 pub struct Binary {
-    /// Which operator.
+    /// The operator.
     pub op: BinaryOp,
     /// Left operand.
     pub left: MetricExpr,
     /// Right operand.
     pub right: MetricExpr,
-    /// Comparisons answer 0 or 1 instead of filtering.
+    /// Whether a comparison returns 0 or 1 instead of filtering.
     pub return_bool: bool,
-    /// How series of both sides find one another; `None`: by all labels.
+    /// The matching of series between the sides. `None` matches on all labels.
     pub matching: Option<VectorMatching>,
 }
 
@@ -114,38 +114,38 @@ pub struct Binary {
 pub struct VectorMatching {
     /// True for `on`, false for `ignoring`.
     pub on: bool,
-    /// The labels named.
+    /// The listed labels.
     pub labels: Vec<String>,
-    /// Whether one side may have many series for one of the other.
+    /// Set for many-to-one or one-to-many matching.
     pub group: Option<Group>,
 }
 
-/// Which side is the many side, and which labels it takes from the other.
+/// The "many" side of a match, and the labels it copies from the "one" side.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
     /// True for `group_left`.
     pub left: bool,
-    /// Labels copied from the one side.
+    /// Labels copied from the "one" side.
     pub include: Vec<String>,
 }
 
 /// `label_replace(inner, "dst", "replacement", "src", "regex")`
 #[derive(Clone, Debug, PartialEq)]
 pub struct LabelReplace {
-    /// Whose labels.
+    /// The operand.
     pub inner: MetricExpr,
     /// The label to set.
     pub dst: String,
-    /// To what; `$1` and `${name}` are groups.
+    /// The new value. `$1` and `${name}` refer to groups.
     pub replacement: String,
     /// The label to read.
     pub src: String,
-    /// Matched against the whole of it.
+    /// Must match the whole value of `src`.
     pub regex: String,
 }
 
 impl MetricExpr {
-    /// Calls `visit` with every range aggregation in the order in which they are written.
+    /// Calls `visit` for every range aggregation, in source order.
     pub fn for_each_range<'a>(&'a self, visit: &mut dyn FnMut(&'a RangeAggregation)) {
         match self {
             Self::Range(range) => visit(range),
@@ -159,7 +159,7 @@ impl MetricExpr {
         }
     }
 
-    /// As [`MetricExpr::for_each_range`], to change them.
+    /// Like [`MetricExpr::for_each_range`], with mutable access.
     pub fn for_each_range_mut(&mut self, visit: &mut dyn FnMut(&mut RangeAggregation)) {
         match self {
             Self::Range(range) => visit(range),

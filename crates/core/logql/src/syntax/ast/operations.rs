@@ -2,7 +2,7 @@
 
 use super::CompareOp;
 
-/// Names an operation enum's variants as queries write them.
+/// Defines an enum of operations along with their names in queries.
 macro_rules! operations {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $text:literal,)* }) => {
         $(#[$doc])*
@@ -10,15 +10,15 @@ macro_rules! operations {
         pub enum $name { $($(#[$variant_doc])* $variant,)* }
 
         impl $name {
-            /// All of them.
+            /// All operations.
             pub const ALL: &'static [Self] = &[$(Self::$variant),*];
 
-            /// As written in a query.
+            /// Returns the name as written in a query.
             pub fn name(self) -> &'static str {
                 match self { $(Self::$variant => $text,)* }
             }
 
-            /// The operation with this name.
+            /// Returns the operation with this name.
             pub fn from_name(name: &str) -> Option<Self> {
                 match name { $($text => Some(Self::$variant),)* _ => None }
             }
@@ -29,7 +29,7 @@ macro_rules! operations {
 operations! {
     /// Functions of the lines in a window.
     RangeOp {
-        /// Lines.
+        /// Number of lines.
         CountOverTime = "count_over_time",
         /// Lines (or unwrapped values) per second.
         Rate = "rate",
@@ -57,7 +57,7 @@ operations! {
         FirstOverTime = "first_over_time",
         /// Last in time.
         LastOverTime = "last_over_time",
-        /// 1 where there is nothing.
+        /// 1 if the window has no samples.
         AbsentOverTime = "absent_over_time",
     }
 }
@@ -129,7 +129,7 @@ operations! {
 }
 
 impl BinaryOp {
-    /// How tight it binds; the loosest is 1.
+    /// Returns the precedence, from 1 for the loosest binding.
     pub(crate) fn precedence(self) -> u8 {
         match self {
             Self::Or => 1,
@@ -141,12 +141,12 @@ impl BinaryOp {
         }
     }
 
-    /// `and`, `or`, `unless`.
+    /// Returns whether this is `and`, `or` or `unless`.
     pub fn is_set(self) -> bool {
         matches!(self, Self::Or | Self::And | Self::Unless)
     }
 
-    /// `== != < <= > >=`
+    /// Returns the comparison, if this is one of `== != < <= > >=`.
     pub fn comparison(self) -> Option<CompareOp> {
         Some(match self {
             Self::Eq => CompareOp::Eq,
@@ -161,7 +161,7 @@ impl BinaryOp {
 }
 
 impl BinaryOp {
-    /// `left op right` for two numbers; comparisons answer 1 or 0. Set operators have no numbers and answer NaN.
+    /// Computes `left op right` for two scalars. Comparisons return 1 or 0, and set operators return NaN.
     #[inline]
     pub(crate) fn apply(self, left: f64, right: f64) -> f64 {
         if let Some(comparison) = self.comparison() {

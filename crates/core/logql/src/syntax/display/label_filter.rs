@@ -1,5 +1,7 @@
-//! Label filters. Loki has brackets around every two of them; what would nest too deep that way to be read back has
-//! only those that are needed.
+//! The canonical text of label filters.
+//!
+//! Loki puts parentheses around every pair of operands. If that would nest too deeply to be parsed again, only the
+//! necessary parentheses are printed.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -20,7 +22,7 @@ impl Display for LabelFilter {
     }
 }
 
-/// How deep a filter written in pairs nests, at most: a comma is a level like a bracket.
+/// Returns an upper bound for the nesting depth of a filter printed in pairs. A comma adds a level, like a parenthesis.
 fn depth_in_pairs(filter: &LabelFilter) -> usize {
     match filter {
         LabelFilter::And(operands) | LabelFilter::Or(operands) => {
@@ -36,7 +38,7 @@ fn write(f: &mut Formatter<'_>, filter: &LabelFilter, in_pairs: bool) -> fmt::Re
             write!(f, "{}=~{}", matcher.name(), quote_regex(matcher.value()))
         }
         LabelFilter::Matcher(matcher) => matcher.fmt(f),
-        // Without an exponent, however long.
+        // Never uses an exponent, however long the number is.
         LabelFilter::Number(c) => compare(f, c, &c.value.to_string()),
         LabelFilter::Duration(c) => compare(f, c, &duration::format_go(c.value)),
         LabelFilter::Bytes(c) => compare(f, c, &bytes::format(c.value)),
@@ -45,7 +47,7 @@ fn write(f: &mut Formatter<'_>, filter: &LabelFilter, in_pairs: bool) -> fmt::Re
         }
         LabelFilter::And(operands) if in_pairs => write_pairs(f, operands, " , "),
         LabelFilter::Or(operands) if in_pairs => write_pairs(f, operands, " or "),
-        // `and` binds tighter than `or`, and both group to the left.
+        // `and` binds tighter than `or`, and both are left-associative.
         LabelFilter::And(operands) => {
             write_chain(f, operands, " and ", |operand| matches!(operand, LabelFilter::And(_) | LabelFilter::Or(_)))
         }
@@ -57,7 +59,7 @@ fn compare<T>(f: &mut Formatter<'_>, c: &Comparison<T>, value: &str) -> fmt::Res
     write!(f, "{}{}{value}", c.name, c.op.symbol())
 }
 
-/// `( ( a , b ) , c )`
+/// Writes `( ( a , b ) , c )`.
 fn write_pairs(f: &mut Formatter<'_>, operands: &[LabelFilter], operator: &str) -> fmt::Result {
     operands.iter().skip(1).try_for_each(|_| f.write_str("( "))?;
     for (i, operand) in operands.iter().enumerate() {
@@ -72,7 +74,7 @@ fn write_pairs(f: &mut Formatter<'_>, operands: &[LabelFilter], operator: &str) 
     Ok(())
 }
 
-/// `a and b and c`, with brackets around what would be read otherwise without them: so no text of the filter nests less.
+/// Writes `a and b and c` with only the necessary parentheses, so no spelling of the filter nests less deeply.
 fn write_chain(
     f: &mut Formatter<'_>,
     operands: &[LabelFilter],
@@ -87,8 +89,8 @@ fn write_chain(
     })
 }
 
-/// Quotes the regular expression of a label filter as Loki does: between backquotes where it is more than
-/// texts with something before or behind them.
+/// Quotes the regular expression of a label filter as Loki does. It uses backquotes unless the expression consists of
+/// literals with an optional leading or trailing `.*`.
 fn quote_regex(pattern: &str) -> String {
     let plain = pattern.strip_prefix("(?i)").unwrap_or(pattern);
     let plain = plain.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).unwrap_or(plain);
@@ -97,7 +99,7 @@ fn quote_regex(pattern: &str) -> String {
         let part = part.strip_suffix(".*").unwrap_or(part).replace("\\.", "");
         !part.contains(regex_syntax::is_meta_character)
     };
-    // Single characters make a class.
+    // An alternation of single characters counts as a character class.
     let is_class = plain.contains('|') && plain.split('|').all(|part| part.chars().count() == 1);
     let texts = plain == ".+" || (plain.split('|').all(is_text) && !is_class);
     if texts || pattern.contains(['`', '\r']) { quote(pattern) } else { format!("`{pattern}`") }

@@ -1,5 +1,5 @@
-//! Label filters. `and` binds tighter than `or`; behind a comma or mere juxtaposition stands all that
-//! follows: `a, b or c` is `a and (b or c)`, and `a or b, c` is `a or (b and c)`.
+//! Label filters. `and` binds tighter than `or`. A comma or plain juxtaposition takes everything after it as its right
+//! operand: `a, b or c` is `a and (b or c)`, and `a or b, c` is `a or (b and c)`.
 
 use super::{Kind, Parsed, Parser, Value};
 use crate::syntax::ast::{CompareOp, Comparison, LabelFilter};
@@ -9,7 +9,7 @@ const OR: u8 = 1;
 const AND: u8 = 2;
 
 impl Parser {
-    /// A whole filter. It may nest as deep wherever it stands.
+    /// Parses a whole filter. Its nesting limit is independent of its position in the query.
     pub(super) fn label_filter(&mut self) -> Parsed<LabelFilter> {
         let outside = std::mem::take(&mut self.depth);
         let filter = self.label_filter_from(OR);
@@ -17,12 +17,12 @@ impl Parser {
         filter
     }
 
-    /// All that follows, one level deeper.
+    /// Parses the rest of a filter, one level deeper.
     fn nested_label_filter(&mut self) -> Parsed<LabelFilter> {
         self.nested(|p| p.label_filter_from(OR))
     }
 
-    /// Operators that bind at least as tight as `min`.
+    /// Parses operators that bind at least as tightly as `min`.
     fn label_filter_from(&mut self, min: u8) -> Parsed<LabelFilter> {
         let mut left = self.label_filter_atom()?;
         loop {
@@ -48,7 +48,7 @@ impl Parser {
     fn label_filter_atom(&mut self) -> Parsed<LabelFilter> {
         if self.accept(Kind::OpenParen) {
             let inner = self.nested_label_filter()?;
-            // So much could follow that nothing is listed.
+            // Too many tokens could follow to list them.
             if !self.accept(Kind::CloseParen) {
                 return self.unexpected(&[]);
             }
@@ -94,7 +94,7 @@ impl Parser {
 }
 
 impl LabelFilter {
-    /// Both.
+    /// Returns the conjunction of both filters.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         match self {
@@ -106,7 +106,7 @@ impl LabelFilter {
         }
     }
 
-    /// One of both.
+    /// Returns the disjunction of both filters.
     #[must_use]
     pub fn or(self, other: Self) -> Self {
         match self {

@@ -10,28 +10,28 @@ use crate::syntax::{
 };
 
 impl Parser {
-    /// A whole expression of either kind.
+    /// Parses a log or metric expression.
     pub(super) fn expr(&mut self) -> Parsed<Expr> {
         self.nested(|p| p.binary(0))
     }
 
-    /// What a function of series is applied to.
+    /// Parses the operand of a function over series.
     fn operand(&mut self) -> Parsed<MetricExpr> {
         let operand = self.expr()?;
         self.grow(self.height + 1)?;
         match operand {
             Expr::Metric(metric) => Ok(metric),
-            // The token after a log query is where a range was missing.
+            // A log query lacks its range here, so the error points at the token after it.
             Expr::Log(_) => self.unexpected(&[]),
         }
     }
 
-    /// What ends an expression. So much could follow one that nothing is listed.
+    /// Consumes the token that ends an expression. The error lists no expected tokens, because too many could follow.
     fn expect_after_expr(&mut self, kind: Kind) -> Parsed<()> {
         if self.accept(kind) { Ok(()) } else { self.unexpected(&[]) }
     }
 
-    /// Precedence climbing: operators that bind at least as tight as `min`.
+    /// Parses operators that bind at least as tightly as `min`, by precedence climbing.
     fn binary(&mut self, min: u8) -> Parsed<Expr> {
         let mut left = self.primary()?;
         while let Some(op) = BinaryOp::from_name(self.kind().name()).filter(|op| op.precedence() >= min) {
@@ -39,7 +39,7 @@ impl Parser {
             self.advance();
             let return_bool = self.accept(Kind::Bool);
             let matching = self.matching()?;
-            // `^` is the only operator that groups to the right.
+            // `^` is the only right-associative operator.
             let right_min = op.precedence() + u8::from(op != BinaryOp::Pow);
             let right = self.nested(|p| p.binary(right_min))?;
             self.grow(height.max(self.height) + 1)?;
@@ -59,12 +59,12 @@ impl Parser {
         let left = match self.kind() {
             Kind::GroupLeft => true,
             Kind::GroupRight => false,
-            // To ignore nothing is what no matching means.
+            // `ignoring ()` is equivalent to no matching clause.
             _ if !on && labels.is_empty() => return Ok(None),
             _ => return Ok(Some(VectorMatching { on, labels, group: None })),
         };
         self.advance();
-        // `group_left (…)`: an identifier or `)` inside says that these are labels, not an operand.
+        // After `group_left (`, an identifier or `)` starts a label list instead of an operand.
         let lists = self.kind() == Kind::OpenParen && matches!(self.kind_after(), Kind::Identifier | Kind::CloseParen);
         let include = if lists { self.names_in_parens()? } else { Vec::new() };
         Ok(Some(VectorMatching { on, labels, group: Some(Group { left, include }) }))
@@ -179,7 +179,7 @@ impl Parser {
             grouping = self.grouping()?;
         }
         let k = validate::vector_param(op, param, grouping.as_ref())?;
-        // One group for all is what no grouping means.
+        // `by ()` is equivalent to no grouping.
         let grouping = grouping.filter(|grouping| grouping.without || !grouping.labels.is_empty());
         Ok(MetricExpr::Vector(Box::new(VectorAggregation { op, k, inner, grouping })))
     }

@@ -4,7 +4,7 @@ use super::{Kind, Parsed, Parser, Value};
 use crate::syntax::ast::{Conversion, LogExpr, LogRange, Unwrap};
 
 impl Parser {
-    /// A selector with a range in one of the places where it may stand.
+    /// Parses a selector with a range in any of the allowed positions.
     pub(super) fn log_range(&mut self) -> Parsed<LogRange> {
         let selector = LogExpr { matchers: Vec::new(), stages: Vec::new() };
         let mut parts = RangeParts { selector, range: None, unwrap: None };
@@ -18,7 +18,7 @@ impl Parser {
         }
     }
 
-    /// What is in parentheses may have its range behind them.
+    /// Parses into `parts`. The range of a parenthesised selector may follow the parentheses.
     fn range_parts(&mut self, parts: &mut RangeParts) -> Parsed<()> {
         if self.accept(Kind::OpenParen) {
             self.nested(|p| p.range_parts(parts))?;
@@ -35,7 +35,7 @@ impl Parser {
             return self.unexpected(&[Kind::OpenBrace, Kind::OpenParen]);
         }
         parts.selector.matchers = self.selector()?;
-        // `{…}[5m] | json | unwrap x` and `{…} | json | unwrap x [5m]` are the same.
+        // `{…}[5m] | json | unwrap x` and `{…} | json | unwrap x [5m]` are equivalent.
         if self.kind() == Kind::Range {
             self.range(parts)?;
         }
@@ -47,7 +47,7 @@ impl Parser {
         Ok(())
     }
 
-    /// `[range] offset duration`
+    /// Parses `[range] offset duration`.
     fn range(&mut self, parts: &mut RangeParts) -> Parsed<()> {
         let range_ns = self.nanos(Kind::Range)?;
         let offset_ns = if self.accept(Kind::Offset) { self.nanos(Kind::Duration)? } else { 0 };
@@ -98,7 +98,7 @@ impl Parser {
     }
 }
 
-/// The parts of a range as they are found.
+/// The parts of a log range parsed so far.
 struct RangeParts {
     selector: LogExpr,
     /// Range and offset in nanoseconds.

@@ -1,4 +1,4 @@
-//! `{name="value", …}` and what follows it.
+//! Stream selectors: `{name="value", …}`.
 
 use super::{Kind, ParseError, Parsed, Parser};
 use crate::{
@@ -7,11 +7,11 @@ use crate::{
 };
 
 impl Parser {
-    /// A selector with all stages that follow.
+    /// Parses a selector and all its stages.
     pub(super) fn log_pipeline(&mut self) -> Parsed<LogExpr> {
         let matchers = self.selector()?;
         let stages = self.stages()?;
-        // Only an `unwrap` ends stages at a pipe, and it is the word that is wrong here.
+        // Stages stop at a pipe only before `unwrap`, so the error points at that word instead of the pipe.
         if self.accept(Kind::Pipe) {
             return self.unexpected(&[]);
         }
@@ -40,7 +40,7 @@ impl Parser {
         }
     }
 
-    /// `name op "value"`
+    /// Parses `name op "value"`.
     pub(super) fn matcher(&mut self) -> Parsed<Matcher> {
         let name = self.expect_text(Kind::Identifier)?;
         let Some(op) = match_op(self.kind()) else {
@@ -55,7 +55,7 @@ impl Parser {
     }
 }
 
-/// The matcher operator a token is.
+/// Returns the matcher operator for a token kind.
 pub(super) fn match_op(kind: Kind) -> Option<MatchOp> {
     Some(match kind {
         Kind::Eq => MatchOp::Eq,

@@ -6,7 +6,7 @@ use crate::syntax::ast::{
 };
 
 impl Parser {
-    /// All stages from here up to the end or an `unwrap`.
+    /// Parses stages up to the end of the pipeline or an `unwrap`.
     pub(super) fn stages(&mut self) -> Parsed<Vec<Stage>> {
         let mut stages = Vec::new();
         loop {
@@ -22,7 +22,7 @@ impl Parser {
         }
     }
 
-    /// One filter, or several in a row: neither `a` nor `b` is not `a`, and not `b`.
+    /// Parses a line filter. A negative filter with alternatives becomes several: `!= a or b` is `!= a != b`.
     fn line_filter(&mut self, op: LineFilterOp) -> Parsed<Vec<Stage>> {
         let mut alternatives = vec![self.line_filter_text()?];
         while self.accept(Kind::Or) {
@@ -48,7 +48,7 @@ impl Parser {
         }
     }
 
-    /// `ip("…")`
+    /// Parses `ip("…")`.
     pub(super) fn ip(&mut self) -> Parsed<String> {
         self.expect(Kind::Ip)?;
         self.expect(Kind::OpenParen)?;
@@ -57,7 +57,7 @@ impl Parser {
         Ok(pattern)
     }
 
-    /// What follows a `|`.
+    /// Parses the stage after a `|`.
     fn stage(&mut self) -> Parsed<Stage> {
         let kind = self.kind();
         match kind {
@@ -107,7 +107,7 @@ impl Parser {
         Ok(Stage::Logfmt { strict, keep_empty, extractions: self.extractions()? })
     }
 
-    /// `label="source", label`; none at all is allowed.
+    /// Parses `label="source", label`. The list may be empty.
     fn extractions(&mut self) -> Parsed<Vec<Extraction>> {
         let mut extractions = Vec::new();
         if self.kind() != Kind::Identifier {
