@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn accounts_share_a_budget_and_give_back() {
+    fn accounts_share_a_budget_and_release_on_drop() {
         let budget = Budget::new(100);
         let (mut a, mut b) = (Account::new(budget.clone()), Account::new(budget.clone()));
         assert_eq!((a.add(60), b.add(40), budget.used()), (Ok(()), Ok(()), 100));

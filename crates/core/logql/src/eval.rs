@@ -1,14 +1,14 @@
 //! Evaluators, which turn batches of rows into query results: [`LogEvaluator`] and [`MetricEvaluator`].
 
+mod best_lines;
 mod by_column;
 mod columns;
-mod held;
-mod known_names;
 mod log;
 mod log_params;
 mod metric;
 mod metric_params;
 mod metric_result;
+mod name_sets;
 mod operators;
 mod range_need;
 mod range_state;
@@ -20,6 +20,6 @@ pub use metric::MetricEvaluator;
 pub use metric_params::MetricParams;
 pub(crate) use metric_params::steps_of;
 pub use metric_result::{MetricResult, Sample, Series};
-pub(crate) use metric_result::{answer, millis};
+pub(crate) use metric_result::{build_result, millis};
 pub(crate) use operators::{Operands, evaluate};
 pub use range_need::{RangeNeed, RowCounts};

@@ -45,7 +45,7 @@ impl FieldReader for FieldQuery {
         let taken = || self.plan.renamable().filter(|name| is_taken(name));
         if !taken().eq(&self.taken) {
             self.taken = taken().map(str::to_owned).collect();
-            self.probe.forget();
+            self.probe.clear_cache();
         }
     }
 

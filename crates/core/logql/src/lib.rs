@@ -18,8 +18,8 @@
 //! [`ParseError`] and [`QueryError`] use Loki's messages, because clients match on them.
 
 mod analysis;
-mod answer;
 mod budget;
+mod entries;
 mod error;
 pub mod eval;
 mod fields;
@@ -42,8 +42,8 @@ pub mod template {
 }
 
 pub use analysis::{LineConditions, only_values, required_values};
-pub use answer::{LogEntries, LogEntry, Pairs};
 pub use budget::Budget;
+pub use entries::{LogEntries, LogEntry, Pairs};
 pub use error::{QueryError, StatusClass};
 pub use eval::{
     LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, RangeNeed, RowCounts, Sample, Series,

@@ -18,7 +18,7 @@ use skald_template::go::{
 pub(crate) struct LineRegex {
     regex: Regex,
     /// Whether a match may contain an invalid UTF-8 byte.
-    sees_foreign: bool,
+    matches_invalid_utf8: bool,
 }
 
 impl LineRegex {
@@ -28,7 +28,7 @@ impl LineRegex {
     /// The pattern is invalid.
     pub(crate) fn new(pattern: &str) -> Result<Self, String> {
         let regex = compile_bytes(pattern)?;
-        Ok(Self { regex, sees_foreign: tree(pattern).is_none_or(|tree| matches_foreign(&tree)) })
+        Ok(Self { regex, matches_invalid_utf8: tree(pattern).is_none_or(|tree| matches_replacement_char(&tree)) })
     }
 
     /// Returns whether the expression matches anywhere in the line.
@@ -36,7 +36,7 @@ impl LineRegex {
     pub(crate) fn matches(&self, line: &[u8]) -> bool {
         // A match in the bytes implies a match in the text, so most lines need no conversion. `find` is used because
         // `is_match` does not use inner literals.
-        self.regex.find(line).is_some() || (self.sees_foreign && self.matches_only_text(line))
+        self.regex.find(line).is_some() || (self.matches_invalid_utf8 && self.matches_only_text(line))
     }
 
     fn matches_only_text(&self, line: &[u8]) -> bool {
@@ -45,7 +45,7 @@ impl LineRegex {
 
     /// Converts a line to the form that [`Self::captures`] requires.
     pub(crate) fn view<'l>(&self, line: &'l [u8]) -> Cow<'l, [u8]> {
-        match self.sees_foreign {
+        match self.matches_invalid_utf8 {
             true => match text(line) {
                 Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
                 Cow::Owned(text) => Cow::Owned(text.into_bytes()),
@@ -66,15 +66,15 @@ impl LineRegex {
 }
 
 /// Returns whether any part of an expression matches U+FFFD.
-fn matches_foreign(tree: &Hir) -> bool {
+fn matches_replacement_char(tree: &Hir) -> bool {
     match tree.kind() {
         HirKind::Empty | HirKind::Look(_) => false,
         HirKind::Literal(literal) => text(&literal.0).contains(FOREIGN),
         HirKind::Class(Class::Unicode(class)) => class.iter().any(|c| (c.start()..=c.end()).contains(&FOREIGN)),
         HirKind::Class(Class::Bytes(_)) => true,
-        HirKind::Repetition(repetition) => matches_foreign(&repetition.sub),
-        HirKind::Capture(capture) => matches_foreign(&capture.sub),
-        HirKind::Concat(parts) | HirKind::Alternation(parts) => parts.iter().any(matches_foreign),
+        HirKind::Repetition(repetition) => matches_replacement_char(&repetition.sub),
+        HirKind::Capture(capture) => matches_replacement_char(&capture.sub),
+        HirKind::Concat(parts) | HirKind::Alternation(parts) => parts.iter().any(matches_replacement_char),
     }
 }
 
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn foreign_bytes_are_characters() {
+    fn invalid_bytes_match_as_characters() {
         let cases: &[(&str, &[u8], bool)] = &[
             ("WARN.*stopped", b"WARN Motor l\xe4uft nicht: stopped", true),
             ("(?i)warn.+STOPPED$", b"WARN Motor l\xe4uft nicht: stopped", true),
@@ -109,11 +109,11 @@ mod tests {
     }
 
     #[test]
-    fn only_expressions_that_can_tell_look_twice() {
+    fn detects_expressions_that_match_invalid_utf8() {
         for (pattern, expect) in
             [("error|warn", false), ("took=\\d+ms", false), ("a.b", true), ("a[^b]", true), ("(\\S)+", true)]
         {
-            assert_eq!(LineRegex::new(pattern).unwrap().sees_foreign, expect, "{pattern}");
+            assert_eq!(LineRegex::new(pattern).unwrap().matches_invalid_utf8, expect, "{pattern}");
         }
     }
 

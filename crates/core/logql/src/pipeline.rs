@@ -26,8 +26,8 @@ pub(crate) fn selected_runs<'a>(rows: &'a Rows, selection: &'a [u32]) -> impl It
     let mut rest = selection;
     rows.streams().filter_map(move |(labels, range)| {
         let count = rest.partition_point(|row| (*row as usize) < range.end);
-        let (here, behind) = rest.split_at(count);
-        rest = behind;
+        let (here, after) = rest.split_at(count);
+        rest = after;
         (!here.is_empty()).then_some((labels, here))
     })
 }

@@ -26,7 +26,7 @@ pub(crate) fn plain_texts(pattern: &str) -> Option<Vec<String>> {
             c if META.contains(c) || c == FOREIGN => return None,
             c => c,
         };
-        texts.last_mut().expect("the list begins with one").push(c);
+        texts.last_mut().expect("the list is never empty").push(c);
     }
     Some(texts)
 }

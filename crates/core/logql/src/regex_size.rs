@@ -12,16 +12,16 @@ use crate::plain_texts::plain_texts;
 /// cannot reach it.
 pub(crate) const SIZE_MAX: usize = 1_000_000;
 /// Fixed size added for each expression.
-const EACH: usize = 50;
+const BASE_SIZE: usize = 50;
 
 /// Returns the size of `pattern`, which is in Go's dialect: the number of characters and character ranges, multiplied
 /// by their repetitions. An invalid pattern has size 0.
 pub(crate) fn size(pattern: &str) -> usize {
     if plain_texts(pattern).is_some() {
-        return EACH + pattern.len();
+        return BASE_SIZE + pattern.len();
     }
     let parse = |translated: String| regex_syntax::ParserBuilder::new().utf8(false).build().parse(&translated).ok();
-    regex_dialect::translate(pattern).ok().and_then(parse).map_or(0, |hir| size_of(&hir).saturating_add(EACH))
+    regex_dialect::translate(pattern).ok().and_then(parse).map_or(0, |hir| size_of(&hir).saturating_add(BASE_SIZE))
 }
 
 fn size_of(hir: &Hir) -> usize {
@@ -48,7 +48,7 @@ mod tests {
     fn repetitions_and_classes_count() {
         let table = [("abc", 3), ("a.*b", 4), ("[a-z]{2,10}", 10), ("(ab|c+){5}", 15), ("a|b\\.c", 6), ("(", 0)];
         for (pattern, expect) in table {
-            assert_eq!(size(pattern), if expect == 0 { 0 } else { EACH + expect }, "{pattern}");
+            assert_eq!(size(pattern), if expect == 0 { 0 } else { BASE_SIZE + expect }, "{pattern}");
         }
         assert!(size("\\pL{100}") > 50_000 && size("((a{1000}){1000}){1000}") >= 1_000_000_000);
     }
@@ -57,7 +57,7 @@ mod tests {
     fn expressions_of_a_query_count_together() {
         let query = |count: usize| format!("{{a=~\"b.*\"}} {}", "|~ `\\pL{100}` ".repeat(count));
         assert!(crate::parse(&query(3)).is_ok());
-        let refused = crate::parse(&query(1000)).unwrap_err().to_string();
-        assert!(refused.contains("too large together") && refused.contains("1000000"), "{refused}");
+        let error = crate::parse(&query(1000)).unwrap_err().to_string();
+        assert!(error.contains("too large together") && error.contains("1000000"), "{error}");
     }
 }

@@ -44,8 +44,8 @@ impl LineConditions {
     ///
     /// `may_have_label` returns whether a row there may get a label from its stream or structured metadata, and must
     /// return true if unsure. A filter on such a label does not constrain the line.
-    pub fn given(&self, elsewhere: &dyn Fn(&str) -> bool) -> LineCondition {
-        self.0.given(elsewhere)
+    pub fn given(&self, may_have_label: &dyn Fn(&str) -> bool) -> LineCondition {
+        self.0.given(may_have_label)
     }
 }
 
@@ -108,11 +108,13 @@ impl Part {
         }
     }
 
-    fn given(&self, elsewhere: &dyn Fn(&str) -> bool) -> LineCondition {
-        let each = |parts: &[Self]| parts.iter().map(|part| part.given(elsewhere)).collect::<Vec<_>>();
+    fn given(&self, may_have_label: &dyn Fn(&str) -> bool) -> LineCondition {
+        let each = |parts: &[Self]| parts.iter().map(|part| part.given(may_have_label)).collect::<Vec<_>>();
         match self {
             // Metadata that collides with a stream label appears with the suffix `_extracted`.
-            Self::Label(name, _) if elsewhere(name) || plain_name(name).is_some_and(elsewhere) => LineCondition::Always,
+            Self::Label(name, _) if may_have_label(name) || plain_name(name).is_some_and(may_have_label) => {
+                LineCondition::Always
+            }
             Self::Line(condition) | Self::Label(_, condition) => condition.clone(),
             Self::All(parts) => LineCondition::all(each(parts)),
             Self::Any(parts) => LineCondition::any(each(parts)),
@@ -176,7 +178,7 @@ struct Origin<'a> {
     /// Some parser that resolves escapes has run.
     unescaped: bool,
     /// Labels set by `label_format`.
-    made: HashSet<&'a str>,
+    computed: HashSet<&'a str>,
 }
 
 impl<'a> Origin<'a> {
@@ -185,7 +187,7 @@ impl<'a> Origin<'a> {
         match stage {
             Stage::Json(_) | Stage::Logfmt { .. } => (self.parsed, self.unescaped) = (true, true),
             Stage::Regexp(_) | Stage::Pattern(_) => self.parsed = true,
-            Stage::LabelFormat(formats) => self.made.extend(formats.iter().map(|format| format.label.as_str())),
+            Stage::LabelFormat(formats) => self.computed.extend(formats.iter().map(|format| format.label.as_str())),
             _ => {}
         }
     }
@@ -232,7 +234,7 @@ fn filter_part(filter: &LabelFilter, origin: &Origin<'_>) -> Part {
 
 fn matcher_part(matcher: &Matcher, origin: &Origin<'_>) -> Part {
     let name = matcher.name();
-    let computed = origin.made.contains(name) || name == ERROR_NAME || name == ERROR_DETAILS_NAME;
+    let computed = origin.computed.contains(name) || name == ERROR_NAME || name == ERROR_DETAILS_NAME;
     if computed || matcher.matches_empty() {
         return Part::ALWAYS;
     }

@@ -30,16 +30,16 @@ pub(crate) fn with_filters_first(log: &LogExpr) -> LogExpr {
 /// Adds `filter` to a conjunction of filters.
 fn add(filters: &mut Vec<LineFilter>, filter: LineFilter) {
     let compared = filters.len().saturating_sub(FILTERS_COMPARED_MAX)..;
-    if filters[compared.clone()].iter().any(|known| implies(known, &filter)) {
+    if filters[compared.clone()].iter().any(|existing| implies(existing, &filter)) {
         return;
     }
-    filters.extract_if(compared.clone(), |known| implies(&filter, known)).for_each(drop);
+    filters.extract_if(compared.clone(), |existing| implies(&filter, existing)).for_each(drop);
     let compared = filters.len().saturating_sub(FILTERS_COMPARED_MAX)..;
     // `!= a != b` is equivalent to excluding `a or b`, which needs only one search.
     let together = searched_together(&filter);
-    let joined = filters[compared].iter_mut().find(|known| together && searched_together(known));
+    let joined = filters[compared].iter_mut().find(|existing| together && searched_together(existing));
     match joined {
-        Some(known) => known.alternatives.extend(filter.alternatives),
+        Some(existing) => existing.alternatives.extend(filter.alternatives),
         None => filters.push(filter),
     }
 }
@@ -80,7 +80,7 @@ mod tests {
     use crate::stage::LineFilterExec;
 
     #[test]
-    fn what_is_left_of_filters() {
+    fn filters_are_reordered_and_merged() {
         let table = [
             (r#"|= "a" | json |= "b""#, r#"|= "a" |= "b" | json"#),
             (r#"|= "b" | line_format "x" |= "b""#, r#"|= "b" | line_format "x" |= "b""#),
@@ -118,7 +118,7 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn merging_changes_no_answer(
+        fn merging_does_not_change_the_result(
             filters in prop::collection::vec(filter(), 1..6),
             lines in prop::collection::vec("[abc]{0,6}", 1..20),
         ) {

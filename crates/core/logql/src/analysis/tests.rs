@@ -149,13 +149,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn built_conditions_mean_what_their_parts_do(condition in plain(), line in "[abKk]{0,4}") {
+    fn constructors_preserve_meaning(condition in plain(), line in "[abKk]{0,4}") {
         let built = built(&condition);
         prop_assert_eq!(built.matches(line.as_bytes()), condition.matches(line.as_bytes()), "{} as {}", condition, built);
     }
 
     #[test]
-    fn what_passes_meets_the_condition(
+    fn passing_lines_meet_the_condition(
         stages in prop::collection::vec(prop::sample::select(STAGES), 1..4),
         lines in prop::collection::vec(line(), 1..24),
         in_stream in any::<bool>(),
@@ -176,7 +176,7 @@ proptest! {
     }
 
     #[test]
-    fn hints_change_no_answer(
+    fn hints_do_not_change_the_result(
         stages in prop::collection::vec(prop::sample::select(STAGES), 1..4),
         lines in prop::collection::vec(line(), 1..24),
         in_stream in any::<bool>(),

@@ -18,7 +18,7 @@ pub fn required_values(log: &LogExpr) -> Vec<&Matcher> {
     for stage in &log.stages {
         match stage {
             Stage::LineFilter(_) => {}
-            Stage::LabelFilter(filter) => collect(filter, &mut found),
+            Stage::LabelFilter(filter) => add_required(filter, &mut found),
             _ => break,
         }
     }
@@ -49,17 +49,17 @@ pub(crate) fn value_prefixes(matcher: &Matcher) -> Option<Vec<Vec<u8>>> {
     }
 }
 
-fn collect<'a>(filter: &'a LabelFilter, found: &mut Vec<&'a Matcher>) {
+fn add_required<'a>(filter: &'a LabelFilter, found: &mut Vec<&'a Matcher>) {
     match filter {
         LabelFilter::Matcher(matcher) => {
             let name = matcher.name();
             // Metadata that collides with a stream label appears with the suffix `_extracted`.
-            let made = name == ERROR_NAME || name == ERROR_DETAILS_NAME || name.ends_with(EXTRACTED_SUFFIX);
-            if matcher.op() == MatchOp::Eq && !matcher.matches_empty() && !made {
+            let synthetic = name == ERROR_NAME || name == ERROR_DETAILS_NAME || name.ends_with(EXTRACTED_SUFFIX);
+            if matcher.op() == MatchOp::Eq && !matcher.matches_empty() && !synthetic {
                 found.push(matcher);
             }
         }
-        LabelFilter::And(filters) => filters.iter().for_each(|filter| collect(filter, found)),
+        LabelFilter::And(filters) => filters.iter().for_each(|filter| add_required(filter, found)),
         _ => {}
     }
 }
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_rows_come_with() {
+    fn required_values_cover_only_input_labels() {
         let table = [
             (r#"{a="b"}"#, ""),
             (r#"{a="b"} |= "x" | trace="1" | b=~"x.*" | c="2""#, r#"trace="1" c="2""#),

@@ -4,11 +4,11 @@ use hashbrown::HashMap;
 use skald_model::LineColumn;
 
 /// Size of the cache keyed by a value's first bytes. Most columns have a handful of values, which rarely collide.
-const PLACES: usize = 64;
+const CACHE_SLOTS: usize = 64;
 
 /// A cached value and its number.
 #[derive(Clone, Copy)]
-struct Known {
+struct CacheEntry {
     head: u64,
     len: usize,
     number: u32,
@@ -18,26 +18,26 @@ struct Known {
 pub(super) fn numbers<'a>(column: &'a LineColumn, selected: &[u32]) -> (Vec<u32>, Vec<&'a [u8]>) {
     let mut values: Vec<&[u8]> = Vec::new();
     let mut all: HashMap<&[u8], u32, rapidhash::fast::RandomState> = HashMap::default();
-    let mut known = [Known { head: 0, len: usize::MAX, number: 0 }; PLACES];
+    let mut cache = [CacheEntry { head: 0, len: usize::MAX, number: 0 }; CACHE_SLOTS];
     let number = |row: &u32| {
         let row = *row as usize;
         let len = column.ends()[row] as usize - column.start(row);
         let head = head(column, row, len);
         // Fibonacci hashing: the upper bits of the product depend on all bytes.
-        let place = (head ^ len as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - PLACES.ilog2());
-        let known = &mut known[place as usize];
-        let same = known.head == head
-            && known.len == len
-            && (len <= size_of::<u64>() || values[known.number as usize] == column.get(row));
+        let slot = (head ^ len as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - CACHE_SLOTS.ilog2());
+        let cached = &mut cache[slot as usize];
+        let same = cached.head == head
+            && cached.len == len
+            && (len <= size_of::<u64>() || values[cached.number as usize] == column.get(row));
         if !same {
             let value = column.get(row);
             let number = *all.entry(value).or_insert(values.len() as u32);
             if number as usize == values.len() {
                 values.push(value);
             }
-            *known = Known { head, len, number };
+            *cached = CacheEntry { head, len, number };
         }
-        known.number
+        cached.number
     };
     let numbers = selected.iter().map(number).collect();
     (numbers, values)

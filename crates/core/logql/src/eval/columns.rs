@@ -5,9 +5,9 @@ use skald_model::{Labels, LabelsBuilder};
 use skald_template::go::text;
 use smallvec::SmallVec;
 
-use super::known_names::KnownNames;
+use super::name_sets::NameSets;
 use crate::{
-    answer::{LabelNames, LogEntries, Row},
+    entries::{LabelNames, LogEntries, Row},
     pipeline::Passed,
     row::{NameId, Names, RowLabels, StreamView},
 };
@@ -20,10 +20,10 @@ pub(super) struct Columns {
     ends: Vec<u32>,
     names: Vec<LabelNames>,
     streams: Vec<Labels>,
-    known_names: KnownNames,
-    known_streams: HashMap<Labels, u32>,
+    name_sets: NameSets,
+    stream_numbers: HashMap<Labels, u32>,
     /// The visible stream labels of the previous line in this run, and the index of the stream they form.
-    shown: Option<(SmallVec<[NameId; 8]>, u32)>,
+    last_visible: Option<(SmallVec<[NameId; 8]>, u32)>,
     builder: LabelsBuilder,
     /// Size of `names` and `streams` in bytes.
     tables: usize,
@@ -48,8 +48,8 @@ impl Columns {
             Some((name, _)) => *name,
             None => labels.pair_name(i - metadata.len()),
         });
-        let set = self.known_names.of(found, metadata.len(), names, |new| {
-            self.tables += new.heap_bytes() + KnownNames::set_bytes(new.texts.len());
+        let set = self.name_sets.of(found, metadata.len(), names, |new| {
+            self.tables += new.heap_bytes() + NameSets::set_bytes(new.texts.len());
             self.names.push(new);
             self.names.len() as u32 - 1
         });
@@ -68,13 +68,13 @@ impl Columns {
     /// Returns the index of the stream formed by a line's visible stream labels.
     fn stream(&mut self, view: &StreamView<'_>, labels: &RowLabels, names: &Names) -> u32 {
         let visible = || labels.stream_pairs(view).map(|(name, _)| name);
-        if let Some((shown, number)) = &self.shown
-            && visible().eq(shown.iter().copied())
+        if let Some((last_visible, number)) = &self.last_visible
+            && visible().eq(last_visible.iter().copied())
         {
             return *number;
         }
-        let shown: SmallVec<[NameId; 8]> = visible().collect();
-        let stream = if shown.len() == view.labels.len() {
+        let last_visible: SmallVec<[NameId; 8]> = visible().collect();
+        let stream = if last_visible.len() == view.labels.len() {
             view.labels.clone()
         } else {
             self.builder.clear();
@@ -82,12 +82,12 @@ impl Columns {
             self.builder.build()
         };
         let number = self.stream_number(stream);
-        self.shown = Some((shown, number));
+        self.last_visible = Some((last_visible, number));
         number
     }
 
     fn stream_number(&mut self, stream: Labels) -> u32 {
-        *self.known_streams.entry(stream).or_insert_with_key(|stream| {
+        *self.stream_numbers.entry(stream).or_insert_with_key(|stream| {
             self.tables += stream.heap_bytes();
             self.streams.push(stream.clone());
             self.streams.len() as u32 - 1
@@ -96,12 +96,12 @@ impl Columns {
 
     /// Starts a run of lines from another stream.
     pub(super) fn begin_run(&mut self) {
-        self.shown = None;
+        self.last_visible = None;
     }
 
     /// Clears the cached name sets. Must be called when name ids are reset.
-    pub(super) fn forget_names(&mut self) {
-        self.known_names = KnownNames::default();
+    pub(super) fn clear_name_cache(&mut self) {
+        self.name_sets = NameSets::default();
     }
 
     /// Returns the bytes in use.

@@ -6,12 +6,12 @@
 use skald_model::{Direction, Labels, Rows, Timestamp};
 
 use super::{
-    held::Held,
-    log_params::{LogParams, turned},
+    best_lines::BestLines,
+    log_params::{LogParams, directed},
 };
 use crate::{
-    answer::LogEntries,
     budget::{Account, Budget},
+    entries::LogEntries,
     error::QueryError,
     pipeline::{Program, selected_runs},
     row::Names,
@@ -24,7 +24,7 @@ use crate::{
 pub struct LogEvaluator {
     program: Program,
     params: LogParams,
-    held: Held,
+    best: BestLines,
     selection: Vec<u32>,
 }
 
@@ -37,7 +37,7 @@ impl LogEvaluator {
         Ok(Self {
             program: Program::compile(log, Names::new(), Needed::All, params.end)?,
             params,
-            held: Held::new(params, Account::new(Budget::unlimited())),
+            best: BestLines::new(params, Account::new(Budget::unlimited())),
             selection: Vec::new(),
         })
     }
@@ -60,7 +60,7 @@ impl LogEvaluator {
     /// Charges buffered lines to `budget`. Must be called before rows are pushed.
     #[must_use]
     pub fn with_budget(mut self, budget: &Budget) -> Self {
-        self.held = Held::new(self.params, Account::new(budget.clone()));
+        self.best = BestLines::new(self.params, Account::new(budget.clone()));
         self
     }
 
@@ -72,7 +72,7 @@ impl LogEvaluator {
         let (from, to) = self.range();
         let mut selection = std::mem::take(&mut self.selection);
         selection.clear();
-        let worst = self.held.worst_time();
+        let worst = self.best.worst_time();
         selection.extend(
             (0..rows.len())
                 .filter(|i| {
@@ -82,7 +82,7 @@ impl LogEvaluator {
                 .map(|i| i as u32),
         );
         self.program.filter_lines(rows, &mut selection);
-        self.held.begin_batch(rows, selection.len());
+        self.best.begin_batch(rows, selection.len());
         let mut part = Vec::new();
         for (labels, selected) in selected_runs(rows, &selection) {
             // Start at the end of the run that has the best rows, so that the others can skip the stages.
@@ -95,23 +95,23 @@ impl LogEvaluator {
         }
         self.selection = selection;
         if self.program.end_batch() {
-            self.held.forget_names();
+            self.best.clear_name_cache();
         }
-        self.held.end_batch()
+        self.best.end_batch()
     }
 
     fn push_run(&mut self, rows: &Rows, labels: &Labels, selected: &[u32]) -> Result<(), QueryError> {
-        let Self { program, params, held, .. } = self;
+        let Self { program, params, best, .. } = self;
         let view = program.view(labels, rows, selected);
-        held.begin_run();
+        best.begin_run();
         // The bound tightens as rows are added, so it is checked again for each chunk.
         const CHUNK: usize = 64;
         for chunk in selected.chunks(CHUNK) {
-            let worst = held.worst_time();
-            let turn = |timestamp: i64| turned(params.direction, timestamp);
-            let mut good: smallvec::SmallVec<[u32; CHUNK]> = smallvec::SmallVec::from_slice(chunk);
-            good.retain(|row| worst.is_none_or(|worst| turn(rows.timestamps[*row as usize]) <= worst));
-            program.run(rows, &view, &good, |passed| held.add(rows, labels, &passed))?;
+            let worst = best.worst_time();
+            let time_key = |timestamp: i64| directed(params.direction, timestamp);
+            let mut eligible: smallvec::SmallVec<[u32; CHUNK]> = smallvec::SmallVec::from_slice(chunk);
+            eligible.retain(|row| worst.is_none_or(|worst| time_key(rows.timestamps[*row as usize]) <= worst));
+            program.run(rows, &view, &eligible, |passed| best.add(rows, labels, &passed))?;
         }
         Ok(())
     }
@@ -123,17 +123,17 @@ impl LogEvaluator {
     }
 
     fn time_key(&self, timestamp: i64) -> i64 {
-        turned(self.params.direction, timestamp)
+        directed(self.params.direction, timestamp)
     }
 
     /// Returns the timestamp at which a reader may stop, once `limit` entries are buffered. Later rows cannot be part
     /// of a forward query's result, nor earlier rows of a backward query's.
     pub fn bound(&self) -> Option<Timestamp> {
-        self.held.worst_time().map(|time| Timestamp(turned(self.params.direction, time)))
+        self.best.worst_time().map(|time| Timestamp(directed(self.params.direction, time)))
     }
 
     /// Returns the result, ordered in the query's direction.
     pub fn finish(self) -> LogEntries {
-        self.held.finish()
+        self.best.finish()
     }
 }

@@ -18,7 +18,7 @@ pub struct LogParams {
 }
 
 /// Inverts the timestamp for backward queries, so that smaller values always come first. It is its own inverse.
-pub(super) fn turned(direction: Direction, timestamp: i64) -> i64 {
+pub(super) fn directed(direction: Direction, timestamp: i64) -> i64 {
     match direction {
         Direction::Forward => timestamp,
         Direction::Backward => !timestamp,

@@ -4,7 +4,7 @@ use skald_model::{GroupedRows, Rows, Timestamp};
 
 use super::{
     metric_params::{MetricParams, steps_of},
-    metric_result::{MetricResult, answer},
+    metric_result::{MetricResult, build_result},
     operators::{Operands, evaluate},
     range_need::{RangeNeed, RowCounts},
     range_state::RangeState,
@@ -56,19 +56,19 @@ impl MetricEvaluator {
 
     /// Creates one state per range aggregation, in tree order. A `sum` directly above an additive aggregation pushes
     /// its grouping down, which avoids building series only to add them up.
-    fn plan(&mut self, expr: &MetricExpr, lent: Option<&Grouping>) -> Result<(), QueryError> {
+    fn plan(&mut self, expr: &MetricExpr, pushed_down: Option<&Grouping>) -> Result<(), QueryError> {
         match expr {
             MetricExpr::Range(aggregation) => {
                 let grid = Grid::new(self.steps, aggregation.range.range_ns, aggregation.range.offset_ns);
-                let state = RangeState::new(aggregation, grid, lent, self.params.end)?;
+                let state = RangeState::new(aggregation, grid, pushed_down, self.params.end)?;
                 self.needs.push(state.need(aggregation, grid, self.needs.len()));
                 self.ranges.push(state);
                 Ok(())
             }
             MetricExpr::Vector(vector) => {
                 let everything = Grouping { without: false, labels: Vec::new() };
-                let lent = lends(vector).then(|| vector.grouping.as_ref().unwrap_or(&everything));
-                self.plan(&vector.inner, lent)
+                let pushed_down = pushes_down_grouping(vector).then(|| vector.grouping.as_ref().unwrap_or(&everything));
+                self.plan(&vector.inner, pushed_down)
             }
             MetricExpr::Binary(binary) => {
                 self.plan(&binary.left, None)?;
@@ -143,7 +143,7 @@ impl MetricEvaluator {
     pub fn finish(self) -> Result<MetricResult, QueryError> {
         let Self { expr, params, steps, ranges, .. } = self;
         let value = evaluate(&expr, &mut Collected { ranges: ranges.into_iter(), steps }, steps)?;
-        answer(&expr, value, steps, &params)
+        build_result(&expr, value, steps, &params)
     }
 }
 
@@ -190,13 +190,13 @@ impl Operands for Collected {
 fn collected(expr: &MetricExpr) -> Option<&RangeAggregation> {
     match expr {
         MetricExpr::Range(range) => Some(range),
-        MetricExpr::Vector(vector) if lends(vector) => collected(&vector.inner),
+        MetricExpr::Vector(vector) if pushes_down_grouping(vector) => collected(&vector.inner),
         _ => None,
     }
 }
 
 /// Returns whether a vector aggregation's grouping can be applied while samples are collected.
-fn lends(vector: &VectorAggregation) -> bool {
+fn pushes_down_grouping(vector: &VectorAggregation) -> bool {
     let MetricExpr::Range(range) = &vector.inner else { return false };
     let adds_up = matches!(
         range.op,

@@ -61,7 +61,7 @@ impl MetricResult {
 ///
 /// # Errors
 /// The result has too many series.
-pub(crate) fn answer(
+pub(crate) fn build_result(
     expr: &MetricExpr,
     value: Value,
     steps: Steps,

@@ -83,7 +83,7 @@ impl RangeState {
     pub(super) fn new(
         aggregation: &RangeAggregation,
         grid: Grid,
-        lent: Option<&Grouping>,
+        pushed_down: Option<&Grouping>,
         now: Timestamp,
     ) -> Result<Self, QueryError> {
         let mut names = Names::new();
@@ -92,7 +92,7 @@ impl RangeState {
         let grouping = match aggregation.op {
             // Only the presence of samples matters, not their series.
             RangeOp::AbsentOverTime => Some(&nothing),
-            _ => aggregation.grouping.as_ref().or(lent),
+            _ => aggregation.grouping.as_ref().or(pushed_down),
         };
         let mut keying = Keying::new(grouping, &mut names);
         let mut needed = keying.needed();
@@ -163,9 +163,7 @@ impl RangeState {
             only_lengths: !reads_lines,
             needs_metadata: !(by_nothing && plain),
             labels: self.program.used_labels(),
-            takes_counts: counts
-                && self.program.only_looks_at_labels()
-                && !matches!(self.kind, SampleKind::Unwrapped(_)),
+            takes_counts: counts && self.program.reads_only_labels() && !matches!(self.kind, SampleKind::Unwrapped(_)),
             fields: self.fields.clone(),
             grid,
         }
@@ -194,8 +192,8 @@ impl RangeState {
                 self.push_rows(rows, labels, selected, Samples::Each)?;
                 continue;
             }
-            let telling = view.metadata().iter().filter(|(name, _)| self.keying.keeps(*name));
-            match *telling.take(2).collect::<SmallVec<[_; 2]>>() {
+            let grouped_columns = view.metadata().iter().filter(|(name, _)| self.keying.keeps(*name));
+            match *grouped_columns.take(2).collect::<SmallVec<[_; 2]>>() {
                 [] => {
                     let series = RunSeries::One(self.plain_series(labels, None)?);
                     let grown = self.store.add_run(series, &rows.timestamps, selected, self.kind.of_rows(rows));
@@ -213,7 +211,7 @@ impl RangeState {
     fn end_batch(&mut self) {
         if self.program.end_batch() {
             // Identities contain name ids, which were just reset.
-            self.identities.forget(&mut self.account);
+            self.identities.clear(&mut self.account);
         }
     }
 

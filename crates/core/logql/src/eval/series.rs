@@ -109,10 +109,10 @@ impl Identities {
     }
 
     /// Caches the series for `identity`.
-    pub(super) fn remember(&mut self, identity: &[u8], series: u32, account: &mut Account) -> Result<(), QueryError> {
+    pub(super) fn insert(&mut self, identity: &[u8], series: u32, account: &mut Account) -> Result<(), QueryError> {
         // There can be one identity per row if an unwrapped label is excluded from the series.
         if self.series.len() >= IDENTITIES_MAX {
-            self.forget(account);
+            self.clear(account);
         }
         let bytes = identity.len() + IDENTITY_BYTES;
         self.bytes += bytes;
@@ -122,7 +122,7 @@ impl Identities {
     }
 
     /// Clears the cache.
-    pub(super) fn forget(&mut self, account: &mut Account) {
+    pub(super) fn clear(&mut self, account: &mut Account) {
         self.series.clear();
         account.sub(std::mem::take(&mut self.bytes));
     }

@@ -45,7 +45,7 @@ pub(super) fn add(
             _ => (None, Vec::new()),
         };
         let end = found.as_ref().map_or(text.len(), |found| found.start);
-        let (within, behind) = rest
+        let (within, after) = rest
             .split_at(rest.partition_point(|value| found.as_ref().is_none_or(|found| value.varying.start < found.end)));
         if within.iter().any(|value| touching.contains(&value.slot)) {
             used.compared.extend(rest.iter().map(|value| value.slot));
@@ -61,7 +61,7 @@ pub(super) fn add(
             _ => used.compared.extend(within.iter().map(|value| value.slot)),
         }
         let Some(found) = found else { break };
-        (start, rest) = (found.end, behind);
+        (start, rest) = (found.end, after);
     }
     ControlFlow::Continue(())
 }

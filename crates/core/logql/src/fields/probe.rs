@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Size limit of the cache of shapes and classes.
-const REMEMBERED_BYTES_MAX: usize = 4 << 20;
+const CACHE_BYTES_MAX: usize = 4 << 20;
 
 /// Prefix of a mark, followed by the slot number. Every parser reads a mark as a number. The prefix cannot overlap
 /// itself.
@@ -59,7 +59,7 @@ pub(super) struct Probe {
     classes: HashMap<Signature, u32>,
     /// Class ids are never reused, so clearing the cache within a page cannot merge two classes.
     next_class: u32,
-    remembered_bytes: usize,
+    cached_bytes: usize,
 }
 
 impl Probe {
@@ -68,28 +68,27 @@ impl Probe {
         let parsers = alone
             .map(|log| Program::compile(&log, Names::new(), Needed::All, Timestamp(0)))
             .collect::<Result<_, _>>()?;
-        Ok(Self { parsers, uses: HashMap::new(), classes: HashMap::new(), next_class: 0, remembered_bytes: 0 })
+        Ok(Self { parsers, uses: HashMap::new(), classes: HashMap::new(), next_class: 0, cached_bytes: 0 })
     }
 
-    pub(super) fn forget(&mut self) {
+    pub(super) fn clear_cache(&mut self) {
         self.uses.clear();
         self.classes.clear();
-        self.remembered_bytes = 0;
+        self.cached_bytes = 0;
     }
 
     /// Returns the slots that the parsers read, or `None` if any part of a line may matter.
     pub(super) fn uses(&mut self, plan: &FieldPlan, taken: &[String], shape: &dyn LineShape) -> Option<Arc<ShapeUse>> {
         // Without parsers, all shapes are equivalent here.
         let id = if self.parsers.is_empty() { &[] } else { shape.id() };
-        if let Some(known) = self.uses.get(id) {
-            return known.clone();
+        if let Some(cached) = self.uses.get(id) {
+            return cached.clone();
         }
-        if self.remembered_bytes > REMEMBERED_BYTES_MAX {
-            self.forget();
+        if self.cached_bytes > CACHE_BYTES_MAX {
+            self.clear_cache();
         }
         let used = self.probe(plan, taken, shape).map(Arc::new);
-        self.remembered_bytes +=
-            id.len() + size_of::<Found>() * (1 + used.as_ref().map_or(0, |used| used.compared.len()));
+        self.cached_bytes += id.len() + size_of::<Found>() * (1 + used.as_ref().map_or(0, |used| used.compared.len()));
         self.uses.insert(id.into(), used.clone());
         used
     }

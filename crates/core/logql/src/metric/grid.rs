@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stretches_count_as_their_instants_do() {
+    fn intervals_fall_into_the_windows_of_their_instants() {
         for (start, step, count) in [(100, 10, 5), (0, 1, 1), (7, 3, 4), (50, 60, 2)] {
             for range in [1, 3, 12, 20, 51, 200] {
                 for offset in [0, 4, -13] {

@@ -76,17 +76,17 @@ impl Side {
 }
 
 /// Returns whether two series of a group have a value at the same step, among the steps that are `relevant`.
-fn clash(group: &[StepSeries], asked: impl Fn(usize) -> bool) -> bool {
+fn clash(group: &[StepSeries], relevant: impl Fn(usize) -> bool) -> bool {
     let [first, rest @ ..] = group else { return false };
     let twice = |step: usize| {
         let present = |series: &&StepSeries| !is_absent(series.values[step]);
-        group.iter().filter(present).take(2).count() == 2 && asked(step)
+        group.iter().filter(present).take(2).count() == 2 && relevant(step)
     };
     !rest.is_empty() && (0..first.values.len()).any(twice)
 }
 
 /// Merges the values of a group without clashes into one series.
-fn laid_over(group: &[StepSeries], steps: usize) -> Vec<f64> {
+fn overlay(group: &[StepSeries], steps: usize) -> Vec<f64> {
     let mut values = vec![ABSENT; steps];
     for series in group {
         for (value, other) in values.iter_mut().zip(&series.values) {
@@ -120,7 +120,7 @@ fn one_to_one(
     let mut out = Vec::new();
     // The labels left by `on` or `ignoring` are both the signature and the result's labels.
     for (labels, at) in left.index {
-        let Some(other) = right.get(&labels).map(|other| laid_over(other, steps)) else { continue };
+        let Some(other) = right.get(&labels).map(|other| overlay(other, steps)) else { continue };
         let group = &left.groups[at];
         if clash(group, |step| !is_absent(other[step])) {
             return Err(QueryError::BadRequest(
@@ -128,7 +128,7 @@ fn one_to_one(
                     .to_owned(),
             ));
         }
-        let values = laid_over(group, steps).iter().zip(&other).map(|(l, r)| combine_present(binary, *l, *r)).collect();
+        let values = overlay(group, steps).iter().zip(&other).map(|(l, r)| combine_present(binary, *l, *r)).collect();
         out.push(StepSeries { labels, values });
     }
     Ok(out)
@@ -227,9 +227,9 @@ fn union(mut left: Vec<StepSeries>, added: Vec<StepSeries>) -> Vec<StepSeries> {
     for series in added {
         match index.get(&series.labels) {
             Some(at) => {
-                for (have, value) in left[*at].values.iter_mut().zip(series.values) {
-                    if is_absent(*have) {
-                        *have = value;
+                for (current, value) in left[*at].values.iter_mut().zip(series.values) {
+                    if is_absent(*current) {
+                        *current = value;
                     }
                 }
             }

@@ -44,7 +44,7 @@ mod tests {
     use super::Sum;
 
     #[test]
-    fn any_order_and_any_cut_give_one_sum() {
+    fn sum_is_independent_of_order_and_split() {
         let (inf, nan) = (f64::INFINITY, f64::NAN);
         let cases: &[(&[f64], f64)] = &[
             (&[], 0.0),
@@ -57,10 +57,10 @@ mod tests {
             (&[1e308, 1e308], inf),
         ];
         for (values, expect) in cases {
-            for turn in 0..values.len().max(1) {
+            for rotation in 0..values.len().max(1) {
                 for cut in 0..=values.len() {
                     let mut values = values.to_vec();
-                    values.rotate_left(turn);
+                    values.rotate_left(rotation);
                     let mut parts = [Sum::default(); 2];
                     values.iter().enumerate().for_each(|(i, value)| parts[usize::from(i >= cut)].add(*value));
                     let mut sum = parts[0];

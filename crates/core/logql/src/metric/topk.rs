@@ -40,11 +40,11 @@ pub(super) fn select(
     for (number, StepSeries { labels, values }) in series.enumerate() {
         let group = groups.of(&labels);
         best.resize_with(groups.labels.len() * steps, BinaryHeap::new);
-        let mut held = 0;
+        let mut added = 0;
         for (best, value) in best[group * steps..].iter_mut().zip(values).filter(|(_, value)| !is_absent(*value)) {
-            held += usize::from(choice.offer(best, value, &labels, number));
+            added += usize::from(choice.offer(best, value, &labels, number));
         }
-        budget.charge(held * size_of::<Ranked>())?;
+        budget.charge(added * size_of::<Ranked>())?;
     }
     let mut chosen: BTreeMap<usize, StepSeries> = BTreeMap::new();
     for (at, best) in best.into_iter().enumerate() {

@@ -14,17 +14,17 @@ pub(super) struct HintExec {
     /// `None` if no line can pass.
     prefilter: Option<Prefilter>,
     /// Number of rows for which the hint is still skipped, because it recently dropped too few.
-    rest: usize,
+    skip_rows: usize,
 }
 
 /// Number of rows for which a hint is skipped after it dropped less than half of a run.
-const HINT_REST_ROWS: usize = 50_000;
+const HINT_SKIP_ROWS: usize = 50_000;
 
 impl HintExec {
     pub(super) fn compile(hint: Hint) -> Option<Self> {
         let prefilter = Prefilter::new(&hint.condition);
         let useful = prefilter.is_some() || hint.condition == LineCondition::NEVER;
-        useful.then_some(Self { hint, prefilter, rest: 0 })
+        useful.then_some(Self { hint, prefilter, skip_rows: 0 })
     }
 
     pub(super) fn step(&self) -> Step {
@@ -36,8 +36,8 @@ impl HintExec {
     pub(super) fn select(&mut self, rows: &Rows, labels: &Labels, selected: &mut Vec<u32>) {
         let (Some(first), Some(last)) = (selected.first(), selected.last()) else { return };
         let before = selected.len();
-        if self.rest > 0 {
-            self.rest = self.rest.saturating_sub(before);
+        if self.skip_rows > 0 {
+            self.skip_rows = self.skip_rows.saturating_sub(before);
             return;
         }
         let within = *first as usize..*last as usize + 1;
@@ -52,7 +52,7 @@ impl HintExec {
         let hits = prefilter.candidates(&rows.lines, within);
         keep(selected, &hits, false, |_| true);
         if selected.len() * 2 > before {
-            self.rest = HINT_REST_ROWS;
+            self.skip_rows = HINT_SKIP_ROWS;
         }
     }
 }

@@ -61,7 +61,7 @@ impl Program {
                 }
             }
         }
-        leading.sort_by_key(|(filter, _)| Reverse(filter.promise()));
+        leading.sort_by_key(|(filter, _)| Reverse(filter.priority()));
         let (leading, mut steps): (Vec<LineFilterExec>, Vec<Step>) = leading.into_iter().unzip();
         let hints: Vec<HintExec> = analysis::hints(log).into_iter().filter_map(HintExec::compile).collect();
         steps.extend(hints.iter().map(HintExec::step));
@@ -94,7 +94,7 @@ impl Program {
     }
 
     /// Returns whether labels alone determine if a row passes and which labels it ends up with.
-    pub(crate) fn only_looks_at_labels(&self) -> bool {
+    pub(crate) fn reads_only_labels(&self) -> bool {
         let at_labels =
             |stage: &StageExec| matches!(stage, StageExec::LabelFilter(_) | StageExec::Drop(_) | StageExec::Keep(_));
         self.leading.is_empty() && self.stages.iter().all(at_labels)

@@ -23,7 +23,7 @@ use skald_model::Labels;
 
 use crate::{
     error::QueryError,
-    eval::{MetricParams, MetricResult, Operands, answer, evaluate, millis, steps_of},
+    eval::{MetricParams, MetricResult, Operands, build_result, evaluate, millis, steps_of},
     metric::{ABSENT, StepSeries, Steps, Sum, is_absent},
     syntax::ast::{MetricExpr, RangeAggregation, RangeOp, VectorOp},
 };
@@ -69,7 +69,7 @@ impl Distribution {
     /// Splits a query.
     pub fn of(expr: &MetricExpr) -> Self {
         let mut leaves = Vec::new();
-        collect(expr, &mut leaves);
+        collect_leaves(expr, &mut leaves);
         Self { expr: expr.clone(), leaves }
     }
 
@@ -104,7 +104,7 @@ impl Distribution {
     pub fn combine(&self, params: &MetricParams, leaves: Vec<MergedLeaf>) -> Result<MetricResult, QueryError> {
         let steps = steps_of(params)?;
         let value = evaluate(&self.expr, &mut Leaves(leaves.into_iter()), steps)?;
-        answer(&self.expr, value, steps, params)
+        build_result(&self.expr, value, steps, params)
     }
 }
 
@@ -121,18 +121,18 @@ impl Operands for Leaves {
     }
 }
 
-fn collect(expr: &MetricExpr, leaves: &mut Vec<Leaf>) {
+fn collect_leaves(expr: &MetricExpr, leaves: &mut Vec<Leaf>) {
     if let Some(merge) = merge_of(expr) {
         leaves.push(Leaf { expr: expr.clone(), merge });
         return;
     }
     match expr {
-        MetricExpr::Vector(vector) => collect(&vector.inner, leaves),
+        MetricExpr::Vector(vector) => collect_leaves(&vector.inner, leaves),
         MetricExpr::Binary(binary) => {
-            collect(&binary.left, leaves);
-            collect(&binary.right, leaves);
+            collect_leaves(&binary.left, leaves);
+            collect_leaves(&binary.right, leaves);
         }
-        MetricExpr::LabelReplace(replace) => collect(&replace.inner, leaves),
+        MetricExpr::LabelReplace(replace) => collect_leaves(&replace.inner, leaves),
         MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => {}
     }
 }
@@ -184,11 +184,11 @@ fn merged(merge: Merge, parts: Vec<MetricResult>, steps: Steps) -> Option<Vec<St
     let shards = parts.len();
     let step_of: HashMap<i64, usize> = (0..steps.count).map(|i| (millis(steps.at(i)), i)).collect();
     let mut index: HashMap<Labels, usize> = HashMap::new();
-    let mut series: Vec<Shared> = Vec::new();
+    let mut series: Vec<MergedSeries> = Vec::new();
     for part in parts {
         for (labels, points) in labelled(part) {
             let at = *index.entry(labels).or_insert_with_key(|labels| {
-                series.push(Shared::new(labels.clone(), steps.count));
+                series.push(MergedSeries::new(labels.clone(), steps.count));
                 series.len() - 1
             });
             series[at].parts += 1;
@@ -206,7 +206,7 @@ fn merged(merge: Merge, parts: Vec<MetricResult>, steps: Steps) -> Option<Vec<St
 }
 
 /// A series being merged from several shards.
-struct Shared {
+struct MergedSeries {
     labels: Labels,
     /// Number of shards that have the series.
     parts: usize,
@@ -217,27 +217,27 @@ struct Shared {
     lost: Vec<f64>,
 }
 
-impl Shared {
+impl MergedSeries {
     fn new(labels: Labels, steps: usize) -> Self {
         Self { labels, parts: 0, values: vec![ABSENT; steps], counts: vec![0; steps], lost: Vec::new() }
     }
 
     fn add(&mut self, merge: Merge, step: usize, value: f64) {
         self.counts[step] += 1;
-        let have = self.values[step];
-        if is_absent(have) {
+        let current = self.values[step];
+        if is_absent(current) {
             self.values[step] = value;
             return;
         }
         match merge {
             Merge::Sum => {
                 self.lost.resize(self.values.len(), 0.0);
-                let mut sum = Sum::of((have, self.lost[step]));
+                let mut sum = Sum::of((current, self.lost[step]));
                 sum.add(value);
                 (self.values[step], self.lost[step]) = sum.parts();
             }
-            Merge::Min if value < have || have.is_nan() => self.values[step] = value,
-            Merge::Max if value > have || have.is_nan() => self.values[step] = value,
+            Merge::Min if value < current || current.is_nan() => self.values[step] = value,
+            Merge::Max if value > current || current.is_nan() => self.values[step] = value,
             _ => {}
         }
     }

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_above_the_parts() {
+    fn expression_above_the_parts() {
         // Query, expression above the parts, parts.
         let table: &[(&str, &str, &[&str])] = &[
             ("{a=\"b\"} |= \"x\"", "", &["{a=\"b\"} |= \"x\""]),
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_are_those_that_run() {
+    fn steps_match_execution() {
         // Pipeline of a count by `c`, and its steps.
         let table: &[(&str, &[&str])] = &[
             ("", &[]),

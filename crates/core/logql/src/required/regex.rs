@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_and_what_they_require() {
+    fn required_literals() {
         let cases = [
             ("error", r#""error""#),
             ("", "always"),

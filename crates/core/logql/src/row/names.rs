@@ -20,7 +20,7 @@ pub(crate) const ERROR: NameId = NameId(0);
 pub(crate) const ERROR_DETAILS: NameId = NameId(1);
 
 /// Number of names from data above which they are cleared between batches. Keys in lines may be random.
-const LEARNT_NAMES_MAX: usize = 50_000;
+const DATA_NAMES_MAX: usize = 50_000;
 
 /// The interned names of a pipeline: first those of its stages, then those seen in data.
 #[derive(Clone, Debug)]
@@ -109,7 +109,7 @@ impl Names {
     /// Clears the names from data if there are too many, and returns whether it did. Must only be called between
     /// batches, when their ids are not in use.
     pub(crate) fn trim(&mut self) -> bool {
-        let many = self.texts.len().max(self.keys.len()) > self.fixed.saturating_add(LEARNT_NAMES_MAX);
+        let many = self.texts.len().max(self.keys.len()) > self.fixed.saturating_add(DATA_NAMES_MAX);
         if many {
             self.generation += 1;
             self.texts.truncate(self.fixed);
@@ -152,7 +152,7 @@ mod tests {
         let mut names = Names::new();
         let kept = names.id("kept");
         names.fix();
-        for i in 0..=LEARNT_NAMES_MAX {
+        for i in 0..=DATA_NAMES_MAX {
             names.key(format!("k{i}").as_bytes());
         }
         assert!(names.trim());

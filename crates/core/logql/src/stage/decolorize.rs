@@ -40,7 +40,7 @@ mod tests {
     use super::strip;
 
     #[test]
-    fn sequences_go() {
+    fn strips_escape_sequences() {
         let cases = [
             ("\u{1b}[31mred\u{1b}[0m!", "red!"),
             ("\u{1b}[1;4;38;5;9mx", "x"),

@@ -61,7 +61,7 @@ impl Keep {
 
     pub(super) fn run(&self, row: &mut RowContext<'_>) {
         let kept = |name: NameId, value: &[u8]| {
-            self.0.0.iter().any(|(wanted, matcher)| *wanted == name && Items::holds(matcher.as_ref(), value))
+            self.0.0.iter().any(|(listed, matcher)| *listed == name && Items::holds(matcher.as_ref(), value))
         };
         row.labels.retain(row.view, kept);
     }

@@ -102,7 +102,7 @@ fn object_fields(
                         scanner.at = start;
                         let broken = depth == 0 && scanner.skip_value().is_err();
                         if broken {
-                            sink.forget(found);
+                            sink.roll_back(found);
                         }
                         return Err(if broken { BAD_OBJECT } else { details });
                     }
@@ -192,17 +192,17 @@ fn field(
 /// `| json a="p.q[0]", …`
 #[derive(Clone, Debug)]
 pub(crate) struct Expressions {
-    wanted: Vec<(NameId, Vec<Step>)>,
+    extractions: Vec<(NameId, Vec<Step>)>,
 }
 
 impl Expressions {
     pub(super) fn compile(extractions: &[Extraction], names: &mut Names) -> Result<Self, String> {
-        let compile = |e: &Extraction| {
-            let steps =
-                path::parse(&e.source).map_err(|error| format!("cannot parse expression [{}]: {error}", e.source))?;
-            Ok((names.id(&e.label), steps))
+        let compile = |extraction: &Extraction| {
+            let steps = path::parse(&extraction.source)
+                .map_err(|error| format!("cannot parse expression [{}]: {error}", extraction.source))?;
+            Ok((names.id(&extraction.label), steps))
         };
-        Ok(Self { wanted: extractions.iter().map(compile).collect::<Result<_, String>>()? })
+        Ok(Self { extractions: extractions.iter().map(compile).collect::<Result<_, String>>()? })
     }
 
     pub(super) fn run(&mut self, row: &mut RowContext<'_>) {
@@ -216,7 +216,7 @@ impl Expressions {
                 return;
             }
         }
-        for (name, steps) in &self.wanted {
+        for (name, steps) in &self.extractions {
             let Some(value) = lookup(line, steps) else {
                 // If the path is not found, the label is still created, empty unless it already has a value.
                 if row.labels.get(row.view, *name).is_none() {
@@ -258,7 +258,7 @@ fn find<'a>(scanner: &mut Scanner<'a>, steps: &[Step]) -> Option<&'a [u8]> {
         return Some(&scanner.bytes[start..scanner.at]);
     };
     match step {
-        Step::Field(wanted) => {
+        Step::Field(name) => {
             if !scanner.accept(b'{') || scanner.accept(b'}') {
                 return None;
             }
@@ -269,9 +269,9 @@ fn find<'a>(scanner: &mut Scanner<'a>, steps: &[Step]) -> Option<&'a [u8]> {
                 }
                 let same = if key.contains(&b'\\') {
                     let mut unescaped = Vec::new();
-                    unescape(key, &mut unescaped).is_ok() && unescaped == wanted.as_bytes()
+                    unescape(key, &mut unescaped).is_ok() && unescaped == name.as_bytes()
                 } else {
-                    key == wanted.as_bytes()
+                    key == name.as_bytes()
                 };
                 if same {
                     let value = scanner.at;
@@ -286,11 +286,11 @@ fn find<'a>(scanner: &mut Scanner<'a>, steps: &[Step]) -> Option<&'a [u8]> {
                 }
             }
         }
-        Step::Index(wanted) => {
+        Step::Index(index) => {
             if !scanner.accept(b'[') || scanner.accept(b']') {
                 return None;
             }
-            for _ in 0..*wanted {
+            for _ in 0..*index {
                 scanner.skip_value().ok()?;
                 if !scanner.accept(b',') {
                     return None;

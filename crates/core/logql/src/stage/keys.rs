@@ -6,14 +6,14 @@ use super::Needed;
 use crate::row::{EXTRACTED_SUFFIX, NameId, Names};
 
 /// Number of cached positions. Later keys need a hash lookup.
-const PLACES_MAX: usize = 64;
+const POSITIONS_MAX: usize = 64;
 /// Maximum length of a cached key. Comparing longer keys costs as much as a hash lookup.
 const KEY_BYTES_MAX: usize = 48;
 
 /// The cached keys of one parser.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Keys {
-    places: Vec<Place>,
+    cache: Vec<CachedKey>,
     /// Whether keys that are invalid UTF-8 are ignored.
     only_text: bool,
     /// Position of the next key in the current line.
@@ -23,7 +23,7 @@ pub(super) struct Keys {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Place {
+struct CachedKey {
     key: Vec<u8>,
     /// The key with its punctuation, up to the value. Empty if that text can vary.
     token: Token,
@@ -52,7 +52,7 @@ impl Token {
 
     /// Returns whether `text` starts with this token.
     #[inline]
-    fn begins(&self, text: &[u8]) -> bool {
+    fn is_prefix_of(&self, text: &[u8]) -> bool {
         match text.first_chunk() {
             Some(first) if self.bytes.len() <= first.len() => {
                 (u128::from_le_bytes(*first) ^ self.head) & self.mask == 0
@@ -73,7 +73,7 @@ impl Keys {
     pub(super) fn begin(&mut self, names: &Names) {
         self.next = 0;
         if self.generation != names.generation() {
-            self.places.clear();
+            self.cache.clear();
             self.generation = names.generation();
         }
     }
@@ -82,12 +82,12 @@ impl Keys {
     /// label.
     #[inline]
     pub(super) fn expected(&mut self, rest: &[u8]) -> Option<(usize, Option<NameId>)> {
-        let place = self.places.get(self.next)?;
-        if place.token.bytes.is_empty() || !place.token.begins(rest) {
+        let cached = self.cache.get(self.next)?;
+        if cached.token.bytes.is_empty() || !cached.token.is_prefix_of(rest) {
             return None;
         }
         self.next += 1;
-        Some((place.token.bytes.len(), place.label))
+        Some((cached.token.bytes.len(), cached.label))
     }
 
     /// Returns the label for `key`, before any `_extracted` suffix, or `None` if it is empty or not needed.
@@ -97,29 +97,29 @@ impl Keys {
     pub(super) fn label(&mut self, key: &[u8], token: &[u8], names: &mut Names, needed: &Needed) -> Option<NameId> {
         let at = self.next;
         self.next += 1;
-        if let Some(place) = self.places.get(at)
-            && place.key == key
-            && place.token.bytes == token
+        if let Some(cached) = self.cache.get(at)
+            && cached.key == key
+            && cached.token.bytes == token
         {
-            return place.label;
+            return cached.label;
         }
-        self.look_up(at, key, token, names, needed)
+        self.resolve(at, key, token, names, needed)
     }
 
     #[cold]
-    fn look_up(&mut self, at: usize, key: &[u8], token: &[u8], names: &mut Names, needed: &Needed) -> Option<NameId> {
+    fn resolve(&mut self, at: usize, key: &[u8], token: &[u8], names: &mut Names, needed: &Needed) -> Option<NameId> {
         let readable = !self.only_text || std::str::from_utf8(key).is_ok();
         let label = if readable { names.key(key) } else { None };
-        let label = label.filter(|label| wanted(*label, names, needed));
+        let label = label.filter(|label| is_needed(*label, names, needed));
         if key.len() <= KEY_BYTES_MAX {
-            if at == self.places.len() && at < PLACES_MAX {
-                self.places.push(Place::default());
+            if at == self.cache.len() && at < POSITIONS_MAX {
+                self.cache.push(CachedKey::default());
             }
-            if let Some(place) = self.places.get_mut(at) {
-                place.key.clear();
-                place.key.extend_from_slice(key);
-                place.token.set(token);
-                place.label = label;
+            if let Some(cached) = self.cache.get_mut(at) {
+                cached.key.clear();
+                cached.key.extend_from_slice(key);
+                cached.token.set(token);
+                cached.label = label;
             }
         }
         label
@@ -127,7 +127,7 @@ impl Keys {
 }
 
 /// Returns whether the label is needed, either under its own name or with the suffix `_extracted`.
-fn wanted(label: NameId, names: &Names, needed: &Needed) -> bool {
+fn is_needed(label: NameId, names: &Names, needed: &Needed) -> bool {
     match needed {
         Needed::All => true,
         Needed::Some { labels, .. } => {

@@ -47,9 +47,9 @@ impl LabelFilterExec {
         };
         Ok(match filter {
             LabelFilter::Matcher(matcher) => Self::text(matcher, names)?,
-            LabelFilter::Number(c) => Self::Number(names.id(&c.name), c.clone()),
-            LabelFilter::Duration(c) => Self::Duration(names.id(&c.name), c.clone()),
-            LabelFilter::Bytes(c) => Self::Bytes(names.id(&c.name), c.clone()),
+            LabelFilter::Number(comparison) => Self::Number(names.id(&comparison.name), comparison.clone()),
+            LabelFilter::Duration(comparison) => Self::Duration(names.id(&comparison.name), comparison.clone()),
+            LabelFilter::Bytes(comparison) => Self::Bytes(names.id(&comparison.name), comparison.clone()),
             LabelFilter::Ip { name, negative, pattern } => {
                 Self::Ip { name: names.id(name), negative: *negative, matcher: IpMatcher::compile(pattern)? }
             }
@@ -82,9 +82,9 @@ impl LabelFilterExec {
                 };
                 found != *negative
             }
-            Self::Number(name, c) => quantity(view, labels, *name, c, read_number),
-            Self::Duration(name, c) => quantity(view, labels, *name, c, duration::read_go),
-            Self::Bytes(name, c) => quantity(view, labels, *name, c, bytes::read),
+            Self::Number(name, comparison) => quantity(view, labels, *name, comparison, read_number),
+            Self::Duration(name, comparison) => quantity(view, labels, *name, comparison, duration::read_go),
+            Self::Bytes(name, comparison) => quantity(view, labels, *name, comparison, bytes::read),
             Self::Ip { name, negative, matcher } => {
                 if labels.error().is_some() {
                     return true;
@@ -103,11 +103,11 @@ impl LabelFilterExec {
 /// # Errors
 /// Go's error message.
 pub(super) fn read_number(text: &str) -> Result<f64, String> {
-    let refused = |why: &str| Err(format!("strconv.ParseFloat: parsing {}: {why}", quote(text)));
+    let error = |why: &str| Err(format!("strconv.ParseFloat: parsing {}: {why}", quote(text)));
     match parse_float(text) {
-        Some(n) if n.is_infinite() && text.contains(|c: char| c.is_ascii_digit()) => refused("value out of range"),
+        Some(n) if n.is_infinite() && text.contains(|c: char| c.is_ascii_digit()) => error("value out of range"),
         Some(n) => Ok(n),
-        None => refused("invalid syntax"),
+        None => error("invalid syntax"),
     }
 }
 

@@ -68,7 +68,7 @@ impl LineFilterExec {
 
     /// Returns the key by which filters run, highest first. Cheap, selective filters come first, and among literals the
     /// longest.
-    pub(crate) fn promise(&self) -> (bool, bool, usize) {
+    pub(crate) fn priority(&self) -> (bool, bool, usize) {
         let length = match self.tests.as_slice() {
             [Test::Literal(finder)] => finder.needle().len(),
             _ => 0,
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn many_texts_are_found_as_few_are() {
+    fn many_literals_match_like_few() {
         use LineFilterOp::*;
         let texts: Vec<String> = (0..500).map(|i| format!("id{i}.")).collect();
         let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_answer_as_single_lines_do() {
+    fn column_search_agrees_with_line_search() {
         use LineFilterOp::*;
         let texts = ["", "ab", "cab", "b", "aab", "a", "b", "xabab", "", "timeout 5ms", "timeout", "5ms"];
         let lines: LineColumn = texts.iter().collect();

@@ -16,7 +16,7 @@ pub(crate) struct Logfmt {
     strict: bool,
     keep_empty: bool,
     /// Keys to extract, each with its label. Empty means all keys.
-    wanted: Vec<(Box<[u8]>, NameId)>,
+    extractions: Vec<(Box<[u8]>, NameId)>,
     needed: Needed,
     keys: Keys,
 }
@@ -29,17 +29,17 @@ impl Logfmt {
         names: &mut Names,
         needed: Needed,
     ) -> Result<Self, String> {
-        let compile = |e: &Extraction| {
-            let key = path::parse_key(&e.source)
-                .map_err(|error| format!("cannot parse expression [{}]: {error}", e.source))?;
-            Ok((key.into_bytes().into(), names.id(&e.label)))
+        let compile = |extraction: &Extraction| {
+            let key = path::parse_key(&extraction.source)
+                .map_err(|error| format!("cannot parse expression [{}]: {error}", extraction.source))?;
+            Ok((key.into_bytes().into(), names.id(&extraction.label)))
         };
-        let wanted = extractions.iter().map(compile).collect::<Result<_, String>>()?;
-        Ok(Self { strict, keep_empty, wanted, needed, keys: Keys::of_text() })
+        let extractions = extractions.iter().map(compile).collect::<Result<_, String>>()?;
+        Ok(Self { strict, keep_empty, extractions, needed, keys: Keys::of_text() })
     }
 
     pub(super) fn run(&mut self, row: &mut RowContext<'_>) {
-        if self.wanted.is_empty() { self.run_all(row) } else { self.run_wanted(row) }
+        if self.extractions.is_empty() { self.run_all(row) } else { self.run_extractions(row) }
     }
 
     fn run_all(&mut self, row: &mut RowContext<'_>) {
@@ -59,7 +59,7 @@ impl Logfmt {
                         let token = if rest.get(key.len()) == Some(&b'=') { &rest[..key.len() + 1] } else { b"" };
                         (sink.label(key, token), Ok(value))
                     }
-                    Some(Err(bad)) => (None, Err(bad)),
+                    Some(Err(syntax_error)) => (None, Err(syntax_error)),
                     None => return,
                 },
             };
@@ -70,8 +70,8 @@ impl Logfmt {
                         sink.add(name, value.text, value.escaped);
                     }
                 }
-                Err(bad) if self.strict => {
-                    row.labels.replace_error(ERROR_VALUE, bad.details());
+                Err(syntax_error) if self.strict => {
+                    row.labels.replace_error(ERROR_VALUE, syntax_error.details());
                     return;
                 }
                 Err(_) => {}
@@ -79,18 +79,18 @@ impl Logfmt {
         }
     }
 
-    fn run_wanted(&mut self, row: &mut RowContext<'_>) {
+    fn run_extractions(&mut self, row: &mut RowContext<'_>) {
         let line = row.line.get(row.original);
-        let mut found: SmallVec<[bool; 16]> = SmallVec::from_elem(false, self.wanted.len());
+        let mut found: SmallVec<[bool; 16]> = SmallVec::from_elem(false, self.extractions.len());
         let mut error = None;
         for pair in (Pairs { line, at: 0 }) {
             match pair {
                 Ok(Pair { value, .. }) if value.text.is_empty() && !self.keep_empty => {}
                 Ok(Pair { key: written, value }) => {
                     // An extraction matches a key as written or in its sanitized form.
-                    let name = names_of(written);
+                    let name = sanitized_key(written);
                     for ((_, name), found) in self
-                        .wanted
+                        .extractions
                         .iter()
                         .zip(&mut found)
                         .filter(|((key, _), _)| **key == *written || name.as_deref() == Some(&**key))
@@ -102,28 +102,30 @@ impl Logfmt {
                         *found = true;
                     }
                 }
-                Err(bad) if self.strict => {
-                    error = Some(bad);
+                Err(syntax_error) if self.strict => {
+                    error = Some(syntax_error);
                     break;
                 }
                 Err(_) => {}
             }
         }
         // A requested label that was not found is created empty.
-        for (_, name) in self.wanted.iter().zip(found).filter(|(_, found)| !found).map(|(wanted, _)| wanted) {
+        for (_, name) in
+            self.extractions.iter().zip(found).filter(|(_, found)| !found).map(|(extraction, _)| extraction)
+        {
             let taken = row.labels.parsed_name(row.view, row.names, *name) != *name;
             if !taken && !row.labels.has_parsed(*name) {
                 row.labels.set_parsed(*name, b"");
             }
         }
-        if let Some(bad) = error {
-            row.labels.replace_error(ERROR_VALUE, bad.details());
+        if let Some(syntax_error) = error {
+            row.labels.replace_error(ERROR_VALUE, syntax_error.details());
         }
     }
 }
 
 /// Returns the sanitized form of a key, or `None` if it needs no sanitizing.
-fn names_of(key: &[u8]) -> Option<Vec<u8>> {
+fn sanitized_key(key: &[u8]) -> Option<Vec<u8>> {
     let plain =
         key.iter().all(|b| *b == b'_' || b.is_ascii_alphanumeric()) && !key.first().is_some_and(u8::is_ascii_digit);
     (!plain).then(|| sanitize(&text(key)).into_bytes())
@@ -152,15 +154,15 @@ impl Value<'_> {
 }
 
 /// A syntax error in a pair.
-struct Bad {
+struct SyntaxError {
     /// Offset at which the error was detected.
     at: usize,
-    what: &'static str,
+    message: &'static str,
 }
 
-impl Bad {
+impl SyntaxError {
     fn details(&self) -> String {
-        format!("logfmt syntax error at pos {} : {}", self.at + 1, self.what)
+        format!("logfmt syntax error at pos {} : {}", self.at + 1, self.message)
     }
 }
 
@@ -172,16 +174,16 @@ struct Pairs<'a> {
 
 impl<'a> Pairs<'a> {
     #[cold]
-    fn bad(&mut self, what: &'static str) -> Bad {
+    fn syntax_error(&mut self, message: &'static str) -> SyntaxError {
         let at = self.at;
         let rest = &self.line[at..];
         self.at += rest.iter().position(|b| *b <= b' ').unwrap_or(rest.len());
-        Bad { at, what }
+        SyntaxError { at, message }
     }
 }
 
 impl<'a> Iterator for Pairs<'a> {
-    type Item = Result<Pair<'a>, Bad>;
+    type Item = Result<Pair<'a>, SyntaxError>;
 
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
@@ -192,8 +194,8 @@ impl<'a> Iterator for Pairs<'a> {
         self.at = words::end_of_logfmt_word(line, start);
         let key = &rest[..self.at - start];
         match line.get(self.at) {
-            Some(b'"') => return Some(Err(self.bad("unexpected '\"'"))),
-            Some(b'=') if key.is_empty() => return Some(Err(self.bad("unexpected '='"))),
+            Some(b'"') => return Some(Err(self.syntax_error("unexpected '\"'"))),
+            Some(b'=') if key.is_empty() => return Some(Err(self.syntax_error("unexpected '='"))),
             Some(b'=') => self.at += 1,
             _ => return Some(Ok(Pair { key, value: Value { text: b"", escaped: false } })),
         }
@@ -211,7 +213,7 @@ impl<'a> Pairs<'a> {
 
     /// Reads a value after its `=` was consumed.
     #[inline]
-    fn value(&mut self) -> Result<Value<'a>, Bad> {
+    fn value(&mut self) -> Result<Value<'a>, SyntaxError> {
         let line = self.line;
         if line.get(self.at) == Some(&b'"') {
             return self.quoted();
@@ -219,27 +221,27 @@ impl<'a> Pairs<'a> {
         let start = self.at;
         self.at = words::end_of_logfmt_word(line, start);
         match line.get(self.at) {
-            Some(b'=') => Err(self.bad("unexpected '='")),
-            Some(b'"') => Err(self.bad("unexpected '\"'")),
+            Some(b'=') => Err(self.syntax_error("unexpected '='")),
+            Some(b'"') => Err(self.syntax_error("unexpected '\"'")),
             _ => Ok(Value { text: &line[start..self.at], escaped: false }),
         }
     }
 
-    fn quoted(&mut self) -> Result<Value<'a>, Bad> {
+    fn quoted(&mut self) -> Result<Value<'a>, SyntaxError> {
         let start = self.at + 1;
         let mut at = start;
         let mut escaped = false;
         loop {
             let Some(found) = words::quote_or_backslash(self.line, at) else {
                 self.at = self.line.len();
-                return Err(Bad { at: self.at, what: "unterminated quoted value" });
+                return Err(SyntaxError { at: self.at, message: "unterminated quoted value" });
             };
             at = found;
             if self.line[at] == b'"' {
                 self.at = at + 1;
                 let text = &self.line[start..at];
                 if escaped && !resolvable(text) {
-                    return Err(Bad { at: self.at, what: "invalid quoted value" });
+                    return Err(SyntaxError { at: self.at, message: "invalid quoted value" });
                 }
                 return Ok(Value { text, escaped });
             }

@@ -71,12 +71,12 @@ impl Pattern {
         for step in &self.steps {
             match step {
                 Step::Prefix(literal) => match rest.strip_prefix(literal.as_slice()) {
-                    Some(behind) => rest = behind,
+                    Some(after) => rest = after,
                     None => return,
                 },
                 Step::Capture { name, until } => {
                     let found = until.as_ref().map(|finder| (finder.find(rest), finder.needle().len()));
-                    let (value, behind) = match found {
+                    let (value, after) = match found {
                         Some((Some(at), len)) => (&rest[..at], Some(&rest[at + len..])),
                         _ => (rest, None),
                     };
@@ -86,8 +86,8 @@ impl Pattern {
                             row.labels.add_text(name, &text(value));
                         }
                     }
-                    match behind {
-                        Some(behind) => rest = behind,
+                    match after {
+                        Some(after) => rest = after,
                         None => return,
                     }
                 }
@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refused_patterns() {
+    fn invalid_patterns() {
         let cases = [
             ("<a><b>", "found consecutive capture '<a><b>': invalid expression"),
             ("<a> <a>", "duplicate capture name (a): invalid expression"),

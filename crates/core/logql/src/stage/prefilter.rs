@@ -160,12 +160,12 @@ mod tests {
                 let found = prefilter.candidates(&lines, rows.clone());
                 for row in 0..texts.len() as u32 {
                     let inside = rows.contains(&(row as usize));
-                    let wanted = condition.matches(texts[row as usize].as_bytes());
+                    let expected = condition.matches(texts[row as usize].as_bytes());
                     // A conjunction is searched by only one of its parts.
                     let exact = !text.contains('&');
                     let hit = found.contains(&row);
                     assert!(
-                        if exact { hit == (inside && wanted) } else { hit || !(inside && wanted) },
+                        if exact { hit == (inside && expected) } else { hit || !(inside && expected) },
                         "{text} row {row}"
                     );
                 }
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn searches_that_would_find_too_much() {
+    fn unselective_conditions_have_no_prefilter() {
         for text in ["", "a", "a|bcd", "a&b"] {
             assert!(Prefilter::new(&condition(text)).is_none(), "{text}");
         }

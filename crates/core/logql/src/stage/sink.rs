@@ -26,11 +26,11 @@ impl<'a> Sink<'a> {
     ) -> Self {
         keys.begin(names);
         let missing = match needed {
-            Needed::Some { labels: wanted, errors: false } => {
+            Needed::Some { labels: needed_labels, errors: false } => {
                 // A label that the row already has cannot come from this parser, which would add `_extracted`. The
                 // exception is metadata whose name ends in `_extracted`, which a parsed value hides.
                 let hides = |name: NameId| names.text(name).ends_with(EXTRACTED_SUFFIX) && !labels.has_parsed(name);
-                wanted.iter().filter(|name| !labels.has(view, **name) || hides(**name)).count()
+                needed_labels.iter().filter(|name| !labels.has(view, **name) || hides(**name)).count()
             }
             Needed::Some { errors: true, .. } | Needed::All => usize::MAX,
         };
@@ -42,14 +42,14 @@ impl<'a> Sink<'a> {
         self.missing == 0
     }
 
-    /// Returns the number of parsed labels, as a checkpoint for [`Sink::forget`].
+    /// Returns the number of parsed labels, as a checkpoint for [`Sink::roll_back`].
     pub(super) fn found(&self) -> usize {
         self.labels.parsed_len()
     }
 
     /// Removes the labels added since the checkpoint `found`.
     #[cold]
-    pub(super) fn forget(&mut self, found: usize) {
+    pub(super) fn roll_back(&mut self, found: usize) {
         self.labels.truncate_parsed(found);
     }
 
@@ -77,8 +77,8 @@ impl<'a> Sink<'a> {
     pub(super) fn add(&mut self, name: NameId, value: &[u8], escaped: bool) {
         if escaped {
             self.scratch.clear();
-            let known = unescape(value, self.scratch).is_ok();
-            self.labels.add_parsed(name, if known { &self.scratch[..] } else { &[] });
+            let valid = unescape(value, self.scratch).is_ok();
+            self.labels.add_parsed(name, if valid { &self.scratch[..] } else { &[] });
         } else {
             self.labels.add_parsed(name, value);
         }

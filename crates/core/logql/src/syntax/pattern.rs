@@ -13,14 +13,14 @@ pub(crate) fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
     let mut out: Vec<Piece> = Vec::new();
     let mut rest = pattern;
     while !rest.is_empty() {
-        if let Some((name, behind)) = capture(rest) {
+        if let Some((name, after)) = capture(rest) {
             if let Some(Piece::Capture(before)) = out.last() {
                 let text = |name: &Option<String>| format!("<{}>", name.as_deref().unwrap_or("_"));
                 let here = (name != "_").then(|| name.to_owned());
                 return Err(format!("found consecutive capture '{}{}': invalid expression", text(before), text(&here)));
             }
             out.push(Piece::Capture((name != "_").then(|| name.to_owned())));
-            rest = behind;
+            rest = after;
             continue;
         }
         let first = rest.chars().next().map_or(1, char::len_utf8);
@@ -44,8 +44,8 @@ pub(crate) fn literals(pattern: &str) -> Vec<Vec<u8>> {
 
 /// Returns the name of the capture at the start of `text`, and the text after it.
 fn capture(text: &str) -> Option<(&str, &str)> {
-    let (name, behind) = text.strip_prefix('<')?.split_once('>')?;
+    let (name, after) = text.strip_prefix('<')?.split_once('>')?;
     let valid = name.starts_with(|c: char| c == '_' || c.is_ascii_alphabetic())
         && name.chars().all(|c| c == '_' || c.is_ascii_alphanumeric());
-    valid.then_some((name, behind))
+    valid.then_some((name, after))
 }

@@ -35,7 +35,7 @@ fn log_lines(log: &LogExpr, level: usize) -> String {
     for stage in &log.stages {
         let text = stage.to_string();
         let filters = matches!(stage, Stage::LineFilter(_));
-        let last = lines.last_mut().expect("the selector is a line");
+        let last = lines.last_mut().expect("the selector is always the first line");
         shares = filters && (!in_a_row || (shares && last.len() + 1 + text.len() <= LINE_BYTES_MAX));
         if in_a_row && shares {
             *last += &format!(" {text}");

@@ -72,7 +72,7 @@ const CANONICAL: &[(&str, &str)] = &[
     ),
 ];
 
-const REFUSED: &[(&str, &str)] = &[
+const REJECTED: &[(&str, &str)] = &[
     ("", "parse error : syntax error: unexpected $end"),
     ("{a=\"b\"", "parse error at line 1, col 7: syntax error: unexpected $end, expecting } or ,"),
     ("{a}", "parse error at line 1, col 3: syntax error: unexpected }, expecting = or =~ or !~ or !="),
@@ -127,8 +127,8 @@ fn canonical_forms() {
 }
 
 #[test]
-fn refusals() {
-    for (query, expect) in REFUSED {
+fn error_messages() {
+    for (query, expect) in REJECTED {
         let error = parse(query).expect_err(query);
         assert_eq!(error.to_string(), *expect, "{query}");
     }
@@ -217,7 +217,7 @@ fn long_queries_are_laid_out() {
 }
 
 #[test]
-fn hostile_queries_are_refused_in_bounded_stack() {
+fn hostile_queries_are_rejected_in_bounded_stack() {
     let deep = 60_000;
     let cases = [
         "(".repeat(deep),
@@ -266,13 +266,13 @@ const GROWING: &[([&str; 5], usize)] = &[
 ];
 
 #[test]
-fn the_largest_queries_survive_their_text() {
+fn largest_queries_round_trip() {
     for ([begin, open, middle, close, end], least) in GROWING {
         let query = |count: usize| [begin, &*open.repeat(count), middle, &*close.repeat(count), end].concat();
-        let (mut accepted, mut refused) = (0, QUERY_BYTES_MAX);
-        while refused - accepted > 1 {
-            let count = accepted.midpoint(refused);
-            *(if parse(&query(count)).is_ok() { &mut accepted } else { &mut refused }) = count;
+        let (mut accepted, mut rejected) = (0, QUERY_BYTES_MAX);
+        while rejected - accepted > 1 {
+            let count = accepted.midpoint(rejected);
+            *(if parse(&query(count)).is_ok() { &mut accepted } else { &mut rejected }) = count;
         }
         assert!(accepted >= *least, "{}: {accepted}", query(1));
         let expr = parse(&query(accepted)).unwrap();

@@ -84,7 +84,7 @@ impl RangeState {
             let found = match identities.series(key) {
                 Some(number) => number,
                 None => {
-                    let made = match &*keying {
+                    let series_labels = match &*keying {
                         Keying::By(list) => {
                             builder.clear();
                             for name in list {
@@ -95,8 +95,8 @@ impl RangeState {
                         }
                         Keying::Without(list) => labels.build(view, names, builder, list),
                     };
-                    let number = series.number(made, account)?;
-                    identities.remember(key, number, account)?;
+                    let number = series.number(series_labels, account)?;
+                    identities.insert(key, number, account)?;
                     number
                 }
             };

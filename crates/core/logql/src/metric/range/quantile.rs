@@ -26,15 +26,15 @@ impl Bucket for Values {
 
 /// Maps a value to an integer with the same order, which is cheaper to compare. NaN sorts first, as in Prometheus.
 fn rank_of(value: f64) -> i64 {
-    if value.is_nan() { i64::MIN } else { turned(value.to_bits() as i64) }
+    if value.is_nan() { i64::MIN } else { flip_negative(value.to_bits() as i64) }
 }
 
 fn value_of(rank: i64) -> f64 {
-    f64::from_bits(turned(rank) as u64)
+    f64::from_bits(flip_negative(rank) as u64)
 }
 
 /// Reverses the order of negative floats, which are stored as sign and magnitude. It is its own inverse.
-fn turned(bits: i64) -> i64 {
+fn flip_negative(bits: i64) -> i64 {
     if bits < 0 { bits ^ i64::MAX } else { bits }
 }
 
@@ -49,9 +49,9 @@ fn quantile(q: f64, values: &mut [i64]) -> f64 {
     if q > 1.0 {
         return f64::INFINITY;
     }
-    let place = q * (values.len() - 1) as f64;
-    let weight = place - place.floor();
-    let (_, low, above) = values.select_nth_unstable(place.floor() as usize);
+    let position = q * (values.len() - 1) as f64;
+    let weight = position - position.floor();
+    let (_, low, above) = values.select_nth_unstable(position.floor() as usize);
     let low = *low;
     let high = above.iter().copied().min().unwrap_or(low);
     value_of(low) * (1.0 - weight) + value_of(high) * weight

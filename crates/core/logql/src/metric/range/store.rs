@@ -50,7 +50,7 @@ pub(super) struct Store<B> {
 }
 
 /// Minimum growth that is reported.
-const TOLD_AT_ONCE: usize = 4096;
+const REPORT_BYTES_MIN: usize = 4096;
 
 /// The buckets of one series, from the first used bucket to the last.
 #[derive(Clone, Debug)]
@@ -118,7 +118,7 @@ impl<B: Bucket> Store<B> {
 
     fn grow(&mut self, bytes: usize) -> usize {
         self.grown += bytes;
-        if self.grown < TOLD_AT_ONCE { 0 } else { std::mem::take(&mut self.grown) }
+        if self.grown < REPORT_BYTES_MIN { 0 } else { std::mem::take(&mut self.grown) }
     }
 
     fn finish(&self, step: usize) -> Finish {
@@ -221,7 +221,7 @@ impl<B: Bucket> RangeStore for Store<B> {
             RunSeries::One(_) => Vec::new(),
             RunSeries::Several { series, .. } => vec![(0, 0); series.len()],
         };
-        let mut there = Vec::new();
+        let mut touched = Vec::new();
         let mut start = 0;
         while let Some(first) = selected.get(start) {
             let Some(bucket) = self.grid.locate(timestamps[*first as usize]) else {
@@ -241,12 +241,12 @@ impl<B: Bucket> RangeStore for Store<B> {
                     for (row, number) in rows.iter().zip(&numbers[start..end]) {
                         let (samples, sum) = &mut sums[*number as usize];
                         if *samples == 0 {
-                            there.push(*number as usize);
+                            touched.push(*number as usize);
                         }
                         *samples += 1;
                         *sum += values.of(*row);
                     }
-                    for number in there.drain(..) {
+                    for number in touched.drain(..) {
                         let (samples, sum) = std::mem::take(&mut sums[number]);
                         self.count(series[number], bucket.id, samples, sum);
                     }

@@ -99,11 +99,11 @@ impl LogEntries {
         let lines = bytes.slice(lines..reader.position());
         let values = reader.str().filter(|text| text.len() == values)?.to_owned();
         let entries = Self { rows, streams, names, lines, values, ends };
-        (reader.remaining() == 0 && entries.values_are_whole()).then_some(entries)
+        (reader.remaining() == 0 && entries.values_end_on_char_boundaries()).then_some(entries)
     }
 
     /// Returns whether every value ends on a character boundary.
-    fn values_are_whole(&self) -> bool {
+    fn values_end_on_char_boundaries(&self) -> bool {
         let whole = |row: &Row| {
             let whole = |end: &u32| self.values.is_char_boundary(row.values + *end as usize);
             self.ends[self.ends_of(row)].iter().all(whole)
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
     use crate::{LogEvaluator, LogParams, parse_log_selector};
 
-    fn answer(limit: usize) -> LogEntries {
+    fn example_entries(limit: usize) -> LogEntries {
         let mut rows = RowsBuilder::new();
         for (i, line) in ["a=1 b=ä", "a=2", "no pairs", "", "c=\"x y\" a=3"].into_iter().enumerate() {
             let labels = Labels::from_pairs([("app", format!("app-{i}"))]);
@@ -175,8 +175,8 @@ mod tests {
     }
 
     #[test]
-    fn what_was_cut_does_not_travel() {
-        let mut entries = answer(5);
+    fn truncated_entries_are_not_encoded() {
+        let mut entries = example_entries(5);
         let whole = entries.encode();
         entries.retain(|time| [-2, 19].contains(&time.0));
         let bytes = entries.encode();
@@ -188,8 +188,8 @@ mod tests {
 
     /// The bytes come from another service, so decoding them and reading the entries must be safe for any input.
     #[test]
-    fn damaged_bytes_are_refused_or_harmless() {
-        let bytes = answer(5).encode();
+    fn damaged_bytes_are_rejected_or_harmless() {
+        let bytes = example_entries(5).encode();
         for len in 1..bytes.len() {
             assert!(LogEntries::decode(&Bytes::copy_from_slice(&bytes[..len])).is_none(), "{len}");
         }

@@ -94,7 +94,7 @@ impl LogEntries {
     pub fn retain(&mut self, mut keep: impl FnMut(Timestamp) -> bool) {
         self.rows.retain(|row| keep(Timestamp(row.timestamp)));
         // The encoding contains only the remaining entries, so a round trip compacts the buffers.
-        *self = Self::decode(&self.encode().into()).expect("these are entries");
+        *self = Self::decode(&self.encode().into()).expect("encoded entries always decode");
     }
 }
 
@@ -201,20 +201,20 @@ impl ExactSizeIterator for Pairs<'_> {}
 
 /// Merges two iterators sorted by name. If both have a name, the pair from `right` wins.
 fn merged<'a>(
-    a: impl Iterator<Item = (&'a str, &'a str)>,
-    b: impl Iterator<Item = (&'a str, &'a str)>,
+    left: impl Iterator<Item = (&'a str, &'a str)>,
+    right: impl Iterator<Item = (&'a str, &'a str)>,
 ) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let (mut a, mut b) = (a.peekable(), b.peekable());
+    let (mut left, mut right) = (left.peekable(), right.peekable());
     std::iter::from_fn(move || {
-        if let Some((theirs, _)) = b.peek() {
-            let theirs = *theirs;
-            if let Some(mine) = a.next_if(|(name, _)| *name < theirs) {
-                return Some(mine);
+        if let Some((right_name, _)) = right.peek() {
+            let right_name = *right_name;
+            if let Some(pair) = left.next_if(|(name, _)| *name < right_name) {
+                return Some(pair);
             }
-            a.next_if(|(name, _)| *name == theirs);
-            return b.next();
+            left.next_if(|(name, _)| *name == right_name);
+            return right.next();
         }
-        a.next()
+        left.next()
     })
 }
 
@@ -231,9 +231,9 @@ mod tests {
             ("b d", "a b c e", "a2 b2 c2 d1 e2"),
             ("a z", "b", "a1 b2 z1"),
         ];
-        for (a, b, expect) in table {
-            let (a, b) = (a.split_whitespace().map(|n| (n, "1")), b.split_whitespace().map(|n| (n, "2")));
-            let got: Vec<String> = merged(a, b).map(|(name, value)| format!("{name}{value}")).collect();
+        for (left, right, expect) in table {
+            let (left, right) = (left.split_whitespace().map(|n| (n, "1")), right.split_whitespace().map(|n| (n, "2")));
+            let got: Vec<String> = merged(left, right).map(|(name, value)| format!("{name}{value}")).collect();
             assert_eq!(got.join(" "), expect);
         }
     }

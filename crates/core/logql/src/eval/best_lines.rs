@@ -7,11 +7,11 @@ use skald_model::{Direction, Labels, Rows};
 
 use super::{
     columns::Columns,
-    log_params::{LogParams, turned},
+    log_params::{LogParams, directed},
 };
 use crate::{
-    answer::{LogEntries, Row},
     budget::Account,
+    entries::{LogEntries, Row},
     error::QueryError,
     pipeline::Passed,
 };
@@ -27,13 +27,13 @@ const INTERVAL_CANDIDATES_MAX: usize = 1_000_000;
 
 /// The best lines found so far.
 #[derive(Debug)]
-pub(super) struct Held {
+pub(super) struct BestLines {
     params: LogParams,
     candidates: Vec<Candidate>,
     /// Length of the prefix of `candidates` that is sorted, deduplicated and within the limit.
-    settled: usize,
+    sorted_len: usize,
     /// Key of the last line once the buffer is full. Lines with a greater key are rejected.
-    worst: Option<Place>,
+    worst: Option<SortKey>,
     columns: Columns,
     account: Account,
     charged: usize,
@@ -48,10 +48,10 @@ struct Candidate {
 }
 
 /// Sort key of a line, best first: timestamp, stream hash, arrival, row hash.
-type Place = (i64, u64, u64, u64);
+type SortKey = (i64, u64, u64, u64);
 
 impl Candidate {
-    fn place(&self) -> Place {
+    fn sort_key(&self) -> SortKey {
         (self.row.timestamp, self.stream_hash, self.row.arrival, self.row_hash)
     }
 
@@ -61,12 +61,12 @@ impl Candidate {
     }
 }
 
-impl Held {
+impl BestLines {
     pub(super) fn new(params: LogParams, account: Account) -> Self {
         Self {
             params,
             candidates: Vec::new(),
-            settled: 0,
+            sorted_len: 0,
             worst: None,
             columns: Columns::default(),
             account,
@@ -103,7 +103,7 @@ impl Held {
     #[inline]
     pub(super) fn add(&mut self, rows: &Rows, labels: &Labels, passed: &Passed<'_>) -> Result<(), QueryError> {
         let (i, direction) = (passed.row, self.params.direction);
-        let timestamp = turned(direction, rows.timestamps[i]);
+        let timestamp = directed(direction, rows.timestamps[i]);
         if self.params.limit == 0 || self.worst.is_some_and(|(worst, ..)| timestamp > worst) {
             return Ok(());
         }
@@ -119,7 +119,7 @@ impl Held {
         self.candidates.push(Candidate { stream_hash, row_hash, row });
         let capacity = self.capacity();
         if self.candidates.len() >= capacity.saturating_add(EXCESS_MIN.max(capacity / 4)) {
-            self.settle()?;
+            self.sort_and_truncate()?;
         }
         if self.bytes() > self.charged + UNCHARGED_MAX {
             self.charge()?;
@@ -130,43 +130,43 @@ impl Held {
     /// Ends a batch and updates the bound for rejecting lines.
     ///
     /// # Errors
-    /// Same as [`Held::add`].
+    /// Same as [`BestLines::add`].
     pub(super) fn end_batch(&mut self) -> Result<(), QueryError> {
         if self.candidates.len() >= self.capacity() {
-            self.settle()?;
+            self.sort_and_truncate()?;
         }
         self.charge()
     }
 
     /// Clears cached name ids. Must be called when they are reset.
-    pub(super) fn forget_names(&mut self) {
-        self.columns.forget_names();
+    pub(super) fn clear_name_cache(&mut self) {
+        self.columns.clear_name_cache();
     }
 
     /// Sorts and deduplicates the lines, and drops those beyond the capacity.
-    fn settle(&mut self) -> Result<(), QueryError> {
-        if self.settled == self.candidates.len() {
+    fn sort_and_truncate(&mut self) -> Result<(), QueryError> {
+        if self.sorted_len == self.candidates.len() {
             return Ok(());
         }
         let (capacity, direction, candidates) = (self.capacity(), self.params.direction, &mut self.candidates);
         candidates.sort_by_key(Candidate::identity);
         candidates.dedup_by(|later, kept| {
-            let copy = later.identity() == kept.identity();
-            if copy {
+            let duplicate = later.identity() == kept.identity();
+            if duplicate {
                 // A duplicated row is ordered by its earliest arrival.
                 kept.row.arrival = match direction {
                     Direction::Forward => kept.row.arrival.min(later.row.arrival),
                     Direction::Backward => kept.row.arrival.max(later.row.arrival),
                 };
             }
-            copy
+            duplicate
         });
-        let near = |a: &Candidate, b: &Candidate| a.row.timestamp == b.row.timestamp && a.stream_hash == b.stream_hash;
-        candidates.chunk_by_mut(near).for_each(|near| near.sort_by_key(Candidate::place));
+        let tied = |a: &Candidate, b: &Candidate| a.row.timestamp == b.row.timestamp && a.stream_hash == b.stream_hash;
+        candidates.chunk_by_mut(tied).for_each(|ties| ties.sort_by_key(Candidate::sort_key));
         candidates.truncate(capacity);
-        self.settled = candidates.len();
-        self.worst = if self.settled == capacity { candidates.last().map(Candidate::place) } else { None };
-        if self.params.interval_ns > 0 && self.settled > INTERVAL_CANDIDATES_MAX {
+        self.sorted_len = candidates.len();
+        self.worst = if self.sorted_len == capacity { candidates.last().map(Candidate::sort_key) } else { None };
+        if self.params.interval_ns > 0 && self.sorted_len > INTERVAL_CANDIDATES_MAX {
             return Err(QueryError::BadRequest(format!(
                 "a query with an interval may not look at more than {INTERVAL_CANDIDATES_MAX} lines; shorten its time range or add filters"
             )));
@@ -191,15 +191,15 @@ impl Held {
     /// Returns up to `limit` lines in the query's direction.
     pub(super) fn finish(mut self) -> LogEntries {
         // If there were too many lines for an interval, the query has already failed.
-        let _ = self.settle();
+        let _ = self.sort_and_truncate();
         let LogParams { direction, limit, interval_ns, .. } = self.params;
         let mut rows: Vec<Row> = self.candidates.into_iter().map(|candidate| candidate.row).collect();
         if interval_ns > 0 {
             let mut last: Option<i64> = None;
             rows.retain(|row| {
-                let apart = last.is_none_or(|last| row.timestamp.abs_diff(last) >= interval_ns.unsigned_abs());
-                last = if apart { Some(row.timestamp) } else { last };
-                apart
+                let spaced = last.is_none_or(|last| row.timestamp.abs_diff(last) >= interval_ns.unsigned_abs());
+                last = if spaced { Some(row.timestamp) } else { last };
+                spaced
             });
         }
         rows.truncate(limit);

@@ -6,23 +6,23 @@ use hashbrown::HashMap;
 use smallvec::SmallVec;
 
 use crate::{
-    answer::LabelNames,
+    entries::LabelNames,
     row::{NameId, Names},
 };
 
 /// Name sets in order of first appearance.
 #[derive(Debug, Default)]
-pub(super) struct KnownNames {
-    sets: Vec<KnownSet>,
+pub(super) struct NameSets {
+    sets: Vec<NameSet>,
     /// Index into `sets`, keyed by the number of metadata names and by all names.
-    places: HashMap<(usize, SmallVec<[NameId; 16]>), usize, rapidhash::fast::RandomState>,
+    index: HashMap<(usize, SmallVec<[NameId; 16]>), usize, rapidhash::fast::RandomState>,
     /// Set of the previous line, which the next line usually shares.
     last: usize,
 }
 
 /// Label names in the order a line has them.
 #[derive(Debug)]
-pub(super) struct KnownSet {
+pub(super) struct NameSet {
     names: Box<[NameId]>,
     metadata: usize,
     /// Permutation that puts a line's values into the order of [`LabelNames`].
@@ -31,10 +31,10 @@ pub(super) struct KnownSet {
     pub(super) number: u32,
 }
 
-impl KnownNames {
+impl NameSets {
     /// Returns the approximate size of a set of `names` names in both tables.
     pub(super) const fn set_bytes(names: usize) -> usize {
-        size_of::<KnownSet>() + size_of::<(usize, SmallVec<[NameId; 16]>, usize)>() + names * 2 * size_of::<NameId>()
+        size_of::<NameSet>() + size_of::<(usize, SmallVec<[NameId; 16]>, usize)>() + names * 2 * size_of::<NameId>()
     }
 
     /// Returns the set of the names `found`, of which the first `metadata` are structured metadata. A new set is passed
@@ -45,26 +45,26 @@ impl KnownNames {
         found: impl ExactSizeIterator<Item = NameId> + Clone,
         metadata: usize,
         names: &Names,
-        learn: impl FnOnce(LabelNames) -> u32,
-    ) -> &KnownSet {
-        let same = |set: &KnownSet| {
+        register: impl FnOnce(LabelNames) -> u32,
+    ) -> &NameSet {
+        let same = |set: &NameSet| {
             set.metadata == metadata && set.names.len() == found.len() && found.clone().eq(set.names.iter().copied())
         };
         if !self.sets.get(self.last).is_some_and(same) {
-            self.last = self.look_up(found.collect(), metadata, names, learn);
+            self.last = self.get_or_insert(found.collect(), metadata, names, register);
         }
         &self.sets[self.last]
     }
 
-    fn look_up(
+    fn get_or_insert(
         &mut self,
         found: SmallVec<[NameId; 16]>,
         metadata: usize,
         names: &Names,
-        learn: impl FnOnce(LabelNames) -> u32,
+        register: impl FnOnce(LabelNames) -> u32,
     ) -> usize {
-        let Self { sets, places, .. } = self;
-        *places.entry((metadata, found)).or_insert_with_key(|(_, found)| {
+        let Self { sets, index, .. } = self;
+        *index.entry((metadata, found)).or_insert_with_key(|(_, found)| {
             let text = |i: &u32| names.text(found[*i as usize]);
             let sorted = |from: usize, to: usize| {
                 let mut order: Vec<u32> = (from as u32..to as u32).collect();
@@ -77,8 +77,8 @@ impl KnownNames {
             let metadata_names = order.len();
             order.extend(sorted(metadata, found.len()));
             let texts = order.iter().map(|i| text(i).clone()).collect();
-            let number = learn(LabelNames { texts, metadata: metadata_names });
-            sets.push(KnownSet { names: found.as_slice().into(), metadata, order: order.into(), number });
+            let number = register(LabelNames { texts, metadata: metadata_names });
+            sets.push(NameSet { names: found.as_slice().into(), metadata, order: order.into(), number });
             sets.len() - 1
         })
     }
