@@ -8,6 +8,7 @@ mod decolorize;
 mod drop_keep;
 mod ip;
 mod json;
+mod json_expressions;
 mod json_text;
 mod keys;
 mod label_filter;
@@ -62,7 +63,7 @@ pub(crate) struct RowContext<'a> {
 pub(crate) enum StageExec {
     LineFilter(LineFilterExec),
     Json(json::Json),
-    JsonExpressions(json::Expressions),
+    JsonExpressions(json_expressions::Expressions),
     Logfmt(logfmt::Logfmt),
     Regexp(regexp::Regexp),
     Pattern(pattern::Pattern),
@@ -169,7 +170,9 @@ fn compile_one(stage: &Stage, names: &mut Names, needed: &Needed) -> Result<Opti
             }
             StageExec::Json(json::Json::new(needed.clone()))
         }
-        Stage::Json(extractions) => StageExec::JsonExpressions(json::Expressions::compile(extractions, names)?),
+        Stage::Json(extractions) => {
+            StageExec::JsonExpressions(json_expressions::Expressions::compile(extractions, names)?)
+        }
         Stage::Logfmt { strict, keep_empty, extractions } => {
             if unneeded && extractions.is_empty() {
                 return Ok(None);
