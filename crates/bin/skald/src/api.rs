@@ -1,7 +1,6 @@
-//! The reference of the HTTP API as the server itself has it: `/openapi.json`.
+//! `/openapi.json`, the reference of the HTTP API.
 //!
-//! `openapi.yaml` beside this file is what people write, with short forms for what is the same in several places.
-//! Programs get it written out.
+//! The source is `api/openapi.yaml`, which uses shorthands to avoid repetition. The served document has them expanded.
 
 use std::sync::LazyLock;
 
@@ -10,10 +9,10 @@ use serde_json::{Map, Value, json};
 
 use crate::process::Process;
 
-/// Short forms at an operation or path, which mean nothing to other programs.
+/// Keys of the shorthands on operations and paths. Other programs do not understand them.
 const SHORT_FORMS: [&str; 4] = ["x-form", "x-methods", "x-paths", "x-examples"];
 
-/// The document as it is sent.
+/// The served document.
 static DOCUMENT: LazyLock<String> = LazyLock::new(|| written_out(include_str!("api/openapi.yaml")).to_string());
 
 /// Adds `/openapi.json`.
@@ -27,7 +26,7 @@ fn router() -> Router {
         .route("/openapi.json", get(|| async { ([(header::CONTENT_TYPE, "application/json")], DOCUMENT.as_str()) }))
 }
 
-/// The document in `yaml` with every path and method in full.
+/// Parses `yaml` and expands every path and method.
 fn written_out(yaml: &str) -> Value {
     let mut document: Value = yaml_serde::from_str(yaml).unwrap_or_default();
     let paths = document.get_mut("paths").and_then(Value::as_object_mut).map(std::mem::take).unwrap_or_default();
@@ -46,7 +45,7 @@ fn written_out(yaml: &str) -> Value {
     document
 }
 
-/// The operations that `x-form` and `x-methods` stand for.
+/// Adds the operations implied by `x-form` and `x-methods`.
 fn add_methods(item: &mut Map<String, Value>) {
     for (method, mut operation) in item.clone() {
         let (form, same) = (operation.get("x-form").is_some(), names(&operation, "x-methods"));
@@ -66,7 +65,7 @@ fn add_methods(item: &mut Map<String, Value>) {
     }
 }
 
-/// A list of names behind `key`.
+/// The list of names at `key`.
 fn names(of: &Value, key: &str) -> Vec<String> {
     let list = of.get(key).and_then(Value::as_array).into_iter().flatten();
     list.filter_map(|name| name.as_str().map(str::to_owned)).collect()
@@ -109,7 +108,7 @@ mod tests {
         assert_eq!(document["openapi"], "3.0.3");
         assert!(document["paths"]["/loki/api/v1/query_range"]["post"]["responses"]["200"].is_object());
         assert!(document["paths"]["/compactor/ring"]["get"].is_object());
-        // Every reference leads to something.
+        // Every reference resolves.
         for reference in DOCUMENT.split("\"$ref\":\"#").skip(1).filter_map(|rest| rest.split('"').next()) {
             assert!(document.pointer(reference).is_some(), "{reference}");
         }

@@ -1,4 +1,4 @@
-//! One function per role: what it is made of, and how it ends.
+//! One function per role, which builds it and registers its shutdown.
 
 mod compactor;
 mod distributor;
@@ -22,7 +22,7 @@ pub const QUERY_SCHEDULER: Part =
 pub const INGESTER: Part = Part { role: Role::Ingester, assemble: |p| Box::pin(ingester::assemble(p)) };
 /// Runs query tasks.
 pub const QUERIER: Part = Part { role: Role::Querier, assemble: |p| Box::pin(querier::assemble(p)) };
-/// Answers the query API.
+/// Serves the query API.
 pub const QUERY_FRONTEND: Part =
     Part { role: Role::QueryFrontend, assemble: |p| Box::pin(query_frontend::assemble(p)) };
 /// Accepts pushes.
@@ -32,6 +32,6 @@ pub const COMPACTOR: Part = Part { role: Role::Compactor, assemble: |p| Box::pin
 /// Evaluates rules.
 pub const RULER: Part = Part { role: Role::Ruler, assemble: |p| Box::pin(ruler::assemble(p)) };
 
-/// Every role in the order of starting: those that others call come first.
+/// All roles in start order: a role starts before those that call it.
 pub const ALL: [Part; 8] =
     [INDEX_GATEWAY, QUERY_SCHEDULER, INGESTER, QUERIER, QUERY_FRONTEND, DISTRIBUTOR, COMPACTOR, RULER];

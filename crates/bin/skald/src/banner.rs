@@ -1,11 +1,11 @@
-//! What a person sees who starts Skald without a configuration.
+//! The banner printed when Skald starts without a configuration file.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use skald_config::Config;
 use skald_server::NO_AUTH_TENANT;
 
-/// Prints what to open, where to push and to query, who may, and what holds without a configuration file.
+/// Prints the URLs for browsing, pushing and querying, the access rules and the default limits.
 pub(crate) fn print(config: &Config, http: SocketAddr, grpc: SocketAddr, has_page: bool) {
     let is_open = !http.ip().is_loopback();
     let ip = if http.ip().is_unspecified() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { http.ip() };

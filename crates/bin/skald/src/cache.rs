@@ -1,4 +1,4 @@
-//! From settings to the cache, and what it says of itself.
+//! Construction of the cache from its settings, and its metrics.
 
 use std::{fs, sync::Arc, time::Duration};
 
@@ -15,17 +15,17 @@ use skald_cache::{
 use skald_config::CacheConfig;
 use skald_server::{Lifecycle, Metrics};
 
-/// How long Redis keeps an entry: dashboards ask again within it, and what nobody wants goes.
+/// Lifetime of a Redis entry. Dashboards repeat their queries within it, and unused entries expire.
 const REDIS_TTL: Duration = Duration::from_secs(3600);
 
-/// A slower answer counts as a miss: the bucket is hardly slower.
+/// A slower response counts as a miss, since the bucket is hardly slower.
 const REDIS_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// The cache takes at most this part of the process's memory, however large it is configured.
+/// The cache takes at most one part in this many of the process's memory, regardless of its configured size.
 const MEMORY_PART: u64 = 4;
 
-/// The cache in tiers, near to far, for a process that may use `memory` bytes. Touches the disk, so call it off the
-/// runtime's threads, but within the runtime.
+/// Opens the cache tiers, nearest first, for a process limited to `memory` bytes. Blocks on the disk, and needs a
+/// runtime context.
 pub(crate) fn open(
     config: &CacheConfig,
     memory: u64,
@@ -81,7 +81,7 @@ fn redis(config: &CacheConfig) -> Result<Option<RedisCache>> {
     Ok(Some(RedisCache::start(settings).context("cache.redis")?))
 }
 
-/// Reads what the tiers have counted when somebody scrapes.
+/// Reads the counters of the tiers at every scrape.
 struct CacheCollector(Arc<dyn Cache>);
 
 impl std::fmt::Debug for CacheCollector {

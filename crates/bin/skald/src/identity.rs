@@ -1,4 +1,4 @@
-//! Who this process is to the others.
+//! The identity of this process in the cluster.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -10,7 +10,7 @@ use skald_config::Config;
 use skald_server::Server;
 use tokio::time::timeout;
 
-/// Time to look up the names of members; without them the address is chosen by other routes.
+/// Timeout for resolving the join members. After it, the address is chosen by other means.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The name and the addresses of a process.
@@ -18,16 +18,16 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Identity {
     /// The stable name, unique in the cluster.
     pub(crate) id: String,
-    /// Where others reach its gRPC port.
+    /// Advertised gRPC address.
     pub(crate) grpc: String,
-    /// Where others reach its HTTP port.
+    /// Advertised HTTP address.
     pub(crate) http: String,
-    /// The address under which others reach its gossip port.
+    /// Advertised gossip address.
     pub(crate) gossip: IpAddr,
 }
 
 impl Identity {
-    /// From the configuration and the ports that were opened.
+    /// Derives the identity from the configuration and the bound ports.
     pub(crate) async fn new(config: &Config, server: &Server) -> Result<Self> {
         let members = skald_gossip::address_toward(&config.memberlist.join_members, server.grpc_addr().ip());
         let toward_peers = timeout(LOOKUP_TIMEOUT, members).await.ok().flatten();
@@ -41,7 +41,7 @@ impl Identity {
     }
 }
 
-/// The configured name, else that of the machine: it differs from the others' and outlives a restart.
+/// The configured name, or else the host name, which is unique and survives restarts.
 fn instance_id(config: &Config) -> String {
     match config.common.ring.instance_id.as_str() {
         "" => rustix::system::uname().nodename().to_string_lossy().into_owned(),

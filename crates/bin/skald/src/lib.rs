@@ -1,12 +1,17 @@
-//! The composition root: which parts a process is made of, in the order in which they start and stop.
+//! The composition root: builds a process from its roles, and starts and stops them in order.
 //!
-//! Read it from top to bottom: [`run`] (command line, runtime), `process` (ports, shared parts, the
-//! roles, the way down), `assemble/` (one function per role). Everything is handed on as a value:
-//! there are no globals, and no algorithm lives here.
+//! Read from top to bottom:
 //!
-//! The program `skald` plays every role, or those of `-target`. Each role also has a program of its
-//! own, in the crate `skald-roles`, that names only its own function in `assemble/`, so that the linker
-//! leaves everything else out.
+//! - [`run`]: the command line and the runtime.
+//! - `serve`: startup and shutdown of a process.
+//! - [`assemble`]: one function per role. `pages` and `api` add the routes that every process has.
+//! - `process`: the process under construction. `shared` holds the resources of its roles.
+//! - `cache`, `identity`, `memory`, `peers`, `schedulers`, `secrets`, `store_check`: one resource each.
+//!
+//! Dependencies are passed as values. There are no globals and no algorithms here.
+//!
+//! The program `skald` runs every role, or those of `-target`. The crate `skald-roles` has one program per role. Each
+//! refers only to its own function in [`assemble`], so the linker drops the other roles.
 
 mod api;
 pub mod assemble;
@@ -32,20 +37,19 @@ use crate::process::Process;
 /// Adds one role to a process.
 pub type Assemble = for<'a> fn(&'a mut Process) -> Pin<Box<dyn Future<Output = anyhow::Result<()>> + Send + 'a>>;
 
-/// A role that a program can play.
+/// A role that a program can run.
 #[derive(Clone, Copy)]
 pub struct Part {
-    /// Which role.
+    /// The role.
     pub role: Role,
-    /// What adds it.
+    /// Function that adds the role to a process.
     pub assemble: Assemble,
 }
 
-/// Runs a program that can play `parts`: those of them that `-target` names. A program of one part
-/// plays it whatever the target.
+/// Runs those of `parts` that `-target` names. A single part runs regardless of the target.
 pub fn run(parts: &[Part]) -> ExitCode {
     memory::share_arenas();
-    // Installing fails only when there is a provider already, which serves as well.
+    // This fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let loaded = match Config::load(std::env::args().skip(1)) {
         Ok(loaded) => loaded,
@@ -77,7 +81,7 @@ pub fn run(parts: &[Part]) -> ExitCode {
     }
 }
 
-/// Loading has checked the configuration; what is left are the addresses and files that it names.
+/// Checks the addresses and files that the configuration names. Loading has checked the rest.
 fn verify(loaded: &Loaded) -> ExitCode {
     warn(&loaded.warnings);
     loaded.harmless.iter().for_each(|key| eprintln!("no effect, and none needed: {key}"));

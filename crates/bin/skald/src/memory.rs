@@ -1,6 +1,6 @@
-//! The memory of the process: how much there is, how much is in use, and what the allocator keeps.
+//! The memory of the process: its limit, its usage, and the return of freed memory to the system.
 //!
-//! Services take theirs from one [`Memory`], made here.
+//! All services reserve memory from the one [`Memory`] created here.
 
 mod allocator;
 mod limit;
@@ -16,16 +16,16 @@ use skald_server::Metrics;
 
 pub(crate) use allocator::share_arenas;
 
-/// Between two looks at how much is in use: two cores can fill some 50 MB meanwhile, which every allowed limit has room
-/// for.
+/// Interval between samples of memory usage. Two cores can fill about 50 MB in this time, and every allowed limit has
+/// that much headroom.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-/// Looks between two at what the allocator keeps (100 ms), which take half a percent of a core in an idle process with
-/// 20 000 streams. With 250 ms, and four times as much that may be free, 1.5 GB of lines that are folded meanwhile take
-/// 237 MB at their peak instead of 200.
+/// Samples between checks of the allocator's free memory (100 ms). The checks take 0.5 % of a core in an idle process
+/// with 20 000 streams. With 250 ms and four times as much free memory allowed, the peak while folding 1.5 GB of lines
+/// is 237 MB instead of 200.
 const LOOKS_PER_RETURN: u32 = 10;
 
-/// The budget of this process, as configured or as its container or machine has it.
+/// Creates the memory budget from the configured limit, or else that of the container or machine.
 pub(crate) fn budget(config: &Config, metrics: &Metrics) -> Memory {
     let limit = match config.common.memory_limit.bytes() {
         0 => limit::of_this_process().unwrap_or(u64::MAX),
@@ -36,7 +36,7 @@ pub(crate) fn budget(config: &Config, metrics: &Metrics) -> Memory {
     memory
 }
 
-/// Tells `memory` how much is in use, and gives back what is free, until the process ends.
+/// Reports usage to `memory` and returns freed memory to the system, until the process exits.
 pub(crate) fn watch(memory: Memory) {
     let look = move || {
         let (mut free, resident, mut looks) = (allocator::Free::new(), resident::Resident::open(), 0u32);
@@ -45,7 +45,7 @@ pub(crate) fn watch(memory: Memory) {
             std::thread::sleep(LOOK_EVERY);
             looks = looks.wrapping_add(1);
             let mut in_use = resident.bytes();
-            // Freed memory goes back first, so that no query ends for it.
+            // Return freed memory first, so that it does not cause a query to be cancelled.
             let short = in_use.is_some_and(|bytes| memory.is_short_with(bytes));
             if short && looks.is_multiple_of(2) || looks.is_multiple_of(LOOKS_PER_RETURN) && spare.is_due(in_use) {
                 free.give_back();
@@ -57,7 +57,7 @@ pub(crate) fn watch(memory: Memory) {
             }
         }
     };
-    // A thread of its own: giving back blocks.
+    // A dedicated thread, because returning memory blocks.
     if let Err(error) = std::thread::Builder::new().name("memory".to_owned()).spawn(look) {
         tracing::warn!(%error, "freed memory is kept, and only what is asked for counts");
     }

@@ -1,5 +1,5 @@
-//! The pages for people: the search page where queries are answered, and on every process those about rings and
-//! gossip, each of which shows what *it* sees.
+//! Web pages: the search page on query frontends, and status pages on every process. A status page shows the view of
+//! the process that serves it.
 
 use axum::{
     Router,
@@ -27,15 +27,15 @@ const PAGES: [(&str, &str); 6] = [
     ("/ruler/ring", RULER_RING),
 ];
 
-/// Adds the search page, `/ring` and its siblings, and `/memberlist`.
+/// Adds the search page, the ring pages, `/memberlist` and `/tenants`.
 pub(crate) fn add(process: &mut Process) {
-    // With a prefix the page stands at two addresses, with and without a slash at the end.
+    // With a prefix the page has two addresses, with and without a trailing slash.
     let root = match process.shared.config.server.http_path_prefix.as_str() {
         "" => "./".to_owned(),
         prefix => format!("{prefix}/"),
     };
     let page = Page::new(&root);
-    // The status pages take their look from there, too.
+    // The status pages use these assets, too.
     process.route(page.assets());
     if process.plays(Role::QueryFrontend) {
         process.mount.home = Some(page.home());
@@ -60,7 +60,7 @@ fn router(gossip: Gossip, config: RingConfig) -> Router {
                 return Err(ApiError::push(StatusCode::BAD_REQUEST, "the form must hold forget=<instance id>"));
             };
             match gossip.forget(ring, &id) {
-                // Relative: the page's whole path may begin with `server.http_path_prefix`.
+                // Relative, because the full path may start with `server.http_path_prefix`.
                 true => Ok(Redirect::to("ring")),
                 false => Err(ApiError::push(StatusCode::NOT_FOUND, format!("no instance {id} in this ring"))),
             }
@@ -74,7 +74,7 @@ fn router(gossip: Gossip, config: RingConfig) -> Router {
     router.route("/memberlist", get(members)).with_state(gossip)
 }
 
-/// JSON for programs that ask for it, HTML for people.
+/// Responds with JSON if the request accepts it, and with HTML otherwise.
 pub(crate) fn page(headers: &HeaderMap, json: impl FnOnce() -> String, html: impl FnOnce() -> Response) -> Response {
     let wanted = headers.get(header::ACCEPT).and_then(|v| v.to_str().ok()).unwrap_or_default();
     match wanted.contains("application/json") {

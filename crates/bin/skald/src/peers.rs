@@ -1,4 +1,4 @@
-//! Clients of other services: the service itself where it runs in this process, gRPC elsewhere.
+//! Clients of services: direct calls within this process, gRPC to other processes.
 
 use std::sync::{Arc, OnceLock};
 
@@ -43,7 +43,7 @@ impl Peers {
         })
     }
 
-    /// The client for one index gateway's figures.
+    /// Client for the usage statistics of one index gateway.
     pub(crate) fn usage(&self, addr: &str) -> Arc<dyn UsageApi> {
         match self.usage.get() {
             Some(own) if addr == self.own => Arc::clone(own),
@@ -51,7 +51,7 @@ impl Peers {
         }
     }
 
-    /// The client of one scheduler.
+    /// Client of one scheduler.
     pub(crate) fn scheduler(&self, addr: &str) -> Arc<dyn SchedulerApi> {
         match self.scheduler.get() {
             Some(own) if addr == self.own => Arc::clone(own),
@@ -59,8 +59,8 @@ impl Peers {
         }
     }
 
-    /// The connection to `addr`. One that is no address gets a connection that always fails, so that the
-    /// caller sees an unavailable peer and goes on with the others.
+    /// The connection to `addr`. An invalid address gets a connection that always fails, so that the caller sees an
+    /// unavailable peer and continues with the others.
     fn channel(&self, addr: &str) -> Channel {
         self.pool.get(addr).unwrap_or_else(|error| {
             tracing::warn!(%error, "a ring member cannot be reached");

@@ -1,4 +1,4 @@
-//! One process from its start to its end.
+//! A process under construction, to which roles add themselves.
 
 use std::sync::Arc;
 
@@ -9,28 +9,28 @@ use skald_server::{Lifecycle, Metrics, Mount, Overrides, Server, ServerParts, Se
 
 use crate::{Part, api, banner, memory, pages, promise::Needs, shared::Shared};
 
-/// A process that is being put together: what its roles share, and what they add.
+/// A process under construction: the shared resources, and the routes added by roles.
 pub struct Process {
-    /// What several roles use.
+    /// Resources shared by the roles.
     pub(crate) shared: Arc<Shared>,
-    /// The routes and calls it will answer.
+    /// HTTP routes and gRPC services.
     pub(crate) mount: Mount,
-    /// Its state, readiness and way down.
+    /// State, readiness and shutdown.
     pub(crate) lifecycle: Lifecycle,
-    /// Where metrics are registered.
+    /// Registry of metrics.
     pub(crate) metrics: Metrics,
     roles: Vec<Role>,
 }
 
 impl Process {
-    /// Whether this process plays `role`, be it now or later in its start.
+    /// Whether this process runs `role`, even if that role has not started yet.
     pub(crate) fn plays(&self, role: Role) -> bool {
         self.roles.contains(&role)
     }
 
-    /// The bucket, once it has shown that it does for the roles of this process.
+    /// The bucket, checked for the needs of this process's roles.
     pub(crate) async fn store(&self) -> Result<Arc<dyn BlobStore>> {
-        // Whoever gossips may have other writers beside it.
+        // A process that gossips may share the bucket with other writers.
         let needs = Needs::of(&self.roles, !self.shared.config.is_alone());
         self.shared.store(needs, &self.lifecycle).await
     }
@@ -42,7 +42,7 @@ impl Process {
     }
 }
 
-/// Starts `parts`, waits for the request to stop, and stops them.
+/// Starts `parts`, waits for a shutdown request, and stops them.
 pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
     let config = Arc::new(loaded.config.clone());
     let log = logging::init(&config).context("logging")?;
@@ -94,8 +94,8 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
 
     lifecycle.stop_requested().await;
     server.set_not_serving().await;
-    // Whoever takes work from outside stops taking it first. An ingester without a distributor beside
-    // it goes on answering queries from other processes while it flushes.
+    // Processes that accept external requests close their ports first. An ingester in a process without such a role
+    // keeps serving queries while it flushes.
     let entry = parts.iter().any(|p| matches!(p.role, Role::Distributor | Role::QueryFrontend));
     if entry {
         server.close().await;

@@ -1,11 +1,11 @@
-//! The check that the bucket does what this process needs of it. It runs at the start of every process that opens one, and
-//! again whenever requests fail; `/ready` and the log say what is wrong.
+//! Check that the bucket meets the needs of this process. It runs at startup in every process that opens a bucket, and
+//! again whenever requests fail. `/ready` and the log report problems.
 //!
-//! - A store that will never do (no conditional creates, no reads from the end) ends the start. One that breaks the
-//!   promise on which the catalog stands, that creating an object under a taken key fails, is refused where there may be
-//!   other writers, and warned of where there are none.
-//! - A store that does not answer, or whose bucket or rights are missing, must not keep an ingester from taking pushes,
-//!   which go to its write-ahead log: the process runs, is not ready, and asks until it gets an answer.
+//! - An unsuitable store (no conditional creates, no suffix reads) aborts the start.
+//! - The catalog relies on a create failing if its key exists. A store without this guarantee is rejected if there
+//!   may be other writers, and causes a warning otherwise.
+//! - An unreachable store, a missing bucket or missing permissions must not stop an ingester from accepting pushes
+//!   into its WAL. The process runs, is unready, and probes until the store responds.
 
 use std::{
     sync::{Arc, OnceLock},
@@ -20,31 +20,31 @@ use skald_config::Role;
 use skald_server::Lifecycle;
 use tokio::time::{Instant, sleep, timeout};
 
-/// How long the start waits for an answer.
+/// Timeout of the probe at startup.
 const START_WAIT: Duration = Duration::from_secs(5);
-/// Between two questions to a store that has not answered: first, and doubled up to the last.
+/// Backoff between probes of an unavailable store.
 const ASK_AGAIN_MIN: Duration = Duration::from_secs(1);
 const ASK_AGAIN_MAX: Duration = Duration::from_secs(10);
-/// Time between two looks at the counters of failed requests.
+/// Interval between checks of the error counters.
 const LOOK: Duration = Duration::from_secs(1);
-/// A process that was ready stays so while its store is away for less than this.
+/// A ready process stays ready during an outage shorter than this.
 const MOMENT: Duration = Duration::from_secs(10);
 
-/// Why the process cannot go on; set at most once.
+/// The reason why the process must stop. Set at most once.
 pub(crate) type Refusal = Arc<OnceLock<String>>;
 
-/// Use that a process makes of the bucket.
+/// Operations that a process performs on the bucket.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Needs {
     writes: bool,
     reads: bool,
     deletes: bool,
-    /// Set where other processes may write, too.
+    /// Whether other processes may write, too.
     several: bool,
 }
 
 impl Needs {
-    /// Of a process with these roles.
+    /// The needs of a process with these roles.
     pub(crate) fn of(roles: &[Role], several: bool) -> Self {
         let any = |some: &[Role]| some.iter().any(|role| roles.contains(role));
         Self {
@@ -56,16 +56,16 @@ impl Needs {
     }
 }
 
-/// Why a store was not taken.
+/// Failure of a probe.
 enum Fault {
-    /// It will never do.
+    /// The store lacks a required feature.
     Unfit(String),
-    /// It may do later, by itself or by what its operator mends.
+    /// The store may recover, by itself or with the operator's help.
     Away(String),
 }
 
 impl From<BlobError> for Fault {
-    /// Without the key, which is another one each time: who reads the log wants to see what changes.
+    /// Omits the key, which differs for every probe, so that the text changes only when the cause does.
     fn from(error: BlobError) -> Self {
         use BlobError::{Ambiguous, Denied, Other, Throttled, Unavailable};
         let text = match error {
@@ -85,17 +85,17 @@ impl From<BlobError> for Fault {
     }
 }
 
-/// Since when the store does not do, and why. `None` while it does.
+/// The current outage, or `None` while the store works.
 type State = Arc<Mutex<Option<Trouble>>>;
 
 struct Trouble {
     since: Instant,
     text: String,
-    /// Set until it has answered once.
+    /// Whether the store has never passed a probe.
     first: bool,
 }
 
-/// The store's part in the answer of `/ready`.
+/// The store's contribution to `/ready`.
 fn readiness(state: &State) -> Result<(), String> {
     match &*state.lock() {
         Some(trouble) if trouble.first || trouble.since.elapsed() >= MOMENT => {
@@ -105,10 +105,10 @@ fn readiness(state: &State) -> Result<(), String> {
     }
 }
 
-/// Tries `store`, and goes on watching it.
+/// Probes `store` and keeps watching it in the background.
 ///
 /// # Errors
-/// When it will never do. If that turns out later, `refusal` is set and the process is asked to stop.
+/// If the store is unsuitable. If that is found only later, `fatal_error` is set and the process is stopped.
 pub(crate) async fn check(
     store: Arc<MeteredStore>,
     needs: Needs,
@@ -138,13 +138,14 @@ pub(crate) async fn check(
 struct Watch {
     store: Arc<MeteredStore>,
     needs: Needs,
-    /// Set once its promises are known.
+    /// Whether the store has passed the full probe.
     known: bool,
     state: State,
 }
 
 impl Watch {
-    /// Asks again whenever requests have failed, and after a fault until it is gone. Returns why the store will never do.
+    /// Probes after failed requests, and throughout an outage. Returns only if the store is unsuitable, with the
+    /// reason.
     async fn run(mut self) -> String {
         let (mut wait, mut seen) = (ASK_AGAIN_MIN, self.errors());
         loop {
@@ -165,7 +166,7 @@ impl Watch {
                     if self.state.lock().take().is_some() {
                         tracing::info!("the object store answers");
                     } else {
-                        // Single requests fail: asking without end would only add to what it has to do.
+                        // Only some requests fail. Probing continuously would add to the store's load.
                         sleep(ASK_AGAIN_MAX).await;
                     }
                 }
@@ -175,7 +176,7 @@ impl Watch {
         }
     }
 
-    /// Calls that have failed so far.
+    /// Number of failed calls so far.
     fn errors(&self) -> u64 {
         self.store.stats().iter().map(|(_, stats)| stats.errors).sum()
     }
@@ -254,7 +255,7 @@ mod tests {
         }
     }
 
-    /// A process with all roles, its store and what it says of itself.
+    /// The store and lifecycle of a process with all roles.
     fn process() -> (Arc<FaultStore>, Arc<MeteredStore>, Lifecycle, Refusal) {
         let store = Arc::new(FaultStore::new(Arc::new(MemoryStore::new()), 1));
         let metered = Arc::new(MeteredStore::new(store.clone()));
@@ -280,14 +281,14 @@ mod tests {
         store.refuse_next(0);
         assert!(until(&lifecycle, true).await <= ASK_AGAIN_MAX + LOOK);
 
-        // Away for a moment: nobody hears of it but the log.
+        // A short outage appears only in the log.
         store.refuse_next(2);
         metered.get("k").await.unwrap_err();
         for _ in 0..300 {
             sleep(Duration::from_millis(100)).await;
             assert_eq!(lifecycle.ready(), Ok(()));
         }
-        // And for long.
+        // A long outage makes the process unready.
         store.refuse_next(u64::MAX);
         metered.get("k").await.unwrap_err();
         let unready = until(&lifecycle, false).await;

@@ -1,4 +1,4 @@
-//! Where the query schedulers are: in this process, or in their ring.
+//! Discovery of query schedulers: in this process, or in their ring.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use skald_wire::api::SchedulerApi;
 
 use crate::shared::Shared;
 
-/// Keeps a process unready until it has once known a scheduler: before that it can answer no query.
+/// Keeps the process unready until it first sees a scheduler, since it cannot run queries before.
 pub(crate) fn await_one(shared: &Arc<Shared>, lifecycle: &Lifecycle) {
     let shared = Arc::clone(shared);
     lifecycle.add_start_check(move || match known(&shared).is_empty() {
@@ -17,7 +17,7 @@ pub(crate) fn await_one(shared: &Arc<Shared>, lifecycle: &Lifecycle) {
     });
 }
 
-/// Those that live at the moment, with their addresses; cheap to ask.
+/// The healthy schedulers and their addresses. Cheap to call.
 pub(crate) fn known(shared: &Shared) -> Vec<(String, Arc<dyn SchedulerApi>)> {
     if let Some(own) = shared.peers.scheduler.get() {
         return vec![(shared.identity.grpc.clone(), Arc::clone(own))];

@@ -1,4 +1,4 @@
-//! The files of certificates and keys: those of gossip, and the check of all for `-verify-config`.
+//! Certificate and key files: loading of the gossip keys, and the check of all files for `-verify-config`.
 
 use anyhow::Result;
 use skald_config::{Config, TlsTransition};
@@ -19,7 +19,7 @@ pub(crate) async fn gossip_encryption(config: &Config, tls: &Tls) -> Result<Opti
     Ok(Some(Encryption { keys: tls.follow("memberlist.keys_file", file, GossipKeys::parse).await?, clear_text }))
 }
 
-/// Reads every file as a start would; returns the warnings.
+/// Reads every file as at startup, and returns the warnings.
 pub(crate) fn verify(config: &Config) -> Result<Vec<String>> {
     tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
         let tls = Tls::load(config, &Metrics::default()).await?;

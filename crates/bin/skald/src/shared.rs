@@ -1,4 +1,4 @@
-//! What the roles of one process share: each thing made once, here, and handed on.
+//! Resources shared by the roles of a process. Each is created once, here.
 
 use std::{
     net::{Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -29,21 +29,21 @@ use crate::{
     secrets,
 };
 
-/// The rings that exist.
+/// Names of all rings.
 pub(crate) const RINGS: [&str; 6] =
     [INGESTER_RING, DISTRIBUTOR_RING, INDEX_GATEWAY_RING, COMPACTOR_RING, SCHEDULER_RING, RULER_RING];
 
-/// How long a process waits at its start for gossip to meet somebody, so that it knows its old place.
+/// Time that a starting process waits to meet a peer, from which it learns its previous ring record.
 const JOIN_WAIT: Duration = Duration::from_secs(2);
 
-/// A member that is missed for this many heartbeats counts as failed: lost packets and a busy process are none.
+/// Missed heartbeats after which a member counts as failed. Lost packets or a busy process cause fewer.
 const HEARTBEATS_PER_TIMEOUT: u32 = 12;
 
-/// How often news are passed on. With a short timeout more often: a heartbeat needs a few rounds to reach everybody.
+/// Maximum gossip interval. A short heartbeat timeout shortens it, since a heartbeat needs a few rounds to spread.
 const GOSSIP_INTERVAL_MAX: Duration = Duration::from_millis(200);
 const GOSSIP_ROUNDS_PER_TIMEOUT: u32 = 100;
 
-/// What several roles use.
+/// Resources shared by the roles.
 pub(crate) struct Shared {
     pub(crate) config: Arc<Config>,
     pub(crate) limits: LimitsHandle,
@@ -55,18 +55,18 @@ pub(crate) struct Shared {
     pub(crate) gossip: Gossip,
     pub(crate) ring: RingConfig,
     pub(crate) peers: Arc<Peers>,
-    /// The way to the HTTP ports of other processes.
+    /// Connects to the HTTP ports of other processes.
     pub(crate) dialer: Dialer,
     /// Threads for the work of queries, shared by all roles.
     pub(crate) workers: Workers,
-    /// Why the process must stop, if it must.
+    /// The error of the store check that stops the process, if any.
     pub(crate) refusal: Refusal,
     store: OnceCell<Arc<dyn BlobStore>>,
     cache: OnceCell<Arc<dyn Cache>>,
 }
 
 impl Shared {
-    /// Joins gossip; opens nothing else yet.
+    /// Joins gossip. The bucket and the cache are opened on first use.
     pub(crate) async fn new(
         config: Arc<Config>,
         limits: LimitsHandle,
@@ -118,9 +118,8 @@ impl Shared {
         })
     }
 
-    /// Keeps the process unready until it has once seen enough live ingesters to write a stream: with fewer,
-    /// pushes are refused and answers could miss rows. Ingesters that go later are the requests' concern, not
-    /// a reason to take this process out of service.
+    /// Keeps the process unready until it first sees a quorum of live ingesters. With fewer, pushes are rejected and
+    /// results could miss rows. Later failures of ingesters affect requests, but do not make the process unready.
     pub(crate) fn await_quorum(self: &Arc<Self>, lifecycle: &Lifecycle) {
         let shared = Arc::clone(self);
         lifecycle.add_start_check(move || {
@@ -132,7 +131,7 @@ impl Shared {
         });
     }
 
-    /// The bucket, which is first tried for what this process needs; see `promise`.
+    /// The bucket. The first call opens and checks it; see `store_check`.
     pub(crate) async fn store(&self, needs: Needs, lifecycle: &Lifecycle) -> Result<Arc<dyn BlobStore>> {
         let open = || async {
             let config = Arc::clone(&self.config);
@@ -158,17 +157,17 @@ impl Shared {
         self.cache.get_or_try_init(open).await.cloned()
     }
 
-    /// A ring as it is now.
+    /// The current view of a ring.
     pub(crate) fn view(&self, ring: &str) -> RingView {
         self.gossip.view(ring, &self.ring)
     }
 
-    /// How often this process says that it is there.
+    /// Interval between this process's heartbeats.
     pub(crate) fn heartbeat_period(&self) -> Duration {
         self.ring.heartbeat_timeout / HEARTBEATS_PER_TIMEOUT
     }
 
-    /// How this process lives in a ring of services that keep nothing: silent members are forgotten.
+    /// Membership settings for a ring of stateless services, in which silent members are forgotten.
     pub(crate) fn member(&self, ring: &str) -> LifecyclerConfig {
         LifecyclerConfig {
             http_addr: self.identity.http.clone(),
@@ -185,12 +184,12 @@ impl Shared {
         }
     }
 
-    /// Takes a place in a ring of services that keep nothing, and leaves it on the way down.
+    /// Joins a ring of stateless services, and leaves it at shutdown.
     pub(crate) async fn join(&self, ring: &str, lifecycle: &Lifecycle) -> Result<()> {
         self.join_with(ring, None, lifecycle).await
     }
 
-    /// As [`Shared::join`], with the hash of the token that this process logs in with.
+    /// Like [`Shared::join`], but also publishes the hash of this process's login token.
     pub(crate) async fn join_with(&self, ring: &str, login: Option<[u8; 32]>, lifecycle: &Lifecycle) -> Result<()> {
         let member = Lifecycler::start(self.gossip.clone(), LifecyclerConfig { login, ..self.member(ring) }).await?;
         member.activate();
@@ -199,7 +198,7 @@ impl Shared {
     }
 }
 
-/// Gossip over the network when there is anybody to join, else within this process.
+/// Starts gossip over the network, or within the process if there are no members to join.
 async fn gossip(config: &Config, server: &Server, identity: &Identity, clock: &Clock) -> Result<Gossip> {
     let settings = &config.memberlist;
     if config.is_alone() {
@@ -207,7 +206,7 @@ async fn gossip(config: &Config, server: &Server, identity: &Identity, clock: &C
     }
     let advertise = identity.gossip;
     let bind = match server.addresses().gossip {
-        // Gossip has one socket, and it sends to addresses of its own kind only.
+        // Gossip has one socket, which can send only to its own address family.
         bind if bind.is_unspecified() && advertise.is_ipv4() => Ipv4Addr::UNSPECIFIED.into(),
         bind if bind.is_unspecified() => Ipv6Addr::UNSPECIFIED.into(),
         bind => bind,
@@ -226,7 +225,7 @@ async fn gossip(config: &Config, server: &Server, identity: &Identity, clock: &C
     Gossip::start(settings, clock.clone()).await.context("memberlist")
 }
 
-/// A clock that is never set back and counts the time the machine sleeps.
+/// A clock that never goes back and keeps running while the machine is suspended.
 fn monotonic() -> MonotonicClock {
     MonotonicClock::new(|| {
         let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);

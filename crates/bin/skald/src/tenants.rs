@@ -1,7 +1,7 @@
-//! The page of tenants: what each has sent and asked since this process started, and what it has in the bucket.
+//! The `/tenants` page: each tenant's pushes and queries since this process started, and its data in the bucket.
 //!
-//! The numbers of this process are those of `/metrics`, so that the page and a dashboard never disagree. Those of the
-//! bucket come from an index gateway; the page does without them when none answers.
+//! The figures of the process come from `/metrics`, so that the page agrees with dashboards. Those of the bucket come
+//! from an index gateway, and are omitted if none responds.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -12,11 +12,11 @@ use tokio::time::timeout;
 
 use crate::{pages::page, shared::Shared};
 
-/// The time for one gateway's answer, and the gateways that are asked before the page gives up.
+/// Timeout per gateway, and the number of gateways to try.
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(5);
 const GATEWAYS_MAX: usize = 2;
 
-/// The columns from metrics: the metric, the label with the tenant, the column's title, and whether it counts bytes.
+/// Columns from metrics: the metric, its tenant label, the title, and whether it counts bytes.
 const COLUMNS: [(&str, &str, &str, bool); 6] = [
     ("loki_distributor_lines_received_total", "tenant", "Lines sent", false),
     ("loki_distributor_bytes_received_total", "tenant", "Bytes sent", true),
@@ -67,7 +67,7 @@ fn stored_of(stored: &Stored, tenant: &str) -> Option<(u64, u64)> {
     Some(stored.as_ref().ok()?.get(tenant).copied().unwrap_or_default())
 }
 
-/// The numbers of each tenant, from metrics as text. Series of one tenant that differ in other labels add up.
+/// Parses each tenant's numbers from metrics text. A tenant's series that differ in other labels are summed.
 fn read(metrics: &str) -> BTreeMap<&str, Numbers> {
     let mut tenants = BTreeMap::<&str, Numbers>::new();
     for line in metrics.lines() {
@@ -89,7 +89,7 @@ fn json(tenants: &BTreeMap<&str, Numbers>, stored: &Stored) -> String {
         let fields: String = fields.collect();
         let (lines, bytes) = stored_of(stored, tenant).unzip();
         let [lines, bytes] = [lines, bytes].map(serde_json::Value::from);
-        // The names of tenants have neither quotes nor backslashes in them.
+        // Tenant names contain no quotes or backslashes, so they need no escaping.
         format!("{{\"tenant\":\"{tenant}\",{fields}\"stored_lines\":{lines},\"stored_bytes\":{bytes}}}")
     };
     format!("[{}]\n", tenants.iter().map(object).collect::<Vec<_>>().join(","))

@@ -1,4 +1,4 @@
-//! `-verify-config` of the program: the files in `config/` are valid, and a mistake is named.
+//! Tests of `-verify-config`: the files in `config/` are valid, and errors name their cause.
 
 use std::process::{Command, Output};
 

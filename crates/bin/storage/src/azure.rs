@@ -1,4 +1,4 @@
-//! `storage_config.azure` as the client wants it.
+//! Conversion of `storage_config.azure` into the client's configuration.
 
 use anyhow::{Context, Result, ensure};
 use skald_blob::{AzureConfig, AzureLogin};
@@ -6,7 +6,7 @@ use skald_config::AzureEnvironment;
 
 use crate::given;
 
-/// The container when none is named, as with Loki.
+/// Default container, as in Loki.
 const CONTAINER: &str = "loki";
 
 pub(crate) fn config(azure: &skald_config::AzureConfig) -> Result<AzureConfig> {
@@ -36,7 +36,7 @@ pub(crate) fn config(azure: &skald_config::AzureConfig) -> Result<AzureConfig> {
     Ok(AzureConfig { endpoint: format!("https://{account}.{suffix}"), account, container, authority, login })
 }
 
-/// Where the blobs of a cloud are, and who gives out tokens there, if not the public cloud's.
+/// The blob endpoint suffix of a cloud, and its token authority unless it is the public cloud.
 fn cloud(environment: AzureEnvironment) -> (&'static str, Option<&'static str>) {
     match environment {
         AzureEnvironment::AzureGlobal => ("blob.core.windows.net", None),
@@ -48,7 +48,7 @@ fn cloud(environment: AzureEnvironment) -> (&'static str, Option<&'static str>) 
     }
 }
 
-/// What a connection string says: <https://learn.microsoft.com/azure/storage/common/storage-configure-connection-string>.
+/// A parsed [connection string](https://learn.microsoft.com/azure/storage/common/storage-configure-connection-string).
 #[derive(Debug, PartialEq)]
 struct Connection {
     account: String,
@@ -57,7 +57,7 @@ struct Connection {
 }
 
 impl Connection {
-    /// Errors never show values: most are secret.
+    /// Parses `text`. Errors omit its values other than the endpoint, since most are secret.
     fn parse(text: &str) -> Result<Self> {
         let parts = text.split(';').map(str::trim).filter(|part| !part.is_empty());
         let parts = parts.map(|part| part.split_once('=')).collect::<Option<Vec<_>>>();
@@ -79,7 +79,7 @@ impl Connection {
             (None, Some(signature)) => AzureLogin::Signature(signature),
             (None, None) => anyhow::bail!("AccountKey or SharedAccessSignature is missing"),
         };
-        // A signature comes without the name, which nothing but the host tells then.
+        // A signature comes without an account name, so take the name from the host.
         let account = account.or_else(|| host.split('.').next().map(str::to_owned)).unwrap_or_default();
         ensure!(!account.is_empty(), "AccountName is missing");
         Ok(Self { account, endpoint, login })

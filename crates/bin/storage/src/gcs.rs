@@ -1,11 +1,11 @@
-//! `storage_config.gcs` as the client wants it.
+//! Conversion of `storage_config.gcs` into the client's configuration.
 
 use anyhow::{Result, ensure};
 use skald_blob::{GcsConfig, GcsLogin};
 
 use crate::given;
 
-/// Where Google's own clients look for an emulator, as `host:port` or a URL.
+/// The variable in which Google's clients find an emulator, as `host:port` or a URL.
 const EMULATOR: &str = "STORAGE_EMULATOR_HOST";
 
 pub(crate) fn config(gcs: &skald_config::GcsConfig, variable: impl Fn(&str) -> Option<String>) -> Result<GcsConfig> {

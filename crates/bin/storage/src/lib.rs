@@ -1,5 +1,6 @@
-//! From the configuration to the bucket. The servers and the tools that look at their bucket open it by this one
-//! function, so that one `storage_config` means the same to all of them.
+//! Opens the bucket of a configuration. Servers and tools all use [`open`], so they interpret `storage_config` alike.
+//!
+//! `s3`, `gcs` and `azure` each convert the settings of one backend.
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
@@ -10,11 +11,10 @@ mod azure;
 mod gcs;
 mod s3;
 
-/// Opens the bucket that `storage` names. Touches the disk for a filesystem store, so call it off the runtime's
-/// threads; makes no request otherwise.
+/// Opens the bucket that `storage` names, without sending a request. Blocks on the disk for a filesystem store.
 ///
 /// # Errors
-/// When the settings name no store that this program can open.
+/// If the settings are invalid or the store cannot be opened.
 pub fn open(storage: &StorageConfig) -> Result<Arc<dyn BlobStore>> {
     let store = match storage.backend {
         Backend::Filesystem | Backend::Auto => {
@@ -28,20 +28,19 @@ pub fn open(storage: &StorageConfig) -> Result<Arc<dyn BlobStore>> {
     skald_blob::open(&store).context("object store")
 }
 
-/// Whether [`open`] would succeed, found out without touching a store: what of the settings, certificates among them,
-/// no request could be made with.
+/// Checks the settings, including certificates, without contacting or creating a store.
 ///
 /// # Errors
-/// As [`open`]'s.
+/// See [`open`].
 pub fn verify(storage: &StorageConfig) -> Result<()> {
     match storage.backend {
-        // Opening makes the directory.
+        // Opening would create the directory.
         Backend::Filesystem | Backend::Auto | Backend::InMemory => Ok(()),
         Backend::S3 | Backend::Gcs | Backend::Azure => open(storage).map(drop),
     }
 }
 
-/// A setting that is empty where it was not given.
+/// The value of a setting, or `None` if it is empty.
 fn given(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }

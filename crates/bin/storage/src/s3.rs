@@ -1,4 +1,4 @@
-//! `storage_config.s3` as the client wants it.
+//! Conversion of `storage_config.s3` into the client's configuration.
 
 use std::path::Path;
 

@@ -1,32 +1,32 @@
-//! How gossip is set up, with Loki's defaults.
+//! Gossip settings, with Loki's defaults.
 
 use crate::GossipKeys;
 use std::{net::SocketAddr, time::Duration};
 use tokio::sync::watch;
 
-/// Settings of the gossip of one process.
+/// Gossip settings of one process.
 #[derive(Clone, Debug)]
 pub struct GossipConfig {
-    /// The stable part of this process's name among its peers, e.g. the host name. A random part is added per
-    /// start, for a name must not come back under another address.
+    /// Stable part of this process's node name, e.g. the host name. Each start adds a random suffix, because a name
+    /// must not reappear at another address.
     pub instance: String,
-    /// Where to listen, TCP and UDP.
+    /// Listen address, for TCP and UDP.
     pub bind_addr: SocketAddr,
-    /// Where peers reach it. `None`: the bind address, or if that is unspecified (0.0.0.0) the address from which
-    /// the first join member is reached.
+    /// Address at which peers reach this process. Defaults to the bind address or, if that is unspecified (0.0.0.0), to
+    /// the local address of the route to the first join member.
     pub advertise_addr: Option<SocketAddr>,
-    /// Who to join: `host:port`, `host` (port 7946) or `dns+host:port`; a name stands for all its addresses, and with
-    /// `dnssrv+name` for all that its SRV records name. They are looked up again for every attempt. Empty: this process waits to be joined.
+    /// Members to join: `host:port`, `host` (port 7946), `dns+host:port` or `dnssrv+name`. A name expands to all its
+    /// addresses or SRV targets, and is resolved again for every attempt. If empty, this process waits to be joined.
     pub join_members: Vec<String>,
-    /// A name of the cluster. Processes with another one are not let in. Empty: only those without one.
+    /// Name of the cluster. Only processes with the same label, which may be empty, are admitted.
     pub cluster_label: String,
-    /// How often changes are sent on. Smaller spreads faster and costs more packets.
+    /// Interval between broadcasts of changes. A shorter one spreads them faster and costs more packets.
     pub gossip_interval: Duration,
-    /// How often the whole state is exchanged with a random peer, which repairs lost packets.
+    /// Interval between full state exchanges with a random peer, which repair lost packets.
     pub pull_push_interval: Duration,
-    /// How long tombstones of instances that left are kept: longer than any peer can be cut off and come back.
+    /// Lifetime of the tombstones of instances that left. It must exceed any partition from which a peer can return.
     pub left_timeout: Duration,
-    /// How often the join members are joined again, which heals a cluster that fell apart. Zero: never.
+    /// Interval between rejoins of the join members, which heal a split cluster. Zero disables them.
     pub rejoin_interval: Duration,
     /// `None`: all gossip is clear text.
     pub encryption: Option<Encryption>,
@@ -35,20 +35,21 @@ pub struct GossipConfig {
 /// The encryption of gossip.
 #[derive(Clone, Debug)]
 pub struct Encryption {
-    /// The keys, and their changes. Every process must have the first key of every other.
+    /// The current keys. Every process must have the primary key of every other.
     pub keys: watch::Receiver<GossipKeys>,
-    /// The use of clear text beside them.
+    /// Handling of unencrypted messages.
     pub clear_text: ClearText,
 }
 
-/// The use of clear text by a process that has keys. A running cluster goes through these from the first to the last.
+/// Handling of clear text by a process with keys. A running cluster enables encryption by passing through the variants
+/// in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClearText {
-    /// It is taken and sent.
+    /// Clear text is accepted and sent.
     Sent,
-    /// It is taken.
+    /// Clear text is accepted, but not sent.
     Taken,
-    /// It is neither taken nor sent.
+    /// Clear text is neither accepted nor sent.
     Dropped,
 }
 
@@ -61,7 +62,7 @@ impl Default for GossipConfig {
             join_members: Vec::new(),
             cluster_label: String::new(),
             gossip_interval: Duration::from_millis(200),
-            // Loki waits 30 s; the state is small here, and a lost packet costs freshness for so long.
+            // Loki uses 30 s. The state is small here, and a lost packet leaves it stale for this long.
             pull_push_interval: Duration::from_secs(10),
             left_timeout: Duration::from_secs(300),
             rejoin_interval: Duration::from_secs(60),
@@ -70,21 +71,21 @@ impl Default for GossipConfig {
     }
 }
 
-/// Why gossip cannot start or an update cannot be sent.
+/// Failure to start gossip or to send an update.
 #[derive(Debug, thiserror::Error)]
 pub enum GossipError {
-    /// The port cannot be bound, or memberlist refuses its options.
+    /// The port cannot be bound, or memberlist rejects its options.
     #[error("gossip cannot start on {bind_addr}: {reason}")]
     Start {
-        /// Where it should have listened.
+        /// The configured listen address.
         bind_addr: SocketAddr,
-        /// What memberlist says.
+        /// memberlist's error message.
         reason: String,
     },
     /// Labels have at most 253 bytes.
     #[error("the cluster label is longer than 253 bytes")]
     Label,
-    /// The record does not fit its bounds.
+    /// The record exceeds its size limits.
     #[error(transparent)]
     Instance(#[from] skald_ring::InstanceError),
 }

@@ -1,8 +1,7 @@
-//! The state of all rings as this process knows it, and its way in and out.
+//! The handle on this process's copy of all rings.
 //!
-//! Everybody in the process shares one handle. Reading is a snapshot (an `Arc`, no lock held while it is
-//! used); writing merges a delta, wakes the subscribers and queues the delta for the peers. Without a
-//! network (all-in-one, tests) the queue is simply absent.
+//! The whole process shares one handle. A read takes a snapshot, an `Arc` that holds no lock. A write merges a delta,
+//! wakes the subscribers and queues the delta for peers. Without a network (all-in-one, tests) there is no queue.
 
 use crate::{
     GossipConfig, GossipError,
@@ -24,7 +23,7 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-/// What the handle and the network's callbacks share.
+/// State shared by the handle and the network's callbacks.
 pub(crate) struct Shared {
     pub(crate) clock: Clock,
     pub(crate) outbox: Option<Outbox>,
@@ -55,7 +54,7 @@ impl Shared {
         self.state.borrow().clone()
     }
 
-    /// Applies a change; what it returns as changed goes to subscribers and peers.
+    /// Applies `change`, and passes the delta that it returns to subscribers and peers.
     fn change(&self, change: impl FnOnce(&mut Rings, u64) -> Rings) {
         let now_ms = self.now_ms();
         self.state.send_if_modified(|state| {
@@ -67,7 +66,7 @@ impl Shared {
         });
     }
 
-    /// Takes in what a peer sent. Bytes that are no message are logged and dropped.
+    /// Merges a peer's message. Invalid messages are logged and dropped.
     pub(crate) fn receive(&self, bytes: &[u8]) {
         match skald_ring::decode(bytes) {
             Ok(theirs) => self.change(|state, now_ms| state.merge(&theirs, now_ms)),
@@ -82,7 +81,7 @@ impl Shared {
         self.joined.send_replace(true);
     }
 
-    /// Drops old tombstones. Nobody is woken: who left is not in any view.
+    /// Drops old tombstones. Subscribers are not woken, because views do not contain instances that left.
     pub(crate) fn prune(&self, left_timeout: Duration) {
         let now_ms = self.now_ms();
         self.state.send_if_modified(|state| {
@@ -92,7 +91,7 @@ impl Shared {
     }
 }
 
-/// A handle on the cluster's rings. Cheap to clone; all clones are one.
+/// A handle on the cluster's rings. Clones are cheap and share the state.
 #[derive(Clone)]
 pub struct Gossip {
     shared: Arc<Shared>,
@@ -100,33 +99,33 @@ pub struct Gossip {
 }
 
 impl Gossip {
-    /// Starts gossiping: binds the port and joins the members in the background, again and again until one
-    /// answers. Must run inside a tokio runtime.
+    /// Starts gossip: binds the port, and tries the join members in the background until one responds. Must be called
+    /// inside a tokio runtime.
     ///
     /// # Errors
-    /// When the port cannot be bound or a setting is impossible. Unreachable members are no error.
+    /// If the port cannot be bound or a setting is invalid. Unreachable members are not an error.
     pub async fn start(config: GossipConfig, clock: Clock) -> Result<Self, GossipError> {
         let shared = Arc::new(Shared::new(clock, Some(Outbox::default())));
         let network = Network::start(config, shared.clone()).await?;
         Ok(Self { shared, network: Some(Arc::new(network)) })
     }
 
-    /// Rings within this process only: nothing is bound and nobody else takes part.
+    /// Rings local to this process, without a port or peers.
     pub fn in_process(clock: Clock) -> Self {
         Self { shared: Arc::new(Shared::new(clock, None)), network: None }
     }
 
-    /// The state of this moment.
+    /// The current state.
     pub fn snapshot(&self) -> Arc<Rings> {
         self.shared.snapshot()
     }
 
-    /// The state and a notice of every change. Only the newest state is kept for a slow subscriber.
+    /// Subscribes to the state. A slow subscriber sees only the newest state.
     pub fn subscribe(&self) -> watch::Receiver<Arc<Rings>> {
         self.shared.state.subscribe()
     }
 
-    /// The ring's view of this moment.
+    /// The current view of a ring.
     pub fn view(&self, ring: &str, config: &RingConfig) -> RingView {
         RingView::new(&self.snapshot(), ring, self.now_ms(), config)
     }
@@ -136,19 +135,20 @@ impl Gossip {
         self.shared.now_ms()
     }
 
-    /// Waits until a member was joined or has joined us; at most until gossip is `timeout` old, so that a process of many
-    /// parts waits once. False when nobody was met: the first process of a cluster goes on alone. True at once without a
-    /// network or without members to join.
+    /// Waits until this process has joined a peer or a peer has joined it, and returns whether that happened.
+    ///
+    /// `timeout` counts from the start of gossip, so a process with many roles waits only once. After it, the first
+    /// process of a cluster continues alone. Returns true at once without a network or without members to join.
     pub async fn joined(&self, timeout: Duration) -> bool {
         let mut joined = self.shared.joined.subscribe();
         let met = timeout_at(self.shared.started + timeout, joined.wait_for(|&joined| joined)).await;
         matches!(met, Ok(Ok(_)))
     }
 
-    /// Writes one's own record: the stamp and the heartbeat time are set here.
+    /// Writes the caller's own record, and sets its stamp and heartbeat time.
     ///
     /// # Errors
-    /// When the record does not fit a packet's bounds.
+    /// If the record is too large for a packet.
     pub fn update(&self, ring: &str, instance: Instance) -> Result<(), GossipError> {
         instance.validate(ring)?;
         self.shared
@@ -166,7 +166,7 @@ impl Gossip {
         self.shared.change(|state, now_ms| state.raise_generation(shard, generation, now_ms));
     }
 
-    /// Drops somebody from a ring. One that lives comes back with its next heartbeat. False when there is no such
+    /// Removes a member from a ring. A live member returns with its next heartbeat. Returns false if there is no such
     /// member.
     pub fn forget(&self, ring: &str, id: &str) -> bool {
         let mut known = false;
@@ -178,12 +178,12 @@ impl Gossip {
         known
     }
 
-    /// Notes that the log of a forgotten member was sealed while it was gone, see [`Rings::mark_sealed`].
+    /// Records that the log of a forgotten member was sealed in its absence; see [`Rings::mark_sealed`].
     pub fn mark_sealed(&self, ring: &str, id: &str, stamp: u64) {
         self.shared.change(|state, now_ms| state.mark_sealed(ring, id, stamp, now_ms));
     }
 
-    /// The processes that gossip, this one included; empty without a network.
+    /// The nodes in gossip, including this one. Empty without a network.
     pub async fn members(&self) -> Vec<Node> {
         match &self.network {
             Some(network) => network.members().await,
@@ -191,12 +191,12 @@ impl Gossip {
         }
     }
 
-    /// How many processes gossip, this one included; 0 without a network.
+    /// Number of nodes in gossip, including this one. 0 without a network.
     pub(crate) fn peer_count(&self) -> usize {
         self.network.as_ref().map_or(0, |network| network.peer_count())
     }
 
-    /// How many messages could not be decoded since the start.
+    /// Number of undecodable messages since the start.
     pub(crate) fn invalid_messages(&self) -> u64 {
         self.shared.invalid_messages.load(Ordering::Relaxed)
     }
@@ -206,12 +206,12 @@ impl Gossip {
         self.network.as_ref().map(|network| network.name())
     }
 
-    /// Where peers reach this process; `None` without a network.
+    /// This process's advertised address; `None` without a network.
     pub fn advertise_addr(&self) -> Option<std::net::SocketAddr> {
         self.network.as_ref().map(|network| network.advertise_addr())
     }
 
-    /// Sends what is still queued to a few peers over TCP, says good-bye and stops. Call it last: after it,
+    /// Sends queued changes to a few peers over TCP, announces the departure and stops. Call it last, since later
     /// changes stay in this process.
     pub async fn leave(&self) {
         if let Some(network) = &self.network {

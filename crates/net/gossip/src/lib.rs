@@ -1,18 +1,16 @@
-//! Gossip: memberlist below, the ring's state above.
+//! Replication of the rings' state over memberlist.
 //!
-//! - [`Gossip`]: the replicated [`Rings`](skald_ring::Rings) of a cluster, shared by everything in this
-//!   process: snapshots, a subscription, updates. Over a network, or in process for the all-in-one.
-//! - [`Lifecycler`]: one instance's life in one ring: registers, beats, leaves.
-//! - [`RingStatus`], [`MemberlistStatus`]: what the `/ring` and `/memberlist` pages show.
-//! - [`Encryption`]: shared keys that can change while gossip runs.
+//! - [`Gossip`]: the replicated [`Rings`](skald_ring::Rings) of a cluster, with snapshots, subscriptions and updates.
+//!   The whole process shares it. It runs over a network, or within the process for the all-in-one.
+//! - [`Lifecycler`]: registration, heartbeats and departure of one instance in one ring.
+//! - [`RingStatus`], [`MemberlistStatus`]: the content of the `/ring` and `/memberlist` pages.
+//! - [`Encryption`]: shared keys, which can be rotated while gossip runs.
 //! - [`register_metrics`]: the rings in `/metrics`.
-//! - [`address_toward`]: which of this machine's addresses members reach.
+//! - [`address_toward`]: the local address that members can reach.
 //!
-//! Invariants: who is healthy follows from heartbeats in the ring, never from the gossip layer's own
-//! opinion of a node; memberlist's types appear in one folder only. Not here: what a ring decides (that is
-//! `skald_ring`), the HTTP routes.
+//! Health is derived from heartbeats in the ring, never from memberlist's failure detector. Only `network` and `keys`
+//! use memberlist's types. Placement decisions are in `skald_ring`, and the HTTP routes in the server.
 
-// Tests may unwrap: a panic there is the failure report.
 mod config;
 mod gossip;
 mod lifecycler;

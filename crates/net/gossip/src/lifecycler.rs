@@ -1,13 +1,13 @@
-//! One instance's life in one ring: it registers, beats, and leaves.
+//! Lifecycle of one instance in one ring: registration, heartbeats and departure.
 //!
 //! ```text
 //! start ──▶ PENDING ──activate──▶ JOINING ▶ ACTIVE ──leaving──▶ LEAVING ──leave──▶ LEFT
 //! ```
-//! The lifecycler owns the instance's record: every change goes through it, and each heartbeat
-//! writes the record again, so that a record somebody else wrote (a forget) is put right. The
-//! instance keeps its token in a file and finds its old record in gossip, so that a restart is no
-//! departure. Not here: flushing, draining, waiting for the gateways (the service does that between
-//! `leaving` and `leave`).
+//! The lifecycler owns the instance's record, and every change goes through it. Each heartbeat rewrites the record,
+//! which undoes writes by others, such as a forget. The instance keeps its token in a file and finds its old record in
+//! gossip, so a restart is not a departure.
+//!
+//! Flushing, draining and waiting for the gateways are up to the service, between `leaving` and `leave`.
 
 use crate::{Gossip, GossipError, token_store};
 use parking_lot::Mutex;
@@ -24,16 +24,16 @@ use std::{
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// Who the instance is and how it lives.
+/// Identity and lifecycle settings of an instance.
 #[derive(Clone)]
 pub struct LifecyclerConfig {
     /// The ring's name, e.g. [`skald_ring::INGESTER_RING`].
     pub ring: String,
     /// The stable id.
     pub id: String,
-    /// Where its gRPC port is reached, `host:port`.
+    /// Its gRPC address, `host:port`.
     pub addr: String,
-    /// Where its HTTP port is reached, `host:port`.
+    /// Its HTTP address, `host:port`.
     pub http_addr: String,
     /// See [`Instance::login`].
     pub login: Option<[u8; 32]>,
@@ -43,22 +43,22 @@ pub struct LifecyclerConfig {
     pub version: String,
     /// The log it writes, if it writes one.
     pub writer: Option<Writer>,
-    /// How often it says that it lives. Must be well below the ring's heartbeat timeout.
+    /// Interval between heartbeats. Must be well below the ring's heartbeat timeout.
     pub heartbeat_period: Duration,
-    /// Where its token is kept; `None`: the token follows from the id.
+    /// File that stores the token. If `None`, the token is derived from the id.
     pub tokens_file: Option<PathBuf>,
-    /// How long after its start gossip is waited for to meet somebody, so that the own old record is known before it is
-    /// replaced.
+    /// Maximum wait for a peer, counted from the start of gossip. The instance needs its old record before replacing
+    /// it.
     pub join_wait: Duration,
-    /// True: a stopping instance leaves the ring and its streams move at once. False: it keeps its place (LEAVING)
-    /// until it comes back; the streams stay where they are, with one copy fewer meanwhile.
+    /// If true, a stopping instance leaves the ring and its streams move at once. If false, it stays LEAVING until it
+    /// returns, and its streams stay in place with one replica fewer.
     pub unregister_on_shutdown: bool,
-    /// Drop others that are silent for long; `None`: never.
+    /// Rule for forgetting members that have long been silent; `None` to keep them.
     pub auto_forget: Option<AutoForget>,
 }
 
 impl LifecyclerConfig {
-    /// Loki's defaults for an instance of that name.
+    /// Loki's defaults for the given instance.
     pub fn new(ring: &str, id: &str, addr: &str) -> Self {
         Self {
             ring: ring.to_owned(),
@@ -78,13 +78,13 @@ impl LifecyclerConfig {
     }
 }
 
-/// Why an instance cannot register.
+/// Failure to register an instance.
 #[derive(Debug, thiserror::Error)]
 pub enum LifecyclerError {
-    /// Its token cannot be read or kept; the text names the file.
+    /// The token cannot be read or stored. The text names the file.
     #[error("{0}")]
     Token(String),
-    /// Its record cannot travel.
+    /// The record cannot be gossiped.
     #[error(transparent)]
     Gossip(#[from] GossipError),
 }
@@ -93,23 +93,23 @@ struct Life {
     gossip: Gossip,
     config: LifecyclerConfig,
     record: Mutex<Instance>,
-    /// Whether leaving means leaving for good.
+    /// Whether leaving is permanent.
     unregister: AtomicBool,
     stop: CancellationToken,
 }
 
-/// One registered instance. Dropping it stops the heartbeats and nothing else: to the others that is a crash.
+/// A registered instance. Dropping it only stops the heartbeats, which looks like a crash to its peers.
 pub struct Lifecycler {
     life: Arc<Life>,
     beating: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Lifecycler {
-    /// Registers the instance as PENDING and begins to beat. An instance that is known from before keeps its
-    /// place, its token and its read-only mark; from a departure that was not finished it comes back to write.
+    /// Registers the instance as PENDING and starts its heartbeats. A returning instance keeps its membership, token
+    /// and read-only mark. After an unfinished departure it becomes writable again.
     ///
     /// # Errors
-    /// When the token file is unreadable or broken, or a name is too long for a record.
+    /// If the token file is unreadable or corrupt, or a name is too long for a record.
     pub async fn start(gossip: Gossip, config: LifecyclerConfig) -> Result<Self, LifecyclerError> {
         let token = load_token(&config).await?;
         gossip.joined(config.join_wait).await;
@@ -132,7 +132,7 @@ impl Lifecycler {
             record.token = known.token;
             match (known.state, known.read_only_since_ms) {
                 (State::Left, _) => {}
-                // A departure that was not finished: the instance is back, and its place was others' meanwhile.
+                // An unfinished departure: other instances have owned its streams in the meantime.
                 (State::Leaving, Some(_)) => record.registered_ms = gossip.now_ms(),
                 (_, read_only_since_ms) => {
                     record.registered_ms = known.registered_ms;
@@ -141,7 +141,7 @@ impl Lifecycler {
             }
         }
         if record.writer != config.writer {
-            // An empty log holds nothing back.
+            // A new log has no unflushed rows.
             record.flushed_ms = gossip.now_ms();
         }
         record.write_log(config.writer.clone());
@@ -157,7 +157,7 @@ impl Lifecycler {
         Ok(Self { life, beating })
     }
 
-    /// Takes its place: JOINING, then ACTIVE. Call it once the instance serves.
+    /// Moves to JOINING, then ACTIVE. Call it once the instance serves requests.
     pub fn activate(&self) {
         self.change(|record, _| record.state = State::Joining);
         self.change(|record, now_ms| {
@@ -168,50 +168,49 @@ impl Lifecycler {
         });
     }
 
-    /// Switches new writes off (reads go on being answered) or on again.
+    /// Disables or enables new writes. Reads are served either way.
     pub fn set_read_only(&self, read_only: bool) {
         self.change(|record, now_ms| match (read_only, record.read_only_since_ms) {
             (true, None) => record.read_only_since_ms = Some(now_ms),
             (false, Some(_)) => {
                 record.read_only_since_ms = None;
-                // The place was others' meanwhile, which look-backs must see.
+                // Other instances have owned its streams in the meantime, which look-backs must see.
                 record.registered_ms = now_ms;
             }
             _ => {}
         });
     }
 
-    /// Notes the newest object of the instance's log; the next heartbeat carries it.
+    /// Records the newest object of the instance's log. The next heartbeat publishes it.
     pub fn set_last_seq(&self, seq: u64) {
         let mut record = self.life.record.lock();
         record.last_seq = record.last_seq.max(seq);
     }
 
-    /// Notes that all rows taken before `flushed_ms` are in the bucket; the next heartbeat carries it.
+    /// Records that all rows accepted before `flushed_ms` are in the bucket. The next heartbeat publishes it.
     pub fn set_flushed(&self, flushed_ms: u64) {
         let mut record = self.life.record.lock();
         record.flushed_ms = record.flushed_ms.max(flushed_ms);
     }
 
-    /// Moves to another log: the old one was sealed by others.
+    /// Switches to a new log, after another process has sealed the old one.
     pub fn set_writer(&self, writer: Writer) {
         self.change(|record, _| record.write_log(Some(writer)));
     }
 
-    /// Says that the coming departure is for good, whatever [`LifecyclerConfig::unregister_on_shutdown`] says of
-    /// ordinary ones.
+    /// Makes the coming departure permanent, regardless of [`LifecyclerConfig::unregister_on_shutdown`].
     pub fn unregister_on_leave(&self) {
         self.life.unregister.store(true, Relaxed);
     }
 
-    /// Says that [`Lifecycler::leave`] is not to end in LEFT: the instance has rows that nobody else need have, and
-    /// its record says that somebody is missing until it comes back.
+    /// Keeps [`Lifecycler::leave`] from ending in LEFT. The instance may have the only replica of some rows, so its
+    /// record must show it as missing until it returns.
     pub fn keep_place_on_leave(&self) {
         self.life.unregister.store(false, Relaxed);
     }
 
-    /// Begins to leave: LEAVING, carrying the newest object of the log. If the instance is to unregister, its
-    /// streams move to others at once. Call it again after the last flush.
+    /// Moves to LEAVING and publishes the newest object of the log. If the instance unregisters, its streams move to
+    /// others at once. Call it again after the last flush.
     pub fn leaving(&self, last_seq: u64) {
         let unregister = self.life.unregister.load(Relaxed);
         self.change(|record, now_ms| {
@@ -223,13 +222,13 @@ impl Lifecycler {
         });
     }
 
-    /// Ends the life: heartbeats stop and the record becomes LEFT with the end of the log, or stays LEAVING when
-    /// the instance does not unregister. Follow it by [`Gossip::leave`], which carries the news out.
+    /// Stops the heartbeats and publishes the end of the log. The record becomes LEFT, or stays LEAVING if the instance
+    /// does not unregister. Call [`Gossip::leave`] afterwards to send the change to peers.
     pub async fn leave(&self, last_seq: u64) {
         self.life.stop.cancel();
         let beating = self.beating.lock().take();
         if let Some(beating) = beating {
-            // An error means that the task panicked, which tokio has reported.
+            // An error is a panic of the task, which tokio has already reported.
             let _ = beating.await;
         }
         self.leaving(last_seq);
@@ -243,7 +242,7 @@ impl Lifecycler {
         self.life.record.lock().clone()
     }
 
-    /// The state it is in.
+    /// The current state.
     pub fn state(&self) -> State {
         self.life.record.lock().state
     }
@@ -260,7 +259,7 @@ impl Drop for Lifecycler {
 }
 
 impl Life {
-    /// Changes the record and tells everybody; the lock is held so that changes reach gossip in their order.
+    /// Changes and publishes the record. Holding the lock keeps the changes in order.
     fn write(&self, change: impl FnOnce(&mut Instance, u64)) {
         let mut record = self.record.lock();
         change(&mut record, self.gossip.now_ms());
@@ -297,7 +296,7 @@ impl Life {
     }
 }
 
-/// Beats until stopped. Cancellation falls between two beats.
+/// Sends heartbeats until stopped. Cancellation takes effect between two heartbeats.
 async fn beat(life: Arc<Life>) {
     let period = life.config.heartbeat_period.max(Duration::from_millis(1));
     let mut ticks = tokio::time::interval(period);
@@ -310,8 +309,8 @@ async fn beat(life: Arc<Life>) {
             () = life.stop.cancelled() => return,
             _ = ticks.tick() => life.beat(),
         }
-        // Who has been stopped itself (a paused process, a suspended machine) saw nobody beat meanwhile: it
-        // judges others only after it has been awake for as long as they must be silent.
+        // A paused process or suspended machine has missed the others' heartbeats. It forgets members only after it has
+        // itself been running for their full period of silence.
         let now_ms = life.gossip.now_ms();
         if now_ms.saturating_sub(last_ms) > 3 * period.as_millis() as u64 {
             steady_since_ms = now_ms;

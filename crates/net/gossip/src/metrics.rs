@@ -1,6 +1,6 @@
-//! What gossip and the rings say of themselves in `/metrics`, under Loki's names.
+//! Metrics of gossip and the rings, under Loki's names.
 //!
-//! The values are read from the state when somebody scrapes: nothing is kept up to date in between.
+//! The values are computed from the state at every scrape.
 
 use crate::Gossip;
 use prometheus_client::{
@@ -11,7 +11,7 @@ use prometheus_client::{
 };
 use skald_ring::{RingConfig, State};
 
-/// The label of members that are silent for too long, whatever their state.
+/// State label of members whose heartbeat has timed out, regardless of their state.
 const UNHEALTHY: &str = "Unhealthy";
 
 /// Adds the metrics of `gossip` and of the named rings to a registry.

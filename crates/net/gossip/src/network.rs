@@ -1,13 +1,16 @@
-//! The memberlist side: packets to peers, whole states on joining and now and then, and good-bye.
+//! The memberlist layer: packets to peers, full state exchanges on joining and periodically, and departure.
 //!
-//! - `keeper`: joins, and tells the news over TCP where packets get lost. `exchange`: what memberlist asks and tells us.
-//! - `keys` and `transport`: encryption.
+//! - `background`: joins, and broadcasts over TCP when packets are lost.
+//! - `exchange`: memberlist's callbacks.
+//! - `transport`: sockets that support the transition to encryption.
 //!
-//! Everything that memberlist is particular about is kept in this folder. A process takes a new name at
-//! every start (a known name at a new address is refused by peers for good); an advertise address is
-//! always given (memberlist's own choice may be an unreachable IPv6 one); a packet never holds more than
-//! [`MESSAGE_BYTES_MAX`], since a larger one is silently never sent. memberlist's view of who is alive is
-//! shown on a page and used for nothing else.
+//! This module works around memberlist's quirks:
+//!
+//! - Every start uses a new node name, because peers permanently reject a known name at a new address.
+//! - The advertise address is always set, because memberlist may choose an unreachable IPv6 one.
+//! - A packet holds at most [`MESSAGE_BYTES_MAX`], because larger ones are silently dropped.
+//!
+//! memberlist's view of liveness is only shown on a page.
 
 mod exchange;
 mod keeper;
@@ -34,13 +37,13 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// The largest message put into a packet: memberlist cuts packets at 1472 bytes and adds its label, checksum and
-/// encryption to them.
+/// Maximum size of a message in a packet. memberlist limits packets to 1472 bytes, including its label, checksum and
+/// encryption.
 const MESSAGE_BYTES_MAX: usize = 1200;
 const _: () = assert!(skald_ring::RECORD_BYTES_MAX + 100 < MESSAGE_BYTES_MAX);
-/// How many peers are told the last news over TCP when leaving: they pass it on.
+/// Number of peers that receive the last changes over TCP on leaving. They spread them further.
 const FAREWELL_PEERS: usize = 5;
-/// How long a message over TCP to any one peer may take.
+/// Timeout of a TCP message to one peer.
 const TELL_TIMEOUT: Duration = Duration::from_secs(1);
 
 type NodeName = Arc<str>;
@@ -50,11 +53,11 @@ type Delegate = CompositeDelegate<NodeName, SocketAddr, Void, Void, Counter, Voi
 /// One process that takes part in gossip.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Node {
-    /// Its name for this life.
+    /// Node name, which changes at every start.
     pub name: String,
-    /// Where it listens.
+    /// Its gossip address.
     pub addr: String,
-    /// What memberlist believes of it: alive, suspect, dead or left.
+    /// Its state according to memberlist: alive, suspect, dead or left.
     pub state: String,
 }
 
@@ -74,7 +77,7 @@ impl Network {
         let bind = config.bind_addr;
         let mut transport = NetTransportOptions::<NodeName, TokioSocketAddrResolver, TokioTcp>::new(name.clone());
         transport.add_bind_address(bind);
-        // Port 0 (tests) is only known once bound; memberlist then advertises the bound address itself.
+        // With port 0 (tests) the port is known only after binding, so memberlist advertises the bound address.
         let advertise = match config.advertise_addr {
             Some(addr) => Some(addr),
             None if bind.port() == 0 => None,
@@ -129,7 +132,7 @@ impl Network {
     pub(crate) async fn leave(&self) {
         self.stop.cancel();
         let Some(task) = self.task.lock().take() else { return };
-        // An error means that the task panicked, which tokio has reported.
+        // An error is a panic of the task, which tokio has already reported.
         let _ = task.await;
         let outbox = self.shared.outbox.as_ref();
         let news = outbox.map(|outbox| outbox.pending(&self.shared.snapshot())).unwrap_or_default();
@@ -151,7 +154,7 @@ impl Drop for Network {
     }
 }
 
-/// Sends a message over TCP to at most `peers_max` of the others; how many took it.
+/// Sends a message over TCP to at most `peers_max` random peers. Returns the number of deliveries.
 async fn tell(list: &Memberlist<Sockets, Delegate>, own: &NodeName, message: Bytes, peers_max: usize) -> usize {
     let others = list.online_members().await.into_iter().filter(|peer| peer.id() != own);
     let sends = others.sample(&mut rand::rng(), peers_max).into_iter().map(|peer| {

@@ -1,15 +1,14 @@
-//! Which items are still to be told to others, and how often each was told.
+//! Queue of changes to broadcast, with the number of times that each was sent.
 //!
-//! Every change is sent a few times to random peers (4·⌈log10(n+1)⌉, as memberlist does for its own
-//! news), which reaches everybody with high probability; the periodic exchange of whole states does the
-//! rest. The queue names items, not bytes: its length is bounded by the state itself, and a newer value
-//! of an item simply takes the place of the older one.
+//! Every change is sent to random peers 4·⌈log10(n+1)⌉ times, like memberlist's own broadcasts. That reaches all nodes
+//! with high probability, and the periodic full state exchange covers the rest. The queue holds item names rather than
+//! bytes, so the state bounds its length and a newer value replaces an older one.
 
 use parking_lot::Mutex;
 use skald_ring::{Item, Rings};
 use std::collections::HashMap;
 
-/// How often a change is sent per order of magnitude of the cluster.
+/// Transmissions of a change per order of magnitude of the cluster size.
 const RETRANSMIT_FACTOR: u32 = 4;
 
 /// The queue.
@@ -19,12 +18,12 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
-    /// Everything in `delta` is news (again).
+    /// Queues all items of `delta`, resetting their counts.
     pub(crate) fn add(&self, delta: &Rings) {
         self.sent.lock().extend(delta.items().into_iter().map(|item| (item, 0)));
     }
 
-    /// The next message of at most `bytes_max`: the least-told news first. `None` when there is none.
+    /// The next message of at most `bytes_max`, with the least-sent items first. `None` if there is nothing to send.
     pub(crate) fn next(&self, state: &Rings, bytes_max: usize, cluster_size: usize) -> Option<Vec<u8>> {
         let budget = retransmits(cluster_size);
         let mut sent = self.sent.lock();

@@ -1,4 +1,4 @@
-//! Names to addresses: who to join, and where peers reach us.
+//! Resolution of join members, and choice of the advertised address.
 
 use hickory_resolver::{TokioResolver, config::LookupIpStrategy};
 use std::{
@@ -6,17 +6,17 @@ use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 
-/// The port of members given without one: Loki's.
+/// Default port of join members, as in Loki.
 const PORT_DEFAULT: u16 = 7946;
 
-/// How a member begins whose SRV records say where to find members. To Loki the second form means names that are looked up
-/// when they are dialled, which is the same here.
+/// Prefixes of members given by SRV records. In Loki the second form resolves targets only when dialling, which makes
+/// no difference here.
 const SERVICE: [&str; 2] = ["dnssrv+", "dnssrvnoa+"];
 
-/// All addresses of one join member. Every address of a name counts: a headless service has one per process.
+/// All addresses of one join member. A headless service has one per process.
 pub(crate) async fn resolve(member: &str) -> io::Result<Vec<SocketAddr>> {
     if let Some(service) = SERVICE.iter().find_map(|prefix| member.strip_prefix(prefix)) {
-        // Made anew each time, for the system's settings may have changed.
+        // A new resolver each time, because the system's settings may have changed.
         let mut builder = TokioResolver::builder_tokio().map_err(io::Error::other)?;
         builder.options_mut().ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
         return resolve_service(&builder.build(), service).await;
@@ -32,7 +32,7 @@ pub(crate) async fn resolve(member: &str) -> io::Result<Vec<SocketAddr>> {
     Ok(tokio::net::lookup_host((name, port.unwrap_or(PORT_DEFAULT))).await?.collect())
 }
 
-/// The members that the SRV records of `service` name, at the port of the record unless `service` has one.
+/// Resolves the SRV targets of `service`. A port in `service` overrides those of the records.
 async fn resolve_service(resolver: &TokioResolver, service: &str) -> io::Result<Vec<SocketAddr>> {
     let (name, port) = split_port(service);
     let records = resolver.srv_lookup(name).await.map_err(io::Error::other)?;
@@ -50,21 +50,21 @@ async fn resolve_service(resolver: &TokioResolver, service: &str) -> io::Result<
     if found.is_empty() { Err(io::Error::other("no target of its SRV records resolves")) } else { Ok(found) }
 }
 
-/// `name:port` in two; an address of IPv6 may stand in brackets.
+/// Splits `name:port`. An IPv6 address may be in brackets.
 fn split_port(text: &str) -> (&str, Option<u16>) {
     let split = text.rsplit_once(':').and_then(|(name, port)| Some((name, Some(port.parse().ok()?))));
     let (name, port) = split.unwrap_or((text, None));
     (name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name), port)
 }
 
-/// The local end of the route to the first join member that resolves and is no process of this machine only. `bind` is
-/// what this process listens on: members that cannot reach it there do not count.
+/// The local address of the route to the first join member that resolves and is not on loopback. Members that cannot
+/// reach the listen address `bind` are skipped.
 pub async fn address_toward(join_members: &[String], bind: IpAddr) -> Option<IpAddr> {
     for member in join_members {
         let peers = resolve(member).await.unwrap_or_default();
         for peer in peers.into_iter().filter(|peer| bind.is_ipv6() || peer.is_ipv4()) {
             let any: IpAddr = if peer.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-            // Connecting a UDP socket sends nothing, it only picks the route.
+            // Connecting a UDP socket only picks the route. It sends nothing.
             if let Ok(socket) = tokio::net::UdpSocket::bind((any, 0)).await
                 && socket.connect(peer).await.is_ok()
                 && let Ok(local) = socket.local_addr()
@@ -77,8 +77,8 @@ pub async fn address_toward(join_members: &[String], bind: IpAddr) -> Option<IpA
     None
 }
 
-/// The address peers reach a process at that listens on `bind`: that very one if it is specific, else the
-/// local address of the route to the first join member that resolves, else loopback.
+/// The address to advertise: `bind` if it is specific, else the local address of the route to the first join member
+/// that resolves, else loopback.
 pub(crate) async fn advertise_ip(bind: IpAddr, join_members: &[String]) -> IpAddr {
     if !bind.is_unspecified() {
         return bind;
@@ -118,7 +118,7 @@ mod tests {
         }
     }
 
-    /// A name server that knows one service with two members, the second by IPv6 only.
+    /// A name server for one service with two members. The second has only an IPv6 address.
     async fn name_server() -> SocketAddr {
         let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let address = socket.local_addr().unwrap();

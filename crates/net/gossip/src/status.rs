@@ -1,8 +1,7 @@
-//! What the `/ring` and `/memberlist` pages show: one data model each, as JSON and as plain HTML.
+//! Content of the `/ring` and `/memberlist` pages, as JSON and as plain HTML.
 //!
-//! The ring's JSON has the fields of Loki's page (`shards`, `now`), so that scripts written for it go
-//! on working. Forgetting is a form that posts `forget=<id>` to the page's own address; the routes are
-//! the server's affair.
+//! The ring's JSON has the fields of Loki's page (`shards`, `now`), so that existing scripts keep working. The forget
+//! button posts `forget=<id>` to the page's own address. The server provides the routes.
 
 use crate::Gossip;
 use jiff::Timestamp;
@@ -10,28 +9,28 @@ use serde::Serialize;
 use skald_ring::{Member, RingConfig, RingView};
 use std::fmt::Write;
 
-/// How many keys per member the shown ownership is estimated from: a share is then off by 1 % of itself.
+/// Sample keys per member for estimating ownership. The relative error is then 1 %.
 const OWNERSHIP_SAMPLES_PER_MEMBER: u32 = 10_000;
-/// But no more keys in all than this, so that a page costs milliseconds.
+/// Maximum number of samples, so that a page takes milliseconds.
 const OWNERSHIP_SAMPLES_MAX: u32 = 200_000;
 
-/// One ring as its page shows it.
+/// Status of one ring.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct RingStatus {
     /// The ring's name.
     pub ring: String,
     /// Its members in the order of their ids.
     pub shards: Vec<RingMemberStatus>,
-    /// When this was written, RFC 3339.
+    /// Time of this status, RFC 3339.
     pub now: String,
 }
 
-/// One member as the ring's page shows it.
+/// Status of one member.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct RingMemberStatus {
     /// Its id.
     pub id: String,
-    /// Its state, or `UNHEALTHY` when it is silent for too long.
+    /// Its state, or `UNHEALTHY` if its heartbeat has timed out.
     pub state: String,
     /// Its gRPC address.
     pub address: String,
@@ -41,17 +40,17 @@ pub struct RingMemberStatus {
     pub zone: String,
     /// Its last heartbeat by its own clock, RFC 3339.
     pub timestamp: String,
-    /// Since when it takes part, RFC 3339; empty when it never has.
+    /// Time of its registration, RFC 3339; empty if it has never been active.
     pub registered_timestamp: String,
-    /// True when it takes no new writes.
+    /// Whether it accepts no new writes.
     pub read_only: bool,
-    /// Since when, RFC 3339; empty when it does.
+    /// Time at which it became read-only, RFC 3339; empty if it is writable.
     pub read_only_updated_timestamp: String,
-    /// True while other members may have the last copies of rows that were on a disk it has lost.
+    /// Whether it has lost a disk, and other members may hold the only replicas of those rows.
     pub lost_rows: bool,
-    /// Its tokens; one is all that placement needs.
+    /// Its tokens. Placement needs only one.
     pub tokens: Vec<u32>,
-    /// The share of keys it is the first replica of, in percent.
+    /// Percentage of keys for which it is the first replica.
     pub ownership: f64,
     /// The log it writes, empty for none.
     pub writer: String,
@@ -62,7 +61,7 @@ pub struct RingMemberStatus {
 }
 
 impl RingStatus {
-    /// The ring's status of this moment.
+    /// The current status of a ring.
     pub fn new(gossip: &Gossip, ring: &str, config: &RingConfig) -> Self {
         let view = gossip.view(ring, config);
         Self { ring: ring.to_owned(), shards: shards(&view), now: rfc3339(gossip.now_ms()) }
@@ -96,25 +95,25 @@ fn shard(member: &Member, share: f64) -> RingMemberStatus {
     }
 }
 
-/// The gossip layer as its page shows it.
+/// Status of the gossip layer.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct MemberlistStatus {
     /// This process's name; empty without a network.
     pub name: String,
-    /// The processes that gossip.
+    /// The nodes in gossip.
     pub members: Vec<crate::Node>,
-    /// The rings that are known.
+    /// Names of the known rings.
     pub rings: Vec<String>,
-    /// The newest object of every log, as far as reported.
+    /// The newest reported object of every log.
     pub heads: Vec<(String, u64)>,
-    /// The newest generation of every shard, as far as reported.
+    /// The newest reported generation of every shard.
     pub generations: Vec<(String, u64)>,
-    /// When this was written, RFC 3339.
+    /// Time of this status, RFC 3339.
     pub now: String,
 }
 
 impl MemberlistStatus {
-    /// The status of this moment.
+    /// The current status.
     pub async fn new(gossip: &Gossip) -> Self {
         let state = gossip.snapshot();
         Self {
@@ -132,7 +131,7 @@ impl MemberlistStatus {
         json(self)
     }
 
-    /// What the page shows, as HTML without the frame.
+    /// The page as HTML, without the frame.
     pub fn html(&self) -> String {
         let mut page = current_time(&self.now);
         let rows = self.members.iter().map(|m| vec![m.name.clone(), m.addr.clone(), m.state.clone()]);
@@ -150,7 +149,7 @@ pub fn status_json(status: &RingStatus) -> String {
     json(status)
 }
 
-/// What the ring's page shows, as HTML without the frame: its members, each with a button to forget it.
+/// The ring's page as HTML, without the frame: its members, each with a forget button.
 pub fn status_html(status: &RingStatus) -> String {
     let mut out = current_time(&status.now);
     out.push_str("<form method=\"post\"><table><tr>");
@@ -185,7 +184,7 @@ pub fn status_html(status: &RingStatus) -> String {
     out
 }
 
-/// The id in the posted form of the ring's page (`forget=<id>`, percent-encoded); `None` when there is none.
+/// The id in the ring page's form (`forget=<id>`, percent-encoded), or `None` if it is missing or malformed.
 pub fn forget_request(form: &str) -> Option<String> {
     let value = form.split('&').find_map(|pair| pair.strip_prefix("forget="))?;
     let mut bytes = Vec::with_capacity(value.len());
@@ -246,7 +245,7 @@ fn escape(text: &str) -> String {
     out
 }
 
-/// Clocks beyond the calendar (a peer's clock may say anything) are shown as the plain number.
+/// Formats a time. A peer's clock may be out of range, in which case the plain number is shown.
 fn rfc3339(ms: u64) -> String {
     let known = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     known.map_or_else(|| ms.to_string(), |time| time.to_string())

@@ -1,4 +1,4 @@
-//! Gossip over real sockets on loopback addresses, and the lifecycler on a hand-turned clock.
+//! Tests of gossip over loopback sockets, and of the lifecycler with a manual clock.
 
 mod cluster;
 mod lifecycle;
@@ -14,17 +14,17 @@ use std::{
     time::Duration,
 };
 
-/// Far above what any step takes; reached only when something is broken.
+/// Far longer than any step takes. Only a failing test reaches it.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
-/// A clock that stands until it is turned.
+/// A clock that moves only when the test sets it.
 pub(crate) fn hand_clock(start_ms: u64) -> (Arc<AtomicU64>, Clock) {
     let time = Arc::new(AtomicU64::new(start_ms));
     let read = time.clone();
     (time, Clock::new(move || read.load(Ordering::Relaxed) as i64 * 1_000_000))
 }
 
-/// Waits until the state is as it should be; every change is looked at.
+/// Waits until `condition` is true of the state, checking after every change.
 pub(crate) async fn until(gossip: &Gossip, what: &str, holds: impl Fn(&Rings) -> bool) {
     let mut states = gossip.subscribe();
     let waiting = states.wait_for(|state| holds(state));

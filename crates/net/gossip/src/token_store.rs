@@ -1,4 +1,4 @@
-//! The token file on disk: read at the start, written once, replaced whole.
+//! The token file: read at startup, written once, and replaced atomically.
 
 use skald_ring::{TokenFileError, decode_tokens, encode_tokens};
 use std::{
@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-/// Why an instance's place cannot be read or kept.
+/// Failure to read or store the token.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TokenStoreError {
     #[error("token file {path}: {source}")]
@@ -16,8 +16,8 @@ pub(crate) enum TokenStoreError {
     Content { path: String, source: TokenFileError },
 }
 
-/// The instance's token in the file; `None` when there is no file. A broken file is an error, not a new place:
-/// the operator decides. Blocks.
+/// Reads the token, or returns `None` if there is no file. A corrupt file is an error for the operator to resolve,
+/// since a new token would move the instance's streams. Blocks.
 pub(crate) fn load(path: &Path) -> Result<Option<u32>, TokenStoreError> {
     let name = || path.display().to_string();
     match fs::read(path) {
@@ -30,7 +30,7 @@ pub(crate) fn load(path: &Path) -> Result<Option<u32>, TokenStoreError> {
     }
 }
 
-/// Writes the file anew, durably. Blocks.
+/// Replaces the file durably. Blocks.
 pub(crate) fn store(path: &Path, token: u32) -> Result<(), TokenStoreError> {
     write(path, &encode_tokens(&[token]))
         .map_err(|source| TokenStoreError::Io { path: path.display().to_string(), source })

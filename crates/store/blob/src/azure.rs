@@ -1,8 +1,7 @@
 //! Azure Blob Storage.
 //!
-//! Reads and lists go through the `object_store` crate. A write is a signed PUT of our own,
-//! for the reason given in [`crate::upload`]. The service reads no ranges from the end of an object, so its
-//! size is asked for first.
+//! Reads and listings use the `object_store` crate. Writes are PUTs signed here, for the reason given in
+//! [`crate::upload`]. The service has no suffix ranges, so a suffix read first requests the object's size.
 
 use std::ops::Range;
 use std::path::Path;
@@ -26,13 +25,13 @@ mod lister;
 
 pub use config::{AzureConfig, AzureLogin};
 
-/// Objects deleted at once: each is a request of its own.
+/// Concurrent deletes. Each object takes one request.
 const DELETES_MAX: usize = 16;
 
 /// A container of Azure Blob Storage.
 pub struct AzureStore {
     remote: Remote,
-    /// Knows who we are.
+    /// Source of credentials.
     client: Arc<MicrosoftAzure>,
     account: String,
     /// URL of the container.
@@ -41,12 +40,12 @@ pub struct AzureStore {
 }
 
 impl AzureStore {
-    /// Prepares clients; no request is made. Installs the process's TLS provider if none is.
+    /// Creates the clients without sending a request. Installs the process's TLS provider if there is none.
     ///
     /// # Errors
-    /// When the endpoint is no URL, or what should prove who we are is incomplete.
+    /// If the endpoint is not a URL, or the credentials are incomplete.
     pub fn new(config: &AzureConfig) -> Result<AzureStore, BlobError> {
-        // Fails only if another provider was installed first, which serves as well.
+        // This fails only if a provider is already installed, which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let fault = |reason: String| BlobError::Other { key: config.container.clone(), reason };
         let container = format!("{}/{}", config.endpoint.trim_end_matches('/'), config.container);
@@ -62,7 +61,7 @@ impl AzureStore {
         let writes = build(
             config.builder(&environment).with_client_options(client).with_retry(retry).with_credentials(credentials),
         )?;
-        // With HTTP/2 a second request would share the connection of the one that hangs.
+        // With HTTP/2 a hedged request would share the connection of the one that hangs.
         let http = reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).http1_only().no_gzip().build();
         let http = http.map_err(|e| fault(e.to_string()))?;
         let remote = Remote { reads: reads.clone(), writes, lister: Arc::new(lister::Lister(reads.clone())) };
@@ -80,15 +79,14 @@ impl AzureStore {
         upload::write(key, body, mode, request, |answer| refusal(key, answer, write_error)).await
     }
 
-    /// One object by one request: those for many at once refuse signatures on some servers, and the client does not repeat
-    /// them.
+    /// Deletes one object. Some servers reject signatures on batch requests, and the client does not retry those.
     async fn delete_one(&self, key: &str) -> Result<(), BlobError> {
         let url = self.url(&object_path(key)?);
         let request = || self.signed(key, http::Request::delete(url.as_str()).header(CONTENT_LENGTH, 0));
         upload::delete(key, request, write_error).await
     }
 
-    /// `request` with a proof of who we are.
+    /// Adds authorization to `request`.
     async fn signed(&self, key: &str, request: http::request::Builder) -> Result<reqwest::RequestBuilder, BlobError> {
         let failed = |e: object_store::Error| remote::map_error(key, &e);
         let credential = self.client.credentials().get_credential().await.map_err(failed)?;
@@ -108,8 +106,8 @@ impl AzureStore {
     }
 }
 
-/// What the answer to a conditional PUT means, by the codes of Azure's documentation ("Blob service error codes").
-/// Only `ServerBusy` and 429 promise that nothing happened.
+/// Maps the response to a conditional PUT, following Azure's "Blob service error codes". Only `ServerBusy` and 429
+/// guarantee that nothing happened.
 fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
     let (key, reason) = (key.to_owned(), format!("{status}: {text}"));
     match status.as_u16() {
@@ -162,7 +160,7 @@ impl BlobStore for AzureStore {
     async fn delete(&self, keys: &[String]) -> Result<(), BlobError> {
         keys.iter().try_for_each(|key| check_key(key))?;
         let delete = |key: String| async move { self.delete_one(&key).await };
-        // All are tried, whatever became of the others.
+        // Try all keys, even after a failure.
         let results = stream::iter(keys.to_vec()).map(delete).buffer_unordered(DELETES_MAX);
         results.fold(Ok(()), |all, one| async { all.and(one) }).await
     }

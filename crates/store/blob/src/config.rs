@@ -1,4 +1,4 @@
-//! Which store to open, as values.
+//! Selection and opening of a store.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -14,15 +14,14 @@ use crate::{
 /// A bucket to open with [`open`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoreConfig {
-    /// A directory of this machine, created if missing. For one machine, or a shared file system
-    /// that knows hard links.
+    /// A local directory, created if missing. It suits a single machine, or a shared file system with hard links.
     Filesystem {
-        /// Where objects go.
+        /// Root directory of the store.
         directory: PathBuf,
     },
-    /// This process's memory: gone when it ends.
+    /// The memory of this process. Objects are lost when it exits.
     Memory,
-    /// S3 or what speaks its protocol.
+    /// S3 or a compatible service.
     S3(Box<S3Config>),
     /// Google Cloud Storage.
     Gcs(GcsConfig),
@@ -35,20 +34,20 @@ pub enum StoreConfig {
 pub struct S3Config {
     /// Name of the bucket, which must exist.
     pub bucket: String,
-    /// URL of the service, `None` for Amazon's own in `region`.
+    /// URL of the service; `None` for Amazon S3 in `region`.
     pub endpoint: Option<String>,
-    /// Region to sign for; `None`: from the environment, else `us-east-1`.
+    /// Region for signatures. Defaults to the environment's, or else `us-east-1`.
     pub region: Option<String>,
-    /// Static credentials; `None`: from the environment (keys, web identity, container), else of
-    /// the instance.
+    /// Static credentials. Defaults to those of the environment (keys, web identity, container), or else of the
+    /// instance.
     pub access_key_id: Option<String>,
-    /// Belongs to `access_key_id`.
+    /// Secret for `access_key_id`.
     pub secret_access_key: Option<String>,
-    /// Belongs to temporary static credentials.
+    /// Token for temporary static credentials.
     pub session_token: Option<String>,
-    /// Whether the bucket stands in the path of the URL (as MinIO wants it) or in the host name.
+    /// Whether the bucket goes in the URL's path, as MinIO expects, instead of the host name.
     pub path_style: bool,
-    /// Whether plain HTTP is allowed. Only where the network is trusted.
+    /// Whether plain HTTP is allowed. Use it only on a trusted network.
     pub allow_http: bool,
     /// Certificates, encryption, storage class.
     pub options: S3Options,
@@ -71,8 +70,8 @@ impl fmt::Debug for S3Config {
     }
 }
 
-/// Opens a store. Blocks for a few file operations, makes no request:
-/// whether a bucket answers is for [`crate::probe_create_only`] to find out.
+/// Opens a store. Blocks for a few file operations and sends no request. Use [`crate::probe_create_only`] to check that
+/// the bucket works.
 pub fn open(config: &StoreConfig) -> Result<Arc<dyn BlobStore>, BlobError> {
     match config {
         StoreConfig::Filesystem { directory } => Ok(Arc::new(FilesystemStore::open(Arc::new(RealDisk), directory)?)),

@@ -1,83 +1,83 @@
-//! What can go wrong with a bucket, by what the caller should do.
+//! Errors of a bucket, classified by how the caller should react.
 
 /// The outcome of a failed operation.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
 pub enum BlobError {
-    /// There is no such object. Final, unless a write of it is under way.
+    /// The object does not exist. This is final, unless a write of it is in progress.
     #[error("object {key} does not exist")]
     NotFound {
-        /// The key asked for.
+        /// The requested key.
         key: String,
     },
-    /// The key of a create is taken: somebody else's object stands there. Final.
+    /// The key of a create already holds another writer's object. This is final.
     #[error("object {key} already exists")]
     AlreadyExists {
-        /// The key asked for.
+        /// The requested key.
         key: String,
     },
-    /// A create may or may not have happened, now or within the next minutes: read the key and
-    /// compare before deciding anything.
+    /// A create may have taken effect, or may still do so within minutes. Read the key and compare before deciding
+    /// anything.
     #[error("unknown whether object {key} was created: {reason}")]
     Ambiguous {
-        /// The key asked for.
+        /// The requested key.
         key: String,
-        /// What happened instead of an answer.
+        /// The failure that left the outcome unknown.
         reason: String,
     },
-    /// The store asks for fewer requests. Nothing happened; try again later and more slowly.
+    /// The store is throttling requests. Nothing happened; retry later and more slowly.
     #[error("object store is throttling, at {key}: {reason}")]
     Throttled {
-        /// The key asked for.
+        /// The requested key.
         key: String,
-        /// The store's words.
+        /// The store's message.
         reason: String,
     },
-    /// The store cannot be reached, is broken or full. Nothing happened; try again later.
+    /// The store is unreachable, broken or full. Nothing happened; retry later.
     #[error("object store is unavailable, at {key}: {reason}")]
     Unavailable {
-        /// The key asked for.
+        /// The requested key.
         key: String,
-        /// What was tried and failed.
+        /// The cause.
         reason: String,
     },
-    /// The store knows us and says no, or does not know us: for the operator, retrying is useless.
+    /// Authentication or authorization failed. The operator must fix it; retrying is useless.
     #[error("object store denies access, at {key}: {reason}")]
     Denied {
-        /// The key asked for.
+        /// The requested key.
         key: String,
-        /// The store's words.
+        /// The store's message.
         reason: String,
     },
-    /// The key or prefix cannot be stored portably: a mistake of the caller.
+    /// The key or prefix is not portable. This is a bug in the caller.
     #[error("invalid object key {key:?}: {reason}")]
     InvalidKey {
         /// The offending key.
         key: String,
-        /// Which rule it breaks.
+        /// The rule that it breaks.
         reason: &'static str,
     },
-    /// The object ends before the range does: the caller's idea of the object is wrong.
+    /// The range extends beyond the object, so the caller is wrong about its size.
     #[error("range {start}..{end} is outside of object {key}")]
     InvalidRange {
-        /// The key asked for.
+        /// The requested key.
         key: String,
-        /// First byte asked for.
+        /// Start of the requested range.
         start: u64,
-        /// End (exclusive) asked for.
+        /// End of the requested range, exclusive.
         end: u64,
     },
-    /// The body exceeds [`crate::OBJECT_BYTES_MAX`]: a mistake of the caller.
+    /// The body exceeds [`crate::OBJECT_BYTES_MAX`]. This is a bug in the caller.
     #[error("object {key} of {bytes} bytes is too large")]
     TooLarge {
-        /// The key asked for.
+        /// The requested key.
         key: String,
         /// Its size.
         bytes: u64,
     },
-    /// The store is set up or behaves in a way that nothing here expects: for the operator.
+    /// The store is misconfigured or behaves unexpectedly. The operator must investigate.
     #[error("object store failed, at {key}: {reason}")]
     Other {
-        /// The key asked for, or what was being set up.
+        /// The requested key, or the resource being set up.
         key: String,
         /// The cause.
         reason: String,
@@ -85,7 +85,7 @@ pub enum BlobError {
 }
 
 impl BlobError {
-    /// Whether the same call may succeed later, and is safe to repeat as it is.
+    /// Whether the call is safe to retry unchanged and may then succeed.
     pub fn is_transient(&self) -> bool {
         matches!(self, BlobError::Throttled { .. } | BlobError::Unavailable { .. })
     }

@@ -1,7 +1,7 @@
-//! A bucket that misbehaves on purpose, by seed, in the ways real ones do.
+//! Seeded injection of realistic faults, for tests of the layers above.
 //!
-//! For tests of everything above: requests refused, answers lost after the work, writes that land
-//! minutes later or twice. The same seed and the same calls in the same order give the same faults.
+//! It rejects requests, loses responses after the work is done, and applies writes minutes late or twice. The same seed
+//! and the same sequence of calls give the same faults.
 
 use std::ops::Range;
 use std::path::Path;
@@ -16,27 +16,27 @@ use rand::{RngExt, SeedableRng};
 
 use crate::{BlobError, BlobMeta, BlobStore, Operation};
 
-/// How often which fault strikes, in calls per thousand. The faults of creates exclude each other.
+/// Frequency of each fault, per thousand calls. The faults of creates are mutually exclusive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FaultPlan {
     /// Any call fails with `Unavailable` without effect.
     pub refused: u32,
-    /// A create takes effect, but answers `Ambiguous`.
+    /// A create takes effect, but returns `Ambiguous`.
     pub landed: u32,
-    /// A create takes no effect and answers `Ambiguous`.
+    /// A create has no effect and returns `Ambiguous`.
     pub lost: u32,
-    /// A create answers `Ambiguous` and takes effect only at [`FaultStore::land_late`].
+    /// A create returns `Ambiguous` and takes effect only at [`FaultStore::land_late`].
     pub late: u32,
     /// A create succeeds, and is sent once more at [`FaultStore::land_late`].
     pub doubled: u32,
-    /// A delete takes away the first half of its keys and fails.
+    /// A delete removes the first half of its keys and fails.
     pub torn: u32,
 }
 
-/// Awaited before an operation on a key: a place for tests to wait, reorder or count.
+/// Awaited before each operation, so that tests can delay, reorder or count them.
 type Hook = Arc<dyn Fn(Operation, &str) -> BoxFuture<'static, ()> + Send + Sync>;
 
-/// The misbehaving store.
+/// A store that injects faults.
 pub struct FaultStore {
     inner: Arc<dyn BlobStore>,
     state: Mutex<State>,
@@ -59,29 +59,29 @@ enum CreateFault {
 }
 
 impl FaultStore {
-    /// A store over `inner` without faults until a plan is set.
+    /// Wraps `inner`. There are no faults until a plan is set.
     pub fn new(inner: Arc<dyn BlobStore>, seed: u64) -> FaultStore {
         let rng = SmallRng::seed_from_u64(seed);
         let state = State { plan: FaultPlan::default(), rng, refuse_next: 0, late: Vec::new(), hook: None };
         FaultStore { inner, state: Mutex::new(state) }
     }
 
-    /// Faults by chance from now on.
+    /// Sets the frequencies of random faults.
     pub fn set_plan(&self, plan: FaultPlan) {
         self.state.lock().plan = plan;
     }
 
-    /// The next `calls` calls fail with `Unavailable` (`u64::MAX`: until further notice).
+    /// Makes the next `calls` calls fail with `Unavailable`; `u64::MAX` for all until further notice.
     pub fn refuse_next(&self, calls: u64) {
         self.state.lock().refuse_next = calls;
     }
 
-    /// Something to await before every operation.
+    /// Sets a hook to await before every operation.
     pub fn set_hook(&self, hook: impl Fn(Operation, &str) -> BoxFuture<'static, ()> + Send + Sync + 'static) {
         self.state.lock().hook = Some(Arc::new(hook));
     }
 
-    /// Sends the creates that are late or doubled, in order, and says how many took effect.
+    /// Sends the late and doubled creates in order, and returns how many took effect.
     pub async fn land_late(&self) -> usize {
         let late = std::mem::take(&mut self.state.lock().late);
         let mut landed = 0;
@@ -139,7 +139,7 @@ impl BlobStore for FaultStore {
             CreateFault::None => self.inner.create(key, body).await,
             CreateFault::Lost => Err(ambiguous()),
             CreateFault::Landed => {
-                // Whatever came of it is what the caller will not hear.
+                // The caller never learns the outcome.
                 let _ = self.inner.create(key, body).await;
                 Err(ambiguous())
             }
@@ -213,7 +213,7 @@ mod tests {
 
     #[tokio::test]
     async fn each_fault_of_a_create() {
-        // (plan, answer is ok, there at once, there after landing)
+        // Plan, whether the call succeeds, whether the object exists at once, and after `land_late`.
         let every = FaultPlan::default();
         let table = [
             (every, true, true, true),

@@ -1,12 +1,10 @@
 //! A bucket in a directory, as durable as the disk is.
 //!
-//! An object is written to a file under `tmp/`, synced, and then given its name under `objects/` by
-//! a hard link, which fails if the name is taken: that makes creation atomic, between processes
-//! too. Only when the directory is synced as well is the create answered. An overwrite renames
-//! instead of linking. Everything under `objects/` is therefore a whole object at any moment.
+//! An object is written to a file under `tmp/`, synced, and hard-linked under `objects/`. The link fails if the name
+//! exists, which makes creation atomic, even between processes. The create returns only after the directory is synced,
+//! too. An overwrite renames instead of linking. Every file under `objects/` is therefore always a complete object.
 //!
-//! A local file that becomes an object is itself synced and linked, and nothing is copied, where it
-//! lies in the same file system.
+//! An object created from a local file on the same file system is synced and linked without copying.
 //!
 //! ```text
 //! <directory>/objects/<key>        key parts are directories and a file name
@@ -30,8 +28,7 @@ use skald_disk::Disk;
 use crate::{BlobError, BlobMeta, BlobStore, check_key, check_prefix};
 use write::Source;
 
-/// Temporary files this much older than the newest one belong to no living writer: the longest
-/// write is 128 MB.
+/// Temporary files older than this are abandoned, since no write exceeds 128 MB. Age is measured against a new file.
 const TEMP_AGE_MS_MAX: i64 = 60 * 60 * 1000;
 
 /// Objects as files. Clones share the directory.
@@ -45,7 +42,7 @@ struct Inner {
     objects: PathBuf,
     temp: PathBuf,
     temp_counter: AtomicU64,
-    /// Directories that this store knows to be durable, themselves and their parents.
+    /// Directories known to be durable, including their parents.
     known_dirs: Mutex<HashSet<PathBuf>>,
 }
 
@@ -70,7 +67,7 @@ impl FilesystemStore {
     ) -> Result<T, BlobError> {
         let (inner, key) = (self.inner.clone(), key.to_owned());
         let task = tokio::task::spawn_blocking(move || f(&inner, &key));
-        // The closure does not panic, so the runtime is going down.
+        // The closure does not panic, so an error means that the runtime is shutting down.
         task.await.unwrap_or_else(|e| Err(BlobError::Other { key: String::new(), reason: e.to_string() }))
     }
 }
@@ -97,7 +94,7 @@ impl Inner {
         check_key(key)?;
         let outside = || BlobError::InvalidRange { key: key.to_owned(), start: range.start, end: range.end };
         let file = self.disk.open(&self.objects.join(key)).map_err(|e| failed(key, &e))?;
-        // Before memory is taken for what may be a nonsensical length.
+        // Check the length before allocating a buffer for it.
         if range.start > range.end || range.end > file.len().map_err(|e| failed(key, &e))? {
             return Err(outside());
         }
@@ -115,7 +112,7 @@ impl Inner {
         Ok(BlobMeta { key: key.to_owned(), size: meta.len, modified_ms: meta.modified_ms })
     }
 
-    /// Lists `prefix` (empty or ending in a slash) depth first in the order of whole keys.
+    /// Lists `prefix` (empty or ending in a slash) depth first, sorted by full key.
     fn list(
         &self,
         prefix: &str,
@@ -125,12 +122,11 @@ impl Inner {
     ) -> Result<(), BlobError> {
         let entries = match self.disk.list(&self.objects.join(prefix)) {
             Ok(entries) => entries,
-            // Where an object stands there is nothing below it.
+            // A missing directory, or an object in its place, has no keys below it.
             Err(e) if is_absent(&e) => return Ok(()),
             Err(e) => return Err(failed(prefix, &e)),
         };
-        // A directory sorts by its name with a slash, since that is what stands in the keys below:
-        // `a-b` comes before `a/b`, but `a` before `a-b`.
+        // A directory sorts with a trailing slash, like the keys below it: `a` < `a-b` < `a/b`.
         let slash = |is_dir: bool| if is_dir { "/" } else { "" };
         let mut keys: Vec<(String, bool)> =
             entries.into_iter().map(|e| (format!("{prefix}{}{}", e.name, slash(e.is_dir)), e.is_dir)).collect();
@@ -141,7 +137,7 @@ impl Inner {
             }
             let done = after.is_some_and(|after| key.as_str() <= after);
             if is_dir {
-                // Below a directory that sorts before, keys may still come after, if it is on the way.
+                // A directory that sorts before `after` still has later keys if it contains `after`.
                 if !done || after.is_some_and(|after| after.starts_with(&key)) {
                     self.list(&key, after, limit, found)?;
                 }
@@ -164,7 +160,7 @@ impl Inner {
             let path = self.objects.join(key);
             match self.disk.remove(&path) {
                 Ok(()) => {}
-                // Gone, but perhaps not durably: a deletion whose sync failed is repeated this way.
+                // Sync the directory anyway: this may be the retry of a delete whose sync failed.
                 Err(e) if is_absent(&e) => {}
                 Err(e) => {
                     result = Err(failed(key, &e));
@@ -184,12 +180,12 @@ impl Inner {
     }
 }
 
-/// A key below an existing object (`a/b` where `a` is one) is as absent as any other.
+/// Whether `error` means that the object is missing. That includes `a/b` when `a` is an object.
 fn is_absent(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory | io::ErrorKind::IsADirectory)
 }
 
-/// An operation that certainly had no effect on any object, or may be repeated.
+/// Maps the error of an operation that had no effect on any object, or is safe to repeat.
 fn failed(key: &str, error: &io::Error) -> BlobError {
     let (key, reason) = (key.to_owned(), error.to_string());
     match error.kind() {

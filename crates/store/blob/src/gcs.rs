@@ -1,7 +1,7 @@
-//! Google Cloud Storage, by its JSON interface: it is the one that emulators speak, and the only one that knows
-//! conditional uploads in all of them. Credentials come from the `object_store` crate.
+//! Google Cloud Storage, through its JSON API. Emulators implement this API, and it is the only one with conditional
+//! uploads in all of them. Credentials come from the `object_store` crate.
 //!
-//! Interface: <https://cloud.google.com/storage/docs/json_api/v1/objects>.
+//! Reference: <https://cloud.google.com/storage/docs/json_api/v1/objects>.
 
 use std::ops::Range;
 use std::path::Path;
@@ -23,10 +23,10 @@ mod config;
 use client::{Answer, Client};
 pub use config::{GcsConfig, GcsLogin};
 
-/// Objects deleted at once: each is a request of its own.
+/// Concurrent deletes. Each object takes one request.
 const DELETES_MAX: usize = 16;
 
-/// What is asked for of an object, in its own words.
+/// Metadata fields to request.
 const META_FIELDS: &str = "name,size,updated";
 
 /// A bucket on Google Cloud Storage.
@@ -34,17 +34,17 @@ pub struct GcsStore {
     client: Client,
     /// URL of the bucket's objects.
     objects: Url,
-    /// Where new ones are sent.
+    /// URL for uploads.
     uploads: Url,
 }
 
 impl GcsStore {
-    /// Prepares clients; no request is made. Installs the process's TLS provider if none is.
+    /// Creates the clients without sending a request. Installs the process's TLS provider if there is none.
     ///
     /// # Errors
-    /// When the endpoint is no URL, or credentials cannot be read.
+    /// If the endpoint is not a URL, or the credentials cannot be read.
     pub fn new(config: &GcsConfig) -> Result<GcsStore, BlobError> {
-        // Fails only if another provider was installed first, which serves as well.
+        // This fails only if a provider is already installed, which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let url = |interface: &str| {
             let text = format!("{}/{interface}/b/{}/o", config.endpoint.trim_end_matches('/'), config.bucket);
@@ -72,7 +72,7 @@ impl GcsStore {
         Ok(url)
     }
 
-    /// The object, or what `range` names of it.
+    /// Reads the object, or the given `range` of it.
     async fn read(&self, key: &str, range: Option<String>) -> Result<Answer, BlobError> {
         let mut url = self.object(key)?;
         url.query_pairs_mut().append_pair("alt", "media");
@@ -86,7 +86,7 @@ impl GcsStore {
     async fn write(&self, key: &str, body: &Body, mode: Mode) -> Result<(), BlobError> {
         let mut url = self.upload(key)?;
         if mode == Mode::Create {
-            // Generation 0 is that of an object that is not there.
+            // Generation 0 matches only a missing object.
             url.query_pairs_mut().append_pair("ifGenerationMatch", "0");
         }
         let request = || {
@@ -97,14 +97,14 @@ impl GcsStore {
     }
 }
 
-/// What the answer to a conditional upload means. Only 429 promises that nothing happened.
+/// Maps the response to a conditional upload. Only 429 guarantees that nothing happened.
 fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
     let (key, reason) = (key.to_owned(), format!("{status}: {text}"));
     match status.as_u16() {
         412 => BlobError::AlreadyExists { key },
         429 => BlobError::Throttled { key, reason },
         401 | 403 => BlobError::Denied { key, reason },
-        // 409 is a conflict with another change of the same object that was under way.
+        // 409 is a conflict with a concurrent change of the same object.
         408 | 409 | 500.. => BlobError::Ambiguous { key, reason },
         _ => BlobError::Other { key, reason },
     }
@@ -164,14 +164,14 @@ impl BlobStore for GcsStore {
             return Err(outside());
         }
         let bytes = answer.success(key)?.body;
-        // A range that reaches beyond the end comes back short, and the caller would misread it.
+        // A range beyond the end returns fewer bytes, which the caller would misread.
         if bytes.len() as u64 == range.end - range.start { Ok(bytes) } else { Err(outside()) }
     }
 
     async fn get_suffix(&self, key: &str, len: u64) -> Result<(Bytes, u64), BlobError> {
         let answer = self.read(key, Some(format!("bytes=-{len}"))).await?.success(key)?;
         if answer.status == StatusCode::OK {
-            // The whole object, from who does not know such ranges.
+            // A server without suffix ranges returns the whole object.
             let size = answer.body.len();
             return Ok((answer.body.slice(size - size.min(usize::try_from(len).unwrap_or(size))..), size as u64));
         }
@@ -195,7 +195,7 @@ impl BlobStore for GcsStore {
         let mut page_token = None;
         while found.len() < limit {
             let mut url = self.objects.clone();
-            // One more, since the offset is listed as well.
+            // One extra, because `startOffset` is inclusive.
             let keys = (limit - found.len()).saturating_add(1).min(LIST_PAGE_KEYS_MAX);
             let fields = format!("items({META_FIELDS}),nextPageToken");
             url.query_pairs_mut()
@@ -207,7 +207,7 @@ impl BlobStore for GcsStore {
             let answer = self.client.read(place, self.client.reads.request(Method::GET, url)).await?;
             let page: Page = answer.listing(place)?.json(place)?;
             for object in page.items {
-                // Some emulators list from the beginning, whatever they are asked.
+                // Some emulators ignore the offset.
                 if start_after.is_none_or(|after| *object.name > *after) {
                     found.push(object.meta()?);
                 }
@@ -232,7 +232,7 @@ impl BlobStore for GcsStore {
             let request = || self.client.authorized(&key, self.client.writes.delete(url.clone()));
             upload::delete(&key, request, write_error).await
         };
-        // All are tried, whatever became of the others.
+        // Try all keys, even after a failure.
         let results = stream::iter(urls).map(delete).buffer_unordered(DELETES_MAX);
         results.fold(Ok(()), |all, one| async { all.and(one) }).await
     }

@@ -1,5 +1,5 @@
-//! A second request beside one that hangs: a lost packet, a connection that something between has forgotten, a server
-//! that stands still. The first may still answer; whoever does so first counts.
+//! Hedged requests. A request can hang because of a lost packet, a connection dropped by a middlebox, or a stalled
+//! server. A second request is then sent alongside it, and the earlier response wins.
 
 use std::future::Future;
 use std::pin::pin;
@@ -11,17 +11,17 @@ use object_store::{Error, Result};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// A request that is not heard of for so long gets a second one beside it. Buckets answer within a tenth of that.
+/// Time without progress after which a request is hedged. Buckets usually respond in a tenth of it.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
-/// Which of the two requests it is.
+/// The original request or its hedge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Turn {
     First,
     Second,
 }
 
-/// When a request was last heard of.
+/// Time of a request's last progress.
 #[derive(Clone)]
 pub(crate) struct Pulse(Arc<Mutex<Instant>>);
 
@@ -30,12 +30,12 @@ impl Pulse {
         Pulse(Arc::new(Mutex::new(Instant::now())))
     }
 
-    /// Something has come.
+    /// Records progress.
     pub(crate) fn beat(&self) {
         *self.0.lock() = Instant::now();
     }
 
-    /// Waits until nothing has come for `length`.
+    /// Waits until there has been no progress for `duration`.
     pub(crate) async fn silence(&self, length: Duration) {
         loop {
             let last = *self.0.lock();
@@ -47,7 +47,8 @@ impl Pulse {
     }
 }
 
-/// Asks, and asks again if that hangs. The second request has `limit` of time; `ask` limits the first itself.
+/// Runs `request`, and hedges it if it hangs. The hedge times out after `limit`; the first attempt needs its own
+/// timeout.
 pub(crate) async fn hedged<T, F>(limit: Duration, ask: impl Fn(Turn, Pulse) -> F) -> Result<T>
 where
     F: Future<Output = Result<T>>,
@@ -70,7 +71,7 @@ where
     }
 }
 
-/// Whether an error says something of the object, so that nobody needs to hear it twice.
+/// Whether an error is about the object itself, so that the other attempt would only repeat it.
 fn is_answer(error: &Error) -> bool {
     !matches!(error, Error::Generic { .. })
 }
@@ -82,14 +83,14 @@ mod tests {
 
     use super::*;
 
-    /// What a request does.
+    /// Behaviour of a request.
     #[derive(Clone, Copy)]
     enum Does {
         Hangs,
         Fails(u64),
         Misses(u64),
         Answers(u64),
-        /// Gives a sign of life each second.
+        /// Makes progress every second.
         Drips(u64),
     }
 
@@ -123,7 +124,7 @@ mod tests {
     async fn whoever_answers_first_counts() {
         use Does::*;
         use Turn::{First, Second};
-        // the first | the second | who answered | after so many milliseconds
+        // First attempt | second attempt | winner or error | elapsed milliseconds
         let table = [
             (Answers(1900), Hangs, Ok(First), 1900),
             (Drips(9), Hangs, Ok(First), 9000),

@@ -1,7 +1,7 @@
-//! Which keys every backend can store under the same name.
+//! Portable keys, which every backend can store under the same name.
 //!
-//! The rules are the intersection of S3 keys, URL paths and file names, so that a bucket can be
-//! copied to a directory and back. Whoever builds keys from foreign text (tenant names) escapes it.
+//! The rules are the intersection of S3 keys, URL paths and file names, so that a bucket can be copied to a directory
+//! and back. Callers must escape external text, such as tenant names.
 
 use crate::BlobError;
 
@@ -14,8 +14,8 @@ const SEGMENT_BYTES_MAX: usize = 255;
 /// Checks a key: non-empty parts of ASCII letters, digits and `-_.=+,@!'()`, joined by `/`, none of
 /// them `.` or `..`.
 ///
-/// A key must not also be the directory of other keys (`a` beside `a/b`): a file system cannot
-/// hold both. That is for the layout to ensure.
+/// A key must not also be a directory of other keys (`a` beside `a/b`), because a file system cannot hold both. The
+/// caller's layout must ensure that.
 pub fn check_key(key: &str) -> Result<(), BlobError> {
     let fault = if key.is_empty() {
         Some("it is empty")
@@ -30,7 +30,7 @@ pub fn check_key(key: &str) -> Result<(), BlobError> {
     }
 }
 
-/// Checks a prefix to list: empty, or a key followed by `/`. Prefixes of parts are not portable.
+/// Checks a listing prefix: empty, or a key followed by `/`. A prefix that ends within a part is not portable.
 pub fn check_prefix(prefix: &str) -> Result<(), BlobError> {
     if prefix.is_empty() {
         return Ok(());

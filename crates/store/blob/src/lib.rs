@@ -1,12 +1,14 @@
-//! The bucket: object storage behind one contract, [`BlobStore`].
+//! Object storage behind one trait, [`BlobStore`].
 //!
-//! This crate is a boundary: nothing above it knows whether objects live on S3, in a directory or
-//! in memory, and nothing in it knows what objects contain. The commit protocol of the catalog
-//! stands on one promise, that creating an object under a taken key fails, so conditional writes
-//! are never repeated blindly: what cannot be known is said ([`BlobError::Ambiguous`]).
+//! This crate is a boundary: callers do not know the backend, and the crate does not know the content of objects. The
+//! catalog's commit protocol relies on a create failing if its key exists. Conditional writes are therefore never
+//! retried blindly, and an unknown outcome is reported as [`BlobError::Ambiguous`].
 //!
-//! Backends: [`S3Store`], [`GcsStore`], [`AzureStore`], [`FilesystemStore`] and [`MemoryStore`]. Around any of them:
-//! [`MeteredStore`] counts, [`FaultStore`] misbehaves on purpose. [`open`] builds one from a [`StoreConfig`].
+//! - Backends: [`S3Store`], [`GcsStore`], [`AzureStore`], [`FilesystemStore`], [`MemoryStore`]; see [`open`].
+//! - Wrappers: [`MeteredStore`] counts requests, and [`FaultStore`] injects faults.
+//! - `remote`, `upload`, `hedge`: reads, writes and hedging, shared by the cloud backends.
+//! - `probe`: checks that a bucket supports the required operations.
+//! - `key`, `ranges`: portable keys, and coalescing of ranged reads.
 mod azure;
 mod config;
 mod error;

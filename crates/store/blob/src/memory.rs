@@ -1,4 +1,4 @@
-//! A bucket in memory, for tests, simulations and processes that need no tomorrow.
+//! A bucket in memory, for tests, simulations and processes that need no persistence.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, Range};
@@ -12,7 +12,7 @@ use skald_runtime::Clock;
 
 use crate::{BlobError, BlobMeta, BlobStore, check_key, check_prefix, store::check_size};
 
-/// Objects in a map. Clones share it. Keeps every promise of [`BlobStore`] but durability.
+/// Objects in a map, shared by clones. It has every guarantee of [`BlobStore`] except durability.
 #[derive(Clone)]
 pub struct MemoryStore {
     objects: Arc<RwLock<BTreeMap<String, Object>>>,

@@ -1,4 +1,4 @@
-//! Counts what goes to a bucket and what comes back: requests cost money, bytes cost time.
+//! Counters of a bucket's requests, errors and bytes. Requests cost money, and bytes cost time.
 
 use std::ops::Range;
 use std::path::Path;
@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use crate::{BlobError, BlobMeta, BlobStore, Operation};
 
-/// A store that counts. Whoever exports metrics reads [`MeteredStore::stats`].
+/// A store that counts its operations. Exporters of metrics read [`MeteredStore::stats`].
 pub struct MeteredStore {
     inner: Arc<dyn BlobStore>,
     counters: [Counters; Operation::ALL.len()],
@@ -26,9 +26,9 @@ struct Counters {
 /// Counts of one operation since the store was opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OperationStats {
-    /// Calls; those under way not counted.
+    /// Completed calls.
     pub requests: u64,
-    /// Calls that failed, `NotFound` and `AlreadyExists` not counted: those are answers.
+    /// Failed calls. `NotFound` and `AlreadyExists` are normal results and do not count.
     pub errors: u64,
     /// Bytes of objects written or read by calls that succeeded.
     pub bytes: u64,
@@ -56,8 +56,7 @@ impl StoreStats {
 }
 
 impl MeteredStore {
-    /// Counts what goes through it to `inner`. A range read that was joined from several counts
-    /// as the one request it is.
+    /// Wraps `inner`. A read of several joined ranges counts as one request.
     pub fn new(inner: Arc<dyn BlobStore>) -> MeteredStore {
         MeteredStore { inner, counters: Default::default() }
     }

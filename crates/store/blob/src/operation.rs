@@ -1,4 +1,4 @@
-//! What can be asked of a bucket, by name.
+//! Names of a bucket's operations.
 
 /// The operations of a [`BlobStore`](crate::BlobStore), for counting and for faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -22,7 +22,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// All of them, in the order of their numbers.
+    /// All operations, in the order of their discriminants.
     pub const ALL: [Operation; 8] = [
         Operation::Create,
         Operation::Put,

@@ -1,38 +1,37 @@
-//! Finds out whether a bucket can do what everything stands on.
+//! Probes of the bucket features that Skald relies on.
 //!
-//! Some servers accept `If-None-Match` and ignore it, some check it without a lock. With either,
-//! two compactors could both win, and rows would vanish. Others refuse it, or know no ranges from the end.
+//! Some servers ignore `If-None-Match`, and some check it without a lock. In both cases two compactors could win the
+//! same commit, and rows would be lost. Other servers reject the header, or lack suffix ranges.
 
 use bytes::Bytes;
 use futures::future::join_all;
 
 use crate::{BlobError, BlobStore, check_key};
 
-/// Concurrent creates in the race. The server that raced in our measurements had more than one
-/// winner in 97 % of the rounds with so many.
+/// Concurrent creates in the race. With this many, the racy server that we measured had several winners in 97 % of the
+/// rounds.
 const RACERS: usize = 8;
 
-/// What [`probe_create_only`] found.
+/// Result of [`probe_create_only`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProbeResult {
-    /// Creating under a taken key fails, and of concurrent creates one wins.
+    /// A create of an existing key fails, and only one of several concurrent creates wins.
     Atomic,
     /// A second create succeeded: the server ignores the condition. Do not use it.
     Ignored,
-    /// So many concurrent creates succeeded instead of one: the server checks without a lock. Do
-    /// not use it.
+    /// Several concurrent creates succeeded: the server checks without a lock. Do not use it.
     Racy {
-        /// How many thought they had created the object.
+        /// Number of successful creates.
         winners: usize,
     },
-    /// It stores objects and lacks something that every flush or query needs. Do not use it.
+    /// The server stores objects, but lacks a feature that every flush or query needs. Do not use it.
     Unfit {
-        /// What it cannot do.
+        /// The missing feature.
         lacks: &'static str,
-        /// Its answer.
+        /// The server's error.
         error: BlobError,
     },
-    /// The bucket could not be asked, or refuses whatever is asked; says nothing about its promises.
+    /// The bucket is unreachable or rejects every request, so its guarantees are unknown.
     Unreachable(BlobError),
 }
 
@@ -40,7 +39,7 @@ const CREATE: &str = "create an object only where there is none (If-None-Match: 
 const SUFFIX: &str = "read the end of an object";
 
 impl ProbeResult {
-    /// Why the bucket must not be used and what to do about it; `None` when it may be, or when nothing is known.
+    /// The reason not to use the bucket, with advice. `None` if the bucket is suitable or its guarantees are unknown.
     pub fn objection(&self) -> Option<String> {
         let finding = match self {
             Self::Atomic | Self::Unreachable(_) => return None,
@@ -64,13 +63,13 @@ impl ProbeResult {
         ))
     }
 
-    /// Whether a process without other writers can use the bucket all the same.
+    /// Whether a process that is the only writer can still use the bucket.
     pub fn serves_one_writer(&self) -> bool {
         !matches!(self, Self::Unfit { .. })
     }
 }
 
-/// Creates, reads, races and removes a few small objects under `probe/`.
+/// Tests conditional creates and suffix reads on a few small objects under `probe/`, and removes them.
 pub async fn probe_create_only(store: &dyn BlobStore) -> ProbeResult {
     let name = name();
     let keys = [format!("{name}-twice"), format!("{name}-race")];
@@ -78,12 +77,12 @@ pub async fn probe_create_only(store: &dyn BlobStore) -> ProbeResult {
         Ok(result) => result,
         Err(e) => ProbeResult::Unreachable(e),
     };
-    // Left-overs harm nobody, and a bucket without the right to delete is still a good one.
+    // Leftovers are harmless, and a bucket without permission to delete is still usable.
     let _ = store.delete(&keys).await;
     result
 }
 
-/// Whether an object can be created now, for a store that [`probe_create_only`] knows already.
+/// Checks that an object can be created now. Use it after [`probe_create_only`] has passed.
 pub async fn probe_write(store: &dyn BlobStore) -> Result<(), BlobError> {
     let key = format!("{}-again", name());
     let result = place(store, &key).await;
@@ -91,8 +90,8 @@ pub async fn probe_write(store: &dyn BlobStore) -> Result<(), BlobError> {
     result
 }
 
-/// Whether objects can be listed, and read from their end, below `prefix`: elsewhere others may have put what nobody can
-/// list or read. Writes nothing.
+/// Checks listing and suffix reads below `prefix`, without writing. Other prefixes may hold foreign objects that cannot
+/// be listed or read.
 pub async fn probe_read(store: &dyn BlobStore, prefix: &str) -> Result<(), BlobError> {
     let found = store.list(prefix, None, 1).await?;
     let Some(object) = found.first().filter(|o| o.size > 0 && check_key(&o.key).is_ok()) else { return Ok(()) };
@@ -102,12 +101,12 @@ pub async fn probe_read(store: &dyn BlobStore, prefix: &str) -> Result<(), BlobE
     }
 }
 
-/// Whether objects can be deleted.
+/// Checks that objects can be deleted.
 pub async fn probe_delete(store: &dyn BlobStore) -> Result<(), BlobError> {
     store.delete(&[name()]).await
 }
 
-/// Two processes that start together must not probe the same keys.
+/// A random key, so that processes that start together do not collide.
 #[allow(clippy::disallowed_methods, reason = "only has to differ between processes; nothing is simulated here")]
 fn name() -> String {
     format!("probe/{:016x}", rand::random::<u64>())
@@ -115,7 +114,7 @@ fn name() -> String {
 
 const FIRST: Bytes = Bytes::from_static(b"first");
 
-/// Creates an object under a key that nobody else knows, so that what is there is ours.
+/// Creates an object under a key private to this probe, so that an existing object counts as success.
 async fn place(store: &dyn BlobStore, key: &str) -> Result<(), BlobError> {
     match store.create(key, FIRST).await {
         Ok(()) | Err(BlobError::AlreadyExists { .. }) => Ok(()),
@@ -132,7 +131,7 @@ async fn probe(store: &dyn BlobStore, [twice, race]: &[String; 2]) -> Result<Pro
     match place(store, twice).await {
         Ok(()) => {}
         Err(e) if e.is_transient() || matches!(e, BlobError::Ambiguous { .. }) => return Err(e),
-        // Does it refuse the condition, or everything?
+        // A plain put shows whether the server rejects the condition or all writes.
         Err(error) => {
             let taken = store.put(twice, FIRST).await.is_ok();
             return if taken { Ok(ProbeResult::Unfit { lacks: CREATE, error }) } else { Err(error) };
@@ -159,6 +158,6 @@ async fn probe(store: &dyn BlobStore, [twice, race]: &[String; 2]) -> Result<Pro
     }
     let racers = (0..RACERS).map(|i| store.create(race, Bytes::from(format!("racer {i}"))));
     let winners = join_all(racers).await.into_iter().filter(Result::is_ok).count();
-    // None is possible: conflicts are ambiguous for every racer on some servers.
+    // Zero winners are possible, because some servers give every racer an ambiguous conflict.
     Ok(if winners <= 1 { ProbeResult::Atomic } else { ProbeResult::Racy { winners } })
 }

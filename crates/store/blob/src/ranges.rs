@@ -1,18 +1,18 @@
-//! Fewer, larger requests: which wanted ranges of an object share one request.
+//! Joining of nearby ranges of an object into fewer, larger requests.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 
-/// Ranges closer than this are fetched together: reading so many bytes for nothing takes less time
-/// (about 3 ms at 100 MB/s) and money than one more request.
+/// Maximum gap between joined ranges. Reading the unused bytes (about 3 ms at 100 MB/s) costs less time and money than
+/// another request.
 pub const RANGE_JOIN_GAP_BYTES: u64 = 256 << 10;
 
-/// A joined request does not grow beyond this by joining, so that large reads still run in parallel.
+/// Maximum size of a joined request, so that large reads still run in parallel.
 pub const RANGE_JOIN_BYTES_MAX: u64 = 8 << 20;
 
-/// The requests that cover `ranges`: sorted, and joined where the gap is at most `gap` and the sum
-/// stays within `max`. Overlapping ranges always share one. Empty ranges need no request.
+/// The sorted requests that cover `ranges`. Ranges are joined if their gap is at most `gap` and the result is at most
+/// `max`. Overlapping ranges are always joined, and empty ones need no request.
 pub fn join_ranges(ranges: &[Range<u64>], gap: u64, max: u64) -> Vec<Range<u64>> {
     let mut sorted: Vec<Range<u64>> = ranges.iter().filter(|r| r.start < r.end).cloned().collect();
     sorted.sort_unstable_by_key(|r| (r.start, r.end));
@@ -31,7 +31,7 @@ pub fn join_ranges(ranges: &[Range<u64>], gap: u64, max: u64) -> Vec<Range<u64>>
     joined
 }
 
-/// Cuts the wanted ranges out of the parts that were fetched for `joined`, which [`join_ranges`] made of them.
+/// Slices `ranges` out of `parts`, the responses for the requests `joined` from [`join_ranges`].
 pub fn slice_joined(ranges: &[Range<u64>], joined: &[Range<u64>], parts: &[Bytes]) -> Vec<Bytes> {
     ranges
         .iter()
@@ -53,7 +53,7 @@ mod tests {
 
     #[test]
     fn joining() {
-        // (wanted, gap, max, requests)
+        // (ranges, gap, max, requests)
         type Case<'a> = (&'a [Range<u64>], u64, u64, &'a [Range<u64>]);
         let table: &[Case<'_>] = &[
             (&[], 5, 100, &[]),

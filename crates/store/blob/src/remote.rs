@@ -1,5 +1,4 @@
-//! What all bucket services have in common, over the `object_store` crate: everything except
-//! uploads, which are in [`crate::upload`].
+//! Reads, listings and deletes of cloud backends, through the `object_store` crate. Uploads are in [`crate::upload`].
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -16,19 +15,18 @@ use object_store::{
 use crate::hedge::{Pulse, Turn, hedged};
 use crate::{BlobError, BlobMeta, check_key, check_prefix};
 
-/// A connection that takes longer to open will not open: buckets are near.
+/// Buckets are nearby, so a connection that takes longer will not open.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Somebody waits for a read: it gets a second one beside it if it hangs, two quick retries if it fails, and then the
-/// caller hears of it.
+/// A caller is waiting for each read. It is hedged if it hangs, and gets a few quick retries if it fails.
 pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(15);
 const READ_RETRIES_MAX: usize = 3;
 
-/// Nobody waits for a write, and giving one up costs more than waiting.
+/// Writes run in the background, and abandoning one costs more than waiting.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(90);
 const WRITE_RETRIES_MAX: usize = 6;
 
-/// Keys in one page of a listing: what S3 gives at most.
+/// Keys per page of a listing, which is S3's maximum.
 pub(crate) const LIST_PAGE_KEYS_MAX: usize = 1000;
 
 pub(crate) fn read_options(allow_http: bool) -> (ClientOptions, RetryConfig) {
@@ -52,16 +50,16 @@ fn options(
     (client, RetryConfig { backoff, max_retries, retry_timeout: timeout })
 }
 
-/// A bucket as two clients, one patient and one not.
+/// A bucket with two clients: one with short timeouts for reads, and one with long timeouts for writes.
 pub(crate) struct Remote {
     pub(crate) reads: Arc<dyn ObjectStore>,
-    /// Second tries of reads go through it, too: its connections are others.
+    /// Also sends hedged reads, because it has separate connections.
     pub(crate) writes: Arc<dyn ObjectStore>,
     pub(crate) lister: Arc<dyn PaginatedListStore>,
 }
 
 impl Remote {
-    /// The client for one of two requests.
+    /// The client for an attempt to read.
     fn reader(&self, turn: Turn) -> Arc<dyn ObjectStore> {
         match turn {
             Turn::First => self.reads.clone(),
@@ -95,7 +93,7 @@ impl Remote {
             Err(e) if status_of(&e) == Some(416) || is_range_error(&e) => return Err(outside()),
             Err(e) => return Err(map_error(key, &e)),
         };
-        // A range that reaches beyond the end comes back short, and the caller would misread it.
+        // A range beyond the end returns fewer bytes, which the caller would misread.
         if bytes.len() as u64 == range.end - range.start { Ok(bytes) } else { Err(outside()) }
     }
 
@@ -139,12 +137,12 @@ impl Remote {
                 break;
             }
         }
-        // Some services (S3 directory buckets) list in no order; the catalog would skip objects.
+        // Some services (S3 directory buckets) list in arbitrary order, so the catalog would skip objects.
         if !found.is_sorted_by(|a, b| a.key < b.key) {
             let reason = "the bucket does not list in order of keys".to_owned();
             return Err(BlobError::Other { key: prefix.to_owned(), reason });
         }
-        // Others ignore where a listing is to go on, and whoever wants all of it would read its beginning for ever.
+        // Others ignore the offset, so a paginating caller would read the first page forever.
         if found.first().is_some_and(|first| start_after.is_some_and(|after| *first.key <= *after)) {
             let reason = "the bucket does not list from a key on".to_owned();
             return Err(BlobError::Other { key: prefix.to_owned(), reason });
@@ -157,7 +155,7 @@ impl Remote {
         let paths = keys.iter().map(|key| object_path(key)).collect::<Result<Vec<_>, _>>()?;
         let ask = |_, pulse: Pulse| {
             let results = self.writes.delete_stream(stream::iter(paths.clone()).map(Ok).boxed());
-            // All are tried, whatever became of the others.
+            // Try all keys, even after a failure.
             results.fold(Ok(()), move |all, one| {
                 pulse.beat();
                 std::future::ready(match one {
@@ -170,7 +168,7 @@ impl Remote {
     }
 }
 
-/// One request, which tells `pulse` of all that comes.
+/// Sends one request, and reports every received chunk to `progress`.
 async fn fetch(
     client: Arc<dyn ObjectStore>,
     path: ObjectPath,
@@ -205,8 +203,8 @@ fn blob_meta(meta: ObjectMeta) -> BlobMeta {
     BlobMeta { key: meta.location.into(), size: meta.size, modified_ms }
 }
 
-/// Turns the client's error into ours. Only for operations that may be repeated: none of the
-/// results claims that a write did not happen.
+/// Maps an error of the client. Use it only for repeatable operations, because the result does not prove that a write
+/// had no effect.
 pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
     use object_store::Error as E;
     let key = key.to_owned();
@@ -216,12 +214,12 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
         E::AlreadyExists { .. } | E::Precondition { .. } => BlobError::AlreadyExists { key },
         E::PermissionDenied { .. } | E::Unauthenticated { .. } => BlobError::Denied { key, reason },
         E::Generic { .. } => match status_of(error) {
-            // The client knows these statuses in answers to reads and writes of objects, not to listings.
+            // The client recognises these statuses for reads and writes, but not for listings.
             Some(401 | 403) => BlobError::Denied { key, reason },
             Some(429) => BlobError::Throttled { key, reason },
             Some(503) if reason.contains("SlowDown") => BlobError::Throttled { key, reason },
             Some(400..=499) => BlobError::Other { key, reason },
-            // Whole objects instead of ranges: that never passes.
+            // The server returns whole objects instead of ranges, which is permanent.
             None if reason.contains("non-partial response") => BlobError::Other { key, reason },
             Some(_) | None => BlobError::Unavailable { key, reason },
         },
@@ -229,21 +227,21 @@ pub(crate) fn map_error(key: &str, error: &object_store::Error) -> BlobError {
     }
 }
 
-/// The HTTP status behind an error. The client keeps the type that holds it to itself, but prints
-/// it in one fixed form; the conformance suite would notice another.
+/// The HTTP status of an error, parsed from its text because the client's type is private. The conformance suite would
+/// detect a change of the format.
 fn status_of(error: &object_store::Error) -> Option<u16> {
     let text = chain_text(error);
     let (_, rest) = text.split_once("status code: ")?;
     rest.get(..3)?.parse().ok()
 }
 
-/// The client itself refuses a range that begins beyond the end of the object it was told of.
+/// Whether the client itself rejected a range that starts beyond the object's reported size.
 fn is_range_error(error: &object_store::Error) -> bool {
     let text = chain_text(error);
     text.contains("starting at") && text.contains("bytes long")
 }
 
-/// An error with what caused it.
+/// The text of an error and its causes.
 pub(crate) fn chain_text(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
@@ -267,7 +265,7 @@ mod tests {
 
     use super::*;
 
-    /// A service that answers every listing with these keys.
+    /// A service that returns these keys for every listing.
     struct Always(&'static [&'static str]);
 
     #[async_trait]
@@ -291,7 +289,7 @@ mod tests {
 
     #[tokio::test]
     async fn listings_that_would_mislead_are_refused() {
-        // keys | listed after | what is wrong
+        // keys | offset | expected error
         let cases: [(&[&str], Option<&str>, Option<&str>); 6] = [
             (&["a", "b"], None, None),
             (&["b", "c"], Some("a"), None),

@@ -1,6 +1,6 @@
-//! S3 and what speaks its protocol (MinIO, Ceph, R2).
+//! S3 and compatible services (MinIO, Ceph, R2).
 //!
-//! Reads, lists and deletes go through the `object_store` crate, writes do not: see [`crate::upload`].
+//! Reads, listings and deletes use the `object_store` crate. Writes do not; see [`crate::upload`].
 
 mod address;
 mod http;
@@ -24,7 +24,7 @@ use crate::upload::{Body, Mode};
 use crate::{BlobError, BlobMeta, BlobStore, S3Config};
 use write::Uploader;
 
-/// Signed for where nothing says otherwise.
+/// Default region for signatures.
 const REGION: &str = "us-east-1";
 
 /// A bucket on S3.
@@ -34,10 +34,10 @@ pub struct S3Store {
 }
 
 impl S3Store {
-    /// Prepares clients; no request is made. Reads the files of certificates, and so blocks where there are any.
-    /// Installs the process's TLS provider if none is.
+    /// Creates the clients without sending a request. Blocks to read certificate files, if any. Installs the process's
+    /// TLS provider if there is none.
     pub fn new(config: &S3Config) -> Result<S3Store, BlobError> {
-        // Fails only if another provider was installed first, which serves as well.
+        // This fails only if a provider is already installed, which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
         S3Store::open(config).map_err(|reason| BlobError::Other { key: config.bucket.clone(), reason })
     }
@@ -58,7 +58,7 @@ impl S3Store {
         let tls = http::Tls::read(&config.options)?;
         let client = |timeout: Duration, retry: RetryConfig| -> Result<Arc<AmazonS3>, String> {
             let builder = environment.clone().with_bucket_name(&config.bucket).with_region(&region);
-            // A virtual host is one whose URL has the bucket already.
+            // With virtual-hosted style the client uses the URL unchanged. It already contains the bucket.
             let builder =
                 builder.with_config(AmazonS3ConfigKey::S3Endpoint, &url).with_virtual_hosted_style_request(true);
             let builder = builder.with_credentials(credentials.clone()).with_retry(retry);
@@ -72,8 +72,8 @@ impl S3Store {
     }
 }
 
-/// The keys of the configuration, or whatever the environment has. Its session token goes with keys of the configuration
-/// only where those are its own, filled in from its variables.
+/// The configured keys, or else the environment's credentials. Configured keys get the environment's session token only
+/// if they are the environment's own keys, as after expansion of variables.
 fn credentials(
     config: &S3Config,
     environment: &AmazonS3Builder,
@@ -90,7 +90,7 @@ fn credentials(
         Some(own) => (Some(own.key_id.clone()), own.token.clone()),
         None => (variable(AmazonS3ConfigKey::AccessKeyId), variable(AmazonS3ConfigKey::Token)),
     };
-    // The client takes it for granted that these fit into a header.
+    // The client assumes that these are valid header values.
     if [id, token].iter().flatten().any(|text| !text.bytes().all(|b| b.is_ascii_graphic() || b == b' ')) {
         return Err(
             "the access key or the session token holds a line break or another character that no key has".to_owned()

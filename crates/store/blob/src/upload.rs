@@ -1,7 +1,7 @@
-//! Writes on every service: one request, a second beside it when it hangs, and further tries where they are safe.
+//! Writes to all cloud backends, with hedging and safe retries.
 //!
-//! The `object_store` crate repeats a write by itself after a 5xx, and a repeated create that meets its own first try
-//! looks like a lost race. Here a key counts as taken only if a single request was sent; otherwise the outcome is
+//! The `object_store` crate retries a write after a 5xx. A retried create that finds its own first attempt then looks
+//! like a lost race. Here `AlreadyExists` is returned only if a single request was sent. Otherwise the outcome is
 //! [`BlobError::Ambiguous`], and the caller reads the key.
 
 mod body;
@@ -22,28 +22,27 @@ use crate::hedge::Pulse;
 use crate::remote::chain_text;
 use crate::store::check_size;
 
-/// A write that neither sends nor hears anything for so long gets a second one beside it. More than for reads, because
-/// the store syncs its disks before it answers.
+/// Time without progress after which a write is hedged. It is longer than for reads, because the store syncs its disks
+/// before responding.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
-/// The wait before the second try; doubled for each further one, and varied so that many writers that failed together
-/// do not come back together.
+/// Bounds of the backoff. Jitter spreads out writers that failed together, and makes the mean delays 0.1 to 3.2 s.
 const BACKOFF: Duration = Duration::from_millis(100);
 
-/// The part of an error answer that is kept for the message.
+/// Maximum length of a response's text in an error.
 pub(crate) const ERROR_TEXT_BYTES_MAX: usize = 512;
 
-/// The effect of a write on an object that stands there.
+/// Effect of a write on an existing object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// Leaves it, and fails.
+    /// Keeps the object, and fails.
     Create,
-    /// Takes its place, or deletes it: a second request changes nothing.
+    /// Replaces or deletes the object. Such a write is idempotent.
     Replace,
 }
 
 impl Mode {
-    /// Tries of one write. The flusher above a create waits and comes again, so there this only bridges a moment.
+    /// Attempts per write. The flusher retries a create itself, so its attempts only bridge short failures.
     fn tries_max(self) -> u32 {
         match self {
             Mode::Create => 4,
@@ -52,7 +51,7 @@ impl Mode {
     }
 }
 
-/// Sends `body` with requests that `request` makes and signs; `judge` says what an answer without success means.
+/// Uploads `body`. `request` builds and signs each request, and `to_error` maps an unsuccessful response.
 pub(crate) async fn write<R, J>(
     key: &str,
     body: &Body,
@@ -81,7 +80,7 @@ where
     repeat(mode, || hedged(SILENCE_MAX + body.unseen(), &once)).await
 }
 
-/// Deletes an object with requests that `request` makes; a missing one is no error.
+/// Deletes an object, ignoring a missing one. `request` builds each request.
 pub(crate) async fn delete<R>(key: &str, request: impl Fn() -> R, meaning: Meaning) -> Result<(), BlobError>
 where
     R: Future<Output = Result<RequestBuilder, BlobError>>,
@@ -98,17 +97,17 @@ where
     }
 }
 
-/// A service's reading of key, status and text of an answer.
+/// A backend's mapping from key, status and response text to an error.
 type Meaning = fn(&str, StatusCode, &str) -> BlobError;
 
-/// The error that `answer` stands for, by its status and the beginning of its text.
+/// The error for `response`, from its status and the start of its text.
 pub(crate) async fn refusal(key: &str, answer: Response, meaning: Meaning) -> BlobError {
     let status = answer.status();
     let text = answer.text().await.unwrap_or_default();
     meaning(key, status, &text[..text.floor_char_boundary(ERROR_TEXT_BYTES_MAX)])
 }
 
-/// Tries again while nothing has come of it, or doing it twice does no harm.
+/// Retries while the failed attempts had no effect, or the write is idempotent.
 #[allow(clippy::disallowed_methods, reason = "jitter between processes; no outcome depends on it")]
 async fn repeat<F>(mode: Mode, once: impl Fn() -> F) -> Result<(), BlobError>
 where
@@ -122,7 +121,7 @@ where
             Err(BlobError::Ambiguous { key, reason }) if mode == Mode::Replace => {
                 BlobError::Unavailable { key, reason }
             }
-            // A proxy that refused the first try may have passed it on all the same.
+            // A proxy may have forwarded the first attempt even though it returned an error.
             Err(BlobError::AlreadyExists { key }) if tries > 1 => perhaps_ours(key),
             Err(error) => error,
         };
@@ -134,7 +133,8 @@ where
     }
 }
 
-/// One request, and after `silence` the same once more. The first goes on, since the store may only be slow.
+/// Sends a request, and hedges it after `delay` without progress. The first continues, since the store may only be
+/// slow.
 async fn hedged<F>(silence: Duration, once: impl Fn(Pulse) -> F) -> Result<(), BlobError>
 where
     F: Future<Output = Result<(), BlobError>>,
@@ -155,7 +155,7 @@ where
     };
     match other.await {
         Err(BlobError::AlreadyExists { key }) => Err(perhaps_ours(key)),
-        // "Nothing happened" needs the word of both.
+        // "Nothing happened" holds only if both attempts report it.
         Err(_) if matches!(earlier, BlobError::Ambiguous { .. }) => Err(earlier),
         later => later,
     }

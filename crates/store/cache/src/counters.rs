@@ -1,4 +1,4 @@
-//! What every tier counts.
+//! Counters of a tier.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::CacheStats;
 
-/// Counts of one tier since its start, see [`CacheStats`].
+/// Counters of one tier since its start; see [`CacheStats`].
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     hits: AtomicU64,
@@ -19,7 +19,7 @@ pub(crate) struct Counters {
 }
 
 impl Counters {
-    /// Counts a key that was looked up.
+    /// Counts a lookup.
     pub(crate) fn looked_up(&self, found: Option<&Bytes>) {
         match found {
             Some(value) => {
@@ -32,28 +32,28 @@ impl Counters {
         }
     }
 
-    /// Counts a value that was offered.
+    /// Counts a put, accepted or not.
     pub(crate) fn offered(&self, accepted: bool) {
         let counter = if accepted { &self.puts } else { &self.drops };
         counter.fetch_add(1, Relaxed);
     }
 
-    /// Counts values that were accepted and then given up.
+    /// Counts values that were accepted but dropped later.
     pub(crate) fn dropped(&self, values: usize) {
         self.drops.fetch_add(values as u64, Relaxed);
     }
 
-    /// Counts a failed request, or a value that is not what was put.
+    /// Counts a failed request or a corrupt value.
     pub(crate) fn failed(&self) {
         self.errors.fetch_add(1, Relaxed);
     }
 
-    /// Counts a try to connect that failed.
+    /// Counts a failed connection attempt.
     pub(crate) fn unconnected(&self) {
         self.connect_errors.fetch_add(1, Relaxed);
     }
 
-    /// The counts of the tier, which holds `held_bytes`.
+    /// A snapshot of the counters, for a tier that holds `held_bytes`.
     pub(crate) fn stats(&self, tier: &'static str, held_bytes: u64) -> CacheStats {
         CacheStats {
             tier,

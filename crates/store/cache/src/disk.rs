@@ -1,11 +1,10 @@
-//! The tier between memory and network: files on the local disk, one a value.
+//! The disk tier, between memory and network: one local file per value.
 //!
-//! A table in memory says which values there are and which ones go when room is needed, as in the memory tier: what
-//! is asked for often stays, whatever a large scan brings. Files are found again after a restart. Nothing is
-//! synced: a value that a crash cut short does not open behind its checksum, and is a miss.
+//! An in-memory table tracks the values and chooses evictions. As in the memory tier, frequently used values survive a
+//! large scan. Files are recovered after a restart. Nothing is synced: a value truncated by a crash fails its checksum
+//! and is a miss.
 //!
-//! One thread writes and removes files, in the order of its queue; readers only read. What they find missing
-//! or damaged is forgotten.
+//! One thread writes and evicts files, in queue order. A reader that finds a file missing or damaged drops its entry.
 
 mod files;
 
@@ -30,25 +29,25 @@ use files::{Files, Name};
 
 const TIER: &str = "disk";
 
-/// Values waiting to be written at most, and their bytes: a burst of a large query's pages. What does not fit
-/// is read from the bucket again, which is no harm.
+/// Limits of the write queue, sized for a burst of a large query's pages. Dropped values are simply read from the
+/// bucket again.
 const QUEUE_VALUES_MAX: usize = 4096;
 const QUEUE_BYTES_MAX: u64 = 32 << 20;
 
-/// File systems give out space in blocks of this size.
+/// Allocation unit of file systems.
 const BLOCK_BYTES: u64 = 4096;
 
-/// The file that carries the lock of the directory.
+/// Lock file of the directory.
 const LOCK_FILE: &str = "LOCK";
 
 /// Settings of a [`DiskCache`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskConfig {
-    /// Where the files lie. Nobody else may write there; it is created if it is missing.
+    /// Directory of the files, created if missing. No other process may write to it.
     pub directory: PathBuf,
-    /// Bytes that the files take at most. More of it saves requests to Redis and the bucket.
+    /// Maximum total size of the files. A larger cache saves requests to Redis and the bucket.
     pub bytes_max: u64,
-    /// Values larger than this are not kept: one of them would push out many useful ones.
+    /// Maximum size of a value. A larger one would evict many useful values.
     pub value_bytes_max: usize,
 }
 
@@ -59,18 +58,18 @@ impl DiskConfig {
     }
 }
 
-/// Why a directory cannot be used.
+/// Failure to open the cache directory.
 #[derive(Debug, thiserror::Error)]
 pub enum DiskError {
-    /// Two processes would remove one another's files.
+    /// Another process holds the lock. The two would remove each other's files.
     #[error("{} is used by another process: each needs a directory of its own", .0.display())]
     Taken(PathBuf),
-    /// The operating system refused.
+    /// An I/O error.
     #[error("cannot use {}: {source}", .directory.display())]
     Io {
-        /// Which directory.
+        /// The cache directory.
         directory: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
 }
@@ -79,7 +78,7 @@ pub enum DiskError {
 pub struct DiskCache {
     shared: Arc<Shared>,
     queue: mpsc::SyncSender<Write>,
-    /// Ends when the cache is dropped and everything queued is written.
+    /// The writer thread. It exits once the cache is dropped and the queue is empty.
     #[cfg_attr(not(test), expect(dead_code, reason = "nobody waits for what is only a cache"))]
     thread: JoinHandle<()>,
 }
@@ -92,12 +91,12 @@ enum Write {
 
 struct Shared {
     files: Files,
-    /// The bytes of each value's file.
+    /// File size of each value.
     table: QuickCache<Name, u64, ByBlocks, DefaultHashBuilder, Evictions>,
     value_bytes_max: usize,
     queued_bytes: AtomicU64,
     counters: Counters,
-    /// Held until nobody uses the directory any more.
+    /// Locks the directory until its last user is dropped.
     _lock: File,
 }
 
@@ -110,7 +109,7 @@ impl Weighter<Name, u64> for ByBlocks {
     }
 }
 
-/// Tells which values an insertion has pushed out.
+/// Collects the values that an insertion evicts.
 #[derive(Clone)]
 struct Evictions;
 
@@ -123,10 +122,10 @@ impl Lifecycle<Name, u64> for Evictions {
 }
 
 impl DiskCache {
-    /// Takes the directory. Values of an earlier run are found again in the background.
+    /// Opens and locks the directory. Values of an earlier run are recovered in the background.
     ///
     /// # Errors
-    /// When the directory cannot be created, or another process has it.
+    /// If the directory cannot be created, or another process has locked it.
     pub fn open(config: DiskConfig) -> Result<Self, DiskError> {
         let failed = |source| DiskError::Io { directory: config.directory.clone(), source };
         std::fs::create_dir_all(&config.directory).map_err(failed)?;
@@ -136,7 +135,7 @@ impl DiskCache {
             Err(TryLockError::WouldBlock) => return Err(DiskError::Taken(config.directory)),
             Err(TryLockError::Error(source)) => return Err(failed(source)),
         }
-        // The estimate sizes the table: pages are tens of kilobytes, so this is rather too many.
+        // The estimate sizes the table. Pages are tens of kilobytes, so it errs on the high side.
         let estimate = usize::try_from(config.bytes_max / 32_768).unwrap_or(usize::MAX).clamp(64, 1 << 22);
         let shared = Arc::new(Shared {
             table: QuickCache::with(estimate, config.bytes_max, ByBlocks, DefaultHashBuilder::default(), Evictions),
@@ -160,7 +159,7 @@ impl DiskCache {
         wait.recv().unwrap();
     }
 
-    /// Gives the directory back.
+    /// Closes the cache and releases the lock.
     #[cfg(test)]
     fn close(self) {
         let Self { shared, queue, thread } = self;
@@ -208,11 +207,11 @@ impl Shared {
         }
     }
 
-    /// Enters a file into the table, and removes those that it pushes out.
+    /// Inserts a file into the table, and removes the files that it evicts.
     fn keep(&self, name: Name, bytes: u64) {
         let mut evicted = Vec::new();
         self.table.insert_with_lifecycle(name, bytes, &mut evicted);
-        // A value that replaces another one under its name is said to push it out.
+        // A replaced value is reported as evicted, but its file now holds the new value.
         evicted.into_iter().filter(|name| !self.table.contains_key(name)).for_each(|name| self.files.remove(name));
     }
 
@@ -221,7 +220,7 @@ impl Shared {
         self.table.get(&name)?;
         match self.files.read(name, key) {
             Ok(Some(value)) => return Some(value),
-            // Pushed out a moment ago.
+            // Evicted since the lookup.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             damaged => {
                 self.counters.failed();
@@ -243,7 +242,7 @@ impl Cache for DiskCache {
         if !known.is_empty() {
             let shared = self.shared.clone();
             let read = move || known.into_iter().map(|(i, key)| (i, shared.read(&key))).collect::<Vec<_>>();
-            // A reader that could not run has found nothing.
+            // If the reads cannot run, all keys are misses.
             for (i, value) in tokio::task::spawn_blocking(read).await.unwrap_or_default() {
                 values[i] = value;
             }
@@ -255,7 +254,7 @@ impl Cache for DiskCache {
     async fn put(&self, key: &str, value: Bytes) {
         let bytes = value.len() as u64;
         let fits = value.len() <= self.shared.value_bytes_max;
-        // Counted before it is sent, so that the thread never takes off what is not yet added.
+        // Add before sending, so that the writer thread's subtraction cannot underflow.
         let room = fits && self.shared.queued_bytes.fetch_add(bytes, Relaxed) + bytes <= QUEUE_BYTES_MAX;
         let sent = room && self.queue.try_send(Write::Put(key.to_owned(), value)).is_ok();
         if fits && !sent {

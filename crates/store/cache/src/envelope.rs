@@ -1,4 +1,4 @@
-//! How a value lies in a cache that others can write to: behind a checksum over key and value.
+//! Stored format of a value in a cache that others can write to. A checksum covers key and value.
 //!
 //! ```text
 //! 0      4           8
@@ -6,8 +6,7 @@
 //! | SKC1 | crc32 LE  | value ...
 //! +------+-----------+---------
 //! ```
-//! A value that was cut, damaged, written by something else or stored under another key does not
-//! open, and is a miss.
+//! A value that is truncated, damaged, foreign or stored under another key fails to open, and is a miss.
 
 use bytes::{BufMut, Bytes, BytesMut};
 

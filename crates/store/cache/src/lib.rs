@@ -1,12 +1,15 @@
-//! Byte caches in tiers: what was read from the bucket once is found nearer the next time.
+//! Tiered byte caches in front of the bucket.
 //!
-//! A cache may forget anything at any time, and never fails: whatever goes wrong in it is a miss
-//! and a counter. Nothing here knows what values mean.
+//! A cache may drop any entry at any time, and never fails: every error becomes a miss and is counted. Values are
+//! opaque to this crate.
 //!
-//! **Keys** name the tenant and the immutable thing, in this order: `<kind>/<tenant>/<object>/<part>`,
-//! as [`cache_key`] builds them. Two tenants therefore never share an entry, whatever their names
-//! contain, and an entry never goes stale, since what it names never changes. What does change
-//! (query results) carries the version of what it was computed from in the key or the value.
+//! - Tiers: [`MemoryCache`], [`DiskCache`] and [`RedisCache`], combined by [`TieredCache`].
+//! - [`ReadThrough`]: one shared fetch for concurrent misses.
+//! - `envelope`: the checksum around values on disk and in Redis.
+//!
+//! **Keys** have the form `<kind>/<tenant>/<object>/<part>`, built by [`cache_key`]. Two tenants never share an entry,
+//! regardless of their names. Keys name immutable data, so an entry never goes stale. Data that does change, such as
+//! query results, carries the version of its input in the key or the value.
 mod counters;
 mod disk;
 mod envelope;
@@ -24,41 +27,41 @@ pub use read_through::ReadThrough;
 pub use redis::{RedisCache, RedisConfig, RedisError, RedisServers};
 pub use tiered::TieredCache;
 
-/// A place that may remember.
+/// A best-effort store of bytes by key.
 #[async_trait]
 pub trait Cache: Send + Sync + 'static {
-    /// What was put under the key, if it is still known. Returns within a bounded, short time.
+    /// The value of `key`, if it is cached. Returns within a short, bounded time.
     async fn get(&self, key: &str) -> Option<Bytes> {
         self.get_many(&[key.to_owned()]).await.pop().flatten().map(|found| found.value)
     }
 
-    /// As `get` for several keys, in their order, with fewer round trips, and where each was found.
+    /// Like `get` for several keys, with fewer round trips. Results are in the order of `keys` and name their tier.
     async fn get_many(&self, keys: &[String]) -> Vec<Option<Found>>;
 
-    /// Remembers a value, perhaps, and perhaps only a moment later. Never waits for a network.
+    /// Offers a value, which the cache may drop or store slightly later. Never waits for the network.
     async fn put(&self, key: &str, value: Bytes);
 
-    /// Counts since the start, one element a tier, nearest first.
+    /// Counters since the start, one element per tier, nearest first.
     fn stats(&self) -> Vec<CacheStats>;
 }
 
-/// A value that a cache had.
+/// A cache hit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
-    /// What was put.
+    /// The cached value.
     pub value: Bytes,
     /// The tier that had it, as in [`CacheStats::tier`].
     pub tier: &'static str,
 }
 
-/// Counts of one tier.
+/// Counters of one tier.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CacheStats {
-    /// Which tier: `memory`, `disk` or `redis`.
+    /// Name of the tier: `memory`, `disk` or `redis`.
     pub tier: &'static str,
-    /// Keys asked for and found.
+    /// Keys found.
     pub hits: u64,
-    /// Keys asked for and not found, for whatever reason.
+    /// Keys not found, for any reason.
     pub misses: u64,
     /// Bytes of values found.
     pub hit_bytes: u64,
@@ -66,16 +69,15 @@ pub struct CacheStats {
     pub puts: u64,
     /// Values not accepted: too large, queue full, server down.
     pub drops: u64,
-    /// Failed requests, and values that were not what was put.
+    /// Failed requests and corrupt values.
     pub errors: u64,
-    /// Tries to connect to a server that failed, a refused login among them.
+    /// Failed connection attempts, including rejected logins.
     pub connect_errors: u64,
     /// Bytes held in this process, or on its disk.
     pub held_bytes: u64,
 }
 
-/// Builds a key; see the crate's documentation. Parts are escaped, so that no tenant's name can
-/// imitate another key.
+/// Builds a key; see the crate's documentation. Parts are escaped, so that a tenant's name cannot forge another key.
 pub fn cache_key(kind: &str, tenant: &str, object: &str, part: &str) -> String {
     let mut key = String::with_capacity(kind.len() + tenant.len() + object.len() + part.len() + 3);
     for (i, text) in [kind, tenant, object, part].into_iter().enumerate() {

@@ -9,16 +9,15 @@ use crate::{Cache, CacheStats, Found, counters::Counters};
 
 const TIER: &str = "memory";
 
-/// What an entry costs beside its key and value: table slot, list links, two allocations.
+/// Overhead of an entry beside its key and value: table slot, list links and two allocations.
 const ENTRY_BYTES: u64 = 128;
 
 /// Settings of a [`MemoryCache`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryConfig {
-    /// Bytes of keys, values and their management that are held at most. More of it saves
-    /// requests to the next tier; it is resident memory.
+    /// Maximum resident bytes of keys, values and overhead. A larger cache saves requests to the next tier.
     pub bytes_max: u64,
-    /// Values larger than this are not kept: one of them would push out many useful ones.
+    /// Maximum size of a value. A larger one would evict many useful values.
     pub value_bytes_max: usize,
 }
 
@@ -28,10 +27,9 @@ impl Default for MemoryConfig {
     }
 }
 
-/// A cache in memory, bounded in bytes, that keeps what is asked for often.
+/// A cache in memory, bounded in bytes, that favours frequently used values.
 ///
-/// A value is held as it was given: if it is a slice of a larger buffer, the whole buffer stays in
-/// memory, so callers put copies of small parts.
+/// Values are not copied. A slice keeps its whole buffer alive, so callers should put copies of small slices.
 pub struct MemoryCache {
     entries: QuickCache<Box<str>, Bytes, ByBytes>,
     value_bytes_max: usize,
@@ -50,7 +48,7 @@ impl Weighter<Box<str>, Bytes> for ByBytes {
 impl MemoryCache {
     /// An empty cache.
     pub fn new(config: MemoryConfig) -> MemoryCache {
-        // The estimate sizes the tables: pages are tens of kilobytes, so this is rather too many.
+        // The estimate sizes the tables. Pages are tens of kilobytes, so it errs on the high side.
         let estimate = usize::try_from(config.bytes_max / 16_384).unwrap_or(usize::MAX).clamp(64, 1 << 20);
         MemoryCache {
             entries: QuickCache::with_weighter(estimate, config.bytes_max, ByBytes),

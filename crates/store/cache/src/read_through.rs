@@ -1,4 +1,4 @@
-//! Asking the cache first, and fetching what it lacks once, however many ask for it at a time.
+//! A read-through cache that coalesces concurrent misses into one fetch.
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -13,10 +13,9 @@ use crate::Cache;
 
 type Fetch<E> = BoxFuture<'static, Result<Bytes, E>>;
 
-/// A cache in front of a fetch. `E` is the fetch's error, shared by all who waited for it.
+/// A cache in front of a fetch. `E` is the fetch's error, which all waiting callers share.
 ///
-/// The map of fetches under way holds one entry a key being asked for, so it is bounded by the
-/// callers.
+/// The map of running fetches has one entry per requested key, so the number of callers bounds it.
 pub struct ReadThrough<E: Clone + Send + Sync + 'static> {
     cache: Arc<dyn Cache>,
     flights: Mutex<HashMap<String, WeakShared<Fetch<E>>>>,
@@ -28,9 +27,8 @@ impl<E: Clone + Send + Sync + 'static> ReadThrough<E> {
         ReadThrough { cache, flights: Mutex::new(HashMap::new()) }
     }
 
-    /// The cached value and its tier, or what `fetch` gives, which is then put into the cache. Concurrent calls
-    /// for one key share one fetch and its result, an error included. The fetch goes on as long as
-    /// any of the callers waits; when the last is dropped, so is it.
+    /// Returns the cached value and its tier, or else runs `fetch` and caches its result. Concurrent calls for one key
+    /// share one fetch and its result, including an error. The fetch is cancelled when its last caller is dropped.
     pub async fn get_or_fetch<F>(&self, key: &str, fetch: F) -> Result<(Bytes, Option<&'static str>), E>
     where
         F: Future<Output = Result<Bytes, E>> + Send + 'static,
@@ -67,7 +65,7 @@ impl<E: Clone + Send + Sync + 'static> ReadThrough<E> {
     }
 }
 
-/// Takes a finished or abandoned flight out of the map when a caller leaves, by whichever way.
+/// Removes a finished or abandoned fetch from the map when a caller returns or is cancelled.
 struct Leaving<'a, E: Clone + Send + Sync + 'static> {
     read_through: &'a ReadThrough<E>,
     key: &'a str,
@@ -78,14 +76,14 @@ impl<E: Clone + Send + Sync + 'static> Drop for Leaving<'_, E> {
     fn drop(&mut self) {
         let flight = self.flight.take();
         let mut flights = self.read_through.flights.lock();
-        // A finished flight cannot be downgraded any more; its result is in the cache by now.
+        // A finished fetch can no longer be downgraded. Its result is already in the cache.
         let finished = flight.as_ref().is_some_and(|f| f.peek().is_some());
         let ours = flights.get(self.key).is_some_and(|weak| match weak.upgrade() {
             Some(current) => flight.as_ref().is_some_and(|f| f.ptr_eq(&current)),
             None => true,
         });
-        // Under the lock, so that nobody joins between the count and the removal. Two handles: this
-        // one, and the one that was being awaited.
+        // Count under the lock, so that no caller joins before the removal. This caller has two handles: the guard's
+        // and the awaited one.
         let last = flight.as_ref().and_then(Shared::strong_count).is_none_or(|count| count <= 2);
         if ours && (finished || last) {
             flights.remove(self.key);
@@ -117,7 +115,7 @@ mod tests {
                 let (fetches, result) = (fetches.clone(), result.clone());
                 cache.get_or_fetch("k", async move {
                     fetches.fetch_add(1, Ordering::Relaxed);
-                    // Each caller's poll moves the shared fetch on by one step: all must have joined.
+                    // Each caller's poll advances the shared fetch by one step, so yield until all have joined.
                     for _ in 0..20 {
                         tokio::task::yield_now().await;
                     }

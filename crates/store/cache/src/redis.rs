@@ -1,10 +1,12 @@
-//! The shared tier: Redis, alone, behind Sentinel, or as a cluster.
+//! The shared tier: Redis as a single server, behind Sentinel, or as a cluster.
 //!
-//! A cache must not make anything slower than it was without one. So reads give up after a short
-//! time; a server that fails or stalls a few times in a row is not asked again until a task in the
-//! background has reached it (`connection`, with `connector`); and writes go through a bounded queue
-//! into which they fit or are dropped (`writer`). Values lie behind a checksum, so what is damaged or
-//! foreign is a miss. Since nothing of this fails a request, `trouble` says what an operator must know.
+//! A cache must never be slower than no cache. Reads therefore have a short timeout, and values have a checksum, so
+//! that damaged or foreign data is a miss.
+//!
+//! - `link`: a circuit breaker. After a few failures or timeouts it skips the server until a reconnect succeeds.
+//! - `connector`, `connection`: connecting to any of the three topologies.
+//! - `writer`: a bounded write queue, which drops values when it is full.
+//! - `health`: reports problems to the operator, since they never fail a request.
 
 mod connection;
 mod connector;
@@ -23,25 +25,24 @@ use writer::Writer;
 
 const TIER: &str = "redis";
 
-/// Keys in one MGET: enough to save round trips, few enough that other answers on the same
-/// connection need not wait for megabytes.
+/// Keys per MGET: enough to save round trips, and few enough not to delay other responses on the connection by
+/// megabytes.
 const KEYS_PER_REQUEST_MAX: usize = 64;
 
-/// Which servers to use. Addresses are URLs: `redis://[user:password@]host:port[/db]`, or
-/// `rediss://` for TLS.
+/// The servers to use, as URLs: `redis://[user:password@]host:port[/db]`, or `rediss://` for TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RedisServers {
-    /// One server, or a cluster, by some of its nodes or the one address under which a managed service
-    /// has it: whoever answers says which it is.
+    /// A single server or a cluster, detected from the first node that responds. A cluster is given by some of its
+    /// nodes, or by the single address of a managed service.
     Nodes {
         /// Their URLs.
         urls: Vec<String>,
     },
-    /// Whichever server Sentinel calls the master, over TLS if the Sentinels are asked over TLS.
+    /// The master that Sentinel names. It is reached over TLS if the sentinels are.
     Sentinel {
         /// URLs of the sentinels, without logins.
         urls: Vec<String>,
-        /// The name under which they watch the master.
+        /// Name of the monitored master.
         master: String,
     },
 }
@@ -49,26 +50,25 @@ pub enum RedisServers {
 /// Settings of a [`RedisCache`].
 #[derive(Clone, PartialEq, Eq)]
 pub struct RedisConfig {
-    /// Where it runs.
+    /// The servers.
     pub servers: RedisServers,
-    /// User for the data servers, if the URL does not say.
+    /// User for the data servers. Overrides the one in the URL.
     pub username: Option<String>,
-    /// Password for the data servers, if the URL does not say.
+    /// Password for the data servers. Overrides the one in the URL.
     pub password: Option<String>,
-    /// Password for the sentinels, which have one of their own.
+    /// Password for the sentinels, which is separate.
     pub sentinel_password: Option<String>,
-    /// Certificates (PEM) of the authorities that sign those of the servers, in place of the system's.
+    /// Certificate authorities (PEM) to trust instead of the system's.
     pub authorities: Option<Vec<u8>>,
     /// Prepended to every key, for servers shared with others.
     pub key_prefix: String,
-    /// Age at which the server forgets an entry. Longer keeps more; the server's own memory limit
-    /// and eviction policy still rule.
+    /// Lifetime of an entry. The server's memory limit and eviction policy still apply.
     pub ttl: Duration,
-    /// A read that takes longer is a miss. Longer than the bucket would take makes no sense.
+    /// Timeout of a read, which then counts as a miss. It should not exceed the bucket's latency.
     pub get_timeout: Duration,
-    /// A write that takes longer has failed. Nobody waits for it.
+    /// Timeout of a write. Writes run in the background.
     pub put_timeout: Duration,
-    /// Larger values are not sent: they would delay the answers behind them.
+    /// Maximum size of a value. A larger one would delay the responses behind it.
     pub value_bytes_max: usize,
 }
 
@@ -92,7 +92,7 @@ impl RedisConfig {
 
 impl std::fmt::Debug for RedisConfig {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // Without `servers` and the passwords: URLs may hold passwords too.
+        // Omits the passwords, and `servers` because URLs may contain passwords, too.
         f.debug_struct("RedisConfig")
             .field("username", &self.username)
             .field("key_prefix", &self.key_prefix)
@@ -104,7 +104,7 @@ impl std::fmt::Debug for RedisConfig {
     }
 }
 
-/// The configuration cannot be used, whether or not the server is up.
+/// An invalid configuration. It does not depend on whether the server is up.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
 #[error("invalid Redis configuration: {reason}")]
 pub struct RedisError {
@@ -120,10 +120,9 @@ pub struct RedisCache {
 }
 
 impl RedisCache {
-    /// Starts the cache on the current Tokio runtime. The server need not be up: until it is
-    /// reached everything is a miss.
+    /// Starts the cache on the current tokio runtime. The server need not be up: all reads miss until it is reached.
     pub fn start(config: RedisConfig) -> Result<RedisCache, RedisError> {
-        // Fails only if another provider was installed first, which serves as well.
+        // This fails only if a provider is already installed, which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let counters = Arc::new(Counters::default());
         let link = Link::start(&config, counters.clone()).map_err(|e| RedisError { reason: e.to_string() })?;
@@ -131,22 +130,22 @@ impl RedisCache {
         Ok(RedisCache { link, writer, config, counters })
     }
 
-    /// Whether the server is being asked at the moment.
+    /// Whether the server is currently in use.
     pub fn is_up(&self) -> bool {
         self.link.is_up()
     }
 
-    /// Why the cache is not used, or what of it the server refuses: a sentence for the operator.
+    /// A message for the operator if the server is not in use or rejects some requests.
     pub fn trouble(&self) -> Option<String> {
         self.link.trouble()
     }
 
-    /// Waits until the server is being asked; for tests.
+    /// Waits until the server is in use. For tests.
     pub async fn wait_up(&self) {
         self.link.wait_up().await;
     }
 
-    /// Waits until the queue of writes is empty, or `timeout` has passed; for tests.
+    /// Waits until the write queue is empty or `timeout` has passed. For tests.
     pub async fn drain(&self, timeout: Duration) {
         self.writer.drain(timeout).await;
     }

@@ -1,4 +1,4 @@
-//! Several caches as one: asked from the nearest on, filled backwards.
+//! Several caches combined. Lookups go from near to far, and a hit fills the nearer tiers.
 
 use std::sync::Arc;
 
@@ -7,13 +7,13 @@ use bytes::Bytes;
 
 use crate::{Cache, CacheStats, Found};
 
-/// Tiers in the order in which they are asked.
+/// Tiers in lookup order.
 pub struct TieredCache {
     tiers: Vec<Arc<dyn Cache>>,
 }
 
 impl TieredCache {
-    /// Tiers, nearest first. None at all is a cache that knows nothing.
+    /// Combines `tiers`, nearest first. Without tiers, every lookup misses.
     pub fn new(tiers: Vec<Arc<dyn Cache>>) -> TieredCache {
         TieredCache { tiers }
     }

@@ -1,4 +1,4 @@
-//! The role `compactor` as a program of its own.
+//! The role `compactor` as a standalone program.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! The role `distributor` as a program of its own.
+//! The role `distributor` as a standalone program.
 
 use std::process::ExitCode;
 

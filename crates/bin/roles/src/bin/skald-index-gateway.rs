@@ -1,4 +1,4 @@
-//! The role `index-gateway` as a program of its own.
+//! The role `index-gateway` as a standalone program.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! The role `ingester` as a program of its own.
+//! The role `ingester` as a standalone program.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! The role `querier` as a program of its own.
+//! The role `querier` as a standalone program.
 
 use std::process::ExitCode;
 

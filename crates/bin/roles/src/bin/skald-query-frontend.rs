@@ -1,4 +1,4 @@
-//! The role `query-frontend` as a program of its own.
+//! The role `query-frontend` as a standalone program.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! The role `query-scheduler` as a program of its own.
+//! The role `query-scheduler` as a standalone program.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! The role `ruler` as a program of its own.
+//! The role `ruler` as a standalone program.
 
 use std::process::ExitCode;
 

@@ -10,15 +10,15 @@ use tokio_util::sync::CancellationToken;
 
 use crate::process::Process;
 
-/// While replicas hold copies, objects wait this many looks before they are folded, so that a fold takes
-/// several at once and copies meet in it.
+/// With replication, objects are folded after this many compaction intervals. A fold then takes several objects at once
+/// and can remove their duplicates.
 const FOLD_AFTER_LOOKS: u32 = 5;
 
-/// Without replicas they wait for an hour, or until so many stored bytes make a whole job.
+/// Without replication, objects wait an hour, or until their stored bytes fill a whole job.
 const FOLD_AFTER_LOOKS_ALONE: u32 = 60;
 const FOLD_BYTES_ALONE: u64 = 512 << 20;
 
-/// Beyond the age at which a memtable is flushed: its upload, retries, a slow bucket.
+/// Margin on top of the memtable's flush age, for the upload, retries and a slow bucket.
 const SETTLE_MARGIN: Duration = Duration::from_secs(3600);
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
@@ -27,7 +27,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let settings = &shared.config.compactor;
     let interval = settings.compaction_interval.0;
     let policy = match shared.config.common.replication_factor {
-        // Nothing has copies: waiting costs nothing but the number of objects that a query opens.
+        // There are no duplicates, so waiting only increases the number of objects that a query opens.
         0 | 1 => FoldPolicy {
             fold_age: interval * FOLD_AFTER_LOOKS_ALONE,
             fold_bytes: FOLD_BYTES_ALONE,
@@ -60,7 +60,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         mark_sealed: Arc::new(move |id, stamp| marking.mark_sealed(INGESTER_RING, id, stamp)),
         gateways: shared.peers.gateways(),
         memory: shared.memory.clone(),
-        // Ended by its own step on the way down.
+        // Never cancelled: the drain step stops the service.
         shutdown: CancellationToken::new(),
     };
     let compactor = process.metrics.register(|registry| Compactor::start(parts, registry));

@@ -9,8 +9,7 @@ use skald_ring::{DISTRIBUTOR_RING, INGESTER_RING};
 
 use crate::process::Process;
 
-/// After this long an ingester counts as failed for a push: many times what a busy disk takes, and less than an
-/// agent waits.
+/// Timeout of a push to an ingester. It is many times the latency of a busy disk, and shorter than agents' timeouts.
 const INGESTER_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::process::Process;
 
-/// Each of the two caches of the catalog takes at most this part of the process's memory.
+/// Each of the two catalog caches takes at most one part in this many of the process's memory.
 const CACHED_PART: u64 = 16;
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
@@ -26,7 +26,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         store: process.store().await?,
         clock: shared.monotonic.clone(),
         rings: shared.gossip.subscribe(),
-        // Ended by its own step on the way down, after those who need its answers.
+        // Never cancelled: the drain step stops the service, after its clients have stopped.
         shutdown: CancellationToken::new(),
     };
     let mut registry = Registry::default();
@@ -37,7 +37,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let api: Arc<dyn GatewayApi> = gateway.clone();
     process.mount.grpc.add_service(gateway_server(Arc::clone(&api)));
     process.mount.grpc.add_service(usage_server(gateway.clone()));
-    // Only this role sets them, and a role is added once.
+    // Cannot fail: only this role sets them, and each role is added once.
     let _ = shared.peers.gateway.set(api);
     let _ = shared.peers.usage.set(gateway.clone());
     shared.join(INDEX_GATEWAY_RING, &process.lifecycle).await?;

@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{process::Process, shared::Shared};
 
-/// An ingester says that it is ready after so many heartbeats (15 s).
+/// Heartbeats after which an ingester reports ready (15 s).
 const SETTLED_HEARTBEATS: u32 = 3;
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
@@ -59,18 +59,18 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     process.metrics.adopt(registry);
     let api: Arc<dyn IngesterApi> = ingester.clone();
     process.mount.grpc.add_service(ingester_server(Arc::clone(&api)));
-    // Only this role sets it, and a role is added once.
+    // Cannot fail: only this role sets it, and each role is added once.
     let _ = shared.peers.ingester.set(api);
     process.route(ingester.router());
     process.route(Router::new().route("/flush/tenant", post(flush_tenant)).with_state(Arc::clone(&ingester)));
     let lifecycle = process.lifecycle.clone();
     tokio::spawn(async move {
-        // `/ingester/shutdown` ends the process as a signal does.
+        // `/ingester/shutdown` stops the process like a signal.
         if lifecycle.shutdown_token().run_until_cancelled(terminate.cancelled()).await.is_some() {
             lifecycle.request_stop();
         }
     });
-    // Alone in the world it is nobody's successor.
+    // A lone ingester has no peers that need to see it return.
     if !shared.config.memberlist.join_members.iter().all(String::is_empty) {
         settle(process, shared.heartbeat_period() * SETTLED_HEARTBEATS);
     }
@@ -78,14 +78,14 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     Ok(())
 }
 
-/// Flushes one tenant's streams (`?streams={…}`, without it all) and answers when the bucket has them.
+/// Flushes a tenant's streams (those of `?streams={…}`, or all) and responds once they are in the bucket.
 async fn flush_tenant(
     State(ingester): State<Arc<Ingester>>,
     Tenant(tenant): Tenant,
     Query(mut params): Query<HashMap<String, String>>,
 ) -> Result<StatusCode, ApiError> {
     let streams = params.remove("streams").unwrap_or_default();
-    // A task of its own: a client that hangs up must not leave a memtable half way.
+    // Spawned, so that a disconnecting client cannot cancel the flush of a memtable halfway.
     let flushing = tokio::spawn(async move { ingester.flush_tenant(tenant.as_str(), &streams).await });
     match flushing.await {
         Ok(Ok(())) => Ok(StatusCode::NO_CONTENT),
@@ -95,8 +95,7 @@ async fn flush_tenant(
     }
 }
 
-/// Says that the process is not ready for a while after it could be: a rolling update then moves on slowly
-/// enough for the others to see the ingester back.
+/// Delays readiness by `duration`, so that a rolling update waits until the other processes see this ingester again.
 fn settle(process: &Process, duration: Duration) {
     let since = Instant::now();
     process.lifecycle.add_ready_check(move || match since.elapsed() < duration {
@@ -105,15 +104,15 @@ fn settle(process: &Process, duration: Duration) {
     });
 }
 
-/// Its place in the ring: kept over restarts, forgotten by others only when nothing is lost by it, or when that was asked
-/// for.
+/// The ingester's ring membership, which survives restarts. Others forget the ingester only if that loses no rows, or
+/// if `autoforget_unhealthy` is set.
 fn place(shared: &Shared) -> LifecyclerConfig {
     let config = &shared.config.ingester;
     let mut member = shared.member(INGESTER_RING);
     if config.autoforget_unhealthy
         && let Some(rule) = &mut member.auto_forget
     {
-        // As if there were always another copy.
+        // Assume that another replica always has the rows.
         rule.replication_factor = usize::MAX;
     }
     LifecyclerConfig {
@@ -123,7 +122,7 @@ fn place(shared: &Shared) -> LifecyclerConfig {
     }
 }
 
-/// The gateways that hear of commits: all of them, since each serves every shard.
+/// The gateways to notify of commits: all of them, since each serves every shard.
 fn gateways(shared: &Arc<Shared>) -> skald_ingester::Gateways {
     let (shared, clients) = (Arc::clone(shared), shared.peers.gateways());
     Arc::new(move || {

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{process::Process, schedulers};
 
-/// Beyond the age at which a memtable is flushed: its upload, retries, a slow bucket.
+/// Margin on top of the memtable's flush age, for the upload, retries and a slow bucket.
 const LOOKBACK_MARGIN: Duration = Duration::from_secs(3600);
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
@@ -39,7 +39,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             retention_enabled: config.compactor.retention_enabled,
             max_concurrent: config.querier.max_concurrent,
             memory: shared.memory.clone(),
-            // Ended by its own step on the way down.
+            // Never cancelled: the drain step stops the service.
             shutdown: CancellationToken::new(),
             registry,
         })

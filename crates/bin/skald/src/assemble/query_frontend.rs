@@ -9,7 +9,7 @@ use skald_server::Workers;
 
 use crate::{process::Process, schedulers};
 
-/// How often a part of a query that failed on our side is tried again, as in Loki: enough for a rollout of queriers.
+/// Retries of a query part after a server-side failure. As in Loki, and enough for a rollout of queriers.
 const RETRIES_MAX: u32 = 5;
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
@@ -26,7 +26,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             schedulers: Arc::new(move || schedulers::known(&rings)),
             limits: shared.limits.clone(),
             cache,
-            // Its work is short and does not wait for that of queriers.
+            // A separate pool, so that the frontend's short jobs do not queue behind the querier's.
             workers: Workers::for_each_core(),
             max_retries: RETRIES_MAX,
             align_queries_with_step: config.query_range.align_queries_with_step,

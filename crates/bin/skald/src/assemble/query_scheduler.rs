@@ -9,10 +9,10 @@ use skald_wire::api::{SchedulerApi, scheduler_server};
 
 use crate::process::Process;
 
-/// How long a stopping scheduler lets the tasks it has finish; their frontends ask again after it.
+/// Time that a stopping scheduler gives its tasks to finish. Frontends retry the remaining ones.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Parts of queries of one tenant that may wait: a thousand queries at full width. Each is small.
+/// Maximum queued tasks per tenant: a thousand queries at full parallelism. Tasks are small.
 const WAITING_MAX: usize = 32_000;
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
@@ -22,7 +22,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     });
     let api: Arc<dyn SchedulerApi> = scheduler.clone();
     process.mount.grpc.add_service(scheduler_server(Arc::clone(&api)));
-    // Only this role sets it, and a role is added once.
+    // Cannot fail: only this role sets it, and each role is added once.
     let _ = shared.peers.scheduler.set(api);
     shared.join(SCHEDULER_RING, &process.lifecycle).await?;
     process.lifecycle.add_drain_step("query scheduler", move || async move { scheduler.shutdown(PATIENCE).await });

@@ -10,14 +10,14 @@ use skald_server::RulerToken;
 
 use crate::{process::Process, shared::Shared};
 
-/// Rules are read again, and alerts sent again, at least so often.
+/// Maximum interval between reloads of rules, and between resends of alerts.
 const RENEWAL_MAX: Duration = Duration::from_secs(60);
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let shared = Arc::clone(&process.shared);
     let (gossip, ring) = (shared.gossip.clone(), RingConfig { replication_factor: 1, ..shared.ring });
     let mut registry = Registry::default();
-    // Also without users: the frontends may be the first to get them.
+    // Needed even if this process has no users, because the frontends may be configured with users first.
     let token = RulerToken::random();
     let ruler = Ruler::start(RulerParts {
         id: shared.identity.id.clone(),
@@ -40,11 +40,11 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         process.route(ruler.router());
     }
     process.lifecycle.add_drain_step("ruler", move || async move { ruler.shutdown().await });
-    // Left before the ruler stops, so that others have its groups meanwhile.
+    // The ruler leaves the ring before it stops, so that others take over its groups meanwhile.
     shared.join_with(RULER_RING, Some(token.hash), &process.lifecycle).await
 }
 
-/// Where queries are answered: as configured, else by this process.
+/// URL for the ruler's queries: the configured frontend, or else this process.
 fn frontend_url(shared: &Shared) -> String {
     let prefix = &shared.config.server.http_path_prefix;
     let address = match shared.config.ruler.evaluation.query_frontend.address.as_str() {

@@ -1,23 +1,24 @@
-//! Settings and figures of the C library's allocator, which keeps some freed memory.
+//! Tuning of the C library's allocator, which retains some freed memory.
 
-/// One arena a core instead of eight. Jobs that need much memory run on any of many threads, and each arena keeps for
-/// itself what was freed in it: pushing and folding 1 GB of lines on two cores takes 286 to 324 MB at its peak with
-/// eight a core, and 212 MB with one. Whoever sets `MALLOC_ARENA_MAX` decides.
+/// Uses one arena per core instead of eight, unless `MALLOC_ARENA_MAX` is set.
+///
+/// Large jobs run on any of many threads, and each arena retains the memory freed in it. Pushing and folding 1 GB of
+/// lines on two cores peaks at 286 to 324 MB with eight arenas per core, and at 212 MB with one.
 pub(crate) fn share_arenas() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        // SAFETY: it takes two numbers, and refuses what it does not know.
+        // SAFETY: `mallopt` takes two integers and rejects unknown ones.
         unsafe { libc::mallopt(libc::M_ARENA_MAX, cores.try_into().unwrap_or(libc::c_int::MAX)) };
     }
 }
 
-/// Freed bytes that the allocator may keep: what pushes free and take again at once. Searching all lines takes no more
-/// CPU with it than with 16 MB.
+/// Freed bytes that the allocator may retain: the amount that pushes free and reuse at once. A search of all lines
+/// takes no more CPU with this value than with 16 MB.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 const FREE_BYTES_MAX: usize = 4 << 20;
 
-/// Least freed memory that the allocator has kept since some was given back.
+/// Low-water mark of the allocator's free memory since the last trim.
 pub(super) struct Free {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     lowest: usize,
@@ -31,18 +32,19 @@ impl Free {
         }
     }
 
-    /// Gives memory back to the system after much was freed. By itself the allocator returns only what lies at the end of
-    /// an arena: of a memtable that has become an object nearly all stays, and a fold, which runs on other threads, takes
-    /// its memory from another arena on top of that. Blocks while it works.
+    /// Returns memory to the system if much was freed. Blocks.
+    ///
+    /// By itself the allocator trims only the end of an arena. Nearly all of a flushed memtable would stay resident,
+    /// while a fold on other threads takes additional memory from another arena.
     pub(super) fn give_back(&mut self) {
         #[cfg(all(target_os = "linux", target_env = "gnu"))]
         {
-            // SAFETY: it takes nothing and only reads the allocator's own tables, under their locks.
+            // SAFETY: `mallinfo2` has no arguments and only reads the allocator's tables, under their locks.
             let free = unsafe { libc::mallinfo2() }.fordblks;
             self.lowest = self.lowest.min(free);
-            // What was given back still counts as free; what was freed since then does not lie below the lowest.
+            // Trimmed memory still counts as free, so only growth above the low-water mark is newly freed.
             if free - self.lowest > FREE_BYTES_MAX {
-                // SAFETY: it takes a number, and touches only pages that hold nothing.
+                // SAFETY: `malloc_trim` takes an integer and touches only unused pages.
                 unsafe { libc::malloc_trim(0) };
                 self.lowest = free;
             }

@@ -1,25 +1,25 @@
-//! Memory limit of the process: what its control groups allow, or what the machine has.
+//! Memory limit of the process, from its control groups or the size of the machine.
 
 use std::fs;
 
 /// Mount point of control groups.
 const ROOT: &str = "/sys/fs/cgroup";
 
-/// The limit in bytes; `None` where neither control groups nor the machine tell one.
+/// The limit in bytes, or `None` if neither control groups nor the machine report one.
 pub(super) fn of_this_process() -> Option<u64> {
     least(|path| fs::read_to_string(path).ok())
 }
 
-/// The least of all limits that `read` finds in the files of the kernel.
+/// The lowest limit in the kernel's files, which `read` reads.
 fn least(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
     let groups = read("/proc/self/cgroup").unwrap_or_default();
     let files = groups.lines().filter_map(files_of).flatten();
-    // "max" and numbers beyond any memory mean that there is no limit.
+    // "max" and numbers above the machine's memory mean no limit.
     let allowed = files.filter_map(|file| read(&file)?.trim().parse().ok());
     allowed.chain(machine(&read("/proc/meminfo").unwrap_or_default())).min()
 }
 
-/// The files with the limits of a group and of all above it, from its line `number:controllers:path`.
+/// The limit files of a group and its ancestors, given the group's line `number:controllers:path`.
 fn files_of(line: &str) -> Option<impl Iterator<Item = String>> {
     let mut fields = line.splitn(3, ':');
     let (controllers, path) = (fields.nth(1)?, fields.next()?);
@@ -28,14 +28,14 @@ fn files_of(line: &str) -> Option<impl Iterator<Item = String>> {
         _ if controllers.split(',').any(|name| name == "memory") => (format!("{ROOT}/memory"), "memory.limit_in_bytes"),
         _ => return None,
     };
-    // Within a container the path may be the host's; the container's own group is at the root then.
+    // Inside a container the path may be the host's. The container's own group is then the root.
     let groups = std::iter::successors(Some(path.trim_end_matches('/').to_owned()), |path| {
         path.rfind('/').map(|end| path[..end].to_owned())
     });
     Some(groups.map(move |group| format!("{root}{group}/{file}")))
 }
 
-/// All memory of the machine.
+/// Total memory of the machine.
 fn machine(meminfo: &str) -> Option<u64> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;

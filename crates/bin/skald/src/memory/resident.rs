@@ -1,8 +1,8 @@
-//! Memory of the process as the kernel counts it.
+//! Resident memory of the process, as the kernel counts it.
 
 use std::{fs::File, os::unix::fs::FileExt};
 
-/// `/proc/self/statm`, kept open: it is read a hundred times a second.
+/// `/proc/self/statm`, kept open because it is read a hundred times a second.
 pub(super) struct Resident(Option<File>);
 
 impl Resident {
@@ -10,7 +10,7 @@ impl Resident {
         Self(File::open("/proc/self/statm").ok())
     }
 
-    /// Bytes in memory but for those of files, which the kernel can drop; `None` where it does not say.
+    /// Resident bytes without file-backed pages, which the kernel can drop. `None` if unavailable.
     pub(super) fn bytes(&self) -> Option<u64> {
         let mut text = [0; 128];
         let len = self.0.as_ref()?.read_at(&mut text, 0).ok()?;

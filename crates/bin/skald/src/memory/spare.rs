@@ -1,31 +1,31 @@
-//! The choice between keeping freed memory and giving it back.
+//! Policy for keeping freed memory or returning it to the system.
 //!
-//! Each page that was given back costs a fault when it is needed again. A busy process needs again what it just freed, so
-//! it keeps that as long as its peak does not grow by it.
+//! A returned page costs a page fault when it is used again. A busy process soon reuses freed memory, so it keeps that
+//! memory as long as this does not raise its peak.
 
-/// Chances to give memory back that may pass in a row, and for which a peak is remembered.
+/// Maximum consecutive checks without a trim. A peak is remembered for as many checks.
 const CHANCES_MAX: usize = 20;
 
-/// The part of a recent peak that stays clear of freed memory: a busy process grows by that from one chance to the next.
+/// Headroom below a recent peak, as one part in this many. A busy process grows that much between two checks.
 const MARGIN: u64 = 10;
 
 /// Recent sizes of the process without its freed memory.
 #[derive(Debug, Default)]
 pub(super) struct Spare {
-    /// Resident bytes right after memory was given back, for each of the last chances; 0 where it was kept.
+    /// Resident bytes after the trim of each recent check; 0 for a check without a trim.
     needed: [u64; CHANCES_MAX],
     chance: usize,
 }
 
 impl Spare {
-    /// Takes a chance to give memory back: true when the process is nearly as large as it lately had to be, or of unknown size.
+    /// Starts a check. Returns whether to trim: the process is near its recent peak, or its size is unknown.
     pub(super) fn is_due(&mut self, resident: Option<u64>) -> bool {
         self.chance = (self.chance + 1) % CHANCES_MAX;
         self.needed[self.chance] = 0;
         resident.is_none_or(|resident| self.needed.iter().all(|&needed| resident > needed - needed / MARGIN))
     }
 
-    /// Notes the size of the process after memory was given back.
+    /// Records the size of the process after a trim.
     pub(super) fn returned(&mut self, resident: Option<u64>) {
         self.needed[self.chance] = resident.unwrap_or(0);
     }

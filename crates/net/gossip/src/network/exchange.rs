@@ -1,4 +1,4 @@
-//! What memberlist asks and tells us.
+//! memberlist's callbacks.
 
 use super::{MESSAGE_BYTES_MAX, NodeName};
 use crate::gossip::Shared;
@@ -19,14 +19,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How long packets may stay without an answer. One peer is asked each second.
+/// Time without an acknowledged ping after which packets count as lost. One peer is pinged every second.
 const PACKET_PATIENCE: Duration = Duration::from_secs(5);
 
-/// How many processes gossip, and whether packets reach them.
+/// Number of nodes, and whether packets reach them.
 pub(super) struct Peers {
-    /// This process included.
+    /// Includes this process.
     count: AtomicUsize,
-    /// When a packet was last answered, or the first peer came.
+    /// Time of the last acknowledged ping, or of the first peer's arrival.
     answered: Mutex<Instant>,
 }
 
@@ -41,7 +41,7 @@ impl Peers {
         self.count.load(Ordering::Relaxed)
     }
 
-    /// Whether packets get lost, all of them: many networks let only TCP through.
+    /// Whether all packets are being lost. Many networks allow only TCP.
     pub(super) fn get_no_packets(&self) -> bool {
         self.count() > 1 && self.answered.lock().elapsed() > PACKET_PATIENCE
     }
@@ -51,7 +51,7 @@ impl Peers {
     }
 }
 
-/// Messages and whole states, in and out.
+/// Sends and receives messages and full states.
 pub(super) struct Exchange {
     pub(super) shared: Arc<Shared>,
     pub(super) peers: Arc<Peers>,
@@ -67,10 +67,10 @@ impl NodeDelegate for Exchange {
     where
         F: Fn(Bytes) -> (usize, Bytes) + Send + Sync + 'static,
     {
-        // The framing of a message of this size takes no more than what a message of no bytes and a long length do.
+        // Framing takes at most that of an empty message, plus 8 bytes for a long length.
         let (framing, _) = encoded_len(Bytes::new());
         let room = limit.saturating_sub(framing + 8).min(MESSAGE_BYTES_MAX);
-        // News that nobody gets must not count as told.
+        // Changes that would be lost must not count as sent.
         let outbox = self.shared.outbox.as_ref().filter(|_| !self.peers.get_no_packets());
         let size = self.peers.count();
         outbox.and_then(|outbox| outbox.next(&self.shared.snapshot(), room, size)).map(Bytes::from).into_iter()
@@ -89,7 +89,7 @@ impl NodeDelegate for Exchange {
     }
 }
 
-/// Counts the processes that gossip.
+/// Counts the nodes.
 pub(super) struct Counter(pub(super) Arc<Peers>);
 
 impl EventDelegate for Counter {
@@ -98,20 +98,20 @@ impl EventDelegate for Counter {
 
     async fn notify_join(&self, _node: Arc<NodeState<NodeName, SocketAddr>>) {
         if self.0.count.fetch_add(1, Ordering::Relaxed) <= 1 {
-            // Until now there was nobody to answer.
+            // There was no peer to acknowledge pings until now.
             self.0.note_answer();
         }
     }
 
     async fn notify_leave(&self, _node: Arc<NodeState<NodeName, SocketAddr>>) {
-        // Saturating: a count that is off changes how often news is repeated, nothing else.
+        // Saturating is enough: a wrong count only affects the number of retransmissions.
         let _ = self.0.count.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| Some(n.saturating_sub(1)));
     }
 
     async fn notify_update(&self, _node: Arc<NodeState<NodeName, SocketAddr>>) {}
 }
 
-/// Notes that packets are answered.
+/// Records acknowledged pings.
 pub(super) struct Answers(pub(super) Arc<Peers>);
 
 impl PingDelegate for Answers {

@@ -1,4 +1,4 @@
-//! Background work: joining, news over TCP where packets get lost, new keys, and the end of old tombstones.
+//! Background work: joining, TCP fallback for lost packets, key rotation and pruning of tombstones.
 
 use super::{Delegate, NodeName, Peers, Sockets, tell};
 use crate::{GossipConfig, gossip::Shared, resolve};
@@ -8,16 +8,16 @@ use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-/// The first pause between attempts to join; it doubles up to the next.
+/// Initial delay between join attempts.
 const JOIN_BACKOFF_MIN: Duration = Duration::from_millis(100);
-/// The longest pause between attempts to join: how late a process may notice that the others came up.
+/// Maximum delay between join attempts. It bounds how late a process notices that its peers have started.
 const JOIN_BACKOFF_MAX: Duration = Duration::from_secs(2);
-/// How many peers are told each piece of news over TCP; as many as get a packet otherwise.
+/// Number of peers that receive each change over TCP, the same as for packets.
 const NEWS_PEERS: usize = 3;
-/// How much news goes into one message over TCP.
+/// Maximum size of a TCP message.
 const NEWS_BYTES_MAX: usize = 64 << 10;
 
-/// Works until it is stopped. Cancelling it between two steps leaves nothing half done.
+/// The background task. It is safe to cancel between steps.
 pub(super) struct Keeper {
     pub(super) name: NodeName,
     pub(super) list: Memberlist<Sockets, Delegate>,
@@ -63,8 +63,8 @@ impl Keeper {
         }
     }
 
-    /// Exchanges states with every address of every join member; true when at least one answered. A member that has no
-    /// address is logged once, until it has one.
+    /// Exchanges states with every address of every join member, and returns whether any responded. An unresolvable
+    /// member causes one warning, until it resolves again.
     async fn join<'a>(&'a self, unknown: &mut BTreeSet<&'a str>) -> bool {
         let own = *self.list.advertise_address();
         let mut peers: Vec<SocketAddr> = Vec::new();
@@ -82,7 +82,7 @@ impl Keeper {
         }
         peers.sort_unstable();
         peers.dedup();
-        // One by one rather than by `join_many`, whose future cannot move between threads.
+        // Not `join_many`, whose future is not `Send`.
         let joins = peers.into_iter().map(|peer| async move {
             let joined = self.list.join(MaybeResolvedAddress::resolved(peer)).await;
             if let Err(error) = &joined {
@@ -105,7 +105,7 @@ impl Keeper {
                 continue;
             }
             if !before {
-                // What was told until this was noticed reached nobody.
+                // Changes sent before the loss was detected reached no peer.
                 outbox.add(&self.shared.snapshot());
             }
             let Some(news) = outbox.next(&self.shared.snapshot(), NEWS_BYTES_MAX, self.peers.count()) else { continue };
@@ -132,7 +132,7 @@ impl Keeper {
     }
 
     async fn keep_pruned(&self) {
-        // A tenth of the time is soon enough, and often enough not to pile up.
+        // A tenth of the timeout is prompt enough, and keeps tombstones from piling up.
         let mut ticks = tokio::time::interval((self.config.left_timeout / 10).max(Duration::from_millis(100)));
         loop {
             ticks.tick().await;

@@ -1,9 +1,9 @@
-//! The keys that encrypt gossip (AES-GCM, by memberlist), and their change while it runs.
+//! The keys with which memberlist encrypts gossip (AES-GCM), and their rotation at runtime.
 
 use memberlist::{keyring::Keyring, proto::SecretKey};
 use std::fmt;
 
-/// The most keys: a packet of a stranger is tried with each.
+/// Maximum number of keys, since a foreign packet is tried with each.
 const KEYS_MAX: usize = 8;
 
 /// The keys of a cluster. The first encrypts, all decrypt.
@@ -14,10 +14,10 @@ pub struct GossipKeys {
 }
 
 impl GossipKeys {
-    /// Reads a file with one key in base64 on each line; empty lines and those that begin with `#` are passed over.
+    /// Parses a file with one base64 key per line. Skips empty lines and lines that start with `#`.
     ///
     /// # Errors
-    /// A sentence that quotes nothing of the file.
+    /// A message that does not quote the file.
     pub fn parse(file: &[u8]) -> Result<Self, String> {
         let mut keys = Vec::new();
         for (number, line) in (1..).zip(String::from_utf8_lossy(file).lines().map(str::trim)) {
@@ -32,11 +32,12 @@ impl GossipKeys {
         }
     }
 
-    /// Makes them the keys of `ring`. New ones come before old ones go, so that no message finds none.
+    /// Replaces the keys of `ring`. New keys are added before old ones are removed, so that decryption never lacks a
+    /// key.
     pub(super) fn install(&self, ring: &Keyring) {
         let all = || self.others.iter().chain([&self.first]);
         all().filter(|key| **key != ring.primary_key()).for_each(|key| ring.insert(*key));
-        // Neither call can fail: the first key is in the ring, and it is the only one that cannot be removed.
+        // Neither call can fail: the first key is in the ring, and only the primary key cannot be removed.
         let _ = ring.use_key(self.first.as_ref());
         for old in ring.keys().filter(|key| !all().any(|kept| kept == key)) {
             let _ = ring.remove(old.as_ref());

@@ -1,7 +1,7 @@
-//! memberlist's sockets, with one switch: sending clear text while encrypted messages are understood.
+//! memberlist's sockets, with an option to send clear text while accepting encrypted messages.
 //!
-//! A running cluster needs that step before its first member encrypts. memberlist has no option for it, since it decrypts
-//! only if it encrypts; but it leaves the encrypting to a transport that calls itself secure.
+//! A running cluster needs this step before its first member encrypts. memberlist has no such option, since it decrypts
+//! only if it also encrypts. However, it skips encryption for a transport that claims to be secure.
 
 use super::NodeName;
 use memberlist::{

@@ -32,7 +32,7 @@ fn state_of(rings: &Rings, id: &str) -> Option<State> {
 #[tokio::test(flavor = "multi_thread")]
 async fn news_reach_everybody_and_a_leaver_is_seen_leaving() {
     let a = node(11, &[], |_| {}).await;
-    // Known before anybody joins: travels with the first exchange of states.
+    // Written before any peer joins, so it spreads with the first state exchange.
     a.update("r", Instance::new("r", "early", "")).unwrap();
     let b = node(12, &[&a], |_| {}).await;
     let c = node(13, &[&a], |_| {}).await;
@@ -55,7 +55,7 @@ async fn news_reach_everybody_and_a_leaver_is_seen_leaving() {
         until(node, "the generation is known", |rings| rings.generation("0") == 9).await;
     }
 
-    // Forgotten by another, it comes back by itself.
+    // An instance forgotten by a peer registers again by itself.
     let stamp = b.snapshot().get("r", "life").unwrap().instance.stamp;
     assert!(b.forget("r", "life") && !b.forget("r", "nobody"));
     until(&b, "it registered again", |rings| {
@@ -81,10 +81,10 @@ async fn news_reach_everybody_and_a_leaver_is_seen_leaving() {
     b.leave().await;
 }
 
-/// A node that others reach over TCP only: what they are told is the address of a relay, and packets end there.
+/// A node that peers reach only over TCP. It advertises the address of a TCP relay, where packets are lost.
 async fn node_behind_tcp(host: u8, join: &[&Gossip]) -> Gossip {
     let relay = TcpListener::bind(SocketAddr::from(([127, 0, 0, host + 100], 0))).await.unwrap();
-    // Not among those that the kernel gives to connections and to whoever asks for any.
+    // Below the kernel's range of ephemeral ports.
     let bind: SocketAddr = ([127, 0, 0, host], 27_947).into();
     let advertise = relay.local_addr().unwrap();
     tokio::spawn(async move {
@@ -100,7 +100,7 @@ async fn node_behind_tcp(host: u8, join: &[&Gossip]) -> Gossip {
     let change = |config: &mut GossipConfig| {
         config.bind_addr = bind;
         config.advertise_addr = Some(advertise);
-        // Whole states must not bring the news, nor another attempt to join.
+        // Keep state exchanges and rejoins from delivering the changes.
         config.pull_push_interval = Duration::from_secs(3600);
         config.rejoin_interval = Duration::ZERO;
     };
@@ -120,7 +120,7 @@ async fn news_go_over_tcp_where_packets_do_not_arrive() {
     b.leave().await;
 }
 
-/// Addresses of IPv6 from end to end: listened on, told to others and joined.
+/// IPv6 from end to end: listening, advertising and joining.
 #[tokio::test(flavor = "multi_thread")]
 async fn ipv6_members_meet() {
     if TcpListener::bind("[::1]:0").await.is_err() {
@@ -145,7 +145,7 @@ fn strict(letters: &str) -> Option<Encryption> {
     encryption(letters, ClearText::Dropped)
 }
 
-/// Waits until each has heard news of the other.
+/// Waits until each node has received an update from the other.
 async fn converse(a: &Gossip, b: &Gossip, topic: &str) {
     for (teller, hearer, id) in [(a, b, format!("{topic}-a")), (b, a, format!("{topic}-b"))] {
         teller.update("r", Instance::new("r", &id, "")).unwrap();
@@ -199,7 +199,7 @@ async fn strangers_stay_out() {
     for stranger in [&label, &keyed, &clear] {
         stranger.update("r", Instance::new("r", "stranger", "")).unwrap();
     }
-    // A friend that starts after the strangers is in, and has been told by `a` all that `a` knows.
+    // A legitimate node that starts after the strangers joins, and receives the whole state of `a`.
     let friend = node(24, &[&a], |config| config.encryption = strict("A")).await;
     until(&friend, "the friend is told", |rings| state_of(rings, "a").is_some()).await;
     friend.update("r", Instance::new("r", "friend", "")).unwrap();
@@ -214,7 +214,7 @@ async fn strangers_stay_out() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_is_not_there_yet_is_tried_again() {
-    // Not among those that the kernel gives to connections and to whoever asks for any.
+    // Below the kernel's range of ephemeral ports.
     let port = 27_946;
     let early = node(32, &[], |config| config.join_members = vec![format!("127.0.0.31:{port}")]).await;
     early.update("r", Instance::new("r", "early", "")).unwrap();

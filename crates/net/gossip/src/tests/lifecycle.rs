@@ -50,7 +50,7 @@ async fn a_life_from_pending_to_left() {
     let view = gossip.view("r", &RingConfig::default());
     assert_eq!(view.leaving_positions().get(&Writer::new("w").unwrap()), 6);
 
-    // Back after leaving: a new membership, the old place.
+    // Returning after LEFT starts a new membership with the old token.
     let token = life.record().token;
     time.store(9000, Ordering::Relaxed);
     let again = Lifecycler::start(gossip.clone(), config.clone()).await.unwrap();
@@ -58,7 +58,7 @@ async fn a_life_from_pending_to_left() {
     let instance = states("ACTIVE");
     assert_eq!((instance.registered_ms, instance.token, instance.read_only_since_ms), (9000, token, None));
 
-    // Back on an empty disk: nobody else tells readers where the log on the old one ended.
+    // After a return with an empty disk, only this record tells readers where the old log ended.
     again.leave(8).await;
     config.writer = Writer::new("w2");
     let _moved = Lifecycler::start(gossip.clone(), config).await.unwrap();
@@ -87,7 +87,7 @@ async fn a_restart_without_unregistering_keeps_the_place() {
     again.leave(0).await;
     assert_eq!((again.state(), again.record().has_place()), (State::Left, false));
 
-    // Under another name with the same file it owns the same keys.
+    // With the same token file, it owns the same keys under another name.
     config.id = "renamed".to_owned();
     let renamed = Lifecycler::start(gossip, config.clone()).await.unwrap();
     assert_eq!(renamed.record().token, life.record().token);
@@ -148,7 +148,7 @@ async fn who_was_written_off_while_alive_is_a_new_member() {
     gossip.mark_sealed("r", "a", left.stamp);
     assert!(record().sealed);
     until(&gossip, "it is back", |rings| rings.get("r", "a").unwrap().instance.registered_ms == 5000).await;
-    // Another compactor says the same of its absence, too late.
+    // Another compactor reports the same seal, too late.
     gossip.mark_sealed("r", "a", left.stamp);
     let back = record();
     assert_eq!((back.state, back.forgotten, back.sealed), (State::Active, false, false));
@@ -166,12 +166,12 @@ async fn silent_members_are_forgotten_by_those_awake_long_enough() {
         replication_factor: 3,
     });
     let life = Lifecycler::start(gossip.clone(), config).await.unwrap();
-    // A jump of the clock looks like a pause: nobody is judged by it.
+    // A jump of the clock looks like a pause, so no member is forgotten.
     time.store(50_000, Ordering::Relaxed);
     let stamp = gossip.snapshot().get("r", "a").unwrap().instance.stamp.max(50_000);
     until(&gossip, "a few beats passed", |rings| rings.get("r", "a").unwrap().instance.stamp > stamp + 3).await;
     assert_eq!(gossip.snapshot().get("r", "silent").unwrap().instance.state, State::Pending);
-    // Turned on step by step, each step within three periods of the beat that follows it.
+    // Advance in small steps, so that consecutive heartbeats are within three periods.
     let mut states = gossip.subscribe();
     for _ in 0..40 {
         time.fetch_add(5, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! Which container, and who we are.
+//! Configuration of the container and its credentials.
 
 use std::fmt;
 
@@ -11,20 +11,20 @@ pub struct AzureConfig {
     pub account: String,
     /// Name of the container, which must exist.
     pub container: String,
-    /// URL of the account's blobs, such as `https://account.blob.core.windows.net`. Plain HTTP only where the network
-    /// is trusted.
+    /// URL of the account's blobs, such as `https://account.blob.core.windows.net`. Use plain HTTP only on a trusted
+    /// network.
     pub endpoint: String,
-    /// URL of who gives out tokens; `None`: from the environment, else that of the public cloud.
+    /// URL of the token authority. Defaults to the environment's, or else the public cloud's.
     pub authority: Option<String>,
-    /// Who we are.
+    /// Credentials.
     pub login: AzureLogin,
 }
 
-/// What proves to Azure who we are.
+/// Credentials for Azure.
 #[derive(Clone, PartialEq, Eq)]
 pub enum AzureLogin {
-    /// Whatever the environment holds: a key, a signature, an application, a workload's token; else the machine's
-    /// identity.
+    /// Any credentials in the environment: a key, a signature, an application or a workload token. Falls back to the
+    /// machine's identity.
     Environment,
     /// The account's key.
     AccountKey(String),
@@ -32,10 +32,10 @@ pub enum AzureLogin {
     Signature(String),
     /// The identity that Azure gives the machine or pod.
     ManagedIdentity {
-        /// Which one, where there are several.
+        /// Selects the identity if there are several.
         client_id: Option<String>,
     },
-    /// A token that Kubernetes puts into a file, which the environment names.
+    /// A token that Kubernetes puts into a file named by the environment.
     WorkloadIdentity,
     /// An application with a secret.
     ServicePrincipal {
@@ -63,8 +63,8 @@ impl fmt::Debug for AzureLogin {
     }
 }
 
-/// What the environment may say about who we are. Nothing else of it counts: a container or an endpoint there
-/// would override the configuration's.
+/// Settings that may come from the environment. They cover only credentials, because a container or an endpoint would
+/// override the configuration.
 const LOGIN_KEYS: [Key; 13] = [
     Key::AccessKey,
     Key::SasKey,
@@ -82,7 +82,7 @@ const LOGIN_KEYS: [Key; 13] = [
 ];
 
 impl AzureConfig {
-    /// A client that lacks only its patience; `environment` is what the variables of the process make.
+    /// A client builder without timeouts and retries. `environment` is a builder made from the environment variables.
     pub(super) fn builder(&self, environment: &MicrosoftAzureBuilder) -> MicrosoftAzureBuilder {
         let with = |keys: &[Key]| {
             keys.iter().fold(MicrosoftAzureBuilder::new(), |builder, key| match environment.get_config_value(key) {

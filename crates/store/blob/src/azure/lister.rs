@@ -1,4 +1,4 @@
-//! Listings from a key on.
+//! Listings that start after a key.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use object_store::{ListResult, Result};
 
 use crate::remote::LIST_PAGE_KEYS_MAX;
 
-/// Lists what comes after a key, whether or not the service knows where to begin: Azure does (`startFrom`), Azurite
-/// and older stacks list from the beginning, and what is not wanted is left out here.
+/// Lists the keys after an offset, even if the service ignores it. Azure supports `startFrom`. Azurite and older stacks
+/// list from the beginning, so earlier keys are filtered out here.
 pub(super) struct Lister(pub(super) Arc<MicrosoftAzure>);
 
 #[async_trait]
@@ -24,7 +24,7 @@ impl PaginatedListStore for Lister {
         let folder = prefix.unwrap_or_default();
         match offset.starts_with(folder) {
             true => options.offset = Some(offset.clone()),
-            // All keys of the folder come after it, or none.
+            // The offset is outside the folder, so either all keys of the folder follow it or none does.
             false if *offset < *folder => return self.0.list_paginated(prefix, options).await,
             false => return Ok(nothing()),
         }

@@ -1,4 +1,4 @@
-//! How an object comes into being: whole and durable before it has its name.
+//! Writes of objects. An object is complete and durable before it gets its name.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,13 +11,13 @@ use super::{Inner, failed};
 use crate::store::check_size;
 use crate::{BlobError, check_key};
 
-/// Copied from a file at a time.
+/// Size of the buffer for copying files.
 const COPY_CHUNK_BYTES: usize = 1 << 20;
 
-/// Directories remembered as durable. Forgetting all of them beyond that costs one sync each.
+/// Maximum number of directories remembered as durable. On overflow all are forgotten, which costs one sync each.
 const KNOWN_DIRS_MAX: usize = 16_384;
 
-/// What an object is made of.
+/// Content of a new object.
 pub(super) enum Source {
     Bytes(Bytes),
     File(PathBuf),
@@ -30,7 +30,7 @@ impl Inner {
             let path = self.temp.join(format!("{}-{number}", std::process::id()));
             match self.disk.create(&path) {
                 Ok(file) => return Ok((path, file)),
-                // Left by a process that had our number before us.
+                // Left by an earlier process with the same id.
                 Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
                 Err(e) => return Err(e),
             }
@@ -46,8 +46,8 @@ impl Inner {
         if known.len() >= KNOWN_DIRS_MAX {
             known.clear();
         }
-        // Outermost first, each with a sync of its parent: a directory that exists may come from a
-        // process that was killed between creating and syncing it.
+        // Outermost first, each with a sync of its parent. An existing directory may come from a process that was
+        // killed between creating and syncing it.
         let mut chain: Vec<&Path> = dir.ancestors().take_while(|d| d.starts_with(&self.objects)).collect();
         chain.reverse();
         for dir in chain {
@@ -59,7 +59,7 @@ impl Inner {
         Ok(())
     }
 
-    /// Writes an object; with `replace` in the place of what is there.
+    /// Writes an object. With `replace` it overwrites an existing one.
     pub(super) fn write(&self, key: &str, source: &Source, replace: bool) -> Result<(), BlobError> {
         check_key(key)?;
         let path = self.objects.join(key);
@@ -82,14 +82,13 @@ impl Inner {
         }
         let result = self.publish(key, &temp, &path, dir, replace);
         if !replace {
-            // The object has its own name, or does not want one: a left-over would only take room.
+            // The temporary name is no longer needed. If removal fails, it only wastes space.
             let _ = self.disk.remove(&temp);
         }
         result
     }
 
-    /// Makes the file `from` itself the object. `None` where the two places cannot share a file: then
-    /// nothing has happened.
+    /// Links the file `from` as the object. Returns `None`, without any effect, if the file cannot be linked there.
     fn adopt(&self, key: &str, from: &Path, path: &Path, dir: &Path) -> Option<Result<(), BlobError>> {
         let synced = self.disk.open(from).map_err(|e| failed(key, &e)).and_then(|mut file| {
             check_size(key, file.len().map_err(|e| failed(key, &e))?)?;
@@ -124,13 +123,13 @@ impl Inner {
         self.linked(key, dir, self.disk.hard_link(temp, path))
     }
 
-    /// What a create comes to after the attempt to give a synced file its name in `dir`.
+    /// Completes a create, given the result of linking its synced file into `dir`.
     fn linked(&self, key: &str, dir: &Path, linked: io::Result<()>) -> Result<(), BlobError> {
         let ambiguous = |e: io::Error| BlobError::Ambiguous { key: key.to_owned(), reason: e.to_string() };
         match linked {
             Ok(()) => self.disk.sync_dir(dir).map_err(ambiguous),
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => Err(self.taken(key, dir)),
-            // Nothing has happened, and nothing ever will.
+            // The create had no effect, and a retry would fail, too.
             Err(e) if cannot_share(&e) => Err(BlobError::Other {
                 key: key.to_owned(),
                 reason: format!("{} takes no hard link: {e}", dir.display()),
@@ -139,8 +138,8 @@ impl Inner {
         }
     }
 
-    /// The answer to a create under a taken key, given only when that object is durable: its
-    /// creator may be about to sync, and a power cut must not undo what we have told.
+    /// Returns `AlreadyExists`, after making the existing object durable. Its creator may not have synced yet, and a
+    /// power cut must not undo this result.
     fn taken(&self, key: &str, dir: &Path) -> BlobError {
         match self.disk.sync_dir(dir) {
             Ok(()) => BlobError::AlreadyExists { key: key.to_owned() },
@@ -149,8 +148,8 @@ impl Inner {
     }
 }
 
-/// True when a link certainly was not made because two places are not of one file system, or the
-/// file has as many names, or such an owner, that it gets no other.
+/// Whether a link definitely failed: the paths are on different file systems, the file has too many links, or its owner
+/// or the file system does not allow one.
 fn cannot_share(error: &io::Error) -> bool {
     use io::ErrorKind::{CrossesDevices, PermissionDenied, TooManyLinks, Unsupported};
     matches!(error.kind(), CrossesDevices | PermissionDenied | TooManyLinks | Unsupported)

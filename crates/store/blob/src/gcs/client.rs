@@ -1,4 +1,4 @@
-//! Requests that may be repeated, and are.
+//! HTTP clients for Google Cloud Storage, and retries of reads.
 
 use std::time::Duration;
 
@@ -13,17 +13,17 @@ use super::GcsConfig;
 use crate::BlobError;
 use crate::remote::{self, CONNECT_TIMEOUT, chain_text};
 
-/// A read that brings nothing for so long is dead: another one is quicker than its end.
+/// Idle timeout of a read. After it, a retry is faster than waiting.
 const READ_SILENCE_MAX: Duration = Duration::from_secs(4);
 
-/// Two ways of asking, one patient and one not.
+/// Two HTTP clients: reads have an idle timeout, and writes do not.
 pub(super) struct Client {
     pub(super) reads: reqwest::Client,
     pub(super) writes: reqwest::Client,
     credentials: Option<GcpCredentialProvider>,
 }
 
-/// An answer with all of its body.
+/// A response with its complete body.
 pub(super) struct Answer {
     pub(super) status: StatusCode,
     pub(super) headers: HeaderMap,
@@ -33,21 +33,21 @@ pub(super) struct Answer {
 impl Client {
     pub(super) fn new(config: &GcsConfig) -> Result<Self, BlobError> {
         let fault = |e: &dyn std::error::Error| BlobError::Other { key: config.bucket.clone(), reason: chain_text(e) };
-        // With HTTP/2 a second request would share the connection of the one that hangs.
+        // With HTTP/2 a hedged request would share the connection of the one that hangs.
         let http = || reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).http1_only().no_gzip();
         let reads = http().read_timeout(READ_SILENCE_MAX).build().map_err(|e| fault(&e))?;
         let writes = http().build().map_err(|e| fault(&e))?;
         Ok(Self { reads, writes, credentials: config.credentials().map_err(|e| fault(&e))? })
     }
 
-    /// `request` with a token that says who we are.
+    /// Adds a bearer token to `request`.
     pub(super) async fn authorized(&self, key: &str, request: RequestBuilder) -> Result<RequestBuilder, BlobError> {
         let Some(credentials) = &self.credentials else { return Ok(request) };
         let credential = credentials.get_credential().await.map_err(|e| remote::map_error(key, &e))?;
         Ok(if credential.bearer.is_empty() { request } else { request.bearer_auth(&credential.bearer) })
     }
 
-    /// Sends `request` until it is answered by something that another try would not change.
+    /// Sends `request`, and retries transient failures.
     #[allow(clippy::disallowed_methods, reason = "jitter between processes; no outcome depends on it")]
     pub(super) async fn read(&self, key: &str, request: RequestBuilder) -> Result<Answer, BlobError> {
         let (_, patience) = remote::read_options(false);
@@ -84,7 +84,7 @@ impl Client {
 }
 
 impl Answer {
-    /// The answer, unless it says no.
+    /// Passes a successful response through, and maps any other to an error.
     pub(super) fn success(self, key: &str) -> Result<Self, BlobError> {
         let key = key.to_owned();
         match self.status.as_u16() {
@@ -95,7 +95,7 @@ impl Answer {
         }
     }
 
-    /// The answer to a listing, which finds no object where there is none, but misses the bucket.
+    /// Like `success`, for listings: a 404 means that the bucket is missing, not an object.
     pub(super) fn listing(self, key: &str) -> Result<Self, BlobError> {
         let words = self.words();
         self.success(key).map_err(|e| match e {
@@ -109,7 +109,7 @@ impl Answer {
         serde_json::from_slice(&self.body).map_err(fault)
     }
 
-    /// Status and the beginning of the text.
+    /// The status and the start of the body.
     fn words(&self) -> String {
         /// Enough for the message in an error's JSON.
         const TEXT_BYTES_MAX: usize = 512;

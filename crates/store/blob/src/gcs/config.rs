@@ -1,4 +1,4 @@
-//! Which bucket, and who we are.
+//! Configuration of the bucket and its credentials.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -14,21 +14,21 @@ pub struct GcsConfig {
     pub bucket: String,
     /// URL of the service: Google's is [`GcsConfig::ENDPOINT`].
     pub endpoint: String,
-    /// Who we are.
+    /// Credentials.
     pub login: GcsLogin,
 }
 
-/// What proves to Google who we are.
+/// Credentials for Google Cloud.
 #[derive(Clone, PartialEq, Eq)]
 pub enum GcsLogin {
-    /// Google's usual order: the file that `GOOGLE_APPLICATION_CREDENTIALS` names, that of the `gcloud` command, the
+    /// Google's default chain: the file in `GOOGLE_APPLICATION_CREDENTIALS`, that of the `gcloud` command, then the
     /// account of the machine or pod.
     Environment,
     /// The text of a service account's key file.
     ServiceAccount(String),
     /// A file with credentials.
     File(PathBuf),
-    /// Nothing: an emulator asks for nothing, and must not be sent what opens real buckets.
+    /// No credentials. An emulator needs none, and must not receive those of real buckets.
     Anonymous,
 }
 
@@ -47,7 +47,7 @@ impl GcsConfig {
     /// Google's own service.
     pub const ENDPOINT: &'static str = "https://storage.googleapis.com";
 
-    /// Who gives out tokens for requests.
+    /// The provider of tokens, or `None` for anonymous access.
     pub(super) fn credentials(&self) -> Result<Option<GcpCredentialProvider>, object_store::Error> {
         let builder = match &self.login {
             GcsLogin::Anonymous => return Ok(None),

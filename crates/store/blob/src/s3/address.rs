@@ -1,9 +1,9 @@
-//! Where the objects of a bucket lie.
+//! The URL of a bucket.
 
 use reqwest::Url;
 
-/// The URL below which the objects of `bucket` lie, without a slash at its end. No `endpoint`: Amazon's of the region.
-/// The bucket stands in the host's name unless `in_path` is set or that cannot work.
+/// The base URL of the objects of `bucket`, without a trailing slash. `endpoint` defaults to Amazon S3 in `region`. The
+/// bucket goes in the host name, unless `in_path` is set or that cannot work.
 pub(super) fn bucket_url(bucket: &str, endpoint: Option<&str>, region: &str, in_path: bool) -> Result<String, String> {
     let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
     let endpoint = endpoint.map_or_else(|| format!("https://s3.{region}.{domain}"), str::to_owned);
@@ -12,11 +12,11 @@ pub(super) fn bucket_url(bucket: &str, endpoint: Option<&str>, region: &str, in_
     if !matches!(url.scheme(), "http" | "https") {
         return Err(fault("it begins with neither http:// nor https://"));
     }
-    // Its parser lets pass what the HTTP client panics of.
+    // The URL parser accepts hosts on which the HTTP client panics.
     if !url.host_str().is_some_and(|host| host.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._:[]".contains(&b))) {
         return Err(fault("its host has a character that no name has"));
     }
-    // An IP address has no names below it, and neither has a name that only a local network knows.
+    // IP addresses and single-label names of a local network have no subdomains.
     let domain = url.domain().filter(|domain| domain.contains('.')).map(str::to_owned);
     match domain {
         Some(domain) if !in_path && is_label(bucket) => {
@@ -30,7 +30,7 @@ pub(super) fn bucket_url(bucket: &str, endpoint: Option<&str>, region: &str, in_
     Ok(url.as_str().trim_end_matches('/').to_owned())
 }
 
-/// Whether `bucket` is one part of a host's name. Certificates for `*.host` cover no dots.
+/// Whether `bucket` is a single DNS label. Certificates for `*.host` do not cover names with dots.
 fn is_label(bucket: &str) -> bool {
     let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     bucket.bytes().all(inner) && !bucket.starts_with('-') && !bucket.ends_with('-')
@@ -42,7 +42,7 @@ mod tests {
 
     #[test]
     fn urls() {
-        // bucket | endpoint | region | in the path | the URL, or what is said
+        // bucket | endpoint | region | path style | URL or error
         let table = [
             ("logs", None, "eu-west-1", false, Ok("https://logs.s3.eu-west-1.amazonaws.com")),
             ("logs", None, "eu-west-1", true, Ok("https://s3.eu-west-1.amazonaws.com/logs")),

@@ -1,4 +1,4 @@
-//! HTTP clients for a bucket: whom they trust, who they are, how they find the servers.
+//! HTTP clients for S3: trusted and client certificates, redirects and name resolution.
 
 use std::fs;
 use std::io;
@@ -16,8 +16,8 @@ use reqwest::{Client, StatusCode, redirect};
 use super::S3Options;
 use crate::remote::{CONNECT_TIMEOUT, chain_text};
 
-/// Connections that idle longer are closed here, before servers and what lies between forget them: a request on a
-/// forgotten one hangs.
+/// Idle timeout of pooled connections. It closes them before servers or middleboxes silently drop them, which would
+/// make a request hang.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
 /// Redirects that one request may follow.
@@ -49,7 +49,7 @@ impl Tls {
         })
     }
 
-    /// A client whose requests end after `timeout`, unless they bring their own.
+    /// A client with `timeout` as the default timeout of requests.
     pub(super) fn client(&self, timeout: Option<Duration>) -> Result<Client, String> {
         let mut builder = Client::builder()
             .user_agent(concat!("skald/", env!("CARGO_PKG_VERSION")))
@@ -57,7 +57,7 @@ impl Tls {
             .pool_idle_timeout(IDLE_MAX)
             .redirect(redirect::Policy::custom(follow))
             .dns_resolver(Arc::new(Shuffled))
-            // One connection for each request under way: large answers must not wait for one another.
+            // One connection per request, so that large responses do not block each other.
             .http1_only()
             .no_gzip();
         if let Some(timeout) = timeout {
@@ -76,7 +76,8 @@ impl Tls {
     }
 }
 
-/// Only these two leave a PUT a PUT. Any other would become a GET, whose success says nothing of a write.
+/// Follows only redirects that keep the method. Others turn a PUT into a GET, whose success proves nothing about the
+/// write.
 fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
     let same_method = matches!(attempt.status(), StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT);
     if same_method && attempt.previous().len() <= REDIRECTS_MAX { attempt.follow() } else { attempt.stop() }
@@ -90,7 +91,7 @@ fn unusable(path: &Path, reason: &str) -> String {
     format!("{}: {reason}", path.display())
 }
 
-/// Hands a client of ours to `object_store`, whose own options know no client certificates.
+/// Passes a prebuilt client to `object_store`, whose options lack client certificates.
 #[derive(Debug)]
 pub(super) struct Connector(pub(super) Client);
 
@@ -100,8 +101,8 @@ impl HttpConnector for Connector {
     }
 }
 
-/// Finds the addresses of a name in random order. The system sorts them, and all connections would go to one server of
-/// a service that has hundreds.
+/// A resolver that shuffles addresses. The system sorts them, which would send all connections to one of a service's
+/// hundreds of servers.
 struct Shuffled;
 
 impl Resolve for Shuffled {

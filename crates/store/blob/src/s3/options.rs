@@ -1,4 +1,4 @@
-//! What a bucket on S3 may want beyond its name and keys.
+//! Optional settings of an S3 bucket.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,31 +10,31 @@ use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 /// Certificates, encryption at rest and the storage class of objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct S3Options {
-    /// PEM file with the certificates of those who sign the server's. `None`: the system's.
+    /// PEM file with the certificate authorities to trust. Defaults to the system's.
     pub ca_file: Option<PathBuf>,
     /// PEM files with the certificate of this client and its key.
     pub identity_files: Option<(PathBuf, PathBuf)>,
-    /// Whether any certificate will do.
+    /// Whether to skip verification of the server's certificate.
     pub accept_any_certificate: bool,
-    /// How the store encrypts objects.
+    /// Server-side encryption.
     pub encryption: S3Encryption,
-    /// The storage class of objects. `None`: the bucket's own.
+    /// The storage class of objects. Defaults to the bucket's.
     pub storage_class: Option<String>,
 }
 
-/// Who holds the keys by which a store encrypts objects.
+/// Server-side encryption, by the owner of its keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum S3Encryption {
-    /// Whoever the bucket's own settings name.
+    /// The bucket's default.
     #[default]
     Bucket,
-    /// The store.
+    /// Keys managed by the store.
     Store,
-    /// A key management service.
+    /// Keys in a key management service.
     Kms {
         /// The key's name.
         key: String,
-        /// A JSON object of texts that the service wants to see with the key.
+        /// Encryption context: a JSON object of strings, which the service requires with the key.
         context: Option<String>,
     },
 }
@@ -45,7 +45,7 @@ const KMS_CONTEXT: HeaderName = HeaderName::from_static("x-amz-server-side-encry
 const STORAGE_CLASS: HeaderName = HeaderName::from_static("x-amz-storage-class");
 
 impl S3Options {
-    /// What each write says of its object.
+    /// Headers to send with every write.
     pub(super) fn headers(&self) -> Result<HeaderMap, String> {
         let mut headers = HeaderMap::new();
         let mut add = |name: HeaderName, text: &str| {

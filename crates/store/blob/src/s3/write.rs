@@ -1,4 +1,4 @@
-//! Writes as one signed PUT each, and the meaning of their answers.
+//! S3 writes as one signed PUT each, and the mapping of their errors.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,18 +12,18 @@ use crate::BlobError;
 use crate::remote::{self, object_path};
 use crate::upload::{self, Body, ERROR_TEXT_BYTES_MAX, Mode};
 
-/// How long a signed write may be replayed: the window that S3 gives all other signatures. Bounds
-/// how late a lost request can still land.
+/// Lifetime of a signed write, the same as S3 gives all other signatures. It bounds how late a lost request can take
+/// effect.
 const SIGNATURE_LIFETIME: Duration = Duration::from_secs(15 * 60);
 
-/// Where Amazon says in which region a bucket is, when it is asked in another.
+/// Header in which Amazon names a bucket's region after a request to the wrong one.
 const BUCKET_REGION: &str = "x-amz-bucket-region";
 
 /// Sends writes.
 pub(super) struct Uploader {
     pub(super) signer: Arc<AmazonS3>,
     pub(super) http: reqwest::Client,
-    /// What is said of each object.
+    /// Headers for every object.
     pub(super) headers: HeaderMap,
 }
 
@@ -54,9 +54,8 @@ async fn refusal(key: &str, answer: Response) -> BlobError {
     write_error(key, status, &text)
 }
 
-/// What the answer to a PUT means. Only 503 and 429 promise that nothing happened: they are given before the work. A 409
-/// means that another request was under way on the same key, and any other 5xx may come from a proxy whose backend
-/// finished.
+/// Maps the response to a PUT. Only 503 and 429 guarantee that nothing happened, since they precede the work. A 409
+/// means a concurrent request for the same key. Any other 5xx may come from a proxy whose backend finished the write.
 fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
     let reason = format!("{status}: {}", words(text));
     let key = key.to_owned();
@@ -66,14 +65,14 @@ fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
         503 if text.contains("SlowDown") => BlobError::Throttled { key, reason },
         503 => BlobError::Unavailable { key, reason },
         401 | 403 => BlobError::Denied { key, reason },
-        // Something that was asked for is not implemented there: nothing was written, and never will be.
+        // The server lacks a requested feature. Nothing was written, and a retry would fail, too.
         501 => BlobError::Other { key, reason },
         408 | 409 | 500.. => BlobError::Ambiguous { key, reason },
         _ => BlobError::Other { key, reason },
     }
 }
 
-/// What an answer in XML says to people: its code and message, and what follows the document.
+/// The readable part of an XML error: its code and message, and any text after the document.
 fn words(text: &str) -> String {
     let part = |tag: &str| {
         let (_, rest) = text.split_once(&format!("<{tag}>"))?;

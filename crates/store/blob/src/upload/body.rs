@@ -1,4 +1,4 @@
-//! The bytes of an upload, streamed from where they are.
+//! The body of an upload, streamed from memory or a file.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,16 +11,16 @@ use tokio::io::AsyncReadExt;
 use crate::BlobError;
 use crate::hedge::Pulse;
 
-/// One try may take this long plus the time its bytes take at [`BYTES_PER_SECOND_MIN`].
+/// Base timeout of an attempt. The time for its bytes at [`BYTES_PER_SECOND_MIN`] is added.
 const TRY_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// A slower upload than this is taken for dead.
+/// Minimum throughput. A slower upload counts as failed.
 const BYTES_PER_SECOND_MIN: u64 = 2 << 20;
 
-/// Bytes that may wait in a socket's buffer, where their progress cannot be seen.
+/// Bytes that may sit in a socket's buffer, where their progress is invisible.
 const BUFFERED_BYTES_MAX: u64 = 4 << 20;
 
-/// Bytes handed to the connection at a time: enough to be cheap, few enough to hold for many uploads.
+/// Size of a streamed chunk: large enough to be cheap, and small enough for many concurrent uploads.
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// A body that can be sent again.
@@ -30,7 +30,7 @@ pub(crate) enum Body {
 }
 
 impl Body {
-    /// The content of a file as long as it is now.
+    /// The content of a file, up to its current length.
     pub(crate) async fn file(key: &str, path: &Path) -> Result<Self, BlobError> {
         let meta = tokio::fs::metadata(path).await.map_err(|e| file_error(key, path, &e))?;
         Ok(Self::File { path: path.to_path_buf(), len: meta.len() })
@@ -43,20 +43,20 @@ impl Body {
         }
     }
 
-    /// The time that one try may take.
+    /// Timeout of one attempt.
     pub(super) fn timeout(&self) -> Duration {
         TRY_TIMEOUT + Duration::from_secs(self.len() / BYTES_PER_SECOND_MIN)
     }
 
-    /// The time for which a slow but living upload may seem to stand still.
+    /// Time for which a slow but working upload may show no progress.
     pub(super) fn unseen(&self) -> Duration {
         Duration::from_secs(self.len().min(BUFFERED_BYTES_MAX) / BYTES_PER_SECOND_MIN)
     }
 
-    /// The body of one request; `pulse` hears of each chunk that the connection takes.
+    /// The body of one request. Reports to `progress` each chunk that the connection takes.
     pub(super) async fn stream(&self, key: &str, pulse: Pulse) -> Result<reqwest::Body, BlobError> {
         let chunks = match self {
-            // In one piece it can follow a redirect.
+            // An unstreamed body can follow a redirect.
             Body::Bytes(bytes) if self.len() <= BUFFERED_BYTES_MAX => return Ok(bytes.clone().into()),
             Body::Bytes(bytes) => {
                 let chunks: Vec<_> = bytes.chunks(CHUNK_BYTES).map(|chunk| Ok(bytes.slice_ref(chunk))).collect();
@@ -75,8 +75,8 @@ fn file_error(key: &str, path: &Path, error: &io::Error) -> BlobError {
     BlobError::Other { key: key.to_owned(), reason: format!("{}: {error}", path.display()) }
 }
 
-/// The first `len` bytes of a file; fewer end in an error, so that the request breaks off instead
-/// of storing a short object.
+/// The first `len` bytes of a file. A shorter file yields an error, which aborts the request instead of storing a
+/// truncated object.
 fn file_chunks(file: tokio::fs::File, len: u64) -> impl Stream<Item = io::Result<Bytes>> {
     stream::try_unfold((file, len), |(mut file, left)| async move {
         if left == 0 {

@@ -1,4 +1,4 @@
-//! The files of a disk cache: `<directory>/ab/<the rest of the name>`, written whole or not at all.
+//! Files of the disk cache, at `<directory>/ab/<rest of the name>`. Each is written atomically.
 
 use std::{
     fs, io,
@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::envelope;
 
-/// Where a value is written before it gets its name. One thread writes, so one name is enough.
+/// Name of the temporary file. One is enough, since there is one writer thread.
 const UNFINISHED: &str = "unfinished";
 
 /// The hash of a key: the name of its file.
@@ -43,7 +43,7 @@ impl Files {
         self.directory.join(&text[..2]).join(&text[2..])
     }
 
-    /// Writes a value, replacing the one before it; the bytes of its file.
+    /// Writes or replaces a value, and returns the size of its file.
     pub(super) fn write(&self, name: Name, key: &str, value: &[u8]) -> io::Result<u64> {
         let (unfinished, path) = (self.directory.join(UNFINISHED), self.path(name));
         let sealed = envelope::seal(key, value);
@@ -58,17 +58,17 @@ impl Files {
         Ok(sealed.len() as u64)
     }
 
-    /// A value; `None` when the file holds something else.
+    /// Reads a value. Returns `None` if the file is corrupt or belongs to another key.
     pub(super) fn read(&self, name: Name, key: &str) -> io::Result<Option<Bytes>> {
         Ok(envelope::open(key, &fs::read(self.path(name))?.into()))
     }
 
     pub(super) fn remove(&self, name: Name) {
-        // One that stays is found at the next start.
+        // If this fails, the next start recovers the file.
         let _ = fs::remove_file(self.path(name));
     }
 
-    /// All values with the bytes of their files.
+    /// Names and sizes of all files.
     pub(super) fn list(&self) -> impl Iterator<Item = io::Result<(Name, u64)>> {
         let folders = entries(&self.directory);
         folders.into_iter().flat_map(|folder| match folder {

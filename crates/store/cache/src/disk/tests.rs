@@ -2,12 +2,11 @@ use std::path::Path;
 
 use super::*;
 
-/// Between two looks whether the lock is free, and how many there are: a minute of them.
+/// Interval and number of attempts to take the lock, a minute in all.
 const LOOK: std::time::Duration = std::time::Duration::from_millis(10);
 const LOOKS_MAX: usize = 6_000;
 
-/// Opens it, also right after it was closed. Other tests of this program start processes, and each has a copy of
-/// every open file, the lock among them, until it has become another program.
+/// Opens the cache, waiting for the lock. Other tests spawn processes, which inherit the lock file until they exec.
 fn open(directory: &Path, bytes_max: u64) -> DiskCache {
     let config = DiskConfig { value_bytes_max: 100_000, ..DiskConfig::new(directory.to_owned(), bytes_max) };
     for _ in 0..LOOKS_MAX {
@@ -23,7 +22,7 @@ fn value(i: usize) -> Bytes {
     vec![i as u8; 10_000].into()
 }
 
-/// The files of values, as the disk has them.
+/// The value files on disk.
 fn files(directory: &Path) -> Vec<PathBuf> {
     let folders = std::fs::read_dir(directory).unwrap().map(|f| f.unwrap().path()).filter(|path| path.is_dir());
     folders.flat_map(|folder| std::fs::read_dir(folder).unwrap().map(|f| f.unwrap().path())).collect()

@@ -1,9 +1,9 @@
-//! The connections to Redis and the breaker in front of them.
+//! The connections to Redis, behind a circuit breaker.
 //!
-//! Up: requests go out on one of a few multiplexed connections. After [`FAILURES_MAX`] failures in
-//! a row (or one broken connection) the link is down: requests are answered `None` at once, and the
-//! keeper, the only task that ever connects, tries until a PING succeeds. A server that answers and
-//! refuses, since it is full for example, is up: what it has can still be read.
+//! While the link is up, requests use one of a few multiplexed connections. It goes down after [`FAILURES_MAX`]
+//! consecutive failures or one broken connection. Requests then return `None` at once, and a background task reconnects
+//! until a PING succeeds. Only that task connects. A server that rejects requests, for example because it is full,
+//! counts as up, since its values can still be read.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
@@ -21,16 +21,15 @@ use super::connector::{CONNECT_TIMEOUT, Connector};
 use super::trouble::{Purpose, Trouble};
 use crate::counters::Counters;
 
-/// So many failures in a row take the link down: one or two slow answers are no outage.
+/// Consecutive failures that take the link down. One or two slow responses are not an outage.
 pub(super) const FAILURES_MAX: u32 = 3;
 
-/// Wait between tries to connect, doubled up to the second. The first is short, since a restart
-/// takes a moment only.
+/// Backoff between connection attempts. It starts short, since a restart is quick.
 const RECONNECT_MIN: Duration = Duration::from_millis(50);
 const RECONNECT_MAX: Duration = Duration::from_secs(2);
 
 pub(super) struct Link {
-    /// The connections, or nothing while down. Only the keeper puts some in.
+    /// The connections, or `None` while down. Only the reconnect task sets them.
     state: watch::Sender<Option<Arc<Connections>>>,
     keeper: std::sync::OnceLock<AbortHandle>,
     trouble: Arc<Trouble>,
@@ -77,14 +76,14 @@ impl ConnectionLike for Connection {
 }
 
 impl Link {
-    /// Starts the keeper, which connects in the background.
+    /// Starts the task that connects in the background.
     pub(super) fn start(config: &RedisConfig, counters: Arc<Counters>) -> RedisResult<Arc<Link>> {
         let mut connector = Connector::new(config)?;
         let (state, mut watched) = watch::channel(None);
         let trouble = Arc::new(Trouble::new());
         let link = Arc::new(Link { state, keeper: std::sync::OnceLock::new(), trouble: Arc::clone(&trouble) });
         let weak = Arc::downgrade(&link);
-        // Cancelled between any two awaits it leaves at most an unused connection, which closes.
+        // Cancellation at any await leaves at most an unused connection, which is then closed.
         let keeper = tokio::spawn(async move {
             loop {
                 let connections = connect_patiently(&mut connector, &counters, &trouble).await;
@@ -111,11 +110,11 @@ impl Link {
     }
 
     pub(super) async fn wait_up(&self) {
-        // The sender is `self`, so it outlives the wait.
+        // Cannot fail, because `self` owns the sender.
         let _ = self.state.subscribe().wait_for(Option::is_some).await;
     }
 
-    /// Reads with a command; `None` while down, an error after at most `timeout`.
+    /// Runs a read command, for at most `timeout`. Returns `None` while the link is down.
     pub(super) async fn query<T: FromRedisValue>(&self, command: &Cmd, timeout: Duration) -> Option<RedisResult<T>> {
         let connections = self.state.borrow().clone()?;
         let mut connection = connections.pick();
@@ -123,8 +122,8 @@ impl Link {
         Some(self.judge(&connections, Purpose::Read, result))
     }
 
-    /// As `query`, for several commands at once that write and whose answers do not matter. One server gets them in one
-    /// write; the nodes of a cluster each get theirs, for which there are no common pipelines.
+    /// Like `query`, for several writes whose responses are ignored. A single server gets them as one pipeline. A
+    /// cluster gets separate commands, since a pipeline cannot span nodes.
     pub(super) async fn execute(&self, commands: Vec<Cmd>, timeout: Duration) -> Option<RedisResult<()>> {
         let connections = self.state.borrow().clone()?;
         let sending = async {
@@ -157,7 +156,7 @@ impl Link {
             Err(e) => {
                 let failures = connections.failures.fetch_add(1, Ordering::Relaxed) + 1;
                 if failures >= FAILURES_MAX || e.is_connection_dropped() || e.is_connection_refusal() {
-                    // Another request may have done so before, and new connections may be in place.
+                    // Another request may already have taken the link down, and it may have reconnected since.
                     self.state.send_if_modified(|state| {
                         let ours = state.as_ref().is_some_and(|s| Arc::ptr_eq(s, connections));
                         if ours {
@@ -172,8 +171,8 @@ impl Link {
     }
 }
 
-/// Whether the server is well and refuses this request only, as one that is full refuses writes. The other
-/// errors that servers answer with (loading, demoted, slots moved) may be gone after the next connect.
+/// Whether a healthy server rejected only this request, as a full one rejects writes. Other server errors (loading,
+/// demoted, slots moved) may be fixed by reconnecting.
 fn is_refusal(error: &RedisError) -> bool {
     matches!(error.kind(), ErrorKind::Server(_) | ErrorKind::Extension)
         && matches!(error.retry_method(), RetryMethod::NoRetry)
@@ -201,7 +200,7 @@ async fn bounded<T>(timeout: Duration, request: impl Future<Output = RedisResult
 async fn connect_patiently(connector: &mut Connector, counters: &Counters, trouble: &Trouble) -> Connections {
     let mut wait = RECONNECT_MIN;
     loop {
-        // Names are resolved and sentinels asked inside, so the whole try is bounded as well.
+        // This timeout also covers name resolution and requests to sentinels.
         match bounded(CONNECT_TIMEOUT * 2, connector.connect()).await {
             Ok(each) => return Connections { each, next: AtomicUsize::new(0), failures: AtomicU32::new(0) },
             Err(e) => {

@@ -1,4 +1,4 @@
-//! From settings to connections: which server to ask, with which login, and whether it is a cluster.
+//! Connection setup: server discovery, logins and cluster detection.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use redis::{
 use super::connection::Connection;
 use super::{RedisConfig, RedisServers};
 
-/// Connections to one server. Answers come in order, so a large value delays those behind it.
+/// Connections per server. Responses arrive in order, so a large value delays those behind it.
 const CONNECTIONS: usize = 2;
 
-/// A server that is up accepts and answers within this.
+/// Connect timeout. A running server accepts and responds within it.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct Connector {
@@ -29,7 +29,7 @@ enum Servers {
     Sentinel(Box<SentinelClient>),
 }
 
-/// Whom to connect to.
+/// The discovered server or cluster.
 enum Found {
     Server(Box<Client>),
     Cluster(Box<ClusterClient>),
@@ -37,7 +37,7 @@ enum Found {
 
 impl Connector {
     pub(super) fn new(config: &RedisConfig) -> RedisResult<Connector> {
-        // The timeouts that count are those around each request; these only free what was given up.
+        // Each request has its own, shorter timeout. These only clean up abandoned requests.
         let response = config.get_timeout.max(config.put_timeout) * 2;
         let options = AsyncConnectionConfig::new()
             .set_connection_timeout(Some(CONNECT_TIMEOUT))
@@ -53,7 +53,7 @@ impl Connector {
         Ok(Connector { servers, options })
     }
 
-    /// Connections that have answered.
+    /// Opens the connections and checks each with a PING.
     pub(super) async fn connect(&mut self) -> RedisResult<Vec<Connection>> {
         let found = self.find().await?;
         let mut connections = Vec::with_capacity(CONNECTIONS);
@@ -117,7 +117,7 @@ fn sentinels(
     let over_tls = addresses.iter().any(|address| matches!(address, ConnectionAddr::TcpTls { .. }));
     let mut builder = SentinelClientBuilder::new(addresses, master, SentinelServerType::Master)?;
     if over_tls {
-        // Sentinels name a host and a port, not whether TLS is spoken there.
+        // Sentinels return a host and port, but not whether it uses TLS.
         builder = builder.set_client_to_redis_tls_mode(TlsMode::Secure);
     }
     if let Some(authorities) = authorities {
@@ -149,8 +149,8 @@ fn with_login(url: &str, config: &RedisConfig) -> RedisResult<ConnectionInfo> {
     Ok(info.set_redis_settings(settings))
 }
 
-/// Whether a server, which must answer, is part of a cluster. Those that are not refuse the question, as do
-/// proxies, some by closing the connection.
+/// Whether a server is part of a cluster. Fails if it does not respond. Standalone servers and proxies reject the
+/// command, some by closing the connection.
 async fn is_clustered<'a>(node: &'a Client, options: &AsyncConnectionConfig) -> RedisResult<(&'a Client, bool)> {
     let mut connection = node.get_multiplexed_async_connection_with_config(options).await?;
     redis::cmd("PING").query_async::<()>(&mut connection).await?;

@@ -1,4 +1,5 @@
-//! Against a real `redis-server`, which the test command installs: alone, killed, paused, lying.
+//! Tests against a real `redis-server`, which the test command installs: healthy, killed, paused and with corrupt
+//! values.
 
 mod failover;
 mod operators;
@@ -7,7 +8,7 @@ mod servers;
 use super::*;
 use servers::{Server, free_port, until};
 
-/// Within this a server answers that runs, however busy the machine is.
+/// A running server responds within this time, even on a busy machine.
 const ANSWER: Duration = Duration::from_secs(20);
 
 fn config(port: u16) -> RedisConfig {
@@ -67,7 +68,7 @@ async fn a_killed_server_costs_nothing_and_is_used_again_after_its_restart() {
     assert!(cache.get("k").await.is_some());
 
     server.kill();
-    // The first few find out; from then on nobody is asked.
+    // The first few requests detect the failure. No more are sent after that.
     while cache.is_up() {
         assert_eq!(cache.get("k").await, None);
     }

@@ -1,12 +1,12 @@
-//! Why Redis is not used, or not wholly. A cache fails no request, so its operator learns it from here: each
-//! cause stands once in the log, and the latest is there for whoever asks.
+//! Problems with Redis, for the operator. The cache never fails a request, so each cause is logged once and the latest
+//! can be queried.
 
 use std::fmt::Display;
 
 use parking_lot::Mutex;
 use redis::{ErrorKind, RedisError};
 
-/// What a request is for: a server may refuse one kind and serve the other.
+/// Kind of a request. A server may reject one kind and serve the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
     Read,
@@ -17,11 +17,11 @@ pub(super) struct Trouble(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// Why there is no connection.
+    /// Reason for the missing connection.
     unconnected: Option<String>,
-    /// What the server refuses, and why.
+    /// The kind of request that the server rejects, and its error.
     refused: Option<(Purpose, String)>,
-    /// What the log has since the last connection.
+    /// Causes logged since the last successful connection.
     logged: Vec<Cause>,
 }
 
@@ -33,7 +33,7 @@ enum Cause {
 }
 
 impl State {
-    /// Whether the log does not have this cause yet; from now on it does.
+    /// Marks `cause` as logged, and returns whether it was new.
     fn is_news(&mut self, cause: Cause) -> bool {
         let news = !self.logged.contains(&cause);
         if news {
@@ -44,12 +44,12 @@ impl State {
 }
 
 impl Trouble {
-    /// That of a cache which has not been connected yet.
+    /// The state of a cache that has not connected yet.
     pub(super) fn new() -> Self {
         Self(Mutex::new(State { unconnected: Some("it has not answered yet".to_owned()), ..State::default() }))
     }
 
-    /// What is wrong, as a sentence without an end.
+    /// The current problem, as a sentence without a full stop.
     pub(super) fn text(&self) -> Option<String> {
         let state = self.0.lock();
         let refused = || {
@@ -60,7 +60,7 @@ impl Trouble {
         state.unconnected.clone().or_else(refused)
     }
 
-    /// A connection broke, or nobody answered on it any more.
+    /// Records that a connection broke or stopped responding.
     pub(super) fn lost(&self) {
         let mut state = self.0.lock();
         state.unconnected = Some("it stopped answering".to_owned());
@@ -69,7 +69,7 @@ impl Trouble {
         }
     }
 
-    /// A try to connect failed.
+    /// Records a failed connection attempt.
     pub(super) fn unconnected(&self, error: &RedisError) {
         let mut state = self.0.lock();
         let login = is_login(error);
@@ -89,7 +89,7 @@ impl Trouble {
         }
     }
 
-    /// The server answered that it will not do this.
+    /// Records that the server rejected a request.
     pub(super) fn refused(&self, purpose: Purpose, error: &RedisError) {
         let mut state = self.0.lock();
         state.refused = Some((purpose, line(error)));
@@ -106,12 +106,12 @@ impl Trouble {
     }
 }
 
-/// Whether user or password are wrong or missing, in the words of a server or of the client library.
+/// Whether the server or the client library reports a wrong or missing login.
 fn is_login(error: &RedisError) -> bool {
     error.kind() == ErrorKind::AuthenticationFailed || matches!(error.code(), Some("NOAUTH" | "WRONGPASS"))
 }
 
-/// An error on one line, as lists show it.
+/// An error on a single line, for display in lists.
 fn line(error: &impl Display) -> String {
     error.to_string().replace(['\r', '\n'], " ")
 }

@@ -1,4 +1,4 @@
-//! The queue of values on their way to Redis: bounded, and nobody waits for it.
+//! The bounded queue of background writes to Redis.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,14 +12,14 @@ use super::RedisConfig;
 use super::connection::Link;
 use crate::{counters::Counters, envelope};
 
-/// Values waiting at most. A burst of a large query's pages, not more: what does not fit is read
-/// from the bucket again, which is no harm.
+/// Maximum queued values, sized for a burst of a large query's pages. Dropped values are simply read from the bucket
+/// again.
 const QUEUE_VALUES_MAX: usize = 4096;
 
-/// Bytes of values waiting at most: they are memory nobody else accounts for.
+/// Maximum queued bytes. No memory budget accounts for them.
 const QUEUE_BYTES_MAX: u64 = 32 << 20;
 
-/// Sent in one round trip.
+/// Limits of the batch sent in one round trip.
 const BATCH_VALUES_MAX: usize = 64;
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
@@ -53,10 +53,10 @@ impl Writer {
         Writer { queue, waiting, task }
     }
 
-    /// Whether there was room.
+    /// Queues a value, and returns whether there was room.
     pub(super) fn enqueue(&self, key: &str, value: Bytes) -> bool {
         let bytes = value.len() as u64;
-        // Counted before it is sent, so that the task never takes off what is not yet added.
+        // Add before sending, so that the task's subtraction cannot underflow.
         self.waiting.values.fetch_add(1, Ordering::AcqRel);
         let queued = self.waiting.bytes.fetch_add(bytes, Ordering::AcqRel);
         let accepted = queued + bytes <= QUEUE_BYTES_MAX && self.queue.try_send((key.to_owned(), value)).is_ok();
@@ -80,7 +80,7 @@ impl Writer {
                 emptied.await;
             }
         };
-        // What has not gone by then is dropped with the cache: it is only a cache.
+        // Values still queued after the timeout are dropped with the cache, which is harmless.
         let _ = tokio::time::timeout(timeout, empty).await;
     }
 }
@@ -91,7 +91,7 @@ impl Drop for Writer {
     }
 }
 
-/// Sends batches until the queue closes. Aborting it loses what is queued and nothing else.
+/// Sends batches until the queue closes. Aborting it loses only the queued values.
 async fn run(
     mut queue: mpsc::Receiver<(String, Bytes)>,
     link: Arc<Link>,

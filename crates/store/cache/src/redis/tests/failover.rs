@@ -1,5 +1,5 @@
-//! Redis with somebody who takes over: a master behind Sentinel, a cluster with a replica. While nobody
-//! has taken over every call is a miss that costs nothing, and afterwards the cache is used again.
+//! Failover of a master behind Sentinel and of a cluster node. Until it completes, every call is an immediate miss.
+//! Afterwards the cache is used again.
 
 use super::{
     servers::{Server, free_port, text, until},
@@ -7,18 +7,18 @@ use super::{
 };
 use crate::redis::connection::FAILURES_MAX;
 
-/// A cache whose requests end long before anybody has taken over: the cache must have given up by then.
+/// A cache whose timeouts are much shorter than a failover, so that the link goes down first.
 fn start(servers: RedisServers) -> RedisCache {
     let (get_timeout, put_timeout) = (Duration::from_millis(500), Duration::from_secs(2));
     RedisCache::start(RedisConfig { get_timeout, put_timeout, ..RedisConfig::new(servers) }).unwrap()
 }
 
-/// Keys enough that every node of a cluster has some.
+/// Enough keys for every node of a cluster to own some.
 fn keys() -> Vec<String> {
     (0..48).map(|i| format!("key/{i}")).collect()
 }
 
-/// Whether values that are put come back, all of them.
+/// Whether all values that are put can be read back.
 async fn works(cache: &RedisCache) -> bool {
     let keys = keys();
     for key in &keys {
@@ -29,7 +29,7 @@ async fn works(cache: &RedisCache) -> bool {
     found.iter().zip(&keys).all(|(value, key)| value.as_ref().is_some_and(|found| found.value == key.as_bytes()))
 }
 
-/// Asks until the cache has given the servers up.
+/// Reads until the link goes down.
 async fn give_up(cache: &RedisCache) {
     let (mut asked, mut last) = (0, Vec::new());
     while cache.is_up() {

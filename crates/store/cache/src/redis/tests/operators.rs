@@ -1,4 +1,4 @@
-//! Servers as operators have them: with logins and TLS, full, or clusters behind one address.
+//! Production setups: logins, TLS, full servers, and clusters behind one address.
 
 use std::{path::Path, process::Command};
 
@@ -8,7 +8,7 @@ use super::{
 };
 use crate::redis::connection::FAILURES_MAX;
 
-/// Makes a certificate for this machine that vouches for itself; returns it and the servers' arguments for it.
+/// Creates a self-signed certificate for 127.0.0.1. Returns it and the server arguments that use it.
 fn make_certificate(folder: &Path) -> (Vec<u8>, Vec<String>) {
     let path = |name: &str| folder.join(name).to_str().unwrap().to_owned();
     let (certificate, key) = (path("certificate.pem"), path("key.pem"));
@@ -25,7 +25,7 @@ fn make_certificate(folder: &Path) -> (Vec<u8>, Vec<String>) {
     (std::fs::read(&certificate).unwrap(), arguments)
 }
 
-/// A server that speaks TLS only, with further arguments.
+/// Starts a TLS-only server with additional arguments.
 fn start_with_tls((authorities, certificate): &(Vec<u8>, Vec<String>), arguments: &[&str]) -> Server {
     let port = free_port();
     let text = port.to_string();
@@ -107,7 +107,7 @@ async fn one_address_may_be_a_cluster_behind_tls() {
     let config = RedisConfig { servers, authorities: Some(made.0), ..config(0) };
     let cache = RedisCache::start(config).unwrap();
     cache.wait_up().await;
-    // Enough that both nodes have some.
+    // Enough keys for both nodes to own some.
     let keys: Vec<String> = (0..48).map(|i| format!("key/{i}")).collect();
     for key in &keys {
         cache.put(key, Bytes::from(key.clone())).await;
@@ -184,7 +184,7 @@ async fn a_user_needs_few_rights() {
     assert_eq!(cache.trouble(), None);
 }
 
-/// What was logged.
+/// Captured log output.
 #[derive(Clone, Default)]
 struct Log(Arc<parking_lot::Mutex<Vec<u8>>>);
 

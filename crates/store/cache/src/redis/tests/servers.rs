@@ -8,28 +8,27 @@ use std::{
     time::Duration,
 };
 
-/// Only a failing test waits for so long.
+/// Only a failing test waits this long.
 const PATIENCE: Duration = Duration::from_secs(180);
 
-/// Below those that the kernel gives to connections and to whoever asks for any port: one that is free stays
-/// free until its server has started, or starts again.
+/// Below the kernel's ephemeral ports, so that a free port stays free until its server starts or restarts.
 const PORTS: Range<u16> = 20_000..30_000;
 
-/// Between two looks.
+/// Interval between checks of a condition.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// A process; dropping it kills it.
+/// A server process, killed on drop.
 pub(super) struct Server {
     process: Child,
     pub(super) port: u16,
-    /// Who vouches for its certificate, if it speaks TLS.
+    /// Its certificate authority, if it uses TLS.
     pub(super) authorities: Option<Vec<u8>>,
 }
 
-/// A port that nobody has, another one with every call.
+/// A free port, different for every call.
 pub(super) fn free_port() -> u16 {
     static CALLS: AtomicUsize = AtomicUsize::new(0);
-    // Another process of tests begins elsewhere.
+    // Concurrent test processes start at different ports.
     let begin = std::process::id() as usize * 100;
     let next = || PORTS.start + ((begin + CALLS.fetch_add(1, Ordering::Relaxed)) % PORTS.len()) as u16;
     let free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
@@ -37,12 +36,12 @@ pub(super) fn free_port() -> u16 {
 }
 
 impl Server {
-    /// A server on its own, on `port` or any.
+    /// A standalone server on `port` or a free port.
     pub(super) fn start(port: Option<u16>) -> Server {
         Server::start_with(port.unwrap_or_else(free_port), &[])
     }
 
-    /// A server with further arguments, which keeps nothing on disk unless they say so.
+    /// A server with additional arguments. Persistence is off unless they enable it.
     pub(super) fn start_with(port: u16, arguments: &[&str]) -> Server {
         let text = port.to_string();
         let common = ["--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--port", &text];
@@ -64,7 +63,7 @@ impl Server {
         self.process.wait().unwrap();
     }
 
-    /// Stops the process in its tracks, or lets it go on: connections stay open and silent.
+    /// Sends a signal to stop or continue the process. A stopped server's connections stay open and silent.
     pub(super) fn signal(&self, name: &str) {
         let sent = Command::new("kill").arg(name).arg(self.process.id().to_string()).status().unwrap();
         assert!(sent.success());
@@ -87,7 +86,7 @@ impl Server {
         redis::Client::build_with_tls(self.url(), certificates).unwrap()
     }
 
-    /// Sends words and returns the answer; `None` while the server does not take them.
+    /// Runs a command and returns its response, or `None` if it fails.
     pub(super) async fn ask(&self, words: &[&str]) -> Option<redis::Value> {
         let mut connection = self.open().get_multiplexed_async_connection().await.ok()?;
         let mut command = redis::Cmd::new();
@@ -95,7 +94,7 @@ impl Server {
         command.query_async(&mut connection).await.ok()
     }
 
-    /// Waits until the answer, as text, contains all of `expect`.
+    /// Repeats a command until its response contains all of `expect`.
     pub(super) async fn until_answer(&self, words: &[&str], expect: &[&str]) {
         until(&format!("{words:?} on {} says {expect:?}", self.port), async || {
             let answer = self.ask(words).await.map(|answer| text(&answer));
@@ -112,7 +111,7 @@ impl Drop for Server {
     }
 }
 
-/// An answer as one text.
+/// A response as text.
 pub(super) fn text(value: &redis::Value) -> String {
     match value {
         redis::Value::BulkString(bytes) => String::from_utf8_lossy(bytes).into_owned(),
@@ -122,7 +121,7 @@ pub(super) fn text(value: &redis::Value) -> String {
     }
 }
 
-/// Looks again and again until `done`, and gives up with `what` when that takes too long.
+/// Polls until `done`. Panics with `description` after the timeout.
 pub(super) async fn until(what: &str, done: impl AsyncFn() -> bool) {
     let looking = async {
         while !done().await {
