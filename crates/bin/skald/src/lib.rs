@@ -22,11 +22,11 @@ mod memory;
 mod pages;
 mod peers;
 mod process;
-mod promise;
 mod schedulers;
 mod secrets;
+mod serve;
 mod shared;
-mod tenants;
+mod store_check;
 
 use std::{future::Future, pin::Pin, process::ExitCode};
 
@@ -143,7 +143,7 @@ fn start(parts: &[Part], loaded: Loaded) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    match runtime.block_on(process::run(&playing, loaded)) {
+    match runtime.block_on(serve::run(&playing, loaded)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let error = format!("{error:#}");

@@ -1,6 +1,8 @@
 //! Web pages: the search page on query frontends, and status pages on every process. A status page shows the view of
 //! the process that serves it.
 
+mod tenants;
+
 use axum::{
     Router,
     extract::State,
@@ -16,7 +18,7 @@ use skald_ring::{
 };
 use skald_server::{ApiError, root_of, status_page};
 
-use crate::{process::Process, tenants};
+use crate::process::Process;
 
 const PAGES: [(&str, &str); 6] = [
     ("/ring", INGESTER_RING),
@@ -75,7 +77,7 @@ fn router(gossip: Gossip, config: RingConfig) -> Router {
 }
 
 /// Responds with JSON if the request accepts it, and with HTML otherwise.
-pub(crate) fn page(headers: &HeaderMap, json: impl FnOnce() -> String, html: impl FnOnce() -> Response) -> Response {
+fn page(headers: &HeaderMap, json: impl FnOnce() -> String, html: impl FnOnce() -> Response) -> Response {
     let wanted = headers.get(header::ACCEPT).and_then(|v| v.to_str().ok()).unwrap_or_default();
     match wanted.contains("application/json") {
         true => ([(header::CONTENT_TYPE, "application/json")], json()).into_response(),

@@ -25,8 +25,8 @@ use crate::{
     cache,
     identity::Identity,
     peers::Peers,
-    promise::{self, Needs, Refusal},
     secrets,
+    store_check::{self, Needs, Refusal},
 };
 
 /// Names of all rings.
@@ -139,7 +139,7 @@ impl Shared {
                 .await
                 .context("opening the object store")??;
             let store = Arc::new(MeteredStore::new(store));
-            promise::check(Arc::clone(&store), needs, lifecycle, &self.refusal).await.context("storage_config")?;
+            store_check::check(Arc::clone(&store), needs, lifecycle, &self.refusal).await.context("storage_config")?;
             Ok::<Arc<dyn BlobStore>, anyhow::Error>(store)
         };
         self.store.get_or_try_init(open).await.cloned()

@@ -7,89 +7,16 @@ use crate::{
     GossipConfig, GossipError,
     network::{Network, Node},
     outbox::Outbox,
+    state::Shared,
 };
 use skald_model::Writer;
 use skald_ring::{Instance, RingConfig, RingView, Rings};
 use skald_runtime::Clock;
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
-use tokio::{
-    sync::watch,
-    time::{Instant, timeout_at},
-};
-
-/// State shared by the handle and the network's callbacks.
-pub(crate) struct Shared {
-    pub(crate) clock: Clock,
-    pub(crate) outbox: Option<Outbox>,
-    state: watch::Sender<Arc<Rings>>,
-    joined: watch::Sender<bool>,
-    started: Instant,
-    invalid_messages: AtomicU64,
-}
-
-impl Shared {
-    fn now_ms(&self) -> u64 {
-        u64::try_from(self.clock.now_ms()).unwrap_or(0)
-    }
-
-    fn new(clock: Clock, outbox: Option<Outbox>) -> Self {
-        let joined = outbox.is_none();
-        Self {
-            clock,
-            outbox,
-            state: watch::Sender::new(Arc::default()),
-            joined: watch::Sender::new(joined),
-            started: Instant::now(),
-            invalid_messages: AtomicU64::new(0),
-        }
-    }
-
-    pub(crate) fn snapshot(&self) -> Arc<Rings> {
-        self.state.borrow().clone()
-    }
-
-    /// Applies `change`, and passes the delta that it returns to subscribers and peers.
-    fn change(&self, change: impl FnOnce(&mut Rings, u64) -> Rings) {
-        let now_ms = self.now_ms();
-        self.state.send_if_modified(|state| {
-            let delta = change(Arc::make_mut(state), now_ms);
-            if let Some(outbox) = &self.outbox {
-                outbox.add(&delta);
-            }
-            !delta.is_empty()
-        });
-    }
-
-    /// Merges a peer's message. Invalid messages are logged and dropped.
-    pub(crate) fn receive(&self, bytes: &[u8]) {
-        match skald_ring::decode(bytes) {
-            Ok(theirs) => self.change(|state, now_ms| state.merge(&theirs, now_ms)),
-            Err(error) => {
-                self.invalid_messages.fetch_add(1, Ordering::Relaxed);
-                tracing::warn!(%error, bytes = bytes.len(), "dropped a gossip message");
-            }
-        }
-    }
-
-    pub(crate) fn mark_joined(&self) {
-        self.joined.send_replace(true);
-    }
-
-    /// Drops old tombstones. Subscribers are not woken, because views do not contain instances that left.
-    pub(crate) fn prune(&self, left_timeout: Duration) {
-        let now_ms = self.now_ms();
-        self.state.send_if_modified(|state| {
-            Arc::make_mut(state).prune(now_ms, left_timeout.as_millis() as u64);
-            false
-        });
-    }
-}
+use tokio::sync::watch;
 
 /// A handle on the cluster's rings. Clones are cheap and share the state.
 #[derive(Clone)]
@@ -140,9 +67,7 @@ impl Gossip {
     /// `timeout` counts from the start of gossip, so a process with many roles waits only once. After it, the first
     /// process of a cluster continues alone. Returns true at once without a network or without members to join.
     pub async fn joined(&self, timeout: Duration) -> bool {
-        let mut joined = self.shared.joined.subscribe();
-        let met = timeout_at(self.shared.started + timeout, joined.wait_for(|&joined| joined)).await;
-        matches!(met, Ok(Ok(_)))
+        self.shared.joined(timeout).await
     }
 
     /// Writes the caller's own record, and sets its stamp and heartbeat time.
@@ -223,6 +148,7 @@ impl Gossip {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tokio::time::Instant;
 
     #[tokio::test(start_paused = true)]
     async fn the_parts_of_a_process_wait_for_a_member_together() {

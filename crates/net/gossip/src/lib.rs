@@ -13,11 +13,13 @@
 
 mod config;
 mod gossip;
+mod keys;
 mod lifecycler;
 mod metrics;
 mod network;
 mod outbox;
 mod resolve;
+mod state;
 mod status;
 mod token_store;
 
@@ -26,8 +28,9 @@ mod tests;
 
 pub use config::{ClearText, Encryption, GossipConfig, GossipError};
 pub use gossip::Gossip;
+pub use keys::GossipKeys;
 pub use lifecycler::{Lifecycler, LifecyclerConfig, LifecyclerError};
 pub use metrics::register_metrics;
-pub use network::{GossipKeys, Node};
+pub use network::Node;
 pub use resolve::address_toward;
 pub use status::{MemberlistStatus, RingMemberStatus, RingStatus, forget_request, status_html, status_json};

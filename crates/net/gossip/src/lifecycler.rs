@@ -9,12 +9,15 @@
 //!
 //! Flushing, draining and waiting for the gateways are up to the service, between `leaving` and `leave`.
 
+mod config;
+
+pub use config::LifecyclerConfig;
+
 use crate::{Gossip, GossipError, token_store};
 use parking_lot::Mutex;
 use skald_model::Writer;
 use skald_ring::{AutoForget, Instance, LostLog, State, auto_forget};
 use std::{
-    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
@@ -23,60 +26,6 @@ use std::{
 };
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-
-/// Identity and lifecycle settings of an instance.
-#[derive(Clone)]
-pub struct LifecyclerConfig {
-    /// The ring's name, e.g. [`skald_ring::INGESTER_RING`].
-    pub ring: String,
-    /// The stable id.
-    pub id: String,
-    /// Its gRPC address, `host:port`.
-    pub addr: String,
-    /// Its HTTP address, `host:port`.
-    pub http_addr: String,
-    /// See [`Instance::login`].
-    pub login: Option<[u8; 32]>,
-    /// The availability zone, empty for none.
-    pub zone: String,
-    /// The software version.
-    pub version: String,
-    /// The log it writes, if it writes one.
-    pub writer: Option<Writer>,
-    /// Interval between heartbeats. Must be well below the ring's heartbeat timeout.
-    pub heartbeat_period: Duration,
-    /// File that stores the token. If `None`, the token is derived from the id.
-    pub tokens_file: Option<PathBuf>,
-    /// Maximum wait for a peer, counted from the start of gossip. The instance needs its old record before replacing
-    /// it.
-    pub join_wait: Duration,
-    /// If true, a stopping instance leaves the ring and its streams move at once. If false, it stays LEAVING until it
-    /// returns, and its streams stay in place with one replica fewer.
-    pub unregister_on_shutdown: bool,
-    /// Rule for forgetting members that have long been silent; `None` to keep them.
-    pub auto_forget: Option<AutoForget>,
-}
-
-impl LifecyclerConfig {
-    /// Loki's defaults for the given instance.
-    pub fn new(ring: &str, id: &str, addr: &str) -> Self {
-        Self {
-            ring: ring.to_owned(),
-            id: id.to_owned(),
-            addr: addr.to_owned(),
-            http_addr: String::new(),
-            login: None,
-            zone: String::new(),
-            version: String::new(),
-            writer: None,
-            heartbeat_period: Duration::from_secs(5),
-            tokens_file: None,
-            join_wait: Duration::from_secs(2),
-            unregister_on_shutdown: true,
-            auto_forget: None,
-        }
-    }
-}
 
 /// Failure to register an instance.
 #[derive(Debug, thiserror::Error)]

@@ -12,18 +12,17 @@
 //!
 //! memberlist's view of liveness is only shown on a page.
 
+mod background;
 mod exchange;
-mod keeper;
-mod keys;
+
 mod transport;
 
-pub use self::keys::GossipKeys;
 use self::{
+    background::Keeper,
     exchange::{Answers, Counter, Exchange, Peers},
-    keeper::Keeper,
     transport::Sockets,
 };
-use crate::{ClearText, GossipConfig, GossipError, gossip::Shared, resolve};
+use crate::{ClearText, GossipConfig, GossipError, resolve, state::Shared};
 use bytes::Bytes;
 use memberlist::{
     Memberlist, Options,

@@ -3,6 +3,7 @@
 //! Reads, listings and deletes use the `object_store` crate. Writes do not; see [`crate::upload`].
 
 mod address;
+mod config;
 mod http;
 mod options;
 mod write;
@@ -17,11 +18,12 @@ use bytes::Bytes;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, AwsCredentialProvider};
 use object_store::{RetryConfig, StaticCredentialProvider};
 
+pub use config::S3Config;
 pub use options::{S3Encryption, S3Options};
 
 use crate::remote::{self, Remote};
 use crate::upload::{Body, Mode};
-use crate::{BlobError, BlobMeta, BlobStore, S3Config};
+use crate::{BlobError, BlobMeta, BlobStore};
 use write::Uploader;
 
 /// Default region for signatures.

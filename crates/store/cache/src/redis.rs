@@ -10,7 +10,8 @@
 
 mod connection;
 mod connector;
-mod trouble;
+mod health;
+mod link;
 mod writer;
 
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 
 use crate::{Cache, CacheStats, Found, counters::Counters, envelope};
-use connection::Link;
+use link::Link;
 use writer::Writer;
 
 const TIER: &str = "redis";

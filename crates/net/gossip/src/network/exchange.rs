@@ -1,7 +1,7 @@
 //! memberlist's callbacks.
 
 use super::{MESSAGE_BYTES_MAX, NodeName};
-use crate::gossip::Shared;
+use crate::state::Shared;
 use bytes::Bytes;
 use memberlist::{
     delegate::{EventDelegate, NodeDelegate, PingDelegate},

@@ -9,7 +9,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::task::AbortHandle;
 
 use super::RedisConfig;
-use super::connection::Link;
+use super::link::Link;
 use crate::{counters::Counters, envelope};
 
 /// Maximum queued values, sized for a burst of a large query's pages. Dropped values are simply read from the bucket

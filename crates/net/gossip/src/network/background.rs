@@ -1,7 +1,7 @@
 //! Background work: joining, TCP fallback for lost packets, key rotation and pruning of tombstones.
 
 use super::{Delegate, NodeName, Peers, Sockets, tell};
-use crate::{GossipConfig, gossip::Shared, resolve};
+use crate::{GossipConfig, resolve, state::Shared};
 use bytes::Bytes;
 use memberlist::{Memberlist, proto::MaybeResolvedAddress};
 use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};

@@ -10,7 +10,8 @@ use skald_ring::INDEX_GATEWAY_RING;
 use skald_server::{Metrics, escaped, status_page};
 use tokio::time::timeout;
 
-use crate::{pages::page, shared::Shared};
+use super::page;
+use crate::shared::Shared;
 
 /// Timeout per gateway, and the number of gateways to try.
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -33,7 +34,7 @@ type Numbers = [f64; COLUMNS.len()];
 type Stored = Result<BTreeMap<String, (u64, u64)>, String>;
 
 /// `/tenants`.
-pub(crate) fn router(metrics: Metrics, shared: Arc<Shared>) -> Router {
+pub(super) fn router(metrics: Metrics, shared: Arc<Shared>) -> Router {
     let show = move |headers: HeaderMap| async move {
         let stored = stored(&shared).await;
         // Encoding reads files below /proc and walks every series.

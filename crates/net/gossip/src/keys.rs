@@ -9,8 +9,8 @@ const KEYS_MAX: usize = 8;
 /// The keys of a cluster. The first encrypts, all decrypt.
 #[derive(Clone)]
 pub struct GossipKeys {
-    pub(super) first: SecretKey,
-    pub(super) others: Vec<SecretKey>,
+    pub(crate) first: SecretKey,
+    pub(crate) others: Vec<SecretKey>,
 }
 
 impl GossipKeys {
@@ -34,7 +34,7 @@ impl GossipKeys {
 
     /// Replaces the keys of `ring`. New keys are added before old ones are removed, so that decryption never lacks a
     /// key.
-    pub(super) fn install(&self, ring: &Keyring) {
+    pub(crate) fn install(&self, ring: &Keyring) {
         let all = || self.others.iter().chain([&self.first]);
         all().filter(|key| **key != ring.primary_key()).for_each(|key| ring.insert(*key));
         // Neither call can fail: the first key is in the ring, and only the primary key cannot be removed.

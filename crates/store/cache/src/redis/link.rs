@@ -1,0 +1,180 @@
+//! The connections to Redis, behind a circuit breaker.
+//!
+//! While the link is up, requests use one of a few multiplexed connections. It goes down after [`FAILURES_MAX`]
+//! consecutive failures or one broken connection. Requests then return `None` at once, and a background task reconnects
+//! until a PING succeeds. Only that task connects. A server that rejects requests, for example because it is full,
+//! counts as up, since its values can still be read.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use futures::future::join_all;
+
+use redis::{Cmd, ErrorKind, FromRedisValue, Pipeline, RedisError, RedisResult, RetryMethod};
+use tokio::sync::watch;
+use tokio::task::AbortHandle;
+
+use super::RedisConfig;
+use super::connection::Connection;
+use super::connector::{CONNECT_TIMEOUT, Connector};
+use super::health::{Purpose, Trouble};
+use crate::counters::Counters;
+
+/// Consecutive failures that take the link down. One or two slow responses are not an outage.
+pub(super) const FAILURES_MAX: u32 = 3;
+
+/// Backoff between connection attempts. It starts short, since a restart is quick.
+const RECONNECT_MIN: Duration = Duration::from_millis(50);
+const RECONNECT_MAX: Duration = Duration::from_secs(2);
+
+pub(super) struct Link {
+    /// The connections, or `None` while down. Only the reconnect task sets them.
+    state: watch::Sender<Option<Arc<Connections>>>,
+    keeper: std::sync::OnceLock<AbortHandle>,
+    trouble: Arc<Trouble>,
+}
+
+struct Connections {
+    each: Vec<Connection>,
+    next: AtomicUsize,
+    failures: AtomicU32,
+}
+
+impl Link {
+    /// Starts the task that connects in the background.
+    pub(super) fn start(config: &RedisConfig, counters: Arc<Counters>) -> RedisResult<Arc<Link>> {
+        let mut connector = Connector::new(config)?;
+        let (state, mut watched) = watch::channel(None);
+        let trouble = Arc::new(Trouble::new());
+        let link = Arc::new(Link { state, keeper: std::sync::OnceLock::new(), trouble: Arc::clone(&trouble) });
+        let weak = Arc::downgrade(&link);
+        // Cancellation at any await leaves at most an unused connection, which is then closed.
+        let keeper = tokio::spawn(async move {
+            loop {
+                let connections = connect_patiently(&mut connector, &counters, &trouble).await;
+                let Some(link) = weak.upgrade() else { return };
+                trouble.connected();
+                link.state.send_replace(Some(Arc::new(connections)));
+                drop(link);
+                if watched.wait_for(Option::is_none).await.is_err() {
+                    return;
+                }
+                trouble.lost();
+            }
+        });
+        link.keeper.set(keeper.abort_handle()).expect("this is the only place that sets it");
+        Ok(link)
+    }
+
+    pub(super) fn trouble(&self) -> Option<String> {
+        self.trouble.text()
+    }
+
+    pub(super) fn is_up(&self) -> bool {
+        self.state.borrow().is_some()
+    }
+
+    pub(super) async fn wait_up(&self) {
+        // Cannot fail, because `self` owns the sender.
+        let _ = self.state.subscribe().wait_for(Option::is_some).await;
+    }
+
+    /// Runs a read command, for at most `timeout`. Returns `None` while the link is down.
+    pub(super) async fn query<T: FromRedisValue>(&self, command: &Cmd, timeout: Duration) -> Option<RedisResult<T>> {
+        let connections = self.state.borrow().clone()?;
+        let mut connection = connections.pick();
+        let result = bounded(timeout, command.query_async(&mut connection)).await;
+        Some(self.judge(&connections, Purpose::Read, result))
+    }
+
+    /// Like `query`, for several writes whose responses are ignored. A single server gets them as one pipeline. A
+    /// cluster gets separate commands, since a pipeline cannot span nodes.
+    pub(super) async fn execute(&self, commands: Vec<Cmd>, timeout: Duration) -> Option<RedisResult<()>> {
+        let connections = self.state.borrow().clone()?;
+        let sending = async {
+            match connections.pick() {
+                Connection::Server(mut server) => {
+                    let mut pipeline = Pipeline::with_capacity(commands.len());
+                    commands.into_iter().for_each(|command| _ = pipeline.add_command(command).ignore());
+                    pipeline.exec_async(&mut server).await
+                }
+                Connection::Cluster(cluster) => {
+                    let sent = commands.iter().map(async |command| command.exec_async(&mut cluster.clone()).await);
+                    join_all(sent).await.into_iter().collect()
+                }
+            }
+        };
+        let result = bounded(timeout, sending).await;
+        Some(self.judge(&connections, Purpose::Write, result))
+    }
+
+    fn judge<T>(&self, connections: &Arc<Connections>, purpose: Purpose, result: RedisResult<T>) -> RedisResult<T> {
+        match &result {
+            Ok(_) => {
+                connections.failures.store(0, Ordering::Relaxed);
+                self.trouble.accepted(purpose);
+            }
+            Err(e) if is_refusal(e) => {
+                connections.failures.store(0, Ordering::Relaxed);
+                self.trouble.refused(purpose, e);
+            }
+            Err(e) => {
+                let failures = connections.failures.fetch_add(1, Ordering::Relaxed) + 1;
+                if failures >= FAILURES_MAX || e.is_connection_dropped() || e.is_connection_refusal() {
+                    // Another request may already have taken the link down, and it may have reconnected since.
+                    self.state.send_if_modified(|state| {
+                        let ours = state.as_ref().is_some_and(|s| Arc::ptr_eq(s, connections));
+                        if ours {
+                            *state = None;
+                        }
+                        ours
+                    });
+                }
+            }
+        }
+        result
+    }
+}
+
+/// Whether a healthy server rejected only this request, as a full one rejects writes. Other server errors (loading,
+/// demoted, slots moved) may be fixed by reconnecting.
+fn is_refusal(error: &RedisError) -> bool {
+    matches!(error.kind(), ErrorKind::Server(_) | ErrorKind::Extension)
+        && matches!(error.retry_method(), RetryMethod::NoRetry)
+}
+
+impl Drop for Link {
+    fn drop(&mut self) {
+        if let Some(keeper) = self.keeper.get() {
+            keeper.abort();
+        }
+    }
+}
+
+impl Connections {
+    fn pick(&self) -> Connection {
+        self.each[self.next.fetch_add(1, Ordering::Relaxed) % self.each.len()].clone()
+    }
+}
+
+async fn bounded<T>(timeout: Duration, request: impl Future<Output = RedisResult<T>>) -> RedisResult<T> {
+    let elapsed = |_| Err(std::io::Error::from(std::io::ErrorKind::TimedOut).into());
+    tokio::time::timeout(timeout, request).await.unwrap_or_else(elapsed)
+}
+
+async fn connect_patiently(connector: &mut Connector, counters: &Counters, trouble: &Trouble) -> Connections {
+    let mut wait = RECONNECT_MIN;
+    loop {
+        // This timeout also covers name resolution and requests to sentinels.
+        match bounded(CONNECT_TIMEOUT * 2, connector.connect()).await {
+            Ok(each) => return Connections { each, next: AtomicUsize::new(0), failures: AtomicU32::new(0) },
+            Err(e) => {
+                counters.unconnected();
+                trouble.unconnected(&e);
+            }
+        }
+        tokio::time::sleep(wait).await;
+        wait = (wait * 2).min(RECONNECT_MAX);
+    }
+}
