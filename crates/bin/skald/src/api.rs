@@ -10,10 +10,10 @@ use serde_json::{Map, Value, json};
 use crate::process::Process;
 
 /// Keys of the shorthands on operations and paths. Other programs do not understand them.
-const SHORT_FORMS: [&str; 4] = ["x-form", "x-methods", "x-paths", "x-examples"];
+const SHORTHANDS: [&str; 4] = ["x-form", "x-methods", "x-paths", "x-examples"];
 
 /// The served document.
-static DOCUMENT: LazyLock<String> = LazyLock::new(|| written_out(include_str!("api/openapi.yaml")).to_string());
+static DOCUMENT: LazyLock<String> = LazyLock::new(|| expand(include_str!("api/openapi.yaml")).to_string());
 
 /// Adds `/openapi.json`.
 pub(crate) fn add(process: &mut Process) {
@@ -27,17 +27,17 @@ fn router() -> Router {
 }
 
 /// Parses `yaml` and expands every path and method.
-fn written_out(yaml: &str) -> Value {
+fn expand(yaml: &str) -> Value {
     let mut document: Value = yaml_serde::from_str(yaml).unwrap_or_default();
     let paths = document.get_mut("paths").and_then(Value::as_object_mut).map(std::mem::take).unwrap_or_default();
     let mut all = Map::new();
     for (path, mut item) in paths {
-        let same = names(&item, "x-paths");
+        let aliases = names(&item, "x-paths");
         if let Some(item) = item.as_object_mut() {
             add_methods(item);
-            item.retain(|key, _| !SHORT_FORMS.contains(&key.as_str()));
+            item.retain(|key, _| !SHORTHANDS.contains(&key.as_str()));
         }
-        for path in std::iter::once(path).chain(same) {
+        for path in std::iter::once(path).chain(aliases) {
             all.insert(path, item.clone());
         }
     }
@@ -48,9 +48,9 @@ fn written_out(yaml: &str) -> Value {
 /// Adds the operations implied by `x-form` and `x-methods`.
 fn add_methods(item: &mut Map<String, Value>) {
     for (method, mut operation) in item.clone() {
-        let (form, same) = (operation.get("x-form").is_some(), names(&operation, "x-methods"));
+        let (form, aliases) = (operation.get("x-form").is_some(), names(&operation, "x-methods"));
         if let Some(operation) = operation.as_object_mut() {
-            operation.retain(|key, _| !SHORT_FORMS.contains(&key.as_str()));
+            operation.retain(|key, _| !SHORTHANDS.contains(&key.as_str()));
         }
         if form {
             let mut posted = operation.clone();
@@ -58,7 +58,7 @@ fn add_methods(item: &mut Map<String, Value>) {
             posted["description"] = "Parameters may come in the URL or as a form.".into();
             item.insert("post".to_owned(), posted);
         }
-        for method in same {
+        for method in aliases {
             item.insert(method, operation.clone());
         }
         item.insert(method, operation);
@@ -76,11 +76,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn short_forms_are_written_out() {
+    fn shorthands_are_expanded() {
         let yaml = "paths: {/a: {x-paths: [/b], get: {summary: s, x-form: true, x-examples: []}, \
                     delete: {summary: d, x-methods: [put]}}}";
         let operation = json!({"summary": "s"});
-        let document = written_out(yaml);
+        let document = expand(yaml);
         for path in ["/a", "/b"] {
             let item = &document["paths"][path];
             assert_eq!(item.as_object().map(Map::len), Some(4), "{item}");
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn the_document_is_whole() {
+    fn document_is_complete() {
         let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");
         assert_eq!(document["openapi"], "3.0.3");
         assert!(document["paths"]["/loki/api/v1/query_range"]["post"]["responses"]["200"].is_object());

@@ -45,7 +45,7 @@ pub(crate) fn open(
     if let Some(redis) = redis(config)? {
         let redis = Arc::new(redis);
         let shown = Arc::clone(&redis);
-        lifecycle.add_outside("cache.redis", move || shown.trouble().map_or(Ok(()), Err));
+        lifecycle.add_outside("cache.redis", move || shown.problem().map_or(Ok(()), Err));
         tiers.push(redis);
     }
     let cache: Arc<dyn Cache> = Arc::new(TieredCache::new(tiers));
@@ -64,15 +64,15 @@ fn redis(config: &CacheConfig) -> Result<Option<RedisCache>> {
         "" => RedisServers::Nodes { urls },
         master => RedisServers::Sentinel { master: master.to_owned(), urls },
     };
-    let given = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+    let non_empty = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let authorities = match redis.tls_ca_path.as_path() {
         path if path.as_os_str().is_empty() => None,
         path => Some(fs::read(path).with_context(|| format!("cache.redis.tls_ca_path: {}", path.display()))?),
     };
     let settings = RedisConfig {
-        username: given(&redis.username),
-        password: given(redis.password.reveal()),
-        sentinel_password: given(redis.sentinel_password.reveal()),
+        username: non_empty(&redis.username),
+        password: non_empty(redis.password.reveal()),
+        sentinel_password: non_empty(redis.sentinel_password.reveal()),
         authorities,
         ttl: REDIS_TTL,
         get_timeout: REDIS_TIMEOUT,
@@ -113,8 +113,8 @@ impl Collector for CacheCollector {
         let kind = ConstGauge::new(0_i64).metric_type();
         let mut family = encoder.encode_descriptor("loki_cache_held_bytes", "Bytes held", None, kind)?;
         for stats in &tiers {
-            let held = ConstGauge::new(i64::try_from(stats.held_bytes).unwrap_or(i64::MAX));
-            held.encode(family.encode_family(&[("tier", stats.tier)])?)?;
+            let bytes = ConstGauge::new(i64::try_from(stats.held_bytes).unwrap_or(i64::MAX));
+            bytes.encode(family.encode_family(&[("tier", stats.tier)])?)?;
         }
         Ok(())
     }

@@ -31,12 +31,12 @@ impl Identity {
     pub(crate) async fn new(config: &Config, server: &Server) -> Result<Self> {
         let members = skald_gossip::address_toward(&config.memberlist.join_members, server.grpc_addr().ip());
         let toward_peers = timeout(LOOKUP_TIMEOUT, members).await.ok().flatten();
-        let told = server.addresses().advertised(config, toward_peers).map_err(|error| anyhow!(error))?;
+        let advertised = server.addresses().advertised(config, toward_peers).map_err(|error| anyhow!(error))?;
         Ok(Self {
             id: instance_id(config),
-            grpc: SocketAddr::new(told.grpc, server.grpc_addr().port()).to_string(),
-            http: SocketAddr::new(told.http, server.http_addr().port()).to_string(),
-            gossip: told.gossip,
+            grpc: SocketAddr::new(advertised.grpc, server.grpc_addr().port()).to_string(),
+            http: SocketAddr::new(advertised.http, server.http_addr().port()).to_string(),
+            gossip: advertised.gossip,
         })
     }
 }
@@ -54,9 +54,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_machines_name_without_another() {
+    fn host_name_is_the_default_id() {
         let mut config = Config::default();
-        let host = std::process::Command::new("uname").arg("-n").output().expect("every Unix has it").stdout;
+        let host = std::process::Command::new("uname").arg("-n").output().expect("`uname` exists on every Unix").stdout;
         assert_eq!(instance_id(&config), String::from_utf8_lossy(&host).trim_end());
         config.common.ring.instance_id = "ingester-0".to_owned();
         assert_eq!(instance_id(&config), "ingester-0");

@@ -131,10 +131,10 @@ fn warn(warnings: &[Problem]) {
 }
 
 fn start(parts: &[Part], loaded: Loaded) -> ExitCode {
-    let wanted = loaded.config.roles();
-    let playing: Vec<Part> = match parts {
+    let targets = loaded.config.roles();
+    let selected: Vec<Part> = match parts {
         [one] => vec![*one],
-        several => several.iter().copied().filter(|part| wanted.contains(&part.role)).collect(),
+        several => several.iter().copied().filter(|part| targets.contains(&part.role)).collect(),
     };
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -143,7 +143,7 @@ fn start(parts: &[Part], loaded: Loaded) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    match runtime.block_on(serve::run(&playing, loaded)) {
+    match runtime.block_on(serve::run(&selected, loaded)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let error = format!("{error:#}");

@@ -39,7 +39,7 @@ pub(crate) fn add(process: &mut Process) {
     let page = Page::new(&root);
     // The status pages use these assets, too.
     process.route(page.assets());
-    if process.plays(Role::QueryFrontend) {
+    if process.runs(Role::QueryFrontend) {
         process.mount.home = Some(page.home());
     }
     process.route(router(process.shared.gossip.clone(), process.shared.ring));
@@ -78,8 +78,8 @@ fn router(gossip: Gossip, config: RingConfig) -> Router {
 
 /// Responds with JSON if the request accepts it, and with HTML otherwise.
 fn page(headers: &HeaderMap, json: impl FnOnce() -> String, html: impl FnOnce() -> Response) -> Response {
-    let wanted = headers.get(header::ACCEPT).and_then(|v| v.to_str().ok()).unwrap_or_default();
-    match wanted.contains("application/json") {
+    let accept = headers.get(header::ACCEPT).and_then(|v| v.to_str().ok()).unwrap_or_default();
+    match accept.contains("application/json") {
         true => ([(header::CONTENT_TYPE, "application/json")], json()).into_response(),
         false => html(),
     }
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_form_forgets_a_member_of_the_page_it_stands_on() -> Result<()> {
+    async fn form_forgets_a_member_of_its_own_ring() -> Result<()> {
         let gossip = Gossip::in_process(skald_runtime::Clock::fixed(1_000_000_000));
         gossip.update(DISTRIBUTOR_RING, Instance::new(DISTRIBUTOR_RING, "d-0", "x:1")).context("a member")?;
         let router = router(gossip.clone(), RingConfig::default());
@@ -108,13 +108,13 @@ mod tests {
             ("/distributor/ring", "forget=d-0", 404, State::Left),
         ] {
             let request = Request::post(path).body(Body::from(form)).context("a request")?;
-            let answer = router.clone().oneshot(request).await?;
+            let response = router.clone().oneshot(request).await?;
             let snapshot = gossip.snapshot();
             let found = snapshot.get(DISTRIBUTOR_RING, "d-0").context("the record stays")?.instance.state;
             ensure!(
-                (answer.status().as_u16(), found) == (status, state),
+                (response.status().as_u16(), found) == (status, state),
                 "{path} {form}: {} {found:?}",
-                answer.status()
+                response.status()
             );
         }
         Ok(())

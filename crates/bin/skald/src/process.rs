@@ -29,7 +29,7 @@ impl Process {
     }
 
     /// Whether this process runs `role`, even if that role has not started yet.
-    pub(crate) fn plays(&self, role: Role) -> bool {
+    pub(crate) fn runs(&self, role: Role) -> bool {
         self.roles.contains(&role)
     }
 

@@ -11,14 +11,14 @@ use crate::shared::Shared;
 /// Keeps the process unready until it first sees a scheduler, since it cannot run queries before.
 pub(crate) fn await_one(shared: &Arc<Shared>, lifecycle: &Lifecycle) {
     let shared = Arc::clone(shared);
-    lifecycle.add_start_check(move || match known(&shared).is_empty() {
+    lifecycle.add_start_check(move || match discover(&shared).is_empty() {
         true => Err("no query scheduler in the ring yet".to_owned()),
         false => Ok(()),
     });
 }
 
 /// The healthy schedulers and their addresses. Cheap to call.
-pub(crate) fn known(shared: &Shared) -> Vec<(String, Arc<dyn SchedulerApi>)> {
+pub(crate) fn discover(shared: &Shared) -> Vec<(String, Arc<dyn SchedulerApi>)> {
     if let Some(own) = shared.peers.scheduler.get() {
         return vec![(shared.identity.grpc.clone(), Arc::clone(own))];
     }

@@ -14,7 +14,7 @@ pub(crate) async fn gossip_encryption(config: &Config, tls: &Tls) -> Result<Opti
     let clear_text = match config.server.tls_transition {
         TlsTransition::None => ClearText::Dropped,
         TlsTransition::Accept => ClearText::Sent,
-        TlsTransition::Send => ClearText::Taken,
+        TlsTransition::Send => ClearText::Accepted,
     };
     Ok(Some(Encryption { keys: tls.follow("memberlist.keys_file", file, GossipKeys::parse).await?, clear_text }))
 }

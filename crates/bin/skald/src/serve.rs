@@ -61,19 +61,19 @@ pub(crate) async fn run(parts: &[Part], loaded: Loaded) -> Result<()> {
     server.set_not_serving().await;
     // Processes that accept external requests close their ports first. An ingester in a process without such a role
     // keeps serving queries while it flushes.
-    let entry = parts.iter().any(|p| matches!(p.role, Role::Distributor | Role::QueryFrontend));
-    if entry {
+    let is_entry_point = parts.iter().any(|p| matches!(p.role, Role::Distributor | Role::QueryFrontend));
+    if is_entry_point {
         server.close().await;
     }
     lifecycle.drain().await;
     shared.gossip.leave().await;
-    if !entry {
+    if !is_entry_point {
         server.close().await;
     }
     reloading.await.context("reloading of limits")?;
     tracing::info!("stopped");
     log.finish().await;
-    match shared.refusal.get() {
+    match shared.fatal_error.get() {
         Some(reason) => bail!("storage_config: {reason}"),
         None => Ok(()),
     }

@@ -16,8 +16,7 @@ use skald_ring::{
     AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING,
     RingConfig, RingView, SCHEDULER_RING, State,
 };
-use skald_runtime::Clock;
-use skald_runtime::MonotonicClock;
+use skald_runtime::{Clock, MonotonicClock, blocking};
 use skald_server::{Dialer, Lifecycle, Metrics, Server, Workers};
 use tokio::sync::OnceCell;
 
@@ -26,7 +25,7 @@ use crate::{
     identity::Identity,
     peers::Peers,
     secrets,
-    store_check::{self, Needs, Refusal},
+    store_check::{self, FatalError, Needs},
 };
 
 /// Names of all rings.
@@ -60,7 +59,7 @@ pub(crate) struct Shared {
     /// Threads for the work of queries, shared by all roles.
     pub(crate) workers: Workers,
     /// The error of the store check that stops the process, if any.
-    pub(crate) refusal: Refusal,
+    pub(crate) fatal_error: FatalError,
     store: OnceCell<Arc<dyn BlobStore>>,
     cache: OnceCell<Arc<dyn Cache>>,
 }
@@ -88,8 +87,8 @@ impl Shared {
         let watched = gossip.clone();
         lifecycle.add_ready_check(move || {
             // Without ingesters a process can neither write nor read.
-            let known = watched.snapshot().records(INGESTER_RING).next().is_some();
-            known.then_some(()).ok_or_else(|| "no ingester in the ring yet".to_owned())
+            let has_ingester = watched.snapshot().records(INGESTER_RING).next().is_some();
+            has_ingester.then_some(()).ok_or_else(|| "no ingester in the ring yet".to_owned())
         });
         if let Some(logins) = server.logins() {
             let gossip = gossip.clone();
@@ -112,7 +111,7 @@ impl Shared {
             peers,
             dialer: server.tls().dialer(),
             workers: Workers::for_each_core(),
-            refusal: Refusal::default(),
+            fatal_error: FatalError::default(),
             store: OnceCell::new(),
             cache: OnceCell::new(),
         })
@@ -135,11 +134,13 @@ impl Shared {
     pub(crate) async fn store(&self, needs: Needs, lifecycle: &Lifecycle) -> Result<Arc<dyn BlobStore>> {
         let open = || async {
             let config = Arc::clone(&self.config);
-            let store = tokio::task::spawn_blocking(move || skald_storage::open(&config.storage_config))
+            let store = blocking(move || skald_storage::open(&config.storage_config))
                 .await
                 .context("opening the object store")??;
             let store = Arc::new(MeteredStore::new(store));
-            store_check::check(Arc::clone(&store), needs, lifecycle, &self.refusal).await.context("storage_config")?;
+            store_check::check(Arc::clone(&store), needs, lifecycle, &self.fatal_error)
+                .await
+                .context("storage_config")?;
             Ok::<Arc<dyn BlobStore>, anyhow::Error>(store)
         };
         self.store.get_or_try_init(open).await.cloned()
@@ -150,7 +151,7 @@ impl Shared {
         let open = || async {
             let (config, memory) = (Arc::clone(&self.config), self.memory.limit());
             let (lifecycle, metrics) = (lifecycle.clone(), metrics.clone());
-            tokio::task::spawn_blocking(move || cache::open(&config.cache, memory, &lifecycle, &metrics))
+            blocking(move || cache::open(&config.cache, memory, &lifecycle, &metrics))
                 .await
                 .context("opening the cache")?
         };

@@ -17,21 +17,22 @@ use parking_lot::Mutex;
 use skald_blob::{BlobError, MeteredStore, ProbeResult, probe_create_only, probe_delete, probe_read, probe_write};
 use skald_catalog::{SHARD_ZERO, keys::roots_prefix};
 use skald_config::Role;
+use skald_runtime::Backoff;
 use skald_server::Lifecycle;
 use tokio::time::{Instant, sleep, timeout};
 
 /// Timeout of the probe at startup.
-const START_WAIT: Duration = Duration::from_secs(5);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Backoff between probes of an unavailable store.
-const ASK_AGAIN_MIN: Duration = Duration::from_secs(1);
-const ASK_AGAIN_MAX: Duration = Duration::from_secs(10);
+const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(10);
 /// Interval between checks of the error counters.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A ready process stays ready during an outage shorter than this.
-const MOMENT: Duration = Duration::from_secs(10);
+const OUTAGE_GRACE: Duration = Duration::from_secs(10);
 
 /// The reason why the process must stop. Set at most once.
-pub(crate) type Refusal = Arc<OnceLock<String>>;
+pub(crate) type FatalError = Arc<OnceLock<String>>;
 
 /// Operations that a process performs on the bucket.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,18 +41,18 @@ pub(crate) struct Needs {
     reads: bool,
     deletes: bool,
     /// Whether other processes may write, too.
-    several: bool,
+    other_writers: bool,
 }
 
 impl Needs {
     /// The needs of a process with these roles.
-    pub(crate) fn of(roles: &[Role], several: bool) -> Self {
+    pub(crate) fn of(roles: &[Role], other_writers: bool) -> Self {
         let any = |some: &[Role]| some.iter().any(|role| roles.contains(role));
         Self {
             writes: any(&[Role::Ingester, Role::Compactor]),
             reads: any(&[Role::Querier, Role::IndexGateway, Role::Compactor, Role::Ruler]),
             deletes: any(&[Role::Compactor]),
-            several,
+            other_writers,
         }
     }
 }
@@ -59,9 +60,9 @@ impl Needs {
 /// Failure of a probe.
 enum Fault {
     /// The store lacks a required feature.
-    Unfit(String),
+    Unsuitable(String),
     /// The store may recover, by itself or with the operator's help.
-    Away(String),
+    Unavailable(String),
 }
 
 impl From<BlobError> for Fault {
@@ -81,25 +82,25 @@ impl From<BlobError> for Fault {
             }
             error => error.to_string(),
         };
-        Self::Away(text)
+        Self::Unavailable(text)
     }
 }
 
 /// The current outage, or `None` while the store works.
-type State = Arc<Mutex<Option<Trouble>>>;
+type State = Arc<Mutex<Option<Outage>>>;
 
-struct Trouble {
+struct Outage {
     since: Instant,
     text: String,
     /// Whether the store has never passed a probe.
-    first: bool,
+    at_startup: bool,
 }
 
 /// The store's contribution to `/ready`.
 fn readiness(state: &State) -> Result<(), String> {
     match &*state.lock() {
-        Some(trouble) if trouble.first || trouble.since.elapsed() >= MOMENT => {
-            Err(format!("Object store not ready: {}", trouble.text))
+        Some(outage) if outage.at_startup || outage.since.elapsed() >= OUTAGE_GRACE => {
+            Err(format!("Object store not ready: {}", outage.text))
         }
         _ => Ok(()),
     }
@@ -113,21 +114,21 @@ pub(crate) async fn check(
     store: Arc<MeteredStore>,
     needs: Needs,
     lifecycle: &Lifecycle,
-    refusal: &Refusal,
+    fatal_error: &FatalError,
 ) -> Result<()> {
     let state = State::default();
-    let mut watch = Watch { store, needs, known: false, state: Arc::clone(&state) };
-    let late = || Fault::Away(format!("it does not answer within {} s", START_WAIT.as_secs()));
-    match timeout(START_WAIT, watch.ask()).await.unwrap_or_else(|_| Err(late())) {
-        Ok(()) => watch.known = true,
-        Err(Fault::Unfit(text)) => bail!(text),
-        Err(Fault::Away(text)) => watch.note(text),
+    let mut watch = Watch { store, needs, verified: false, state: Arc::clone(&state) };
+    let timed_out = || Fault::Unavailable(format!("it does not answer within {} s", STARTUP_TIMEOUT.as_secs()));
+    match timeout(STARTUP_TIMEOUT, watch.probe()).await.unwrap_or_else(|_| Err(timed_out())) {
+        Ok(()) => watch.verified = true,
+        Err(Fault::Unsuitable(text)) => bail!(text),
+        Err(Fault::Unavailable(text)) => watch.record_outage(text),
     }
     lifecycle.add_ready_check(move || readiness(&state));
-    let (lifecycle, refusal) = (lifecycle.clone(), Arc::clone(refusal));
+    let (lifecycle, fatal_error) = (lifecycle.clone(), Arc::clone(fatal_error));
     tokio::spawn(async move {
         if let Some(text) = lifecycle.shutdown_token().run_until_cancelled(watch.run()).await {
-            let _ = refusal.set(text);
+            let _ = fatal_error.set(text);
             lifecycle.request_stop();
         }
     });
@@ -139,7 +140,7 @@ struct Watch {
     store: Arc<MeteredStore>,
     needs: Needs,
     /// Whether the store has passed the full probe.
-    known: bool,
+    verified: bool,
     state: State,
 }
 
@@ -147,31 +148,30 @@ impl Watch {
     /// Probes after failed requests, and throughout an outage. Returns only if the store is unsuitable, with the
     /// reason.
     async fn run(mut self) -> String {
-        let (mut wait, mut seen) = (ASK_AGAIN_MIN, self.errors());
+        let (mut backoff, mut seen) = (Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX), self.errors());
         loop {
             if self.state.lock().is_some() {
-                sleep(wait).await;
-                wait = (wait * 2).min(ASK_AGAIN_MAX);
+                backoff.sleep().await;
             } else {
                 while self.errors() == seen {
-                    sleep(LOOK).await;
+                    sleep(POLL_INTERVAL).await;
                 }
-                wait = ASK_AGAIN_MIN;
+                backoff.reset();
             }
-            let answer = self.ask().await;
+            let result = self.probe().await;
             seen = self.errors();
-            match answer {
+            match result {
                 Ok(()) => {
-                    self.known = true;
+                    self.verified = true;
                     if self.state.lock().take().is_some() {
                         tracing::info!("the object store answers");
                     } else {
                         // Only some requests fail. Probing continuously would add to the store's load.
-                        sleep(ASK_AGAIN_MAX).await;
+                        sleep(RETRY_DELAY_MAX).await;
                     }
                 }
-                Err(Fault::Unfit(text)) => return text,
-                Err(Fault::Away(text)) => self.note(text),
+                Err(Fault::Unsuitable(text)) => return text,
+                Err(Fault::Unavailable(text)) => self.record_outage(text),
             }
         }
     }
@@ -181,18 +181,18 @@ impl Watch {
         self.store.stats().iter().map(|(_, stats)| stats.errors).sum()
     }
 
-    async fn ask(&self) -> Result<(), Fault> {
+    async fn probe(&self) -> Result<(), Fault> {
         let store = &*self.store;
-        if self.needs.writes && self.known {
+        if self.needs.writes && self.verified {
             probe_write(store).await?;
         } else if self.needs.writes {
-            judge(probe_create_only(store).await, self.needs.several)?;
+            evaluate(probe_create_only(store).await, self.needs.other_writers)?;
         }
         if self.needs.reads {
             probe_read(store, &roots_prefix(SHARD_ZERO)).await?;
         }
         if self.needs.deletes
-            && !self.known
+            && !self.verified
             && let Err(error) = probe_delete(store).await
         {
             tracing::warn!(%error, "nothing can be deleted from the object store: it keeps what is merged or has expired");
@@ -200,20 +200,20 @@ impl Watch {
         Ok(())
     }
 
-    fn note(&self, text: String) {
+    fn record_outage(&self, text: String) {
         let mut state = self.state.lock();
-        let known = state.as_ref().is_some_and(|trouble| trouble.text == text);
-        if !known {
+        let is_logged = state.as_ref().is_some_and(|outage| outage.text == text);
+        if !is_logged {
             tracing::warn!(cause = text, "the object store cannot be used");
         }
-        let since = state.as_ref().map_or_else(Instant::now, |trouble| trouble.since);
-        *state = Some(Trouble { since, text, first: !self.known });
+        let since = state.as_ref().map_or_else(Instant::now, |outage| outage.since);
+        *state = Some(Outage { since, text, at_startup: !self.verified });
     }
 }
 
-fn judge(result: ProbeResult, several: bool) -> Result<(), Fault> {
+fn evaluate(result: ProbeResult, other_writers: bool) -> Result<(), Fault> {
     match result.objection() {
-        Some(objection) if several || !result.serves_one_writer() => return Err(Fault::Unfit(objection)),
+        Some(objection) if other_writers || !result.serves_one_writer() => return Err(Fault::Unsuitable(objection)),
         Some(objection) => tracing::warn!("{objection}"),
         None => {}
     }
@@ -234,9 +234,9 @@ mod tests {
     }
 
     #[test]
-    fn only_several_writers_need_the_promise() {
+    fn only_multiple_writers_need_atomic_creates() {
         let unfit = || ProbeResult::Unfit { lacks: "work", error: denied() };
-        for (result, several, expect) in [
+        for (result, other_writers, expect) in [
             (ProbeResult::Atomic, true, "taken"),
             (ProbeResult::Ignored, true, "memberlist.join_members"),
             (ProbeResult::Ignored, false, "taken"),
@@ -246,20 +246,20 @@ mod tests {
             (unfit(), false, "it does not work"),
             (ProbeResult::Unreachable(denied()), true, "away: check the credentials"),
         ] {
-            let judged = match judge(result.clone(), several) {
+            let verdict = match evaluate(result.clone(), other_writers) {
                 Ok(()) => "taken".to_owned(),
-                Err(Fault::Unfit(text)) => text,
-                Err(Fault::Away(text)) => format!("away: {}", text.rsplit("; ").next().unwrap()),
+                Err(Fault::Unsuitable(text)) => text,
+                Err(Fault::Unavailable(text)) => format!("away: {}", text.rsplit("; ").next().unwrap()),
             };
-            assert!(judged.contains(expect), "{result:?} {several}: {judged}");
+            assert!(verdict.contains(expect), "{result:?} {other_writers}: {verdict}");
         }
     }
 
     /// The store and lifecycle of a process with all roles.
-    fn process() -> (Arc<FaultStore>, Arc<MeteredStore>, Lifecycle, Refusal) {
+    fn process() -> (Arc<FaultStore>, Arc<MeteredStore>, Lifecycle, FatalError) {
         let store = Arc::new(FaultStore::new(Arc::new(MemoryStore::new()), 1));
         let metered = Arc::new(MeteredStore::new(store.clone()));
-        (store, metered, Lifecycle::new(), Refusal::default())
+        (store, metered, Lifecycle::new(), FatalError::default())
     }
 
     async fn until(lifecycle: &Lifecycle, ready: bool) -> Duration {
@@ -271,15 +271,15 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_store_that_is_away_keeps_the_process_running_and_unready() {
-        let (store, metered, lifecycle, refusal) = process();
+    async fn unavailable_store_keeps_the_process_running_and_unready() {
+        let (store, metered, lifecycle, fatal_error) = process();
         store.refuse_next(u64::MAX);
-        check(metered.clone(), Needs::of(&Role::ALL, true), &lifecycle, &refusal).await.unwrap();
+        check(metered.clone(), Needs::of(&Role::ALL, true), &lifecycle, &fatal_error).await.unwrap();
         assert!(lifecycle.ready().unwrap_err().contains("Object store not ready: "), "{:?}", lifecycle.ready());
         sleep(Duration::from_secs(60)).await;
-        assert!(lifecycle.ready().is_err() && !lifecycle.is_stopping() && refusal.get().is_none());
+        assert!(lifecycle.ready().is_err() && !lifecycle.is_stopping() && fatal_error.get().is_none());
         store.refuse_next(0);
-        assert!(until(&lifecycle, true).await <= ASK_AGAIN_MAX + LOOK);
+        assert!(until(&lifecycle, true).await <= RETRY_DELAY_MAX + POLL_INTERVAL);
 
         // A short outage appears only in the log.
         store.refuse_next(2);
@@ -292,16 +292,16 @@ mod tests {
         store.refuse_next(u64::MAX);
         metered.get("k").await.unwrap_err();
         let unready = until(&lifecycle, false).await;
-        assert!((MOMENT..MOMENT + LOOK * 3).contains(&unready), "{unready:?}");
+        assert!((OUTAGE_GRACE..OUTAGE_GRACE + POLL_INTERVAL * 3).contains(&unready), "{unready:?}");
         store.refuse_next(0);
         until(&lifecycle, true).await;
-        assert!(!lifecycle.is_stopping() && refusal.get().is_none());
+        assert!(!lifecycle.is_stopping() && fatal_error.get().is_none());
     }
 
     #[tokio::test]
-    async fn a_store_in_memory_is_taken_and_left_empty() {
-        let (store, metered, lifecycle, refusal) = process();
-        check(metered, Needs::of(&Role::ALL, true), &lifecycle, &refusal).await.unwrap();
+    async fn memory_store_is_accepted_and_left_empty() {
+        let (store, metered, lifecycle, fatal_error) = process();
+        check(metered, Needs::of(&Role::ALL, true), &lifecycle, &fatal_error).await.unwrap();
         assert_eq!(lifecycle.ready(), Ok(()));
         assert!(store.list("", None, 1).await.unwrap().is_empty());
     }

@@ -68,7 +68,7 @@ fn keys_that_need_no_effect_are_listed() -> Result<()> {
     let path = folder.path().join("c.yaml");
     std::fs::write(&path, "ingester: {chunk_idle_period: 30m}\n").context("a file")?;
     let output = verify(&[&format!("-config.file={}", path.display())])?;
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    ensure!(output.status.success() && said.contains("no effect, and none needed: "), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    ensure!(output.status.success() && stderr.contains("no effect, and none needed: "), "{stderr}");
     Ok(())
 }

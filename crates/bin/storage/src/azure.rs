@@ -4,21 +4,21 @@ use anyhow::{Context, Result, ensure};
 use skald_blob::{AzureConfig, AzureLogin};
 use skald_config::AzureEnvironment;
 
-use crate::given;
+use crate::non_empty;
 
 /// Default container, as in Loki.
 const CONTAINER: &str = "loki";
 
 pub(crate) fn config(azure: &skald_config::AzureConfig) -> Result<AzureConfig> {
-    let container = given(&azure.container_name).unwrap_or_else(|| CONTAINER.to_owned());
+    let container = non_empty(&azure.container_name).unwrap_or_else(|| CONTAINER.to_owned());
     let (suffix, authority) = cloud(azure.environment);
     let authority = authority.map(str::to_owned);
-    if let Some(text) = given(azure.connection_string.reveal()) {
+    if let Some(text) = non_empty(azure.connection_string.reveal()) {
         let connection = Connection::parse(&text).context("storage_config.azure.connection_string")?;
         let Connection { account, endpoint, login } = connection;
         return Ok(AzureConfig { account, container, endpoint, authority, login });
     }
-    let suffix = given(&azure.endpoint_suffix).unwrap_or_else(|| suffix.to_owned());
+    let suffix = non_empty(&azure.endpoint_suffix).unwrap_or_else(|| suffix.to_owned());
     let login = if azure.use_federated_token {
         AzureLogin::WorkloadIdentity
     } else if azure.use_service_principal {
@@ -28,9 +28,9 @@ pub(crate) fn config(azure: &skald_config::AzureConfig) -> Result<AzureConfig> {
             client_secret: azure.client_secret.reveal().to_owned(),
         }
     } else if azure.use_managed_identity || !azure.user_assigned_id.is_empty() {
-        AzureLogin::ManagedIdentity { client_id: given(&azure.user_assigned_id) }
+        AzureLogin::ManagedIdentity { client_id: non_empty(&azure.user_assigned_id) }
     } else {
-        given(azure.account_key.reveal()).map_or(AzureLogin::Environment, AzureLogin::AccountKey)
+        non_empty(azure.account_key.reveal()).map_or(AzureLogin::Environment, AzureLogin::AccountKey)
     };
     let account = azure.account_name.clone();
     Ok(AzureConfig { endpoint: format!("https://{account}.{suffix}"), account, container, authority, login })
@@ -64,7 +64,7 @@ impl Connection {
         let parts = parts.context("it is not of the form AccountName=…;AccountKey=…")?;
         let value = |name: &str| {
             let part = parts.iter().find(|(key, _)| key.trim().eq_ignore_ascii_case(name));
-            part.and_then(|(_, value)| given(value.trim()))
+            part.and_then(|(_, value)| non_empty(value.trim()))
         };
         let scheme = value("DefaultEndpointsProtocol").unwrap_or_else(|| "https".to_owned());
         let suffix = value("EndpointSuffix").unwrap_or_else(|| "core.windows.net".to_owned());
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_we_are_and_where() {
+    fn credentials_and_endpoints() {
         let text = |text: &str| text.to_owned();
         let public = "https://a.blob.core.windows.net";
         let table = [

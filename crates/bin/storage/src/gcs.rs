@@ -3,14 +3,14 @@
 use anyhow::{Result, ensure};
 use skald_blob::{GcsConfig, GcsLogin};
 
-use crate::given;
+use crate::non_empty;
 
 /// The variable in which Google's clients find an emulator, as `host:port` or a URL.
 const EMULATOR: &str = "STORAGE_EMULATOR_HOST";
 
 pub(crate) fn config(gcs: &skald_config::GcsConfig, variable: impl Fn(&str) -> Option<String>) -> Result<GcsConfig> {
     let emulator = || variable(EMULATOR).filter(|host| !host.is_empty());
-    let (endpoint, name) = match given(&gcs.endpoint) {
+    let (endpoint, name) = match non_empty(&gcs.endpoint) {
         Some(endpoint) => (endpoint, "storage_config.gcs.endpoint"),
         None => match emulator() {
             Some(host) if host.contains("://") => (host, EMULATOR),

@@ -41,6 +41,6 @@ pub fn verify(storage: &StorageConfig) -> Result<()> {
 }
 
 /// The value of a setting, or `None` if it is empty.
-fn given(text: &str) -> Option<String> {
+fn non_empty(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }

@@ -6,7 +6,7 @@ use anyhow::{Result, anyhow};
 use skald_blob::{S3Config, S3Encryption, S3Options};
 use skald_config::{S3BucketLookup, S3EncryptionType};
 
-use crate::given;
+use crate::non_empty;
 
 pub(crate) fn config(s3: &skald_config::S3Config) -> Result<S3Config> {
     let endpoint = s3.endpoint_url().map_err(|text| anyhow!("storage_config.s3.endpoint {text}"))?;
@@ -14,10 +14,10 @@ pub(crate) fn config(s3: &skald_config::S3Config) -> Result<S3Config> {
     Ok(S3Config {
         bucket: s3.bucketnames.first().cloned().unwrap_or_default(),
         endpoint,
-        region: given(&s3.region),
-        access_key_id: given(&s3.access_key_id),
-        secret_access_key: given(s3.secret_access_key.reveal()),
-        session_token: given(s3.session_token.reveal()),
+        region: non_empty(&s3.region),
+        access_key_id: non_empty(&s3.access_key_id),
+        secret_access_key: non_empty(s3.secret_access_key.reveal()),
+        session_token: non_empty(s3.session_token.reveal()),
         path_style: s3.s3forcepathstyle || s3.bucket_lookup_type == S3BucketLookup::Path,
         allow_http,
         options: options(s3),
@@ -36,9 +36,9 @@ fn options(s3: &skald_config::S3Config) -> S3Options {
             S3EncryptionType::Bucket => S3Encryption::Bucket,
             S3EncryptionType::S3 => S3Encryption::Store,
             S3EncryptionType::Kms => {
-                S3Encryption::Kms { key: s3.sse.kms_key_id.clone(), context: given(&s3.sse.kms_encryption_context) }
+                S3Encryption::Kms { key: s3.sse.kms_key_id.clone(), context: non_empty(&s3.sse.kms_encryption_context) }
             }
         },
-        storage_class: given(&s3.storage_class),
+        storage_class: non_empty(&s3.storage_class),
     }
 }

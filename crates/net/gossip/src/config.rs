@@ -48,7 +48,7 @@ pub enum ClearText {
     /// Clear text is accepted and sent.
     Sent,
     /// Clear text is accepted, but not sent.
-    Taken,
+    Accepted,
     /// Clear text is neither accepted nor sent.
     Dropped,
 }

@@ -7,7 +7,7 @@ use crate::{
     GossipConfig, GossipError,
     network::{Network, Node},
     outbox::Outbox,
-    state::Shared,
+    state::SharedState,
 };
 use skald_model::Writer;
 use skald_ring::{Instance, RingConfig, RingView, Rings};
@@ -21,7 +21,7 @@ use tokio::sync::watch;
 /// A handle on the cluster's rings. Clones are cheap and share the state.
 #[derive(Clone)]
 pub struct Gossip {
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     network: Option<Arc<Network>>,
 }
 
@@ -32,14 +32,14 @@ impl Gossip {
     /// # Errors
     /// If the port cannot be bound or a setting is invalid. Unreachable members are not an error.
     pub async fn start(config: GossipConfig, clock: Clock) -> Result<Self, GossipError> {
-        let shared = Arc::new(Shared::new(clock, Some(Outbox::default())));
+        let shared = Arc::new(SharedState::new(clock, Some(Outbox::default())));
         let network = Network::start(config, shared.clone()).await?;
         Ok(Self { shared, network: Some(Arc::new(network)) })
     }
 
     /// Rings local to this process, without a port or peers.
     pub fn in_process(clock: Clock) -> Self {
-        Self { shared: Arc::new(Shared::new(clock, None)), network: None }
+        Self { shared: Arc::new(SharedState::new(clock, None)), network: None }
     }
 
     /// The current state.
@@ -94,13 +94,13 @@ impl Gossip {
     /// Removes a member from a ring. A live member returns with its next heartbeat. Returns false if there is no such
     /// member.
     pub fn forget(&self, ring: &str, id: &str) -> bool {
-        let mut known = false;
+        let mut existed = false;
         self.shared.change(|state, now_ms| {
             let delta = state.forget(ring, id, now_ms);
-            known = !delta.is_empty();
+            existed = !delta.is_empty();
             delta
         });
-        known
+        existed
     }
 
     /// Records that the log of a forgotten member was sealed in its absence; see [`Rings::mark_sealed`].
@@ -151,8 +151,8 @@ mod tests {
     use tokio::time::Instant;
 
     #[tokio::test(start_paused = true)]
-    async fn the_parts_of_a_process_wait_for_a_member_together() {
-        let shared = Arc::new(Shared::new(Clock::fixed(0), Some(Outbox::default())));
+    async fn roles_of_a_process_share_one_join_wait() {
+        let shared = Arc::new(SharedState::new(Clock::fixed(0), Some(Outbox::default())));
         let gossip = Gossip { shared: shared.clone(), network: None };
         let (wait, begin) = (Duration::from_secs(2), Instant::now());
         for _part in 0..6 {

@@ -9,7 +9,7 @@ const KEYS_MAX: usize = 8;
 /// The keys of a cluster. The first encrypts, all decrypt.
 #[derive(Clone)]
 pub struct GossipKeys {
-    pub(crate) first: SecretKey,
+    pub(crate) primary: SecretKey,
     pub(crate) others: Vec<SecretKey>,
 }
 
@@ -27,7 +27,9 @@ impl GossipKeys {
             }
         }
         match keys.split_first() {
-            Some((first, others)) if keys.len() <= KEYS_MAX => Ok(Self { first: *first, others: others.to_vec() }),
+            Some((primary, others)) if keys.len() <= KEYS_MAX => {
+                Ok(Self { primary: *primary, others: others.to_vec() })
+            }
             _ => Err(format!("it has {} keys, and must have 1 to {KEYS_MAX}", keys.len())),
         }
     }
@@ -35,10 +37,10 @@ impl GossipKeys {
     /// Replaces the keys of `ring`. New keys are added before old ones are removed, so that decryption never lacks a
     /// key.
     pub(crate) fn install(&self, ring: &Keyring) {
-        let all = || self.others.iter().chain([&self.first]);
+        let all = || self.others.iter().chain([&self.primary]);
         all().filter(|key| **key != ring.primary_key()).for_each(|key| ring.insert(*key));
         // Neither call can fail: the first key is in the ring, and only the primary key cannot be removed.
-        let _ = ring.use_key(self.first.as_ref());
+        let _ = ring.use_key(self.primary.as_ref());
         for old in ring.keys().filter(|key| !all().any(|kept| kept == key)) {
             let _ = ring.remove(old.as_ref());
         }
@@ -58,11 +60,11 @@ mod tests {
 
     #[test]
     fn the_ring_has_exactly_the_keys_of_the_file() {
-        let ring = Keyring::new(keys("A").first);
+        let ring = Keyring::new(keys("A").primary);
         for letters in ["AB", "BA", "B", "CD", "CCD", "A"] {
             let keys = keys(letters);
             keys.install(&ring);
-            let mut expect = [vec![keys.first], keys.others].concat();
+            let mut expect = [vec![keys.primary], keys.others].concat();
             expect.dedup();
             assert_eq!(ring.keys().collect::<Vec<_>>(), expect, "{letters}");
         }

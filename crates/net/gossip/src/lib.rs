@@ -9,7 +9,7 @@
 //! - [`address_toward`]: the local address that members can reach.
 //!
 //! Health is derived from heartbeats in the ring, never from memberlist's failure detector. Only `network` and `keys`
-//! use memberlist's types. Placement decisions are in `skald_ring`, and the HTTP routes in the server.
+//! use memberlist's types. Placement decisions are in `skald_ring`, and the HTTP routes in `skald`.
 
 mod config;
 mod gossip;

@@ -38,7 +38,7 @@ pub enum LifecyclerError {
     Gossip(#[from] GossipError),
 }
 
-struct Life {
+struct Registration {
     gossip: Gossip,
     config: LifecyclerConfig,
     record: Mutex<Instance>,
@@ -49,8 +49,8 @@ struct Life {
 
 /// A registered instance. Dropping it only stops the heartbeats, which looks like a crash to its peers.
 pub struct Lifecycler {
-    life: Arc<Life>,
-    beating: Mutex<Option<JoinHandle<()>>>,
+    registration: Arc<Registration>,
+    heartbeat_task: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Lifecycler {
@@ -63,28 +63,28 @@ impl Lifecycler {
         let token = load_token(&config).await?;
         gossip.joined(config.join_wait).await;
         let snapshot = gossip.snapshot();
-        let known = snapshot.get(&config.ring, &config.id).map(|r| &*r.instance);
+        let previous = snapshot.get(&config.ring, &config.id).map(|r| &*r.instance);
         let mut record = Instance::new(&config.ring, &config.id, &config.addr);
         record.http_addr.clone_from(&config.http_addr);
         record.login = config.login;
         record.zone.clone_from(&config.zone);
         record.version.clone_from(&config.version);
-        if let Some(known) = known {
-            record.writer.clone_from(&known.writer);
-            (record.last_seq, record.earlier) = (known.last_seq, known.earlier.clone());
-            record.flushed_ms = known.flushed_ms;
-            record.lost = LostLog::on_return(known, config.writer.as_ref());
-            if record.lost != known.lost {
+        if let Some(previous) = previous {
+            record.writer.clone_from(&previous.writer);
+            (record.last_seq, record.earlier) = (previous.last_seq, previous.earlier.clone());
+            record.flushed_ms = previous.flushed_ms;
+            record.lost = LostLog::on_return(previous, config.writer.as_ref());
+            if record.lost != previous.lost {
                 tracing::warn!(id = %config.id, "is back without the log it had; until the other ingesters have flushed, \
                     queries need all of them");
             }
-            record.token = known.token;
-            match (known.state, known.read_only_since_ms) {
+            record.token = previous.token;
+            match (previous.state, previous.read_only_since_ms) {
                 (State::Left, _) => {}
                 // An unfinished departure: other instances have owned its streams in the meantime.
                 (State::Leaving, Some(_)) => record.registered_ms = gossip.now_ms(),
                 (_, read_only_since_ms) => {
-                    record.registered_ms = known.registered_ms;
+                    record.registered_ms = previous.registered_ms;
                     record.read_only_since_ms = read_only_since_ms;
                 }
             }
@@ -101,9 +101,9 @@ impl Lifecycler {
         gossip.update(&config.ring, record.clone())?;
         let unregister = AtomicBool::new(config.unregister_on_shutdown);
         let (record, stop) = (Mutex::new(record), CancellationToken::new());
-        let life = Arc::new(Life { gossip, config, record, unregister, stop });
-        let beating = Mutex::new(Some(tokio::spawn(beat(life.clone()))));
-        Ok(Self { life, beating })
+        let registration = Arc::new(Registration { gossip, config, record, unregister, stop });
+        let heartbeat_task = Mutex::new(Some(tokio::spawn(heartbeat_loop(registration.clone()))));
+        Ok(Self { registration, heartbeat_task })
     }
 
     /// Moves to JOINING, then ACTIVE. Call it once the instance serves requests.
@@ -132,13 +132,13 @@ impl Lifecycler {
 
     /// Records the newest object of the instance's log. The next heartbeat publishes it.
     pub fn set_last_seq(&self, seq: u64) {
-        let mut record = self.life.record.lock();
+        let mut record = self.registration.record.lock();
         record.last_seq = record.last_seq.max(seq);
     }
 
     /// Records that all rows accepted before `flushed_ms` are in the bucket. The next heartbeat publishes it.
     pub fn set_flushed(&self, flushed_ms: u64) {
-        let mut record = self.life.record.lock();
+        let mut record = self.registration.record.lock();
         record.flushed_ms = record.flushed_ms.max(flushed_ms);
     }
 
@@ -149,19 +149,19 @@ impl Lifecycler {
 
     /// Makes the coming departure permanent, regardless of [`LifecyclerConfig::unregister_on_shutdown`].
     pub fn unregister_on_leave(&self) {
-        self.life.unregister.store(true, Relaxed);
+        self.registration.unregister.store(true, Relaxed);
     }
 
     /// Keeps [`Lifecycler::leave`] from ending in LEFT. The instance may have the only replica of some rows, so its
     /// record must show it as missing until it returns.
     pub fn keep_place_on_leave(&self) {
-        self.life.unregister.store(false, Relaxed);
+        self.registration.unregister.store(false, Relaxed);
     }
 
     /// Moves to LEAVING and publishes the newest object of the log. If the instance unregisters, its streams move to
     /// others at once. Call it again after the last flush.
     pub fn leaving(&self, last_seq: u64) {
-        let unregister = self.life.unregister.load(Relaxed);
+        let unregister = self.registration.unregister.load(Relaxed);
         self.change(|record, now_ms| {
             record.state = State::Leaving;
             record.last_seq = record.last_seq.max(last_seq);
@@ -174,40 +174,40 @@ impl Lifecycler {
     /// Stops the heartbeats and publishes the end of the log. The record becomes LEFT, or stays LEAVING if the instance
     /// does not unregister. Call [`Gossip::leave`] afterwards to send the change to peers.
     pub async fn leave(&self, last_seq: u64) {
-        self.life.stop.cancel();
-        let beating = self.beating.lock().take();
-        if let Some(beating) = beating {
+        self.registration.stop.cancel();
+        let heartbeat_task = self.heartbeat_task.lock().take();
+        if let Some(heartbeat_task) = heartbeat_task {
             // An error is a panic of the task, which tokio has already reported.
-            let _ = beating.await;
+            let _ = heartbeat_task.await;
         }
         self.leaving(last_seq);
-        if self.life.unregister.load(Relaxed) {
+        if self.registration.unregister.load(Relaxed) {
             self.change(|record, _| record.state = State::Left);
         }
     }
 
     /// The record as this instance last wrote it.
     pub fn record(&self) -> Instance {
-        self.life.record.lock().clone()
+        self.registration.record.lock().clone()
     }
 
     /// The current state.
     pub fn state(&self) -> State {
-        self.life.record.lock().state
+        self.registration.record.lock().state
     }
 
     fn change(&self, change: impl FnOnce(&mut Instance, u64)) {
-        self.life.write(change);
+        self.registration.write(change);
     }
 }
 
 impl Drop for Lifecycler {
     fn drop(&mut self) {
-        self.life.stop.cancel();
+        self.registration.stop.cancel();
     }
 }
 
-impl Life {
+impl Registration {
     /// Changes and publishes the record. Holding the lock keeps the changes in order.
     fn write(&self, change: impl FnOnce(&mut Instance, u64)) {
         let mut record = self.record.lock();
@@ -217,14 +217,14 @@ impl Life {
         }
     }
 
-    fn beat(&self) {
+    fn heartbeat(&self) {
         let snapshot = self.gossip.snapshot();
-        let known = snapshot.get(&self.config.ring, &self.config.id).map(|r| &*r.instance);
-        if let Some(known) = known.filter(|k| k.addr != self.config.addr && k.state != State::Left) {
+        let previous = snapshot.get(&self.config.ring, &self.config.id).map(|r| &*r.instance);
+        if let Some(previous) = previous.filter(|k| k.addr != self.config.addr && k.state != State::Left) {
             let (id, ring) = (&self.config.id, &self.config.ring);
-            tracing::error!(%id, %ring, other = %known.addr, "another process lives under this instance's id");
+            tracing::error!(%id, %ring, other = %previous.addr, "another process lives under this instance's id");
         }
-        let forgotten = known.is_some_and(|known| known.forgotten && known.state == State::Left);
+        let forgotten = previous.is_some_and(|previous| previous.forgotten && previous.state == State::Left);
         if forgotten {
             tracing::warn!(id = %self.config.id, ring = %self.config.ring, "was forgotten while alive, registers again");
         }
@@ -246,41 +246,41 @@ impl Life {
 }
 
 /// Sends heartbeats until stopped. Cancellation takes effect between two heartbeats.
-async fn beat(life: Arc<Life>) {
-    let period = life.config.heartbeat_period.max(Duration::from_millis(1));
+async fn heartbeat_loop(registration: Arc<Registration>) {
+    let period = registration.config.heartbeat_period.max(Duration::from_millis(1));
     let mut ticks = tokio::time::interval(period);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     ticks.tick().await;
-    let mut last_ms = life.gossip.now_ms();
+    let mut last_ms = registration.gossip.now_ms();
     let mut steady_since_ms = last_ms;
     loop {
         tokio::select! {
-            () = life.stop.cancelled() => return,
-            _ = ticks.tick() => life.beat(),
+            () = registration.stop.cancelled() => return,
+            _ = ticks.tick() => registration.heartbeat(),
         }
         // A paused process or suspended machine has missed the others' heartbeats. It forgets members only after it has
         // itself been running for their full period of silence.
-        let now_ms = life.gossip.now_ms();
+        let now_ms = registration.gossip.now_ms();
         if now_ms.saturating_sub(last_ms) > 3 * period.as_millis() as u64 {
             steady_since_ms = now_ms;
         }
         last_ms = now_ms;
-        if let Some(rule) = &life.config.auto_forget
+        if let Some(rule) = &registration.config.auto_forget
             && now_ms.saturating_sub(steady_since_ms) > rule.silent_for.as_millis() as u64
         {
-            life.forget_others(rule);
+            registration.forget_others(rule);
         }
     }
 }
 
 async fn load_token(config: &LifecyclerConfig) -> Result<Option<u32>, LifecyclerError> {
     let Some(path) = config.tokens_file.clone() else { return Ok(None) };
-    let loaded = tokio::task::spawn_blocking(move || token_store::load(&path)).await;
+    let loaded = skald_runtime::blocking(move || token_store::load(&path)).await;
     loaded.expect("loading does not panic").map_err(|e| LifecyclerError::Token(e.to_string()))
 }
 
 async fn store_token(config: &LifecyclerConfig, token: u32) -> Result<(), LifecyclerError> {
     let Some(path) = config.tokens_file.clone() else { return Ok(()) };
-    let stored = tokio::task::spawn_blocking(move || token_store::store(&path, token)).await;
+    let stored = skald_runtime::blocking(move || token_store::store(&path, token)).await;
     stored.expect("storing does not panic").map_err(|e| LifecyclerError::Token(e.to_string()))
 }

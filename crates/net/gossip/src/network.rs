@@ -14,15 +14,14 @@
 
 mod background;
 mod exchange;
-
 mod transport;
 
 use self::{
-    background::Keeper,
-    exchange::{Answers, Counter, Exchange, Peers},
+    background::Background,
+    exchange::{Acks, Counter, Exchange, Peers},
     transport::Sockets,
 };
-use crate::{ClearText, GossipConfig, GossipError, resolve, state::Shared};
+use crate::{ClearText, GossipConfig, GossipError, resolve, state::SharedState};
 use bytes::Bytes;
 use memberlist::{
     Memberlist, Options,
@@ -41,13 +40,13 @@ use tokio_util::sync::CancellationToken;
 const MESSAGE_BYTES_MAX: usize = 1200;
 const _: () = assert!(skald_ring::RECORD_BYTES_MAX + 100 < MESSAGE_BYTES_MAX);
 /// Number of peers that receive the last changes over TCP on leaving. They spread them further.
-const FAREWELL_PEERS: usize = 5;
+const LEAVE_PEERS: usize = 5;
 /// Timeout of a TCP message to one peer.
-const TELL_TIMEOUT: Duration = Duration::from_secs(1);
+const TCP_SEND_TIMEOUT: Duration = Duration::from_secs(1);
 
 type NodeName = Arc<str>;
 type Void = VoidDelegate<NodeName, SocketAddr>;
-type Delegate = CompositeDelegate<NodeName, SocketAddr, Void, Void, Counter, Void, Exchange, Answers>;
+type Delegate = CompositeDelegate<NodeName, SocketAddr, Void, Void, Counter, Void, Exchange, Acks>;
 
 /// One process that takes part in gossip.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
@@ -64,14 +63,14 @@ pub struct Node {
 pub(crate) struct Network {
     name: NodeName,
     list: Memberlist<Sockets, Delegate>,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     peers: Arc<Peers>,
     stop: CancellationToken,
     task: parking_lot::Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Network {
-    pub(crate) async fn start(config: GossipConfig, shared: Arc<Shared>) -> Result<Self, GossipError> {
+    pub(crate) async fn start(config: GossipConfig, shared: Arc<SharedState>) -> Result<Self, GossipError> {
         let name: NodeName = format!("{}-{:08x}", config.instance, rand::random::<u32>()).into();
         let bind = config.bind_addr;
         let mut transport = NetTransportOptions::<NodeName, TokioSocketAddrResolver, TokioTcp>::new(name.clone());
@@ -87,13 +86,13 @@ impl Network {
         let peers = Arc::new(Peers::default());
         let delegate = CompositeDelegate::new()
             .with_event_delegate(Counter(peers.clone()))
-            .with_ping_delegate(Answers(peers.clone()))
+            .with_ping_delegate(Acks(peers.clone()))
             .with_node_delegate(Exchange { shared: shared.clone(), peers: peers.clone() });
         let list = Memberlist::with_delegate(delegate, transport, options(&config)?)
             .await
             .map_err(|e| GossipError::Start { bind_addr: bind, reason: e.to_string() })?;
         let stop = CancellationToken::new();
-        let keeper = Keeper {
+        let background = Background {
             name: name.clone(),
             list: list.clone(),
             config,
@@ -101,7 +100,7 @@ impl Network {
             peers: peers.clone(),
             stop: stop.clone(),
         };
-        let task = parking_lot::Mutex::new(Some(tokio::spawn(keeper.run())));
+        let task = parking_lot::Mutex::new(Some(tokio::spawn(background.run())));
         Ok(Self { name, list, shared, peers, stop, task })
     }
 
@@ -134,11 +133,11 @@ impl Network {
         // An error is a panic of the task, which tokio has already reported.
         let _ = task.await;
         let outbox = self.shared.outbox.as_ref();
-        let news = outbox.map(|outbox| outbox.pending(&self.shared.snapshot())).unwrap_or_default();
-        if !news.is_empty() {
-            tell(&self.list, &self.name, Bytes::from(news.encode()), FAREWELL_PEERS).await;
+        let changes = outbox.map(|outbox| outbox.pending(&self.shared.snapshot())).unwrap_or_default();
+        if !changes.is_empty() {
+            send_over_tcp(&self.list, &self.name, Bytes::from(changes.encode()), LEAVE_PEERS).await;
         }
-        if let Err(error) = self.list.leave(TELL_TIMEOUT).await {
+        if let Err(error) = self.list.leave(TCP_SEND_TIMEOUT).await {
             tracing::debug!(%error, "peers were not told that this process left gossip");
         }
         if let Err(error) = self.list.shutdown().await {
@@ -154,12 +153,17 @@ impl Drop for Network {
 }
 
 /// Sends a message over TCP to at most `peers_max` random peers. Returns the number of deliveries.
-async fn tell(list: &Memberlist<Sockets, Delegate>, own: &NodeName, message: Bytes, peers_max: usize) -> usize {
+async fn send_over_tcp(
+    list: &Memberlist<Sockets, Delegate>,
+    own: &NodeName,
+    message: Bytes,
+    peers_max: usize,
+) -> usize {
     let others = list.online_members().await.into_iter().filter(|peer| peer.id() != own);
     let sends = others.sample(&mut rand::rng(), peers_max).into_iter().map(|peer| {
         let message = message.clone();
         async move {
-            let sent = tokio::time::timeout(TELL_TIMEOUT, list.send_reliable(peer.address(), message)).await;
+            let sent = tokio::time::timeout(TCP_SEND_TIMEOUT, list.send_reliable(peer.address(), message)).await;
             match &sent {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => tracing::debug!(peer = %peer.id(), %error, "news not delivered"),
@@ -182,7 +186,7 @@ fn options(config: &GossipConfig) -> Result<Options, GossipError> {
     if let Some(encryption) = &config.encryption {
         let keys = encryption.keys.borrow().clone();
         options = options
-            .with_primary_key(keys.first)
+            .with_primary_key(keys.primary)
             .with_secret_keys(keys.others.into_iter().collect())
             .with_encryption_algo(EncryptionAlgorithm::default())
             .with_gossip_verify_incoming(encryption.clear_text == ClearText::Dropped)

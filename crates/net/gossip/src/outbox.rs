@@ -58,7 +58,7 @@ mod tests {
     use skald_ring::Instance;
 
     #[test]
-    fn each_change_is_sent_its_times_and_newer_values_start_again() {
+    fn changes_are_retransmitted_and_updates_reset_the_count() {
         let mut state = Rings::new();
         let outbox = Outbox::default();
         for n in 0..20 {

@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn services_stand_for_all_their_members() {
+    async fn srv_names_resolve_to_all_members() {
         let server = name_server().await;
         let servers = NameServerConfigGroup::from_ips_clear(&[server.ip()], server.port(), true);
         let config = ResolverConfig::from_parts(None, Vec::new(), servers);

@@ -16,7 +16,7 @@ use tokio::{
 };
 
 /// State shared by the handle and the network's callbacks.
-pub(crate) struct Shared {
+pub(crate) struct SharedState {
     pub(crate) clock: Clock,
     pub(crate) outbox: Option<Outbox>,
     pub(crate) state: watch::Sender<Arc<Rings>>,
@@ -25,7 +25,7 @@ pub(crate) struct Shared {
     pub(crate) invalid_messages: AtomicU64,
 }
 
-impl Shared {
+impl SharedState {
     pub(crate) fn now_ms(&self) -> u64 {
         u64::try_from(self.clock.now_ms()).unwrap_or(0)
     }

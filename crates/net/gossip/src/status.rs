@@ -1,7 +1,7 @@
 //! Content of the `/ring` and `/memberlist` pages, as JSON and as plain HTML.
 //!
 //! The ring's JSON has the fields of Loki's page (`shards`, `now`), so that existing scripts keep working. The forget
-//! button posts `forget=<id>` to the page's own address. The server provides the routes.
+//! button posts `forget=<id>` to the page's own address. The routes are in `skald`.
 
 use crate::Gossip;
 use jiff::Timestamp;
@@ -187,6 +187,7 @@ pub fn status_html(status: &RingStatus) -> String {
 /// The id in the ring page's form (`forget=<id>`, percent-encoded), or `None` if it is missing or malformed.
 pub fn forget_request(form: &str) -> Option<String> {
     let value = form.split('&').find_map(|pair| pair.strip_prefix("forget="))?;
+    // Decoded by hand, because `percent-encoding` passes malformed escapes through instead of rejecting them.
     let mut bytes = Vec::with_capacity(value.len());
     let mut rest = value.bytes();
     while let Some(byte) = rest.next() {
@@ -247,8 +248,8 @@ fn escape(text: &str) -> String {
 
 /// Formats a time. A peer's clock may be out of range, in which case the plain number is shown.
 fn rfc3339(ms: u64) -> String {
-    let known = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-    known.map_or_else(|| ms.to_string(), |time| time.to_string())
+    let timestamp = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    timestamp.map_or_else(|| ms.to_string(), |time| time.to_string())
 }
 
 #[cfg(test)]
@@ -283,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn html_escapes_what_others_wrote() {
+    fn html_escapes_instance_fields() {
         let html = status_html(&status());
         assert!(html.contains("value=\"a&lt;b&gt;&quot;\"") && !html.contains("a<b>"), "{html}");
     }

@@ -15,21 +15,21 @@ use std::{
 };
 
 /// Far longer than any step takes. Only a failing test reaches it.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A clock that moves only when the test sets it.
-pub(crate) fn hand_clock(start_ms: u64) -> (Arc<AtomicU64>, Clock) {
+pub(crate) fn manual_clock(start_ms: u64) -> (Arc<AtomicU64>, Clock) {
     let time = Arc::new(AtomicU64::new(start_ms));
     let read = time.clone();
     (time, Clock::new(move || read.load(Ordering::Relaxed) as i64 * 1_000_000))
 }
 
 /// Waits until `condition` is true of the state, checking after every change.
-pub(crate) async fn until(gossip: &Gossip, what: &str, holds: impl Fn(&Rings) -> bool) {
+pub(crate) async fn until(gossip: &Gossip, description: &str, condition: impl Fn(&Rings) -> bool) {
     let mut states = gossip.subscribe();
-    let waiting = states.wait_for(|state| holds(state));
-    let reached = tokio::time::timeout(PATIENCE, waiting).await;
-    assert!(matches!(reached, Ok(Ok(_))), "waited in vain until {what}");
+    let waiting = states.wait_for(|state| condition(state));
+    let reached = tokio::time::timeout(TIMEOUT, waiting).await;
+    assert!(matches!(reached, Ok(Ok(_))), "waited in vain until {description}");
 }
 
 /// A key of 24 bytes for each of `letters`.

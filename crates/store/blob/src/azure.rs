@@ -17,7 +17,7 @@ use reqwest::header::{CONTENT_LENGTH, IF_NONE_MATCH};
 use reqwest::{StatusCode, Url};
 
 use crate::remote::{self, CONNECT_TIMEOUT, Remote, object_path};
-use crate::upload::{self, Body, Mode, refusal};
+use crate::upload::{self, Body, Mode, response_error};
 use crate::{BlobError, BlobMeta, BlobStore, check_key};
 
 mod config;
@@ -76,7 +76,7 @@ impl AzureStore {
             let request = request.header("x-ms-blob-type", "BlockBlob");
             self.signed(key, if mode == Mode::Create { request.header(IF_NONE_MATCH, "*") } else { request })
         };
-        upload::write(key, body, mode, request, |answer| refusal(key, answer, write_error)).await
+        upload::write(key, body, mode, request, |response| response_error(key, response, write_error)).await
     }
 
     /// Deletes one object. Some servers reject signatures on batch requests, and the client does not retry those.
@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_to_a_create() {
+    fn responses_to_a_create() {
         let name = |e: &BlobError| match e {
             BlobError::AlreadyExists { .. } => "exists",
             BlobError::Ambiguous { .. } => "ambiguous",

@@ -43,7 +43,7 @@ struct Inner {
     temp: PathBuf,
     temp_counter: AtomicU64,
     /// Directories known to be durable, including their parents.
-    known_dirs: Mutex<HashSet<PathBuf>>,
+    durable_dirs: Mutex<HashSet<PathBuf>>,
 }
 
 impl FilesystemStore {
@@ -54,19 +54,19 @@ impl FilesystemStore {
             objects: directory.join("objects"),
             temp: directory.join("tmp"),
             temp_counter: AtomicU64::new(0),
-            known_dirs: Mutex::new(HashSet::new()),
+            durable_dirs: Mutex::new(HashSet::new()),
         };
         inner.prepare().map_err(|e| failed(&directory.display().to_string(), &e))?;
         Ok(FilesystemStore { inner: Arc::new(inner) })
     }
 
-    async fn blocking<T: Send + 'static>(
+    async fn with_inner<T: Send + 'static>(
         &self,
         key: &str,
         f: impl FnOnce(&Inner, &str) -> Result<T, BlobError> + Send + 'static,
     ) -> Result<T, BlobError> {
         let (inner, key) = (self.inner.clone(), key.to_owned());
-        let task = tokio::task::spawn_blocking(move || f(&inner, &key));
+        let task = skald_runtime::blocking(move || f(&inner, &key));
         // The closure does not panic, so an error means that the runtime is shutting down.
         task.await.unwrap_or_else(|e| Err(BlobError::Other { key: String::new(), reason: e.to_string() }))
     }
@@ -198,20 +198,20 @@ fn failed(key: &str, error: &io::Error) -> BlobError {
 #[async_trait]
 impl BlobStore for FilesystemStore {
     async fn create(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
-        self.blocking(key, move |inner, key| inner.write(key, &Source::Bytes(body), false)).await
+        self.with_inner(key, move |inner, key| inner.write(key, &Source::Bytes(body), false)).await
     }
 
     async fn create_from_file(&self, key: &str, file: &Path) -> Result<(), BlobError> {
         let file = file.to_path_buf();
-        self.blocking(key, move |inner, key| inner.write(key, &Source::File(file), false)).await
+        self.with_inner(key, move |inner, key| inner.write(key, &Source::File(file), false)).await
     }
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
-        self.blocking(key, move |inner, key| inner.write(key, &Source::Bytes(body), true)).await
+        self.with_inner(key, move |inner, key| inner.write(key, &Source::Bytes(body), true)).await
     }
 
     async fn get(&self, key: &str) -> Result<Bytes, BlobError> {
-        self.blocking(key, |inner, key| {
+        self.with_inner(key, |inner, key| {
             check_key(key)?;
             let bytes = inner.disk.read(&inner.objects.join(key)).map_err(|e| failed(key, &e))?;
             Ok(bytes.into())
@@ -220,11 +220,11 @@ impl BlobStore for FilesystemStore {
     }
 
     async fn get_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BlobError> {
-        self.blocking(key, move |inner, key| inner.read_at(key, range)).await
+        self.with_inner(key, move |inner, key| inner.read_at(key, range)).await
     }
 
     async fn get_suffix(&self, key: &str, len: u64) -> Result<(Bytes, u64), BlobError> {
-        self.blocking(key, move |inner, key| {
+        self.with_inner(key, move |inner, key| {
             let size = inner.meta(key)?.size;
             Ok((inner.read_at(key, size.saturating_sub(len)..size)?, size))
         })
@@ -232,13 +232,13 @@ impl BlobStore for FilesystemStore {
     }
 
     async fn head(&self, key: &str) -> Result<BlobMeta, BlobError> {
-        self.blocking(key, |inner, key| inner.meta(key)).await
+        self.with_inner(key, |inner, key| inner.meta(key)).await
     }
 
     async fn list(&self, prefix: &str, start_after: Option<&str>, limit: usize) -> Result<Vec<BlobMeta>, BlobError> {
         check_prefix(prefix)?;
         let after = start_after.map(str::to_owned);
-        self.blocking(prefix, move |inner, prefix| {
+        self.with_inner(prefix, move |inner, prefix| {
             let mut found = Vec::new();
             inner.list(prefix, after.as_deref(), limit, &mut found)?;
             Ok(found)
@@ -248,6 +248,6 @@ impl BlobStore for FilesystemStore {
 
     async fn delete(&self, keys: &[String]) -> Result<(), BlobError> {
         let keys = keys.to_vec();
-        self.blocking("", move |inner, _| inner.delete(&keys)).await
+        self.with_inner("", move |inner, _| inner.delete(&keys)).await
     }
 }

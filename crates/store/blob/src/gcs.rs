@@ -14,13 +14,13 @@ use reqwest::{Method, StatusCode, Url};
 use serde::Deserialize;
 
 use crate::remote::LIST_PAGE_KEYS_MAX;
-use crate::upload::{self, Body, Mode, refusal};
+use crate::upload::{self, Body, Mode, response_error};
 use crate::{BlobError, BlobMeta, BlobStore, check_key, check_prefix};
 
 mod client;
 mod config;
 
-use client::{Answer, Client};
+use client::{Client, FullResponse};
 pub use config::{GcsConfig, GcsLogin};
 
 /// Concurrent deletes. Each object takes one request.
@@ -73,7 +73,7 @@ impl GcsStore {
     }
 
     /// Reads the object, or the given `range` of it.
-    async fn read(&self, key: &str, range: Option<String>) -> Result<Answer, BlobError> {
+    async fn read(&self, key: &str, range: Option<String>) -> Result<FullResponse, BlobError> {
         let mut url = self.object(key)?;
         url.query_pairs_mut().append_pair("alt", "media");
         let mut request = self.client.reads.request(Method::GET, url);
@@ -93,7 +93,7 @@ impl GcsStore {
             let request = self.client.writes.post(url.clone()).header(CONTENT_TYPE, "application/octet-stream");
             self.client.authorized(key, request)
         };
-        upload::write(key, body, mode, request, |answer| refusal(key, answer, write_error)).await
+        upload::write(key, body, mode, request, |response| response_error(key, response, write_error)).await
     }
 }
 
@@ -159,38 +159,38 @@ impl BlobStore for GcsStore {
         if range.start >= range.end {
             return if range.start == range.end { Ok(Bytes::new()) } else { Err(outside()) };
         }
-        let answer = self.read(key, Some(format!("bytes={}-{}", range.start, range.end - 1))).await?;
-        if answer.status == StatusCode::RANGE_NOT_SATISFIABLE {
+        let response = self.read(key, Some(format!("bytes={}-{}", range.start, range.end - 1))).await?;
+        if response.status == StatusCode::RANGE_NOT_SATISFIABLE {
             return Err(outside());
         }
-        let bytes = answer.success(key)?.body;
+        let bytes = response.success(key)?.body;
         // A range beyond the end returns fewer bytes, which the caller would misread.
         if bytes.len() as u64 == range.end - range.start { Ok(bytes) } else { Err(outside()) }
     }
 
     async fn get_suffix(&self, key: &str, len: u64) -> Result<(Bytes, u64), BlobError> {
-        let answer = self.read(key, Some(format!("bytes=-{len}"))).await?.success(key)?;
-        if answer.status == StatusCode::OK {
+        let response = self.read(key, Some(format!("bytes=-{len}"))).await?.success(key)?;
+        if response.status == StatusCode::OK {
             // A server without suffix ranges returns the whole object.
-            let size = answer.body.len();
-            return Ok((answer.body.slice(size - size.min(usize::try_from(len).unwrap_or(size))..), size as u64));
+            let size = response.body.len();
+            return Ok((response.body.slice(size - size.min(usize::try_from(len).unwrap_or(size))..), size as u64));
         }
-        let range = answer.headers.get(CONTENT_RANGE).and_then(|range| range.to_str().ok());
+        let range = response.headers.get(CONTENT_RANGE).and_then(|range| range.to_str().ok());
         let size = range.and_then(|range| range.rsplit_once('/')?.1.parse().ok());
         let unknown = || BlobError::Other { key: key.to_owned(), reason: format!("no size in {range:?}") };
-        Ok((answer.body, size.ok_or_else(unknown)?))
+        Ok((response.body, size.ok_or_else(unknown)?))
     }
 
     async fn head(&self, key: &str) -> Result<BlobMeta, BlobError> {
         let mut url = self.object(key)?;
         url.query_pairs_mut().append_pair("fields", META_FIELDS);
-        let answer = self.client.read(key, self.client.reads.request(Method::GET, url)).await?;
-        answer.success(key)?.json::<Object>(key)?.meta()
+        let response = self.client.read(key, self.client.reads.request(Method::GET, url)).await?;
+        response.success(key)?.json::<Object>(key)?.meta()
     }
 
     async fn list(&self, prefix: &str, start_after: Option<&str>, limit: usize) -> Result<Vec<BlobMeta>, BlobError> {
         check_prefix(prefix)?;
-        let place = if prefix.is_empty() { "/" } else { prefix };
+        let error_key = if prefix.is_empty() { "/" } else { prefix };
         let mut found: Vec<BlobMeta> = Vec::new();
         let mut page_token = None;
         while found.len() < limit {
@@ -204,8 +204,8 @@ impl BlobStore for GcsStore {
                 .append_pair("fields", &fields)
                 .extend_pairs(start_after.map(|key| ("startOffset", key)))
                 .extend_pairs(page_token.take().map(|token: String| ("pageToken", token)));
-            let answer = self.client.read(place, self.client.reads.request(Method::GET, url)).await?;
-            let page: Page = answer.listing(place)?.json(place)?;
+            let response = self.client.read(error_key, self.client.reads.request(Method::GET, url)).await?;
+            let page: Page = response.listing(error_key)?.json(error_key)?;
             for object in page.items {
                 // Some emulators ignore the offset.
                 if start_after.is_none_or(|after| *object.name > *after) {
@@ -243,7 +243,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_to_a_create() {
+    fn responses_to_a_create() {
         let name = |e: &BlobError| match e {
             BlobError::AlreadyExists { .. } => "exists",
             BlobError::Ambiguous { .. } => "ambiguous",

@@ -12,34 +12,34 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until, timeout};
 
 /// Time without progress after which a request is hedged. Buckets usually respond in a tenth of it.
-pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
+pub(crate) const HEDGE_AFTER: Duration = Duration::from_secs(2);
 
 /// The original request or its hedge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Turn {
+pub(crate) enum Attempt {
     First,
     Second,
 }
 
 /// Time of a request's last progress.
 #[derive(Clone)]
-pub(crate) struct Pulse(Arc<Mutex<Instant>>);
+pub(crate) struct Progress(Arc<Mutex<Instant>>);
 
-impl Pulse {
-    pub(crate) fn new() -> Pulse {
-        Pulse(Arc::new(Mutex::new(Instant::now())))
+impl Progress {
+    pub(crate) fn new() -> Progress {
+        Progress(Arc::new(Mutex::new(Instant::now())))
     }
 
     /// Records progress.
-    pub(crate) fn beat(&self) {
+    pub(crate) fn record(&self) {
         *self.0.lock() = Instant::now();
     }
 
     /// Waits until there has been no progress for `duration`.
-    pub(crate) async fn silence(&self, length: Duration) {
+    pub(crate) async fn stalled(&self, duration: Duration) {
         loop {
             let last = *self.0.lock();
-            sleep_until(last + length).await;
+            sleep_until(last + duration).await;
             if *self.0.lock() == last {
                 return;
             }
@@ -49,30 +49,30 @@ impl Pulse {
 
 /// Runs `request`, and hedges it if it hangs. The hedge times out after `limit`; the first attempt needs its own
 /// timeout.
-pub(crate) async fn hedged<T, F>(limit: Duration, ask: impl Fn(Turn, Pulse) -> F) -> Result<T>
+pub(crate) async fn hedged<T, F>(limit: Duration, request: impl Fn(Attempt, Progress) -> F) -> Result<T>
 where
     F: Future<Output = Result<T>>,
 {
-    let pulse = Pulse::new();
-    let mut first = pin!(ask(Turn::First, pulse.clone()));
+    let progress = Progress::new();
+    let mut first = pin!(request(Attempt::First, progress.clone()));
     tokio::select! {
         biased;
-        answer = &mut first => return answer,
-        () = pulse.silence(SILENCE_MAX) => {}
+        result = &mut first => return result,
+        () = progress.stalled(HEDGE_AFTER) => {}
     }
     let second = pin!(async {
-        let late = |_| Error::Generic { store: "object store", source: "no answer in time".into() };
-        timeout(limit, ask(Turn::Second, Pulse::new())).await.map_err(late)?
+        let timed_out = |_| Error::Generic { store: "object store", source: "no answer in time".into() };
+        timeout(limit, request(Attempt::Second, Progress::new())).await.map_err(timed_out)?
     });
     match select(first, second).await {
-        Either::Left((Err(error), second)) if !is_answer(&error) => second.await,
-        Either::Right((Err(error), first)) if !is_answer(&error) => first.await,
-        Either::Left((answer, _)) | Either::Right((answer, _)) => answer,
+        Either::Left((Err(error), second)) if !is_definitive(&error) => second.await,
+        Either::Right((Err(error), first)) if !is_definitive(&error) => first.await,
+        Either::Left((result, _)) | Either::Right((result, _)) => result,
     }
 }
 
 /// Whether an error is about the object itself, so that the other attempt would only repeat it.
-fn is_answer(error: &Error) -> bool {
+fn is_definitive(error: &Error) -> bool {
     !matches!(error, Error::Generic { .. })
 }
 
@@ -85,61 +85,61 @@ mod tests {
 
     /// Behaviour of a request.
     #[derive(Clone, Copy)]
-    enum Does {
+    enum Behaviour {
         Hangs,
         Fails(u64),
         Misses(u64),
-        Answers(u64),
+        Responds(u64),
         /// Makes progress every second.
         Drips(u64),
     }
 
-    async fn run(does: Does, turn: Turn, pulse: Pulse) -> Result<Turn> {
+    async fn run(behaviour: Behaviour, attempt: Attempt, progress: Progress) -> Result<Attempt> {
         let wait = |ms| sleep(Duration::from_millis(ms));
-        match does {
-            Does::Hangs => pending().await,
-            Does::Fails(ms) => {
+        match behaviour {
+            Behaviour::Hangs => pending().await,
+            Behaviour::Fails(ms) => {
                 wait(ms).await;
                 Err(Error::Generic { store: "test", source: "broken".into() })
             }
-            Does::Misses(ms) => {
+            Behaviour::Misses(ms) => {
                 wait(ms).await;
                 Err(Error::NotFound { path: String::new(), source: "gone".into() })
             }
-            Does::Answers(ms) => {
+            Behaviour::Responds(ms) => {
                 wait(ms).await;
-                Ok(turn)
+                Ok(attempt)
             }
-            Does::Drips(seconds) => {
+            Behaviour::Drips(seconds) => {
                 for _ in 0..seconds {
                     wait(1000).await;
-                    pulse.beat();
+                    progress.record();
                 }
-                Ok(turn)
+                Ok(attempt)
             }
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_answers_first_counts() {
-        use Does::*;
-        use Turn::{First, Second};
+    async fn first_response_wins() {
+        use Attempt::{First, Second};
+        use Behaviour::*;
         // First attempt | second attempt | winner or error | elapsed milliseconds
         let table = [
-            (Answers(1900), Hangs, Ok(First), 1900),
+            (Responds(1900), Hangs, Ok(First), 1900),
             (Drips(9), Hangs, Ok(First), 9000),
-            (Hangs, Answers(50), Ok(Second), 2050),
-            (Answers(2500), Answers(900), Ok(First), 2500),
-            (Fails(3000), Answers(4000), Ok(Second), 6000),
-            (Answers(5000), Fails(10), Ok(First), 5000),
+            (Hangs, Responds(50), Ok(Second), 2050),
+            (Responds(2500), Responds(900), Ok(First), 2500),
+            (Fails(3000), Responds(4000), Ok(Second), 6000),
+            (Responds(5000), Fails(10), Ok(First), 5000),
             (Hangs, Misses(10), Err("gone"), 2010),
-            (Fails(100), Answers(1), Err("broken"), 100),
+            (Fails(100), Responds(1), Err("broken"), 100),
             (Fails(15_000), Hangs, Err("in time"), 17_000),
         ];
         for (i, (first, second, expect, ms)) in table.into_iter().enumerate() {
             let start = Instant::now();
-            let ask = |turn, pulse| run(if turn == First { first } else { second }, turn, pulse);
-            let got = hedged(Duration::from_secs(15), ask).await;
+            let request = |attempt, progress| run(if attempt == First { first } else { second }, attempt, progress);
+            let got = hedged(Duration::from_secs(15), request).await;
             match (got, expect) {
                 (Ok(got), Ok(expect)) => assert_eq!(got, expect, "case {i}"),
                 (Err(got), Err(text)) => assert!(got.to_string().contains(text), "case {i}: {got}"),

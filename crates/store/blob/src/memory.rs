@@ -76,28 +76,32 @@ impl BlobStore for MemoryStore {
     }
 
     async fn get(&self, key: &str) -> Result<Bytes, BlobError> {
-        self.with(key, |o| o.body.clone())
+        self.with(key, |object| object.body.clone())
     }
 
     async fn get_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BlobError> {
-        self.with(key, |o| {
-            if range.start > range.end || range.end > o.body.len() as u64 {
+        self.with(key, |object| {
+            if range.start > range.end || range.end > object.body.len() as u64 {
                 return Err(BlobError::InvalidRange { key: key.to_owned(), start: range.start, end: range.end });
             }
             let at = |byte: u64| usize::try_from(byte).expect("checked against a length in memory");
-            Ok(o.body.slice(at(range.start)..at(range.end)))
+            Ok(object.body.slice(at(range.start)..at(range.end)))
         })?
     }
 
     async fn get_suffix(&self, key: &str, len: u64) -> Result<(Bytes, u64), BlobError> {
-        self.with(key, |o| {
-            let start = o.body.len().saturating_sub(usize::try_from(len).unwrap_or(usize::MAX));
-            (o.body.slice(start..), o.body.len() as u64)
+        self.with(key, |object| {
+            let start = object.body.len().saturating_sub(usize::try_from(len).unwrap_or(usize::MAX));
+            (object.body.slice(start..), object.body.len() as u64)
         })
     }
 
     async fn head(&self, key: &str) -> Result<BlobMeta, BlobError> {
-        self.with(key, |o| BlobMeta { key: key.to_owned(), size: o.body.len() as u64, modified_ms: o.modified_ms })
+        self.with(key, |object| BlobMeta {
+            key: key.to_owned(),
+            size: object.body.len() as u64,
+            modified_ms: object.modified_ms,
+        })
     }
 
     async fn list(&self, prefix: &str, start_after: Option<&str>, limit: usize) -> Result<Vec<BlobMeta>, BlobError> {
@@ -108,10 +112,10 @@ impl BlobStore for MemoryStore {
         };
         let objects = self.objects.read();
         let below = objects.range::<str, _>((from, Bound::Unbounded)).take_while(|(key, _)| key.starts_with(prefix));
-        let meta = |(key, o): (&String, &Object)| BlobMeta {
+        let meta = |(key, object): (&String, &Object)| BlobMeta {
             key: key.clone(),
-            size: o.body.len() as u64,
-            modified_ms: o.modified_ms,
+            size: object.body.len() as u64,
+            modified_ms: object.modified_ms,
         };
         Ok(below.take(limit).map(meta).collect())
     }

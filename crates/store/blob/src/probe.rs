@@ -71,7 +71,7 @@ impl ProbeResult {
 
 /// Tests conditional creates and suffix reads on a few small objects under `probe/`, and removes them.
 pub async fn probe_create_only(store: &dyn BlobStore) -> ProbeResult {
-    let name = name();
+    let name = random_key();
     let keys = [format!("{name}-twice"), format!("{name}-race")];
     let result = match probe(store, &keys).await {
         Ok(result) => result,
@@ -84,8 +84,8 @@ pub async fn probe_create_only(store: &dyn BlobStore) -> ProbeResult {
 
 /// Checks that an object can be created now. Use it after [`probe_create_only`] has passed.
 pub async fn probe_write(store: &dyn BlobStore) -> Result<(), BlobError> {
-    let key = format!("{}-again", name());
-    let result = place(store, &key).await;
+    let key = format!("{}-again", random_key());
+    let result = create_own(store, &key).await;
     let _ = store.delete(&[key]).await;
     result
 }
@@ -103,19 +103,19 @@ pub async fn probe_read(store: &dyn BlobStore, prefix: &str) -> Result<(), BlobE
 
 /// Checks that objects can be deleted.
 pub async fn probe_delete(store: &dyn BlobStore) -> Result<(), BlobError> {
-    store.delete(&[name()]).await
+    store.delete(&[random_key()]).await
 }
 
 /// A random key, so that processes that start together do not collide.
 #[allow(clippy::disallowed_methods, reason = "only has to differ between processes; nothing is simulated here")]
-fn name() -> String {
+fn random_key() -> String {
     format!("probe/{:016x}", rand::random::<u64>())
 }
 
 const FIRST: Bytes = Bytes::from_static(b"first");
 
 /// Creates an object under a key private to this probe, so that an existing object counts as success.
-async fn place(store: &dyn BlobStore, key: &str) -> Result<(), BlobError> {
+async fn create_own(store: &dyn BlobStore, key: &str) -> Result<(), BlobError> {
     match store.create(key, FIRST).await {
         Ok(()) | Err(BlobError::AlreadyExists { .. }) => Ok(()),
         Err(unknown @ BlobError::Ambiguous { .. }) => match store.get(key).await {
@@ -128,7 +128,7 @@ async fn place(store: &dyn BlobStore, key: &str) -> Result<(), BlobError> {
 }
 
 async fn probe(store: &dyn BlobStore, [twice, race]: &[String; 2]) -> Result<ProbeResult, BlobError> {
-    match place(store, twice).await {
+    match create_own(store, twice).await {
         Ok(()) => {}
         Err(e) if e.is_transient() || matches!(e, BlobError::Ambiguous { .. }) => return Err(e),
         // A plain put shows whether the server rejects the condition or all writes.

@@ -48,7 +48,7 @@ pub fn slice_joined(ranges: &[Range<u64>], joined: &[Range<u64>], parts: &[Bytes
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::single_range_in_vec_init)] // single ranges are what is meant
+    #![allow(clippy::single_range_in_vec_init)] // The vectors really hold single ranges.
     use super::*;
 
     #[test]
@@ -67,11 +67,11 @@ mod tests {
             (&[0..50, 10..20, 30..40], 0, 10, &[0..50]),
         ];
         let object = Bytes::from((0..=255u8).collect::<Vec<_>>());
-        for (wanted, gap, max, requests) in table {
-            let joined = join_ranges(wanted, *gap, *max);
-            assert_eq!(&joined, requests, "{wanted:?}");
+        for (ranges, gap, max, requests) in table {
+            let joined = join_ranges(ranges, *gap, *max);
+            assert_eq!(&joined, requests, "{ranges:?}");
             let parts: Vec<Bytes> = joined.iter().map(|r| object.slice(r.start as usize..r.end as usize)).collect();
-            for (range, got) in wanted.iter().zip(slice_joined(wanted, &joined, &parts)) {
+            for (range, got) in ranges.iter().zip(slice_joined(ranges, &joined, &parts)) {
                 assert_eq!(got, object.slice(range.start as usize..range.end as usize));
             }
         }

@@ -11,8 +11,9 @@ use object_store::path::Path as ObjectPath;
 use object_store::{
     BackoffConfig, ClientOptions, GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig,
 };
+use skald_runtime::Backoff;
 
-use crate::hedge::{Pulse, Turn, hedged};
+use crate::hedge::{Attempt, Progress, hedged};
 use crate::{BlobError, BlobMeta, check_key, check_prefix};
 
 /// Buckets are nearby, so a connection that takes longer will not open.
@@ -50,6 +51,13 @@ fn options(
     (client, RetryConfig { backoff, max_retries, retry_timeout: timeout })
 }
 
+/// A backoff whose mean delay doubles from `min` to `max`. Jitter spreads out processes that failed together.
+#[allow(clippy::disallowed_methods, reason = "jitter between processes; no outcome depends on it")]
+pub(crate) fn jittered_backoff(min: Duration, max: Duration) -> Backoff {
+    // Jitter adds half of a delay on average.
+    Backoff::new(min * 2 / 3, max * 2 / 3).with_jitter(rand::random())
+}
+
 /// A bucket with two clients: one with short timeouts for reads, and one with long timeouts for writes.
 pub(crate) struct Remote {
     pub(crate) reads: Arc<dyn ObjectStore>,
@@ -60,17 +68,17 @@ pub(crate) struct Remote {
 
 impl Remote {
     /// The client for an attempt to read.
-    fn reader(&self, turn: Turn) -> Arc<dyn ObjectStore> {
-        match turn {
-            Turn::First => self.reads.clone(),
-            Turn::Second => self.writes.clone(),
+    fn reader(&self, attempt: Attempt) -> Arc<dyn ObjectStore> {
+        match attempt {
+            Attempt::First => self.reads.clone(),
+            Attempt::Second => self.writes.clone(),
         }
     }
 
     /// The bytes of `range`, or all, and the object's size.
     async fn fetch(&self, path: &ObjectPath, range: Option<GetRange>) -> object_store::Result<(Bytes, u64)> {
-        let ask = |turn, pulse| fetch(self.reader(turn), path.clone(), range.clone(), pulse);
-        hedged(READ_TIMEOUT, ask).await
+        let request = |attempt, progress| fetch(self.reader(attempt), path.clone(), range.clone(), progress);
+        hedged(READ_TIMEOUT, request).await
     }
 
     pub(crate) async fn get(&self, key: &str) -> Result<Bytes, BlobError> {
@@ -104,11 +112,11 @@ impl Remote {
 
     pub(crate) async fn head(&self, key: &str) -> Result<BlobMeta, BlobError> {
         let path = object_path(key)?;
-        let ask = |turn, _| {
-            let (client, path) = (self.reader(turn), path.clone());
+        let request = |attempt, _| {
+            let (client, path) = (self.reader(attempt), path.clone());
             async move { client.head(&path).await }
         };
-        let meta = hedged(READ_TIMEOUT, ask).await.map_err(|e| map_error(key, &e))?;
+        let meta = hedged(READ_TIMEOUT, request).await.map_err(|e| map_error(key, &e))?;
         Ok(blob_meta(meta))
     }
 
@@ -153,18 +161,18 @@ impl Remote {
 
     pub(crate) async fn delete(&self, keys: &[String]) -> Result<(), BlobError> {
         let paths = keys.iter().map(|key| object_path(key)).collect::<Result<Vec<_>, _>>()?;
-        let ask = |_, pulse: Pulse| {
+        let request = |_, progress: Progress| {
             let results = self.writes.delete_stream(stream::iter(paths.clone()).map(Ok).boxed());
             // Try all keys, even after a failure.
             results.fold(Ok(()), move |all, one| {
-                pulse.beat();
+                progress.record();
                 std::future::ready(match one {
                     Ok(_) | Err(object_store::Error::NotFound { .. }) => all,
                     Err(e) => Err(e),
                 })
             })
         };
-        hedged(WRITE_TIMEOUT, ask).await.map_err(|e| map_error(keys.first().map_or("", String::as_str), &e))
+        hedged(WRITE_TIMEOUT, request).await.map_err(|e| map_error(keys.first().map_or("", String::as_str), &e))
     }
 }
 
@@ -173,10 +181,10 @@ async fn fetch(
     client: Arc<dyn ObjectStore>,
     path: ObjectPath,
     range: Option<GetRange>,
-    pulse: Pulse,
+    progress: Progress,
 ) -> object_store::Result<(Bytes, u64)> {
     let result = client.get_opts(&path, GetOptions { range, ..GetOptions::default() }).await?;
-    pulse.beat();
+    progress.record();
     let (size, len) = (result.meta.size, result.range.end - result.range.start);
     let mut chunks = result.into_stream();
     let first = chunks.try_next().await?.unwrap_or_default();
@@ -186,7 +194,7 @@ async fn fetch(
     let mut bytes = BytesMut::with_capacity(usize::try_from(len).unwrap_or_default());
     bytes.extend_from_slice(&first);
     while let Some(chunk) = chunks.try_next().await? {
-        pulse.beat();
+        progress.record();
         bytes.extend_from_slice(&chunk);
     }
     Ok((bytes.freeze(), size))
@@ -288,7 +296,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn listings_that_would_mislead_are_refused() {
+    async fn misleading_listings_are_rejected() {
         // keys | offset | expected error
         let cases: [(&[&str], Option<&str>, Option<&str>); 6] = [
             (&["a", "b"], None, None),

@@ -47,11 +47,12 @@ impl S3Store {
     fn open(config: &S3Config) -> Result<S3Store, String> {
         // Web identity, container and instance credentials, AWS_REGION, AWS_ENDPOINT_URL.
         let environment = AmazonS3Builder::from_env();
-        let given = |key| environment.get_config_value(&key);
-        let region = config.region.clone().or_else(|| given(AmazonS3ConfigKey::Region));
+        let variable = |key| environment.get_config_value(&key);
+        let region = config.region.clone().or_else(|| variable(AmazonS3ConfigKey::Region));
         let region = region.unwrap_or_else(|| REGION.to_owned());
-        let elsewhere = || given(AmazonS3ConfigKey::S3Endpoint).or_else(|| given(AmazonS3ConfigKey::Endpoint));
-        let endpoint = config.endpoint.clone().or_else(elsewhere);
+        let from_environment =
+            || variable(AmazonS3ConfigKey::S3Endpoint).or_else(|| variable(AmazonS3ConfigKey::Endpoint));
+        let endpoint = config.endpoint.clone().or_else(from_environment);
         let url = address::bucket_url(&config.bucket, endpoint.as_deref(), &region, config.path_style)?;
         if url.starts_with("http://") && config.endpoint.is_some() && !config.allow_http {
             return Err(format!("{url} is plain HTTP, which is not allowed"));
@@ -151,7 +152,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn keys_of_the_configuration_travel_alone() {
+    async fn configured_keys_ignore_a_foreign_session_token() {
         let variables = |id: &str| {
             let builder = AmazonS3Builder::new().with_access_key_id(id).with_secret_access_key("theirs");
             builder.with_token("token")

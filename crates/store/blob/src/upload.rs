@@ -18,16 +18,17 @@ use reqwest::{RequestBuilder, Response, StatusCode};
 pub(crate) use body::Body;
 
 use crate::BlobError;
-use crate::hedge::Pulse;
-use crate::remote::chain_text;
+use crate::hedge::Progress;
+use crate::remote::{chain_text, jittered_backoff};
 use crate::store::check_size;
 
 /// Time without progress after which a write is hedged. It is longer than for reads, because the store syncs its disks
 /// before responding.
-const SILENCE_MAX: Duration = Duration::from_secs(3);
+const HEDGE_AFTER: Duration = Duration::from_secs(3);
 
-/// Bounds of the backoff. Jitter spreads out writers that failed together, and makes the mean delays 0.1 to 3.2 s.
-const BACKOFF: Duration = Duration::from_millis(100);
+/// Bounds of the delay between attempts.
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
+const RETRY_DELAY_MAX: Duration = Duration::from_millis(3200);
 
 /// Maximum length of a response's text in an error.
 pub(crate) const ERROR_TEXT_BYTES_MAX: usize = 512;
@@ -57,19 +58,19 @@ pub(crate) async fn write<R, J>(
     body: &Body,
     mode: Mode,
     request: impl Fn() -> R,
-    judge: impl Fn(Response) -> J,
+    to_error: impl Fn(Response) -> J,
 ) -> Result<(), BlobError>
 where
     R: Future<Output = Result<RequestBuilder, BlobError>>,
     J: Future<Output = BlobError>,
 {
     check_size(key, body.len())?;
-    let once = |pulse| async {
+    let attempt = |progress| async {
         let length = [(CONTENT_LENGTH, body.len().into())].into_iter().collect();
         let request = request().await?.timeout(body.timeout()).headers(length);
-        match request.body(body.stream(key, pulse).await?).send().await {
-            Ok(answer) if answer.status().is_success() => Ok(()),
-            Ok(answer) => Err(judge(answer).await),
+        match request.body(body.stream(key, progress).await?).send().await {
+            Ok(response) if response.status().is_success() => Ok(()),
+            Ok(response) => Err(to_error(response).await),
             Err(e) => {
                 let (key, unsent) = (key.to_owned(), e.is_connect() || e.is_builder());
                 let reason = chain_text(&e.without_url());
@@ -77,90 +78,88 @@ where
             }
         }
     };
-    repeat(mode, || hedged(SILENCE_MAX + body.unseen(), &once)).await
+    retry(mode, || hedged(HEDGE_AFTER + body.buffering_time(), &attempt)).await
 }
 
 /// Deletes an object, ignoring a missing one. `request` builds each request.
-pub(crate) async fn delete<R>(key: &str, request: impl Fn() -> R, meaning: Meaning) -> Result<(), BlobError>
+pub(crate) async fn delete<R>(key: &str, request: impl Fn() -> R, mapping: ErrorMapping) -> Result<(), BlobError>
 where
     R: Future<Output = Result<RequestBuilder, BlobError>>,
 {
-    let judge = |answer: Response| async move {
-        match answer.status() {
+    let to_error = |response: Response| async move {
+        match response.status() {
             StatusCode::NOT_FOUND => BlobError::NotFound { key: key.to_owned() },
-            _ => refusal(key, answer, meaning).await,
+            _ => response_error(key, response, mapping).await,
         }
     };
-    match write(key, &Body::Bytes(bytes::Bytes::new()), Mode::Replace, request, judge).await {
+    match write(key, &Body::Bytes(bytes::Bytes::new()), Mode::Replace, request, to_error).await {
         Err(BlobError::NotFound { .. }) => Ok(()),
         other => other,
     }
 }
 
 /// A backend's mapping from key, status and response text to an error.
-type Meaning = fn(&str, StatusCode, &str) -> BlobError;
+type ErrorMapping = fn(&str, StatusCode, &str) -> BlobError;
 
 /// The error for `response`, from its status and the start of its text.
-pub(crate) async fn refusal(key: &str, answer: Response, meaning: Meaning) -> BlobError {
-    let status = answer.status();
-    let text = answer.text().await.unwrap_or_default();
-    meaning(key, status, &text[..text.floor_char_boundary(ERROR_TEXT_BYTES_MAX)])
+pub(crate) async fn response_error(key: &str, response: Response, mapping: ErrorMapping) -> BlobError {
+    let status = response.status();
+    let text = response.text().await.unwrap_or_default();
+    mapping(key, status, &text[..text.floor_char_boundary(ERROR_TEXT_BYTES_MAX)])
 }
 
 /// Retries while the failed attempts had no effect, or the write is idempotent.
-#[allow(clippy::disallowed_methods, reason = "jitter between processes; no outcome depends on it")]
-async fn repeat<F>(mode: Mode, once: impl Fn() -> F) -> Result<(), BlobError>
+async fn retry<F>(mode: Mode, attempt: impl Fn() -> F) -> Result<(), BlobError>
 where
     F: Future<Output = Result<(), BlobError>>,
 {
-    let mut tries = 0;
+    let (mut tries, mut backoff) = (0, jittered_backoff(RETRY_DELAY_MIN, RETRY_DELAY_MAX));
     loop {
         tries += 1;
-        let error = match once().await {
+        let error = match attempt().await {
             Ok(()) => return Ok(()),
             Err(BlobError::Ambiguous { key, reason }) if mode == Mode::Replace => {
                 BlobError::Unavailable { key, reason }
             }
             // A proxy may have forwarded the first attempt even though it returned an error.
-            Err(BlobError::AlreadyExists { key }) if tries > 1 => perhaps_ours(key),
+            Err(BlobError::AlreadyExists { key }) if tries > 1 => possibly_own_write(key),
             Err(error) => error,
         };
         if !error.is_transient() || tries == mode.tries_max() {
             return Err(error);
         }
-        let wait = BACKOFF * 2u32.pow(tries - 1);
-        tokio::time::sleep(wait.mul_f64(rand::random_range(0.5..1.5))).await;
+        backoff.sleep().await;
     }
 }
 
 /// Sends a request, and hedges it after `delay` without progress. The first continues, since the store may only be
 /// slow.
-async fn hedged<F>(silence: Duration, once: impl Fn(Pulse) -> F) -> Result<(), BlobError>
+async fn hedged<F>(delay: Duration, attempt: impl Fn(Progress) -> F) -> Result<(), BlobError>
 where
     F: Future<Output = Result<(), BlobError>>,
 {
-    let pulse = Pulse::new();
-    let mut first = pin!(once(pulse.clone()));
+    let progress = Progress::new();
+    let mut first = pin!(attempt(progress.clone()));
     tokio::select! {
         biased;
-        answer = &mut first => return answer,
-        () = pulse.silence(silence) => {}
+        result = &mut first => return result,
+        () = progress.stalled(delay) => {}
     }
-    let second = pin!(once(Pulse::new()));
+    let second = pin!(attempt(Progress::new()));
     let (earlier, other) = select(first, second).await.factor_first();
     let earlier = match earlier {
         Ok(()) | Err(BlobError::NotFound { .. }) => return earlier,
-        Err(BlobError::AlreadyExists { key }) => return Err(perhaps_ours(key)),
+        Err(BlobError::AlreadyExists { key }) => return Err(possibly_own_write(key)),
         Err(error) => error,
     };
     match other.await {
-        Err(BlobError::AlreadyExists { key }) => Err(perhaps_ours(key)),
+        Err(BlobError::AlreadyExists { key }) => Err(possibly_own_write(key)),
         // "Nothing happened" holds only if both attempts report it.
         Err(_) if matches!(earlier, BlobError::Ambiguous { .. }) => Err(earlier),
         later => later,
     }
 }
 
-fn perhaps_ours(key: String) -> BlobError {
+fn possibly_own_write(key: String) -> BlobError {
     BlobError::Ambiguous { key, reason: "found on a repeated try".to_owned() }
 }

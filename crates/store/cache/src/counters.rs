@@ -49,7 +49,7 @@ impl Counters {
     }
 
     /// Counts a failed connection attempt.
-    pub(crate) fn unconnected(&self) {
+    pub(crate) fn connect_failed(&self) {
         self.connect_errors.fetch_add(1, Relaxed);
     }
 

@@ -63,7 +63,7 @@ impl DiskConfig {
 pub enum DiskError {
     /// Another process holds the lock. The two would remove each other's files.
     #[error("{} is used by another process: each needs a directory of its own", .0.display())]
-    Taken(PathBuf),
+    Locked(PathBuf),
     /// An I/O error.
     #[error("cannot use {}: {source}", .directory.display())]
     Io {
@@ -79,7 +79,7 @@ pub struct DiskCache {
     shared: Arc<Shared>,
     queue: mpsc::SyncSender<Write>,
     /// The writer thread. It exits once the cache is dropped and the queue is empty.
-    #[cfg_attr(not(test), expect(dead_code, reason = "nobody waits for what is only a cache"))]
+    #[cfg_attr(not(test), expect(dead_code, reason = "only tests join the thread"))]
     thread: JoinHandle<()>,
 }
 
@@ -132,7 +132,7 @@ impl DiskCache {
         let lock = File::create(config.directory.join(LOCK_FILE)).map_err(failed)?;
         match lock.try_lock() {
             Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(DiskError::Taken(config.directory)),
+            Err(TryLockError::WouldBlock) => return Err(DiskError::Locked(config.directory)),
             Err(TryLockError::Error(source)) => return Err(failed(source)),
         }
         // The estimate sizes the table. Pages are tens of kilobytes, so it errs on the high side.
@@ -153,7 +153,7 @@ impl DiskCache {
 
     /// Waits until everything put so far is written.
     #[cfg(test)]
-    fn settle(&self) {
+    fn wait_for_writes(&self) {
         let (done, wait) = mpsc::channel();
         self.queue.send(Write::Done(done)).unwrap();
         wait.recv().unwrap();
@@ -187,7 +187,7 @@ impl Shared {
     fn recover(&self) {
         for found in self.files.list() {
             match found {
-                Ok((name, bytes)) => self.keep(name, bytes),
+                Ok((name, bytes)) => self.insert(name, bytes),
                 Err(error) => {
                     self.counters.failed();
                     tracing::debug!(%error, "cannot list files of the disk cache");
@@ -199,7 +199,7 @@ impl Shared {
     fn write(&self, key: &str, value: &[u8]) {
         let name = Name::of(key);
         match self.files.write(name, key, value) {
-            Ok(bytes) => self.keep(name, bytes),
+            Ok(bytes) => self.insert(name, bytes),
             Err(error) => {
                 self.counters.failed();
                 tracing::debug!(%error, "a value was not written to the disk cache");
@@ -208,7 +208,7 @@ impl Shared {
     }
 
     /// Inserts a file into the table, and removes the files that it evicts.
-    fn keep(&self, name: Name, bytes: u64) {
+    fn insert(&self, name: Name, bytes: u64) {
         let mut evicted = Vec::new();
         self.table.insert_with_lifecycle(name, bytes, &mut evicted);
         // A replaced value is reported as evicted, but its file now holds the new value.
@@ -237,13 +237,13 @@ impl Shared {
 impl Cache for DiskCache {
     async fn get_many(&self, keys: &[String]) -> Vec<Option<Found>> {
         let mut values: Vec<Option<Bytes>> = vec![None; keys.len()];
-        let known = keys.iter().enumerate().filter(|(_, key)| self.shared.table.contains_key(&Name::of(key)));
-        let known: Vec<(usize, String)> = known.map(|(i, key)| (i, key.clone())).collect();
-        if !known.is_empty() {
+        let cached = keys.iter().enumerate().filter(|(_, key)| self.shared.table.contains_key(&Name::of(key)));
+        let cached: Vec<(usize, String)> = cached.map(|(i, key)| (i, key.clone())).collect();
+        if !cached.is_empty() {
             let shared = self.shared.clone();
-            let read = move || known.into_iter().map(|(i, key)| (i, shared.read(&key))).collect::<Vec<_>>();
+            let read = move || cached.into_iter().map(|(i, key)| (i, shared.read(&key))).collect::<Vec<_>>();
             // If the reads cannot run, all keys are misses.
-            for (i, value) in tokio::task::spawn_blocking(read).await.unwrap_or_default() {
+            for (i, value) in skald_runtime::blocking(read).await.unwrap_or_default() {
                 values[i] = value;
             }
         }

@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_was_sealed_opens() {
+    fn only_intact_values_open() {
         let sealed = seal("key", b"value");
         assert_eq!(open("key", &sealed).as_deref(), Some(&b"value"[..]));
         assert_eq!(open("kez", &sealed), None);

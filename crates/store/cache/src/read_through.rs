@@ -37,7 +37,7 @@ impl<E: Clone + Send + Sync + 'static> ReadThrough<E> {
             return Ok((found.value, Some(found.tier)));
         }
         let flight = self.join(key, fetch);
-        let guard = Leaving { read_through: self, key, flight: Some(flight.clone()) };
+        let guard = CallerGuard { read_through: self, key, flight: Some(flight.clone()) };
         let result = flight.await;
         drop(guard);
         result.map(|value| (value, None))
@@ -66,13 +66,13 @@ impl<E: Clone + Send + Sync + 'static> ReadThrough<E> {
 }
 
 /// Removes a finished or abandoned fetch from the map when a caller returns or is cancelled.
-struct Leaving<'a, E: Clone + Send + Sync + 'static> {
+struct CallerGuard<'a, E: Clone + Send + Sync + 'static> {
     read_through: &'a ReadThrough<E>,
     key: &'a str,
     flight: Option<Shared<Fetch<E>>>,
 }
 
-impl<E: Clone + Send + Sync + 'static> Drop for Leaving<'_, E> {
+impl<E: Clone + Send + Sync + 'static> Drop for CallerGuard<'_, E> {
     fn drop(&mut self) {
         let flight = self.flight.take();
         let mut flights = self.read_through.flights.lock();
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_caller_that_leaves_takes_nobody_along() {
+    async fn cancelled_caller_does_not_cancel_the_others() {
         let cache = Arc::new(read_through());
         let (send, receive) = oneshot::channel::<()>();
         let leader = cache.get_or_fetch("k", async move {

@@ -137,8 +137,8 @@ impl RedisCache {
     }
 
     /// A message for the operator if the server is not in use or rejects some requests.
-    pub fn trouble(&self) -> Option<String> {
-        self.link.trouble()
+    pub fn problem(&self) -> Option<String> {
+        self.link.problem()
     }
 
     /// Waits until the server is in use. For tests.
@@ -156,12 +156,12 @@ impl RedisCache {
         for key in keys {
             command.arg(format!("{}{key}", self.config.key_prefix));
         }
-        let answer = self.link.query::<Vec<Option<Vec<u8>>>>(&command, self.config.get_timeout).await?;
-        let answer = answer.ok().filter(|values| values.len() == keys.len());
-        if answer.is_none() {
+        let response = self.link.query::<Vec<Option<Vec<u8>>>>(&command, self.config.get_timeout).await?;
+        let response = response.ok().filter(|values| values.len() == keys.len());
+        if response.is_none() {
             self.counters.failed();
         }
-        Some(answer?.into_iter().zip(keys).map(|(sealed, key)| self.open(key, sealed?)).collect())
+        Some(response?.into_iter().zip(keys).map(|(sealed, key)| self.open(key, sealed?)).collect())
     }
 
     fn open(&self, key: &str, sealed: Vec<u8>) -> Option<Bytes> {

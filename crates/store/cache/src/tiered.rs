@@ -28,9 +28,9 @@ impl Cache for TieredCache {
             if missing.is_empty() {
                 break;
             }
-            let wanted: Vec<String> = missing.iter().map(|&at| keys[at].clone()).collect();
+            let missing_keys: Vec<String> = missing.iter().map(|&at| keys[at].clone()).collect();
             let mut still_missing = Vec::new();
-            for (at, hit) in missing.into_iter().zip(tier.get_many(&wanted).await) {
+            for (at, hit) in missing.into_iter().zip(tier.get_many(&missing_keys).await) {
                 match hit {
                     Some(hit) => {
                         for nearer in &self.tiers[..i] {
@@ -63,7 +63,7 @@ mod tests {
     use crate::{MemoryCache, MemoryConfig};
 
     #[tokio::test]
-    async fn a_hit_below_fills_above() {
+    async fn hit_fills_nearer_tiers() {
         let near = Arc::new(MemoryCache::new(MemoryConfig::default()));
         let far = Arc::new(MemoryCache::new(MemoryConfig::default()));
         let cache = TieredCache::new(vec![near.clone(), far.clone()]);

@@ -12,11 +12,11 @@ use crate::process::Process;
 
 /// With replication, objects are folded after this many compaction intervals. A fold then takes several objects at once
 /// and can remove their duplicates.
-const FOLD_AFTER_LOOKS: u32 = 5;
+const FOLD_AFTER_INTERVALS: u32 = 5;
 
 /// Without replication, objects wait an hour, or until their stored bytes fill a whole job.
-const FOLD_AFTER_LOOKS_ALONE: u32 = 60;
-const FOLD_BYTES_ALONE: u64 = 512 << 20;
+const FOLD_AFTER_INTERVALS_UNREPLICATED: u32 = 60;
+const FOLD_BYTES_UNREPLICATED: u64 = 512 << 20;
 
 /// Margin on top of the memtable's flush age, for the upload, retries and a slow bucket.
 const SETTLE_MARGIN: Duration = Duration::from_secs(3600);
@@ -29,11 +29,11 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let policy = match shared.config.common.replication_factor {
         // There are no duplicates, so waiting only increases the number of objects that a query opens.
         0 | 1 => FoldPolicy {
-            fold_age: interval * FOLD_AFTER_LOOKS_ALONE,
-            fold_bytes: FOLD_BYTES_ALONE,
+            fold_age: interval * FOLD_AFTER_INTERVALS_UNREPLICATED,
+            fold_bytes: FOLD_BYTES_UNREPLICATED,
             ..FoldPolicy::default()
         },
-        _ => FoldPolicy { fold_age: interval * FOLD_AFTER_LOOKS, ..FoldPolicy::default() },
+        _ => FoldPolicy { fold_age: interval * FOLD_AFTER_INTERVALS, ..FoldPolicy::default() },
     };
     let limits = shared.limits.clone();
     let (announcing, marking) = (shared.gossip.clone(), shared.gossip.clone());

@@ -44,7 +44,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         store: process.store().await?,
         limits: shared.limits.clone(),
         gossip: shared.gossip.clone(),
-        lifecycler: place(&shared),
+        lifecycler: membership(&shared),
         ring: shared.ring,
         gateways: gateways(&shared),
         workers: shared.workers.clone(),
@@ -72,7 +72,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     });
     // A lone ingester has no peers that need to see it return.
     if !shared.config.memberlist.join_members.iter().all(String::is_empty) {
-        settle(process, shared.heartbeat_period() * SETTLED_HEARTBEATS);
+        delay_readiness(process, shared.heartbeat_period() * SETTLED_HEARTBEATS);
     }
     process.lifecycle.add_drain_step("ingester", move || async move { ingester.shutdown().await });
     Ok(())
@@ -96,7 +96,7 @@ async fn flush_tenant(
 }
 
 /// Delays readiness by `duration`, so that a rolling update waits until the other processes see this ingester again.
-fn settle(process: &Process, duration: Duration) {
+fn delay_readiness(process: &Process, duration: Duration) {
     let since = Instant::now();
     process.lifecycle.add_ready_check(move || match since.elapsed() < duration {
         true => Err(format!("Ingester not ready: waiting for {duration:?} after being ready")),
@@ -106,7 +106,7 @@ fn settle(process: &Process, duration: Duration) {
 
 /// The ingester's ring membership, which survives restarts. Others forget the ingester only if that loses no rows, or
 /// if `autoforget_unhealthy` is set.
-fn place(shared: &Shared) -> LifecyclerConfig {
+fn membership(shared: &Shared) -> LifecyclerConfig {
     let config = &shared.config.ingester;
     let mut member = shared.member(INGESTER_RING);
     if config.autoforget_unhealthy

@@ -23,7 +23,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let rings = Arc::clone(&shared);
     let frontend = process.metrics.register(|registry| {
         QueryFrontend::start(QueryFrontendParts {
-            schedulers: Arc::new(move || schedulers::known(&rings)),
+            schedulers: Arc::new(move || schedulers::discover(&rings)),
             limits: shared.limits.clone(),
             cache,
             // A separate pool, so that the frontend's short jobs do not queue behind the querier's.
@@ -41,7 +41,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     process.route(frontend.router().layer(skald_server::gzip()));
     process.route(frontend.queries_router());
     process.mount.links.push(("/queries", "queries that it answers right now, each with a button to cancel it"));
-    if !process.plays(Role::Querier) {
+    if !process.runs(Role::Querier) {
         process.route(frontend.tail_router());
     }
     process.lifecycle.add_drain_step("query frontend", move || async move { frontend.shutdown().await });

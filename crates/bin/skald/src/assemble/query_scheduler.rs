@@ -10,21 +10,23 @@ use skald_wire::api::{SchedulerApi, scheduler_server};
 use crate::process::Process;
 
 /// Time that a stopping scheduler gives its tasks to finish. Frontends retry the remaining ones.
-const PATIENCE: Duration = Duration::from_secs(10);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum queued tasks per tenant: a thousand queries at full parallelism. Tasks are small.
-const WAITING_MAX: usize = 32_000;
+const QUEUED_TASKS_MAX: usize = 32_000;
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     let shared = Arc::clone(&process.shared);
     let scheduler = process.metrics.register(|registry| {
-        QueryScheduler::start(QuerySchedulerParts { max_outstanding_requests_per_tenant: WAITING_MAX, registry })
+        QueryScheduler::start(QuerySchedulerParts { max_outstanding_requests_per_tenant: QUEUED_TASKS_MAX, registry })
     });
     let api: Arc<dyn SchedulerApi> = scheduler.clone();
     process.mount.grpc.add_service(scheduler_server(Arc::clone(&api)));
     // Cannot fail: only this role sets it, and each role is added once.
     let _ = shared.peers.scheduler.set(api);
     shared.join(SCHEDULER_RING, &process.lifecycle).await?;
-    process.lifecycle.add_drain_step("query scheduler", move || async move { scheduler.shutdown(PATIENCE).await });
+    process
+        .lifecycle
+        .add_drain_step("query scheduler", move || async move { scheduler.shutdown(SHUTDOWN_TIMEOUT).await });
     Ok(())
 }

@@ -19,12 +19,12 @@ pub(crate) fn share_arenas() {
 const FREE_BYTES_MAX: usize = 4 << 20;
 
 /// Low-water mark of the allocator's free memory since the last trim.
-pub(super) struct Free {
+pub(super) struct FreeMemory {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     lowest: usize,
 }
 
-impl Free {
+impl FreeMemory {
     pub(super) const fn new() -> Self {
         Self {
             #[cfg(all(target_os = "linux", target_env = "gnu"))]
@@ -36,7 +36,7 @@ impl Free {
     ///
     /// By itself the allocator trims only the end of an arena. Nearly all of a flushed memtable would stay resident,
     /// while a fold on other threads takes additional memory from another arena.
-    pub(super) fn give_back(&mut self) {
+    pub(super) fn trim(&mut self) {
         #[cfg(all(target_os = "linux", target_env = "gnu"))]
         {
             // SAFETY: `mallinfo2` has no arguments and only reads the allocator's tables, under their locks.

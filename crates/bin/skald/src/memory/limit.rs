@@ -7,11 +7,11 @@ const ROOT: &str = "/sys/fs/cgroup";
 
 /// The limit in bytes, or `None` if neither control groups nor the machine report one.
 pub(super) fn of_this_process() -> Option<u64> {
-    least(|path| fs::read_to_string(path).ok())
+    lowest_limit(|path| fs::read_to_string(path).ok())
 }
 
 /// The lowest limit in the kernel's files, which `read` reads.
-fn least(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
+fn lowest_limit(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
     let groups = read("/proc/self/cgroup").unwrap_or_default();
     let files = groups.lines().filter_map(files_of).flatten();
     // "max" and numbers above the machine's memory mean no limit.
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_least_limit_holds() {
+    fn lowest_limit_applies() {
         const MACHINE: (&str, &str) = ("/proc/meminfo", "MemTotal:        2048 kB\nMemFree: 1 kB\n");
         let cgroup = |text| ("/proc/self/cgroup", text);
         type Files<'a> = &'a [(&'a str, &'a str)];
@@ -84,7 +84,7 @@ mod tests {
         ];
         for (files, expect) in cases {
             let read = |path: &str| files.iter().find(|(name, _)| *name == path).map(|(_, text)| (*text).to_owned());
-            assert_eq!(least(read), expect, "{files:?}");
+            assert_eq!(lowest_limit(read), expect, "{files:?}");
         }
     }
 }

@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_to_is_counted() {
+    fn written_pages_are_counted() {
         let resident = Resident::open();
         let before = resident.bytes().unwrap();
         let filled = vec![1u8; 64 << 20];

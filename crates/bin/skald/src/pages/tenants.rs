@@ -38,7 +38,7 @@ pub(super) fn router(metrics: Metrics, shared: Arc<Shared>) -> Router {
     let show = move |headers: HeaderMap| async move {
         let stored = stored(&shared).await;
         // Encoding reads files below /proc and walks every series.
-        let text = tokio::task::spawn_blocking(move || metrics.encode()).await.unwrap_or_default();
+        let text = skald_runtime::blocking(move || metrics.encode()).await.unwrap_or_default();
         let mut tenants = read(&text);
         for (tenant, _) in stored.iter().flatten() {
             tenants.entry(tenant).or_default();

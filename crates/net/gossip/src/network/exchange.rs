@@ -1,7 +1,7 @@
 //! memberlist's callbacks.
 
 use super::{MESSAGE_BYTES_MAX, NodeName};
-use crate::state::Shared;
+use crate::state::SharedState;
 use bytes::Bytes;
 use memberlist::{
     delegate::{EventDelegate, NodeDelegate, PingDelegate},
@@ -20,19 +20,19 @@ use std::{
 };
 
 /// Time without an acknowledged ping after which packets count as lost. One peer is pinged every second.
-const PACKET_PATIENCE: Duration = Duration::from_secs(5);
+const ACK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Number of nodes, and whether packets reach them.
 pub(super) struct Peers {
     /// Includes this process.
     count: AtomicUsize,
     /// Time of the last acknowledged ping, or of the first peer's arrival.
-    answered: Mutex<Instant>,
+    last_ack: Mutex<Instant>,
 }
 
 impl Default for Peers {
     fn default() -> Self {
-        Self { count: AtomicUsize::new(0), answered: Mutex::new(Instant::now()) }
+        Self { count: AtomicUsize::new(0), last_ack: Mutex::new(Instant::now()) }
     }
 }
 
@@ -42,18 +42,18 @@ impl Peers {
     }
 
     /// Whether all packets are being lost. Many networks allow only TCP.
-    pub(super) fn get_no_packets(&self) -> bool {
-        self.count() > 1 && self.answered.lock().elapsed() > PACKET_PATIENCE
+    pub(super) fn packets_are_lost(&self) -> bool {
+        self.count() > 1 && self.last_ack.lock().elapsed() > ACK_TIMEOUT
     }
 
-    fn note_answer(&self) {
-        *self.answered.lock() = Instant::now();
+    fn record_ack(&self) {
+        *self.last_ack.lock() = Instant::now();
     }
 }
 
 /// Sends and receives messages and full states.
 pub(super) struct Exchange {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<SharedState>,
     pub(super) peers: Arc<Peers>,
 }
 
@@ -71,7 +71,7 @@ impl NodeDelegate for Exchange {
         let (framing, _) = encoded_len(Bytes::new());
         let room = limit.saturating_sub(framing + 8).min(MESSAGE_BYTES_MAX);
         // Changes that would be lost must not count as sent.
-        let outbox = self.shared.outbox.as_ref().filter(|_| !self.peers.get_no_packets());
+        let outbox = self.shared.outbox.as_ref().filter(|_| !self.peers.packets_are_lost());
         let size = self.peers.count();
         outbox.and_then(|outbox| outbox.next(&self.shared.snapshot(), room, size)).map(Bytes::from).into_iter()
     }
@@ -99,7 +99,7 @@ impl EventDelegate for Counter {
     async fn notify_join(&self, _node: Arc<NodeState<NodeName, SocketAddr>>) {
         if self.0.count.fetch_add(1, Ordering::Relaxed) <= 1 {
             // There was no peer to acknowledge pings until now.
-            self.0.note_answer();
+            self.0.record_ack();
         }
     }
 
@@ -112,9 +112,9 @@ impl EventDelegate for Counter {
 }
 
 /// Records acknowledged pings.
-pub(super) struct Answers(pub(super) Arc<Peers>);
+pub(super) struct Acks(pub(super) Arc<Peers>);
 
-impl PingDelegate for Answers {
+impl PingDelegate for Acks {
     type Id = NodeName;
     type Address = SocketAddr;
 
@@ -123,6 +123,6 @@ impl PingDelegate for Answers {
     }
 
     async fn notify_ping_complete(&self, _: Arc<NodeState<NodeName, SocketAddr>>, _: Duration, _: Bytes) {
-        self.0.note_answer();
+        self.0.record_ack();
     }
 }

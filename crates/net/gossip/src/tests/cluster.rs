@@ -1,6 +1,6 @@
 //! memberlist between nodes of this process.
 
-use super::{PATIENCE, keys, until};
+use super::{TIMEOUT, keys, until};
 use crate::{ClearText, Encryption, Gossip, GossipConfig, GossipError, Lifecycler, LifecyclerConfig, MemberlistStatus};
 use skald_model::Writer;
 use skald_ring::{Instance, Rings, State};
@@ -30,13 +30,13 @@ fn state_of(rings: &Rings, id: &str) -> Option<State> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn news_reach_everybody_and_a_leaver_is_seen_leaving() {
+async fn changes_and_departures_reach_all_nodes() {
     let a = node(11, &[], |_| {}).await;
     // Written before any peer joins, so it spreads with the first state exchange.
     a.update("r", Instance::new("r", "early", "")).unwrap();
     let b = node(12, &[&a], |_| {}).await;
     let c = node(13, &[&a], |_| {}).await;
-    assert!(b.joined(PATIENCE).await && c.joined(PATIENCE).await && a.joined(PATIENCE).await);
+    assert!(b.joined(TIMEOUT).await && c.joined(TIMEOUT).await && a.joined(TIMEOUT).await);
     for node in [&b, &c] {
         until(node, "the early record is there", |rings| state_of(rings, "early").is_some()).await;
     }
@@ -45,8 +45,8 @@ async fn news_reach_everybody_and_a_leaver_is_seen_leaving() {
     let mut config = LifecyclerConfig::new("r", "life", "127.0.0.13:9095");
     config.heartbeat_period = Duration::from_millis(50);
     config.writer = Some(writer.clone());
-    let life = Lifecycler::start(c.clone(), config).await.unwrap();
-    life.activate();
+    let lifecycler = Lifecycler::start(c.clone(), config).await.unwrap();
+    lifecycler.activate();
     b.raise_head(&writer, 5);
     a.raise_generation("0", 9);
     for node in [&a, &b, &c] {
@@ -68,7 +68,7 @@ async fn news_reach_everybody_and_a_leaver_is_seen_leaving() {
     assert_eq!(status.members.len(), 3, "{status:?}");
     assert!(status.json().contains("node-13-") && status.html().contains("node-12-"));
 
-    life.leave(17).await;
+    lifecycler.leave(17).await;
     c.leave().await;
     for node in [&a, &b] {
         until(node, "it left with the end of its log", |rings| {
@@ -108,10 +108,10 @@ async fn node_behind_tcp(host: u8, join: &[&Gossip]) -> Gossip {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn news_go_over_tcp_where_packets_do_not_arrive() {
+async fn changes_go_over_tcp_when_packets_are_lost() {
     let a = node_behind_tcp(61, &[]).await;
     let b = node_behind_tcp(62, &[&a]).await;
-    assert!(b.joined(PATIENCE).await);
+    assert!(b.joined(TIMEOUT).await);
     for (from, to, id) in [(&a, &b, "a"), (&b, &a, "b")] {
         from.update("r", Instance::new("r", id, "")).unwrap();
         until(to, "the news arrived", |rings| state_of(rings, id).is_some()).await;
@@ -130,7 +130,7 @@ async fn ipv6_members_meet() {
     let v6 = |config: &mut GossipConfig| config.bind_addr = "[::1]:0".parse().unwrap();
     let a = node(71, &[], v6).await;
     let b = node(72, &[&a], v6).await;
-    assert!(b.joined(PATIENCE).await && a.advertise_addr().unwrap().is_ipv6());
+    assert!(b.joined(TIMEOUT).await && a.advertise_addr().unwrap().is_ipv6());
     a.update("r", Instance::new("r", "a", "")).unwrap();
     until(&b, "the news arrived", |rings| state_of(rings, "a").is_some()).await;
     a.leave().await;
@@ -146,20 +146,20 @@ fn strict(letters: &str) -> Option<Encryption> {
 }
 
 /// Waits until each node has received an update from the other.
-async fn converse(a: &Gossip, b: &Gossip, topic: &str) {
-    for (teller, hearer, id) in [(a, b, format!("{topic}-a")), (b, a, format!("{topic}-b"))] {
-        teller.update("r", Instance::new("r", &id, "")).unwrap();
-        until(hearer, "the news arrived", |rings| state_of(rings, &id).is_some()).await;
+async fn exchange_updates(a: &Gossip, b: &Gossip, topic: &str) {
+    for (sender, receiver, id) in [(a, b, format!("{topic}-a")), (b, a, format!("{topic}-b"))] {
+        sender.update("r", Instance::new("r", &id, "")).unwrap();
+        until(receiver, "the news arrived", |rings| state_of(rings, &id).is_some()).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn neighbouring_steps_towards_encryption_understand_each_other() {
-    let steps = [None, encryption("A", ClearText::Sent), encryption("A", ClearText::Taken), strict("A")];
+    let steps = [None, encryption("A", ClearText::Sent), encryption("A", ClearText::Accepted), strict("A")];
     for pair in steps.windows(2) {
         let a = node(71, &[], |config| config.encryption = pair[0].clone()).await;
         let b = node(72, &[&a], |config| config.encryption = pair[1].clone()).await;
-        converse(&a, &b, "step").await;
+        exchange_updates(&a, &b, "step").await;
         a.leave().await;
         b.leave().await;
     }
@@ -175,11 +175,11 @@ async fn keys_change_while_gossip_runs() {
     for letters in ["AB", "BA", "B"] {
         for (number, sender) in [&of_a, &of_b].into_iter().enumerate() {
             sender.send_replace(keys(letters));
-            converse(&a, &b, &format!("{letters}{number}")).await;
+            exchange_updates(&a, &b, &format!("{letters}{number}")).await;
         }
     }
     let newcomer = node(83, &[&a], |config| config.encryption = strict("B")).await;
-    converse(&newcomer, &b, "new").await;
+    exchange_updates(&newcomer, &b, "new").await;
     for node in [a, b, newcomer] {
         node.leave().await;
     }
@@ -213,14 +213,14 @@ async fn strangers_stay_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_is_not_there_yet_is_tried_again() {
+async fn unreachable_join_member_is_retried() {
     // Below the kernel's range of ephemeral ports.
     let port = 27_946;
     let early = node(32, &[], |config| config.join_members = vec![format!("127.0.0.31:{port}")]).await;
     early.update("r", Instance::new("r", "early", "")).unwrap();
     let late = node(31, &[], |config| config.bind_addr.set_port(port)).await;
     until(&late, "the early one joined", |rings| state_of(rings, "early").is_some()).await;
-    assert!(early.joined(PATIENCE).await);
+    assert!(early.joined(TIMEOUT).await);
     early.leave().await;
     late.leave().await;
 }
@@ -229,7 +229,7 @@ async fn a_member_that_is_not_there_yet_is_tried_again() {
 async fn many_records_spread_though_no_packet_holds_them() {
     let a = node(41, &[], |_| {}).await;
     let b = node(42, &[&a], |_| {}).await;
-    assert!(b.joined(PATIENCE).await);
+    assert!(b.joined(TIMEOUT).await);
     for n in 0..200 {
         let mut instance = Instance::new("r", &format!("instance-{n}"), &"x".repeat(100));
         instance.zone = "z".repeat(60);

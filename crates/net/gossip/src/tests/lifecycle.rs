@@ -1,6 +1,6 @@
 //! The lifecycler without a network.
 
-use super::{hand_clock, until};
+use super::{manual_clock, until};
 use crate::{Gossip, Lifecycler, LifecyclerConfig};
 use skald_model::Writer;
 use skald_ring::{AutoForget, Instance, RingConfig, State};
@@ -13,45 +13,45 @@ fn config(id: &str) -> LifecyclerConfig {
 }
 
 #[tokio::test]
-async fn a_life_from_pending_to_left() {
-    let (time, clock) = hand_clock(1000);
+async fn lifecycle_from_pending_to_left() {
+    let (time, clock) = manual_clock(1000);
     let gossip = Gossip::in_process(clock);
-    let states = |what: &str| {
+    let states = |expected: &str| {
         let snapshot = gossip.snapshot();
         let instance = snapshot.get("r", "a").unwrap().instance.clone();
-        assert_eq!(instance.state.name(), what);
+        assert_eq!(instance.state.name(), expected);
         instance
     };
     let mut config = config("a");
     config.writer = Writer::new("w");
-    let life = Lifecycler::start(gossip.clone(), config.clone()).await.unwrap();
+    let lifecycler = Lifecycler::start(gossip.clone(), config.clone()).await.unwrap();
     assert_eq!(states("PENDING").registered_ms, 0);
-    life.activate();
+    lifecycler.activate();
     assert_eq!(states("ACTIVE").registered_ms, 1000);
     let stamp = states("ACTIVE").stamp;
     until(&gossip, "it beats though the clock stands", |rings| rings.get("r", "a").unwrap().instance.stamp > stamp + 2)
         .await;
 
     time.store(2000, Ordering::Relaxed);
-    life.set_read_only(true);
+    lifecycler.set_read_only(true);
     assert_eq!(states("ACTIVE").read_only_since_ms, Some(2000));
     time.store(3000, Ordering::Relaxed);
-    life.set_read_only(false);
+    lifecycler.set_read_only(false);
     let instance = states("ACTIVE");
     assert_eq!((instance.read_only_since_ms, instance.registered_ms), (None, 3000));
 
-    life.set_last_seq(4);
-    life.leaving(3);
+    lifecycler.set_last_seq(4);
+    lifecycler.leaving(3);
     let instance = states("LEAVING");
     assert_eq!((instance.last_seq, instance.read_only_since_ms), (4, Some(3000)));
-    life.leave(6).await;
+    lifecycler.leave(6).await;
     assert_eq!(states("LEFT").last_seq, 6);
-    assert_eq!(life.state(), State::Left);
+    assert_eq!(lifecycler.state(), State::Left);
     let view = gossip.view("r", &RingConfig::default());
     assert_eq!(view.leaving_positions().get(&Writer::new("w").unwrap()), 6);
 
     // Returning after LEFT starts a new membership with the old token.
-    let token = life.record().token;
+    let token = lifecycler.record().token;
     time.store(9000, Ordering::Relaxed);
     let again = Lifecycler::start(gossip.clone(), config.clone()).await.unwrap();
     again.activate();
@@ -67,18 +67,18 @@ async fn a_life_from_pending_to_left() {
 }
 
 #[tokio::test]
-async fn a_restart_without_unregistering_keeps_the_place() {
-    let (time, clock) = hand_clock(1000);
+async fn restart_without_unregistering_keeps_the_membership() {
+    let (time, clock) = manual_clock(1000);
     let gossip = Gossip::in_process(clock);
     let dir = tempfile::tempdir().unwrap();
     let mut config = config("a");
     config.unregister_on_shutdown = false;
     config.tokens_file = Some(dir.path().join("tokens"));
-    let life = Lifecycler::start(gossip.clone(), config.clone()).await.unwrap();
-    life.activate();
-    life.leave(0).await;
-    assert_eq!(life.state(), State::Leaving);
-    assert!(life.record().has_place());
+    let lifecycler = Lifecycler::start(gossip.clone(), config.clone()).await.unwrap();
+    lifecycler.activate();
+    lifecycler.leave(0).await;
+    assert_eq!(lifecycler.state(), State::Leaving);
+    assert!(lifecycler.record().has_place());
     time.store(5000, Ordering::Relaxed);
     let again = Lifecycler::start(gossip.clone(), config.clone()).await.unwrap();
     assert_eq!((again.state(), again.record().registered_ms), (State::Pending, 1000));
@@ -90,21 +90,21 @@ async fn a_restart_without_unregistering_keeps_the_place() {
     // With the same token file, it owns the same keys under another name.
     config.id = "renamed".to_owned();
     let renamed = Lifecycler::start(gossip, config.clone()).await.unwrap();
-    assert_eq!(renamed.record().token, life.record().token);
+    assert_eq!(renamed.record().token, lifecycler.record().token);
     std::fs::write(config.tokens_file.as_ref().unwrap(), "broken").unwrap();
-    assert!(Lifecycler::start(Gossip::in_process(hand_clock(1).1), config).await.is_err());
+    assert!(Lifecycler::start(Gossip::in_process(manual_clock(1).1), config).await.is_err());
 }
 
 #[tokio::test]
-async fn who_comes_back_from_an_unfinished_departure_writes_again() {
-    let (time, clock) = hand_clock(1000);
+async fn instance_is_writable_after_an_unfinished_departure() {
+    let (time, clock) = manual_clock(1000);
     let gossip = Gossip::in_process(clock);
-    let life = Lifecycler::start(gossip.clone(), config("a")).await.unwrap();
-    life.activate();
-    life.leaving(0);
-    life.keep_place_on_leave();
-    life.leave(0).await;
-    assert_eq!((life.state(), life.record().read_only_since_ms), (State::Leaving, Some(1000)));
+    let lifecycler = Lifecycler::start(gossip.clone(), config("a")).await.unwrap();
+    lifecycler.activate();
+    lifecycler.leaving(0);
+    lifecycler.keep_place_on_leave();
+    lifecycler.leave(0).await;
+    assert_eq!((lifecycler.state(), lifecycler.record().read_only_since_ms), (State::Leaving, Some(1000)));
     time.store(5000, Ordering::Relaxed);
     let again = Lifecycler::start(gossip, config("a")).await.unwrap();
     again.activate();
@@ -113,17 +113,17 @@ async fn who_comes_back_from_an_unfinished_departure_writes_again() {
 }
 
 #[tokio::test]
-async fn who_comes_back_without_its_log_says_so() {
-    let (time, clock) = hand_clock(1000);
+async fn instance_reports_its_lost_log() {
+    let (time, clock) = manual_clock(1000);
     let gossip = Gossip::in_process(clock);
     let config = LifecyclerConfig { writer: Writer::new("w"), ..config("a") };
-    let life = Lifecycler::start(gossip.clone(), config.clone()).await.unwrap();
-    life.activate();
+    let lifecycler = Lifecycler::start(gossip.clone(), config.clone()).await.unwrap();
+    lifecycler.activate();
     time.store(5000, Ordering::Relaxed);
-    life.set_flushed(4000);
-    life.set_flushed(3000);
+    lifecycler.set_flushed(4000);
+    lifecycler.set_flushed(3000);
     until(&gossip, "it told", |rings| rings.get("r", "a").unwrap().instance.flushed_ms == 4000).await;
-    drop(life);
+    drop(lifecycler);
     time.store(9000, Ordering::Relaxed);
     let again = Lifecycler::start(gossip.clone(), config.clone()).await.unwrap();
     assert_eq!((again.record().flushed_ms, again.record().lost), (4000, None));
@@ -135,12 +135,12 @@ async fn who_comes_back_without_its_log_says_so() {
 }
 
 #[tokio::test]
-async fn who_was_written_off_while_alive_is_a_new_member() {
-    let (time, clock) = hand_clock(1000);
+async fn instance_forgotten_while_alive_is_a_new_member() {
+    let (time, clock) = manual_clock(1000);
     let gossip = Gossip::in_process(clock);
     let config = LifecyclerConfig { writer: Writer::new("w"), ..config("a") };
-    let life = Lifecycler::start(gossip.clone(), config).await.unwrap();
-    life.activate();
+    let lifecycler = Lifecycler::start(gossip.clone(), config).await.unwrap();
+    lifecycler.activate();
     time.store(5000, Ordering::Relaxed);
     let record = || gossip.snapshot().get("r", "a").unwrap().instance.clone();
     assert!(gossip.forget("r", "a"));
@@ -155,8 +155,8 @@ async fn who_was_written_off_while_alive_is_a_new_member() {
 }
 
 #[tokio::test]
-async fn silent_members_are_forgotten_by_those_awake_long_enough() {
-    let (time, clock) = hand_clock(1000);
+async fn silent_members_are_forgotten_only_after_enough_uptime() {
+    let (time, clock) = manual_clock(1000);
     let gossip = Gossip::in_process(clock);
     gossip.update("r", Instance::new("r", "silent", "")).unwrap();
     let mut config = config("a");
@@ -165,7 +165,7 @@ async fn silent_members_are_forgotten_by_those_awake_long_enough() {
         heartbeat_timeout: Duration::from_millis(100),
         replication_factor: 3,
     });
-    let life = Lifecycler::start(gossip.clone(), config).await.unwrap();
+    let lifecycler = Lifecycler::start(gossip.clone(), config).await.unwrap();
     // A jump of the clock looks like a pause, so no member is forgotten.
     time.store(50_000, Ordering::Relaxed);
     let stamp = gossip.snapshot().get("r", "a").unwrap().instance.stamp.max(50_000);
@@ -183,5 +183,5 @@ async fn silent_members_are_forgotten_by_those_awake_long_enough() {
         instance.state == State::Left && instance.forgotten
     })
     .await;
-    assert_eq!(life.state(), State::Pending);
+    assert_eq!(lifecycler.state(), State::Pending);
 }

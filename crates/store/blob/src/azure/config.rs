@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_environment_counts_where_it_is_asked() {
+    fn environment_applies_only_to_the_chosen_login() {
         let environment = [
             (Key::AccessKey, "their-key"),
             (Key::SasKey, "their-signature"),
@@ -172,8 +172,8 @@ mod tests {
                 Key::MsiEndpoint,
             ];
             assert_eq!(got.map(value), expect, "{:?}", config.login);
-            let place = [Key::ContainerName, Key::Endpoint].map(value);
-            assert_eq!(place, ["logs", "https://account.blob.core.windows.net"]);
+            let location = [Key::ContainerName, Key::Endpoint].map(value);
+            assert_eq!(location, ["logs", "https://account.blob.core.windows.net"]);
         }
     }
 

@@ -26,7 +26,7 @@ impl PaginatedListStore for Lister {
             true => options.offset = Some(offset.clone()),
             // The offset is outside the folder, so either all keys of the folder follow it or none does.
             false if *offset < *folder => return self.0.list_paginated(prefix, options).await,
-            false => return Ok(nothing()),
+            false => return Ok(empty_page()),
         }
         loop {
             let mut page = self.0.list_paginated(prefix, options).await?;
@@ -40,7 +40,7 @@ impl PaginatedListStore for Lister {
     }
 }
 
-fn nothing() -> PaginatedListResult {
+fn empty_page() -> PaginatedListResult {
     let result = ListResult { common_prefixes: Vec::new(), objects: Vec::new(), extensions: Default::default() };
     PaginatedListResult { result, page_token: None }
 }

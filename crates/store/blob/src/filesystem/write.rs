@@ -15,7 +15,7 @@ use crate::{BlobError, check_key};
 const COPY_CHUNK_BYTES: usize = 1 << 20;
 
 /// Maximum number of directories remembered as durable. On overflow all are forgotten, which costs one sync each.
-const KNOWN_DIRS_MAX: usize = 16_384;
+const DURABLE_DIRS_MAX: usize = 16_384;
 
 /// Content of a new object.
 pub(super) enum Source {
@@ -39,21 +39,21 @@ impl Inner {
 
     /// Creates the directory of an object durably, with all its parents.
     fn ensure_dir(&self, dir: &Path) -> io::Result<()> {
-        let mut known = self.known_dirs.lock();
-        if known.contains(dir) {
+        let mut durable = self.durable_dirs.lock();
+        if durable.contains(dir) {
             return Ok(());
         }
-        if known.len() >= KNOWN_DIRS_MAX {
-            known.clear();
+        if durable.len() >= DURABLE_DIRS_MAX {
+            durable.clear();
         }
         // Outermost first, each with a sync of its parent. An existing directory may come from a process that was
         // killed between creating and syncing it.
         let mut chain: Vec<&Path> = dir.ancestors().take_while(|d| d.starts_with(&self.objects)).collect();
         chain.reverse();
         for dir in chain {
-            if !known.contains(dir) {
+            if !durable.contains(dir) {
                 self.disk.create_dir_all(dir)?;
-                known.insert(dir.to_path_buf());
+                durable.insert(dir.to_path_buf());
             }
         }
         Ok(())
@@ -66,10 +66,10 @@ impl Inner {
         let dir = path.parent().expect("a key is not empty, so its path is below the directory of objects");
         self.ensure_dir(dir).map_err(|e| failed(key, &e))?;
         if !replace && self.disk.metadata(&path).is_ok() {
-            return Err(self.taken(key, dir));
+            return Err(self.already_exists(key, dir));
         }
         if let Source::File(from) = source
-            && let Some(result) = self.adopt(key, from, &path, dir)
+            && let Some(result) = self.link_existing(key, from, &path, dir)
         {
             return result;
         }
@@ -89,7 +89,7 @@ impl Inner {
     }
 
     /// Links the file `from` as the object. Returns `None`, without any effect, if the file cannot be linked there.
-    fn adopt(&self, key: &str, from: &Path, path: &Path, dir: &Path) -> Option<Result<(), BlobError>> {
+    fn link_existing(&self, key: &str, from: &Path, path: &Path, dir: &Path) -> Option<Result<(), BlobError>> {
         let synced = self.disk.open(from).map_err(|e| failed(key, &e)).and_then(|mut file| {
             check_size(key, file.len().map_err(|e| failed(key, &e))?)?;
             file.sync_data().map_err(|e| failed(key, &e))
@@ -98,7 +98,7 @@ impl Inner {
             return Some(Err(error));
         }
         match self.disk.hard_link(from, path) {
-            Err(e) if cannot_share(&e) => None,
+            Err(e) if cannot_link(&e) => None,
             linked => Some(self.linked(key, dir, linked)),
         }
     }
@@ -128,9 +128,9 @@ impl Inner {
         let ambiguous = |e: io::Error| BlobError::Ambiguous { key: key.to_owned(), reason: e.to_string() };
         match linked {
             Ok(()) => self.disk.sync_dir(dir).map_err(ambiguous),
-            Err(e) if e.kind() == io::ErrorKind::AlreadyExists => Err(self.taken(key, dir)),
+            Err(e) if e.kind() == io::ErrorKind::AlreadyExists => Err(self.already_exists(key, dir)),
             // The create had no effect, and a retry would fail, too.
-            Err(e) if cannot_share(&e) => Err(BlobError::Other {
+            Err(e) if cannot_link(&e) => Err(BlobError::Other {
                 key: key.to_owned(),
                 reason: format!("{} takes no hard link: {e}", dir.display()),
             }),
@@ -140,7 +140,7 @@ impl Inner {
 
     /// Returns `AlreadyExists`, after making the existing object durable. Its creator may not have synced yet, and a
     /// power cut must not undo this result.
-    fn taken(&self, key: &str, dir: &Path) -> BlobError {
+    fn already_exists(&self, key: &str, dir: &Path) -> BlobError {
         match self.disk.sync_dir(dir) {
             Ok(()) => BlobError::AlreadyExists { key: key.to_owned() },
             Err(e) => failed(key, &e),
@@ -150,7 +150,7 @@ impl Inner {
 
 /// Whether a link definitely failed: the paths are on different file systems, the file has too many links, or its owner
 /// or the file system does not allow one.
-fn cannot_share(error: &io::Error) -> bool {
+fn cannot_link(error: &io::Error) -> bool {
     use io::ErrorKind::{CrossesDevices, PermissionDenied, TooManyLinks, Unsupported};
     matches!(error.kind(), CrossesDevices | PermissionDenied | TooManyLinks | Unsupported)
 }

@@ -29,7 +29,7 @@ pub(super) struct Uploader {
 
 impl Uploader {
     pub(super) async fn write(&self, key: &str, body: &Body, mode: Mode) -> Result<(), BlobError> {
-        upload::write(key, body, mode, || self.request(key, mode), |answer| refusal(key, answer)).await
+        upload::write(key, body, mode, || self.request(key, mode), |response| response_error(key, response)).await
     }
 
     async fn request(&self, key: &str, mode: Mode) -> Result<RequestBuilder, BlobError> {
@@ -46,18 +46,18 @@ impl Uploader {
     }
 }
 
-async fn refusal(key: &str, answer: Response) -> BlobError {
-    let status = answer.status();
-    let region = answer.headers().get(BUCKET_REGION).and_then(|value| value.to_str().ok());
+async fn response_error(key: &str, response: Response) -> BlobError {
+    let status = response.status();
+    let region = response.headers().get(BUCKET_REGION).and_then(|value| value.to_str().ok());
     let region = region.map(|region| format!(" (the bucket is in the region {region})"));
-    let text = answer.text().await.unwrap_or_default() + &region.unwrap_or_default();
+    let text = response.text().await.unwrap_or_default() + &region.unwrap_or_default();
     write_error(key, status, &text)
 }
 
 /// Maps the response to a PUT. Only 503 and 429 guarantee that nothing happened, since they precede the work. A 409
 /// means a concurrent request for the same key. Any other 5xx may come from a proxy whose backend finished the write.
 fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
-    let reason = format!("{status}: {}", words(text));
+    let reason = format!("{status}: {}", error_text(text));
     let key = key.to_owned();
     match status.as_u16() {
         412 => BlobError::AlreadyExists { key },
@@ -73,22 +73,22 @@ fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
 }
 
 /// The readable part of an XML error: its code and message, and any text after the document.
-fn words(text: &str) -> String {
+fn error_text(text: &str) -> String {
     let part = |tag: &str| {
         let (_, rest) = text.split_once(&format!("<{tag}>"))?;
         rest.split_once('<').map(|(part, _)| part.trim())
     };
-    let mut said = match (part("Code"), part("Message")) {
+    let mut message = match (part("Code"), part("Message")) {
         (Some(code), Some(message)) => format!("{code}: {message}"),
         (Some(code), None) => code.to_owned(),
         _ => text.trim().to_owned(),
     };
     if let Some((_, after)) = text.rsplit_once("</Error>") {
-        said.push_str(after.trim_end());
+        message.push_str(after.trim_end());
     }
-    let end = (0..=said.len().min(ERROR_TEXT_BYTES_MAX)).rev().find(|&end| said.is_char_boundary(end));
-    said.truncate(end.unwrap_or(0));
-    said
+    let end = (0..=message.len().min(ERROR_TEXT_BYTES_MAX)).rev().find(|&end| message.is_char_boundary(end));
+    message.truncate(end.unwrap_or(0));
+    message
 }
 
 #[cfg(test)]
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_to_a_create() {
+    fn responses_to_a_create() {
         let name = |e: &BlobError| match e {
             BlobError::AlreadyExists { .. } => "exists",
             BlobError::Ambiguous { .. } => "ambiguous",
@@ -131,14 +131,14 @@ mod tests {
     }
 
     #[test]
-    fn people_read_code_and_message() {
+    fn error_text_has_code_and_message() {
         for (text, expect) in [
             ("", ""),
             ("no healthy upstream\n", "no healthy upstream"),
             ("<?xml?><Error><Code>NoSuchBucket</Code><Message>Not there</Message></Error>", "NoSuchBucket: Not there"),
             ("<Error><Code>PermanentRedirect</Code></Error> (in eu)", "PermanentRedirect (in eu)"),
         ] {
-            assert_eq!(words(text), expect, "{text}");
+            assert_eq!(error_text(text), expect, "{text}");
         }
     }
 }

@@ -9,7 +9,7 @@ use futures::{Stream, StreamExt, stream};
 use tokio::io::AsyncReadExt;
 
 use crate::BlobError;
-use crate::hedge::Pulse;
+use crate::hedge::Progress;
 
 /// Base timeout of an attempt. The time for its bytes at [`BYTES_PER_SECOND_MIN`] is added.
 const TRY_TIMEOUT: Duration = Duration::from_secs(15);
@@ -49,12 +49,12 @@ impl Body {
     }
 
     /// Time for which a slow but working upload may show no progress.
-    pub(super) fn unseen(&self) -> Duration {
+    pub(super) fn buffering_time(&self) -> Duration {
         Duration::from_secs(self.len().min(BUFFERED_BYTES_MAX) / BYTES_PER_SECOND_MIN)
     }
 
     /// The body of one request. Reports to `progress` each chunk that the connection takes.
-    pub(super) async fn stream(&self, key: &str, pulse: Pulse) -> Result<reqwest::Body, BlobError> {
+    pub(super) async fn stream(&self, key: &str, progress: Progress) -> Result<reqwest::Body, BlobError> {
         let chunks = match self {
             // An unstreamed body can follow a redirect.
             Body::Bytes(bytes) if self.len() <= BUFFERED_BYTES_MAX => return Ok(bytes.clone().into()),
@@ -67,7 +67,7 @@ impl Body {
                 file_chunks(file, *len).boxed()
             }
         };
-        Ok(reqwest::Body::wrap_stream(chunks.inspect(move |_| pulse.beat())))
+        Ok(reqwest::Body::wrap_stream(chunks.inspect(move |_| progress.record())))
     }
 }
 

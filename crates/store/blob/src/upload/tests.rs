@@ -8,14 +8,14 @@ fn outcome(name: &str) -> Result<(), BlobError> {
     let key = String::new();
     match name {
         "taken" => Err(BlobError::AlreadyExists { key }),
-        "unknown" => Err(perhaps_ours(key)),
+        "unknown" => Err(possibly_own_write(key)),
         "refused" => Err(BlobError::Unavailable { key, reason: String::new() }),
         _ => Ok(()),
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_requests_say_no_more_than_both_know() {
+async fn outcome_reflects_both_attempts() {
     // Outcome and seconds: of the first request, of the second, of the write.
     for (first, second, (expect, seconds)) in [
         (("taken", 2), ("done", 0), ("taken", 2)),
@@ -31,20 +31,20 @@ async fn two_requests_say_no_more_than_both_know() {
         (("refused", 5), ("refused", 1), ("refused", 5)),
     ] {
         let next = Cell::new(first);
-        let once = |pulse: Pulse| {
+        let attempt = |progress: Progress| {
             let (name, seconds) = next.replace(second);
             async move {
                 for _ in 0..seconds {
                     sleep(Duration::from_secs(1)).await;
                     if name == "sending" {
-                        pulse.beat();
+                        progress.record();
                     }
                 }
                 outcome(name)
             }
         };
         let start = Instant::now();
-        let got = hedged(SILENCE_MAX, once).await;
+        let got = hedged(HEDGE_AFTER, attempt).await;
         assert_eq!((got, start.elapsed().as_secs()), (outcome(expect), seconds), "{first:?}, {second:?}");
     }
 }

@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::xxh3_128;
 use crate::envelope;
 
 /// Name of the temporary file. One is enough, since there is one writer thread.
-const UNFINISHED: &str = "unfinished";
+const TEMPORARY: &str = "unfinished";
 
 /// The hash of a key: the name of its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -45,13 +45,13 @@ impl Files {
 
     /// Writes or replaces a value, and returns the size of its file.
     pub(super) fn write(&self, name: Name, key: &str, value: &[u8]) -> io::Result<u64> {
-        let (unfinished, path) = (self.directory.join(UNFINISHED), self.path(name));
+        let (temporary, path) = (self.directory.join(TEMPORARY), self.path(name));
         let sealed = envelope::seal(key, value);
-        fs::write(&unfinished, &sealed)?;
-        match fs::rename(&unfinished, &path) {
+        fs::write(&temporary, &sealed)?;
+        match fs::rename(&temporary, &path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 path.parent().map_or(Ok(()), fs::create_dir_all)?;
-                fs::rename(&unfinished, &path)?;
+                fs::rename(&temporary, &path)?;
             }
             done => done?,
         }

@@ -3,15 +3,15 @@ use std::path::Path;
 use super::*;
 
 /// Interval and number of attempts to take the lock, a minute in all.
-const LOOK: std::time::Duration = std::time::Duration::from_millis(10);
-const LOOKS_MAX: usize = 6_000;
+const RETRY_INTERVAL: std::time::Duration = std::time::Duration::from_millis(10);
+const ATTEMPTS_MAX: usize = 6_000;
 
 /// Opens the cache, waiting for the lock. Other tests spawn processes, which inherit the lock file until they exec.
 fn open(directory: &Path, bytes_max: u64) -> DiskCache {
     let config = DiskConfig { value_bytes_max: 100_000, ..DiskConfig::new(directory.to_owned(), bytes_max) };
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..ATTEMPTS_MAX {
         match DiskCache::open(config.clone()) {
-            Err(DiskError::Taken(_)) => std::thread::sleep(LOOK),
+            Err(DiskError::Locked(_)) => std::thread::sleep(RETRY_INTERVAL),
             opened => return opened.unwrap(),
         }
     }
@@ -37,8 +37,11 @@ async fn values_survive_a_restart() {
     }
     cache.put("key 0", value(99)).await;
     cache.put("large", vec![0; 100_001].into()).await;
-    cache.settle();
-    assert!(matches!(DiskCache::open(DiskConfig::new(directory.path().to_owned(), 1 << 20)), Err(DiskError::Taken(_))));
+    cache.wait_for_writes();
+    assert!(matches!(
+        DiskCache::open(DiskConfig::new(directory.path().to_owned(), 1 << 20)),
+        Err(DiskError::Locked(_))
+    ));
     for _ in 0..2 {
         let keys: Vec<String> = ["key 0", "key 9", "key 10", "large"].map(str::to_owned).to_vec();
         let found: Vec<_> = cache.get_many(&keys).await.into_iter().map(|found| found.map(|f| f.value)).collect();
@@ -50,7 +53,7 @@ async fn values_survive_a_restart() {
     assert_eq!(cache.shared.queued_bytes.load(Relaxed), 0);
     cache.close();
     let cache = open(directory.path(), 1 << 20);
-    cache.settle();
+    cache.wait_for_writes();
     assert_eq!((cache.get("key 0").await, cache.get("key 5").await), (Some(value(99)), Some(value(5))));
 }
 
@@ -63,7 +66,7 @@ async fn the_disk_stays_bounded_and_a_scan_pushes_out_little() {
     for i in 0..50 {
         cache.put(&often(i), value(i)).await;
     }
-    cache.settle();
+    cache.wait_for_writes();
     for _ in 0..3 {
         for i in 0..50 {
             assert!(cache.get(&often(i)).await.is_some());
@@ -72,11 +75,11 @@ async fn the_disk_stays_bounded_and_a_scan_pushes_out_little() {
     for i in 0..3_000 {
         cache.put(&scanned(i), value(i)).await;
         if i % 100 == 0 {
-            cache.settle();
+            cache.wait_for_writes();
             assert!(cache.stats()[0].held_bytes <= bytes_max);
         }
     }
-    cache.settle();
+    cache.wait_for_writes();
     let mut left = 0;
     for i in 0..50 {
         left += usize::from(cache.get(&often(i)).await.is_some());
@@ -98,7 +101,7 @@ async fn damage_is_a_miss() {
     ];
     for (i, damage) in damages.into_iter().enumerate() {
         cache.put("key", value(i)).await;
-        cache.settle();
+        cache.wait_for_writes();
         assert_eq!(cache.get("key").await, Some(value(i)));
         damage(&files(directory.path())[0]);
         assert_eq!((cache.get("key").await, files(directory.path()).len()), (None, 0), "damage {i}");

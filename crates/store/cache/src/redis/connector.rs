@@ -25,12 +25,12 @@ pub(super) struct Connector {
 }
 
 enum Servers {
-    Nodes { each: Vec<Client>, cluster: Box<ClusterClient> },
+    Nodes { nodes: Vec<Client>, cluster: Box<ClusterClient> },
     Sentinel(Box<SentinelClient>),
 }
 
 /// The discovered server or cluster.
-enum Found {
+enum Target {
     Server(Box<Client>),
     Cluster(Box<ClusterClient>),
 }
@@ -55,14 +55,14 @@ impl Connector {
 
     /// Opens the connections and checks each with a PING.
     pub(super) async fn connect(&mut self) -> RedisResult<Vec<Connection>> {
-        let found = self.find().await?;
+        let target = self.discover().await?;
         let mut connections = Vec::with_capacity(CONNECTIONS);
         for _ in 0..CONNECTIONS {
-            let mut connection = match &found {
-                Found::Server(server) => {
+            let mut connection = match &target {
+                Target::Server(server) => {
                     Connection::Server(server.get_multiplexed_async_connection_with_config(&self.options).await?)
                 }
-                Found::Cluster(cluster) => Connection::Cluster(cluster.get_async_connection().await?),
+                Target::Cluster(cluster) => Connection::Cluster(cluster.get_async_connection().await?),
             };
             redis::cmd("PING").query_async::<()>(&mut connection).await?;
             connections.push(connection);
@@ -70,13 +70,13 @@ impl Connector {
         Ok(connections)
     }
 
-    async fn find(&mut self) -> RedisResult<Found> {
+    async fn discover(&mut self) -> RedisResult<Target> {
         match &mut self.servers {
-            Servers::Sentinel(sentinels) => Ok(Found::Server(Box::new(sentinels.async_get_client().await?))),
-            Servers::Nodes { each, cluster } => {
-                let asked = each.iter().map(|node| Box::pin(is_clustered(node, &self.options)));
-                let ((node, clustered), _) = select_ok(asked).await?;
-                Ok(if clustered { Found::Cluster(cluster.clone()) } else { Found::Server(Box::new(node.clone())) })
+            Servers::Sentinel(sentinels) => Ok(Target::Server(Box::new(sentinels.async_get_client().await?))),
+            Servers::Nodes { nodes, cluster } => {
+                let probes = nodes.iter().map(|node| Box::pin(is_clustered(node, &self.options)));
+                let ((node, clustered), _) = select_ok(probes).await?;
+                Ok(if clustered { Target::Cluster(cluster.clone()) } else { Target::Server(Box::new(node.clone())) })
             }
         }
     }
@@ -102,7 +102,7 @@ fn nodes(
     };
     Ok(Servers::Nodes {
         cluster: Box::new(cluster.build()?),
-        each: nodes.into_iter().map(open).collect::<RedisResult<_>>()?,
+        nodes: nodes.into_iter().map(open).collect::<RedisResult<_>>()?,
     })
 }
 

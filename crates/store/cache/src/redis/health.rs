@@ -13,14 +13,14 @@ pub(super) enum Purpose {
     Write,
 }
 
-pub(super) struct Trouble(Mutex<State>);
+pub(super) struct Health(Mutex<State>);
 
 #[derive(Default)]
 struct State {
     /// Reason for the missing connection.
-    unconnected: Option<String>,
+    connect_error: Option<String>,
     /// The kind of request that the server rejects, and its error.
-    refused: Option<(Purpose, String)>,
+    rejected: Option<(Purpose, String)>,
     /// Causes logged since the last successful connection.
     logged: Vec<Cause>,
 }
@@ -29,55 +29,55 @@ struct State {
 enum Cause {
     Unreachable,
     Login,
-    Refusal(Purpose),
+    Rejection(Purpose),
 }
 
 impl State {
     /// Marks `cause` as logged, and returns whether it was new.
-    fn is_news(&mut self, cause: Cause) -> bool {
-        let news = !self.logged.contains(&cause);
-        if news {
+    fn mark_logged(&mut self, cause: Cause) -> bool {
+        let is_new = !self.logged.contains(&cause);
+        if is_new {
             self.logged.push(cause);
         }
-        news
+        is_new
     }
 }
 
-impl Trouble {
+impl Health {
     /// The state of a cache that has not connected yet.
     pub(super) fn new() -> Self {
-        Self(Mutex::new(State { unconnected: Some("it has not answered yet".to_owned()), ..State::default() }))
+        Self(Mutex::new(State { connect_error: Some("it has not answered yet".to_owned()), ..State::default() }))
     }
 
     /// The current problem, as a sentence without a full stop.
     pub(super) fn text(&self) -> Option<String> {
         let state = self.0.lock();
-        let refused = || {
-            let (purpose, error) = state.refused.as_ref()?;
-            let what = if *purpose == Purpose::Write { "new values" } else { "reads" };
-            Some(format!("it refuses {what}: {error}"))
+        let rejected = || {
+            let (purpose, error) = state.rejected.as_ref()?;
+            let subject = if *purpose == Purpose::Write { "new values" } else { "reads" };
+            Some(format!("it refuses {subject}: {error}"))
         };
-        state.unconnected.clone().or_else(refused)
+        state.connect_error.clone().or_else(rejected)
     }
 
     /// Records that a connection broke or stopped responding.
     pub(super) fn lost(&self) {
         let mut state = self.0.lock();
-        state.unconnected = Some("it stopped answering".to_owned());
-        if state.is_news(Cause::Unreachable) {
+        state.connect_error = Some("it stopped answering".to_owned());
+        if state.mark_logged(Cause::Unreachable) {
             tracing::warn!("redis is not answering: its cache is skipped until it does");
         }
     }
 
     /// Records a failed connection attempt.
-    pub(super) fn unconnected(&self, error: &RedisError) {
+    pub(super) fn connect_failed(&self, error: &RedisError) {
         let mut state = self.0.lock();
         let login = is_login(error);
-        let what = if login { "it refuses the login" } else { "it cannot be reached" };
-        state.unconnected = Some(format!("{what}: {}", line(error)));
-        if login && state.is_news(Cause::Login) {
+        let subject = if login { "it refuses the login" } else { "it cannot be reached" };
+        state.connect_error = Some(format!("{subject}: {}", line(error)));
+        if login && state.mark_logged(Cause::Login) {
             tracing::error!(%error, "redis refuses the login: its cache is not used until user and password are right");
-        } else if !login && state.is_news(Cause::Unreachable) {
+        } else if !login && state.mark_logged(Cause::Unreachable) {
             tracing::warn!(%error, "redis cannot be reached: its cache is skipped until it can");
         }
     }
@@ -90,18 +90,18 @@ impl Trouble {
     }
 
     /// Records that the server rejected a request.
-    pub(super) fn refused(&self, purpose: Purpose, error: &RedisError) {
+    pub(super) fn rejected(&self, purpose: Purpose, error: &RedisError) {
         let mut state = self.0.lock();
-        state.refused = Some((purpose, line(error)));
-        if state.is_news(Cause::Refusal(purpose)) {
+        state.rejected = Some((purpose, line(error)));
+        if state.mark_logged(Cause::Rejection(purpose)) {
             tracing::warn!(%error, ?purpose, "redis refuses requests, those of other kinds are still made");
         }
     }
 
     pub(super) fn accepted(&self, purpose: Purpose) {
         let mut state = self.0.lock();
-        if state.refused.as_ref().is_some_and(|(refused, _)| *refused == purpose) {
-            state.refused = None;
+        if state.rejected.as_ref().is_some_and(|(rejected, _)| *rejected == purpose) {
+            state.rejected = None;
         }
     }
 }

@@ -12,13 +12,14 @@ use std::time::Duration;
 use futures::future::join_all;
 
 use redis::{Cmd, ErrorKind, FromRedisValue, Pipeline, RedisError, RedisResult, RetryMethod};
+use skald_runtime::Backoff;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::RedisConfig;
 use super::connection::Connection;
 use super::connector::{CONNECT_TIMEOUT, Connector};
-use super::health::{Purpose, Trouble};
+use super::health::{Health, Purpose};
 use crate::counters::Counters;
 
 /// Consecutive failures that take the link down. One or two slow responses are not an outage.
@@ -31,12 +32,12 @@ const RECONNECT_MAX: Duration = Duration::from_secs(2);
 pub(super) struct Link {
     /// The connections, or `None` while down. Only the reconnect task sets them.
     state: watch::Sender<Option<Arc<Connections>>>,
-    keeper: std::sync::OnceLock<AbortHandle>,
-    trouble: Arc<Trouble>,
+    reconnect_task: std::sync::OnceLock<AbortHandle>,
+    health: Arc<Health>,
 }
 
 struct Connections {
-    each: Vec<Connection>,
+    pool: Vec<Connection>,
     next: AtomicUsize,
     failures: AtomicU32,
 }
@@ -46,29 +47,29 @@ impl Link {
     pub(super) fn start(config: &RedisConfig, counters: Arc<Counters>) -> RedisResult<Arc<Link>> {
         let mut connector = Connector::new(config)?;
         let (state, mut watched) = watch::channel(None);
-        let trouble = Arc::new(Trouble::new());
-        let link = Arc::new(Link { state, keeper: std::sync::OnceLock::new(), trouble: Arc::clone(&trouble) });
+        let health = Arc::new(Health::new());
+        let link = Arc::new(Link { state, reconnect_task: std::sync::OnceLock::new(), health: Arc::clone(&health) });
         let weak = Arc::downgrade(&link);
         // Cancellation at any await leaves at most an unused connection, which is then closed.
-        let keeper = tokio::spawn(async move {
+        let reconnect_task = tokio::spawn(async move {
             loop {
-                let connections = connect_patiently(&mut connector, &counters, &trouble).await;
+                let connections = connect_with_retries(&mut connector, &counters, &health).await;
                 let Some(link) = weak.upgrade() else { return };
-                trouble.connected();
+                health.connected();
                 link.state.send_replace(Some(Arc::new(connections)));
                 drop(link);
                 if watched.wait_for(Option::is_none).await.is_err() {
                     return;
                 }
-                trouble.lost();
+                health.lost();
             }
         });
-        link.keeper.set(keeper.abort_handle()).expect("this is the only place that sets it");
+        link.reconnect_task.set(reconnect_task.abort_handle()).expect("it is set only here");
         Ok(link)
     }
 
-    pub(super) fn trouble(&self) -> Option<String> {
-        self.trouble.text()
+    pub(super) fn problem(&self) -> Option<String> {
+        self.health.text()
     }
 
     pub(super) fn is_up(&self) -> bool {
@@ -84,8 +85,8 @@ impl Link {
     pub(super) async fn query<T: FromRedisValue>(&self, command: &Cmd, timeout: Duration) -> Option<RedisResult<T>> {
         let connections = self.state.borrow().clone()?;
         let mut connection = connections.pick();
-        let result = bounded(timeout, command.query_async(&mut connection)).await;
-        Some(self.judge(&connections, Purpose::Read, result))
+        let result = with_timeout(timeout, command.query_async(&mut connection)).await;
+        Some(self.record_outcome(&connections, Purpose::Read, result))
     }
 
     /// Like `query`, for several writes whose responses are ignored. A single server gets them as one pipeline. A
@@ -105,19 +106,24 @@ impl Link {
                 }
             }
         };
-        let result = bounded(timeout, sending).await;
-        Some(self.judge(&connections, Purpose::Write, result))
+        let result = with_timeout(timeout, sending).await;
+        Some(self.record_outcome(&connections, Purpose::Write, result))
     }
 
-    fn judge<T>(&self, connections: &Arc<Connections>, purpose: Purpose, result: RedisResult<T>) -> RedisResult<T> {
+    fn record_outcome<T>(
+        &self,
+        connections: &Arc<Connections>,
+        purpose: Purpose,
+        result: RedisResult<T>,
+    ) -> RedisResult<T> {
         match &result {
             Ok(_) => {
                 connections.failures.store(0, Ordering::Relaxed);
-                self.trouble.accepted(purpose);
+                self.health.accepted(purpose);
             }
-            Err(e) if is_refusal(e) => {
+            Err(e) if is_rejection(e) => {
                 connections.failures.store(0, Ordering::Relaxed);
-                self.trouble.refused(purpose, e);
+                self.health.rejected(purpose, e);
             }
             Err(e) => {
                 let failures = connections.failures.fetch_add(1, Ordering::Relaxed) + 1;
@@ -139,42 +145,41 @@ impl Link {
 
 /// Whether a healthy server rejected only this request, as a full one rejects writes. Other server errors (loading,
 /// demoted, slots moved) may be fixed by reconnecting.
-fn is_refusal(error: &RedisError) -> bool {
+fn is_rejection(error: &RedisError) -> bool {
     matches!(error.kind(), ErrorKind::Server(_) | ErrorKind::Extension)
         && matches!(error.retry_method(), RetryMethod::NoRetry)
 }
 
 impl Drop for Link {
     fn drop(&mut self) {
-        if let Some(keeper) = self.keeper.get() {
-            keeper.abort();
+        if let Some(reconnect_task) = self.reconnect_task.get() {
+            reconnect_task.abort();
         }
     }
 }
 
 impl Connections {
     fn pick(&self) -> Connection {
-        self.each[self.next.fetch_add(1, Ordering::Relaxed) % self.each.len()].clone()
+        self.pool[self.next.fetch_add(1, Ordering::Relaxed) % self.pool.len()].clone()
     }
 }
 
-async fn bounded<T>(timeout: Duration, request: impl Future<Output = RedisResult<T>>) -> RedisResult<T> {
+async fn with_timeout<T>(timeout: Duration, request: impl Future<Output = RedisResult<T>>) -> RedisResult<T> {
     let elapsed = |_| Err(std::io::Error::from(std::io::ErrorKind::TimedOut).into());
     tokio::time::timeout(timeout, request).await.unwrap_or_else(elapsed)
 }
 
-async fn connect_patiently(connector: &mut Connector, counters: &Counters, trouble: &Trouble) -> Connections {
-    let mut wait = RECONNECT_MIN;
+async fn connect_with_retries(connector: &mut Connector, counters: &Counters, health: &Health) -> Connections {
+    let mut backoff = Backoff::new(RECONNECT_MIN, RECONNECT_MAX);
     loop {
         // This timeout also covers name resolution and requests to sentinels.
-        match bounded(CONNECT_TIMEOUT * 2, connector.connect()).await {
-            Ok(each) => return Connections { each, next: AtomicUsize::new(0), failures: AtomicU32::new(0) },
+        match with_timeout(CONNECT_TIMEOUT * 2, connector.connect()).await {
+            Ok(pool) => return Connections { pool, next: AtomicUsize::new(0), failures: AtomicU32::new(0) },
             Err(e) => {
-                counters.unconnected();
-                trouble.unconnected(&e);
+                counters.connect_failed();
+                health.connect_failed(&e);
             }
         }
-        tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(RECONNECT_MAX);
+        backoff.sleep().await;
     }
 }

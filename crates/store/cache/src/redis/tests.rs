@@ -9,11 +9,11 @@ use super::*;
 use servers::{Server, free_port, until};
 
 /// A running server responds within this time, even on a busy machine.
-const ANSWER: Duration = Duration::from_secs(20);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 fn config(port: u16) -> RedisConfig {
     let servers = RedisServers::Nodes { urls: vec![format!("redis://127.0.0.1:{port}")] };
-    RedisConfig { get_timeout: ANSWER, put_timeout: ANSWER, ..RedisConfig::new(servers) }
+    RedisConfig { get_timeout: RESPONSE_TIMEOUT, put_timeout: RESPONSE_TIMEOUT, ..RedisConfig::new(servers) }
 }
 
 async fn start(port: u16) -> RedisCache {
@@ -23,7 +23,7 @@ async fn start(port: u16) -> RedisCache {
 }
 
 /// Long enough for any machine; only a failing test waits for it.
-const DRAIN: Duration = Duration::from_secs(30);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[tokio::test]
 async fn values_come_back_and_foreign_ones_do_not() {
@@ -35,7 +35,7 @@ async fn values_come_back_and_foreign_ones_do_not() {
         cache.put(key, value.clone()).await;
     }
     cache.put("too large", vec![0; (2 << 20) + 1].into()).await;
-    cache.drain(DRAIN).await;
+    cache.drain(DRAIN_TIMEOUT).await;
     for (key, value) in &table {
         assert_eq!(cache.get(key).await.as_ref(), Some(value), "{key}");
     }
@@ -64,7 +64,7 @@ async fn a_killed_server_costs_nothing_and_is_used_again_after_its_restart() {
     let mut server = Server::start(None);
     let cache = start(server.port).await;
     cache.put("k", Bytes::from_static(b"v")).await;
-    cache.drain(DRAIN).await;
+    cache.drain(DRAIN_TIMEOUT).await;
     assert!(cache.get("k").await.is_some());
 
     server.kill();
@@ -84,7 +84,7 @@ async fn a_killed_server_costs_nothing_and_is_used_again_after_its_restart() {
     let restarted = Server::start(Some(server.port));
     cache.wait_up().await;
     cache.put("k", Bytes::from_static(b"new")).await;
-    cache.drain(DRAIN).await;
+    cache.drain(DRAIN_TIMEOUT).await;
     assert_eq!(cache.get("k").await.as_deref(), Some(&b"new"[..]));
     drop(restarted);
 }
@@ -97,14 +97,14 @@ async fn a_paused_server_is_given_up_after_a_few_timeouts() {
     let cache = RedisCache::start(RedisConfig { get_timeout, ..config(server.port) }).unwrap();
     cache.wait_up().await;
     cache.put("k", Bytes::from_static(b"v")).await;
-    cache.drain(DRAIN).await;
+    cache.drain(DRAIN_TIMEOUT).await;
     server.signal("-STOP");
-    let mut asked = 0;
+    let mut requests = 0;
     while cache.is_up() {
         assert_eq!(cache.get("k").await, None);
-        asked += 1;
+        requests += 1;
     }
-    assert!((1..=3).contains(&asked), "{asked} requests waited for their timeout");
+    assert!((1..=3).contains(&requests), "{requests} requests waited for their timeout");
     server.signal("-CONT");
     until("the value is found again", async || cache.get("k").await.is_some()).await;
 }
@@ -119,7 +119,7 @@ async fn a_server_that_was_never_there_is_a_miss() {
 }
 
 #[tokio::test]
-async fn configurations_that_cannot_work_are_refused() {
+async fn invalid_configurations_are_rejected() {
     let bad = "not a url".to_owned();
     let table = [
         RedisServers::Sentinel { urls: vec![bad.clone()], master: "m".into() },

@@ -25,19 +25,19 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 
 pub(super) struct Writer {
     queue: mpsc::Sender<(String, Bytes)>,
-    waiting: Arc<Waiting>,
+    backlog: Arc<Backlog>,
     task: AbortHandle,
 }
 
 #[derive(Default)]
-struct Waiting {
+struct Backlog {
     bytes: AtomicU64,
     values: AtomicU64,
     emptied: Notify,
 }
 
-impl Waiting {
-    fn leave(&self, values: usize, bytes: usize) {
+impl Backlog {
+    fn subtract(&self, values: usize, bytes: usize) {
         self.bytes.fetch_sub(bytes as u64, Ordering::AcqRel);
         if self.values.fetch_sub(values as u64, Ordering::AcqRel) == values as u64 {
             self.emptied.notify_waiters();
@@ -48,33 +48,33 @@ impl Waiting {
 impl Writer {
     pub(super) fn start(link: Arc<Link>, config: &RedisConfig, counters: Arc<Counters>) -> Writer {
         let (queue, receiver) = mpsc::channel(QUEUE_VALUES_MAX);
-        let waiting = Arc::new(Waiting::default());
-        let task = tokio::spawn(run(receiver, link, config.clone(), counters, waiting.clone())).abort_handle();
-        Writer { queue, waiting, task }
+        let backlog = Arc::new(Backlog::default());
+        let task = tokio::spawn(run(receiver, link, config.clone(), counters, backlog.clone())).abort_handle();
+        Writer { queue, backlog, task }
     }
 
     /// Queues a value, and returns whether there was room.
     pub(super) fn enqueue(&self, key: &str, value: Bytes) -> bool {
         let bytes = value.len() as u64;
         // Add before sending, so that the task's subtraction cannot underflow.
-        self.waiting.values.fetch_add(1, Ordering::AcqRel);
-        let queued = self.waiting.bytes.fetch_add(bytes, Ordering::AcqRel);
+        self.backlog.values.fetch_add(1, Ordering::AcqRel);
+        let queued = self.backlog.bytes.fetch_add(bytes, Ordering::AcqRel);
         let accepted = queued + bytes <= QUEUE_BYTES_MAX && self.queue.try_send((key.to_owned(), value)).is_ok();
         if !accepted {
-            self.waiting.leave(1, usize::try_from(bytes).expect("it came from a length"));
+            self.backlog.subtract(1, usize::try_from(bytes).expect("converted from a usize"));
         }
         accepted
     }
 
     pub(super) fn queued_bytes(&self) -> u64 {
-        self.waiting.bytes.load(Ordering::Relaxed)
+        self.backlog.bytes.load(Ordering::Relaxed)
     }
 
     pub(super) async fn drain(&self, timeout: Duration) {
         let empty = async {
             loop {
-                let emptied = self.waiting.emptied.notified();
-                if self.waiting.values.load(Ordering::Acquire) == 0 {
+                let emptied = self.backlog.emptied.notified();
+                if self.backlog.values.load(Ordering::Acquire) == 0 {
                     return;
                 }
                 emptied.await;
@@ -97,7 +97,7 @@ async fn run(
     link: Arc<Link>,
     config: RedisConfig,
     counters: Arc<Counters>,
-    waiting: Arc<Waiting>,
+    backlog: Arc<Backlog>,
 ) {
     let ttl_ms = u64::try_from(config.ttl.as_millis()).unwrap_or(u64::MAX).max(1);
     while let Some(first) = queue.recv().await {
@@ -122,6 +122,6 @@ async fn run(
             }
             None => counters.dropped(values),
         }
-        waiting.leave(values, bytes);
+        backlog.subtract(values, bytes);
     }
 }

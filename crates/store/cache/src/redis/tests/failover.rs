@@ -24,20 +24,20 @@ async fn works(cache: &RedisCache) -> bool {
     for key in &keys {
         cache.put(key, Bytes::from(key.clone())).await;
     }
-    cache.drain(DRAIN).await;
+    cache.drain(DRAIN_TIMEOUT).await;
     let found = cache.get_many(&keys).await;
     found.iter().zip(&keys).all(|(value, key)| value.as_ref().is_some_and(|found| found.value == key.as_bytes()))
 }
 
 /// Reads until the link goes down.
-async fn give_up(cache: &RedisCache) {
-    let (mut asked, mut last) = (0, Vec::new());
+async fn read_until_down(cache: &RedisCache) {
+    let (mut requests, mut last) = (0, Vec::new());
     while cache.is_up() {
         last = cache.get_many(&keys()).await;
-        asked += 1;
+        requests += 1;
     }
     assert!(last.iter().all(Option::is_none));
-    assert!(asked <= FAILURES_MAX, "{asked} requests waited for servers that are gone");
+    assert!(requests <= FAILURES_MAX, "{requests} requests waited for servers that are gone");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -46,10 +46,10 @@ async fn the_replica_that_sentinel_promotes_is_used() {
     let dir = folder.path().to_str().unwrap();
     let quick = ["--repl-diskless-sync-delay", "0", "--dir", dir];
     let mut master = Server::start_with(free_port(), &quick);
-    master.until_answer(&["PING"], &["PONG"]).await;
+    master.wait_for_response(&["PING"], &["PONG"]).await;
     let replica_of = format!("127.0.0.1 {}", master.port);
     let replica = Server::start_with(free_port(), &[&quick[..], &["--replicaof", &replica_of]].concat());
-    master.until_answer(&["INFO", "replication"], &["connected_slaves:1", "state=online"]).await;
+    master.wait_for_response(&["INFO", "replication"], &["connected_slaves:1", "state=online"]).await;
 
     let (port, file) = (free_port(), folder.path().join("sentinel.conf"));
     let settings = format!(
@@ -60,16 +60,16 @@ async fn the_replica_that_sentinel_promotes_is_used() {
     std::fs::write(&file, settings).unwrap();
     let sentinel = Server::spawn(port, &[file.to_str().unwrap(), "--sentinel"]);
     let seen = replica.port.to_string();
-    sentinel.until_answer(&["SENTINEL", "REPLICAS", "skald"], &[&seen, "master-link-status ok"]).await;
+    sentinel.wait_for_response(&["SENTINEL", "REPLICAS", "skald"], &[&seen, "master-link-status ok"]).await;
 
     let servers = RedisServers::Sentinel { urls: vec![sentinel.url()], master: "skald".to_owned() };
     let cache = start(servers);
     until("the master is used", async || works(&cache).await).await;
 
     master.kill();
-    give_up(&cache).await;
+    read_until_down(&cache).await;
     until("the promoted replica is used", async || works(&cache).await).await;
-    let role = replica.ask(&["INFO", "replication"]).await.map(|answer| text(&answer)).unwrap();
+    let role = replica.command(&["INFO", "replication"]).await.map(|response| text(&response)).unwrap();
     assert!(role.contains("role:master"), "{role}");
 }
 
@@ -95,25 +95,26 @@ async fn a_cluster_is_used_again_once_a_replica_has_taken_over() {
         })
         .collect();
     for (node, slots) in nodes.iter().zip([Some((0, 5460)), Some((5461, 10922)), Some((10923, 16383)), None]) {
-        node.until_answer(&["PING"], &["PONG"]).await;
+        node.wait_for_response(&["PING"], &["PONG"]).await;
         if let Some((first, last)) = slots {
             let (first, last) = (first.to_string(), last.to_string());
-            node.ask(&["CLUSTER", "ADDSLOTSRANGE", &first, &last]).await.unwrap();
+            node.command(&["CLUSTER", "ADDSLOTSRANGE", &first, &last]).await.unwrap();
         }
     }
     for i in 1..4 {
         let port = nodes[i].port.to_string();
-        nodes[0].ask(&["CLUSTER", "MEET", "127.0.0.1", &port, &buses[i]]).await.unwrap();
+        nodes[0].command(&["CLUSTER", "MEET", "127.0.0.1", &port, &buses[i]]).await.unwrap();
     }
     for node in &nodes {
         let whole = ["cluster_state:ok", "cluster_slots_ok:16384", "cluster_known_nodes:4"];
-        node.until_answer(&["CLUSTER", "INFO"], &whole).await;
+        node.wait_for_response(&["CLUSTER", "INFO"], &whole).await;
     }
-    let id = text(&nodes[0].ask(&["CLUSTER", "MYID"]).await.unwrap());
-    until("the fourth node is a replica", async || nodes[3].ask(&["CLUSTER", "REPLICATE", &id]).await.is_some()).await;
-    nodes[3].until_answer(&["INFO", "replication"], &["role:slave", "master_link_status:up"]).await;
+    let id = text(&nodes[0].command(&["CLUSTER", "MYID"]).await.unwrap());
+    until("the fourth node is a replica", async || nodes[3].command(&["CLUSTER", "REPLICATE", &id]).await.is_some())
+        .await;
+    nodes[3].wait_for_response(&["INFO", "replication"], &["role:slave", "master_link_status:up"]).await;
     for node in &nodes {
-        node.until_answer(&["CLUSTER", "NODES"], &[&format!("slave {id}")]).await;
+        node.wait_for_response(&["CLUSTER", "NODES"], &[&format!("slave {id}")]).await;
     }
 
     let urls = nodes[..2].iter().map(Server::url).collect();
@@ -121,7 +122,7 @@ async fn a_cluster_is_used_again_once_a_replica_has_taken_over() {
     until("the cluster is used", async || works(&cache).await).await;
 
     nodes[0].kill();
-    give_up(&cache).await;
+    read_until_down(&cache).await;
     until("the cluster is used again", async || works(&cache).await).await;
-    nodes[3].until_answer(&["INFO", "replication"], &["role:master"]).await;
+    nodes[3].wait_for_response(&["INFO", "replication"], &["role:master"]).await;
 }

@@ -39,12 +39,12 @@ fn start_with_tls((authorities, certificate): &(Vec<u8>, Vec<String>), arguments
 
 async fn works(cache: &RedisCache) -> bool {
     cache.put("k", Bytes::from_static(b"v")).await;
-    cache.drain(DRAIN).await;
+    cache.drain(DRAIN_TIMEOUT).await;
     cache.get("k").await.as_deref() == Some(&b"v"[..])
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_master_that_sentinels_name_is_asked_over_tls_with_its_own_login() {
+async fn sentinel_master_is_reached_over_tls_with_its_own_login() {
     let folder = tempfile::tempdir().unwrap();
     let dir = folder.path().to_str().unwrap();
     let made = make_certificate(folder.path());
@@ -69,17 +69,18 @@ async fn the_master_that_sentinels_name_is_asked_over_tls_with_its_own_login() {
     };
     let cache = RedisCache::start(right.clone()).unwrap();
     until("the master is used", async || works(&cache).await).await;
-    assert_eq!(cache.trouble(), None);
+    assert_eq!(cache.problem(), None);
 
     let table = [
         ("no password for the sentinel", RedisConfig { sentinel_password: None, ..right.clone() }, "login"),
         ("a wrong one for the master", RedisConfig { password: Some("x".into()), ..right.clone() }, "login"),
         ("an unknown authority", RedisConfig { authorities: None, ..right }, "certificate"),
     ];
-    for (what, wrong, expect) in table {
+    for (description, wrong, expect) in table {
         let cache = RedisCache::start(wrong).unwrap();
-        until(&format!("{what} is named"), async || cache.trouble().is_some_and(|text| text.contains(expect))).await;
-        assert!(!cache.is_up(), "{what}");
+        until(&format!("{description} is named"), async || cache.problem().is_some_and(|text| text.contains(expect)))
+            .await;
+        assert!(!cache.is_up(), "{description}");
     }
 }
 
@@ -94,13 +95,13 @@ async fn one_address_may_be_a_cluster_behind_tls() {
         let cluster =
             ["--cluster-enabled", "yes", "--cluster-config-file", &file, "--cluster-port", &bus, "--dir", dir];
         let node = start_with_tls(&made, &[&cluster[..], &["--tls-cluster", "yes"]].concat());
-        node.until_answer(&["CLUSTER", "ADDSLOTSRANGE", first, last], &["ok"]).await;
+        node.wait_for_response(&["CLUSTER", "ADDSLOTSRANGE", first, last], &["ok"]).await;
         nodes.push((node, bus));
     }
     let port = nodes[1].0.port.to_string();
-    nodes[0].0.until_answer(&["CLUSTER", "MEET", "127.0.0.1", &port, &nodes[1].1], &["ok"]).await;
+    nodes[0].0.wait_for_response(&["CLUSTER", "MEET", "127.0.0.1", &port, &nodes[1].1], &["ok"]).await;
     for (node, _) in &nodes {
-        node.until_answer(&["CLUSTER", "INFO"], &["cluster_state:ok", "cluster_known_nodes:2"]).await;
+        node.wait_for_response(&["CLUSTER", "INFO"], &["cluster_state:ok", "cluster_known_nodes:2"]).await;
     }
 
     let servers = RedisServers::Nodes { urls: vec![nodes[0].0.url()] };
@@ -112,12 +113,12 @@ async fn one_address_may_be_a_cluster_behind_tls() {
     for key in &keys {
         cache.put(key, Bytes::from(key.clone())).await;
     }
-    cache.drain(DRAIN).await;
+    cache.drain(DRAIN_TIMEOUT).await;
     let found = cache.get_many(&keys).await;
-    assert_eq!(found.iter().flatten().count(), keys.len(), "{:?}", cache.trouble());
+    assert_eq!(found.iter().flatten().count(), keys.len(), "{:?}", cache.problem());
     for (node, _) in &nodes {
-        let held = node.ask(&["DBSIZE"]).await;
-        assert!(matches!(held, Some(redis::Value::Int(1..48))), "{held:?}");
+        let size = node.command(&["DBSIZE"]).await;
+        assert!(matches!(size, Some(redis::Value::Int(1..48))), "{size:?}");
     }
 }
 
@@ -126,25 +127,25 @@ async fn a_full_server_is_still_read() {
     let server = Server::start_with(free_port(), &["--maxmemory-policy", "noeviction"]);
     let cache = start(server.port).await;
     cache.put("k", Bytes::from_static(b"v")).await;
-    cache.drain(DRAIN).await;
-    server.ask(&["CONFIG", "SET", "maxmemory", "1"]).await.unwrap();
+    cache.drain(DRAIN_TIMEOUT).await;
+    server.command(&["CONFIG", "SET", "maxmemory", "1"]).await.unwrap();
     for i in 0..FAILURES_MAX * 2 {
         cache.put(&format!("more/{i}"), Bytes::from_static(b"v")).await;
-        cache.drain(DRAIN).await;
+        cache.drain(DRAIN_TIMEOUT).await;
     }
     assert!(cache.is_up());
     assert_eq!(cache.get("k").await.as_deref(), Some(&b"v"[..]));
-    let trouble = cache.trouble().unwrap();
-    assert!(trouble.starts_with("it refuses new values") && trouble.contains("OOM"), "{trouble}");
+    let problem = cache.problem().unwrap();
+    assert!(problem.starts_with("it refuses new values") && problem.contains("OOM"), "{problem}");
     assert_eq!(cache.stats()[0].errors, u64::from(FAILURES_MAX) * 2);
 
-    server.ask(&["CONFIG", "SET", "maxmemory", "0"]).await.unwrap();
+    server.command(&["CONFIG", "SET", "maxmemory", "0"]).await.unwrap();
     assert!(works(&cache).await);
-    assert_eq!(cache.trouble(), None);
+    assert_eq!(cache.problem(), None);
 }
 
 #[tokio::test]
-async fn a_wrong_login_is_named_and_counted_and_stands_once_in_the_log() {
+async fn wrong_login_is_reported_counted_and_logged_once() {
     let server = Server::start_with(free_port(), &["--requirepass", "right"]);
     let with = |password: Option<&str>| RedisConfig { password: password.map(str::to_owned), ..config(server.port) };
     until("the server answers", async || {
@@ -161,8 +162,8 @@ async fn a_wrong_login_is_named_and_counted_and_stands_once_in_the_log() {
         let _guard = tracing::subscriber::set_default(subscriber);
         let cache = RedisCache::start(with(wrong)).unwrap();
         until("three tries have failed", async || cache.stats()[0].connect_errors >= 3).await;
-        let trouble = cache.trouble().unwrap();
-        assert!(trouble.starts_with("it refuses the login"), "{trouble}");
+        let problem = cache.problem().unwrap();
+        assert!(problem.starts_with("it refuses the login"), "{problem}");
         assert!(!cache.is_up());
         assert_eq!(cache.get("k").await, None);
         let log = String::from_utf8(log.0.lock().clone()).unwrap();
@@ -173,15 +174,15 @@ async fn a_wrong_login_is_named_and_counted_and_stands_once_in_the_log() {
 #[tokio::test]
 async fn a_user_needs_few_rights() {
     let server = Server::start(None);
-    server.until_answer(&["PING"], &["PONG"]).await;
+    server.wait_for_response(&["PING"], &["PONG"]).await;
     let user = ["ACL", "SETUSER", "skald", "on", ">secret", "~skald/*", "-@all", "+ping", "+mget", "+set"];
-    server.ask(&user).await.unwrap();
+    server.command(&user).await.unwrap();
     let login = |name: &str| Some(name.to_owned());
     let config = RedisConfig { username: login("skald"), password: login("secret"), ..config(server.port) };
     let cache = RedisCache::start(config).unwrap();
     cache.wait_up().await;
-    assert!(works(&cache).await, "{:?}", cache.trouble());
-    assert_eq!(cache.trouble(), None);
+    assert!(works(&cache).await, "{:?}", cache.problem());
+    assert_eq!(cache.problem(), None);
 }
 
 /// Captured log output.

@@ -9,13 +9,13 @@ use std::{
 };
 
 /// Only a failing test waits this long.
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Below the kernel's ephemeral ports, so that a free port stays free until its server starts or restarts.
 const PORTS: Range<u16> = 20_000..30_000;
 
 /// Interval between checks of a condition.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A server process, killed on drop.
 pub(super) struct Server {
@@ -87,7 +87,7 @@ impl Server {
     }
 
     /// Runs a command and returns its response, or `None` if it fails.
-    pub(super) async fn ask(&self, words: &[&str]) -> Option<redis::Value> {
+    pub(super) async fn command(&self, words: &[&str]) -> Option<redis::Value> {
         let mut connection = self.open().get_multiplexed_async_connection().await.ok()?;
         let mut command = redis::Cmd::new();
         words.iter().for_each(|word| _ = command.arg(word));
@@ -95,10 +95,10 @@ impl Server {
     }
 
     /// Repeats a command until its response contains all of `expect`.
-    pub(super) async fn until_answer(&self, words: &[&str], expect: &[&str]) {
+    pub(super) async fn wait_for_response(&self, words: &[&str], expect: &[&str]) {
         until(&format!("{words:?} on {} says {expect:?}", self.port), async || {
-            let answer = self.ask(words).await.map(|answer| text(&answer));
-            answer.is_some_and(|answer| expect.iter().all(|word| answer.contains(word)))
+            let response = self.command(words).await.map(|response| text(&response));
+            response.is_some_and(|response| expect.iter().all(|word| response.contains(word)))
         })
         .await;
     }
@@ -122,11 +122,11 @@ pub(super) fn text(value: &redis::Value) -> String {
 }
 
 /// Polls until `done`. Panics with `description` after the timeout.
-pub(super) async fn until(what: &str, done: impl AsyncFn() -> bool) {
-    let looking = async {
+pub(super) async fn until(description: &str, done: impl AsyncFn() -> bool) {
+    let polling = async {
         while !done().await {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    assert!(tokio::time::timeout(PATIENCE, looking).await.is_ok(), "in vain: {what}");
+    assert!(tokio::time::timeout(TIMEOUT, polling).await.is_ok(), "in vain: {description}");
 }

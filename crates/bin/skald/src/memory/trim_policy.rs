@@ -4,30 +4,30 @@
 //! memory as long as this does not raise its peak.
 
 /// Maximum consecutive checks without a trim. A peak is remembered for as many checks.
-const CHANCES_MAX: usize = 20;
+const CHECKS_MAX: usize = 20;
 
 /// Headroom below a recent peak, as one part in this many. A busy process grows that much between two checks.
 const MARGIN: u64 = 10;
 
 /// Recent sizes of the process without its freed memory.
 #[derive(Debug, Default)]
-pub(super) struct Spare {
+pub(super) struct TrimPolicy {
     /// Resident bytes after the trim of each recent check; 0 for a check without a trim.
-    needed: [u64; CHANCES_MAX],
-    chance: usize,
+    needed: [u64; CHECKS_MAX],
+    check: usize,
 }
 
-impl Spare {
+impl TrimPolicy {
     /// Starts a check. Returns whether to trim: the process is near its recent peak, or its size is unknown.
     pub(super) fn is_due(&mut self, resident: Option<u64>) -> bool {
-        self.chance = (self.chance + 1) % CHANCES_MAX;
-        self.needed[self.chance] = 0;
+        self.check = (self.check + 1) % CHECKS_MAX;
+        self.needed[self.check] = 0;
         resident.is_none_or(|resident| self.needed.iter().all(|&needed| resident > needed - needed / MARGIN))
     }
 
     /// Records the size of the process after a trim.
-    pub(super) fn returned(&mut self, resident: Option<u64>) {
-        self.needed[self.chance] = resident.unwrap_or(0);
+    pub(super) fn record_trim(&mut self, resident: Option<u64>) {
+        self.needed[self.check] = resident.unwrap_or(0);
     }
 }
 
@@ -37,14 +37,14 @@ mod tests {
 
     #[test]
     fn freed_memory_is_kept_below_a_recent_peak_and_not_for_long() {
-        let mut spare = Spare::default();
-        assert!(spare.is_due(Some(220)));
-        spare.returned(Some(200));
-        assert!(!spare.is_due(Some(180)));
-        assert!(spare.is_due(Some(181)));
-        spare.returned(Some(50));
-        assert!(spare.is_due(None));
-        let kept = (0..100).take_while(|_| !spare.is_due(Some(150))).count();
-        assert_eq!(kept, CHANCES_MAX - 4);
+        let mut policy = TrimPolicy::default();
+        assert!(policy.is_due(Some(220)));
+        policy.record_trim(Some(200));
+        assert!(!policy.is_due(Some(180)));
+        assert!(policy.is_due(Some(181)));
+        policy.record_trim(Some(50));
+        assert!(policy.is_due(None));
+        let kept = (0..100).take_while(|_| !policy.is_due(Some(150))).count();
+        assert_eq!(kept, CHECKS_MAX - 4);
     }
 }
