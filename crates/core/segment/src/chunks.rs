@@ -4,9 +4,9 @@ use std::io::Write;
 
 use crate::{
     codec::{self, Codec, Compressor},
+    column::{numbers, range::ValueRange},
     error::WriteError,
-    numbers,
-    page::{Chunk, Column, ValueRange},
+    page::{Chunk, Column},
 };
 
 /// Writes the chunks of one page.

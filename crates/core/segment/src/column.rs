@@ -4,6 +4,9 @@
 
 mod distinct;
 mod metadata;
+pub(crate) mod numbers;
+pub(crate) mod range;
+pub(crate) mod typed;
 
 use bytes::Bytes;
 use skald_model::{
@@ -11,16 +14,12 @@ use skald_model::{
     varint::{self, Reader},
 };
 
-use crate::{
-    error::Fault,
-    format::EXPANDED_BYTES_MAX,
-    numbers::{self, CONSTANT},
-    page::ValueRange,
-    typed,
-};
+use crate::{error::Fault, format::EXPANDED_BYTES_MAX};
 
 pub(crate) use distinct::Distinct;
 pub(crate) use metadata::{Dictionary, MetadataValues};
+use numbers::CONSTANT;
+use range::ValueRange;
 
 /// Line bytes side by side, nothing else.
 pub(crate) const RAW: u8 = 0;
@@ -172,46 +171,6 @@ pub(crate) fn take_values(encoding: u8, bytes: &Bytes, rows: usize) -> Result<Li
 /// Lines and where they end.
 pub(crate) fn lines(bytes: Bytes, ends: Vec<u32>) -> Result<LineColumn, Fault> {
     LineColumn::new(bytes, ends).ok_or(Fault::Malformed("values and their lengths disagree"))
-}
-
-/// A hasher for short-lived tables of byte strings.
-pub(crate) mod rapid {
-    use std::hash::{BuildHasherDefault, Hasher};
-
-    use xxhash_rust::xxh3::xxh3_64_with_seed;
-
-    /// xxh3 over each slice that is hashed: fast on long keys, and independent of the process.
-    #[derive(Debug, Default)]
-    pub(crate) struct SliceHasher(u64);
-
-    impl Hasher for SliceHasher {
-        fn finish(&self) -> u64 {
-            self.0
-        }
-
-        fn write(&mut self, bytes: &[u8]) {
-            self.0 = xxh3_64_with_seed(bytes, self.0);
-        }
-
-        fn write_usize(&mut self, len: usize) {
-            self.0 = self.0.rotate_left(5) ^ len as u64;
-        }
-
-        fn write_u8(&mut self, byte: u8) {
-            self.0 = self.0.rotate_left(5) ^ u64::from(byte);
-        }
-
-        fn write_u32(&mut self, number: u32) {
-            self.write_u64(number.into());
-        }
-
-        fn write_u64(&mut self, number: u64) {
-            // Fibonacci multiplication spreads the low bits, which tables index by.
-            self.0 = (self.0 ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        }
-    }
-
-    pub(crate) type Build = BuildHasherDefault<SliceHasher>;
 }
 
 #[cfg(test)]

@@ -16,7 +16,6 @@
 //! Odd lines are kept whole, and pages of prose are left to `apart`. Whoever writes a page restores it before it counts.
 
 mod column;
-mod column_values;
 mod decimal;
 mod dictionary;
 mod directory;
@@ -38,6 +37,7 @@ mod sample;
 mod search;
 mod selection;
 mod shapes;
+mod sink;
 mod summary;
 mod template;
 #[cfg(test)]
@@ -47,7 +47,7 @@ mod values;
 
 use hashbrown::HashMap;
 
-use crate::column::rapid;
+use crate::hasher::BuildSliceHasher;
 pub(crate) use directory::{FieldsDirectory, PlannedFields};
 pub(crate) use encode::Encoder;
 pub(crate) use open::OpenPage;
@@ -55,7 +55,7 @@ pub(crate) use page_head::PageFields;
 pub(crate) use partition::Partition;
 pub use selection::Selection;
 pub(crate) use shapes::SectionShapes;
-pub use summary::ValueSink;
+pub use sink::ValueSink;
 
 /// Shapes of one page; lines of others are kept as they are.
 const SHAPES_MAX: usize = 4000;
@@ -64,7 +64,7 @@ const CELLS_MAX: usize = 4 << 20;
 
 /// Numbers the columns of a page in the order in which its shapes name their keys.
 #[derive(Default)]
-struct ColumnNumbers(HashMap<u32, usize, rapid::Build>);
+struct ColumnNumbers(HashMap<u32, usize, BuildSliceHasher>);
 
 impl ColumnNumbers {
     fn number(&mut self, key: u32) -> usize {

@@ -26,14 +26,15 @@ mod grams;
 mod keys;
 mod needles;
 mod probe;
-mod region;
 mod ribbon;
 mod scan;
 mod values;
+mod writer;
 
 pub(crate) use directory::FilterDirectory;
+pub(crate) use probe::FilteredSection;
 pub use probe::{FilterAnswer, FilterPlan};
-pub(crate) use region::FilterWriter;
+pub(crate) use writer::FilterWriter;
 
 /// Which text filters an object gets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -2,23 +2,25 @@
 //! the columns of its pages lie. Blocks with tags, so that filters and histograms stand beside these
 //! later, and a reader that does not know them skips them.
 
+mod blocks;
+
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use skald_model::varint::{self, Reader};
 
 use crate::{
-    codec::{self, Codec, Compressor},
+    codec::{Codec, Compressor},
     entry::{SectionEntry, SectionKey},
     error::{Fault, SegmentError, WriteError},
     fields::{FieldsDirectory, PlannedFields, SectionShapes},
     filter::FilterDirectory,
-    format::{self, VERSION},
+    format,
     histogram::Histogram,
     labels::LabelTable,
     page::{self, Column, PAGE_FIELDS, PageMeta},
     streams::{self, StreamMeta},
 };
+use blocks::Block;
 
 const STREAMS: u64 = 1;
 const PAGES: u64 = 2;
@@ -58,7 +60,7 @@ impl SectionIndex {
     /// For damage, for bytes that are another section's, and for versions this code does not know.
     pub fn decode(entry: &SectionEntry, bytes: &Bytes) -> Result<Self, SegmentError> {
         let fail = |fault: Fault, part: &str| fault.within(&entry.key, part, entry.index.start);
-        let blocks = blocks(bytes).map_err(|fault| fail(fault, "index region"))?;
+        let blocks = blocks::decode(bytes).map_err(|fault| fail(fault, "index region"))?;
         let (mut streams, mut pages, mut fields, mut filters, mut histogram) = (None, None, None, None, None);
         let (mut damage, mut values) = (Vec::new(), None);
         for block in blocks {
@@ -265,56 +267,6 @@ pub(crate) struct Tables<'a> {
     pub(crate) fields: (&'a SectionShapes, &'a [Vec<u8>]),
 }
 
-/// One block of an index region.
-#[derive(Clone, Debug)]
-struct Block {
-    tag: u64,
-    codec: u8,
-    raw_len: u64,
-    crc: u32,
-    stored: Bytes,
-}
-
-impl Block {
-    fn content(&self) -> Result<Bytes, Fault> {
-        if crc32fast::hash(&self.stored) != self.crc {
-            return Err(Fault::Checksum);
-        }
-        codec::decompress(self.codec, &self.stored, self.raw_len)
-    }
-}
-
-fn blocks(bytes: &Bytes) -> Result<Vec<Block>, Fault> {
-    let cut = Fault::Malformed("ends early");
-    let mut reader = Reader::new(bytes);
-    let version = reader.u8().ok_or(cut)?;
-    let mut heads = Vec::new();
-    if version == VERSION {
-        for _ in 0..reader.count().ok_or(cut)? {
-            heads.push(take_head(&mut reader).ok_or(cut)?);
-        }
-    }
-    if version != VERSION {
-        return Err(Fault::UnknownVersion(version.into()));
-    }
-    let head_len = reader.position();
-    let crc = format::take_fixed_u32(&mut reader).ok_or(cut)?;
-    if crc32fast::hash(&bytes[..head_len]) != crc {
-        return Err(Fault::Checksum);
-    }
-    let mut blocks = Vec::with_capacity(heads.len());
-    for (tag, codec, stored_len, raw_len, crc) in heads {
-        let start = reader.position();
-        let len = reader.take(stored_len).ok_or(cut)?.len();
-        blocks.push(Block { tag, codec, raw_len, crc, stored: bytes.slice(start..start + len) });
-    }
-    if reader.remaining() == 0 { Ok(blocks) } else { Err(Fault::Malformed("bytes after the last block")) }
-}
-
-fn take_head(reader: &mut Reader<'_>) -> Option<(u64, u8, usize, u64, u32)> {
-    Some((reader.u64()?, reader.u8()?, reader.usize()?, reader.u64()?, format::take_fixed_u32(reader)?))
-}
-
 /// The index region of a section.
 pub(crate) fn encode_index(
     tables: &Tables<'_>,
@@ -341,19 +293,5 @@ pub(crate) fn encode_index(
     if let Some(histogram) = tables.histogram {
         add(HISTOGRAM, &|out| out.extend_from_slice(histogram));
     }
-    let mut out = vec![VERSION];
-    varint::put_u64(&mut out, blocks.len() as u64);
-    let mut contents = Vec::new();
-    for (tag, table) in &blocks {
-        let (codec_tag, stored) = compressor.compress(codec.for_numbers(), table)?;
-        varint::put_u64(&mut out, *tag);
-        out.push(codec_tag);
-        varint::put_u64(&mut out, stored.len() as u64);
-        varint::put_u64(&mut out, table.len() as u64);
-        out.extend_from_slice(&crc32fast::hash(stored).to_le_bytes());
-        contents.extend_from_slice(stored);
-    }
-    format::seal(&mut out);
-    out.extend_from_slice(&contents);
-    Ok(out)
+    blocks::encode(&blocks, codec, compressor)
 }

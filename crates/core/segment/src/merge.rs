@@ -6,12 +6,14 @@
 //! Where several have rows with one timestamp, these rows are put in order (arrival, then source,
 //! then place in the source) and each that equals an earlier one is dropped.
 
-use std::{ops::Range, sync::Arc};
+mod cursor;
+mod group;
 
-use hashbrown::HashSet;
 use skald_model::{Labels, Rows};
 
-use crate::{append::RowsAppender, column::rapid};
+use crate::append::RowsAppender;
+use cursor::Cursor;
+use group::Group;
 
 /// Batches of rows: sorted within and from one to the next, free of copies among themselves.
 pub trait RowSource {
@@ -41,8 +43,6 @@ const BATCH_ROWS: usize = 1 << 16;
 /// A range of at least this many bytes of lines passes as a slice of its source's buffer; below it a
 /// copy is cheaper than a batch of its own.
 const PASS_BYTES: usize = 128 << 10;
-/// Groups of equal timestamps up to this size are compared row by row, larger ones by hash.
-const COMPARE_ROWS_MAX: usize = 8;
 
 /// The merge in progress; itself a source.
 #[derive(Debug)]
@@ -179,141 +179,5 @@ impl<S: RowSource> Merge<S> {
         }
         self.stats.duplicates += self.group.emit(&labels, &mut self.out);
         Ok(())
-    }
-}
-
-/// Where a source stands.
-#[derive(Debug)]
-struct Cursor<S> {
-    source: S,
-    rows: Arc<Rows>,
-    /// The next row.
-    at: usize,
-    /// Its run, and where that ends.
-    run: usize,
-    run_end: usize,
-}
-
-impl<S: RowSource> Cursor<S> {
-    fn new(source: S) -> Self {
-        Self { source, rows: Arc::default(), at: 0, run: 0, run_end: 0 }
-    }
-
-    /// The stream of the next row, `None` at the end.
-    fn labels(&self) -> Option<&Labels> {
-        self.rows.runs.get(self.run).map(|run| &run.labels)
-    }
-
-    fn time(&self) -> i64 {
-        self.rows.timestamps[self.at]
-    }
-
-    /// Gets the next batch that has rows; without one the cursor stands at the end.
-    fn fill(&mut self, stats: &mut MergeStats) -> Result<(), S::Error> {
-        loop {
-            let batch = self.source.next()?;
-            let ended = batch.is_none();
-            let rows = batch.unwrap_or_default();
-            if ended || !rows.is_empty() {
-                stats.rows_in += rows.len() as u64;
-                self.run_end = rows.runs.first().map_or(0, |run| run.end as usize);
-                (self.rows, self.at, self.run) = (Arc::new(rows), 0, 0);
-                return Ok(());
-            }
-        }
-    }
-
-    /// Moves to row `to`, at most the end of the run. True while the stream goes on.
-    fn advance(&mut self, to: usize, stats: &mut MergeStats) -> Result<bool, S::Error> {
-        self.at = to;
-        if to < self.run_end {
-            return Ok(true);
-        }
-        if self.run + 1 < self.rows.runs.len() {
-            self.run += 1;
-            self.run_end = self.rows.runs[self.run].end as usize;
-            return Ok(false);
-        }
-        let before = self.labels().cloned();
-        self.fill(stats)?;
-        Ok(before.as_ref() == self.labels())
-    }
-
-    /// Rows of the run from here on that are before `time`.
-    fn until(&self, time: i64) -> Range<usize> {
-        self.at..self.gallop(|t| t < time)
-    }
-
-    /// Where rows of the run with timestamp `time`, which begin here, end.
-    fn until_past(&self, time: i64) -> usize {
-        self.gallop(|t| t <= time)
-    }
-
-    /// The first row of the run that is not `before`: most answers are near.
-    fn gallop(&self, before: impl Fn(i64) -> bool) -> usize {
-        let times = &self.rows.timestamps[self.at..self.run_end];
-        let mut bound = 1;
-        while bound < times.len() && before(times[bound - 1]) {
-            bound *= 2;
-        }
-        let bound = bound.min(times.len());
-        self.at + bound / 2 + times[bound / 2..bound].partition_point(|&t| before(t))
-    }
-
-    fn line_bytes(&self, range: &Range<usize>) -> usize {
-        if range.is_empty() {
-            0
-        } else {
-            self.rows.lines.ends()[range.end - 1] as usize - self.rows.lines.start(range.start)
-        }
-    }
-
-    /// The rows `range`, which begin at this cursor, sharing buffers; the whole batch moves.
-    fn pass(&mut self, range: Range<usize>) -> Rows {
-        if range.len() < self.rows.len() { self.rows.slice(range) } else { Rows::clone(&self.rows) }
-    }
-}
-
-/// Rows with one timestamp, from all sources.
-#[derive(Debug, Default)]
-struct Group {
-    batches: Vec<Arc<Rows>>,
-    /// Arrival, batch, row. Batches stand in the order of sources, so this is the order of rows.
-    rows: Vec<(u64, u32, u32)>,
-    kept: Vec<(u32, u32)>,
-    seen: HashSet<u64, rapid::Build>,
-}
-
-impl Group {
-    fn clear(&mut self) {
-        self.batches.clear();
-        self.rows.clear();
-    }
-
-    fn add(&mut self, rows: &Arc<Rows>, range: Range<usize>) {
-        let batch = self.batches.len() as u32;
-        self.batches.push(rows.clone());
-        self.rows.extend(range.map(|row| (rows.arrivals[row], batch, row as u32)));
-    }
-
-    /// Appends the rows in order without copies and says how many copies there were.
-    fn emit(&mut self, labels: &Labels, out: &mut RowsAppender) -> u64 {
-        self.rows.sort_unstable();
-        self.kept.clear();
-        self.seen.clear();
-        let by_hash = self.rows.len() > COMPARE_ROWS_MAX;
-        for &(_, batch, row) in &self.rows {
-            let rows = &self.batches[batch as usize];
-            let new = if by_hash {
-                self.seen.insert(rows.row_hash(row as usize))
-            } else {
-                !self.kept.iter().any(|&(b, r)| rows.same_row(row as usize, &self.batches[b as usize], r as usize))
-            };
-            if new {
-                self.kept.push((batch, row));
-                out.append(labels, rows, row as usize..row as usize + 1);
-            }
-        }
-        (self.rows.len() - self.kept.len()) as u64
     }
 }

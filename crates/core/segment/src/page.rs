@@ -1,7 +1,5 @@
 //! The page table: for each page of a section its statistics and where its columns lie.
 
-mod range;
-
 use std::{fmt, sync::Arc};
 
 use skald_model::{
@@ -9,9 +7,8 @@ use skald_model::{
     varint::{self, Reader},
 };
 
-pub use range::{Prefix, ValueRange};
-
 use crate::{
+    column::range::{self, ValueRange},
     error::Fault,
     format::{self, PAGE_ROWS_MAX},
 };

@@ -1,5 +1,7 @@
 //! What to fetch for a query: which pages of a section, and which byte ranges of each.
 
+mod filter;
+
 use std::{ops::Range, sync::Arc};
 
 use skald_model::{Labels, TimeSet, Timestamp};

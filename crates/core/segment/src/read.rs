@@ -13,10 +13,10 @@ use skald_model::{Labels, LineCondition, Rows, StreamRun, TimeSet, Timestamp};
 use crate::{
     append::RowsAppender,
     codec,
+    column::numbers,
     entry::{SectionKey, is_before},
     error::{Fault, SegmentError},
     fields::PlannedFields,
-    numbers,
     page::{Chunk, Column, PAGE_FIELDS, PAGE_PLAIN},
 };
 

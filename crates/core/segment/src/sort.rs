@@ -10,7 +10,7 @@ use std::{cmp::Ordering, convert::Infallible, ops::Range};
 use hashbrown::{HashMap, HashSet};
 use skald_model::{Labels, Rows};
 
-use crate::{append::RowsAppender, column::rapid, merge::RowSource};
+use crate::{append::RowsAppender, hasher::BuildSliceHasher, merge::RowSource};
 
 /// Bytes of lines after which a batch is handed on.
 const BATCH_BYTES: usize = 1 << 20;
@@ -60,7 +60,7 @@ pub fn sort_rows(parts: Vec<Rows>) -> SortedRows {
 
 fn pieces_by_stream(parts: &[Rows]) -> Vec<Piece> {
     let mut pieces = Vec::with_capacity(parts.iter().map(|p| p.runs.len()).sum());
-    let mut numbers: HashMap<&Labels, u32, rapid::Build> = HashMap::default();
+    let mut numbers: HashMap<&Labels, u32, BuildSliceHasher> = HashMap::default();
     let mut streams: Vec<&Labels> = Vec::new();
     for (p, part) in parts.iter().enumerate() {
         for (run, (labels, range)) in part.streams().enumerate() {
@@ -189,7 +189,7 @@ fn drop_copies(parts: &[Rows], keys: &mut Vec<Key>) -> u64 {
         return 0;
     }
     let before = keys.len();
-    let mut seen: HashSet<u64, rapid::Build> = HashSet::default();
+    let mut seen: HashSet<u64, BuildSliceHasher> = HashSet::default();
     let (mut kept, mut start) = (0, 0);
     while start < before {
         let timestamp = keys[start].timestamp;

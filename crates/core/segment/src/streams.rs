@@ -13,7 +13,7 @@ use skald_model::{
     varint::{self, Reader},
 };
 
-use crate::{column::rapid, error::Fault, format::LABEL_BYTES_MAX, labels::LabelTable};
+use crate::{error::Fault, format::LABEL_BYTES_MAX, hasher::BuildSliceHasher, labels::LabelTable};
 
 /// One stream of a section.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ pub(crate) fn encode_streams(out: &mut Vec<u8>, streams: &[StreamMeta]) {
 #[derive(Default)]
 struct Texts<'a> {
     list: Vec<&'a str>,
-    numbers: HashMap<&'a str, u32, rapid::Build>,
+    numbers: HashMap<&'a str, u32, BuildSliceHasher>,
 }
 
 impl<'a> Texts<'a> {

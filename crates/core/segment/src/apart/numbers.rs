@@ -12,7 +12,7 @@ use skald_model::varint;
 
 use super::{ids::is_digit as is_hex, put};
 use crate::{
-    column::rapid,
+    hasher::BuildSliceHasher,
     masks::{BLOCK, mask},
 };
 
@@ -101,7 +101,7 @@ impl Numbers {
     /// Learns from `sample` which numbers get one of at most `columns_max` columns; how many these are.
     pub(super) fn learn(&mut self, sample: &[u8], columns_max: usize) -> usize {
         let mut places: Vec<Place> = Vec::new();
-        let mut by_text: HashMap<u32, usize, rapid::Build> = HashMap::default();
+        let mut by_text: HashMap<u32, usize, BuildSliceHasher> = HashMap::default();
         for_each_number(sample, |before, start, end| {
             let at = *by_text.entry(before).or_insert(places.len());
             if at == places.len() {

@@ -2,7 +2,8 @@
 
 use hashbrown::HashMap;
 
-use super::{DICTIONARY_VALUES_MAX, rapid};
+use super::DICTIONARY_VALUES_MAX;
+use crate::hasher::BuildSliceHasher;
 
 /// Bits of a place in the cache, which has four places for each value.
 const PLACE_BITS: u32 = 10;
@@ -37,7 +38,7 @@ pub(crate) struct Distinct<'a> {
     outlines: Vec<Outline>,
     /// The code that was last seen at each place: mostly the right one, found without hashing the whole value.
     cache: [u8; 1 << PLACE_BITS],
-    codes: HashMap<&'a [u8], u8, rapid::Build>,
+    codes: HashMap<&'a [u8], u8, BuildSliceHasher>,
 }
 
 impl<'a> Distinct<'a> {

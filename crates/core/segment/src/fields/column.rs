@@ -4,7 +4,13 @@ use std::borrow::Cow;
 
 use skald_model::varint::{self, zigzag};
 
-use super::{dictionary::Dictionary, instant::Clock, packed, payload::Output, typed};
+use super::{
+    dictionary::{Dictionary, INDEXED_BYTES_MAX},
+    instant::Clock,
+    packed,
+    payload::Output,
+    typed,
+};
 use crate::{
     apart::{
         Apart, Parts,
@@ -30,9 +36,6 @@ pub(super) const IDENTIFIERS: u8 = 5;
 /// Anything else: lengths, and the values side by side.
 pub(super) const TEXTS: u8 = 6;
 
-pub(super) const DICTIONARY_VALUES_MAX: usize = 256;
-/// Constants and dictionaries lie in the index, which every query reads: longer ones, such as stack traces, are texts.
-pub(super) const INDEXED_BYTES_MAX: usize = 16 << 10;
 /// Dictionaries smaller than this are not worth a comparison with anything else.
 const SMALL: usize = 64;
 /// Shorter texts gain nothing from taking identifiers and numbers out of them.

@@ -1,7 +1,10 @@
 //! The dictionary of a column as it is written.
 
-use super::column::{DICTIONARY_VALUES_MAX, INDEXED_BYTES_MAX};
 use crate::column::Distinct;
+
+pub(super) const DICTIONARY_VALUES_MAX: usize = 256;
+/// Constants and dictionaries lie in the index, which every query reads: longer ones, such as stack traces, are texts.
+pub(super) const INDEXED_BYTES_MAX: usize = 16 << 10;
 
 /// Distinct values, a code for each value, and about how many bytes that takes.
 pub(super) struct Dictionary<'a> {

@@ -3,7 +3,8 @@
 use std::ops::Range;
 
 use super::{
-    column::{ADDRESSES, CONSTANT, DICTIONARY, DICTIONARY_VALUES_MAX, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS},
+    column::{ADDRESSES, CONSTANT, DICTIONARY, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS},
+    dictionary::DICTIONARY_VALUES_MAX,
     instant::Clock,
     packed,
     payload::{Head, Payload, Payloads, Text},

@@ -14,7 +14,7 @@ use super::{
     ending::Ending,
     parse::{Found, Kind},
 };
-use crate::column::rapid;
+use crate::hasher::BuildSliceHasher;
 
 /// Stands for a value; UTF-8 never has this byte.
 const MARK: u8 = 0xff;
@@ -206,7 +206,7 @@ pub(crate) struct SectionShapes {
     pub(super) shapes: Shapes,
     /// The key of each slot of each shape.
     keys: Vec<u32>,
-    numbers: HashMap<Vec<u8>, u32, rapid::Build>,
+    numbers: HashMap<Vec<u8>, u32, BuildSliceHasher>,
 }
 
 impl SectionShapes {
@@ -274,7 +274,7 @@ impl SectionShapes {
 /// What tells the values of each column from those of others: the key before them, and how many of the same key stand
 /// in the line before it. Values of plain text are told by their place and the text before them.
 fn keys(shape: &Shape<'_>) -> Vec<Vec<u8>> {
-    let mut seen: HashMap<&[u8], u64, rapid::Build> = HashMap::default();
+    let mut seen: HashMap<&[u8], u64, BuildSliceHasher> = HashMap::default();
     let key = |slot: usize| {
         let before = shape.before(slot);
         let from = match shape.kind {

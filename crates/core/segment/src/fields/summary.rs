@@ -3,36 +3,19 @@
 //! A *feature* is the hash of a shape, or of a key with a value of its dictionary. Equal features of two pages mean the
 //! same, so the heads tell which pages have something that others lack.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
-use skald_model::{Labels, LineKind};
+use skald_model::Labels;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{
-    column_values::ColumnValues,
     heads::ColumnHead,
     open::{Cells, OpenPage},
     page_head::{PageFields, PageHead},
     selection::Selection,
+    sink::{ColumnValues, ValueSink},
 };
 use crate::error::Fault;
-
-/// A collector of the values of fields, which it numbers itself.
-pub trait ValueSink {
-    /// The field of each value between the `texts` of a shape, in streams with the names of `labels`; `None`: it needs
-    /// these lines whole.
-    fn slots(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>>;
-
-    /// The field of a metadata key.
-    fn metadata(&mut self, labels: &Labels, key: &str) -> Option<u32>;
-
-    /// Takes a value as it is stored; false: it needs the row whole.
-    fn value(&mut self, field: u32, value: &[u8]) -> bool;
-
-    /// The greatest xxh3-64 of a value that `field` still needs. Numbers, instants, addresses and identifiers above it
-    /// are left out, once one of their column has shown its type.
-    fn hash_max(&self, field: u32) -> u64;
-}
 
 impl PageHead<'_> {
     fn shape_feature(&self, code: usize) -> Option<u64> {

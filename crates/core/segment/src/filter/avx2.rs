@@ -9,9 +9,8 @@ use std::arch::x86_64::{
 use skald_model::ColumnBuilder;
 
 use super::{
-    blocks::{self, Classes, Lanes, REACH},
+    blocks::{self, Classes, Lanes, PageSink, REACH},
     grams::{GRAM_OF_PAIR, PAIR_FACTOR},
-    region::FilterWriter,
 };
 use crate::masks::Block;
 
@@ -31,9 +30,9 @@ impl Avx2 {
     }
 
     /// [`FilterWriter::add_with`].
-    pub(super) fn add(self, writer: &mut FilterWriter, lines: &ColumnBuilder) {
+    pub(super) fn add(self, sink: &mut impl PageSink, lines: &ColumnBuilder) {
         // SAFETY: `self` exists only where the instructions were detected.
-        unsafe { add(self, writer, lines) }
+        unsafe { add(self, sink, lines) }
     }
 }
 
@@ -52,8 +51,8 @@ impl Lanes for Avx2 {
 }
 
 #[target_feature(enable = "avx2,bmi1,bmi2,popcnt")]
-fn add(avx2: Avx2, writer: &mut FilterWriter, lines: &ColumnBuilder) {
-    writer.add_with(lines, avx2);
+fn add(avx2: Avx2, sink: &mut impl PageSink, lines: &ColumnBuilder) {
+    sink.add_with(lines, avx2);
 }
 
 /// [`Lanes::fold`], apart from its caller: loops over arrays become vectors best in functions of their own.

@@ -1,6 +1,8 @@
 //! What is computed for all 64 positions of a block at once: plain loops over arrays, which the compiler
 //! makes vectors of, as wide as the processor has them that the caller is compiled for.
 
+use skald_model::ColumnBuilder;
+
 use super::grams::{GRAM_OF_PAIR, WINDOW_BYTES, pair_order};
 use crate::masks::{BLOCK, Block, gather};
 
@@ -10,6 +12,13 @@ pub(super) trait Lanes: Copy {
     fn fold(self, from: &Block, to: &mut Block) -> Classes;
     /// [`chosen_grams`].
     fn chosen_grams(self, bytes: &[u8; REACH], starts: u64) -> u128;
+}
+
+/// Consumes pages of lines with any [`Lanes`].
+pub(super) trait PageSink {
+    /// Adds the next page. Implementations must be `#[inline(always)]`, so that they are compiled with the target
+    /// features of the caller.
+    fn add_with(&mut self, lines: &ColumnBuilder, lanes: impl Lanes);
 }
 
 /// Compiled for every processor.

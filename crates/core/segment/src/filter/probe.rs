@@ -15,7 +15,6 @@ use super::{
 use crate::{
     entry::SectionKey,
     error::{Fault, SegmentError},
-    index::SectionIndex,
     read::PageRead,
 };
 
@@ -52,6 +51,16 @@ pub struct FilterAnswer {
     pub faults: Vec<SegmentError>,
 }
 
+/// The parts of a section's index that a [`FilterPlan`] is made from.
+pub(crate) struct FilteredSection<'a, F> {
+    pub(crate) key: &'a SectionKey,
+    /// Offset of the section's data in the object.
+    pub(crate) data_offset: u64,
+    pub(crate) directory: Arc<FilterDirectory>,
+    /// Maps the name of a metadata key to its number.
+    pub(crate) key_number: F,
+}
+
 /// A stripe and where it lies in the fetched ranges.
 #[derive(Clone, Debug)]
 struct PlannedStripe {
@@ -63,36 +72,29 @@ struct PlannedStripe {
 }
 
 impl FilterPlan {
-    /// What to fetch to learn which of `pages` (those that a query would read, of the section of
-    /// `index`) can hold lines that meet `condition`. `None` where the filters cannot tell, or where
-    /// asking them costs more than they can save.
-    pub fn new(index: &SectionIndex, condition: &LineCondition, pages: &[PageRead]) -> Option<Self> {
-        Self::with_values(index, condition, &[], pages)
-    }
-
-    /// Like [`FilterPlan::new`], for rows that also have all these metadata keys and values.
-    pub fn with_values(
-        index: &SectionIndex,
+    /// Plans the lookup of `condition` and `metadata` in the filters of `section`. See [`FilterPlan::with_values`].
+    pub(crate) fn for_section(
+        section: FilteredSection<'_, impl Fn(&str) -> Option<u32>>,
         condition: &LineCondition,
         metadata: &[(&str, &str)],
         pages: &[PageRead],
     ) -> Option<Self> {
-        let directory = index.filters.clone()?;
+        let directory = section.directory;
         let mut test = Test::new(condition, &Proof::new(&directory, pages));
         for (name, value) in metadata.iter().filter(|_| directory.value_bytes() > 0) {
-            if let Some((column, key)) = index.key_number(name).zip(values::key(name, value.as_bytes())) {
+            if let Some((column, key)) = (section.key_number)(name).zip(values::key(name, value.as_bytes())) {
                 test = Test::All(vec![Test::Value { column, key }, test]);
             }
         }
         if matches!(test, Test::Maybe) {
             return None;
         }
-        let base = index.data_offset;
+        let base = section.data_offset;
         let numbers = pages.iter().map(|page| page.page).collect();
         let mut plan = Self {
             ranges: Vec::new(),
             area: base + directory.origin(Table::Values)..base + directory.offset + directory.bytes(),
-            section: index.key.clone(),
+            section: section.key.clone(),
             base,
             directory,
             test,

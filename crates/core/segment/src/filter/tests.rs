@@ -5,12 +5,12 @@ use skald_model::{ColumnBuilder, LineCondition};
 
 use super::{
     TextFilters,
-    blocks::Portable,
+    blocks::{PageSink, Portable},
     directory::{FilterDirectory, Table},
     grams,
     probe::oracle,
-    region::FilterWriter,
     scan::Scanner,
+    writer::FilterWriter,
 };
 
 /// A small generator: what is tested must not depend on the run.

@@ -5,7 +5,7 @@
 use skald_model::{ColumnBuilder, varint::Reader};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::{column, page::ValueRange, typed};
+use crate::column::{self, range::ValueRange, typed};
 
 /// Bits of a key: among the 10 000 of a page, one absent value in 400 000 finds its own.
 pub(super) const VALUE_KEY_BITS: u32 = 32;

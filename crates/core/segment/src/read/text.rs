@@ -4,7 +4,13 @@ use bytes::Bytes;
 use skald_model::{LineColumn, LineCondition, MetadataCollector, MetadataColumn, Rows};
 
 use super::{NO_TIMESTAMPS, PlannedChunk};
-use crate::{apart, column, error::Fault, format::VALUE_BYTES_MAX, numbers, page::Column};
+use crate::{
+    apart,
+    column::{self, numbers},
+    error::Fault,
+    format::VALUE_BYTES_MAX,
+    page::Column,
+};
 
 /// More bytes of lines than a page can have: it is cut at 64 MiB, and a line has at most 1 GiB.
 const BLANK_BYTES_MAX: usize = VALUE_BYTES_MAX + (64 << 20);

@@ -7,10 +7,10 @@ use skald_model::{CommitVector, Labels, LineColumn, Rows, Timestamp};
 
 use crate::{
     append::RowsAppender,
-    column::rapid,
     entry::{Level, SectionKey},
     error::WriteError,
     fields::SectionShapes,
+    hasher::BuildSliceHasher,
     page::PageMeta,
     streams::StreamMeta,
 };
@@ -30,7 +30,7 @@ pub(super) struct OpenSection {
     pub(super) shapes: SectionShapes,
     /// What the index will say of each of these pages.
     pub(super) heads: Vec<Vec<u8>>,
-    key_numbers: HashMap<Arc<str>, u32, rapid::Build>,
+    key_numbers: HashMap<Arc<str>, u32, BuildSliceHasher>,
     /// The stream of the first row in the page buffer.
     pub(super) first_stream: u32,
     /// Timestamp and arrival of the row pushed last.

@@ -2,9 +2,9 @@
 
 use skald_model::varint::{self, Reader};
 
+use super::{CUT, LONG};
 use crate::{
     bits::{self, BLOCK, Unpacker},
-    column::{CUT, LONG},
     error::Fault,
 };
 

@@ -4,12 +4,8 @@
 
 use skald_model::{ColumnBuilder, LineColumn, varint::Reader};
 
-use crate::{
-    civil,
-    column::{self, CUT, LONG},
-    error::Fault,
-    numbers,
-};
+use super::{CUT, LONG, numbers};
+use crate::{civil, column, error::Fault};
 
 /// Which rows have a value, then whole numbers in canonical decimals.
 pub(crate) const INTEGERS: u8 = 7;

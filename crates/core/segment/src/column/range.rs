@@ -6,7 +6,7 @@ use skald_model::{
     varint::{self, Reader},
 };
 
-use crate::typed;
+use super::typed;
 
 /// The least and the greatest of the values that rows have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +95,7 @@ const NONE: u8 = 0;
 const INTEGERS: u8 = 1;
 const TEXTS: u8 = 2;
 
-pub(super) fn put(out: &mut Vec<u8>, range: Option<ValueRange>) {
+pub(crate) fn put(out: &mut Vec<u8>, range: Option<ValueRange>) {
     match range {
         None => out.push(NONE),
         Some(ValueRange::Integers { min, max }) => {
@@ -111,7 +111,7 @@ pub(super) fn put(out: &mut Vec<u8>, range: Option<ValueRange>) {
     }
 }
 
-pub(super) fn take(reader: &mut Reader<'_>) -> Option<Option<ValueRange>> {
+pub(crate) fn take(reader: &mut Reader<'_>) -> Option<Option<ValueRange>> {
     Some(match reader.u8()? {
         NONE => None,
         INTEGERS => {

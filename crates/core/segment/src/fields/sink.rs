@@ -1,5 +1,8 @@
 //! The values of one column on their way to a [`ValueSink`], without those that cannot change its answer.
 
+use std::sync::Arc;
+
+use skald_model::{Labels, LineKind};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
@@ -7,13 +10,29 @@ use super::{
     page_head::BROKEN,
     payload::Text,
     selection::Selection,
-    summary::ValueSink,
     values::Column,
 };
 use crate::{error::Fault, joined::Joined};
 
 /// Numbers below this, and all codes of dictionaries, are given once a page.
 const REPEATING: usize = 1 << 13;
+
+/// A collector of the values of fields, which it numbers itself.
+pub trait ValueSink {
+    /// The field of each value between the `texts` of a shape, in streams with the names of `labels`; `None`: it needs
+    /// these lines whole.
+    fn slots(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>>;
+
+    /// The field of a metadata key.
+    fn metadata(&mut self, labels: &Labels, key: &str) -> Option<u32>;
+
+    /// Takes a value as it is stored; false: it needs the row whole.
+    fn value(&mut self, field: u32, value: &[u8]) -> bool;
+
+    /// The greatest xxh3-64 of a value that `field` still needs. Numbers, instants, addresses and identifiers above it
+    /// are left out, once one of their column has shown its type.
+    fn hash_max(&self, field: u32) -> u64;
+}
 
 /// A loaded column, and the rows that are wanted of it.
 pub(super) struct ColumnValues<'p> {

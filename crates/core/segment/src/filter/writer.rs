@@ -4,7 +4,7 @@ use skald_model::ColumnBuilder;
 
 use super::{
     TextFilters,
-    blocks::{Lanes, Portable},
+    blocks::{Lanes, PageSink, Portable},
     directory::{FilterDirectory, PageTables, STRIPES_MAX, Stripes, Table, cut},
     ribbon::{Builder, PLANES_MAX, VALUE_PLANES},
     scan::Scanner,
@@ -73,10 +73,39 @@ impl FilterWriter {
         self.add_with(lines, Portable);
     }
 
+    /// The filters of the section, which `write` takes in order, and their directory; `offset` is
+    /// where they will lie. `None` where no page has a table.
+    pub(crate) fn finish(
+        &mut self,
+        offset: u64,
+        mut write: impl FnMut(&[u8]) -> Result<(), WriteError>,
+    ) -> Result<Option<FilterDirectory>, WriteError> {
+        let mut pages = std::mem::take(&mut self.pages);
+        let (words, ids) = (std::mem::take(&mut self.words), std::mem::take(&mut self.ids));
+        let (values, covered) = (std::mem::take(&mut self.values), std::mem::take(&mut self.covered));
+        if values.is_empty() {
+            pages.iter_mut().for_each(|page| page.values.bits = 0);
+        }
+        if values.is_empty() && pages.iter().all(|page| page.words.bits == 0 && page.ids.bits == 0) {
+            return Ok(None);
+        }
+        let mut directory = FilterDirectory { offset, pages, ..FilterDirectory::default() };
+        if !values.is_empty() {
+            directory.values = stripe(&directory.pages, Table::Values, &values, 0, &mut write)?;
+            directory.offset += directory.value_bytes();
+            directory.covered = covered;
+        }
+        directory.words = stripe(&directory.pages, Table::Words, &words, 0, &mut write)?;
+        directory.ids = stripe(&directory.pages, Table::Ids, &ids, words.len() as u64, &mut write)?;
+        Ok(Some(directory))
+    }
+}
+
+impl PageSink for FilterWriter {
     /// [`FilterWriter::add`]. All that takes time is inlined here, so that it is compiled for what the
     /// caller is compiled for.
     #[inline(always)]
-    pub(super) fn add_with(&mut self, lines: &ColumnBuilder, lanes: impl Lanes) {
+    fn add_with(&mut self, lines: &ColumnBuilder, lanes: impl Lanes) {
         let mut tables = PageTables::default();
         let line_bytes = lines.bytes.len();
         if line_bytes >= PAGE_BYTES_MIN {
@@ -103,33 +132,6 @@ impl FilterWriter {
         tables.values = self.builder.build(&keys, Table::Values.key_bits(), VALUE_PLANES, &mut self.values);
         self.covered.push(covered);
         self.pages.push(tables);
-    }
-
-    /// The filters of the section, which `write` takes in order, and their directory; `offset` is
-    /// where they will lie. `None` where no page has a table.
-    pub(crate) fn finish(
-        &mut self,
-        offset: u64,
-        mut write: impl FnMut(&[u8]) -> Result<(), WriteError>,
-    ) -> Result<Option<FilterDirectory>, WriteError> {
-        let mut pages = std::mem::take(&mut self.pages);
-        let (words, ids) = (std::mem::take(&mut self.words), std::mem::take(&mut self.ids));
-        let (values, covered) = (std::mem::take(&mut self.values), std::mem::take(&mut self.covered));
-        if values.is_empty() {
-            pages.iter_mut().for_each(|page| page.values.bits = 0);
-        }
-        if values.is_empty() && pages.iter().all(|page| page.words.bits == 0 && page.ids.bits == 0) {
-            return Ok(None);
-        }
-        let mut directory = FilterDirectory { offset, pages, ..FilterDirectory::default() };
-        if !values.is_empty() {
-            directory.values = stripe(&directory.pages, Table::Values, &values, 0, &mut write)?;
-            directory.offset += directory.value_bytes();
-            directory.covered = covered;
-        }
-        directory.words = stripe(&directory.pages, Table::Words, &words, 0, &mut write)?;
-        directory.ids = stripe(&directory.pages, Table::Ids, &ids, words.len() as u64, &mut write)?;
-        Ok(Some(directory))
     }
 }
 

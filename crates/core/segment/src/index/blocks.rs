@@ -1,0 +1,85 @@
+//! Framing of an index region: a checksummed list of block heads, followed by the compressed blocks.
+
+use bytes::Bytes;
+use skald_model::varint::{self, Reader};
+
+use crate::{
+    codec::{self, Codec, Compressor},
+    error::{Fault, WriteError},
+    format::{self, VERSION},
+};
+
+/// One block of an index region.
+#[derive(Clone, Debug)]
+pub(super) struct Block {
+    pub(super) tag: u64,
+    codec: u8,
+    pub(super) raw_len: u64,
+    crc: u32,
+    pub(super) stored: Bytes,
+}
+
+impl Block {
+    /// Verifies the checksum and decompresses the block.
+    pub(super) fn content(&self) -> Result<Bytes, Fault> {
+        if crc32fast::hash(&self.stored) != self.crc {
+            return Err(Fault::Checksum);
+        }
+        codec::decompress(self.codec, &self.stored, self.raw_len)
+    }
+}
+
+/// Splits an index region into its blocks.
+pub(super) fn decode(bytes: &Bytes) -> Result<Vec<Block>, Fault> {
+    let cut = Fault::Malformed("ends early");
+    let mut reader = Reader::new(bytes);
+    let version = reader.u8().ok_or(cut)?;
+    let mut heads = Vec::new();
+    if version == VERSION {
+        for _ in 0..reader.count().ok_or(cut)? {
+            heads.push(take_head(&mut reader).ok_or(cut)?);
+        }
+    }
+    if version != VERSION {
+        return Err(Fault::UnknownVersion(version.into()));
+    }
+    let head_len = reader.position();
+    let crc = format::take_fixed_u32(&mut reader).ok_or(cut)?;
+    if crc32fast::hash(&bytes[..head_len]) != crc {
+        return Err(Fault::Checksum);
+    }
+    let mut blocks = Vec::with_capacity(heads.len());
+    for (tag, codec, stored_len, raw_len, crc) in heads {
+        let start = reader.position();
+        let len = reader.take(stored_len).ok_or(cut)?.len();
+        blocks.push(Block { tag, codec, raw_len, crc, stored: bytes.slice(start..start + len) });
+    }
+    if reader.remaining() == 0 { Ok(blocks) } else { Err(Fault::Malformed("bytes after the last block")) }
+}
+
+fn take_head(reader: &mut Reader<'_>) -> Option<(u64, u8, usize, u64, u32)> {
+    Some((reader.u64()?, reader.u8()?, reader.usize()?, reader.u64()?, format::take_fixed_u32(reader)?))
+}
+
+/// Compresses `blocks`, each a tag and its content, into an index region.
+pub(super) fn encode(
+    blocks: &[(u64, Vec<u8>)],
+    codec: Codec,
+    compressor: &mut Compressor,
+) -> Result<Vec<u8>, WriteError> {
+    let mut out = vec![VERSION];
+    varint::put_u64(&mut out, blocks.len() as u64);
+    let mut contents = Vec::new();
+    for (tag, table) in blocks {
+        let (codec_tag, stored) = compressor.compress(codec.for_numbers(), table)?;
+        varint::put_u64(&mut out, *tag);
+        out.push(codec_tag);
+        varint::put_u64(&mut out, stored.len() as u64);
+        varint::put_u64(&mut out, table.len() as u64);
+        out.extend_from_slice(&crc32fast::hash(stored).to_le_bytes());
+        contents.extend_from_slice(stored);
+    }
+    format::seal(&mut out);
+    out.extend_from_slice(&contents);
+    Ok(out)
+}

@@ -1,0 +1,34 @@
+//! Plans a lookup in the filters of a section from its index.
+
+use skald_model::LineCondition;
+
+use crate::{
+    filter::{FilterPlan, FilteredSection},
+    index::SectionIndex,
+    read::PageRead,
+};
+
+impl FilterPlan {
+    /// What to fetch to learn which of `pages` (those that a query would read, of the section of
+    /// `index`) can hold lines that meet `condition`. `None` where the filters cannot tell, or where
+    /// asking them costs more than they can save.
+    pub fn new(index: &SectionIndex, condition: &LineCondition, pages: &[PageRead]) -> Option<Self> {
+        Self::with_values(index, condition, &[], pages)
+    }
+
+    /// Like [`FilterPlan::new`], for rows that also have all these metadata keys and values.
+    pub fn with_values(
+        index: &SectionIndex,
+        condition: &LineCondition,
+        metadata: &[(&str, &str)],
+        pages: &[PageRead],
+    ) -> Option<Self> {
+        let section = FilteredSection {
+            key: &index.key,
+            data_offset: index.data_offset,
+            directory: index.filters.clone()?,
+            key_number: |name: &str| index.key_number(name),
+        };
+        Self::for_section(section, condition, metadata, pages)
+    }
+}
