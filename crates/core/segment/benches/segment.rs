@@ -410,18 +410,18 @@ impl Iterator for Merged {
 #[divan::bench(sample_count = 5)]
 fn fold_three_replicas_limit_110(bencher: Bencher) {
     let sorted: Vec<Rows> = sort_rows(PARTS.clone()).collect();
-    let copies = || three_replicas(&sorted);
-    bencher.counter(line_bytes(&PARTS)).with_inputs(copies).bench_values(|merge| write(Merged(merge), FOLD));
+    let replicas = || three_replicas(&sorted);
+    bencher.counter(line_bytes(&PARTS)).with_inputs(replicas).bench_values(|merge| write(Merged(merge), FOLD));
 }
 
 /// Three replicas' copies, merged only.
 #[divan::bench(sample_count = 5)]
 fn merge_three_replicas(bencher: Bencher) {
     let sorted: Vec<Rows> = sort_rows(PARTS.clone()).collect();
-    let copies = || three_replicas(&sorted);
+    let replicas = || three_replicas(&sorted);
     bencher
         .counter(line_bytes(&PARTS))
-        .with_inputs(copies)
+        .with_inputs(replicas)
         .bench_values(|merge| Merged(merge).map(|rows| rows.len()).sum::<usize>());
 }
 

@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_no_instants() {
+    fn other_texts_are_not_instants() {
         for text in [
             "",
             "Z",

@@ -34,7 +34,7 @@ const COMPRESS_FROM_BYTES: usize = 48;
 /// zstd packs a block of 128 KiB of one byte into 4 bytes; nothing claims more than this per stored byte.
 const EXPANSION_MAX: u64 = 40_000;
 /// Claims below this are believed whatever the stored length.
-const EXPANSION_FREE: u64 = 64 * 1024;
+const EXPANSION_FLOOR: u64 = 64 * 1024;
 
 /// Tag of bytes that are stored as they are.
 pub(crate) const NONE: u8 = 0;
@@ -145,7 +145,7 @@ thread_local! {
 
 /// The `raw_len` bytes that `stored` was made of.
 pub(crate) fn decompress(tag: u8, stored: &Bytes, raw_len: u64) -> Result<Bytes, Fault> {
-    if raw_len > EXPANSION_FREE.max((stored.len() as u64).saturating_mul(EXPANSION_MAX)) {
+    if raw_len > EXPANSION_FLOOR.max((stored.len() as u64).saturating_mul(EXPANSION_MAX)) {
         return Err(Fault::Malformed("claims to expand beyond what a codec can"));
     }
     let wrong = Fault::Malformed("does not decompress");
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_codecs_and_wild_claims_are_refused() {
+    fn unknown_codecs_and_implausible_lengths_are_rejected() {
         let stored = Bytes::from_static(b"0123");
         assert_eq!(decompress(9, &stored, 4), Err(Fault::UnknownCodec(9)));
         assert!(matches!(decompress(ZSTD, &stored, 1 << 40), Err(Fault::Malformed(_))));

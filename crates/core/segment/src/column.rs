@@ -30,9 +30,9 @@ pub(crate) const PLAIN: u8 = 4;
 /// The distinct values, then one byte per row that names its value; no bytes where there is one value.
 pub(crate) const DICTIONARY: u8 = 5;
 /// Line bytes with markers in place of identifiers, which are a column of their own.
-pub(crate) const APART: u8 = 11;
+pub(crate) const IDS_EXTRACTED: u8 = 11;
 /// The same with markers in place of numbers, too.
-pub(crate) const NUMBERS_APART: u8 = 12;
+pub(crate) const NUMBERS_EXTRACTED: u8 = 12;
 
 /// Payloads of the columns of fields, each with a codec of its own; see `fields`.
 pub(crate) const FIELDS: u8 = 13;
@@ -51,8 +51,8 @@ pub(crate) fn name(tag: u8) -> &'static str {
         typed::HEX => "hexadecimal",
         typed::UUIDS => "uuids",
         typed::INSTANTS => "instants",
-        APART => "identifiers apart",
-        NUMBERS_APART => "identifiers and numbers apart",
+        IDS_EXTRACTED => "identifiers apart",
+        NUMBERS_EXTRACTED => "identifiers and numbers apart",
         FIELDS => "columns",
         _ => "unknown",
     }
@@ -60,8 +60,8 @@ pub(crate) fn name(tag: u8) -> &'static str {
 
 const DICTIONARY_VALUES_MAX: usize = 256;
 
-pub(crate) const CUT: Fault = Fault::Malformed("column ends early");
-pub(crate) const LONG: Fault = Fault::Malformed("bytes after the end of a column");
+pub(crate) const TRUNCATED: Fault = Fault::Malformed("column ends early");
+pub(crate) const TRAILING_BYTES: Fault = Fault::Malformed("bytes after the end of a column");
 
 /// Encodes the lengths of values that end at `ends`.
 pub(crate) fn put_lengths(out: &mut Vec<u8>, ends: &[u32]) -> u8 {
@@ -86,12 +86,12 @@ fn put_differences(out: &mut Vec<u8>, ends: &[u32]) {
 pub(crate) fn take_lengths(encoding: u8, bytes: &[u8], rows: usize) -> Result<Vec<u32>, Fault> {
     let mut reader = Reader::new(bytes);
     let constant = match encoding {
-        CONSTANT => Some(reader.u32().ok_or(CUT)?),
+        CONSTANT => Some(reader.u32().ok_or(TRUNCATED)?),
         VARINTS => None,
         other => return Err(Fault::UnknownEncoding(other.into())),
     };
     let ends = take_ends(&mut reader, rows, constant)?;
-    if reader.remaining() == 0 { Ok(ends) } else { Err(LONG) }
+    if reader.remaining() == 0 { Ok(ends) } else { Err(TRAILING_BYTES) }
 }
 
 fn take_ends(reader: &mut Reader<'_>, rows: usize, constant: Option<u32>) -> Result<Vec<u32>, Fault> {
@@ -100,7 +100,7 @@ fn take_ends(reader: &mut Reader<'_>, rows: usize, constant: Option<u32>) -> Res
     for _ in 0..rows {
         let len = match constant {
             Some(len) => len,
-            None => reader.u32().ok_or(CUT)?,
+            None => reader.u32().ok_or(TRUNCATED)?,
         };
         end = end.checked_add(len).ok_or(Fault::Malformed("lengths beyond 4 GiB"))?;
         ends.push(end);
@@ -156,10 +156,10 @@ pub(crate) fn take_values(encoding: u8, bytes: &Bytes, rows: usize) -> Result<Li
     let mut reader = Reader::new(bytes);
     match encoding {
         PLAIN => {
-            let mut lengths = Reader::new(reader.bytes().ok_or(CUT)?);
+            let mut lengths = Reader::new(reader.bytes().ok_or(TRUNCATED)?);
             let ends = take_ends(&mut lengths, rows, None)?;
             if lengths.remaining() > 0 {
-                return Err(LONG);
+                return Err(TRAILING_BYTES);
             }
             lines(bytes.slice(reader.position()..), ends)
         }

@@ -33,7 +33,7 @@ mod writer;
 
 pub(crate) use directory::FilterDirectory;
 pub(crate) use probe::FilteredSection;
-pub use probe::{FilterAnswer, FilterPlan};
+pub use probe::{FilterPlan, FilterResult};
 pub(crate) use writer::FilterWriter;
 
 /// Which text filters an object gets.

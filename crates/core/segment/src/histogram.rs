@@ -107,7 +107,7 @@ fn end_of(minute: i64) -> Timestamp {
 }
 
 /// In place of a group count: each stream is a group.
-const GROUP_A_STREAM: u64 = 0;
+const GROUP_PER_STREAM: u64 = 0;
 
 /// Cells as they are stored: column by column, which suits the codec.
 #[derive(Debug, Default)]
@@ -159,7 +159,7 @@ impl Columns {
         varint::put_u64(&mut out, levels.len() as u64);
         levels.iter().for_each(|level| varint::put_bytes(&mut out, level));
         match sizes {
-            None => varint::put_u64(&mut out, GROUP_A_STREAM),
+            None => varint::put_u64(&mut out, GROUP_PER_STREAM),
             Some(sizes) => {
                 varint::put_u64(&mut out, sizes.len() as u64);
                 sizes.iter().for_each(|&size| varint::put_u64(&mut out, size));

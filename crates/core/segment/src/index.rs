@@ -110,7 +110,7 @@ impl SectionIndex {
             index_offset: entry.index.start,
             damage,
         };
-        if index.fits(entry) {
+        if index.is_consistent(entry) {
             Ok(index)
         } else {
             Err(fail(Fault::Malformed("tables and directory disagree"), "index region"))
@@ -164,8 +164,8 @@ impl SectionIndex {
 
     /// The number by which pages name a metadata key.
     pub(crate) fn key_number(&self, key: &str) -> Option<u32> {
-        let place = self.keys_by_name.binary_search_by(|number| (*self.keys[*number as usize]).cmp(key));
-        Some(self.keys_by_name[place.ok()?])
+        let position = self.keys_by_name.binary_search_by(|number| (*self.keys[*number as usize]).cmp(key));
+        Some(self.keys_by_name[position.ok()?])
     }
 
     /// What a reader of `page` needs to know of its fields; `None` where its lines are text.
@@ -221,7 +221,7 @@ impl SectionIndex {
 
     /// True when the tables agree with one another and with the directory. Everything that reads
     /// pages relies on it.
-    fn fits(&self, entry: &SectionEntry) -> bool {
+    fn is_consistent(&self, entry: &SectionEntry) -> bool {
         let stream_rows = self.streams.last().map(|s| s.first_row.checked_add(s.rows));
         let page_rows = self.pages.last().map(|p| p.first_row + u64::from(p.rows));
         let stored = self.pages.iter().rev().find_map(|p| p.chunks.last()).map_or(0, |c| c.offset + c.stored_len);

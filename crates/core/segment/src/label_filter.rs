@@ -86,9 +86,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn labels_are_found_and_few_strangers() {
+    fn no_false_negatives_and_few_false_positives() {
         // streams, strangers found of 10 000 at most
-        for (streams, strangers) in [(1, 400), (20, 300), (400, 300), (900, 1000), (2000, 1800), (3000, 10_000)] {
+        for (streams, false_positives) in [(1, 400), (20, 300), (400, 300), (900, 1000), (2000, 1800), (3000, 10_000)] {
             let streams: Vec<Labels> =
                 (0..streams).map(|i| Labels::from_pairs([("app", "x"), ("pod", &*format!("x-{i}"))])).collect();
             let filter = LabelFilter::of(streams.iter());
@@ -97,7 +97,7 @@ mod tests {
                 assert!(filter.may_have(name, value), "{name} {value}");
             }
             let found = (0..10_000).filter(|i| filter.may_have("pod", &format!("y-{i}"))).count();
-            assert!(found <= strangers, "{} streams: {found} strangers", streams.len());
+            assert!(found <= false_positives, "{} streams: {found} strangers", streams.len());
         }
     }
 }

@@ -19,10 +19,10 @@ pub struct LabelTable {
 
 /// What is known of a value while a matcher is answered.
 #[derive(Clone, Copy, PartialEq)]
-enum Known {
-    Nothing,
-    Yes,
-    No,
+enum Verdict {
+    Untested,
+    Pass,
+    Fail,
 }
 
 impl LabelTable {
@@ -66,18 +66,18 @@ impl LabelTable {
                 continue;
             };
             let without = test("");
-            let mut known = vec![Known::Nothing; self.values.len()];
+            let mut cached = vec![Verdict::Untested; self.values.len()];
             for (stream, selected) in selected.iter_mut().enumerate().filter(|(_, selected)| **selected) {
                 let start = if stream == 0 { 0 } else { self.ends[stream - 1] };
                 let pairs = &self.pairs[start..self.ends[stream]];
                 *selected = match pairs.iter().find(|pair| pair.0 == number) {
                     None => without,
                     Some(&(_, value)) => {
-                        let known = &mut known[value as usize];
-                        if *known == Known::Nothing {
-                            *known = if test(&self.values[value as usize]) { Known::Yes } else { Known::No };
+                        let cached = &mut cached[value as usize];
+                        if *cached == Verdict::Untested {
+                            *cached = if test(&self.values[value as usize]) { Verdict::Pass } else { Verdict::Fail };
                         }
-                        *known == Known::Yes
+                        *cached == Verdict::Pass
                     }
                 };
             }
@@ -92,6 +92,6 @@ impl LabelTable {
     }
 
     fn number(&self, name: &str) -> Option<u32> {
-        self.names.iter().position(|known| **known == *name).map(|number| number as u32)
+        self.names.iter().position(|cached| **cached == *name).map(|number| number as u32)
     }
 }

@@ -15,9 +15,9 @@
 //! Not here: any I/O (callers fetch the ranges), object keys, the catalog, matchers. Every decoder
 //! takes hostile bytes: it answers with a [`SegmentError`], never panics, and allocates only in
 //! proportion to what it was given.
-mod apart;
 mod append;
 mod bits;
+mod buffer;
 mod chunks;
 mod civil;
 mod codec;
@@ -26,13 +26,13 @@ mod describe;
 mod directory;
 mod entry;
 mod error;
+mod extract;
 mod fields;
 mod filter;
 mod format;
 mod hasher;
 mod histogram;
 mod index;
-mod joined;
 mod label_filter;
 mod labels;
 mod masks;
@@ -52,7 +52,7 @@ pub use directory::{CommitInfo, Directory, Located, Receipt};
 pub use entry::{Level, SectionEntry, SectionKey};
 pub use error::{Fault, Place, SegmentError, WriteError};
 pub use fields::{Selection, ValueSink};
-pub use filter::{FilterAnswer, FilterPlan, TextFilters};
+pub use filter::{FilterPlan, FilterResult, TextFilters};
 pub use histogram::{Histogram, HistogramCell};
 pub use index::SectionIndex;
 pub use label_filter::LabelFilter;

@@ -119,10 +119,10 @@ impl<S: RowSource> Merge<S> {
     fn step(&mut self) -> Result<(), S::Error> {
         let (mut first, mut other, mut at) = (i64::MAX, i64::MAX, 0);
         let mut tied = false;
-        for (place, &i) in self.active.iter().enumerate() {
+        for (position, &i) in self.active.iter().enumerate() {
             let time = self.cursors[i].time();
-            if place == 0 || time < first {
-                (other, first, at, tied) = (if place == 0 { i64::MAX } else { first }, time, place, false);
+            if position == 0 || time < first {
+                (other, first, at, tied) = (if position == 0 { i64::MAX } else { first }, time, position, false);
             } else {
                 tied |= time == first;
                 other = other.min(time);
@@ -146,10 +146,10 @@ impl<S: RowSource> Merge<S> {
 
     /// Moves the cursor at `place` of the active ones to row `to` of its batch; it leaves the active
     /// ones where its stream ends.
-    fn advance(&mut self, place: usize, to: usize) -> Result<(), S::Error> {
-        let cursor = &mut self.cursors[self.active[place]];
+    fn advance(&mut self, position: usize, to: usize) -> Result<(), S::Error> {
+        let cursor = &mut self.cursors[self.active[position]];
         if !cursor.advance(to, &mut self.stats)? {
-            self.active.remove(place);
+            self.active.remove(position);
         }
         Ok(())
     }
@@ -158,9 +158,9 @@ impl<S: RowSource> Merge<S> {
     fn take_group(&mut self, time: i64) -> Result<(), S::Error> {
         self.group.clear();
         let labels = self.cursors[self.active[0]].labels().cloned().unwrap_or_else(Labels::empty);
-        let mut place = 0;
-        while place < self.active.len() {
-            let source = self.active[place];
+        let mut position = 0;
+        while position < self.active.len() {
+            let source = self.active[position];
             // The group may go on in the source's next batch, even where the stream's run ends.
             loop {
                 let cursor = &mut self.cursors[source];
@@ -168,11 +168,11 @@ impl<S: RowSource> Merge<S> {
                 self.group.add(&cursor.rows, cursor.at..end);
                 let same_batch = end < cursor.run_end;
                 if !cursor.advance(end, &mut self.stats)? {
-                    self.active.remove(place);
+                    self.active.remove(position);
                     break;
                 }
                 if same_batch || self.cursors[source].time() != time {
-                    place += 1;
+                    position += 1;
                     break;
                 }
             }

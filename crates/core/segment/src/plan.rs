@@ -72,14 +72,14 @@ const JOIN_GAP_BYTES: u64 = 16 * 1024;
 /// A `to` of [`Timestamp::MAX`] is no bound.
 pub fn plan_read(
     index: &SectionIndex,
-    wanted: &dyn Fn(&Labels) -> bool,
+    selected: &dyn Fn(&Labels) -> bool,
     from: Timestamp,
     to: Timestamp,
     columns: &Columns,
 ) -> ReadPlan {
-    let wanted: Vec<bool> =
-        index.streams.iter().map(|s| overlaps(from, to, s.tmin, s.tmax) && wanted(&s.labels)).collect();
-    plan_streams(index, &wanted, &TimeSet::union([(from, to)]), columns)
+    let selected: Vec<bool> =
+        index.streams.iter().map(|s| overlaps(from, to, s.tmin, s.tmax) && selected(&s.labels)).collect();
+    plan_streams(index, &selected, &TimeSet::union([(from, to)]), columns)
 }
 
 fn overlaps(from: Timestamp, to: Timestamp, tmin: Timestamp, tmax: Timestamp) -> bool {
@@ -88,9 +88,9 @@ fn overlaps(from: Timestamp, to: Timestamp, tmin: Timestamp, tmax: Timestamp) ->
 
 /// Like [`plan_read`] for streams that were selected already, as by [`crate::LabelTable::select`]:
 /// `wanted` says so of each stream of the table; and for any number of stretches of time.
-pub fn plan_streams(index: &SectionIndex, wanted: &[bool], times: &TimeSet, columns: &Columns) -> ReadPlan {
-    let wanted = index.streams.iter().zip(wanted);
-    let matching: Vec<bool> = wanted.map(|(s, &wanted)| wanted && times.overlaps(s.tmin, s.tmax)).collect();
+pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, columns: &Columns) -> ReadPlan {
+    let selected = index.streams.iter().zip(selected);
+    let matching: Vec<bool> = selected.map(|(s, &selected)| selected && times.overlaps(s.tmin, s.tmax)).collect();
     let times = Arc::new(times.clone());
     let (mut pages, mut skipped_by_time, mut skipped_by_labels) = (Vec::new(), 0, 0);
     for (number, page) in index.pages.iter().enumerate() {
@@ -151,7 +151,7 @@ fn select(
 fn ranges(index: &SectionIndex, page: &PageMeta, columns: &Columns) -> (Vec<Range<u64>>, Vec<PlannedChunk>) {
     let mut ranges: Vec<Range<u64>> = Vec::new();
     let mut chunks = Vec::new();
-    for chunk in page.chunks.iter().filter(|chunk| is_wanted(index, chunk, columns)) {
+    for chunk in page.chunks.iter().filter(|chunk| is_selected(index, chunk, columns)) {
         let start = index.data_offset + chunk.offset;
         let end = start + chunk.stored_len;
         match ranges.last_mut() {
@@ -167,7 +167,7 @@ fn ranges(index: &SectionIndex, page: &PageMeta, columns: &Columns) -> (Vec<Rang
     (ranges, chunks)
 }
 
-fn is_wanted(index: &SectionIndex, chunk: &Chunk, columns: &Columns) -> bool {
+fn is_selected(index: &SectionIndex, chunk: &Chunk, columns: &Columns) -> bool {
     match chunk.column {
         Column::Timestamps => true,
         Column::LineLengths => columns.lines != LinesWanted::None,

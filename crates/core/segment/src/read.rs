@@ -122,7 +122,7 @@ impl PageRead {
         let first = self.chunks.iter().find(is_text).filter(|_| *condition != LineCondition::Always);
         if let Some(text) = first {
             take(&mut columns, text)?;
-            if !columns.may_meet(condition) {
+            if !columns.may_match(condition) {
                 return Ok(None);
             }
         }
@@ -140,7 +140,7 @@ impl PageRead {
     pub fn timestamps(&self, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
         self.check_encoding()?;
         let all = self.all_timestamps(fetched)?;
-        Ok(self.wanted(&all).into_iter().flat_map(|(_, range)| &all[range]).copied().collect())
+        Ok(self.selected_ranges(&all).into_iter().flat_map(|(_, range)| &all[range]).copied().collect())
     }
 
     /// Leaves out rows outside of `times`.
@@ -201,7 +201,7 @@ impl PageRead {
     }
 
     /// The selected rows within the stretches of time, of a page with these `timestamps`.
-    fn wanted(&self, timestamps: &[i64]) -> Vec<(&Labels, Range<usize>)> {
+    fn selected_ranges(&self, timestamps: &[i64]) -> Vec<(&Labels, Range<usize>)> {
         let mut picked: Vec<(&Labels, Range<usize>)> = Vec::with_capacity(self.selection.len());
         for (labels, range) in &self.selection {
             let mut rest = range.clone();
@@ -222,7 +222,7 @@ impl PageRead {
 
     /// The selected rows within the stretches of time. `page` has all rows and no runs.
     fn pick(&self, page: Rows) -> Rows {
-        let picked = self.wanted(&page.timestamps);
+        let picked = self.selected_ranges(&page.timestamps);
         let (Some(first), Some(last)) = (picked.first(), picked.last()) else { return Rows::default() };
         let all = first.1.start..last.1.end;
         let contiguous = picked.windows(2).all(|w| w[0].1.end == w[1].1.start);

@@ -80,8 +80,8 @@ fn pieces_by_stream(parts: &[Rows]) -> Vec<Piece> {
     let mut order: Vec<(&Labels, u32)> = streams.into_iter().zip(0..).collect();
     order.sort_unstable_by(|a, b| a.0.cmp(b.0));
     let mut rank = vec![0; order.len()];
-    for (place, &(_, stream)) in order.iter().enumerate() {
-        rank[stream as usize] = place as u32;
+    for (position, &(_, stream)) in order.iter().enumerate() {
+        rank[stream as usize] = position as u32;
     }
     pieces.iter_mut().for_each(|piece| piece.stream = rank[piece.stream as usize]);
     pieces.sort_by_key(|piece| piece.stream);
@@ -145,7 +145,7 @@ impl SortedRows {
         if !self.keys.is_sorted_by(in_order) {
             self.keys.sort_unstable_by(|a, b| compare(parts, a, b));
         }
-        self.duplicates += drop_copies(parts, &mut self.keys);
+        self.duplicates += drop_duplicates(parts, &mut self.keys);
         true
     }
 
@@ -184,7 +184,7 @@ fn compare(parts: &[Rows], a: &Key, b: &Key) -> Ordering {
 }
 
 /// Drops rows that have an earlier row's timestamp and content; says how many.
-fn drop_copies(parts: &[Rows], keys: &mut Vec<Key>) -> u64 {
+fn drop_duplicates(parts: &[Rows], keys: &mut Vec<Key>) -> u64 {
     if keys.windows(2).all(|w| w[0].timestamp != w[1].timestamp) {
         return 0;
     }

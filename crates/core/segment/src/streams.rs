@@ -37,7 +37,7 @@ const CODE_SAME: u64 = 0;
 /// The value is the first one that no code has named yet.
 const CODE_NEXT: u64 = 1;
 /// The value's number plus this.
-const CODE_KNOWN: u64 = 2;
+const CODE_NUMBERED: u64 = 2;
 
 /// Appends the table.
 pub(crate) fn encode_streams(out: &mut Vec<u8>, streams: &[StreamMeta]) {
@@ -112,7 +112,7 @@ impl<'a> Dictionary<'a> {
                 continue;
             }
             let (value, new) = self.values.number(value);
-            varint::put_u64(codes, if new { CODE_NEXT } else { CODE_KNOWN + u64::from(value) });
+            varint::put_u64(codes, if new { CODE_NEXT } else { CODE_NUMBERED + u64::from(value) });
             *last = Some(value);
         }
         let number = match self.shape_numbers.get(&self.shape) {
@@ -151,7 +151,7 @@ fn streams(reader: &mut Reader<'_>) -> Option<(Vec<StreamMeta>, LabelTable)> {
     let (mut of_shape, mut codes, mut rows, mut times, mut raw) =
         (column()?, column()?, column()?, column()?, column()?);
     let mut last: Vec<Option<usize>> = vec![None; names.len()];
-    let mut known = 0;
+    let mut values_seen = 0;
     let mut label_bytes = 0;
     let mut builder = LabelsBuilder::new();
     let texts = |texts: &[&str]| texts.iter().map(|&text| Arc::from(text)).collect();
@@ -164,10 +164,10 @@ fn streams(reader: &mut Reader<'_>) -> Option<(Vec<StreamMeta>, LabelTable)> {
             let value = match codes.u64()? {
                 CODE_SAME => last[name]?,
                 CODE_NEXT => {
-                    known += 1;
-                    known - 1
+                    values_seen += 1;
+                    values_seen - 1
                 }
-                code => usize::try_from(code - CODE_KNOWN).ok()?,
+                code => usize::try_from(code - CODE_NUMBERED).ok()?,
             };
             last[name] = Some(value);
             table.pairs.push((name as u32, value as u32));
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn streams_are_selected_by_values_asked_once_each() {
+    fn selection_tests_each_value_once() {
         let sets: &[&[(&str, &str)]] =
             &[&[], &[("a", "x"), ("b", "x")], &[("a", "x"), ("b", "y")], &[("a", "y"), ("b", "x")], &[("b", "a")]];
         let streams = table(sets);
@@ -251,22 +251,22 @@ mod tests {
             texts.sort_unstable();
             assert_eq!(texts.join(" "), expect, "{name} {selected:?}");
         }
-        for (name, wanted) in [("a", "x"), ("a", ""), ("b", "x"), ("b", "a"), ("c", ""), ("c", "x")] {
-            let asked = std::cell::RefCell::new(Vec::new());
+        for (name, target) in [("a", "x"), ("a", ""), ("b", "x"), ("b", "a"), ("c", ""), ("c", "x")] {
+            let tested = std::cell::RefCell::new(Vec::new());
             let test = |value: &str| {
-                asked.borrow_mut().push(value.to_owned());
-                value == wanted
+                tested.borrow_mut().push(value.to_owned());
+                value == target
             };
             let also = |value: &str| value != "y";
             let expected: Vec<bool> = streams
                 .iter()
-                .map(|s| s.labels.get(name).unwrap_or("") == wanted && s.labels.get("b") != Some("y"))
+                .map(|s| s.labels.get(name).unwrap_or("") == target && s.labels.get("b") != Some("y"))
                 .collect();
-            assert_eq!(labels.select(&[(name, &test), ("b", &also)]), expected, "{name}={wanted}");
-            let mut once = asked.borrow().clone();
+            assert_eq!(labels.select(&[(name, &test), ("b", &also)]), expected, "{name}={target}");
+            let mut once = tested.borrow().clone();
             once.sort();
             once.dedup();
-            assert_eq!(once.len(), asked.borrow().len(), "{name}: {asked:?}");
+            assert_eq!(once.len(), tested.borrow().len(), "{name}: {tested:?}");
         }
     }
 

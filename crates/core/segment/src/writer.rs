@@ -11,12 +11,12 @@ use skald_model::{CommitVector, Labels, LineColumn, Rows, SERVICE_NAME_LABEL};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::{
-    apart::Apart,
     append::RowsAppender,
     codec::{Codec, Compressor},
     directory::{self, CommitInfo, Directory},
     entry::{Level, SectionEntry, SectionKey},
     error::WriteError,
+    extract::Extractor,
     fields::Encoder,
     filter::FilterWriter,
     format::{HEADER, PAGE_ROWS_MAX, VALUE_BYTES_MAX},
@@ -51,7 +51,7 @@ pub struct ObjectWriter<W> {
     page: RowsAppender,
     filters: Option<FilterWriter>,
     cells: Option<CellWriter>,
-    apart: Apart,
+    extractor: Extractor,
     fields: Encoder,
     packed: Vec<u8>,
     /// Encoded columns before compression, and the hashes of a page's rows.
@@ -79,7 +79,7 @@ impl<W: Write> ObjectWriter<W> {
             page: RowsAppender::default(),
             filters: FilterWriter::new(options.text_filters),
             cells: options.histogram.then(CellWriter::new),
-            apart: Apart::default(),
+            extractor: Extractor::default(),
             fields: Encoder::default(),
             packed: Vec::new(),
             scratch: Vec::new(),
@@ -243,8 +243,8 @@ impl<W: Write> ObjectWriter<W> {
         while at < range.end {
             if self.page_is_full() {
                 let section = self.open.as_ref().expect("rows belong to a section");
-                let goes_on = section.streams.last().is_some_and(|s| s.rows > 0);
-                self.write_page(goes_on.then_some(rows.timestamps[at]))?;
+                let continues = section.streams.last().is_some_and(|s| s.rows > 0);
+                self.write_page(continues.then_some(rows.timestamps[at]))?;
             }
             let section = self.open.as_mut().expect("rows belong to a section");
             let room = self.options.page_bytes - self.page.lines.bytes.len().min(self.options.page_bytes);

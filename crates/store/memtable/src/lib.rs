@@ -12,7 +12,7 @@ mod select;
 mod sorted;
 mod table;
 
-pub use select::{StreamRows, StreamUse, join};
+pub use select::{StreamRows, StreamUsage, join};
 pub use sorted::SortedBatches;
 pub use table::{Batches, Memtable, MemtableStats};
 

@@ -42,17 +42,18 @@ fn order<'k>(count: u32, key: impl Fn(u32) -> &'k [u8]) -> Vec<Item> {
     let mut items: Vec<Item> = (0..count).map(|index| Item { head: 0, index }).collect();
     // Groups to be sorted, and how many bytes the keys of each have in common.
     let mut groups = vec![(0..items.len(), 0)];
-    while let Some((range, known)) = groups.pop() {
+    while let Some((range, depth)) = groups.pop() {
         let group = &mut items[range.clone()];
-        let rest = |item: &Item| &key(item.index)[known..];
+        let rest = |item: &Item| &key(item.index)[depth..];
         if group.len() <= GROUP_MIN {
             group.sort_unstable_by(|a, b| rest(a).cmp(rest(b)));
             continue;
         }
         let first = rest(&group[0]);
-        let common = group[1..].iter().fold(first.len(), |common, item| alike(&first[..common], rest(item)));
+        let common =
+            group[1..].iter().fold(first.len(), |common, item| common_prefix_len(&first[..common], rest(item)));
         for item in &mut *group {
-            item.head = head(&key(item.index)[known + common..]);
+            item.head = head(&key(item.index)[depth + common..]);
         }
         group.sort_unstable_by_key(|item| item.head);
         let mut start = range.start;
@@ -60,7 +61,7 @@ fn order<'k>(count: u32, key: impl Fn(u32) -> &'k [u8]) -> Vec<Item> {
             let part = start..start + same.len();
             start = part.end;
             if same.len() > 1 {
-                groups.push((part, known + common));
+                groups.push((part, depth + common));
             }
         }
         // Keys that end here or go on with zeros have one head; they are not divided by another look.
@@ -75,7 +76,7 @@ fn order<'k>(count: u32, key: impl Fn(u32) -> &'k [u8]) -> Vec<Item> {
 }
 
 /// How many bytes `a` and `b` have in common at their beginning.
-fn alike(a: &[u8], b: &[u8]) -> usize {
+fn common_prefix_len(a: &[u8], b: &[u8]) -> usize {
     if b.starts_with(a) { a.len() } else { a.iter().zip(b).take_while(|(a, b)| a == b).count() }
 }
 

@@ -20,15 +20,15 @@ impl Memtable {
         let (lowest, highest) = (extents.first()?.first, extents.iter().map(|e| e.last).max()?);
         let half = extents.iter().map(|e| e.bytes).sum::<u64>() / 2;
         let mut before = 0;
-        let here = extents.iter().find(|extent| {
+        let median = extents.iter().find(|extent| {
             before += extent.bytes;
             before > half
         })?;
         // Rows of one batch count as equally long.
-        let missing = half.saturating_sub(before - here.bytes);
-        let rows = here.last - here.first + 1;
-        let share = u128::from(missing) * u128::from(rows) / u128::from(here.bytes.max(1));
-        let middle = here.first.saturating_add(u64::try_from(share).unwrap_or(rows));
+        let missing = half.saturating_sub(before - median.bytes);
+        let rows = median.last - median.first + 1;
+        let share = u128::from(missing) * u128::from(rows) / u128::from(median.bytes.max(1));
+        let middle = median.first.saturating_add(u64::try_from(share).unwrap_or(rows));
         (lowest < highest).then(|| middle.clamp(lowest + 1, highest))
     }
 
@@ -79,13 +79,13 @@ fn rows_of(table: &Tenant, first: u64, last: u64) -> Vec<StreamBatch> {
             return Some(batch.clone());
         }
         let outside = extent.last < first || last < extent.first;
-        if outside { None } else { cut(batch, first.max(extent.first), last.min(extent.last)) }
+        if outside { None } else { slice_batch(batch, first.max(extent.first), last.min(extent.last)) }
     })
     .collect()
 }
 
 /// The rows of `batch` that arrived with a number from `first` to `last`, which lie inside of it.
-fn cut(batch: &StreamBatch, first: u64, last: u64) -> Option<StreamBatch> {
+fn slice_batch(batch: &StreamBatch, first: u64, last: u64) -> Option<StreamBatch> {
     let rows = batch.rows();
     let at = |number: u64| usize::try_from(number - batch.arrival_base()).unwrap_or(usize::MAX);
     let mut builder = StreamBatchBuilder::with_capacity(0);

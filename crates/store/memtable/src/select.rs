@@ -15,7 +15,7 @@ pub struct StreamRows {
 
 /// How much of a stream lies in a time range. Copies of a row count as often as they came.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StreamUse {
+pub struct StreamUsage {
     /// Which stream.
     pub labels: Labels,
     /// Rows.
@@ -65,7 +65,7 @@ impl Memtable {
         texts: &mut LabelTexts,
     ) {
         let Some(table) = self.tenant(tenant) else { return };
-        let mut cut = Vec::new();
+        let mut partial = Vec::new();
         for (labels, stream) in &*table.streams.read() {
             if !overlaps(stream.min, stream.max, from, to) || texts.know(labels) || !matches(labels) {
                 continue;
@@ -74,11 +74,11 @@ impl Memtable {
                 texts.add(labels);
             } else {
                 let batches = stream.batches.iter().filter(|b| batch_overlaps(b, from, to)).cloned().collect();
-                cut.push(StreamRows { labels: labels.clone(), batches });
+                partial.push(StreamRows { labels: labels.clone(), batches });
             }
         }
         // Decoding happens outside of the lock.
-        for stream in cut {
+        for stream in partial {
             if !texts.know(&stream.labels) && stream.count(from, to).is_some() {
                 texts.add(&stream.labels);
             }
@@ -92,23 +92,23 @@ impl Memtable {
         matches: &dyn Fn(&Labels) -> bool,
         from: Timestamp,
         to: Timestamp,
-    ) -> Vec<StreamUse> {
+    ) -> Vec<StreamUsage> {
         let Some(table) = self.tenant(tenant) else { return Vec::new() };
         let mut found = Vec::new();
-        let mut cut = Vec::new();
+        let mut partial = Vec::new();
         for (labels, stream) in &*table.streams.read() {
             if !overlaps(stream.min, stream.max, from, to) || !matches(labels) {
                 continue;
             }
             if within(stream.min, stream.max, from, to) {
-                found.push(whole(labels, stream));
+                found.push(usage_of(labels, stream));
             } else {
                 let batches = stream.batches.iter().filter(|b| batch_overlaps(b, from, to)).cloned().collect();
-                cut.push(StreamRows { labels: labels.clone(), batches });
+                partial.push(StreamRows { labels: labels.clone(), batches });
             }
         }
         // Decoding happens outside of the lock.
-        found.extend(cut.iter().filter_map(|stream| stream.count(from, to)));
+        found.extend(partial.iter().filter_map(|stream| stream.count(from, to)));
         found
     }
 }
@@ -130,9 +130,14 @@ pub fn join(selections: Vec<Vec<StreamRows>>) -> Vec<StreamRows> {
 }
 
 impl StreamRows {
-    fn count(&self, from: Timestamp, to: Timestamp) -> Option<StreamUse> {
-        let mut sum =
-            StreamUse { labels: self.labels.clone(), rows: 0, raw_bytes: 0, min: Timestamp::MAX, max: Timestamp::MIN };
+    fn count(&self, from: Timestamp, to: Timestamp) -> Option<StreamUsage> {
+        let mut sum = StreamUsage {
+            labels: self.labels.clone(),
+            rows: 0,
+            raw_bytes: 0,
+            min: Timestamp::MAX,
+            max: Timestamp::MIN,
+        };
         for batch in &self.batches {
             let (min, max) = batch.time_range();
             if within(min, max, from, to) {
@@ -155,8 +160,8 @@ impl StreamRows {
     }
 }
 
-fn whole(labels: &Labels, stream: &Stream) -> StreamUse {
-    StreamUse {
+fn usage_of(labels: &Labels, stream: &Stream) -> StreamUsage {
+    StreamUsage {
         labels: labels.clone(),
         rows: stream.rows,
         raw_bytes: stream.raw_bytes,

@@ -88,7 +88,7 @@ impl SortedBatches {
     }
 
     fn begin(&mut self, mut stream: StreamRows) {
-        if follow_one_another(&mut stream.batches, self.from, self.to) {
+        if order_if_consecutive(&mut stream.batches, self.from, self.to) {
             self.joining = stream.batches.into_iter();
         } else if self.joined.is_empty() {
             self.sorting = Some(self.sort_from(stream));
@@ -102,7 +102,7 @@ impl SortedBatches {
         let (mut parts, mut bytes) = (Vec::new(), 0);
         let mut next = Some(stream);
         while let Some(mut stream) = next.take() {
-            if !parts.is_empty() && follow_one_another(&mut stream.batches, self.from, self.to) {
+            if !parts.is_empty() && order_if_consecutive(&mut stream.batches, self.from, self.to) {
                 self.joining = stream.batches.into_iter();
                 break;
             }
@@ -151,7 +151,7 @@ impl RowSource for SortedBatches {
 
 /// Puts `batches` of one stream in the order of their times. True when all their rows lie in
 /// `from..to` and one after the other are sorted, without two of one timestamp.
-fn follow_one_another(batches: &mut [StreamBatch], from: Timestamp, to: Timestamp) -> bool {
+fn order_if_consecutive(batches: &mut [StreamBatch], from: Timestamp, to: Timestamp) -> bool {
     let alone = batches.iter().all(|batch| {
         let (min, max) = batch.time_range();
         batch.is_ascending() && within(min, max, from, to)

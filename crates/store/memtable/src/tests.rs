@@ -30,9 +30,9 @@ fn flatten(rows: &Rows) -> Vec<Row> {
     rows.streams().flat_map(|(labels, range)| range.map(move |i| row(labels, i))).collect()
 }
 
-fn read(table: &Memtable, who: &str, app: Option<&str>, from: i64, to: i64) -> Vec<Row> {
+fn read(table: &Memtable, owner: &str, app: Option<&str>, from: i64, to: i64) -> Vec<Row> {
     let matches = |labels: &Labels| app.is_none_or(|a| labels.get("app") == Some(a));
-    let found = table.select(who, &matches, Timestamp(from), Timestamp(to));
+    let found = table.select(owner, &matches, Timestamp(from), Timestamp(to));
     assert!(found.windows(2).all(|w| w[0].labels < w[1].labels));
     SortedBatches::new(found, Timestamp(from), Timestamp(to)).flat_map(|rows| flatten(&rows)).collect()
 }
@@ -137,8 +137,8 @@ fn parts_hold_every_row_once_and_their_bytes_are_halves() {
     table.insert(&tenant("t"), &id(100), vec![batch("a", 100, &lines(40)), batch("b", 140, &lines(3))], 5);
     table.insert(&tenant("u"), &id(200), vec![batch("a", 200, &lines(60))], 6);
     let all = |table: &Memtable| {
-        ["t", "u"].map(|who| {
-            let found = table.select(who, &|_| true, Timestamp::MIN, Timestamp::MAX);
+        ["t", "u"].map(|owner| {
+            let found = table.select(owner, &|_| true, Timestamp::MIN, Timestamp::MAX);
             let batches = found.iter().flat_map(|stream| &stream.batches);
             let mut numbers: Vec<u64> = batches.flat_map(|batch| batch.rows().arrivals).collect();
             numbers.sort_unstable();
@@ -150,9 +150,9 @@ fn parts_hold_every_row_once_and_their_bytes_are_halves() {
     for at in [100, 101, 139, 140, 142, 199, 200, 230, 260, middle] {
         let (first, second) = (table.part(0, at - 1), table.part(at, u64::MAX));
         let (one, two, whole) = (all(&first), all(&second), all(&table));
-        for who in 0..2 {
-            assert!(one[who].iter().all(|n| *n < at) && two[who].iter().all(|n| *n >= at));
-            assert_eq!([&one[who][..], &two[who]].concat(), whole[who], "{at}");
+        for owner in 0..2 {
+            assert!(one[owner].iter().all(|n| *n < at) && two[owner].iter().all(|n| *n >= at));
+            assert_eq!([&one[owner][..], &two[owner]].concat(), whole[owner], "{at}");
         }
         assert_eq!(first.stats().rows + second.stats().rows, 103);
         assert_eq!((first.pushes().len(), second.pushes()), (0, table.pushes()));
@@ -215,7 +215,7 @@ fn labels_are_those_of_streams_with_rows() {
 }
 
 #[test]
-fn sizes_grow_by_what_is_inserted() {
+fn sizes_grow_with_inserts() {
     let table = Memtable::new();
     assert!(table.is_empty());
     table.insert(&tenant("t"), &id(1), vec![], 5);

@@ -6,13 +6,13 @@ use super::DICTIONARY_VALUES_MAX;
 use crate::hasher::BuildSliceHasher;
 
 /// Bits of a place in the cache, which has four places for each value.
-const PLACE_BITS: u32 = 10;
+const SLOT_BITS: u32 = 10;
 
 /// The length and both ends of a value, which are all of it up to 16 bytes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Outline(usize, u64, u64);
+struct Fingerprint(usize, u64, u64);
 
-impl Outline {
+impl Fingerprint {
     #[inline(always)]
     fn of(value: &[u8]) -> Self {
         let len = value.len();
@@ -26,49 +26,49 @@ impl Outline {
     }
 
     #[inline(always)]
-    fn place(self) -> usize {
+    fn slot(self) -> usize {
         let mixed = (self.1 ^ self.2.rotate_left(23)).wrapping_add(self.0 as u64);
-        (mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - PLACE_BITS)) as usize
+        (mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - SLOT_BITS)) as usize
     }
 }
 
 /// Up to 256 values, numbered as they come.
 pub(crate) struct Distinct<'a> {
     pub(crate) values: Vec<&'a [u8]>,
-    outlines: Vec<Outline>,
+    fingerprints: Vec<Fingerprint>,
     /// The code that was last seen at each place: mostly the right one, found without hashing the whole value.
-    cache: [u8; 1 << PLACE_BITS],
+    cache: [u8; 1 << SLOT_BITS],
     codes: HashMap<&'a [u8], u8, BuildSliceHasher>,
 }
 
 impl<'a> Distinct<'a> {
     pub(crate) fn new() -> Self {
-        Self { values: Vec::new(), outlines: Vec::new(), cache: [0; 1 << PLACE_BITS], codes: HashMap::default() }
+        Self { values: Vec::new(), fingerprints: Vec::new(), cache: [0; 1 << SLOT_BITS], codes: HashMap::default() }
     }
 
     /// `None` where it is one value too many.
     #[inline(always)]
     pub(crate) fn code(&mut self, value: &'a [u8]) -> Option<u8> {
-        let outline = Outline::of(value);
-        let code = self.cache[outline.place()];
-        let is_same = self.outlines.get(usize::from(code)) == Some(&outline)
+        let fingerprint = Fingerprint::of(value);
+        let code = self.cache[fingerprint.slot()];
+        let is_same = self.fingerprints.get(usize::from(code)) == Some(&fingerprint)
             && (value.len() <= 16 || self.values[usize::from(code)] == value);
-        if is_same { Some(code) } else { self.look_up(value, outline) }
+        if is_same { Some(code) } else { self.look_up(value, fingerprint) }
     }
 
-    fn look_up(&mut self, value: &'a [u8], outline: Outline) -> Option<u8> {
+    fn look_up(&mut self, value: &'a [u8], fingerprint: Fingerprint) -> Option<u8> {
         let code = match self.codes.get(value) {
             Some(&code) => code,
             None if self.values.len() == DICTIONARY_VALUES_MAX => return None,
             None => {
                 let code = self.values.len() as u8;
                 self.values.push(value);
-                self.outlines.push(outline);
+                self.fingerprints.push(fingerprint);
                 self.codes.insert(value, code);
                 code
             }
         };
-        self.cache[outline.place()] = code;
+        self.cache[fingerprint.slot()] = code;
         Some(code)
     }
 }

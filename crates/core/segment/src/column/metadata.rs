@@ -6,10 +6,10 @@ use bytes::Bytes;
 use skald_model::{LineColumn, varint::Reader};
 
 use crate::{
-    column::{self, CUT, DICTIONARY_VALUES_MAX, LONG},
+    buffer::{OutputBuffer, SHORT},
+    column::{self, DICTIONARY_VALUES_MAX, TRAILING_BYTES, TRUNCATED},
     error::Fault,
     format::EXPANDED_BYTES_MAX,
-    joined::{Joined, SHORT},
 };
 
 /// The distinct values of a column, and a code a row.
@@ -25,16 +25,16 @@ impl Dictionary {
     /// Reads the dictionary of a column with `rows` rows.
     pub(crate) fn take(bytes: &Bytes, rows: usize) -> Result<Self, Fault> {
         let mut reader = Reader::new(bytes);
-        let count = reader.count().filter(|count| (1..=DICTIONARY_VALUES_MAX).contains(count)).ok_or(CUT)?;
+        let count = reader.count().filter(|count| (1..=DICTIONARY_VALUES_MAX).contains(count)).ok_or(TRUNCATED)?;
         let mut values = Vec::with_capacity(count);
         for _ in 0..count {
-            let len = reader.bytes().ok_or(CUT)?.len();
+            let len = reader.bytes().ok_or(TRUNCATED)?.len();
             values.push(reader.position() - len..reader.position());
         }
         let texts = [&bytes[..reader.position()], &[0; SHORT]].concat();
-        let codes = bytes.slice_ref(reader.take(if count > 1 { rows } else { 0 }).ok_or(CUT)?);
+        let codes = bytes.slice_ref(reader.take(if count > 1 { rows } else { 0 }).ok_or(TRUNCATED)?);
         if reader.remaining() > 0 {
-            return Err(LONG);
+            return Err(TRAILING_BYTES);
         }
         if usize::from(codes.iter().fold(0, |greatest, &code| code.max(greatest))) >= count {
             return Err(Fault::Malformed("code beyond the dictionary"));
@@ -59,12 +59,12 @@ impl Dictionary {
         if total > EXPANDED_BYTES_MAX {
             return Err(Fault::Malformed("dictionary expands too far"));
         }
-        let (mut out, mut ends) = (Joined::new(total), Vec::with_capacity(values.len()));
+        let (mut out, mut ends) = (OutputBuffer::new(total), Vec::with_capacity(values.len()));
         for value in values {
-            out.put(&self.texts, value.start, value.end).ok_or(CUT)?;
+            out.put(&self.texts, value.start, value.end).ok_or(TRUNCATED)?;
             ends.push(out.len() as u32);
         }
-        column::lines(out.finish(total).ok_or(CUT)?.into(), ends)
+        column::lines(out.finish(total).ok_or(TRUNCATED)?.into(), ends)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use skald_model::varint::{self, Reader};
 
-use super::{CUT, LONG};
+use super::{TRAILING_BYTES, TRUNCATED};
 use crate::{
     bits::{self, BLOCK, Unpacker},
     error::Fault,
@@ -42,8 +42,8 @@ pub(crate) fn put_packed(out: &mut Vec<u8>, values: &[i64]) -> u8 {
     let mut rest = differences(values, scale);
     loop {
         let mut len = 0;
-        for (place, delta) in block.iter_mut().zip(&mut rest) {
-            *place = delta;
+        for (slot, delta) in block.iter_mut().zip(&mut rest) {
+            *slot = delta;
             len += 1;
         }
         let Some(&least) = block[..len].iter().min() else { return PACKED };
@@ -55,8 +55,8 @@ pub(crate) fn put_packed(out: &mut Vec<u8>, values: &[i64]) -> u8 {
         out.push(width as u8);
         out.push(block[..len].iter().filter(|&&delta| upper(delta) > 0).count() as u8);
         bits::pack(out, width, block[..len].iter().map(|&delta| above(delta) & low));
-        for (place, &delta) in block[..len].iter().enumerate().filter(|(_, delta)| upper(**delta) > 0) {
-            out.push(place as u8);
+        for (slot, &delta) in block[..len].iter().enumerate().filter(|(_, delta)| upper(**delta) > 0) {
+            out.push(slot as u8);
             varint::put_u64(out, upper(delta));
         }
     }
@@ -68,15 +68,15 @@ fn width(values: impl Iterator<Item = u64>) -> u32 {
     values.for_each(|value| of_width[64 - value.leading_zeros() as usize] += 1);
     let count: u32 = of_width.iter().sum();
     let (mut best, mut least) = (64, u32::MAX);
-    let (mut beyond, mut beyond_bits) = (0, 0);
+    let (mut exceptions, mut exception_bits) = (0, 0);
     for width in (0..=64).rev() {
         // A place, and a varint of the upper bits.
-        let cost = width * count + beyond * 8 + beyond_bits - beyond * width + beyond * 8;
+        let cost = width * count + exceptions * 8 + exception_bits - exceptions * width + exceptions * 8;
         if cost <= least {
             (best, least) = (width, cost);
         }
-        beyond += of_width[width as usize];
-        beyond_bits += of_width[width as usize] * width;
+        exceptions += of_width[width as usize];
+        exception_bits += of_width[width as usize] * width;
     }
     best
 }
@@ -122,7 +122,7 @@ pub(crate) fn put_tagged(out: &mut Vec<u8>, values: &[i64]) {
 
 /// Reads what [`put_tagged`] wrote.
 pub(crate) fn take_tagged(reader: &mut Reader<'_>, count: usize) -> Result<Vec<i64>, Fault> {
-    let encoding = reader.u8().ok_or(CUT)?;
+    let encoding = reader.u8().ok_or(TRUNCATED)?;
     take_from(encoding, reader, count)
 }
 
@@ -130,24 +130,24 @@ pub(crate) fn take_tagged(reader: &mut Reader<'_>, count: usize) -> Result<Vec<i
 pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<Vec<i64>, Fault> {
     let mut reader = Reader::new(bytes);
     let values = take_from(encoding, &mut reader, rows)?;
-    if reader.remaining() == 0 { Ok(values) } else { Err(LONG) }
+    if reader.remaining() == 0 { Ok(values) } else { Err(TRAILING_BYTES) }
 }
 
 fn take_from(encoding: u8, reader: &mut Reader<'_>, rows: usize) -> Result<Vec<i64>, Fault> {
     if encoding == CONSTANT {
-        return Ok(vec![reader.i64().ok_or(CUT)?; rows]);
+        return Ok(vec![reader.i64().ok_or(TRUNCATED)?; rows]);
     }
     if !matches!(encoding, DELTAS | PACKED) {
         return Err(Fault::UnknownEncoding(encoding.into()));
     }
-    let scale = reader.u64().ok_or(CUT)? as i64;
-    let mut last = reader.i64().ok_or(CUT)?;
+    let scale = reader.u64().ok_or(TRUNCATED)? as i64;
+    let mut last = reader.i64().ok_or(TRUNCATED)?;
     let mut values = Vec::with_capacity(rows);
     values.push(last);
     let rest = rows.saturating_sub(1);
     if encoding == DELTAS {
         for _ in 0..rest {
-            last = last.wrapping_add(reader.i64().ok_or(CUT)?.wrapping_mul(scale));
+            last = last.wrapping_add(reader.i64().ok_or(TRUNCATED)?.wrapping_mul(scale));
             values.push(last);
         }
         return Ok(values);
@@ -155,15 +155,15 @@ fn take_from(encoding: u8, reader: &mut Reader<'_>, rows: usize) -> Result<Vec<i
     let mut unpacker = Unpacker::new();
     for start in (0..rest).step_by(BLOCK) {
         let count = BLOCK.min(rest - start);
-        let least = reader.i64().ok_or(CUT)?;
-        let width = usize::from(reader.u8().filter(|&width| width <= 64).ok_or(CUT)?);
-        let beyond = reader.u8().ok_or(CUT)?;
-        let bytes = reader.take((count * width).div_ceil(8)).ok_or(CUT)?;
+        let least = reader.i64().ok_or(TRUNCATED)?;
+        let width = usize::from(reader.u8().filter(|&width| width <= 64).ok_or(TRUNCATED)?);
+        let exceptions = reader.u8().ok_or(TRUNCATED)?;
+        let bytes = reader.take((count * width).div_ceil(8)).ok_or(TRUNCATED)?;
         let above = unpacker.unpack(bytes, width, count);
-        for _ in 0..beyond {
-            let place = usize::from(reader.u8().ok_or(CUT)?);
-            let upper = reader.u64().ok_or(CUT)?;
-            *above.get_mut(place).ok_or(CUT)? |= upper.checked_shl(width as u32).unwrap_or(0);
+        for _ in 0..exceptions {
+            let slot = usize::from(reader.u8().ok_or(TRUNCATED)?);
+            let upper = reader.u64().ok_or(TRUNCATED)?;
+            *above.get_mut(slot).ok_or(TRUNCATED)? |= upper.checked_shl(width as u32).unwrap_or(0);
         }
         // The sum is the closure's own, so that it stays in a register.
         let mut sum = values.last().copied().unwrap_or(last);

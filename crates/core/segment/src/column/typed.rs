@@ -4,7 +4,7 @@
 
 use skald_model::{ColumnBuilder, LineColumn, varint::Reader};
 
-use super::{CUT, LONG, numbers};
+use super::{TRAILING_BYTES, TRUNCATED, numbers};
 use crate::{civil, column, error::Fault};
 
 /// Which rows have a value, then whole numbers in canonical decimals.
@@ -115,10 +115,10 @@ fn put_uuid(out: &mut Vec<u8>, text: &[u8]) -> Option<()> {
 /// Reads `rows` values of one of the encodings above.
 pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<LineColumn, Fault> {
     let mut reader = Reader::new(bytes);
-    let present: Vec<bool> = match reader.u8().ok_or(CUT)? {
+    let present: Vec<bool> = match reader.u8().ok_or(TRUNCATED)? {
         ALL_PRESENT => vec![true; rows],
         SOME_PRESENT => {
-            let bits = reader.take(rows.div_ceil(8)).ok_or(CUT)?;
+            let bits = reader.take(rows.div_ceil(8)).ok_or(TRUNCATED)?;
             (0..rows).map(|row| bits[row / 8] >> (row % 8) & 1 == 1).collect()
         }
         _ => return Err(Fault::Malformed("presence of values")),
@@ -135,7 +135,7 @@ pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<LineColumn
             })?;
         }
         INSTANTS => {
-            let digits = reader.u8().filter(|&digits| digits <= 9).ok_or(CUT)?;
+            let digits = reader.u8().filter(|&digits| digits <= 9).ok_or(TRUNCATED)?;
             let mut numbers = numbers::take_tagged(&mut reader, count)?.into_iter();
             fill(&mut out, &present, |bytes| {
                 civil::print(bytes, numbers.next()?, digits);
@@ -149,7 +149,7 @@ pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<LineColumn
             Some(())
         })?,
         HEX => {
-            let len = reader.u8().ok_or(CUT)?;
+            let len = reader.u8().ok_or(TRUNCATED)?;
             fill(&mut out, &present, |bytes| {
                 print_hex(bytes, reader.take(len.into())?);
                 Some(())
@@ -158,7 +158,7 @@ pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<LineColumn
         other => return Err(Fault::UnknownEncoding(other.into())),
     }
     if reader.remaining() > 0 {
-        return Err(LONG);
+        return Err(TRAILING_BYTES);
     }
     column::lines(out.bytes.into(), out.ends)
 }
@@ -170,9 +170,9 @@ fn fill(
 ) -> Result<(), Fault> {
     for &present in present {
         if present {
-            put(&mut out.bytes).ok_or(CUT)?;
+            put(&mut out.bytes).ok_or(TRUNCATED)?;
         }
-        out.ends.push(u32::try_from(out.bytes.len()).map_err(|_| LONG)?);
+        out.ends.push(u32::try_from(out.bytes.len()).map_err(|_| TRAILING_BYTES)?);
     }
     Ok(())
 }

@@ -65,7 +65,7 @@ fn is_located_from_any_suffix() {
 }
 
 #[test]
-fn every_flipped_byte_and_every_cut_is_noticed() {
+fn every_flipped_byte_and_truncation_is_detected() {
     let object = object(&sample());
     for at in 150..object.len() {
         let mut damaged = object.clone();
@@ -93,7 +93,7 @@ fn hostile_bytes_behind_a_good_checksum_never_panic() {
 }
 
 #[test]
-fn optional_blocks_are_skipped_and_mandatory_ones_refused() {
+fn optional_blocks_are_skipped_and_mandatory_ones_rejected() {
     for (tag, expect) in [(128, None), (3, Some(Fault::UnknownBlock(3)))] {
         let mut out = vec![VERSION, 1];
         format::put_block(&mut out, tag, b"later");

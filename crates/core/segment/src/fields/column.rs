@@ -6,19 +6,19 @@ use skald_model::varint::{self, zigzag};
 
 use super::{
     dictionary::{Dictionary, INDEXED_BYTES_MAX},
-    instant::Clock,
+    instant::TimeFormat,
     packed,
     payload::Output,
     typed,
 };
 use crate::{
-    apart::{
-        Apart, Parts,
+    codec::Codec,
+    column::{IDS_EXTRACTED, NUMBERS_EXTRACTED, RAW},
+    error::WriteError,
+    extract::{
+        Extracted, Extractor,
         ids::{pack_one, packed_len},
     },
-    codec::Codec,
-    column::{APART, NUMBERS_APART, RAW},
-    error::WriteError,
 };
 
 /// All rows have the same value.
@@ -39,7 +39,7 @@ pub(super) const TEXTS: u8 = 6;
 /// Dictionaries smaller than this are not worth a comparison with anything else.
 const SMALL: usize = 64;
 /// Shorter texts gain nothing from taking identifiers and numbers out of them.
-const APART_BYTES_MIN: usize = 4 << 10;
+const EXTRACT_BYTES_MIN: usize = 4 << 10;
 
 /// Values of a column, and the timestamps of their rows.
 pub(super) struct Values<'a> {
@@ -49,7 +49,7 @@ pub(super) struct Values<'a> {
 
 impl Values<'_> {
     /// Writes the column; how many of its stored bytes are text.
-    pub(super) fn put(&self, out: &mut Output<'_>, apart: &mut Apart) -> Result<usize, WriteError> {
+    pub(super) fn put(&self, out: &mut Output<'_>, extractor: &mut Extractor) -> Result<usize, WriteError> {
         let first = self.texts.first().copied().unwrap_or_default();
         if first.len() <= INDEXED_BYTES_MAX && self.texts.iter().all(|text| *text == first) {
             out.head.push(CONSTANT);
@@ -68,68 +68,68 @@ impl Values<'_> {
             out.put_codes(&codes)?;
             return Ok(0);
         }
-        self.put_texts(out, apart)
+        self.put_texts(out, extractor)
     }
 
     /// Writes values that are all of one type, if that takes less than `most` bytes.
-    fn put_typed(&self, most: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
-        Ok(self.put_instants(most, out)?
-            || self.put_decimals(most, out)?
-            || self.put_addresses(most, out)?
-            || self.put_identifiers(most, out)?)
+    fn put_typed(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
+        Ok(self.put_instants(bytes_max, out)?
+            || self.put_decimals(bytes_max, out)?
+            || self.put_addresses(bytes_max, out)?
+            || self.put_identifiers(bytes_max, out)?)
     }
 
-    fn put_instants(&self, most: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
+    fn put_instants(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
         let (Some(&first), Some(&timestamp)) = (self.texts.first(), self.timestamps.first()) else { return Ok(false) };
-        let Some((clock, len)) = Clock::of(first, timestamp) else { return Ok(false) };
-        let behind = &first[len..];
+        let Some((format, len)) = TimeFormat::of(first, timestamp) else { return Ok(false) };
+        let suffix = &first[len..];
         let difference = |(text, timestamp): (&&[u8], &i64)| {
-            let instant = clock.read(text.strip_suffix(behind)?)?;
-            Some(zigzag(instant.wrapping_sub(clock.own(*timestamp))))
+            let instant = format.read(text.strip_suffix(suffix)?)?;
+            Some(zigzag(instant.wrapping_sub(format.to_units(*timestamp))))
         };
         let differences: Option<Vec<u64>> = all(self.texts.iter().zip(self.timestamps.iter()).map(difference));
-        let Some(differences) = differences.filter(|all| packed::size(all) < most) else { return Ok(false) };
+        let Some(differences) = differences.filter(|all| packed::size(all) < bytes_max) else { return Ok(false) };
         out.head.push(INSTANTS);
-        clock.encode(out.head);
-        varint::put_bytes(out.head, behind);
+        format.encode(out.head);
+        varint::put_bytes(out.head, suffix);
         put_packed(if differences.iter().all(|&difference| difference == 0) { &[] } else { &differences }, out)?;
         Ok(true)
     }
 
-    fn put_decimals(&self, most: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
+    fn put_decimals(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
         let first = self.texts.first().copied().unwrap_or_default();
-        let (before, behind) = typed::around(&self.texts, |byte| byte.is_ascii_digit() || byte == b'.');
+        let (before, suffix) = typed::affix_lens(&self.texts, |byte| byte.is_ascii_digit() || byte == b'.');
         let mut fraction = None;
         let number = |text: &&[u8]| {
-            let (number, digits) = typed::number(text.get(before..text.len().checked_sub(behind)?)?)?;
+            let (number, digits) = typed::number(text.get(before..text.len().checked_sub(suffix)?)?)?;
             (*fraction.get_or_insert(digits) == digits).then_some(number)
         };
         let numbers: Option<Vec<u64>> = all(self.texts.iter().map(number));
-        let Some(numbers) = numbers.filter(|all| packed::size(all) < most) else { return Ok(false) };
+        let Some(numbers) = numbers.filter(|all| packed::size(all) < bytes_max) else { return Ok(false) };
         out.head.push(NUMBERS);
         varint::put_bytes(out.head, &first[..before]);
-        varint::put_bytes(out.head, &first[first.len() - behind..]);
+        varint::put_bytes(out.head, &first[first.len() - suffix..]);
         out.head.push(fraction.unwrap_or(0));
         put_packed(&numbers, out)?;
         Ok(true)
     }
 
-    fn put_addresses(&self, most: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
+    fn put_addresses(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
         let addresses: Option<Vec<u64>> = all(self.texts.iter().map(|text| typed::ipv4(text)));
-        let Some(addresses) = addresses.filter(|all| packed::size(all) < most) else { return Ok(false) };
+        let Some(addresses) = addresses.filter(|all| packed::size(all) < bytes_max) else { return Ok(false) };
         out.head.push(ADDRESSES);
         put_packed(&addresses, out)?;
         Ok(true)
     }
 
-    fn put_identifiers(&self, most: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
+    fn put_identifiers(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
         let first = self.texts.first().copied().unwrap_or_default();
         if self.texts.iter().any(|text| text.len() != first.len()) {
             return Ok(false);
         }
-        let before = typed::around(&self.texts, |byte| byte.is_ascii_alphanumeric()).0;
+        let before = typed::affix_lens(&self.texts, |byte| byte.is_ascii_alphanumeric()).0;
         let Some(kind) = typed::identifier_kind(&first[before..]) else { return Ok(false) };
-        if packed_len(kind) * self.texts.len() >= most
+        if packed_len(kind) * self.texts.len() >= bytes_max
             || self.texts.iter().any(|text| typed::identifier_kind(&text[before..]) != Some(kind))
         {
             return Ok(false);
@@ -143,7 +143,7 @@ impl Values<'_> {
         Ok(true)
     }
 
-    fn put_texts(&self, out: &mut Output<'_>, apart: &mut Apart) -> Result<usize, WriteError> {
+    fn put_texts(&self, out: &mut Output<'_>, extractor: &mut Extractor) -> Result<usize, WriteError> {
         out.head.push(TEXTS);
         let mut lengths = Vec::new();
         packed::put(&mut lengths, &self.texts.iter().map(|text| text.len() as u64).collect::<Vec<_>>());
@@ -152,26 +152,26 @@ impl Values<'_> {
         let before = out.data.len();
         let codec = out.codec;
         let parts = match texts.len() {
-            APART_BYTES_MIN.. => {
-                apart.split(&texts, |part| Ok::<_, WriteError>(out.compressor.compress(codec, part)?.1.len()))?
+            EXTRACT_BYTES_MIN.. => {
+                extractor.split(&texts, |part| Ok::<_, WriteError>(out.compressor.compress(codec, part)?.1.len()))?
             }
-            _ => Parts::None,
+            _ => Extracted::None,
         };
         match parts {
-            Parts::None => {
+            Extracted::None => {
                 out.head.push(RAW);
                 out.put(&texts, codec)?;
             }
-            Parts::Identifiers => {
-                out.head.push(APART);
-                out.put(&apart.text, codec)?;
-                out.put(&apart.ids, Codec::None)?;
+            Extracted::Identifiers => {
+                out.head.push(IDS_EXTRACTED);
+                out.put(&extractor.text, codec)?;
+                out.put(&extractor.ids, Codec::None)?;
             }
-            Parts::Numbers => {
-                out.head.push(NUMBERS_APART);
-                out.put(&apart.text, codec)?;
-                out.put(&apart.ids, Codec::None)?;
-                out.put(&apart.numbers, codec)?;
+            Extracted::Numbers => {
+                out.head.push(NUMBERS_EXTRACTED);
+                out.put(&extractor.text, codec)?;
+                out.put(&extractor.ids, Codec::None)?;
+                out.put(&extractor.numbers, codec)?;
             }
         }
         Ok(out.data.len() - before)

@@ -1,10 +1,10 @@
 //! Numbers written as decimals.
 
-use crate::joined::Joined;
+use crate::buffer::OutputBuffer;
 
 /// Writes `number` in decimals, the last `fraction` (at most 18) digits behind a point.
 #[inline(always)]
-pub(super) fn decimal(number: u64, fraction: u8, out: &mut Joined) -> Option<()> {
+pub(super) fn decimal(number: u64, fraction: u8, out: &mut OutputBuffer) -> Option<()> {
     if number < 100_000_000 && fraction < 8 {
         return out.put_with(|room| Some(short_decimal(number, fraction.into(), room.first_chunk_mut()?)));
     }
@@ -12,9 +12,9 @@ pub(super) fn decimal(number: u64, fraction: u8, out: &mut Joined) -> Option<()>
     // Digits are written in place: copying them right after writing them one by one stalls the processor.
     out.put_with(|room| {
         let text = room.get_mut(..len)?;
-        let (whole, behind) = text.split_at_mut(len - usize::from(fraction) - usize::from(fraction > 0));
+        let (whole, after) = text.split_at_mut(len - usize::from(fraction) - usize::from(fraction > 0));
         let mut rest = number;
-        if let [point, digits @ ..] = behind {
+        if let [point, digits @ ..] = after {
             *point = b'.';
             rest = last_digits(rest, digits);
         }
@@ -38,8 +38,8 @@ fn short_decimal(number: u64, fraction: usize, room: &mut [u8; 16]) -> usize {
     if fraction == 0 {
         return 8 - zeros;
     }
-    let behind = text >> ((8 - fraction) * 8) << 8 | u64::from(b'.');
-    room[8 - fraction - zeros..][..8].copy_from_slice(&behind.to_le_bytes());
+    let after = text >> ((8 - fraction) * 8) << 8 | u64::from(b'.');
+    room[8 - fraction - zeros..][..8].copy_from_slice(&after.to_le_bytes());
     9 - zeros
 }
 
@@ -88,7 +88,7 @@ mod tests {
                 if fraction > 0 {
                     expect.insert(expect.len() - usize::from(fraction), '.');
                 }
-                let mut out = Joined::new(expect.len());
+                let mut out = OutputBuffer::new(expect.len());
                 decimal(number, fraction, &mut out).unwrap();
                 prop_assert_eq!(out.bytes(), expect.as_bytes());
             }

@@ -13,9 +13,9 @@ use super::{
     shapes::{SectionShapes, Shapes, write_shape},
 };
 use crate::{
-    apart::{Apart, Parts},
     codec::{Codec, Compressor},
     error::WriteError,
+    extract::{Extracted, Extractor},
     format::EXPANDED_BYTES_MAX,
 };
 
@@ -63,7 +63,7 @@ impl Encoder {
         timestamps: &[i64],
         section: &mut SectionShapes,
         (codec, compressor): (Codec, &mut Compressor),
-        apart: &mut Apart,
+        extractor: &mut Extractor,
     ) -> Result<bool, WriteError> {
         let format = match sample(lines.ends.len(), |row| line(lines, row)) {
             Sampled::Keyed => None,
@@ -97,18 +97,18 @@ impl Encoder {
         let mut text_bytes = 0;
         if !self.whole.is_empty() {
             let texts = self.whole.iter().map(|&row| line(lines, row as usize)).collect();
-            text_bytes += Values { texts, timestamps: vec![0; self.whole.len()].into() }.put(&mut out, apart)?;
+            text_bytes += Values { texts, timestamps: vec![0; self.whole.len()].into() }.put(&mut out, extractor)?;
         }
         let columns = columns(&kept, section);
         for users in &columns {
-            text_bytes += values(&self.members, users, lines, timestamps).put(&mut out, apart)?;
+            text_bytes += values(&self.members, users, lines, timestamps).put(&mut out, extractor)?;
         }
         // Types always gain; texts, which are compressed apart from what is around them, may not.
         if text_bytes * 2 <= self.data.len() {
             return Ok(true);
         }
         self.declined.extend(format.filter(|_| self.declined.len() < DECLINED_MAX));
-        Ok(format.is_none() && self.data.len() + self.head.len() < plain_size(lines, (codec, compressor), apart)?)
+        Ok(format.is_none() && self.data.len() + self.head.len() < plain_size(lines, (codec, compressor), extractor)?)
     }
 
     /// Sorts rows by the shapes of their lines; false where too few lines are structured.
@@ -133,12 +133,12 @@ impl Encoder {
 
     /// The shape of `line`, which begins at `start`. Its values join those of the shape.
     fn shape_of(&mut self, line: &[u8], start: u32, recent: &mut [usize; RECENT]) -> Option<usize> {
-        for place in 0..RECENT {
-            let number = recent[place];
+        for rank in 0..RECENT {
+            let number = recent[rank];
             if let Some(shape) = self.shapes.get(number)
-                && shape.follow(line, start, &mut self.members[number].values)
+                && shape.match_line(line, start, &mut self.members[number].values)
             {
-                recent[..=place].rotate_right(1);
+                recent[..=rank].rotate_right(1);
                 return Some(number);
             }
         }
@@ -178,7 +178,7 @@ impl Encoder {
     /// The shapes that are worth columns, the most frequent ones first, with their numbers in the section. Rows of others
     /// become whole lines.
     fn keep(&mut self, rows: usize, section: &mut SectionShapes) -> Vec<(usize, usize)> {
-        let least = |kind: Kind| match kind {
+        let rows_min = |kind: Kind| match kind {
             // Structured lines are much alike, so that few of them pay for a shape.
             Kind::Json | Kind::Logfmt => 2,
             Kind::Text => 8.max(rows / 2000),
@@ -188,7 +188,7 @@ impl Encoder {
         let mut kept = Vec::new();
         for shape in order {
             let rows = &self.members[shape].rows;
-            let is_worth_it = self.shapes.get(shape).is_some_and(|shape| rows.len() >= least(shape.kind));
+            let is_worth_it = self.shapes.get(shape).is_some_and(|shape| rows.len() >= rows_min(shape.kind));
             match is_worth_it.then(|| section.adopt(&self.shapes, shape)).flatten() {
                 Some(number) => kept.push((shape, number)),
                 None => self.whole.extend_from_slice(rows),
@@ -253,12 +253,12 @@ fn line(lines: &ColumnBuilder, row: usize) -> &[u8] {
 fn plain_size(
     lines: &ColumnBuilder,
     (codec, compressor): (Codec, &mut Compressor),
-    apart: &mut Apart,
+    extractor: &mut Extractor,
 ) -> Result<usize, WriteError> {
     let mut size = |part: &[u8]| Ok::<_, WriteError>(compressor.compress(codec, part)?.1.len());
-    Ok(match apart.split(&lines.bytes, &mut size)? {
-        Parts::None => size(&lines.bytes)?,
-        Parts::Identifiers => size(&apart.text)? + apart.ids.len(),
-        Parts::Numbers => size(&apart.text)? + apart.ids.len() + size(&apart.numbers)?,
+    Ok(match extractor.split(&lines.bytes, &mut size)? {
+        Extracted::None => size(&lines.bytes)?,
+        Extracted::Identifiers => size(&extractor.text)? + extractor.ids.len(),
+        Extracted::Numbers => size(&extractor.text)? + extractor.ids.len() + size(&extractor.numbers)?,
     })
 }

@@ -20,7 +20,7 @@ pub(super) enum Ending {
 /// Between words of plain text.
 const BETWEEN: u8 = 1;
 /// Behind a bare value of JSON.
-const BEHIND_BARE: u8 = 2;
+const AFTER_BARE: u8 = 2;
 /// Blanks and control characters.
 const CONTROL: u8 = 4;
 const DIGIT: u8 = 8;
@@ -35,7 +35,7 @@ const CLASSES: [u8; 256] = {
         table
     }
     let mut table = mark([0; 256], b" \t=,;()[]{}|\"'<>", BETWEEN);
-    table = mark(table, b",}] \t\r\n", BEHIND_BARE);
+    table = mark(table, b",}] \t\r\n", AFTER_BARE);
     table = mark(table, b"0123456789", DIGIT);
     let mut byte = 0;
     while byte <= 32 {
@@ -79,7 +79,7 @@ impl Ending {
             Self::Quoted => quote(line, start),
             Self::Filled => quote(line, start).filter(|&end| end > start),
             Self::Bare => {
-                let end = until(line, start, BEHIND_BARE).0;
+                let end = until(line, start, AFTER_BARE).0;
                 is_bare(&line[start..end]).then_some(end)
             }
             Self::Word => {

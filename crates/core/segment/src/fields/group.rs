@@ -5,13 +5,13 @@ use skald_model::{FieldReader, ShapeUse};
 
 use super::{
     open::{Cells, OpenPage},
-    page_head::BROKEN,
+    page_head::MALFORMED,
     partition::Partition,
     projection::Projection,
     selection::Selection,
     values::Column,
 };
-use crate::{error::Fault, joined::Joined};
+use crate::{buffer::OutputBuffer, error::Fault};
 
 impl OpenPage<'_> {
     /// Splits the groups of the selected rows by shape and by compared values. Returns the samples of the rows.
@@ -54,7 +54,7 @@ impl OpenPage<'_> {
     ) -> Vec<(usize, Vec<usize>)> {
         let columns = |code: usize| {
             let slots = projection.0[code].as_deref().map_or(&[][..], &slots);
-            let columns = slots.iter().map(|&slot| self.head.places[code][slot]);
+            let columns = slots.iter().map(|&slot| self.head.slot_columns[code][slot]);
             columns.filter(|&column| !self.head.columns[column].is_constant()).collect()
         };
         codes.iter().map(|&code| (code, columns(code))).collect()
@@ -74,7 +74,7 @@ impl OpenPage<'_> {
             keys[code] = match projection.0[code].as_deref() {
                 Some(ShapeUse { compared, sampled, class: Some(class) }) => {
                     let columns: Vec<usize> =
-                        compared.iter().chain(sampled).map(|&slot| self.head.places[code][slot]).collect();
+                        compared.iter().chain(sampled).map(|&slot| self.head.slot_columns[code][slot]).collect();
                     *classes.entry((*class, columns)).or_insert(count)
                 }
                 _ => count,
@@ -96,39 +96,39 @@ impl OpenPage<'_> {
         samples: &mut [f64],
     ) -> Result<Cells, Fault> {
         let (values, head) = (self.column(column)?, self.head.fields.head);
-        let (prefix, suffix) = self.head.columns[column].around();
-        let mut remembered = reader.known_samples().map(std::mem::take).unwrap_or_default();
-        let known = match values {
+        let (prefix, suffix) = self.head.columns[column].affixes();
+        let mut cache = reader.known_samples().map(std::mem::take).unwrap_or_default();
+        let cached = match values {
             Column::Numbers { fraction, numbers } => {
                 let greatest = numbers.iter().fold(0, |bits, number| bits | number);
-                remembered.of(&[prefix.of(head), &[0xff, *fraction], suffix.of(head)].concat(), greatest)
+                cache.of(&[prefix.of(head), &[0xff, *fraction], suffix.of(head)].concat(), greatest)
             }
             Column::Dictionary { texts, .. } => &mut vec![f64::NAN; texts.len()][..],
             _ => &mut [],
         };
-        let (mut text, mut unread) = (Joined::new(64), Vec::new());
-        cells.each(selection, |index, place| {
+        let (mut text, mut unread) = (OutputBuffer::new(64), Vec::new());
+        cells.each(selection, |index, position| {
             let timestamp = selection.timestamps()[index];
-            let mut unknown = f64::NAN;
+            let mut uncached = f64::NAN;
             let sample = values
-                .number(place, timestamp)
-                .and_then(|number| known.get_mut(number as usize))
-                .unwrap_or(&mut unknown);
+                .number(position, timestamp)
+                .and_then(|number| cached.get_mut(number as usize))
+                .unwrap_or(&mut uncached);
             if sample.is_nan() {
-                text.cut(0);
-                text.growing(self.line_bytes, |out| {
+                text.truncate(0);
+                text.write_growing(self.line_bytes, |out| {
                     out.put(head, prefix.start, prefix.end)?;
-                    values.write(place, timestamp, head, out)?;
+                    values.write(position, timestamp, head, out)?;
                     out.put(head, suffix.start, suffix.end)
                 })?;
                 *sample = reader.sample(text.bytes()).unwrap_or(f64::NAN);
-                unread.extend(sample.is_nan().then_some((index as u32, place as u32)));
+                unread.extend(sample.is_nan().then_some((index as u32, position as u32)));
             }
             samples[index] = *sample;
             Some(())
         })?;
-        if let Some(known) = reader.known_samples() {
-            *known = remembered;
+        if let Some(cached) = reader.known_samples() {
+            *cached = cache;
         }
         Ok(Cells::Some(unread))
     }
@@ -141,7 +141,9 @@ fn split_by_value(
     partition: &mut Partition,
 ) -> Result<(), Fault> {
     let rows = selection.rows().iter().map(|&row| row as usize);
-    let key = |index: usize, place: usize| (values.number(place, selection.timestamps()[index]), values.bytes(place));
+    let key = |index: usize, position: usize| {
+        (values.number(position, selection.timestamps()[index]), values.bytes(position))
+    };
     match (values, cells) {
         (Column::Dictionary { texts, codes }, Cells::All) => {
             let codes = &codes[..];
@@ -149,11 +151,13 @@ fn split_by_value(
         }
         (Column::Dictionary { texts, codes }, Cells::Some(listed)) if listed.len() * 8 > selection.len() => {
             let mut keys = vec![0; selection.len()];
-            cells.each(selection, |index, place| codes.get(place).map(|&code| keys[index] = u32::from(code) + 1))?;
+            cells.each(selection, |index, position| {
+                codes.get(position).map(|&code| keys[index] = u32::from(code) + 1)
+            })?;
             partition.split_all(texts.len() + 1, keys.into_iter());
         }
         (Column::Numbers { numbers, .. } | Column::Addresses(numbers), Cells::All) => {
-            let (least, greatest) = numbers.iter().min().zip(numbers.iter().max()).ok_or(BROKEN)?;
+            let (least, greatest) = numbers.iter().min().zip(numbers.iter().max()).ok_or(MALFORMED)?;
             match u16::try_from(greatest - least) {
                 Ok(span) => partition.split_all(usize::from(span) + 1, rows.map(|row| (numbers[row] - least) as u32)),
                 Err(_) => partition.split(rows.map(|row| numbers[row]).enumerate()),
@@ -161,7 +165,9 @@ fn split_by_value(
         }
         (_, Cells::All) => partition.split(rows.enumerate().map(|(index, row)| (index, key(index, row)))),
         (_, Cells::Some(listed)) => {
-            partition.split(listed.iter().map(|&(index, place)| (index as usize, key(index as usize, place as usize))));
+            partition.split(
+                listed.iter().map(|&(index, position)| (index as usize, key(index as usize, position as usize))),
+            );
         }
     }
     Ok(())

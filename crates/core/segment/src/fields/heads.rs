@@ -5,28 +5,28 @@ use std::ops::Range;
 use super::{
     column::{ADDRESSES, CONSTANT, DICTIONARY, IDENTIFIERS, INSTANTS, NUMBERS, TEXTS},
     dictionary::DICTIONARY_VALUES_MAX,
-    instant::Clock,
+    instant::TimeFormat,
     packed,
     payload::{Head, Payload, Payloads, Text},
     values::Column,
 };
 use crate::{
-    apart::{self, ids},
-    column::{APART, NUMBERS_APART, RAW},
+    column::{IDS_EXTRACTED, NUMBERS_EXTRACTED, RAW},
     error::Fault,
+    extract::{self, ids},
 };
 
-const BROKEN: Fault = Fault::Malformed("a column of fields");
+const MALFORMED: Fault = Fault::Malformed("a column of fields");
 
 /// The head of a column.
 #[derive(Clone, Debug)]
 pub(super) enum ColumnHead<'a> {
     Constant(Text),
     Dictionary { texts: Vec<Text>, codes: Payload<'a> },
-    Numbers { before: Text, behind: Text, fraction: u8, numbers: Payload<'a> },
-    Instants { clock: Clock, behind: Text, differences: Payload<'a> },
+    Numbers { prefix: Text, suffix: Text, fraction: u8, numbers: Payload<'a> },
+    Instants { format: TimeFormat, suffix: Text, differences: Payload<'a> },
     Addresses(Payload<'a>),
-    Identifiers { before: Text, kind: u8, digits: Payload<'a> },
+    Identifiers { prefix: Text, kind: u8, digits: Payload<'a> },
     Texts { lengths: Payload<'a>, encoding: u8, parts: Vec<Payload<'a>> },
 }
 
@@ -40,25 +40,25 @@ impl<'a> ColumnHead<'a> {
                 Self::Dictionary { texts, codes: head.payload()? }
             }
             NUMBERS => {
-                let (before, behind) = (head.text()?, head.text()?);
+                let (prefix, suffix) = (head.text()?, head.text()?);
                 let fraction = head.reader.u8().filter(|&digits| digits <= 18)?;
-                Self::Numbers { before, behind, fraction, numbers: head.payload()? }
+                Self::Numbers { prefix, suffix, fraction, numbers: head.payload()? }
             }
             INSTANTS => {
-                let clock = Clock::decode(&mut head.reader)?;
-                Self::Instants { clock, behind: head.text()?, differences: head.payload()? }
+                let format = TimeFormat::decode(&mut head.reader)?;
+                Self::Instants { format, suffix: head.text()?, differences: head.payload()? }
             }
             ADDRESSES => Self::Addresses(head.payload()?),
             IDENTIFIERS => {
-                let (before, kind) = (head.text()?, head.reader.u8()?);
-                Self::Identifiers { before, kind, digits: head.payload()? }
+                let (prefix, kind) = (head.text()?, head.reader.u8()?);
+                Self::Identifiers { prefix, kind, digits: head.payload()? }
             }
             TEXTS => {
                 let (lengths, encoding) = (head.payload()?, head.reader.u8()?);
                 let parts = match encoding {
                     RAW => 1,
-                    APART => 2,
-                    NUMBERS_APART => 3,
+                    IDS_EXTRACTED => 2,
+                    NUMBERS_EXTRACTED => 3,
                     _ => return None,
                 };
                 Self::Texts { lengths, encoding, parts: (0..parts).map(|_| head.payload()).collect::<Option<_>>()? }
@@ -68,20 +68,20 @@ impl<'a> ColumnHead<'a> {
     }
 
     /// The prefix and the suffix that all values share.
-    pub(super) fn around(&self) -> (Text, Text) {
+    pub(super) fn affixes(&self) -> (Text, Text) {
         match self {
             Self::Constant(text) => (*text, Text::EMPTY),
-            Self::Numbers { before, behind, .. } => (*before, *behind),
-            Self::Instants { behind, .. } => (Text::EMPTY, *behind),
-            Self::Identifiers { before, .. } => (*before, Text::EMPTY),
+            Self::Numbers { prefix, suffix, .. } => (*prefix, *suffix),
+            Self::Instants { suffix, .. } => (Text::EMPTY, *suffix),
+            Self::Identifiers { prefix, .. } => (*prefix, Text::EMPTY),
             Self::Dictionary { .. } | Self::Addresses(_) | Self::Texts { .. } => (Text::EMPTY, Text::EMPTY),
         }
     }
 
     /// Bytes of prefix and suffix.
     pub(super) fn text_len(&self) -> usize {
-        let (before, behind) = self.around();
-        before.len() + behind.len()
+        let (prefix, suffix) = self.affixes();
+        prefix.len() + suffix.len()
     }
 
     /// True when the prefix is the whole value.
@@ -93,7 +93,7 @@ impl<'a> ColumnHead<'a> {
     pub(super) fn fixed_len(&self) -> Option<usize> {
         match self {
             Self::Constant(_) => Some(0),
-            Self::Instants { clock, .. } => Some(clock.len()),
+            Self::Instants { format, .. } => Some(format.len()),
             Self::Identifiers { kind: ids::UUID, .. } => Some(ids::UUID_LEN),
             Self::Identifiers { kind, .. } => Some(ids::packed_len(*kind) * 2),
             _ => None,
@@ -131,7 +131,7 @@ impl<'a> ColumnHead<'a> {
     /// The `count` values of the column.
     pub(super) fn load(&self, payloads: &mut Payloads, count: usize) -> Result<Column, Fault> {
         let numbers = |payloads: &mut Payloads, payload: &Payload<'_>| {
-            packed::take(&payloads.load(payload)?, count).ok_or(BROKEN)
+            packed::take(&payloads.load(payload)?, count).ok_or(MALFORMED)
         };
         Ok(match self {
             Self::Constant(_) => Column::Constant,
@@ -140,24 +140,24 @@ impl<'a> ColumnHead<'a> {
                 if codes.len() != count
                     || usize::from(codes.iter().fold(0, |greatest, &code| code.max(greatest))) >= texts.len()
                 {
-                    return Err(BROKEN);
+                    return Err(MALFORMED);
                 }
                 Column::Dictionary { texts: texts.clone(), codes }
             }
             Self::Numbers { fraction, numbers: all, .. } => {
                 Column::Numbers { fraction: *fraction, numbers: numbers(payloads, all)? }
             }
-            Self::Instants { clock, differences: Payload::Inline([]), .. } => {
-                Column::Instants { clock: *clock, differences: Vec::new() }
+            Self::Instants { format, differences: Payload::Inline([]), .. } => {
+                Column::Instants { format: *format, differences: Vec::new() }
             }
-            Self::Instants { clock, differences, .. } => {
-                Column::Instants { clock: *clock, differences: numbers(payloads, differences)? }
+            Self::Instants { format, differences, .. } => {
+                Column::Instants { format: *format, differences: numbers(payloads, differences)? }
             }
             Self::Addresses(all) => Column::Addresses(numbers(payloads, all)?),
             Self::Identifiers { kind, digits, .. } => {
                 let digits = payloads.load(digits)?;
                 if digits.len() != count * ids::packed_len(*kind) {
-                    return Err(BROKEN);
+                    return Err(MALFORMED);
                 }
                 Column::Identifiers { kind: *kind, digits }
             }
@@ -165,7 +165,7 @@ impl<'a> ColumnHead<'a> {
                 let mut end = 0u32;
                 let mut ends = Vec::with_capacity(count);
                 for length in numbers(payloads, lengths)? {
-                    end = u32::try_from(length).ok().and_then(|length| end.checked_add(length)).ok_or(BROKEN)?;
+                    end = u32::try_from(length).ok().and_then(|length| end.checked_add(length)).ok_or(MALFORMED)?;
                     ends.push(end);
                 }
                 let parts = parts.iter().map(|part| payloads.load(part)).collect::<Result<Vec<_>, _>>()?;
@@ -173,12 +173,12 @@ impl<'a> ColumnHead<'a> {
                     (RAW, [texts]) => texts.clone(),
                     (_, [text, ids, rest @ ..]) => {
                         let numbers = rest.first().map_or(&[][..], |numbers| numbers);
-                        apart::join(text, ids, numbers, end as usize)?
+                        extract::join(text, ids, numbers, end as usize)?
                     }
-                    _ => return Err(BROKEN),
+                    _ => return Err(MALFORMED),
                 };
                 if texts.len() != end as usize {
-                    return Err(BROKEN);
+                    return Err(MALFORMED);
                 }
                 Column::Texts { ends, texts }
             }

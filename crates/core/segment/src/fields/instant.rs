@@ -4,8 +4,8 @@ use skald_model::varint::Reader;
 
 use super::decimal::{decimal, last_digits};
 use crate::{
+    buffer::OutputBuffer,
     civil::{civil_from_days, days_from_civil},
-    joined::Joined,
 };
 
 const DAY: i64 = 86_400;
@@ -31,7 +31,7 @@ enum Date {
 
 /// How the instants of a column are written, all of them with the same length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Clock {
+pub(super) struct TimeFormat {
     date: Date,
     /// Between date and time.
     between: u8,
@@ -41,30 +41,30 @@ pub(super) struct Clock {
     digits: u8,
 }
 
-impl Clock {
+impl TimeFormat {
     /// The clock that wrote the start of `text`, and how many bytes that is; `timestamp` is the row's own.
     pub(super) fn of(text: &[u8], timestamp: i64) -> Option<(Self, usize)> {
         let numeric = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
         if let (10 | 13 | 16 | 19, true) = (numeric, numeric == text.len()) {
-            let clock = Self { date: Date::Epoch, between: 0, point: 0, digits: numeric as u8 - 10 };
-            let distance = clock.read(text)?.checked_sub(clock.own(timestamp))?;
-            return (distance.unsigned_abs() < (FAR_SECONDS * clock.units()) as u64).then_some((clock, numeric));
+            let format = Self { date: Date::Epoch, between: 0, point: 0, digits: numeric as u8 - 10 };
+            let distance = format.read(text)?.checked_sub(format.to_units(timestamp))?;
+            return (distance.unsigned_abs() < (FAR_SECONDS * format.units()) as u64).then_some((format, numeric));
         }
         let (date, between, len) = match text {
             [_, _, _, _, b'-', _, _, b'-', _, _, between, ..] => (Date::Iso, *between, 11),
             [_, _, b'/', _, _, _, b'/', _, _, _, _, between, ..] => (Date::Log, *between, 12),
             _ => (Date::Missing, 0, 0),
         };
-        let mut clock = Self { date, between, point: 0, digits: 0 };
+        let mut format = Self { date, between, point: 0, digits: 0 };
         let mut len = len + 8;
         if let Some([point @ (b'.' | b','), fraction @ ..]) = text.get(len..) {
             let digits = fraction.iter().take_while(|byte| byte.is_ascii_digit()).count();
             if (1..=9).contains(&digits) {
-                (clock.point, clock.digits) = (*point, digits as u8);
+                (format.point, format.digits) = (*point, digits as u8);
                 len += 1 + digits;
             }
         }
-        clock.read(text.get(..len)?).map(|_| (clock, len))
+        format.read(text.get(..len)?).map(|_| (format, len))
     }
 
     /// Units in a second.
@@ -74,7 +74,7 @@ impl Clock {
 
     /// The timestamp of a row in units of this clock.
     #[inline]
-    pub(super) fn own(self, timestamp: i64) -> i64 {
+    pub(super) fn to_units(self, timestamp: i64) -> i64 {
         let unit = 9 - self.digits;
         match self.date {
             Date::Missing => shifted(timestamp.rem_euclid(DAY * NANOS), unit),
@@ -117,7 +117,7 @@ impl Clock {
 
     /// Writes an instant. Any number gives some text.
     #[inline]
-    pub(super) fn write(self, instant: i64, out: &mut Joined) -> Option<()> {
+    pub(super) fn write(self, instant: i64, out: &mut OutputBuffer) -> Option<()> {
         if self.date == Date::Epoch {
             return decimal(instant as u64, 0, out);
         }
@@ -239,8 +239,8 @@ impl Text {
 mod tests {
     use super::*;
 
-    fn written(write: impl Fn(&mut Joined) -> Option<()>) -> String {
-        let mut out = Joined::new(64);
+    fn written(write: impl Fn(&mut OutputBuffer) -> Option<()>) -> String {
+        let mut out = OutputBuffer::new(64);
         write(&mut out).unwrap();
         let len = out.len();
         out.put(&[b' '; 64], 0, 64 - len).unwrap();
@@ -264,19 +264,19 @@ mod tests {
             ("00:00:00", "", -80_000),
         ];
         for (text, rest, distance) in cases {
-            let (clock, len) = Clock::of(text.as_bytes(), timestamp).unwrap_or_else(|| panic!("{text}"));
+            let (format, len) = TimeFormat::of(text.as_bytes(), timestamp).unwrap_or_else(|| panic!("{text}"));
             assert_eq!(&text[len..], rest);
-            let instant = clock.read(&text.as_bytes()[..len]).unwrap();
-            assert_eq!(instant - clock.own(timestamp), distance, "{text}");
-            assert_eq!(written(|out| clock.write(instant, out)), text[..len]);
+            let instant = format.read(&text.as_bytes()[..len]).unwrap();
+            assert_eq!(instant - format.to_units(timestamp), distance, "{text}");
+            assert_eq!(written(|out| format.write(instant, out)), text[..len]);
             let mut head = Vec::new();
-            clock.encode(&mut head);
-            assert_eq!(Clock::decode(&mut Reader::new(&head)), Some(clock));
+            format.encode(&mut head);
+            assert_eq!(TimeFormat::decode(&mut Reader::new(&head)), Some(format));
         }
     }
 
     #[test]
-    fn other_texts_are_no_instants() {
+    fn other_texts_are_not_instants() {
         for text in [
             "",
             "1234567890",
@@ -290,7 +290,7 @@ mod tests {
             "1:00:00",
             "10.0.0.7",
         ] {
-            assert_eq!(Clock::of(text.as_bytes(), 1_700_000_000_000_000_000), None, "{text}");
+            assert_eq!(TimeFormat::of(text.as_bytes(), 1_700_000_000_000_000_000), None, "{text}");
         }
     }
 
@@ -298,9 +298,9 @@ mod tests {
     fn any_number_is_written() {
         for date in 0..4 {
             for digits in 0..10 {
-                let clock = Clock::decode(&mut Reader::new(&[date, b'T', b'.', digits])).unwrap();
+                let format = TimeFormat::decode(&mut Reader::new(&[date, b'T', b'.', digits])).unwrap();
                 for instant in [i64::MIN, -1, 0, i64::MAX] {
-                    written(|out| clock.write(instant, out));
+                    written(|out| format.write(instant, out));
                 }
             }
         }

@@ -76,7 +76,7 @@ impl Literal {
     }
 
     /// `None` where the literal may be anywhere.
-    pub(super) fn place(&self, template: &Template) -> Option<Placement> {
+    pub(super) fn placement(&self, template: &Template) -> Option<Placement> {
         let all = self.fold(&template.text)?;
         let text = |at: usize| &all[template.before(at)];
         let steps = template.steps.len();
@@ -96,11 +96,11 @@ impl Literal {
     }
 
     /// The positions at which a value may end before the text `behind`, which may itself precede a value.
-    fn ends(&self, behind: &[u8], precedes_value: bool) -> u128 {
+    fn ends(&self, after: &[u8], precedes_value: bool) -> u128 {
         let literal = self.finder.needle();
-        let near = (1..literal.len()).filter(|&cut| behind.first().is_none_or(|&first| first == literal[cut]));
+        let near = (1..literal.len()).filter(|&cut| after.first().is_none_or(|&first| first == literal[cut]));
         let fitting = near
-            .filter(|&cut| behind.starts_with(&literal[cut..]) || precedes_value && literal[cut..].starts_with(behind));
+            .filter(|&cut| after.starts_with(&literal[cut..]) || precedes_value && literal[cut..].starts_with(after));
         fitting.fold(0, |bits, cut| bits | 1 << cut)
     }
 
@@ -132,7 +132,7 @@ impl Literal {
             ColumnHead::Identifiers { .. } => {
                 self.has_part(cuts, |part| part.iter().all(|&byte| byte.is_ascii_hexdigit() || byte == b'-'))
             }
-            ColumnHead::Instants { clock, .. } => self.has_part(cuts, |part| clock.may_write(part)),
+            ColumnHead::Instants { format, .. } => self.has_part(cuts, |part| format.may_write(part)),
             ColumnHead::Texts { .. } => true,
         }
     }
@@ -166,11 +166,11 @@ mod tests {
             (":,", "\":", "", ",", true),
             ("a 5 b 7", "a ", "5", " b ", true),
         ];
-        for (text, before, value, behind, expect) in cases {
+        for (text, before, value, after, expect) in cases {
             let literal = Literal::new(text.as_bytes(), false).unwrap();
             let cuts =
-                Cuts { starts: literal.starts(before.as_bytes(), true), ends: literal.ends(behind.as_bytes(), true) };
-            assert_eq!(literal.touches(value.as_bytes(), cuts), expect, "{text} in {before}{value}{behind}");
+                Cuts { starts: literal.starts(before.as_bytes(), true), ends: literal.ends(after.as_bytes(), true) };
+            assert_eq!(literal.touches(value.as_bytes(), cuts), expect, "{text} in {before}{value}{after}");
         }
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::{
     CELLS_MAX,
-    page_head::{BROKEN, PageFields, PageHead},
+    page_head::{MALFORMED, PageFields, PageHead},
     payload::Payloads,
     selection::Selection,
     values::Column,
@@ -48,9 +48,11 @@ impl Cells {
     ) -> Result<(), Fault> {
         match self {
             Self::All => selection.rows().iter().enumerate().try_for_each(|(index, &row)| visit(index, row as usize)),
-            Self::Some(cells) => cells.iter().try_for_each(|&(index, place)| visit(index as usize, place as usize)),
+            Self::Some(cells) => {
+                cells.iter().try_for_each(|&(index, position)| visit(index as usize, position as usize))
+            }
         }
-        .ok_or(BROKEN)
+        .ok_or(MALFORMED)
     }
 }
 
@@ -63,21 +65,21 @@ impl<'a> OpenPage<'a> {
         rows: usize,
         line_bytes: u64,
     ) -> Result<Self, Fault> {
-        let line_bytes = usize::try_from(line_bytes).ok().filter(|&len| len <= EXPANDED_BYTES_MAX).ok_or(BROKEN)?;
-        let head = PageHead::read(fields, data_len).ok_or(BROKEN)?;
+        let line_bytes = usize::try_from(line_bytes).ok().filter(|&len| len <= EXPANDED_BYTES_MAX).ok_or(MALFORMED)?;
+        let head = PageHead::read(fields, data_len).ok_or(MALFORMED)?;
         let mut payloads = Payloads::new(parts);
         let codes = head.codes(rows, &mut payloads)?.unwrap_or_default();
         let mut code_rows = vec![0; head.shapes.len()];
         code_rows[head.only()] = rows - codes.len();
         for &code in &codes {
-            *code_rows.get_mut(usize::from(code)).ok_or(BROKEN)? += 1;
+            *code_rows.get_mut(usize::from(code)).ok_or(MALFORMED)? += 1;
         }
-        if code_rows[0] > 0 && head.places[0].is_empty() {
-            return Err(BROKEN);
+        if code_rows[0] > 0 && head.slot_columns[0].is_empty() {
+            return Err(MALFORMED);
         }
         let mut column_rows = vec![0; head.columns.len()];
-        for (places, rows) in head.places.iter().zip(&code_rows) {
-            places.iter().for_each(|&column| column_rows[column] += rows);
+        for (slot_columns, rows) in head.slot_columns.iter().zip(&code_rows) {
+            slot_columns.iter().for_each(|&column| column_rows[column] += rows);
         }
         if column_rows.iter().sum::<usize>() > CELLS_MAX {
             return Err(Fault::Malformed("more fields than a page may have"));
@@ -103,9 +105,9 @@ impl<'a> OpenPage<'a> {
         if self.codes.is_empty() || selection.len() == self.rows {
             return all.filter(|&code| self.code_rows[code] > 0).collect();
         }
-        let mut is_there = vec![false; all.len()];
-        selection.rows().iter().for_each(|&row| is_there[self.code(row)] = true);
-        all.filter(|&code| is_there[code]).collect()
+        let mut is_present = vec![false; all.len()];
+        selection.rows().iter().for_each(|&row| is_present[self.code(row)] = true);
+        all.filter(|&code| is_present[code]).collect()
     }
 
     /// Decodes a column unless it is decoded already.
@@ -118,7 +120,7 @@ impl<'a> OpenPage<'a> {
 
     /// A column that was loaded.
     pub(super) fn column(&self, column: usize) -> Result<&Column, Fault> {
-        self.columns[column].as_ref().ok_or(BROKEN)
+        self.columns[column].as_ref().ok_or(MALFORMED)
     }
 
     /// True when every row has a value in the column.
@@ -130,19 +132,19 @@ impl<'a> OpenPage<'a> {
     pub(super) fn cells(
         &mut self,
         selection: &Selection,
-        wanted: Vec<(usize, Vec<usize>)>,
+        required: Vec<(usize, Vec<usize>)>,
     ) -> Result<Vec<(usize, Cells)>, Fault> {
         let mut users = vec![0; self.columns.len()];
-        for &column in wanted.iter().flat_map(|(_, columns)| columns) {
+        for &column in required.iter().flat_map(|(_, columns)| columns) {
             users[column] += 1;
             self.load(column)?;
         }
-        let codes = wanted.len();
+        let codes = required.len();
         let is_listed = |column: usize| users[column] > 0 && !(users[column] == codes && self.is_dense(column));
         let mut lists = vec![Vec::new(); users.len()];
         if (0..users.len()).any(is_listed) {
             let mut by_code = vec![Vec::new(); self.code_rows.len()];
-            for (code, mut columns) in wanted {
+            for (code, mut columns) in required {
                 columns.retain(|&column| is_listed(column));
                 by_code[code] = columns;
             }
@@ -150,7 +152,7 @@ impl<'a> OpenPage<'a> {
             for (&row, index) in selection.rows().iter().zip(0..) {
                 for &column in &by_code[self.code(row)] {
                     cursor.seek(row);
-                    lists[column].push((index, cursor.places[column]));
+                    lists[column].push((index, cursor.positions[column]));
                 }
             }
         }
@@ -167,7 +169,7 @@ pub(super) struct Cursor<'p> {
     /// The followed columns of each code; empty where no column is followed.
     followed: Vec<Vec<usize>>,
     row: u32,
-    pub(super) places: Vec<u32>,
+    pub(super) positions: Vec<u32>,
 }
 
 impl<'p> Cursor<'p> {
@@ -175,9 +177,9 @@ impl<'p> Cursor<'p> {
         let mut followed = Vec::new();
         if (0..page.columns.len()).any(&follows) {
             let of_code = |columns: &Vec<usize>| columns.iter().copied().filter(|&column| follows(column)).collect();
-            followed = page.head.places.iter().map(of_code).collect();
+            followed = page.head.slot_columns.iter().map(of_code).collect();
         }
-        Self { page, followed, row: 0, places: vec![0; page.columns.len()] }
+        Self { page, followed, row: 0, positions: vec![0; page.columns.len()] }
     }
 
     /// Moves forward to `row`.
@@ -189,7 +191,7 @@ impl<'p> Cursor<'p> {
         while let Some(start) = (self.row..row).find(|&next| !self.followed[self.page.code(next)].is_empty()) {
             let code = self.page.code(start);
             self.row = (start + 1..row).find(|&next| self.page.code(next) != code).unwrap_or(row);
-            self.followed[code].iter().for_each(|&column| self.places[column] += self.row - start);
+            self.followed[code].iter().for_each(|&column| self.positions[column] += self.row - start);
         }
         self.row = row;
     }

@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_widths_are_refused() {
+    fn invalid_widths_are_rejected() {
         assert_eq!(take(&[0, 65, 0, 0, 0, 0, 0, 0, 0, 0, 0], 1), None);
         assert_eq!(take(&[], 1), None);
     }

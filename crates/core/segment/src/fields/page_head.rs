@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{error::Fault, format::EXPANDED_BYTES_MAX};
 
-pub(super) const BROKEN: Fault = Fault::Malformed("fields of a page");
+pub(super) const MALFORMED: Fault = Fault::Malformed("fields of a page");
 
 /// The index's part of a page of columns.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +24,7 @@ pub(super) struct PageHead<'a> {
     /// By code: the number of a shape in the section. Code 0, whole lines, has none.
     pub(super) shapes: Vec<Option<usize>>,
     /// The column of each value of each code's lines.
-    pub(super) places: Vec<Vec<usize>>,
+    pub(super) slot_columns: Vec<Vec<usize>>,
     pub(super) codes: Vec<Payload<'a>>,
     pub(super) columns: Vec<ColumnHead<'a>>,
 }
@@ -34,14 +34,14 @@ impl<'a> PageHead<'a> {
     pub(super) fn read(fields: PageFields<'a>, data_len: usize) -> Option<Self> {
         let mut head = Head::new(fields.head);
         let count = head.reader.count().filter(|&count| count <= SHAPES_MAX)?;
-        let (mut shapes, mut places) = (vec![None], vec![Vec::new()]);
+        let (mut shapes, mut slot_columns) = (vec![None], vec![Vec::new()]);
         let mut numbers = ColumnNumbers::default();
         let mut cells = CELLS_MAX;
         for _ in 0..count {
             let shape = head.reader.usize().filter(|&shape| shape < fields.shapes.len())?;
             cells = cells.checked_sub(fields.shapes.keys(shape).len())?;
             shapes.push(Some(shape));
-            places.push(fields.shapes.keys(shape).iter().map(|&key| numbers.number(key)).collect());
+            slot_columns.push(fields.shapes.keys(shape).iter().map(|&key| numbers.number(key)).collect());
         }
         let has_whole = head.reader.u8().filter(|&flag| flag <= 1)? == 1;
         let mut codes = Vec::new();
@@ -53,26 +53,26 @@ impl<'a> PageHead<'a> {
         }
         // Whole lines come first, and are a column like the others.
         if has_whole {
-            places.iter_mut().flatten().for_each(|column| *column += 1);
-            places[0].push(0);
+            slot_columns.iter_mut().flatten().for_each(|column| *column += 1);
+            slot_columns[0].push(0);
         }
         let columns = (0..numbers.len() + usize::from(has_whole)).map(|_| ColumnHead::take(&mut head));
         let columns: Vec<ColumnHead<'_>> = columns.collect::<Option<_>>()?;
         // Each code has a line with its texts, so these are no longer than the lines of a page.
-        let mut room = EXPANDED_BYTES_MAX;
-        for (shape, places) in shapes.iter().zip(&places) {
+        let mut budget = EXPANDED_BYTES_MAX;
+        for (shape, slot_columns) in shapes.iter().zip(&slot_columns) {
             let own = shape.map_or(0, |shape| fields.shapes.text_len(shape));
-            let around: usize = places.iter().map(|&column| columns[column].text_len()).sum();
-            room = room.checked_sub(own + around)?;
+            let affixes: usize = slot_columns.iter().map(|&column| columns[column].text_len()).sum();
+            budget = budget.checked_sub(own + affixes)?;
         }
-        (head.finish()? == data_len).then_some(Self { fields, shapes, places, codes, columns })
+        (head.finish()? == data_len).then_some(Self { fields, shapes, slot_columns, codes, columns })
     }
 
     /// The code of each row, not checked against the shapes; `None` where all have the same.
     pub(super) fn codes(&self, rows: usize, payloads: &mut Payloads) -> Result<Option<Vec<u16>>, Fault> {
         let planes = self.codes.iter().map(|plane| payloads.load(plane)).collect::<Result<Vec<_>, _>>()?;
         if planes.iter().any(|plane| plane.len() != rows) {
-            return Err(BROKEN);
+            return Err(MALFORMED);
         }
         let codes: Vec<u16> = match &planes[..] {
             [] => return Ok(None),

@@ -39,11 +39,11 @@ fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
     // A bit for each thing that is open, the innermost one last: 1 for objects.
     let (mut open, mut depth, mut at) = (0u64, 0, 0);
     loop {
-        at = behind_blanks(line, at);
+        at = skip_blanks(line, at);
         match *line.get(at)? {
             b'{' | b'[' => {
                 let is_object = line[at] == b'{';
-                at = behind_blanks(line, at + 1);
+                at = skip_blanks(line, at + 1);
                 if *line.get(at)? == closing(is_object) {
                     at += 1;
                 } else {
@@ -53,7 +53,7 @@ fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
                         return None;
                     }
                     if is_object {
-                        at = behind_key(line, at)?;
+                        at = skip_key(line, at)?;
                     }
                     continue;
                 }
@@ -64,7 +64,7 @@ fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
         }
         // What follows a value: the ends of what it stands in, then the next one.
         loop {
-            at = behind_blanks(line, at);
+            at = skip_blanks(line, at);
             if depth == 0 {
                 return (at == line.len()).then_some(());
             }
@@ -73,7 +73,7 @@ fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
                 b',' => {
                     at += 1;
                     if in_object {
-                        at = behind_key(line, behind_blanks(line, at))?;
+                        at = skip_key(line, skip_blanks(line, at))?;
                     }
                     break;
                 }
@@ -92,12 +92,12 @@ fn closing(is_object: bool) -> u8 {
     if is_object { b'}' } else { b']' }
 }
 
-fn behind_blanks(line: &[u8], at: usize) -> usize {
+fn skip_blanks(line: &[u8], at: usize) -> usize {
     at + line[at..].iter().take_while(|byte| matches!(byte, b' ' | b'\t' | b'\r' | b'\n')).count()
 }
 
 /// The byte behind the colon of the key that begins at `at`.
-fn behind_key(line: &[u8], at: usize) -> Option<usize> {
+fn skip_key(line: &[u8], at: usize) -> Option<usize> {
     if *line.get(at)? != b'"' {
         return None;
     }

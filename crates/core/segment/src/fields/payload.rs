@@ -118,15 +118,15 @@ impl<'a> Head<'a> {
     }
 
     pub(super) fn payload(&mut self) -> Option<Payload<'a>> {
-        let way = self.reader.u8()?;
-        if way == INLINE {
+        let tag = self.reader.u8()?;
+        if tag == INLINE {
             return self.reader.bytes().filter(|bytes| bytes.len() <= INLINE_MAX).map(Payload::Inline);
         }
         let (raw_len, len) = (self.reader.u64()?, self.reader.usize()?);
         let crc = format::take_fixed_u32(&mut self.reader)?;
         let range = self.at..self.at.checked_add(len)?;
         self.at = range.end;
-        Some(Payload::Stored { codec: way - STORED, raw_len, range, crc })
+        Some(Payload::Stored { codec: tag - STORED, raw_len, range, crc })
     }
 
     /// How many bytes all payloads take, at the end of the head.
@@ -139,19 +139,19 @@ impl<'a> Head<'a> {
 pub(super) struct Payloads {
     /// The fetched parts of the chunk, each with its offset.
     parts: Vec<(usize, Bytes)>,
-    room: u64,
+    budget: u64,
 }
 
 impl Payloads {
     pub(super) fn new(parts: Vec<(usize, Bytes)>) -> Self {
-        Self { parts, room: EXPANDED_BYTES_MAX as u64 }
+        Self { parts, budget: EXPANDED_BYTES_MAX as u64 }
     }
 
     pub(super) fn load(&mut self, payload: &Payload<'_>) -> Result<Bytes, Fault> {
         match payload {
             Payload::Inline(bytes) => Ok(Bytes::copy_from_slice(bytes)),
             Payload::Stored { codec, raw_len, range, crc } => {
-                self.room = self.room.checked_sub(*raw_len).ok_or(Fault::Malformed("fields expand too far"))?;
+                self.budget = self.budget.checked_sub(*raw_len).ok_or(Fault::Malformed("fields expand too far"))?;
                 let part =
                     self.parts.iter().find(|(start, part)| *start <= range.start && range.end <= start + part.len());
                 let (start, part) = part.ok_or(Fault::Malformed("fields end early"))?;

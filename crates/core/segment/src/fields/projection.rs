@@ -61,7 +61,7 @@ impl PageFields<'_> {
         let head = PageHead::read(self, data_len)?;
         let projection = Projection::new(&head, reader);
         let mut ranges: Vec<_> = head.codes.iter().filter_map(Payload::range).collect();
-        for (code, columns) in head.places.iter().enumerate() {
+        for (code, columns) in head.slot_columns.iter().enumerate() {
             for (slot, column) in columns.iter().map(|&column| &head.columns[column]).enumerate() {
                 if projection.reads(code, slot) || reader.reads_lengths() && column.fixed_len().is_none() {
                     ranges.extend(column.range());
@@ -73,11 +73,11 @@ impl PageFields<'_> {
 }
 
 /// A literal, and the last answer of each column about it: most shapes ask the same of the columns that they share.
-struct Searched {
+struct LiteralCache {
     bytes: Vec<u8>,
     case_insensitive: bool,
     literal: Option<Literal>,
-    answers: Vec<Option<(Cuts, bool)>>,
+    results: Vec<Option<(Cuts, bool)>>,
 }
 
 /// A shape in a page.
@@ -86,7 +86,7 @@ struct PageShape<'p> {
     code: usize,
     shape: Shape<'p>,
     template: OnceCell<Template>,
-    searched: &'p RefCell<Vec<Searched>>,
+    searched: &'p RefCell<Vec<LiteralCache>>,
 }
 
 impl PageShape<'_> {
@@ -118,7 +118,7 @@ impl LineShape for PageShape<'_> {
             line.extend_from_slice(self.shape.before(slot));
             write(slot, &mut line);
         }
-        line.extend_from_slice(self.shape.behind());
+        line.extend_from_slice(self.shape.after());
         line
     }
 
@@ -129,7 +129,7 @@ impl LineShape for PageShape<'_> {
             line.text.extend_from_slice(&template.text[step.before.clone()]);
             let start = line.text.len();
             line.text.extend_from_slice(column.placeholder(self.head.fields.head));
-            let (end, (prefix, suffix)) = (line.text.len(), column.around());
+            let (end, (prefix, suffix)) = (line.text.len(), column.affixes());
             line.values.push(ExampleValue {
                 slot: step.slot,
                 whole: start - prefix.len()..end + suffix.len(),
@@ -142,22 +142,23 @@ impl LineShape for PageShape<'_> {
 
     fn slots_touching(&self, bytes: &[u8], case_insensitive: bool) -> Vec<usize> {
         let mut searched = self.searched.borrow_mut();
-        let known =
-            searched.iter().position(|known| known.bytes == bytes && known.case_insensitive == case_insensitive);
-        let known = known.unwrap_or_else(|| {
-            let (literal, answers) = (Literal::new(bytes, case_insensitive), vec![None; self.head.columns.len()]);
-            searched.push(Searched { bytes: bytes.to_vec(), case_insensitive, literal, answers });
+        let cached =
+            searched.iter().position(|cached| cached.bytes == bytes && cached.case_insensitive == case_insensitive);
+        let cached = cached.unwrap_or_else(|| {
+            let (literal, results) = (Literal::new(bytes, case_insensitive), vec![None; self.head.columns.len()]);
+            searched.push(LiteralCache { bytes: bytes.to_vec(), case_insensitive, literal, results });
             searched.len() - 1
         });
-        let Searched { literal, answers, .. } = &mut searched[known];
+        let LiteralCache { literal, results, .. } = &mut searched[cached];
         let template = self.template();
-        let Some((literal, placement)) = literal.as_ref().and_then(|literal| Some((literal, literal.place(template)?)))
+        let Some((literal, placement)) =
+            literal.as_ref().and_then(|literal| Some((literal, literal.placement(template)?)))
         else {
             return template.steps.iter().map(|step| step.slot).collect();
         };
         let touching =
-            template.steps.iter().zip(placement.cuts).filter(|(step, cuts)| match &mut answers[step.column] {
-                Some((asked, answer)) if asked == cuts => *answer,
+            template.steps.iter().zip(placement.cuts).filter(|(step, cuts)| match &mut results[step.column] {
+                Some((cached_cuts, result)) if cached_cuts == cuts => *result,
                 other => {
                     other
                         .insert((
@@ -171,7 +172,7 @@ impl LineShape for PageShape<'_> {
     }
 
     fn may_be_empty(&self, slot: usize) -> bool {
-        match &self.head.columns[self.head.places[self.code][slot]] {
+        match &self.head.columns[self.head.slot_columns[self.code][slot]] {
             ColumnHead::Dictionary { texts, .. } => texts.iter().any(|text| text.len() == 0),
             column => matches!(column, ColumnHead::Texts { .. }),
         }

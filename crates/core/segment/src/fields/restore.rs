@@ -5,13 +5,13 @@ use skald_model::LineColumn;
 use super::{
     CELLS_MAX,
     open::{Cursor, OpenPage},
-    page_head::BROKEN,
+    page_head::MALFORMED,
     projection::Projection,
     selection::Selection,
     template::Template,
     values::Column,
 };
-use crate::{error::Fault, joined::Joined};
+use crate::{buffer::OutputBuffer, error::Fault};
 
 /// A step of a template with its column at hand.
 struct Piece<'p> {
@@ -39,37 +39,37 @@ impl OpenPage<'_> {
 
     fn write(&mut self, selection: &Selection, is_read: impl Fn(usize, usize) -> bool) -> Result<LineColumn, Fault> {
         // A placeholder is at most one byte longer than the value.
-        let most = self.line_bytes + CELLS_MAX;
-        let mut room = most;
+        let bytes_max = self.line_bytes + CELLS_MAX;
+        let mut budget = bytes_max;
         let mut templates: Vec<Template> = self.code_rows.iter().map(|_| Template::default()).collect();
         for code in self.codes_of(selection) {
             templates[code] = Template::new(&self.head, code, |slot| is_read(code, slot));
-            room = room.checked_sub(templates[code].tail.end).ok_or(BROKEN)?;
+            budget = budget.checked_sub(templates[code].tail.end).ok_or(MALFORMED)?;
             templates[code].steps.iter().try_for_each(|step| self.load(step.column))?;
         }
         let pieces = templates.iter().map(|template| self.pieces(template)).collect::<Result<Vec<_>, _>>()?;
         let mut cursor = Cursor::new(self, |column| self.columns[column].is_some() && !self.is_dense(column));
         let share = self.line_bytes * selection.len() / self.rows.max(1);
-        let mut out = Joined::new(self.line_bytes.min(share + share / 8));
+        let mut out = OutputBuffer::new(self.line_bytes.min(share + share / 8));
         let mut ends = Vec::with_capacity(selection.len());
         let head = self.head.fields.head;
         for (&row, &timestamp) in selection.rows().iter().zip(selection.timestamps()) {
             cursor.seek(row);
             let code = self.code(row);
             let Template { text, tail, .. } = &templates[code];
-            let written = out.growing(most, |out| {
+            let written = out.write_growing(bytes_max, |out| {
                 for piece in &pieces[code] {
                     out.put(text, piece.start, piece.end)?;
-                    let place = piece.sparse.map_or(row, |column| cursor.places[column]);
-                    piece.values.write(place as usize, timestamp, head, out)?;
+                    let position = piece.sparse.map_or(row, |column| cursor.positions[column]);
+                    piece.values.write(position as usize, timestamp, head, out)?;
                 }
                 out.put(text, tail.start, tail.end)
             });
-            written.ok_or(BROKEN)?;
+            written.ok_or(MALFORMED)?;
             ends.push(out.len() as u32);
         }
         let len = out.len();
-        LineColumn::new(out.finish(len).ok_or(BROKEN)?.into(), ends).ok_or(BROKEN)
+        LineColumn::new(out.finish(len).ok_or(MALFORMED)?.into(), ends).ok_or(MALFORMED)
     }
 
     fn pieces(&self, template: &Template) -> Result<Vec<Piece<'_>>, Fault> {
@@ -88,23 +88,23 @@ impl OpenPage<'_> {
 
     /// The lengths of the selected lines. Columns whose values have one length are not read.
     pub(super) fn lengths(&mut self, selection: &Selection) -> Result<Vec<usize>, Fault> {
-        let (mut fixed, mut wanted) = (vec![0; self.code_rows.len()], Vec::new());
+        let (mut fixed, mut required) = (vec![0; self.code_rows.len()], Vec::new());
         for code in self.codes_of(selection) {
             fixed[code] = self.head.shapes[code].map_or(0, |shape| self.head.fields.shapes.text_len(shape));
             let mut varying = Vec::new();
-            for &column in &self.head.places[code] {
+            for &column in &self.head.slot_columns[code] {
                 let head = &self.head.columns[column];
                 fixed[code] += head.text_len() + head.fixed_len().unwrap_or(0);
                 varying.extend(head.fixed_len().is_none().then_some(column));
             }
-            wanted.push((code, varying));
+            required.push((code, varying));
         }
         let mut lengths: Vec<usize> = selection.rows().iter().map(|&row| fixed[self.code(row)]).collect();
-        for (column, cells) in self.cells(selection, wanted)? {
+        for (column, cells) in self.cells(selection, required)? {
             let values = self.column(column)?;
-            cells.each(selection, |index, place| values.len(place).map(|len| lengths[index] += len))?;
+            cells.each(selection, |index, position| values.len(position).map(|len| lengths[index] += len))?;
         }
-        if lengths.iter().sum::<usize>() > self.line_bytes { Err(BROKEN) } else { Ok(lengths) }
+        if lengths.iter().sum::<usize>() > self.line_bytes { Err(MALFORMED) } else { Ok(lengths) }
     }
 
     /// Lines of zeros, as long as the selected ones.
@@ -114,6 +114,6 @@ impl OpenPage<'_> {
             end += len;
             ends.push(end as u32);
         }
-        LineColumn::new(vec![0; end].into(), ends).ok_or(BROKEN)
+        LineColumn::new(vec![0; end].into(), ends).ok_or(MALFORMED)
     }
 }

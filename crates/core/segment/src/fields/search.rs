@@ -11,7 +11,7 @@ use super::{
     template::Template,
     values::Column,
 };
-use crate::{error::Fault, joined::Joined};
+use crate::{buffer::OutputBuffer, error::Fault};
 
 /// Literals that are searched for in a page: more take longer than restoring its lines.
 const LITERALS_MAX: usize = 16;
@@ -110,9 +110,9 @@ impl Search<'_, '_> {
         let mut in_text = vec![false; head.shapes.len()];
         // A column is searched once, with the cuts of all shapes that share it.
         let mut cuts = vec![Cuts::default(); head.columns.len()];
-        let mut wanted = Vec::with_capacity(self.templates.len());
+        let mut required = Vec::with_capacity(self.templates.len());
         for (code, template) in &self.templates {
-            let placement = literal.place(template).filter(|placement| !placement.in_text);
+            let placement = literal.placement(template).filter(|placement| !placement.in_text);
             in_text[*code] = placement.is_none();
             let mut columns = Vec::with_capacity(template.steps.len());
             for (step, own) in template.steps.iter().zip(placement.into_iter().flat_map(|placement| placement.cuts)) {
@@ -121,20 +121,20 @@ impl Search<'_, '_> {
                     columns.push(step.column);
                 }
             }
-            wanted.push((*code, columns));
+            required.push((*code, columns));
         }
         let mut touched = vec![None; cuts.len()];
         let may_touch = |column: usize| literal.may_touch(&head.columns[column], head.fields.head, cuts[column]);
-        for (_, columns) in &mut wanted {
+        for (_, columns) in &mut required {
             columns.retain(|&column| *touched[column].get_or_insert_with(|| may_touch(column)));
         }
         let mut hits = match in_text.iter().filter(|in_text| **in_text).count() {
             0 if !touched.contains(&Some(true)) => return Ok(Hits::None),
             0 => vec![false; self.selection.len()],
-            codes if codes == wanted.len() => return Ok(Hits::All),
+            codes if codes == required.len() => return Ok(Hits::All),
             _ => self.selection.rows().iter().map(|&row| in_text[self.page.code(row)]).collect(),
         };
-        for (column, cells) in self.page.cells(self.selection, wanted)? {
+        for (column, cells) in self.page.cells(self.selection, required)? {
             self.mark(self.page.column(column)?, &cells, literal, cuts[column], &mut hits)?;
         }
         Ok(if hits.contains(&true) { Hits::Some(hits) } else { Hits::None })
@@ -158,19 +158,19 @@ impl Search<'_, '_> {
                     .zip(&mut touched)
                     .for_each(|(text, touched)| *touched = literal.touches(text.of(head), cuts));
                 let codes = &codes[..];
-                cells.each(selection, |index, place| {
-                    codes.get(place).map(|&code| hits[index] |= touched[usize::from(code)])
+                cells.each(selection, |index, position| {
+                    codes.get(position).map(|&code| hits[index] |= touched[usize::from(code)])
                 })
             }
             Column::Texts { ends, texts } => {
                 let touched = touched(texts, ends, literal, cuts);
-                cells.each(selection, |index, place| touched.get(place).map(|touched| hits[index] |= touched))
+                cells.each(selection, |index, position| touched.get(position).map(|touched| hits[index] |= touched))
             }
             _ => {
-                let (mut texts, mut ends) = (Joined::new(1024), Vec::new());
-                cells.each(selection, |index, place| {
-                    texts.growing(self.page.line_bytes, |out| {
-                        values.write(place, selection.timestamps()[index], head, out)
+                let (mut texts, mut ends) = (OutputBuffer::new(1024), Vec::new());
+                cells.each(selection, |index, position| {
+                    texts.write_growing(self.page.line_bytes, |out| {
+                        values.write(position, selection.timestamps()[index], head, out)
                     })?;
                     ends.push(texts.len() as u32);
                     Some(())
@@ -186,13 +186,13 @@ impl Search<'_, '_> {
 fn touched(texts: &[u8], ends: &[u32], literal: &Literal, cuts: Cuts) -> Vec<bool> {
     let Some(texts) = literal.fold(texts) else { return vec![true; ends.len()] };
     let mut touched = vec![false; ends.len()];
-    let (mut place, mut from) = (0, 0);
+    let (mut position, mut from) = (0, 0);
     while let Some(at) = literal.finder.find(&texts[from..]) {
         let start = from + at;
-        place += ends[place..].iter().take_while(|&&end| end as usize <= start).count();
-        let Some(&end) = ends.get(place) else { break };
+        position += ends[position..].iter().take_while(|&&end| end as usize <= start).count();
+        let Some(&end) = ends.get(position) else { break };
         // A match that goes on into the next value is in neither, and so is any later one that begins in this value.
-        touched[place] = start + literal.finder.needle().len() <= end as usize;
+        touched[position] = start + literal.finder.needle().len() <= end as usize;
         from = end as usize;
     }
     if !cuts.is_empty() {

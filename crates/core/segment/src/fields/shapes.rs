@@ -31,7 +31,7 @@ pub(super) struct Slot {
 
 /// Where one shape lies.
 #[derive(Clone, Debug)]
-struct Place {
+struct Entry {
     kind: Kind,
     /// The whole of it in the text.
     text: Range<u32>,
@@ -58,23 +58,23 @@ impl<'a> Shape<'a> {
     }
 
     /// The text behind the last value.
-    pub(super) fn behind(&self) -> &'a [u8] {
+    pub(super) fn after(&self) -> &'a [u8] {
         &self.text[self.tail.0 as usize..self.tail.1 as usize]
     }
 
     /// Whether `line` has this shape. If so, its values are appended to `values`, each with `offset` added.
     #[inline]
-    pub(super) fn follow(&self, line: &[u8], offset: u32, values: &mut Vec<(u32, u32)>) -> bool {
+    pub(super) fn match_line(&self, line: &[u8], offset: u32, values: &mut Vec<(u32, u32)>) -> bool {
         let before = values.len();
-        let follows = self.follow_to_end(line, offset, values).is_some();
-        if !follows {
+        let matched = self.match_to_end(line, offset, values).is_some();
+        if !matched {
             values.truncate(before);
         }
-        follows
+        matched
     }
 
     #[inline(always)]
-    fn follow_to_end(&self, line: &[u8], offset: u32, values: &mut Vec<(u32, u32)>) -> Option<()> {
+    fn match_to_end(&self, line: &[u8], offset: u32, values: &mut Vec<(u32, u32)>) -> Option<()> {
         let text = |start: u32, end: u32| &self.text[start as usize..end as usize];
         let mut at = 0;
         for slot in self.slots {
@@ -107,35 +107,35 @@ fn begins(line: &[u8], text: &[u8], len: usize) -> bool {
 pub(super) struct Shapes {
     text: Vec<u8>,
     slots: Vec<Slot>,
-    places: Vec<Place>,
+    entries: Vec<Entry>,
     numbers: HashTable<u32>,
 }
 
 impl Shapes {
     pub(super) fn len(&self) -> usize {
-        self.places.len()
+        self.entries.len()
     }
 
     pub(super) fn clear(&mut self) {
         self.text.clear();
         self.slots.clear();
-        self.places.clear();
+        self.entries.clear();
         self.numbers.clear();
     }
 
     pub(super) fn get(&self, number: usize) -> Option<Shape<'_>> {
-        let place = self.places.get(number)?;
+        let entry = self.entries.get(number)?;
         Some(Shape {
-            kind: place.kind,
+            kind: entry.kind,
             text: &self.text,
-            slots: &self.slots[place.slots.start as usize..place.slots.end as usize],
-            tail: (place.tail.start, place.tail.end),
+            slots: &self.slots[entry.slots.start as usize..entry.slots.end as usize],
+            tail: (entry.tail.start, entry.tail.end),
         })
     }
 
     /// The shape as it is written.
     pub(super) fn written(&self, number: usize) -> &[u8] {
-        let text = &self.places[number].text;
+        let text = &self.entries[number].text;
         &self.text[text.start as usize..text.end as usize]
     }
 
@@ -144,17 +144,17 @@ impl Shapes {
     pub(super) fn number(&mut self, written: &[u8]) -> Option<(usize, bool)> {
         let hash = xxh3_64(written);
         let text_of = |number: &u32| {
-            let text = &self.places[*number as usize].text;
+            let text = &self.entries[*number as usize].text;
             &self.text[text.start as usize..text.end as usize]
         };
-        if let Some(known) = self.numbers.find(hash, |number| text_of(number) == written) {
-            return Some((*known as usize, false));
+        if let Some(existing) = self.numbers.find(hash, |number| text_of(number) == written) {
+            return Some((*existing as usize, false));
         }
-        let number = self.places.len();
+        let number = self.entries.len();
         self.add(written)?;
-        let Self { text, places, numbers, .. } = self;
+        let Self { text, entries, numbers, .. } = self;
         let rehash = |number: &u32| {
-            let range = &places[*number as usize].text;
+            let range = &entries[*number as usize].text;
             xxh3_64(&text[range.start as usize..range.end as usize])
         };
         numbers.insert_unique(hash, number as u32, rehash);
@@ -181,7 +181,7 @@ impl Shapes {
         self.text.extend_from_slice(written);
         let end = self.text.len() as u32;
         let slots = first as u32..self.slots.len() as u32;
-        self.places.push(Place { kind, text: base..end, slots, tail: base + start as u32..end });
+        self.entries.push(Entry { kind, text: base..end, slots, tail: base + start as u32..end });
         Some(())
     }
 }
@@ -212,7 +212,7 @@ pub(crate) struct SectionShapes {
 impl SectionShapes {
     /// The keys of a shape's values.
     pub(super) fn keys(&self, shape: usize) -> &[u32] {
-        let slots = &self.shapes.places[shape].slots;
+        let slots = &self.shapes.entries[shape].slots;
         &self.keys[slots.start as usize..slots.end as usize]
     }
 
@@ -231,8 +231,8 @@ impl SectionShapes {
 
     /// About how much memory they take.
     pub(crate) fn heap_bytes(&self) -> usize {
-        let Shapes { text, slots, places, .. } = &self.shapes;
-        text.len() + size_of_val(&**slots) + size_of_val(&**places) + size_of_val(&*self.keys) + places.len() * 8
+        let Shapes { text, slots, entries, .. } = &self.shapes;
+        text.len() + size_of_val(&**slots) + size_of_val(&**entries) + size_of_val(&*self.keys) + entries.len() * 8
     }
 
     /// The number here of shape `number` of a page; `None` where there is no room for it.
@@ -306,23 +306,23 @@ mod tests {
     }
 
     #[test]
-    fn lines_of_one_shape_follow_it_and_others_do_not() {
+    fn only_lines_of_a_shape_match_it() {
         let mut shapes = Shapes::default();
         let (number, is_new) = shapes.number(&shape_of(r#"{"status":200,"path":"/a"}"#)).unwrap();
         assert!(is_new);
         assert_eq!(shapes.number(&shape_of(r#"{"status":404,"path":""}"#)), Some((number, false)));
-        let follows = |line: &str| {
+        let matched = |line: &str| {
             let mut values = vec![(0, 0)];
-            let follows = shapes.get(number).unwrap().follow(line.as_bytes(), 10, &mut values);
-            assert_eq!(values.len(), if follows { 3 } else { 1 }, "{line}");
+            let matched = shapes.get(number).unwrap().match_line(line.as_bytes(), 10, &mut values);
+            assert_eq!(values.len(), if matched { 3 } else { 1 }, "{line}");
             let text = |&(start, end): &(u32, u32)| line[start as usize - 10..end as usize - 10].to_owned();
-            follows.then(|| values[1..].iter().map(text).collect::<Vec<_>>())
+            matched.then(|| values[1..].iter().map(text).collect::<Vec<_>>())
         };
-        assert_eq!(follows(r#"{"status":-1.5,"path":"/\"b"}"#), Some(vec!["-1.5".to_owned(), "/\\\"b".to_owned()]));
+        assert_eq!(matched(r#"{"status":-1.5,"path":"/\"b"}"#), Some(vec!["-1.5".to_owned(), "/\\\"b".to_owned()]));
         for line in
             [r#"{"status":"200","path":"/a"}"#, r#"{"status":200,"path":"/a"} "#, r#"{"status":200,"path":"#, ""]
         {
-            assert_eq!(follows(line), None, "{line}");
+            assert_eq!(matched(line), None, "{line}");
         }
     }
 
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_shape_is_refused() {
+    fn invalid_shapes_are_rejected() {
         for written in [&b""[..], b"\0text", b"\x01text\xff", b"\x01text\xff\x09"] {
             assert_eq!(Shapes::default().number(written), None, "{written:?}");
         }

@@ -7,12 +7,12 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     open::{Cells, OpenPage},
-    page_head::BROKEN,
+    page_head::MALFORMED,
     payload::Text,
     selection::Selection,
     values::Column,
 };
-use crate::{error::Fault, joined::Joined};
+use crate::{buffer::OutputBuffer, error::Fault};
 
 /// Numbers below this, and all codes of dictionaries, are given once a page.
 const REPEATING: usize = 1 << 13;
@@ -38,7 +38,7 @@ pub trait ValueSink {
 pub(super) struct ColumnValues<'p> {
     values: &'p Column,
     head: &'p [u8],
-    around: (Text, Text),
+    affixes: (Text, Text),
     selection: &'p Selection,
     /// The most that one value can take.
     line_bytes: usize,
@@ -46,24 +46,24 @@ pub(super) struct ColumnValues<'p> {
 
 impl<'p> ColumnValues<'p> {
     pub(super) fn new(page: &'p OpenPage<'_>, column: usize, selection: &'p Selection) -> Result<Self, Fault> {
-        let (values, around) = (page.column(column)?, page.head.columns[column].around());
-        Ok(Self { values, head: page.head.fields.head, around, selection, line_bytes: page.line_bytes })
+        let (values, affixes) = (page.column(column)?, page.head.columns[column].affixes());
+        Ok(Self { values, head: page.head.fields.head, affixes, selection, line_bytes: page.line_bytes })
     }
 
     /// Gives the values of `cells` to `field`, and marks in `whole` the rows of the page that `sink` needs whole.
-    pub(super) fn give(
+    pub(super) fn emit(
         &self,
         cells: &Cells,
         field: u32,
         sink: &mut dyn ValueSink,
         whole: &mut [bool],
     ) -> Result<(), Fault> {
-        let mut text = Joined::new(64);
+        let mut text = OutputBuffer::new(64);
         let (rows, timestamps) = (self.selection.rows(), self.selection.timestamps());
         let is_typed = !matches!(self.values, Column::Constant | Column::Dictionary { .. } | Column::Texts { .. });
         let mut hash_max = u64::MAX;
-        for (index, place) in self.without_repeats(cells) {
-            self.write(place, timestamps[index], &mut text).ok_or(BROKEN)?;
+        for (index, position) in self.without_repeats(cells) {
+            self.write(position, timestamps[index], &mut text).ok_or(MALFORMED)?;
             if hash_max < u64::MAX && xxh3_64(text.bytes()) > hash_max {
                 continue;
             }
@@ -81,25 +81,25 @@ impl<'p> ColumnValues<'p> {
         match (cells, self.selection.rows()) {
             (Cells::All, rows) => self.firsts(rows.iter().map(|&row| row as usize).enumerate()),
             (Cells::Some(cells), _) => {
-                self.firsts(cells.iter().map(|&(index, place)| (index as usize, place as usize)))
+                self.firsts(cells.iter().map(|&(index, position)| (index as usize, position as usize)))
             }
         }
     }
 
     fn firsts(&self, cells: impl Iterator<Item = (usize, usize)>) -> Vec<(usize, usize)> {
-        let mut is_met = [false; REPEATING];
+        let mut seen = [false; REPEATING];
         let mut is_new = |number: u64| {
-            let is_met = usize::try_from(number).ok().and_then(|number| is_met.get_mut(number));
-            !is_met.is_some_and(|is_met| std::mem::replace(is_met, true))
+            let seen = usize::try_from(number).ok().and_then(|number| seen.get_mut(number));
+            !seen.is_some_and(|seen| std::mem::replace(seen, true))
         };
         match self.values {
             Column::Constant => cells.take(1).collect(),
             Column::Dictionary { texts, codes } => cells
-                .filter(|&(_, place)| codes.get(place).is_none_or(|&code| is_new(code.into())))
+                .filter(|&(_, position)| codes.get(position).is_none_or(|&code| is_new(code.into())))
                 .take(texts.len())
                 .collect(),
             Column::Numbers { numbers, .. } => {
-                cells.filter(|&(_, place)| numbers.get(place).is_none_or(|&number| is_new(number))).collect()
+                cells.filter(|&(_, position)| numbers.get(position).is_none_or(|&number| is_new(number))).collect()
             }
             _ => cells.collect(),
         }
@@ -107,14 +107,14 @@ impl<'p> ColumnValues<'p> {
 
     /// Replaces `text` with value `place`.
     #[inline(always)]
-    fn write(&self, place: usize, timestamp: i64, text: &mut Joined) -> Option<()> {
-        let (prefix, suffix) = self.around;
-        text.cut(0);
-        text.growing(self.line_bytes, |out| {
+    fn write(&self, position: usize, timestamp: i64, text: &mut OutputBuffer) -> Option<()> {
+        let (prefix, suffix) = self.affixes;
+        text.truncate(0);
+        text.write_growing(self.line_bytes, |out| {
             if prefix.len() > 0 {
                 out.put(self.head, prefix.start, prefix.end)?;
             }
-            self.values.write(place, timestamp, self.head, out)?;
+            self.values.write(position, timestamp, self.head, out)?;
             if suffix.len() > 0 { out.put(self.head, suffix.start, suffix.end) } else { Some(()) }
         })
     }

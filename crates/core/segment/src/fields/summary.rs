@@ -25,7 +25,7 @@ impl PageHead<'_> {
     /// For each column the features of its dictionary by code, or the one of the text that its values share.
     fn value_features(&self) -> Vec<Vec<u64>> {
         let mut features = vec![Vec::new(); self.columns.len()];
-        for (code, columns) in self.places.iter().enumerate() {
+        for (code, columns) in self.slot_columns.iter().enumerate() {
             for (slot, &column) in columns.iter().enumerate() {
                 if !features[column].is_empty() {
                     continue;
@@ -37,7 +37,7 @@ impl PageHead<'_> {
                         texts.iter().map(|text| xxh3_64_with_seed(text.of(head), key)).collect()
                     }
                     other => {
-                        let (prefix, suffix) = other.around();
+                        let (prefix, suffix) = other.affixes();
                         vec![xxh3_64_with_seed(&[prefix.of(head), suffix.of(head)].concat(), key)]
                     }
                 };
@@ -53,7 +53,7 @@ impl PageFields<'_> {
         let head = PageHead::read(self, data_len)?;
         let mut shapes: Vec<u64> = (0..head.shapes.len()).filter_map(|code| head.shape_feature(code)).collect();
         // Whole lines are those of rare shapes, of which the head says nothing.
-        shapes.extend((!head.places[0].is_empty()).then(|| xxh3_64(self.head)));
+        shapes.extend((!head.slot_columns[0].is_empty()).then(|| xxh3_64(self.head)));
         Some((shapes, head.value_features().concat()))
     }
 }
@@ -65,24 +65,24 @@ impl OpenPage<'_> {
         selection: &Selection,
         is_new: &mut dyn FnMut(u64) -> bool,
     ) -> Result<Vec<bool>, Fault> {
-        let mut met = vec![false; self.head.shapes.len()];
+        let mut seen = vec![false; self.head.shapes.len()];
         let is_novel = |&row: &u32| {
             let code = self.code(row);
             code == 0
-                || !std::mem::replace(&mut met[code], true) && self.head.shape_feature(code).is_some_and(&mut *is_new)
+                || !std::mem::replace(&mut seen[code], true) && self.head.shape_feature(code).is_some_and(&mut *is_new)
         };
         let mut novel: Vec<bool> = selection.rows().iter().map(is_novel).collect();
         let is_listed = |&column: &usize| {
             matches!(self.head.columns[column], ColumnHead::Dictionary { .. } | ColumnHead::Constant(_))
         };
-        let listed = |code: usize| (code, self.head.places[code].iter().copied().filter(is_listed).collect());
-        let (wanted, features) =
+        let listed = |code: usize| (code, self.head.slot_columns[code].iter().copied().filter(is_listed).collect());
+        let (required, features) =
             (self.codes_of(selection).into_iter().map(listed).collect(), self.head.value_features());
-        for (column, cells) in self.cells(selection, wanted)? {
-            let (values, mut met) = (self.column(column)?, vec![false; features[column].len()]);
-            cells.each(selection, |index, place| {
-                let code = values.number(place, 0)? as usize;
-                if !std::mem::replace(met.get_mut(code)?, true) {
+        for (column, cells) in self.cells(selection, required)? {
+            let (values, mut seen) = (self.column(column)?, vec![false; features[column].len()]);
+            cells.each(selection, |index, position| {
+                let code = values.number(position, 0)? as usize;
+                if !std::mem::replace(seen.get_mut(code)?, true) {
                     novel[index] |= is_new(features[column][code]);
                 }
                 Some(())
@@ -101,29 +101,29 @@ impl OpenPage<'_> {
     ) -> Result<(), Fault> {
         // For each column the codes that read it, ascending, with their fields.
         let mut fields: Vec<Vec<(usize, u32)>> = vec![Vec::new(); self.columns.len()];
-        let (mut is_named, mut wanted) = (vec![false; self.head.shapes.len()], Vec::new());
+        let (mut is_named, mut required) = (vec![false; self.head.shapes.len()], Vec::new());
         for code in self.codes_of(selection) {
             let named = self.head.shape(code).and_then(|shape| {
-                let texts = (0..shape.slots.len()).map(|slot| shape.before(slot)).chain([shape.behind()]);
+                let texts = (0..shape.slots.len()).map(|slot| shape.before(slot)).chain([shape.after()]);
                 sink.slots(labels, shape.kind, &texts.collect::<Vec<_>>())
             });
             is_named[code] = named.is_some();
             let mut columns = Vec::new();
-            for (&column, field) in self.head.places[code].iter().zip(named.as_deref().unwrap_or_default()) {
+            for (&column, field) in self.head.slot_columns[code].iter().zip(named.as_deref().unwrap_or_default()) {
                 fields[column].extend(field.map(|field| (code, field)));
                 columns.extend(field.map(|_| column));
             }
-            wanted.push((code, columns));
+            required.push((code, columns));
         }
         selection.rows().iter().for_each(|&row| whole[row as usize] |= !is_named[self.code(row)]);
-        for (column, cells) in self.cells(selection, wanted)? {
+        for (column, cells) in self.cells(selection, required)? {
             let (fields, values) = (&fields[column], ColumnValues::new(self, column, selection)?);
             match fields.iter().all(|(_, field)| *field == fields[0].1) {
-                true => values.give(&cells, fields[0].1, sink, whole)?,
+                true => values.emit(&cells, fields[0].1, sink, whole)?,
                 // Shapes name a column differently where its key stands in other objects.
                 false => {
                     for (field, cells) in self.cells_by_field(selection, &cells, fields)? {
-                        values.give(&Cells::Some(cells), field, sink, whole)?;
+                        values.emit(&Cells::Some(cells), field, sink, whole)?;
                     }
                 }
             }
@@ -139,9 +139,9 @@ impl OpenPage<'_> {
         fields: &[(usize, u32)],
     ) -> Result<BTreeMap<u32, Vec<(u32, u32)>>, Fault> {
         let mut divided: BTreeMap<u32, Vec<_>> = BTreeMap::new();
-        cells.each(selection, |index, place| {
+        cells.each(selection, |index, position| {
             let at = fields.binary_search_by_key(&self.code(selection.rows()[index]), |(code, _)| *code).ok()?;
-            divided.entry(fields[at].1).or_default().push((index as u32, place as u32));
+            divided.entry(fields[at].1).or_default().push((index as u32, position as u32));
             Some(())
         })?;
         Ok(divided)

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::page_head::PageHead;
-use crate::joined::SHORT;
+use crate::buffer::SHORT;
 
 /// A value that differs from row to row, and the text before it.
 pub(super) struct Step {
@@ -25,11 +25,11 @@ pub(super) struct Template {
 impl Template {
     /// The template of `code`, with placeholders in the slots that are not read.
     pub(super) fn new(head: &PageHead<'_>, code: usize, is_read: impl Fn(usize) -> bool) -> Self {
-        let (shape, columns, bytes) = (head.shape(code), &head.places[code], head.fields.head);
+        let (shape, columns, bytes) = (head.shape(code), &head.slot_columns[code], head.fields.head);
         let (mut text, mut steps, mut start) = (Vec::with_capacity(256), Vec::with_capacity(columns.len()), 0);
         for (slot, &column) in columns.iter().enumerate() {
             let values = &head.columns[column];
-            let (prefix, suffix) = values.around();
+            let (prefix, suffix) = values.affixes();
             text.extend_from_slice(shape.map_or(&[][..], |shape| shape.before(slot)));
             text.extend_from_slice(prefix.of(bytes));
             if is_read(slot) && !values.is_constant() {
@@ -40,7 +40,7 @@ impl Template {
             }
             text.extend_from_slice(suffix.of(bytes));
         }
-        text.extend_from_slice(shape.map_or(&[][..], |shape| shape.behind()));
+        text.extend_from_slice(shape.map_or(&[][..], |shape| shape.after()));
         let tail = start..text.len();
         text.resize(text.len() + SHORT, 0);
         Self { text, steps, tail }

@@ -8,9 +8,9 @@ use skald_model::{ColumnBuilder, LineCondition, varint::Reader};
 
 use super::{Encoder, OpenPage, PageFields, SectionShapes, Selection};
 use crate::{
-    apart::Apart,
     codec::{Codec, Compressor},
     error::Fault,
+    extract::Extractor,
 };
 
 /// A page as it is stored.
@@ -33,11 +33,11 @@ fn column(lines: &[Vec<u8>]) -> ColumnBuilder {
 /// Pages of one section, as they are stored; `None` for those that are not worth columns.
 fn store(pages: &[(&[Vec<u8>], &[i64])], codec: Codec) -> Vec<Option<Stored>> {
     let (mut encoder, mut shapes) = (Encoder::default(), SectionShapes::default());
-    let (mut compressor, mut apart) = (Compressor::new().unwrap(), Apart::default());
+    let (mut compressor, mut extractor) = (Compressor::new().unwrap(), Extractor::default());
     let mut encode = |(lines, timestamps): &(&[Vec<u8>], &[i64])| {
         let lines = column(lines);
         let tools = (codec, &mut compressor);
-        let worth = encoder.encode(&lines, timestamps, &mut shapes, tools, &mut apart).unwrap();
+        let worth = encoder.encode(&lines, timestamps, &mut shapes, tools, &mut extractor).unwrap();
         let (head, data) = (encoder.head.clone().into(), encoder.data.clone().into());
         worth.then_some((head, data, lines.bytes.len() as u64))
     };
@@ -55,8 +55,8 @@ impl Stored {
             .unwrap()
     }
 
-    fn restore(&self, timestamps: &[i64], wanted: &[Range<usize>]) -> Result<Vec<Vec<u8>>, Fault> {
-        let selection = Selection::of(timestamps.to_vec(), wanted);
+    fn restore(&self, timestamps: &[i64], required: &[Range<usize>]) -> Result<Vec<Vec<u8>>, Fault> {
+        let selection = Selection::of(timestamps.to_vec(), required);
         let lines = self.open(timestamps.len()).lines(&selection)?;
         assert_eq!(self.open(timestamps.len()).blank_lines(&selection)?.ends(), lines.ends());
         Ok((0..lines.len()).map(|row| lines.get(row).to_vec()).collect())
@@ -132,8 +132,8 @@ fn structured_lines_take_less_than_their_text() {
 #[test]
 fn optional_keys_share_their_columns() {
     let key = |row: usize, bit: usize| {
-        let is_there = row.wrapping_mul(0x9e37_79b9) >> (10 + bit) & 1 == 1;
-        if is_there { format!(r#","key{bit}":{}"#, row * (bit + 3) % 1000) } else { String::new() }
+        let is_present = row.wrapping_mul(0x9e37_79b9) >> (10 + bit) & 1 == 1;
+        if is_present { format!(r#","key{bit}":{}"#, row * (bit + 3) % 1000) } else { String::new() }
     };
     let line = |row: usize| format!(r#"{{"n":{row}{}}}"#, (0..9).map(|bit| key(row, bit)).collect::<String>());
     let lines = bytes((0..9000).map(line));
@@ -233,7 +233,7 @@ proptest! {
     }
 
     #[test]
-    fn hostile_pages_are_refused_or_give_lines(lines in odd_lines(), changes in prop::collection::vec(any::<(bool, u16, u8)>(), 1..4), line_bytes in any::<u32>()) {
+    fn hostile_pages_are_rejected_or_give_lines(lines in odd_lines(), changes in prop::collection::vec(any::<(bool, u16, u8)>(), 1..4), line_bytes in any::<u32>()) {
         let timestamps = times(lines.len());
         let Some(stored) = store(&[(&lines, &timestamps)], Codec::None).pop().unwrap() else { return Ok(()) };
         let mut head = stored.head.to_vec();

@@ -1,7 +1,7 @@
 //! Values read as what they are: numbers, addresses, identifiers. Each reader takes only texts that the writer of that
 //! type gives back byte for byte.
 
-use crate::apart::ids::{self, UUID, UUID_LEN};
+use crate::extract::ids::{self, UUID, UUID_LEN};
 
 /// Longer numbers would not fit into 64 bits.
 const DIGITS_MAX: usize = 18;
@@ -58,23 +58,23 @@ pub(super) fn identifier_kind(text: &[u8]) -> Option<u8> {
 
 /// How many bytes all values begin with, and end with, up to what `belongs` to the part that changes. In short values
 /// the two may overlap.
-pub(super) fn around(values: &[&[u8]], belongs: fn(u8) -> bool) -> (usize, usize) {
+pub(super) fn affix_lens(values: &[&[u8]], belongs: fn(u8) -> bool) -> (usize, usize) {
     let first = values.first().copied().unwrap_or_default();
-    let (mut before, mut behind) = (first.len(), first.len());
+    let (mut before, mut after) = (first.len(), first.len());
     for value in values {
         before = value.iter().zip(&first[..before]).take_while(|(a, b)| a == b).count();
-        behind = value.iter().rev().zip(first.iter().rev().take(behind)).take_while(|(a, b)| a == b).count();
-        if before + behind == 0 {
+        after = value.iter().rev().zip(first.iter().rev().take(after)).take_while(|(a, b)| a == b).count();
+        if before + after == 0 {
             return (0, 0);
         }
     }
     while before > 0 && belongs(first[before - 1]) {
         before -= 1;
     }
-    while behind > 0 && belongs(first[first.len() - behind]) {
-        behind -= 1;
+    while after > 0 && belongs(first[first.len() - after]) {
+        after -= 1;
     }
-    (before, behind)
+    (before, after)
 }
 
 #[cfg(test)]
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_written_the_same_way_is_read() {
+    fn only_canonical_texts_are_parsed() {
         for (text, expect) in [
             ("0", Some((0, 0))),
             ("17", Some((17, 0))),
@@ -132,7 +132,7 @@ mod tests {
         ];
         for (values, expect) in cases {
             let values: Vec<_> = values.iter().map(|value| value.as_bytes()).collect();
-            assert_eq!(around(&values, digit), expect, "{values:?}");
+            assert_eq!(affix_lens(&values, digit), expect, "{values:?}");
         }
     }
 }

@@ -5,10 +5,10 @@ use skald_model::varint::unzigzag;
 
 use super::{
     decimal::{decimal, decimal_len},
-    instant::Clock,
+    instant::TimeFormat,
     payload::Text,
 };
-use crate::{apart::ids, joined::Joined};
+use crate::{buffer::OutputBuffer, extract::ids};
 
 /// The values of a column, without the prefix and suffix that they share.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub(super) enum Column {
     },
     /// No differences: all instants are those of their rows.
     Instants {
-        clock: Clock,
+        format: TimeFormat,
         differences: Vec<u64>,
     },
     Addresses(Vec<u64>),
@@ -46,7 +46,7 @@ impl Column {
             Self::Constant => Some(0),
             Self::Dictionary { codes, .. } => codes.get(at).map(|&code| code.into()),
             Self::Numbers { numbers, .. } | Self::Addresses(numbers) => numbers.get(at).copied(),
-            Self::Instants { clock, differences } => Some(instant(*clock, differences, at, timestamp)? as u64),
+            Self::Instants { format, differences } => Some(instant(*format, differences, at, timestamp)? as u64),
             Self::Identifiers { .. } | Self::Texts { .. } => None,
         }
     }
@@ -83,7 +83,7 @@ impl Column {
 
     /// Appends value `at` of a row with this `timestamp`; `head` is that of the page.
     #[inline(always)]
-    pub(super) fn write(&self, at: usize, timestamp: i64, head: &[u8], out: &mut Joined) -> Option<()> {
+    pub(super) fn write(&self, at: usize, timestamp: i64, head: &[u8], out: &mut OutputBuffer) -> Option<()> {
         match self {
             Self::Constant => Some(()),
             Self::Dictionary { texts, codes } => {
@@ -91,7 +91,9 @@ impl Column {
                 out.put(head, text.start, text.end)
             }
             Self::Numbers { fraction, numbers, .. } => decimal(*numbers.get(at)?, *fraction, out),
-            Self::Instants { clock, differences, .. } => clock.write(instant(*clock, differences, at, timestamp)?, out),
+            Self::Instants { format, differences, .. } => {
+                format.write(instant(*format, differences, at, timestamp)?, out)
+            }
             Self::Addresses(addresses) => address(*addresses.get(at)?, out),
             Self::Identifiers { kind, digits, .. } => {
                 let len = ids::packed_len(*kind);
@@ -108,7 +110,7 @@ impl Column {
 
 /// Writes an IPv4 address.
 #[inline(always)]
-fn address(address: u64, out: &mut Joined) -> Option<()> {
+fn address(address: u64, out: &mut OutputBuffer) -> Option<()> {
     /// Each number with a dot behind it, and how long that is.
     const NUMBERS: [([u8; 4], u8); 256] = {
         let mut numbers = [([0; 4], 0); 256];
@@ -137,7 +139,7 @@ fn address(address: u64, out: &mut Joined) -> Option<()> {
 
 /// Instant `at` of a column, in a row with this timestamp.
 #[inline(always)]
-fn instant(clock: Clock, differences: &[u64], at: usize, timestamp: i64) -> Option<i64> {
+fn instant(format: TimeFormat, differences: &[u64], at: usize, timestamp: i64) -> Option<i64> {
     let difference = if differences.is_empty() { 0 } else { *differences.get(at)? };
-    Some(clock.own(timestamp).wrapping_add(unzigzag(difference)))
+    Some(format.to_units(timestamp).wrapping_add(unzigzag(difference)))
 }

@@ -100,7 +100,7 @@ impl Stripes {
     }
 
     /// The stripe that holds `group` of a table of `shape`.
-    pub(super) fn holding(&self, shape: Shape, group: u32) -> u64 {
+    pub(super) fn containing(&self, shape: Shape, group: u32) -> u64 {
         ((u64::from(group) + 1) * self.count() - 1) / u64::from(shape.groups)
     }
 

@@ -59,31 +59,38 @@ fn is_id(byte: u8) -> bool {
 /// The word keys of `text`, which is in lower case. Where letters up to `f` stand alone or beside punctuation they
 /// give none: identifiers have all of them between their digits and at their ends, on every page.
 pub(super) fn words(text: &[u8]) -> impl Iterator<Item = u32> {
-    let has = |w: &[u8], bytes: RangeInclusive<u8>| w.iter().any(|b| bytes.contains(b));
-    let gives = move |w: &&[u8]| !has(w, b'0'..=b'9') && (has(w, b'g'..=b'z') || !has(w, b'a'..=b'f'));
-    text.windows(WORD_BYTES).filter(gives).map(|w| word_key(u32::from_le_bytes([w[0], w[1], w[2], w[3]])))
+    let has = |window: &[u8], bytes: RangeInclusive<u8>| window.iter().any(|b| bytes.contains(b));
+    let yields_key =
+        move |window: &&[u8]| !has(window, b'0'..=b'9') && (has(window, b'g'..=b'z') || !has(window, b'a'..=b'f'));
+    text.windows(WORD_BYTES)
+        .filter(yields_key)
+        .map(|window| word_key(u32::from_le_bytes([window[0], window[1], window[2], window[3]])))
 }
 
 /// The keys of identifiers in `text`, which is in lower case. Fractions of numbers are no identifiers:
 /// every line has one in its time, and nobody looks for them.
 pub(super) fn ids(text: &[u8]) -> impl Iterator<Item = u32> {
-    let fraction = |w: &[u8]| w[0] == b'.' && w[1..].iter().all(u8::is_ascii_digit);
-    let gives = move |w: &&[u8]| {
-        w.iter().all(|&b| is_id(b)) && w.iter().any(u8::is_ascii_digit) && !w.windows(1 + FRACTION_DIGITS).any(fraction)
+    let fraction = |window: &[u8]| window[0] == b'.' && window[1..].iter().all(u8::is_ascii_digit);
+    let yields_key = move |window: &&[u8]| {
+        window.iter().all(|&b| is_id(b))
+            && window.iter().any(u8::is_ascii_digit)
+            && !window.windows(1 + FRACTION_DIGITS).any(fraction)
     };
-    let gram = |w: &[u8]| {
-        let orders = w.windows(2).zip(GRAM_OF_PAIR).map(|(pair, gram)| pair_order(pair[0], pair[1]) | gram);
+    let gram = |window: &[u8]| {
+        let orders = window.windows(2).zip(GRAM_OF_PAIR).map(|(pair, gram)| pair_order(pair[0], pair[1]) | gram);
         usize::from(orders.min().unwrap_or(0) & 3)
     };
-    text.windows(WINDOW_BYTES).filter(gives).map(move |w| id_key(six(&w[gram(w)..]), 0))
+    text.windows(WINDOW_BYTES).filter(yields_key).map(move |window| id_key(six(&window[gram(window)..]), 0))
 }
 
 /// The keys of anchored numbers in `text`, which is in lower case: five digits behind a byte that is
 /// neither a letter nor a digit nor a dot.
 pub(super) fn numbers(text: &[u8]) -> impl Iterator<Item = u32> {
     let anchor = |byte: u8| !byte.is_ascii_alphanumeric() && byte != b'.';
-    let gives = move |w: &&[u8]| anchor(w[0]) && w[1..].iter().all(u8::is_ascii_digit);
-    text.windows(1 + NUMBER_DIGITS).filter(gives).flat_map(|w| NUMBER_KINDS.map(|kind| id_key(six(w), kind)))
+    let yields_key = move |window: &&[u8]| anchor(window[0]) && window[1..].iter().all(u8::is_ascii_digit);
+    text.windows(1 + NUMBER_DIGITS)
+        .filter(yields_key)
+        .flat_map(|window| NUMBER_KINDS.map(|kind| id_key(six(window), kind)))
 }
 
 fn six(bytes: &[u8]) -> u64 {

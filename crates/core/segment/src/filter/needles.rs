@@ -16,7 +16,7 @@ const SPARE_BITS: usize = 10;
 
 /// A condition as keys.
 #[derive(Clone, Debug)]
-pub(super) enum Test {
+pub(super) enum KeyTest {
     Maybe,
     /// The keys of a page with the literal.
     Literal {
@@ -28,28 +28,28 @@ pub(super) enum Test {
         column: u32,
         key: u32,
     },
-    All(Vec<Test>),
-    Any(Vec<Test>),
+    All(Vec<KeyTest>),
+    Any(Vec<KeyTest>),
 }
 
-impl Test {
-    pub(super) fn new(condition: &LineCondition, proof: &Proof) -> Self {
+impl KeyTest {
+    pub(super) fn new(condition: &LineCondition, selectivity: &Selectivity) -> Self {
         match condition {
             LineCondition::Always => Self::Maybe,
-            LineCondition::Literal { bytes, case_insensitive } => Self::literal(bytes, *case_insensitive, proof),
+            LineCondition::Literal { bytes, case_insensitive } => Self::literal(bytes, *case_insensitive, selectivity),
             LineCondition::All(parts) => {
-                let tests = parts.iter().map(|part| Self::new(part, proof));
+                let tests = parts.iter().map(|part| Self::new(part, selectivity));
                 let tests: Vec<_> = tests.filter(|test| !matches!(test, Self::Maybe)).collect();
                 if tests.is_empty() { Self::Maybe } else { Self::All(tests) }
             }
             LineCondition::Any(parts) => {
-                let tests: Vec<_> = parts.iter().map(|part| Self::new(part, proof)).collect();
+                let tests: Vec<_> = parts.iter().map(|part| Self::new(part, selectivity)).collect();
                 if tests.iter().any(|test| matches!(test, Self::Maybe)) { Self::Maybe } else { Self::Any(tests) }
             }
         }
     }
 
-    fn literal(bytes: &[u8], any_case: bool, proof: &Proof) -> Self {
+    fn literal(bytes: &[u8], any_case: bool, selectivity: &Selectivity) -> Self {
         let (mut words, mut ids) = (Vec::new(), Vec::new());
         for part in grams::certain_parts(bytes, any_case) {
             words.extend(grams::words(&part));
@@ -60,9 +60,9 @@ impl Test {
             keys.dedup();
         }
         // An identifier that proves enough by itself needs no words beside it.
-        if proof.by_ids_alone(&ids) {
+        if selectivity.by_ids_alone(&ids) {
             words.clear();
-            keep_close(&mut ids, proof.bits);
+            keep_close(&mut ids, selectivity.bits);
         }
         let step = words.len().div_ceil(WORD_KEYS_MAX).max(1);
         let words: Vec<u32> = words.into_iter().step_by(step).collect();
@@ -73,17 +73,17 @@ impl Test {
     }
 
     /// The keys that are looked up in `table` of a page with `tables`.
-    pub(super) fn for_each_key(&self, table: Table, tables: &PageTables, f: &mut impl FnMut(u32)) {
+    pub(super) fn for_each_key(&self, table: Table, tables: &PageTables, visit: &mut impl FnMut(u32)) {
         match self {
             Self::Maybe => {}
             Self::Literal { words, ids } => match table {
-                Table::Words => words.iter().for_each(|&key| f(key)),
-                Table::Ids => ids.iter().filter(|&&key| tables.keeps(key)).for_each(|&key| f(key)),
+                Table::Words => words.iter().for_each(|&key| visit(key)),
+                Table::Ids => ids.iter().filter(|&&key| tables.keeps(key)).for_each(|&key| visit(key)),
                 Table::Values => {}
             },
-            Self::Value { key, .. } if table == Table::Values => f(*key),
+            Self::Value { key, .. } if table == Table::Values => visit(*key),
             Self::Value { .. } => {}
-            Self::All(tests) | Self::Any(tests) => tests.iter().for_each(|t| t.for_each_key(table, tables, f)),
+            Self::All(tests) | Self::Any(tests) => tests.iter().for_each(|t| t.for_each_key(table, tables, visit)),
         }
     }
 
@@ -105,13 +105,13 @@ impl Test {
 
 /// How much proof a literal should give, and whether identifiers can.
 #[derive(Debug)]
-pub(super) struct Proof {
+pub(super) struct Selectivity {
     pub(super) bits: usize,
     /// Whether every page has all its identifier keys in a table.
     pub(super) all_ids: bool,
 }
 
-impl Proof {
+impl Selectivity {
     pub(super) fn new(directory: &FilterDirectory, pages: &[PageRead]) -> Self {
         let mut tables = pages.iter().filter_map(|page| directory.pages.get(page.page as usize));
         Self {

@@ -8,8 +8,8 @@ use skald_model::LineCondition;
 
 use super::{
     directory::{FilterDirectory, Table},
-    needles::{Proof, Test},
-    ribbon::Place,
+    needles::{KeyTest, Selectivity},
+    ribbon::Position,
     values,
 };
 use crate::{
@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Filters are asked where this many times their bytes are at stake in pages.
-const WORTH: u64 = 2;
+const GAIN_FACTOR_MIN: u64 = 2;
 
 /// Which bytes of a section's text filters to fetch for a condition, and what to make of them.
 /// Independent of the index it was planned from.
@@ -33,7 +33,7 @@ pub struct FilterPlan {
     /// The start of the section's data in the object.
     base: u64,
     directory: Arc<FilterDirectory>,
-    test: Test,
+    test: KeyTest,
     /// The pages asked about.
     pages: Vec<u32>,
     words: Vec<PlannedStripe>,
@@ -43,7 +43,7 @@ pub struct FilterPlan {
 
 /// Which pages can hold a wanted line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FilterAnswer {
+pub struct FilterResult {
     /// One answer for each page asked about, in their order; false proves that no line of the page
     /// meets the condition.
     pub passes: Vec<bool>,
@@ -80,13 +80,13 @@ impl FilterPlan {
         pages: &[PageRead],
     ) -> Option<Self> {
         let directory = section.directory;
-        let mut test = Test::new(condition, &Proof::new(&directory, pages));
+        let mut test = KeyTest::new(condition, &Selectivity::new(&directory, pages));
         for (name, value) in metadata.iter().filter(|_| directory.value_bytes() > 0) {
             if let Some((column, key)) = (section.key_number)(name).zip(values::key(name, value.as_bytes())) {
-                test = Test::All(vec![Test::Value { column, key }, test]);
+                test = KeyTest::All(vec![KeyTest::Value { column, key }, test]);
             }
         }
-        if matches!(test, Test::Maybe) {
+        if matches!(test, KeyTest::Maybe) {
             return None;
         }
         let base = section.data_offset;
@@ -106,8 +106,8 @@ impl FilterPlan {
         plan.values = plan.stripes(Table::Values);
         plan.words = plan.stripes(Table::Words);
         plan.ids = plan.stripes(Table::Ids);
-        let at_stake: u64 = pages.iter().map(PageRead::bytes).sum();
-        (plan.bytes() * WORTH <= at_stake).then_some(plan)
+        let page_bytes: u64 = pages.iter().map(PageRead::bytes).sum();
+        (plan.bytes() * GAIN_FACTOR_MIN <= page_bytes).then_some(plan)
     }
 
     /// Bytes to fetch.
@@ -116,7 +116,7 @@ impl FilterPlan {
     }
 
     /// The answer, from `fetched`, the bytes of [`FilterPlan::ranges`] in their order.
-    pub fn answer(&self, fetched: &[Bytes]) -> FilterAnswer {
+    pub fn answer(&self, fetched: &[Bytes]) -> FilterResult {
         let mut faults = Vec::new();
         let tables = [
             self.open(Table::Words, &self.words, fetched, &mut faults),
@@ -124,7 +124,7 @@ impl FilterPlan {
             self.open(Table::Values, &self.values, fetched, &mut faults),
         ];
         let passes = self.pages.iter().map(|&page| can_pass(&self.test, &tables, &self.directory, page)).collect();
-        FilterAnswer { passes, faults }
+        FilterResult { passes, faults }
     }
 
     /// The stripes of `table` that the test's keys lie in for any page; their ranges are added.
@@ -139,9 +139,9 @@ impl FilterPlan {
                 continue;
             }
             self.test.for_each_key(table, page, &mut |key| {
-                let group = shape.place(key, table.key_bits()).group;
+                let group = shape.position(key, table.key_bits()).group;
                 for group in [group, group + 1] {
-                    needed[stripes.holding(shape, group) as usize] = true;
+                    needed[stripes.containing(shape, group) as usize] = true;
                 }
             });
         }
@@ -204,7 +204,7 @@ impl FilterPlan {
 }
 
 /// Whether `page` can hold a line that meets the condition of `test`.
-fn can_pass(test: &Test, [words, ids, values]: &[OpenTable; 3], directory: &FilterDirectory, page: u32) -> bool {
+fn can_pass(test: &KeyTest, [words, ids, values]: &[OpenTable; 3], directory: &FilterDirectory, page: u32) -> bool {
     let Some(tables) = directory.pages.get(page as usize) else { return true };
     let covered = directory.covered.get(page as usize).map_or(&[][..], Vec::as_slice);
     test.passes(tables, covered, &|table, key| match table {
@@ -234,16 +234,16 @@ impl OpenTable {
         if shape.bits == 0 || shape.groups == 0 {
             return shape.bits == 0;
         }
-        let place: Place = shape.place(key, self.table.key_bits());
+        let position: Position = shape.position(key, self.table.key_bits());
         let stripes = directory.table(self.table);
         let group = |group: u32| -> Option<&[u64]> {
-            let stripe = self.stripes[stripes.holding(shape, group) as usize].as_ref()?;
+            let stripe = self.stripes[stripes.containing(shape, group) as usize].as_ref()?;
             let (first, at) = stripe.pages[page as usize];
             let word = at / 8 + (group - first) as usize * usize::from(shape.bits);
             stripe.words.get(word..word + usize::from(shape.bits))
         };
-        let (Some(first), Some(second)) = (group(place.group), group(place.group + 1)) else { return true };
-        place.holds(shape.bits, |i| if i < first.len() { first[i] } else { second[i - first.len()] })
+        let (Some(first), Some(second)) = (group(position.group), group(position.group + 1)) else { return true };
+        position.contains(shape.bits, |i| if i < first.len() { first[i] } else { second[i - first.len()] })
     }
 }
 
@@ -263,7 +263,7 @@ pub(super) fn oracle(directory: FilterDirectory, bytes: Vec<u8>) -> Oracle {
         section: key,
         base: 0,
         directory,
-        test: Test::Maybe,
+        test: KeyTest::Maybe,
         pages: Vec::new(),
         words: Vec::new(),
         ids: Vec::new(),
@@ -292,8 +292,8 @@ pub(super) struct Oracle {
 #[cfg(test)]
 impl Oracle {
     /// Whether `page` passes, and whether the condition proves anything at all.
-    pub(super) fn ask(&self, condition: &LineCondition, page: u32) -> (bool, bool) {
-        let test = Test::new(condition, &Proof { bits: usize::MAX, all_ids: false });
-        (can_pass(&test, &self.tables, &self.directory, page), !matches!(test, Test::Maybe))
+    pub(super) fn check(&self, condition: &LineCondition, page: u32) -> (bool, bool) {
+        let test = KeyTest::new(condition, &Selectivity { bits: usize::MAX, all_ids: false });
+        (can_pass(&test, &self.tables, &self.directory, page), !matches!(test, KeyTest::Maybe))
     }
 }

@@ -36,7 +36,7 @@ pub(super) struct Shape {
 
 /// Where a key lies in a table.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct Position {
     /// The group of its first slot; the pattern ends in the next one.
     pub(super) group: u32,
     shift: u32,
@@ -55,9 +55,9 @@ impl Shape {
     }
 
     /// Where `key` of `key_bits` bits lies. The table has keys, so it has at least two groups.
-    pub(super) fn place(self, key: u32, key_bits: u32) -> Place {
+    pub(super) fn position(self, key: u32, key_bits: u32) -> Position {
         let slot = self.slot(key, key_bits);
-        Place { group: slot / WIDTH, shift: slot % WIDTH, pattern: pattern(key) }
+        Position { group: slot / WIDTH, shift: slot % WIDTH, pattern: pattern(key) }
     }
 
     /// The first slot of `key`. A pattern may always reach into a next group, so that a lookup reads two
@@ -68,10 +68,10 @@ impl Shape {
     }
 }
 
-impl Place {
+impl Position {
     /// Whether the slots are those of a key that was put in. `word` gives a word of the key's groups by
     /// its number, those of the first group before those of the second.
-    pub(super) fn holds(&self, bits: u8, word: impl Fn(usize) -> u64) -> bool {
+    pub(super) fn contains(&self, bits: u8, word: impl Fn(usize) -> u64) -> bool {
         (0..usize::from(bits)).all(|plane| {
             let (low, high) = (word(plane), word(plane + usize::from(bits)));
             let slots = if self.shift == 0 { low } else { low >> self.shift | high << (WIDTH - self.shift) };
@@ -198,10 +198,10 @@ impl Lane {
     #[inline(always)]
     fn step(&mut self, rows: &[Row], slots: &mut [u64]) {
         let (Row { pattern, slot }, following) = (self.row, rows[self.next]);
-        let there = std::mem::replace(&mut slots[slot as usize], pattern);
-        let sum = pattern ^ there;
+        let previous = std::mem::replace(&mut slots[slot as usize], pattern);
+        let sum = pattern ^ previous;
         // Equations that say the same add up to nothing.
-        let done = there.min(sum) == 0;
+        let done = previous.min(sum) == 0;
         let skip = sum.trailing_zeros();
         self.row.pattern = select_unpredictable(done, following.pattern, sum.wrapping_shr(skip));
         self.row.slot = select_unpredictable(done, following.slot, slot + skip);
@@ -213,17 +213,17 @@ impl Lane {
 mod tests {
     use super::*;
 
-    fn holds(table: &[u8], shape: Shape, key: u32) -> bool {
-        let place = shape.place(key, 24);
+    fn contains(table: &[u8], shape: Shape, key: u32) -> bool {
+        let position = shape.position(key, 24);
         let word = |i: usize| {
-            let at = place.group as usize * shape.group_bytes() as usize + i * 8;
+            let at = position.group as usize * shape.group_bytes() as usize + i * 8;
             u64::from_le_bytes(table[at..at + 8].try_into().unwrap())
         };
-        place.holds(shape.bits, word)
+        position.contains(shape.bits, word)
     }
 
     #[test]
-    fn what_was_put_in_is_found_and_little_else() {
+    fn no_false_negatives_and_few_false_positives() {
         let mut builder = Builder::default();
         for (count, bits) in [(1, 1), (2, 3), (63, 3), (1000, 3), (1000, 6), (40_000, 1), (100_000, 1), (40_000, 2)] {
             // Every second key of some that are spread over the whole space by chance.
@@ -234,9 +234,9 @@ mod tests {
             let mut table = Vec::new();
             let shape = builder.build(&keys, 24, bits, &mut table);
             assert_eq!((shape.bits, shape.bytes()), (bits, table.len() as u64));
-            assert!(keys.iter().all(|&key| holds(&table, shape, key)), "{count} keys, {bits} bits");
+            assert!(keys.iter().all(|&key| contains(&table, shape, key)), "{count} keys, {bits} bits");
             let others = all.iter().skip(1).step_by(2);
-            let found = others.filter(|&&key| holds(&table, shape, key)).count() as f64;
+            let found = others.filter(|&&key| contains(&table, shape, key)).count() as f64;
             let expected = count as f64 / f64::from(1u32 << bits);
             assert!(found <= expected * 1.05 + 8.0, "{count} keys, {bits} bits: {found} others found");
         }

@@ -83,7 +83,7 @@ impl Scanner {
             self.positions.push::<8>(number * BLOCK, changes);
             before = starts.words;
         }
-        self.phrases.forget();
+        self.phrases.clear();
         for run in self.positions.as_slice().as_chunks().0 {
             let [start, end] = run.map(|at| at as usize);
             for at in (start..end).step_by(PHRASE_GRAMS) {
@@ -145,10 +145,10 @@ impl Starts {
     #[inline(always)]
     fn new(classes: [Classes; 2], breaks: [u64; 2]) -> Self {
         // Stretches reach at most a window beyond their start, so two words that overlap know all of a block.
-        const KNOWN: usize = BLOCK - WINDOW_BYTES;
+        const VALID_BITS: usize = BLOCK - WINDOW_BYTES;
         let first = Self::within(classes, breaks, |here, _| here);
-        let last = Self::within(classes, breaks, |here, next| here >> KNOWN | next << WINDOW_BYTES);
-        let both = |first: u64, last: u64| first & u64::MAX >> WINDOW_BYTES | last << KNOWN;
+        let last = Self::within(classes, breaks, |here, next| here >> VALID_BITS | next << WINDOW_BYTES);
+        let both = |first: u64, last: u64| first & u64::MAX >> WINDOW_BYTES | last << VALID_BITS;
         Self {
             words: both(first.words, last.words),
             windows: both(first.windows, last.windows),
@@ -188,7 +188,7 @@ const PHRASES_BITS: u32 = 10;
 struct Phrases(Box<[u128; 1 << PHRASES_BITS]>);
 
 impl Phrases {
-    fn forget(&mut self) {
+    fn clear(&mut self) {
         // No stretch begins with a digit, so that all digits, which count as 0, stand for none.
         self.0.fill(0);
     }
@@ -202,7 +202,7 @@ impl Phrases {
         let mask = MASKS[PHRASE_GRAMS - grams..].first_chunk().expect("a phrase has a gram");
         let phrase = (u128::from_le_bytes(*bytes) ^ u128::from_le_bytes([b'0'; 16])) & u128::from_le_bytes(*mask);
         let halves = phrase as u64 ^ ((phrase >> 64) as u64).rotate_left(29);
-        let place = halves.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - PHRASES_BITS);
-        std::mem::replace(&mut self.0[place as usize], phrase) != phrase
+        let slot = halves.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - PHRASES_BITS);
+        std::mem::replace(&mut self.0[slot as usize], phrase) != phrase
     }
 }

@@ -151,9 +151,9 @@ fn no_substring_of_any_line_is_ever_missed() {
             }
         };
         for oracle in &oracles {
-            let (passes, tells) = oracle.ask(&condition, number as u32);
+            let (passes, is_selective) = oracle.check(&condition, number as u32);
             assert!(passes, "page {number} was said not to have {condition}");
-            proved += usize::from(tells);
+            proved += usize::from(is_selective);
         }
     }
     assert!(proved > checks(), "most needles should prove something, of {} did {proved}", 2 * checks());
@@ -192,11 +192,11 @@ fn absent_identifiers_and_words_pass_next_to_no_page() {
     let raw: usize = pages.iter().map(|page| page.bytes.len()).sum();
     assert!(bytes.len() * 50 < raw, "filters of {} bytes for {raw}", bytes.len());
     let oracle = oracle(directory, bytes);
-    let passed = |condition: &LineCondition| (0..20).filter(|&page| oracle.ask(condition, page).0).count();
+    let passed = |condition: &LineCondition| (0..20).filter(|&page| oracle.check(condition, page).0).count();
     let ids =
         (0..500).map(|_| LineCondition::literal(format!("{:016x}{:016x}", random.next(), random.next()).into_bytes()));
-    let by_mistake: usize = ids.map(|id| passed(&id)).sum();
-    assert!(by_mistake < 500 * 20 / 100, "{by_mistake} of 10 000 pages passed");
+    let false_positives: usize = ids.map(|id| passed(&id)).sum();
+    assert!(false_positives < 500 * 20 / 100, "{false_positives} of 10 000 pages passed");
     for word in ["OOMKilled", "connection refused", "panic", "deadline exceeded"] {
         assert_eq!(passed(&LineCondition::literal(word.as_bytes())), 0, "{word}");
     }
@@ -205,7 +205,7 @@ fn absent_identifiers_and_words_pass_next_to_no_page() {
 }
 
 #[test]
-fn keys_follow_the_definition() {
+fn scanner_matches_the_reference() {
     let mut random = Random(99);
     let mut scanner = Scanner::new();
     for round in 0..300 {
@@ -261,7 +261,7 @@ fn stripes_hold_every_group_once() {
         for page in &directory.pages {
             let shape = table.of(page);
             for group in 0..shape.groups {
-                let holder = stripes.holding(shape, group);
+                let holder = stripes.containing(shape, group);
                 let holders = (0..stripes.count()).filter(|&n| stripes.groups(shape, n).contains(&u64::from(group)));
                 assert!(holders.eq([holder]), "group {group}");
             }
@@ -275,7 +275,7 @@ proptest! {
         if let Ok(directory) = FilterDirectory::decode(&bytes) {
             let len = directory.bytes().min(1 << 20) as usize;
             let oracle = oracle(directory, vec![0; len]);
-            oracle.ask(&LineCondition::literal(*b"abcdefgh 12345678"), 0);
+            oracle.check(&LineCondition::literal(*b"abcdefgh 12345678"), 0);
         }
     }
 }

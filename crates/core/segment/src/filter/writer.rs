@@ -143,8 +143,8 @@ fn stripe(
     start: u64,
     write: &mut impl FnMut(&[u8]) -> Result<(), WriteError>,
 ) -> Result<Stripes, WriteError> {
-    let wanted = (tables.len() / STRIPE_BYTES).max(1);
-    let count = (1u64 << wanted.ilog2()).min(STRIPES_MAX as u64);
+    let target = (tables.len() / STRIPE_BYTES).max(1);
+    let count = (1u64 << target.ilog2()).min(STRIPES_MAX as u64);
     let mut stripes = Stripes { bounds: vec![start], crcs: Vec::with_capacity(count as usize) };
     let mut out = Vec::with_capacity(tables.len() / count as usize * 2);
     for number in 0..count {

@@ -9,11 +9,11 @@ use super::{Columns, Histogram, end_of, minute_of};
 use crate::error::WriteError;
 
 /// A histogram may take this part of the lines' bytes: 0.3 %.
-const WORTH_PART: u64 = 333;
+const SIZE_DIVISOR: u64 = 333;
 /// Smaller histograms are kept whatever they describe.
-const BYTES_FREE: u64 = 4096;
+const BYTES_FLOOR: u64 = 4096;
 /// Before compression it may take twice that, and is given up early when it takes more by this.
-const EARLY_BYTES: u64 = 1 << 20;
+const SLACK_BYTES: u64 = 1 << 20;
 /// Sections with more levels have names for something else there: no histogram.
 const LEVELS_MAX: usize = 32;
 
@@ -94,12 +94,12 @@ impl CellWriter {
                 None => &[],
             };
             if level != last.0 {
-                let known = levels.iter().position(|l| l == level).unwrap_or_else(|| {
+                let number = levels.iter().position(|l| l == level).unwrap_or_else(|| {
                     levels.push(level.to_vec());
                     levels.len() - 1
                 });
-                last = (level, known as u8);
-                if known >= LEVELS_MAX || std::str::from_utf8(level).is_err() {
+                last = (level, number as u8);
+                if number >= LEVELS_MAX || std::str::from_utf8(level).is_err() {
                     self.levels = None;
                     return;
                 }
@@ -126,11 +126,11 @@ impl CellWriter {
         }
         let done = std::mem::replace(self, Self::new());
         let Some(levels) = done.levels else { return Ok(None) };
-        let room = (done.line_bytes / WORTH_PART).max(BYTES_FREE);
+        let budget = (done.line_bytes / SIZE_DIVISOR).max(BYTES_FLOOR);
         let by_stream = done.by_stream.map(|columns| columns.encode(&levels, None));
         let by_service = done.by_service.encode(&levels, Some(&done.sizes));
         for block in by_stream.into_iter().chain([by_service]) {
-            if stored_len(&block)? as u64 <= room {
+            if stored_len(&block)? as u64 <= budget {
                 return Ok(Some(block));
             }
         }
@@ -142,7 +142,7 @@ impl CellWriter {
         self.current_minute = i64::MIN;
         if let Some(columns) = &mut self.by_stream {
             columns.end_group();
-            if columns.len() as u64 > 2 * self.line_bytes / WORTH_PART + EARLY_BYTES {
+            if columns.len() as u64 > 2 * self.line_bytes / SIZE_DIVISOR + SLACK_BYTES {
                 self.by_stream = None;
             }
         }

@@ -35,8 +35,8 @@ impl PageRead {
             return Ok(None);
         }
         let timestamps = self.all_timestamps(fetched)?;
-        let wanted: Vec<_> = self.wanted(&timestamps).into_iter().map(|(_, rows)| rows).collect();
-        self.reopen(fetched, Selection::of(timestamps, &wanted)).map(Some)
+        let selected: Vec<_> = self.selected_ranges(&timestamps).into_iter().map(|(_, rows)| rows).collect();
+        self.reopen(fetched, Selection::of(timestamps, &selected)).map(Some)
     }
 
     /// The page with a `selection` that was made of it before.
@@ -147,10 +147,10 @@ impl<'a> ColumnPage<'a> {
     /// The metadata columns with `wanted` keys.
     pub(super) fn metadata(
         &self,
-        wanted: impl Fn(&str) -> bool,
+        selected: impl Fn(&str) -> bool,
     ) -> Result<Vec<(&'a PlannedChunk, MetadataValues)>, SegmentError> {
         let mut columns = Vec::new();
-        for planned in self.read.chunks.iter().filter(|planned| planned.key.as_deref().is_some_and(&wanted)) {
+        for planned in self.read.chunks.iter().filter(|planned| planned.key.as_deref().is_some_and(&selected)) {
             let raw = self.read.raw(planned, self.fetched)?;
             let values = match planned.chunk.encoding {
                 column::DICTIONARY => Dictionary::take(&raw, self.read.rows).map(MetadataValues::Coded),

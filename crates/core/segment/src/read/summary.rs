@@ -57,22 +57,22 @@ impl ColumnPage<'_> {
     pub fn values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
         let rows = self.selection.rows().to_vec();
         // A label renames a field of the same name, so streams go together where they have the same names.
-        let mut alike: BTreeMap<Vec<&str>, (&Labels, Vec<u32>)> = BTreeMap::new();
+        let mut by_names: BTreeMap<Vec<&str>, (&Labels, Vec<u32>)> = BTreeMap::new();
         for (labels, range) in &self.read.selection {
             let [start, end] =
                 [range.start, range.end].map(|at| rows.partition_point(|&row| (row as usize) < at) as u32);
             if start < end {
                 let names = labels.iter().map(|(name, _)| name).collect();
-                alike.entry(names).or_insert((labels, Vec::new())).1.extend(start..end);
+                by_names.entry(names).or_insert((labels, Vec::new())).1.extend(start..end);
             }
         }
         let (metadata, mut whole) = (self.metadata(|_| true)?, vec![false; self.read.rows]);
-        for (labels, indexes) in alike.into_values() {
+        for (labels, indexes) in by_names.into_values() {
             let selection = self.selection.gather(&indexes);
             self.fields.values(&selection, labels, sink, &mut whole).map_err(|fault| self.fail(fault))?;
             for (planned, values) in &metadata {
                 let mut field = None;
-                let mut give = |row: usize, value: &[u8]| {
+                let mut emit = |row: usize, value: &[u8]| {
                     let name = || sink.metadata(labels, planned.key.as_deref()?);
                     if !value.is_empty()
                         && let Some(field) = *field.get_or_insert_with(name)
@@ -82,15 +82,15 @@ impl ColumnPage<'_> {
                 };
                 let rows = selection.rows().iter().map(|&row| row as usize);
                 match values {
-                    MetadataValues::Plain(values) => rows.for_each(|row| give(row, values.get(row))),
+                    MetadataValues::Plain(values) => rows.for_each(|row| emit(row, values.get(row))),
                     MetadataValues::Coded(coded) => {
-                        let mut met = [false; 256];
+                        let mut seen = [false; 256];
                         let firsts: Vec<usize> = rows
-                            .filter(|&row| !std::mem::replace(&mut met[usize::from(coded.code(row))], true))
+                            .filter(|&row| !std::mem::replace(&mut seen[usize::from(coded.code(row))], true))
                             .collect();
                         let values =
                             coded.expand(firsts.iter().copied()).map_err(|fault| self.read.fail(fault, planned))?;
-                        firsts.into_iter().zip(values.iter()).for_each(|(row, value)| give(row, value));
+                        firsts.into_iter().zip(values.iter()).for_each(|(row, value)| emit(row, value));
                     }
                 }
             }

@@ -5,9 +5,9 @@ use skald_model::{LineColumn, LineCondition, MetadataCollector, MetadataColumn, 
 
 use super::{NO_TIMESTAMPS, PlannedChunk};
 use crate::{
-    apart,
     column::{self, numbers},
     error::Fault,
+    extract,
     format::VALUE_BYTES_MAX,
     page::Column,
 };
@@ -40,7 +40,7 @@ impl TextPage {
             }
             Column::LineLengths => self.line_ends = Some(column::take_lengths(chunk.encoding, &raw, rows)?),
             Column::Lines if chunk.encoding == column::RAW => self.line_bytes = Some(raw),
-            Column::Lines if matches!(chunk.encoding, column::APART | column::NUMBERS_APART) => {
+            Column::Lines if matches!(chunk.encoding, column::IDS_EXTRACTED | column::NUMBERS_EXTRACTED) => {
                 self.line_text = Some(raw)
             }
             Column::Identifiers if chunk.encoding == column::RAW => self.identifiers = Some(raw),
@@ -58,10 +58,10 @@ impl TextPage {
     }
 
     /// True when a line may meet `condition`, as far as the text of lines tells.
-    pub(super) fn may_meet(&self, condition: &LineCondition) -> bool {
+    pub(super) fn may_match(&self, condition: &LineCondition) -> bool {
         match (&self.line_bytes, &self.line_text) {
-            (Some(lines), _) => apart::may_meet(lines, condition, false),
-            (None, Some(text)) => apart::may_meet(text, condition, true),
+            (Some(lines), _) => extract::may_match(lines, condition, false),
+            (None, Some(text)) => extract::may_match(text, condition, true),
             (None, None) => true,
         }
     }
@@ -72,7 +72,7 @@ impl TextPage {
         let mut line_bytes = self.line_bytes;
         if let (Some(text), Some(ends)) = (self.line_text, &self.line_ends) {
             let (ids, numbers) = (self.identifiers.unwrap_or_default(), self.numbers.unwrap_or_default());
-            line_bytes = Some(apart::join(&text, &ids, &numbers, ends.last().map_or(0, |&end| end as usize))?);
+            line_bytes = Some(extract::join(&text, &ids, &numbers, ends.last().map_or(0, |&end| end as usize))?);
         }
         if let (None, Some(ends), true) = (&line_bytes, &self.line_ends, blank_lines) {
             let len = ends.last().map_or(0, |&end| end as usize);

@@ -8,13 +8,13 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_64_with_seed};
 
 use super::{Arrivals, ObjectWriter};
 use crate::{
-    apart::{Apart, Parts},
     append::RowsAppender,
     chunks::{ChunkWriter, Stored},
     codec::Codec,
     column,
     entry::Level,
     error::WriteError,
+    extract::{Extracted, Extractor},
     fields::{Encoder, OpenPage, PageFields, SectionShapes, Selection},
     filter::FilterWriter,
     page::{Column, PAGE_FIELDS, PAGE_PLAIN, PageMeta},
@@ -40,7 +40,7 @@ impl<W: Write> ObjectWriter<W> {
         let page = &mut self.page;
         page.metadata.complete();
         if self.options.keep_arrivals == Arrivals::EqualTimestamps {
-            drop_idle_arrivals(page, section.before_page, next);
+            clear_unneeded_arrivals(page, section.before_page, next);
         }
         if section.level == Level::FLUSHED {
             hash_rows(&mut self.row_hash.0, page, &mut self.scratch);
@@ -61,8 +61,8 @@ impl<W: Write> ObjectWriter<W> {
         let has_fields = self.options.fields && section.level >= Level::FOLDED && {
             let tools = (codec, &mut *chunks.compressor);
             let encoded =
-                self.fields.encode(&page.lines, &page.timestamps, &mut section.shapes, tools, &mut self.apart)?;
-            encoded && are_restored(&self.fields, &section.shapes, page)
+                self.fields.encode(&page.lines, &page.timestamps, &mut section.shapes, tools, &mut self.extractor)?;
+            encoded && round_trips(&self.fields, &section.shapes, page)
         };
         if !has_fields {
             scratch.clear();
@@ -86,7 +86,7 @@ impl<W: Write> ObjectWriter<W> {
             chunks.put(Column::Fields, column::FIELDS, Codec::None, &self.fields.data)?;
             section.heads.push(self.fields.head.clone());
         } else {
-            put_text(&mut chunks, &page.lines.bytes, codec, &mut self.apart)?;
+            put_text(&mut chunks, &page.lines.bytes, codec, &mut self.extractor)?;
         }
         let chunks = chunks.stored.chunks;
         self.chunks += chunks.len();
@@ -115,27 +115,27 @@ fn put_text<W: Write>(
     chunks: &mut ChunkWriter<'_, W>,
     lines: &[u8],
     codec: Codec,
-    apart: &mut Apart,
+    extractor: &mut Extractor,
 ) -> Result<(), WriteError> {
     let packed = |part: &[u8]| Ok::<_, WriteError>(chunks.compressor.compress(codec, part)?.1.len());
-    let (encoding, text) = match apart.split(lines, packed)? {
-        Parts::None => (column::RAW, lines),
-        Parts::Identifiers => (column::APART, &*apart.text),
-        Parts::Numbers => (column::NUMBERS_APART, &*apart.text),
+    let (encoding, text) = match extractor.split(lines, packed)? {
+        Extracted::None => (column::RAW, lines),
+        Extracted::Identifiers => (column::IDS_EXTRACTED, &*extractor.text),
+        Extracted::Numbers => (column::NUMBERS_EXTRACTED, &*extractor.text),
     };
     chunks.put(Column::Lines, encoding, codec, text)?;
-    if encoding != column::RAW && !apart.ids.is_empty() {
-        chunks.put(Column::Identifiers, column::RAW, Codec::None, &apart.ids)?;
+    if encoding != column::RAW && !extractor.ids.is_empty() {
+        chunks.put(Column::Identifiers, column::RAW, Codec::None, &extractor.ids)?;
     }
-    if encoding == column::NUMBERS_APART {
-        chunks.put(Column::Numbers, column::RAW, codec, &apart.numbers)?;
+    if encoding == column::NUMBERS_EXTRACTED {
+        chunks.put(Column::Numbers, column::RAW, codec, &extractor.numbers)?;
     }
     Ok(())
 }
 
 /// Whether columns give back the very lines that they were made of: whatever else an error in them could do, it cannot
 /// cost a byte.
-fn are_restored(encoded: &Encoder, shapes: &SectionShapes, page: &RowsAppender) -> bool {
+fn round_trips(encoded: &Encoder, shapes: &SectionShapes, page: &RowsAppender) -> bool {
     let fields = PageFields { shapes, head: &encoded.head };
     let data = Bytes::copy_from_slice(&encoded.data);
     let all = Selection::all(page.timestamps.clone());
@@ -145,15 +145,15 @@ fn are_restored(encoded: &Encoder, shapes: &SectionShapes, page: &RowsAppender) 
 }
 
 /// Sets arrivals to 0 where neither neighbour in the stream has the same timestamp.
-fn drop_idle_arrivals(page: &mut RowsAppender, before: Option<i64>, next: Option<i64>) {
+fn clear_unneeded_arrivals(page: &mut RowsAppender, before: Option<i64>, next: Option<i64>) {
     let mut start = 0;
     let last_run = page.runs.len() - 1;
-    for (r, run) in page.runs.iter().enumerate() {
+    for (run_number, run) in page.runs.iter().enumerate() {
         let end = run.end as usize;
         let times = &page.timestamps[start..end];
         for i in 0..times.len() {
-            let left = if i > 0 { Some(times[i - 1]) } else { before.filter(|_| r == 0) };
-            let right = if i + 1 < times.len() { Some(times[i + 1]) } else { next.filter(|_| r == last_run) };
+            let left = if i > 0 { Some(times[i - 1]) } else { before.filter(|_| run_number == 0) };
+            let right = if i + 1 < times.len() { Some(times[i + 1]) } else { next.filter(|_| run_number == last_run) };
             if left != Some(times[i]) && right != Some(times[i]) {
                 page.arrivals[start + i] = 0;
             }

@@ -59,7 +59,7 @@ fn every_flipped_byte_is_reported_and_costs_no_more_than_its_part() {
 }
 
 #[test]
-fn every_cut_is_refused() {
+fn every_truncation_is_rejected() {
     let object = sample(Codec::default());
     for end in 0..object.len() {
         assert!(!verify(&object.slice(..end)).faults.is_empty(), "cut at {end}");
@@ -80,7 +80,7 @@ fn messages_name_section_column_and_offset() {
 }
 
 #[test]
-fn bytes_of_another_section_are_refused() {
+fn bytes_of_another_section_are_rejected() {
     let object = sample(Codec::default());
     let sections = directory(&object).sections;
     let mut wrong = sections[0].clone();

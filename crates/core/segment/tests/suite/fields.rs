@@ -41,7 +41,7 @@ fn columnar_pages(object: &Bytes) -> usize {
 }
 
 #[test]
-fn rows_are_the_same_whatever_is_read() {
+fn columns_and_text_give_the_same_rows() {
     let rows = structured_rows(6000);
     let [columns, text] = [true, false].map(|fields| folded(&[to_rows(&rows)], 40_000, fields));
     let pages = index(&columns, &directory(&columns).sections[0]).pages().len();
@@ -62,7 +62,7 @@ fn rows_are_the_same_whatever_is_read() {
 }
 
 #[test]
-fn lines_that_nobody_has_are_denied() {
+fn absent_literals_skip_the_page() {
     let object = folded(&[to_rows(&structured_rows(500))], 1 << 20, true);
     let index = index(&object, &directory(&object).sections[0]);
     let all = vec![true; index.streams().len()];

@@ -41,7 +41,7 @@ fn sample(text_filters: TextFilters) -> Bytes {
 }
 
 /// The pages that pass, by their numbers, and the bytes of filters read for it.
-fn ask(object: &Bytes, condition: &LineCondition) -> Option<(Vec<usize>, u64, usize)> {
+fn probe(object: &Bytes, condition: &LineCondition) -> Option<(Vec<usize>, u64, usize)> {
     let entry = &directory(object).sections[0];
     let index = index(object, entry);
     let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
@@ -63,7 +63,7 @@ fn conditions_find_their_pages() {
     let object = sample(TextFilters::Full);
     let mut passed = 0;
     for page in 0..PAGES as usize {
-        let found = |condition: &LineCondition| ask(&object, condition).unwrap().0;
+        let found = |condition: &LineCondition| probe(&object, condition).unwrap().0;
         // A row at a border may lie in the next page.
         let needle = id(page as u64 * ROWS + ROWS / 2);
         for condition in [literal(&needle), literal(&needle[5..29]), literal(&word(page as u64)).and(literal("level="))]
@@ -78,20 +78,20 @@ fn conditions_find_their_pages() {
     }
     assert!(passed < 2 * 3 * PAGES as usize, "{passed} pages passed for {} conditions", 3 * PAGES);
     for maybe in ["", "abc", "k", "7", "1234567"] {
-        assert_eq!(ask(&object, &literal(maybe)), None, "{maybe:?} proves nothing");
+        assert_eq!(probe(&object, &literal(maybe)), None, "{maybe:?} proves nothing");
     }
     let either = LineCondition::any([literal("event"), literal("7")]);
-    assert_eq!(ask(&object, &either), None, "an alternative that proves nothing spoils the others");
+    assert_eq!(probe(&object, &either), None, "an alternative that proves nothing spoils the others");
 }
 
 #[test]
 fn words_alone_find_words_and_let_identifiers_pass() {
     let object = sample(TextFilters::Words);
-    let (found, bytes, _) = ask(&object, &literal(&word(3))).unwrap();
+    let (found, bytes, _) = probe(&object, &literal(&word(3))).unwrap();
     assert!(found.contains(&3) && found.len() <= 2, "{found:?}");
-    let (all, more, _) = ask(&sample(TextFilters::Full), &literal(&word(3))).unwrap();
+    let (all, more, _) = probe(&sample(TextFilters::Full), &literal(&word(3))).unwrap();
     assert_eq!((all, more), (found, bytes), "identifiers beside them change nothing");
-    assert_eq!(ask(&sample(TextFilters::None), &literal(&word(3))), None);
+    assert_eq!(probe(&sample(TextFilters::None), &literal(&word(3))), None);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn damaged_filters_let_pages_pass_and_are_reported() {
     let whole = verify(&object);
     assert!(whole.faults.is_empty(), "{whole:?}");
     let wanted = literal(&id(700));
-    let (found, ..) = ask(&object, &wanted).unwrap();
+    let (found, ..) = probe(&object, &wanted).unwrap();
     // The filters lie at the end of the data; the last bytes are identifiers.
     for at in (entry.data.end - 2000..entry.data.end).step_by(61) {
         let mut damaged = object.to_vec();
@@ -112,7 +112,7 @@ fn damaged_filters_let_pages_pass_and_are_reported() {
         assert_eq!((report.rows, fault.fault), (whole.rows, Fault::Checksum));
         assert!(fault.place.part.starts_with("identifiers filter stripe"), "{fault}");
         assert!(fault.place.offset <= at);
-        let (passed, _, faults) = ask(&damaged, &wanted).unwrap();
+        let (passed, _, faults) = probe(&damaged, &wanted).unwrap();
         assert!(found.iter().all(|page| passed.contains(page)));
         assert!(faults <= 1);
     }
@@ -122,12 +122,12 @@ fn damaged_filters_let_pages_pass_and_are_reported() {
     let damaged = Bytes::from(damaged);
     let report = verify(&damaged);
     assert_eq!((report.rows, report.faults.len()), (whole.rows, 1), "{report:?}");
-    assert_eq!(ask(&damaged, &wanted), None);
+    assert_eq!(probe(&damaged, &wanted), None);
 }
 
 /// Parts of a query ask about some pages each: what one of them fetched must serve the others.
 #[test]
-fn some_pages_are_asked_with_the_bytes_of_all() {
+fn subsets_of_pages_fetch_the_same_ranges() {
     let object = sample(TextFilters::Full);
     let index = index(&object, &directory(&object).sections[0]);
     let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
@@ -140,7 +140,7 @@ fn some_pages_are_asked_with_the_bytes_of_all() {
 
 /// Block 130 has more word keys than block 131, so what is looked up in one is in the other.
 #[test]
-fn filters_of_the_block_before_are_read() {
+fn filters_of_block_130_are_read() {
     let object = sample(TextFilters::Full);
     let entry = directory(&object).sections[0].clone();
     let region = entry.index.start as usize..entry.index.end as usize;
@@ -163,8 +163,8 @@ fn filters_of_the_block_before_are_read() {
     let crc = crc32fast::hash(&index[..head]);
     index[head..head + 4].copy_from_slice(&crc.to_le_bytes());
     let wanted = literal(&id(700));
-    assert!(ask(&object, &wanted).is_some());
-    assert_eq!(ask(&before.into(), &wanted), ask(&object, &wanted));
+    assert!(probe(&object, &wanted).is_some());
+    assert_eq!(probe(&before.into(), &wanted), probe(&object, &wanted));
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn dump(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn the_documented_object_is_what_the_writer_makes() {
+fn the_writer_produces_the_documented_object() {
     let object = sample_object();
     assert!(documented("## Sample object") == object, "the sample in {DOCUMENT} should be\n{}", dump(&object));
 }
@@ -67,7 +67,7 @@ fn columnar_rows() -> Rows {
 }
 
 #[test]
-fn the_documented_columns_are_what_the_writer_makes_and_can_be_read() {
+fn the_documented_columns_are_written_and_read() {
     let options = WriterOptions { codec: Codec::None, fields: true, ..WriterOptions::default() };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
     let key = SectionKey { window_start: Timestamp(0), window_len: 7_200_000_000_000, ..key("fake") };
@@ -105,7 +105,7 @@ fn a_stored_object_with_filters_can_be_read() {
 }
 
 #[test]
-fn stored_filters_know_what_their_page_has() {
+fn stored_filters_match_their_page() {
     let object = Bytes::from_static(FILTERED);
     let index = index(&object, &directory(&object).sections[0]);
     let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;

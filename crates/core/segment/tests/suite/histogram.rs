@@ -71,7 +71,7 @@ fn check(rows: &[Row]) -> Histogram {
 }
 
 #[test]
-fn cells_are_what_counting_gives() {
+fn cells_match_row_counts() {
     let histogram = check(&sample(3, 4, 50));
     assert_eq!((histogram.groups(), histogram.levels().len()), (12, 3));
 }
@@ -107,7 +107,7 @@ fn a_damaged_histogram_costs_nothing_else() {
 }
 
 #[test]
-fn names_that_are_no_levels_give_no_histogram() {
+fn too_many_levels_give_no_histogram() {
     let mut rows = sample(1, 1, 100);
     for (i, row) in rows.iter_mut().enumerate() {
         row.metadata = vec![("detected_level".to_owned(), format!("l{i}").into_bytes())];

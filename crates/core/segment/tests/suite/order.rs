@@ -33,7 +33,7 @@ fn reference_merge(sources: &[Vec<Row>]) -> Vec<Row> {
     let mut all: Vec<(usize, usize, &Row)> =
         sources.iter().enumerate().flat_map(|(s, rows)| rows.iter().enumerate().map(move |(i, r)| (s, i, r))).collect();
     all.sort_by_key(|&(s, i, r)| (r.labels.clone(), r.timestamp, r.arrival, s, i));
-    without_copies(all.into_iter().map(|(_, _, r)| r.clone()).collect())
+    deduplicated(all.into_iter().map(|(_, _, r)| r.clone()).collect())
 }
 
 proptest! {
@@ -60,7 +60,7 @@ proptest! {
     }
 
     #[test]
-    fn folding_keeps_what_the_order_needs(rows in arbitrary_rows(80), page_bytes in 1usize..100) {
+    fn folding_keeps_arrivals_of_equal_timestamps(rows in arbitrary_rows(80), page_bytes in 1usize..100) {
         let sorted = reference_sort(rows);
         prop_assume!(!sorted.is_empty());
         let folded = write(&[to_rows(&sorted)], WriterOptions { page_bytes, keep_arrivals: Arrivals::EqualTimestamps, ..WriterOptions::default() });

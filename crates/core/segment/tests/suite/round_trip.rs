@@ -12,7 +12,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(300)))]
 
     #[test]
-    fn what_is_written_is_read(rows in arbitrary_rows(120), page_bytes in 1usize..400, codec in 0usize..4, batch in 1usize..40) {
+    fn rows_round_trip(rows in arbitrary_rows(120), page_bytes in 1usize..400, codec in 0usize..4, batch in 1usize..40) {
         let codec = [Codec::None, Codec::Zstd(1), Codec::Lz4, Codec::Snappy][codec];
         let sorted = reference_sort(rows);
         prop_assume!(!sorted.is_empty());
@@ -29,7 +29,7 @@ proptest! {
     }
 
     #[test]
-    fn a_part_is_the_part_of_all(rows in arbitrary_rows(120), page_bytes in 1usize..400, from in -2i64..14, len in 0i64..10, app in "[ab]") {
+    fn partial_reads_match_filtered_rows(rows in arbitrary_rows(120), page_bytes in 1usize..400, from in -2i64..14, len in 0i64..10, app in "[ab]") {
         let sorted = reference_sort(rows);
         prop_assume!(!sorted.is_empty());
         let object = write(&[to_rows(&sorted)], options(page_bytes, Codec::default()));
@@ -46,7 +46,7 @@ proptest! {
     }
 
     #[test]
-    fn stretches_of_time_are_read_at_once(rows in arbitrary_rows(120), page_bytes in 1usize..400, ends in prop::collection::btree_set(-2i64..14, 0..8)) {
+    fn several_time_ranges_are_read_at_once(rows in arbitrary_rows(120), page_bytes in 1usize..400, ends in prop::collection::btree_set(-2i64..14, 0..8)) {
         let sorted = reference_sort(rows);
         prop_assume!(!sorted.is_empty());
         let object = write(&[to_rows(&sorted)], options(page_bytes, Codec::default()));
@@ -67,7 +67,7 @@ proptest! {
     }
 
     #[test]
-    fn the_row_hash_knows_no_pages(rows in arbitrary_rows(60), a in 1usize..200, b in 1usize..200) {
+    fn the_row_hash_is_independent_of_page_size(rows in arbitrary_rows(60), a in 1usize..200, b in 1usize..200) {
         let sorted = reference_sort(rows);
         let hash = |sorted: &[Row], page_bytes| directory(&write(&[to_rows(sorted)], options(page_bytes, Codec::Lz4))).commit.unwrap().row_hash;
         prop_assert_eq!(hash(&sorted, a), hash(&sorted, b));
@@ -78,7 +78,7 @@ proptest! {
 }
 
 #[test]
-fn sections_keep_apart_and_empty_ones_vanish() {
+fn sections_stay_separate_and_empty_ones_are_omitted() {
     let (a, b) = (to_rows(&[row("a", 1, 0, "one")]), to_rows(&[row("a", 1, 0, "two")]));
     let object = write_sections(&[("t1", &[a]), ("t2", &[Rows::default()]), ("t3", &[b])], WriterOptions::default());
     let directory = directory(&object);
@@ -176,7 +176,7 @@ fn pages_and_index_follow_values_and_not_metadata_keys() {
 }
 
 #[test]
-fn wrong_rows_are_refused() {
+fn invalid_rows_are_rejected() {
     let narrow = SectionKey { window_start: Timestamp(0), window_len: 100, ..key("fake") };
     let cases: &[(&[Row], &str)] = &[
         (&[row("b", 1, 0, "x"), row("a", 1, 0, "x")], "rows of stream {app=\"a\"} are not sorted"),

@@ -126,10 +126,10 @@ pub(crate) fn read_all(object: &Bytes) -> Vec<Row> {
 pub(crate) fn reference_sort(mut rows: Vec<Row>) -> Vec<Row> {
     let hash = |row: &Row| to_rows(std::slice::from_ref(row)).row_hash(0);
     rows.sort_by_key(|r| (r.labels.clone(), r.timestamp, r.arrival, hash(r)));
-    without_copies(rows)
+    deduplicated(rows)
 }
 
-pub(crate) fn without_copies(rows: Vec<Row>) -> Vec<Row> {
+pub(crate) fn deduplicated(rows: Vec<Row>) -> Vec<Row> {
     let mut kept: Vec<Row> = Vec::new();
     for row in rows {
         let copy = |k: &&Row| {

@@ -44,13 +44,13 @@ fn identifiers_of_every_encoding_find_their_page() {
         }];
     for id in encodings {
         let object = object(TextFilters::Full, id);
-        let mut mistaken = 0;
+        let mut false_positives = 0;
         for i in (0..PAGES * ROWS).step_by(7) {
             let pages = passing(&object, &id(i));
             assert!(pages.contains(&(i / ROWS)), "{}", id(i));
-            mistaken += pages.len() - 1;
+            false_positives += pages.len() - 1;
         }
-        assert!(mistaken <= 30, "{mistaken} of 75 000 pages for values like {}", id(0));
+        assert!(false_positives <= 30, "{false_positives} of 75 000 pages for values like {}", id(0));
         assert_eq!(verify(&object).faults, []);
     }
 }

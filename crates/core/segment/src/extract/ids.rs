@@ -73,20 +73,20 @@ pub(super) fn find(lines: &[u8], found: &mut Vec<Found>) {
 
 /// Calls `visit` with start and end of each run of at least `least` digits.
 #[inline(always)]
-fn for_each_run(text: &[u8], least: usize, mut visit: impl FnMut(usize, usize)) {
+fn for_each_run(text: &[u8], len_min: usize, mut visit: impl FnMut(usize, usize)) {
     let digits = |block: &Block| mask(block, |byte| (byte.wrapping_sub(b'0') < 10) | (byte.wrapping_sub(b'a') < 6));
     // The mask of the block before, and the start of a run that has not ended.
     let (mut before, mut open) = (0u64, None);
     for_each_block(text, 0, |start, block| {
         let here = digits(block);
         // Bit `n`: the `least` bytes before the block's byte `n` are digits. One bit more says so of the next block.
-        let behind = all_of(u128::from(before) | u128::from(here) << BLOCK, least) >> (BLOCK - least);
-        let mut changes = (behind ^ behind >> 1) as u64;
+        let in_run = all_of(u128::from(before) | u128::from(here) << BLOCK, len_min) >> (BLOCK - len_min);
+        let mut changes = (in_run ^ in_run >> 1) as u64;
         while changes != 0 {
             let at = start + changes.trailing_zeros() as usize;
             changes &= changes - 1;
             match open.take() {
-                None => open = Some(at + 1 - least),
+                None => open = Some(at + 1 - len_min),
                 Some(first) => visit(first, at),
             }
         }
@@ -126,10 +126,10 @@ pub(crate) fn is_uuid(text: &[u8]) -> bool {
 
 /// Marks identifiers that stand more than once, by their digits in `packed`.
 pub(super) fn mark_repeated(packed: &[u8], found: &mut [Found], table: &mut Vec<Seen>) {
-    const NOBODY: u32 = u32::MAX;
+    const EMPTY: u32 = u32::MAX;
     let slots = (found.len() * 2).next_power_of_two();
     table.clear();
-    table.resize(slots, Seen { id: NOBODY, at: 0 });
+    table.resize(slots, Seen { id: EMPTY, at: 0 });
     let mut at = 0;
     for i in 0..found.len() {
         let id = &packed[at..at + found[i].packed_len()];
@@ -139,7 +139,7 @@ pub(super) fn mark_repeated(packed: &[u8], found: &mut [Found], table: &mut Vec<
         let mut slot = (hash >> 32) as usize & (slots - 1);
         loop {
             let seen = &mut table[slot];
-            if seen.id == NOBODY {
+            if seen.id == EMPTY {
                 *seen = Seen { id: i as u32, at: at as u32 };
                 break;
             }

@@ -5,13 +5,13 @@ pub(crate) const SHORT: usize = 32;
 
 /// Bytes of a known length that fill from the front.
 #[derive(Debug)]
-pub(crate) struct Joined {
+pub(crate) struct OutputBuffer {
     /// With a few bytes behind the last one, so that short pieces can be copied as longer ones.
     bytes: Vec<u8>,
     at: usize,
 }
 
-impl Joined {
+impl OutputBuffer {
     /// Room for `len` bytes.
     pub(crate) fn new(len: usize) -> Self {
         Self { bytes: vec![0; len + SHORT], at: 0 }
@@ -28,25 +28,25 @@ impl Joined {
     }
 
     /// Drops all but the first `len` bytes.
-    pub(crate) fn cut(&mut self, len: usize) {
+    pub(crate) fn truncate(&mut self, len: usize) {
         self.at = self.at.min(len);
     }
 
     /// Calls `write`, again with twice the room while it fails, up to `most` bytes in all.
     #[inline(always)]
-    pub(crate) fn growing(&mut self, most: usize, mut write: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
+    pub(crate) fn write_growing(&mut self, limit: usize, mut write: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
         let start = self.at;
         while write(self).is_none() {
             self.at = start;
-            self.grow(most)?;
+            self.grow(limit)?;
         }
         Some(())
     }
 
     #[cold]
-    fn grow(&mut self, most: usize) -> Option<()> {
-        let room = (self.bytes.len() * 2).min(most + SHORT);
-        (room > self.bytes.len()).then(|| self.bytes.resize(room, 0))
+    fn grow(&mut self, limit: usize) -> Option<()> {
+        let capacity = (self.bytes.len() * 2).min(limit + SHORT);
+        (capacity > self.bytes.len()).then(|| self.bytes.resize(capacity, 0))
     }
 
     /// Appends `from[start..end]`; `None` where there is no room, or `from` is shorter.

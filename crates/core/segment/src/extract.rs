@@ -13,31 +13,31 @@ use bytes::Bytes;
 use skald_model::varint::{self, Reader};
 
 use crate::{
+    buffer::OutputBuffer,
     error::Fault,
-    joined::Joined,
     masks::{BLOCK, mask},
 };
 use ids::{Found, Seen};
-use numbers::Numbers;
-pub(crate) use search::may_meet;
+use numbers::NumberExtractor;
+pub(crate) use search::may_match;
 
 /// Bytes below this that no line of a page has are its markers: text rarely has any.
 const MARKERS_END: u8 = 32;
 /// In place of the kind of all identifiers: one for each follows.
 const KINDS_DIFFER: u8 = 255;
 /// Pages whose identifiers are less than this part of the lines keep them.
-const WORTH_PART: usize = 64;
+const ID_SHARE_DIVISOR: usize = 64;
 /// Pieces from all over a page tell whether numbers are worth columns.
 const SAMPLES: usize = 8;
 const SAMPLE_BYTES: usize = 4 << 10;
 /// Pieces up to this long are copied as if they had this length, which takes one instruction.
 const SHORT: usize = 16;
 
-const DISAGREE: Fault = Fault::Malformed("text and what was taken out of it disagree");
+const MISMATCH: Fault = Fault::Malformed("text and what was taken out of it disagree");
 
 /// What was taken out of the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Parts {
+pub(crate) enum Extracted {
     None,
     Identifiers,
     /// Numbers, and identifiers if there are any.
@@ -46,7 +46,7 @@ pub(crate) enum Parts {
 
 /// The text, identifiers and numbers of a page's lines.
 #[derive(Debug, Default)]
-pub(crate) struct Apart {
+pub(crate) struct Extractor {
     /// What the markers stand for, and the text.
     pub(crate) text: Vec<u8>,
     /// Packed digits of all identifiers.
@@ -59,58 +59,62 @@ pub(crate) struct Apart {
     rest: Vec<u8>,
     /// Pieces of it.
     sample: Vec<u8>,
-    places: Numbers,
+    number_extractor: NumberExtractor,
 }
 
-impl Apart {
+impl Extractor {
     /// Takes `lines` apart; what, if that is worth it. `packed` says how many bytes a codec makes of some.
-    pub(crate) fn split<E>(&mut self, lines: &[u8], packed: impl FnMut(&[u8]) -> Result<usize, E>) -> Result<Parts, E> {
+    pub(crate) fn split<E>(
+        &mut self,
+        lines: &[u8],
+        compressed_len: impl FnMut(&[u8]) -> Result<usize, E>,
+    ) -> Result<Extracted, E> {
         let markers = free_markers(lines);
-        let Some((&id_marker, markers)) = markers.split_first() else { return Ok(Parts::None) };
-        let with_ids = self.take_ids(lines, id_marker);
-        let with_numbers = self.take_numbers(if with_ids { None } else { Some(lines) }, markers, packed)?;
+        let Some((&id_marker, markers)) = markers.split_first() else { return Ok(Extracted::None) };
+        let with_ids = self.extract_ids(lines, id_marker);
+        let with_numbers = self.plan_numbers(if with_ids { None } else { Some(lines) }, markers, compressed_len)?;
         if !with_ids && !with_numbers {
-            return Ok(Parts::None);
+            return Ok(Extracted::None);
         }
         self.text.clear();
         put_kinds(&mut self.text, id_marker, &self.found);
         let rest = if with_ids { &self.rest } else { lines };
         if !with_numbers {
             self.text.extend_from_slice(rest);
-            return Ok(Parts::Identifiers);
+            return Ok(Extracted::Identifiers);
         }
-        self.places.take_out(rest, markers, &mut self.text, &mut self.numbers);
-        Ok(Parts::Numbers)
+        self.number_extractor.extract(rest, markers, &mut self.text, &mut self.numbers);
+        Ok(Extracted::Numbers)
     }
 
     /// Learns which numbers of `lines`, or of the `rest` of them, have columns, and whether that is worth it.
-    fn take_numbers<E>(
+    fn plan_numbers<E>(
         &mut self,
         lines: Option<&[u8]>,
         markers: &[u8],
-        mut packed: impl FnMut(&[u8]) -> Result<usize, E>,
+        mut compressed_len: impl FnMut(&[u8]) -> Result<usize, E>,
     ) -> Result<bool, E> {
         let lines = lines.unwrap_or(&self.rest);
         let pieces = lines.chunks((lines.len() / SAMPLES).max(SAMPLE_BYTES));
         self.sample.clear();
         pieces.for_each(|piece| self.sample.extend_from_slice(&piece[..piece.len().min(SAMPLE_BYTES)]));
-        if markers.is_empty() || self.places.learn(&self.sample, markers.len()) == 0 {
+        if markers.is_empty() || self.number_extractor.learn(&self.sample, markers.len()) == 0 {
             return Ok(false);
         }
         self.text.clear();
-        self.places.take_out(&self.sample, markers, &mut self.text, &mut self.numbers);
-        Ok(packed(&self.text)? + packed(&self.numbers)? < packed(&self.sample)?)
+        self.number_extractor.extract(&self.sample, markers, &mut self.text, &mut self.numbers);
+        Ok(compressed_len(&self.text)? + compressed_len(&self.numbers)? < compressed_len(&self.sample)?)
     }
 
     /// Takes identifiers out, if that is worth it: `ids`, and `rest` of the lines.
-    fn take_ids(&mut self, lines: &[u8], marker: u8) -> bool {
+    fn extract_ids(&mut self, lines: &[u8], marker: u8) -> bool {
         ids::find(lines, &mut self.found);
         ids::pack_all(lines, &self.found, &mut self.ids);
         ids::mark_repeated(&self.ids, &mut self.found, &mut self.seen);
         let all = self.found.len();
         self.found.retain(|id| !id.repeated);
         let bytes: usize = self.found.iter().map(|id| id.end() - id.start).sum();
-        if bytes == 0 || bytes * WORTH_PART < lines.len() {
+        if bytes == 0 || bytes * ID_SHARE_DIVISOR < lines.len() {
             self.found.clear();
             self.ids.clear();
             return false;
@@ -173,11 +177,11 @@ fn free_markers(lines: &[u8]) -> Vec<u8> {
 pub(crate) fn join(text: &[u8], ids: &[u8], numbers: &[u8], len: usize) -> Result<Bytes, Fault> {
     // Text grows by what was taken out of it, which is known to be at hand.
     if len > text.len() + ids.len() * 3 + numbers.len() {
-        return Err(DISAGREE);
+        return Err(MISMATCH);
     }
-    let mut joined = Joined::new(len);
-    join_parts(&mut joined, text, ids, numbers).ok_or(DISAGREE)?;
-    joined.finish(len).map(Bytes::from).ok_or(DISAGREE)
+    let mut joined = OutputBuffer::new(len);
+    join_parts(&mut joined, text, ids, numbers).ok_or(MISMATCH)?;
+    joined.finish(len).map(Bytes::from).ok_or(MISMATCH)
 }
 
 /// What one marker stands for.
@@ -210,7 +214,7 @@ fn read_columns(numbers: &[u8]) -> Option<[Column<'_>; MARKERS_END as usize]> {
     (reader.remaining() == 0).then_some(columns)
 }
 
-fn join_parts(joined: &mut Joined, text: &[u8], ids: &[u8], numbers: &[u8]) -> Option<()> {
+fn join_parts(joined: &mut OutputBuffer, text: &[u8], ids: &[u8], numbers: &[u8]) -> Option<()> {
     let mut reader = Reader::new(text);
     let mut columns = read_columns(numbers)?;
     let id_marker = reader.u8()?;
@@ -272,17 +276,17 @@ mod tests {
     use super::*;
 
     /// Numbers are taken apart wherever there are enough of them.
-    fn split(apart: &mut Apart, lines: &[u8]) -> Parts {
-        let mut asked = 0;
-        let parts = apart.split(lines, |_| {
-            asked += 1;
-            Ok::<_, ()>(usize::from(asked == 3))
+    fn split(extractor: &mut Extractor, lines: &[u8]) -> Extracted {
+        let mut calls = 0;
+        let parts = extractor.split(lines, |_| {
+            calls += 1;
+            Ok::<_, ()>(usize::from(calls == 3))
         });
         parts.unwrap()
     }
 
-    fn joined(apart: &Apart, parts: Parts, len: usize) -> Result<Bytes, Fault> {
-        join(&apart.text, &apart.ids, if parts == Parts::Numbers { &apart.numbers } else { &[] }, len)
+    fn joined(extractor: &Extractor, parts: Extracted, len: usize) -> Result<Bytes, Fault> {
+        join(&extractor.text, &extractor.ids, if parts == Extracted::Numbers { &extractor.numbers } else { &[] }, len)
     }
 
     #[test]
@@ -300,13 +304,13 @@ mod tests {
             (format!("{id} {id} {id}"), ""),
         ];
         for (line, text) in cases {
-            let mut apart = Apart::default();
-            let parts = split(&mut apart, line.as_bytes());
-            assert_eq!(parts, if text.is_empty() { Parts::None } else { Parts::Identifiers }, "{line}");
+            let mut extractor = Extractor::default();
+            let parts = split(&mut extractor, line.as_bytes());
+            assert_eq!(parts, if text.is_empty() { Extracted::None } else { Extracted::Identifiers }, "{line}");
             if !text.is_empty() {
-                let tail = &apart.text[apart.text.len() - text.len()..];
+                let tail = &extractor.text[extractor.text.len() - text.len()..];
                 assert_eq!(String::from_utf8_lossy(tail).replace('\u{1}', "*"), text, "{line}");
-                assert_eq!(joined(&apart, parts, line.len()).unwrap(), line);
+                assert_eq!(joined(&extractor, parts, line.len()).unwrap(), line);
             }
         }
     }
@@ -315,19 +319,19 @@ mod tests {
     fn a_page_with_every_marker_stays_whole() {
         let mut line: Vec<u8> = (0..MARKERS_END).collect();
         line.extend_from_slice(b"0123456789abcdef0123456789abcdee");
-        assert_eq!(split(&mut Apart::default(), &line), Parts::None);
+        assert_eq!(split(&mut Extractor::default(), &line), Extracted::None);
     }
 
     #[test]
-    fn numbers_behind_the_same_text_stand_together() {
+    fn numbers_after_the_same_text_share_a_column() {
         let line =
             |i: usize| format!("12:00:{:02} took {}ms, pod web-{:08x}, 7 of 9\t", i % 60, i * 37, i * 0x0101_0101);
         let lines: String = (10..50).map(line).collect();
-        let mut apart = Apart::default();
-        assert_eq!(split(&mut apart, lines.as_bytes()), Parts::Numbers);
-        let text = String::from_utf8_lossy(&apart.text).replace(|c: char| c != '\t' && c.is_control(), "*");
+        let mut extractor = Extractor::default();
+        assert_eq!(split(&mut extractor, lines.as_bytes()), Extracted::Numbers);
+        let text = String::from_utf8_lossy(&extractor.text).replace(|c: char| c != '\t' && c.is_control(), "*");
         assert!(text.contains("12:00:* took *ms, pod web-*, 7 of 9\t12:00:* took"), "{text}");
-        assert_eq!(joined(&apart, Parts::Numbers, lines.len()).unwrap(), lines);
+        assert_eq!(joined(&extractor, Extracted::Numbers, lines.len()).unwrap(), lines);
     }
 
     fn lines() -> impl Strategy<Value = Vec<u8>> {
@@ -350,24 +354,24 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_split_joins_to_the_same(lines in lines()) {
-            let mut apart = Apart::default();
-            let parts = split(&mut apart, &lines);
-            if parts != Parts::None {
-                prop_assert_eq!(joined(&apart, parts, lines.len()).unwrap(), &lines);
-                prop_assert!(joined(&apart, parts, lines.len() + 1).is_err());
-                prop_assert!(apart.ids.pop().is_none() || joined(&apart, parts, lines.len()).is_err());
+        fn split_and_join_round_trip(lines in lines()) {
+            let mut extractor = Extractor::default();
+            let parts = split(&mut extractor, &lines);
+            if parts != Extracted::None {
+                prop_assert_eq!(joined(&extractor, parts, lines.len()).unwrap(), &lines);
+                prop_assert!(joined(&extractor, parts, lines.len() + 1).is_err());
+                prop_assert!(extractor.ids.pop().is_none() || joined(&extractor, parts, lines.len()).is_err());
             }
         }
 
         #[test]
-        fn what_lines_contain_is_never_denied(lines in lines(), places in prop::collection::vec((any::<prop::sample::Index>(), 1usize..70), 20)) {
-            let mut apart = Apart::default();
-            if split(&mut apart, &lines) != Parts::None {
-                for (start, len) in places {
+        fn search_has_no_false_negatives(lines in lines(), number_extractor in prop::collection::vec((any::<prop::sample::Index>(), 1usize..70), 20)) {
+            let mut extractor = Extractor::default();
+            if split(&mut extractor, &lines) != Extracted::None {
+                for (start, len) in number_extractor {
                     let start = start.index(lines.len());
                     let needle = &lines[start..lines.len().min(start + len)];
-                    prop_assert!(may_meet(&apart.text, &LineCondition::literal(needle), true), "{needle:?}");
+                    prop_assert!(may_match(&extractor.text, &LineCondition::literal(needle), true), "{needle:?}");
                 }
             }
         }

@@ -10,30 +10,32 @@ const SEARCHES_MAX: usize = 16;
 
 /// Whether a line may meet `condition`; false proves that none does. `text` has all lines, with markers in place of
 /// what was taken `apart`.
-pub(crate) fn may_meet(text: &[u8], condition: &LineCondition, apart: bool) -> bool {
+pub(crate) fn may_match(text: &[u8], condition: &LineCondition, is_extracted: bool) -> bool {
     match condition {
-        LineCondition::Literal { bytes, case_insensitive: false } if apart => {
-            staying(bytes).into_iter().all(|part| memmem::find(text, part).is_some())
+        LineCondition::Literal { bytes, case_insensitive: false } if is_extracted => {
+            stable_parts(bytes).into_iter().all(|part| memmem::find(text, part).is_some())
         }
         LineCondition::Literal { bytes, case_insensitive: false } => memmem::find(text, bytes).is_some(),
         LineCondition::Always | LineCondition::Literal { .. } => true,
-        LineCondition::All(parts) => parts.iter().all(|part| may_meet(text, part, apart)),
-        LineCondition::Any(parts) => parts.len() > SEARCHES_MAX || parts.iter().any(|part| may_meet(text, part, apart)),
+        LineCondition::All(parts) => parts.iter().all(|part| may_match(text, part, is_extracted)),
+        LineCondition::Any(parts) => {
+            parts.len() > SEARCHES_MAX || parts.iter().any(|part| may_match(text, part, is_extracted))
+        }
     }
 }
 
 /// The parts of `literal` that stay in the text of whatever line it stands in. Only words of digits in lower case go:
 /// numbers, which have a decimal, and identifiers, which are long; UUIDs are both with dashes between. A word that
 /// touches an end of the literal may go on in the line.
-fn staying(literal: &[u8]) -> Vec<&[u8]> {
+fn stable_parts(literal: &[u8]) -> Vec<&[u8]> {
     let mut parts = Vec::new();
     let (mut start, mut at) = (0, 0);
     while at < literal.len() {
         let word = literal[at..].iter().take_while(|&&byte| is_digit(byte) || byte == b'-').count();
         let end = at + word;
-        let whole = at > 0 && end < literal.len();
-        let goes = !whole || word >= DIGITS_MIN || literal[at..end].iter().any(u8::is_ascii_digit);
-        if word > 0 && goes {
+        let is_interior = at > 0 && end < literal.len();
+        let is_removable = !is_interior || word >= DIGITS_MIN || literal[at..end].iter().any(u8::is_ascii_digit);
+        if word > 0 && is_removable {
             parts.push(&literal[start..at]);
             start = end;
         }
@@ -54,13 +56,13 @@ mod tests {
     fn few_alternatives_are_searched_for() {
         let condition =
             |count: usize| LineCondition::any((0..count).map(|i| LineCondition::literal(format!("<{i}>").as_bytes())));
-        assert!(!may_meet(b"text", &condition(SEARCHES_MAX), false));
-        assert!(may_meet(b"text <0>", &condition(SEARCHES_MAX), false));
-        assert!(may_meet(b"text", &condition(SEARCHES_MAX + 1), false), "nobody looks");
+        assert!(!may_match(b"text", &condition(SEARCHES_MAX), false));
+        assert!(may_match(b"text <0>", &condition(SEARCHES_MAX), false));
+        assert!(may_match(b"text", &condition(SEARCHES_MAX + 1), false), "nobody looks");
     }
 
     #[test]
-    fn digits_may_go_and_what_is_around_them_stays() {
+    fn stable_parts_exclude_extractable_digits() {
         let cases: [(&str, &[&str]); 9] = [
             ("~~", &["~~"]),
             ("error", &["rror"]),
@@ -73,7 +75,8 @@ mod tests {
             ("status 5", &["status "]),
         ];
         for (literal, expect) in cases {
-            let parts: Vec<_> = staying(literal.as_bytes()).iter().map(|part| str::from_utf8(part).unwrap()).collect();
+            let parts: Vec<_> =
+                stable_parts(literal.as_bytes()).iter().map(|part| str::from_utf8(part).unwrap()).collect();
             assert_eq!(parts, expect, "{literal}");
         }
     }

@@ -30,7 +30,7 @@ const NUMBER: u32 = b'0' as u32;
 
 /// What numbers of the sample behind the same text have in common.
 #[derive(Clone, Copy, Debug, Default)]
-struct Place {
+struct Context {
     before: u32,
     count: u32,
     /// How many differ from the one before.
@@ -47,9 +47,9 @@ struct Column {
 
 /// Finds and takes out numbers, page after page.
 #[derive(Debug, Default)]
-pub(super) struct Numbers {
+pub(super) struct NumberExtractor {
     /// The text before the numbers of each column.
-    chosen: Chosen,
+    table: ColumnTable,
     columns: Vec<Column>,
     /// How many of them this page has.
     count: usize,
@@ -57,11 +57,11 @@ pub(super) struct Numbers {
 
 /// Small enough for the nearest cache, and sparse: a text is mostly found, or not, at once.
 #[derive(Debug)]
-struct Chosen([(u32, u8); Self::LEN]);
+struct ColumnTable([(u32, u8); Self::LEN]);
 
-impl Chosen {
+impl ColumnTable {
     const LEN: usize = 256;
-    const NOBODY: u8 = u8::MAX;
+    const EMPTY: u8 = u8::MAX;
 
     fn slot(before: u32) -> usize {
         (before.wrapping_mul(0x9e37_79b1) >> 24) as usize
@@ -69,7 +69,7 @@ impl Chosen {
 
     fn insert(&mut self, before: u32, column: u8) {
         let mut at = Self::slot(before);
-        while self.0[at].1 != Self::NOBODY {
+        while self.0[at].1 != Self::EMPTY {
             at = (at + 1) % Self::LEN;
         }
         self.0[at] = (before, column);
@@ -80,7 +80,7 @@ impl Chosen {
         let mut at = Self::slot(before);
         loop {
             let (text, column) = self.0[at];
-            if column == Self::NOBODY {
+            if column == Self::EMPTY {
                 return None;
             }
             if text == before {
@@ -91,38 +91,38 @@ impl Chosen {
     }
 }
 
-impl Default for Chosen {
+impl Default for ColumnTable {
     fn default() -> Self {
-        Self([(0, Self::NOBODY); Self::LEN])
+        Self([(0, Self::EMPTY); Self::LEN])
     }
 }
 
-impl Numbers {
+impl NumberExtractor {
     /// Learns from `sample` which numbers get one of at most `columns_max` columns; how many these are.
     pub(super) fn learn(&mut self, sample: &[u8], columns_max: usize) -> usize {
-        let mut places: Vec<Place> = Vec::new();
+        let mut contexts: Vec<Context> = Vec::new();
         let mut by_text: HashMap<u32, usize, BuildSliceHasher> = HashMap::default();
         for_each_number(sample, |before, start, end| {
-            let at = *by_text.entry(before).or_insert(places.len());
-            if at == places.len() {
-                places.push(Place { before, ..Place::default() });
+            let at = *by_text.entry(before).or_insert(contexts.len());
+            if at == contexts.len() {
+                contexts.push(Context { before, ..Context::default() });
             }
-            let place = &mut places[at];
-            place.count += 1;
-            place.changes += u32::from(sample[place.last.0..place.last.1] != sample[start..end]);
-            place.last = (start, end);
+            let context = &mut contexts[at];
+            context.count += 1;
+            context.changes += u32::from(sample[context.last.0..context.last.1] != sample[start..end]);
+            context.last = (start, end);
         });
-        places.retain(|place| place.count >= COUNT_MIN && place.changes * CHANGE_EVERY >= place.count);
-        places.sort_unstable_by_key(|place| (Reverse(place.count), place.before));
-        places.truncate(columns_max);
-        self.chosen = Chosen::default();
-        places.iter().zip(0..).for_each(|(place, column)| self.chosen.insert(place.before, column));
-        self.count = places.len();
+        contexts.retain(|context| context.count >= COUNT_MIN && context.changes * CHANGE_EVERY >= context.count);
+        contexts.sort_unstable_by_key(|context| (Reverse(context.count), context.before));
+        contexts.truncate(columns_max);
+        self.table = ColumnTable::default();
+        contexts.iter().zip(0..).for_each(|(context, column)| self.table.insert(context.before, column));
+        self.count = contexts.len();
         self.count
     }
 
     /// Appends `text` to `rest` with a marker for each number that has a column, and writes these to `numbers`.
-    pub(super) fn take_out(&mut self, text: &[u8], markers: &[u8], rest: &mut Vec<u8>, numbers: &mut Vec<u8>) {
+    pub(super) fn extract(&mut self, text: &[u8], markers: &[u8], rest: &mut Vec<u8>, numbers: &mut Vec<u8>) {
         self.columns.resize_with(self.count.max(self.columns.len()), Column::default);
         self.columns.iter_mut().for_each(|column| {
             column.lengths.clear();
@@ -130,9 +130,9 @@ impl Numbers {
         });
         rest.reserve(text.len());
         let mut done = 0;
-        let Self { chosen, columns, .. } = self;
+        let Self { table, columns, .. } = self;
         for_each_number(text, |before, start, end| {
-            let Some(number) = chosen.get(before) else { return };
+            let Some(number) = table.get(before) else { return };
             let column = &mut columns[number];
             column.lengths.push((end - start) as u8);
             put(&mut column.digits, text, start, end);
@@ -168,7 +168,7 @@ impl Numbers {
 
 /// Calls `f` with the four bytes before each number, and where it begins and ends.
 #[inline(always)]
-fn for_each_number(text: &[u8], mut f: impl FnMut(u32, usize, usize)) {
+fn for_each_number(text: &[u8], mut visit: impl FnMut(u32, usize, usize)) {
     let (whole, rest) = text.as_chunks::<BLOCK>();
     let mut last = [0; BLOCK];
     last[..rest.len()].copy_from_slice(rest);
@@ -197,7 +197,7 @@ fn for_each_number(text: &[u8], mut f: impl FnMut(u32, usize, usize)) {
             before = here << 8 | NUMBER;
             floor = end;
             if end - start <= DIGITS_MAX {
-                f(here, start, end);
+                visit(here, start, end);
             }
         }
     }
