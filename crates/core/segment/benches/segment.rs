@@ -1,5 +1,5 @@
-//! How fast rows become objects and objects rows: first MB of lines per CPU-second beside the limits
-//! that must hold, then each step by the clock. Run with `cargo bench -p skald-segment`.
+//! Benchmarks of writing and reading objects. Prints MB of lines per CPU-second next to the required limits, then the
+//! wall-clock time of each step. Run with `cargo bench -p skald-segment`.
 #![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 use std::{convert::Infallible, sync::LazyLock};
@@ -70,8 +70,8 @@ fn main() {
     divan::main();
 }
 
-/// Runs `work` five times on fresh `input` and prints the best rate by the thread's own CPU time,
-/// which other processes do not disturb as they do the clock.
+/// Runs `work` five times on fresh `input` and prints the best rate. Uses the thread's CPU time, which other processes
+/// disturb less than wall-clock time.
 fn report<I, T>(name: &str, limit: f64, bytes: usize, input: impl Fn() -> I, work: impl FnMut(I) -> T) -> f64 {
     let best = best_of_5(bytes, input, work);
     println!("{name:<28} {best:>14.0} {limit:>7.0} {:>7.2}", best / limit);
@@ -89,7 +89,7 @@ fn best_of_5<I, T>(bytes: usize, input: impl Fn() -> I, mut work: impl FnMut(I) 
     best
 }
 
-/// CPU time of this thread so far: the first number of its scheduler statistics.
+/// Returns this thread's CPU time, the first number in its scheduler statistics.
 fn cpu_nanos() -> u64 {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").expect("the bench runs on Linux");
     text.split_whitespace().next().unwrap().parse().unwrap()
@@ -103,7 +103,7 @@ fn three_replicas(sorted: &[Rows]) -> Merge<Batches> {
     merge((0..3).map(|_| Batches(Vec::from(sorted).into_iter())).collect())
 }
 
-/// A small generator, so that every run sees the same bytes.
+/// A small deterministic random number generator, so that every run sees the same bytes.
 struct Random(u64);
 
 impl Random {
@@ -117,7 +117,7 @@ impl Random {
 
 /// Pushes of JSON access logs, logfmt and klog lines, most with a 128-bit identifier.
 static PARTS: LazyLock<Vec<Rows>> = LazyLock::new(|| parts(STREAMS, LINE_BYTES, BATCH_ROWS));
-/// As little a stream as 256 MB in 57 000 streams have.
+/// Pushes with the same bytes per stream as 256 MB in 57 000 streams.
 static MANY_STREAMS: LazyLock<Vec<Rows>> = LazyLock::new(|| parts(57_000 * (LINE_BYTES >> 20) / 256, LINE_BYTES, 10));
 
 fn parts(streams: usize, bytes: usize, batch_rows: usize) -> Vec<Rows> {
@@ -195,7 +195,7 @@ fn cut(object: &Bytes, range: &std::ops::Range<u64>) -> Bytes {
     object.slice(range.start as usize..range.end as usize)
 }
 
-/// How folded objects are written.
+/// Options for folded objects.
 const FOLD: WriterOptions = WriterOptions {
     page_bytes: 1 << 20,
     codec: Codec::Zstd(1),
@@ -204,12 +204,12 @@ const FOLD: WriterOptions = WriterOptions {
     histogram: true,
     fields: false,
 };
-/// Stored bytes of folded logs with 128 random bits in each line, of raw.
+/// Limit on stored bytes over raw bytes, for folded logs with 128 random bits per line.
 const STORED_LIMIT: f64 = 0.21;
-/// Text filters, of stored bytes.
+/// Limit on the text filters' share of the stored bytes.
 const FILTERS_LIMIT: f64 = 0.06;
 
-/// What each column of a folded object takes.
+/// Prints the size of each column of a folded object.
 fn print_shares() {
     let object = write(sort_rows(PARTS.clone()), FOLD);
     let (directory, index) = open(&object);
@@ -228,7 +228,7 @@ fn print_shares() {
     }
 }
 
-/// What the size of pages decides.
+/// Prints the effects of the page size.
 fn print_page_sizes() {
     println!("{:<28} {:>10} {:>10} {:>12} {:>14}", "lines in a page", "stored", "filters", "page", "absent id");
     let gigabytes = bytes_of(&PARTS) as f64 / 1e9;
@@ -241,7 +241,7 @@ fn print_page_sizes() {
         let raw = directory.sections[0].raw_bytes as f64;
         let mut pages = plan(&object, &Columns::ALL);
         let page_kb = (object.len() as u64 - filters) as f64 / pages.len() as f64 / 1e3;
-        // As small as it happens to be.
+        // Ignore the last page, which is only partly full.
         pages.pop();
         let passed = look_up(&object, &index, &pages, &absent_ids(ABSENT_IDS)).passed as f64;
         println!(
@@ -254,7 +254,7 @@ fn print_page_sizes() {
     }
 }
 
-/// What the codec of lines and columns decides, in MB of lines per CPU-second.
+/// Prints the effects of the codec. Rates are in MB of lines per CPU-second.
 fn print_codecs() {
     println!("{:<28} {:>10} {:>10} {:>10}", "codec", "stored", "write", "read");
     let sorted: Vec<Rows> = sort_rows(PARTS.clone()).collect();
@@ -272,7 +272,7 @@ fn print_codecs() {
     }
 }
 
-/// Identifiers that no line has, for a mean that does not hang on chance.
+/// Number of absent identifiers to look up, enough for a stable mean.
 const ABSENT_IDS: usize = 20_000;
 
 fn absent_ids(count: usize) -> Vec<String> {
@@ -280,7 +280,7 @@ fn absent_ids(count: usize) -> Vec<String> {
     (0..count).map(|_| format!("{:016x}{:016x}", random.next(), random.next())).collect()
 }
 
-/// What the text filters of an object cost and say for some needles.
+/// Cost and results of looking up needles in an object's text filters.
 #[derive(Default)]
 struct LookedUp {
     bytes: u64,
@@ -301,10 +301,10 @@ fn look_up(object: &Bytes, index: &SectionIndex, pages: &[PageRead], needles: &[
     found
 }
 
-/// What absent needles cost: bytes and ranges of filters read, pages read by mistake, each in a GB of lines.
+/// Prints the cost of absent needles per GB of lines: bytes and ranges of filters read, and false-positive pages.
 fn print_lookups(object: &Bytes) {
     let (_, index) = open(object);
-    // The last page is as small as it happens to be.
+    // Ignore the last page, which is only partly full.
     let mut pages = plan(object, &Columns::ALL);
     pages.pop();
     let per_gb = 1e9 / bytes_of(&PARTS) as f64;
@@ -330,7 +330,7 @@ fn open(object: &Bytes) -> (Directory, SectionIndex) {
     (directory, index)
 }
 
-/// Sort a memtable.
+/// Sorts a memtable.
 #[divan::bench(sample_count = 5)]
 fn sort(bencher: Bencher) {
     bencher
@@ -339,7 +339,7 @@ fn sort(bencher: Bencher) {
         .bench_values(|parts| sort_rows(parts).map(|rows| rows.len()).sum::<usize>());
 }
 
-/// Sort and encode a memtable.
+/// Sorts and encodes a memtable.
 #[divan::bench(sample_count = 5, args = [Codec::Zstd(1), Codec::Lz4, Codec::Snappy, Codec::None])]
 fn flush_limit_250(bencher: Bencher, codec: Codec) {
     let options = WriterOptions { codec, ..WriterOptions::default() };
@@ -349,7 +349,7 @@ fn flush_limit_250(bencher: Bencher, codec: Codec) {
         .bench_values(|parts| write(sort_rows(parts), options));
 }
 
-/// The same bytes in thousands of streams.
+/// Sorts and encodes the same number of bytes in thousands of streams.
 #[divan::bench(sample_count = 5)]
 fn flush_many_streams_limit_225(bencher: Bencher) {
     let options = WriterOptions::default();
@@ -359,7 +359,7 @@ fn flush_many_streams_limit_225(bencher: Bencher) {
         .bench_values(|parts| write(sort_rows(parts), options));
 }
 
-/// All rows of an object.
+/// Decodes all rows of an object.
 #[divan::bench(sample_count = 5, args = [Codec::Zstd(1), Codec::Lz4, Codec::Snappy])]
 fn decode(bencher: Bencher, codec: Codec) {
     let object = write(sort_rows(PARTS.clone()), WriterOptions { codec, ..WriterOptions::default() });
@@ -370,7 +370,7 @@ fn decode(bencher: Bencher, codec: Codec) {
         .bench(|| pages.iter().zip(&fetched).map(|(p, f)| p.decode(f).unwrap().len()).sum::<usize>());
 }
 
-/// zstd on the line chunks of the same object, nothing else: what `decode` is measured against.
+/// Decompresses the same lines with zstd alone, as the baseline for `decode`.
 #[divan::bench(sample_count = 5)]
 fn codec_alone(bencher: Bencher) {
     let sorted: Vec<Rows> = sort_rows(PARTS.clone()).collect();
@@ -383,7 +383,7 @@ fn codec_alone(bencher: Bencher) {
     });
 }
 
-/// Batches from memory.
+/// A source of in-memory batches.
 struct Batches(std::vec::IntoIter<Rows>);
 
 impl RowSource for Batches {
@@ -406,7 +406,7 @@ impl Iterator for Merged {
     }
 }
 
-/// Three replicas' copies into one folded segment; MB of lines that come out.
+/// Folds three replicas into one segment. Counts MB of output lines.
 #[divan::bench(sample_count = 5)]
 fn fold_three_replicas_limit_110(bencher: Bencher) {
     let sorted: Vec<Rows> = sort_rows(PARTS.clone()).collect();
@@ -414,7 +414,7 @@ fn fold_three_replicas_limit_110(bencher: Bencher) {
     bencher.counter(line_bytes(&PARTS)).with_inputs(replicas).bench_values(|merge| write(Merged(merge), FOLD));
 }
 
-/// Three replicas' copies, merged only.
+/// Merges three replicas without writing.
 #[divan::bench(sample_count = 5)]
 fn merge_three_replicas(bencher: Bencher) {
     let sorted: Vec<Rows> = sort_rows(PARTS.clone()).collect();
@@ -425,7 +425,7 @@ fn merge_three_replicas(bencher: Bencher) {
         .bench_values(|merge| Merged(merge).map(|rows| rows.len()).sum::<usize>());
 }
 
-/// Three sources with rows of the same streams at other times.
+/// Merges three sources that have the same streams at different times.
 #[divan::bench(sample_count = 5)]
 fn merge_disjoint_sources(bencher: Bencher) {
     let thirds: Vec<Vec<Rows>> =

@@ -1,10 +1,10 @@
-//! Rows appended range by range: how pages fill, how sorted rows are gathered, how merges copy.
+//! Appends ranges of rows to a buffer. Used to fill pages, gather sorted rows and collect the output of merges.
 
 use std::ops::Range;
 
 use skald_model::{ColumnBuilder, Labels, MetadataBuilder, Rows, StreamRun};
 
-/// Collects ranges of rows, column by column. After [`RowsAppender::clear`] it keeps its memory.
+/// Collects ranges of rows, column by column. [`RowsAppender::clear`] keeps the allocations.
 #[derive(Debug, Default)]
 pub(crate) struct RowsAppender {
     pub(crate) runs: Vec<StreamRun>,
@@ -39,15 +39,15 @@ impl RowsAppender {
         }
     }
 
-    /// The collected rows; the appender is empty afterwards.
+    /// Returns the collected rows and leaves the appender empty.
     pub(crate) fn take(&mut self) -> Rows {
         let taken = std::mem::take(self);
         let RowsAppender { runs, timestamps, arrivals, lines, mut metadata } = taken;
         Rows { runs, timestamps, arrivals, lines: lines.finish(), metadata: metadata.take() }
     }
 
-    /// Like [`RowsAppender::take`], for one batch of many: room for the next one is made at once, as
-    /// growing step by step would copy it twice.
+    /// Like [`RowsAppender::take`], but reserves the same capacity for the next batch. Growing step by step would copy
+    /// the batch twice.
     pub(crate) fn take_batch(&mut self) -> Rows {
         let (rows, line_bytes) = (self.len(), self.lines.bytes.len());
         let taken = self.take();
@@ -58,7 +58,7 @@ impl RowsAppender {
         taken
     }
 
-    /// Forgets the rows, keeps the memory.
+    /// Removes the rows and keeps the allocations.
     pub(crate) fn clear(&mut self) {
         self.runs.clear();
         self.timestamps.clear();

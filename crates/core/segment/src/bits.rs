@@ -1,12 +1,12 @@
-//! Blocks of numbers that stand side by side with the same number of bits, the lowest bit first.
+//! Bit packing: blocks of numbers of equal width, least significant bit first.
 
-/// Numbers that share a width.
+/// Numbers per block.
 pub(crate) const BLOCK: usize = 128;
 
-/// The bits of a block, and enough bytes behind them to read whole words wherever a number begins.
+/// Size of the largest block, plus padding so that whole words can be read at any number's offset.
 const PADDED: usize = BLOCK * 8 + 16;
 
-/// Appends numbers of at most `width` bits, and zero bits up to a whole byte.
+/// Appends numbers of at most `width` bits, padded with zeros to a whole byte.
 #[inline]
 pub(crate) fn pack(out: &mut Vec<u8>, width: u32, numbers: impl Iterator<Item = u64>) {
     let (mut word, mut filled) = (0u64, 0);
@@ -22,7 +22,7 @@ pub(crate) fn pack(out: &mut Vec<u8>, width: u32, numbers: impl Iterator<Item = 
     out.extend_from_slice(&word.to_le_bytes()[..filled.div_ceil(8) as usize]);
 }
 
-/// The memory in which blocks are unpacked.
+/// Buffers for unpacking blocks.
 pub(crate) struct Unpacker {
     padded: [u8; PADDED],
     numbers: [u64; BLOCK],
@@ -33,7 +33,7 @@ impl Unpacker {
         Self { padded: [0; PADDED], numbers: [0; BLOCK] }
     }
 
-    /// The `count` numbers of a block, of `width` bits each (at most 64).
+    /// Unpacks the `count` numbers of a block, of `width` bits each (at most 64).
     pub(crate) fn unpack(&mut self, bytes: &[u8], width: usize, count: usize) -> &mut [u64] {
         self.padded[..bytes.len()].copy_from_slice(bytes);
         macro_rules! by_width {
@@ -48,7 +48,7 @@ impl Unpacker {
         &mut self.numbers[..count]
     }
 
-    /// Eight numbers fill whole bytes, so with a constant width every offset and shift among them is a constant.
+    /// Unpacks in groups of eight. Eight numbers fill whole bytes, so every offset and shift in a group is a constant.
     #[inline(never)]
     fn unpack_narrow<const WIDTH: usize>(&mut self) {
         for (group, numbers) in self.numbers.as_chunks_mut::<8>().0.iter_mut().enumerate() {

@@ -1,28 +1,28 @@
-//! Lines put together out of short pieces.
+//! A buffer for assembling lines from short pieces.
 
-/// Pieces up to this long are copied as if they had this length, which takes a few instructions.
+/// Pieces up to this length are copied at this fixed length, which takes a few instructions.
 pub(crate) const SHORT: usize = 32;
 
-/// Bytes of a known length that fill from the front.
+/// A preallocated buffer that is filled from the front.
 #[derive(Debug)]
 pub(crate) struct OutputBuffer {
-    /// With a few bytes behind the last one, so that short pieces can be copied as longer ones.
+    /// Padded at the end, so that short pieces can be copied at a fixed length.
     bytes: Vec<u8>,
     at: usize,
 }
 
 impl OutputBuffer {
-    /// Room for `len` bytes.
+    /// Creates a buffer for `len` bytes.
     pub(crate) fn new(len: usize) -> Self {
         Self { bytes: vec![0; len + SHORT], at: 0 }
     }
 
-    /// How many bytes there are.
+    /// Returns the number of bytes written.
     pub(crate) fn len(&self) -> usize {
         self.at
     }
 
-    /// The bytes so far.
+    /// Returns the bytes written.
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.bytes[..self.at]
     }
@@ -32,7 +32,7 @@ impl OutputBuffer {
         self.at = self.at.min(len);
     }
 
-    /// Calls `write`, again with twice the room while it fails, up to `most` bytes in all.
+    /// Calls `write`. While it fails, doubles the capacity, up to `limit` bytes, and retries.
     #[inline(always)]
     pub(crate) fn write_growing(&mut self, limit: usize, mut write: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
         let start = self.at;
@@ -49,7 +49,7 @@ impl OutputBuffer {
         (capacity > self.bytes.len()).then(|| self.bytes.resize(capacity, 0))
     }
 
-    /// Appends `from[start..end]`; `None` where there is no room, or `from` is shorter.
+    /// Appends `from[start..end]`. Returns `None` if the buffer is full or `from` is too short.
     #[inline(always)]
     pub(crate) fn put(&mut self, from: &[u8], start: usize, end: usize) -> Option<()> {
         let len = end - start;
@@ -61,14 +61,14 @@ impl OutputBuffer {
         Some(())
     }
 
-    /// Appends what `write` puts at the start of the room that is left; it says how long that is.
+    /// Lets `write` fill the start of the unused capacity. It returns the number of bytes it wrote.
     #[inline(always)]
     pub(crate) fn put_with(&mut self, write: impl FnOnce(&mut [u8]) -> Option<usize>) -> Option<()> {
         self.at += write(self.bytes.get_mut(self.at..)?)?;
         Some(())
     }
 
-    /// The bytes, if there are `len`.
+    /// Returns the bytes if exactly `len` were written.
     pub(crate) fn finish(mut self, len: usize) -> Option<Vec<u8>> {
         if self.at != len {
             return None;

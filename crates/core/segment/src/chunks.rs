@@ -1,4 +1,4 @@
-//! Writes the columns of one page one after the other, and keeps where each lies.
+//! Writes the columns of one page in sequence and records their offsets.
 
 use std::io::Write;
 
@@ -15,7 +15,7 @@ pub(crate) struct ChunkWriter<'a, W> {
     pub(crate) stored: Stored<'a, W>,
 }
 
-/// The chunks that are written.
+/// The output, and the chunks written to it so far.
 pub(crate) struct Stored<'a, W> {
     pub(crate) out: &'a mut W,
     pub(crate) position: &'a mut u64,
@@ -24,7 +24,7 @@ pub(crate) struct Stored<'a, W> {
 }
 
 impl<W: Write> Stored<'_, W> {
-    /// Writes what a codec made of `raw_len` bytes.
+    /// Writes a compressed chunk whose uncompressed length is `raw_len`.
     fn add(
         &mut self,
         column: Column,
@@ -53,7 +53,7 @@ impl<W: Write> ChunkWriter<'_, W> {
         self.stored.add(column, encoding, self.compressor.compress(codec, raw)?, raw.len())
     }
 
-    /// A metadata column, with what its values lie between.
+    /// Writes a metadata column and records the range of its values.
     pub(crate) fn put_values(
         &mut self,
         column: Column,
@@ -68,7 +68,7 @@ impl<W: Write> ChunkWriter<'_, W> {
         Ok(())
     }
 
-    /// Numbers as compressed differences, or packed where that is shorter.
+    /// Writes numbers as compressed deltas, or bit-packed if that is shorter.
     pub(crate) fn put_numbers(
         &mut self,
         column: Column,

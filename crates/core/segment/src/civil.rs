@@ -1,10 +1,11 @@
-//! Instants as people write them: RFC 3339 in UTC. The calendar arithmetic is Howard Hinnant's
-//! (`days_from_civil` and `civil_from_days`): days are counted from 0000-03-01, so that the leap day
-//! ends a year.
+//! Prints and parses instants in RFC 3339, in UTC.
+//!
+//! The calendar arithmetic is Howard Hinnant's (`days_from_civil` and `civil_from_days`). It counts days from
+//! 0000-03-01, so that the leap day ends a year.
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
-/// Appends `nanos` since the epoch with `digits` (at most 9) of the second's fraction; the others are dropped.
+/// Prints `nanos` since the epoch, truncated to `digits` fractional digits (at most 9).
 pub(crate) fn print(out: &mut Vec<u8>, nanos: i64, digits: u8) {
     let (seconds, fraction) = (nanos.div_euclid(NANOS_PER_SECOND), nanos.rem_euclid(NANOS_PER_SECOND));
     let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
@@ -27,7 +28,7 @@ fn number(out: &mut Vec<u8>, value: i64, width: u32) {
     (0..width).rev().for_each(|at| out.push(b'0' + (value / 10i64.pow(at) % 10) as u8));
 }
 
-/// Nanoseconds since the epoch and digits of the second's fraction of an instant that [`print()`] gives.
+/// Parses the output of [`print()`] into nanoseconds since the epoch and the number of fractional digits.
 pub(crate) fn parse(text: &[u8]) -> Option<(i64, u8)> {
     let (&[b'Z'], text) = text.split_last_chunk::<1>().map(|(rest, z)| (z, rest))? else { return None };
     let (date, fraction) = text.split_at_checked(19)?;
@@ -54,7 +55,7 @@ pub(crate) fn parse(text: &[u8]) -> Option<(i64, u8)> {
     Some((seconds.checked_mul(NANOS_PER_SECOND)?.checked_add(fraction)?, digits))
 }
 
-/// Year, month and day of a day that is counted from the epoch.
+/// Converts days since the epoch to year, month and day.
 pub(crate) fn civil_from_days(days: i64) -> (i64, i64, i64) {
     let shifted = days + 719_468;
     let (era, of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
@@ -66,7 +67,7 @@ pub(crate) fn civil_from_days(days: i64) -> (i64, i64, i64) {
     (year_of_era + era * 400 + i64::from(month <= 2), month, day)
 }
 
-/// The day of a date, counted from the epoch.
+/// Converts a date to days since the epoch.
 pub(crate) fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
     let year = year - i64::from(month <= 2);
     let (era, year_of_era) = (year.div_euclid(400), year.rem_euclid(400));

@@ -1,4 +1,4 @@
-//! Compression of chunks: each carries its codec's tag, so pages of one section may differ.
+//! Compression of chunks. Each chunk carries a codec tag, so the pages of a section may use different codecs.
 
 use std::cell::RefCell;
 
@@ -7,12 +7,12 @@ use zstd::zstd_safe::CParameter;
 
 use crate::error::{Fault, WriteError};
 
-/// How the bytes of a chunk are compressed.
+/// Compression codec of a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Codec {
-    /// Not at all.
+    /// No compression.
     None,
-    /// Zstandard at a level (1 is the fast default).
+    /// Zstandard at the given level (1 is the fast default).
     Zstd(i32),
     /// LZ4 block format.
     Lz4,
@@ -26,30 +26,30 @@ impl Default for Codec {
     }
 }
 
-/// The level at which numbers and tables are compressed whatever the codec of lines is: they are few,
-/// and byte-oriented codecs do nothing for them.
+/// zstd level for numbers and tables, regardless of the codec for lines. They are small, and byte-oriented codecs do
+/// not shrink them.
 const NUMBERS_LEVEL: i32 = 1;
-/// Chunks shorter than this stay uncompressed: a frame's overhead eats the gain.
+/// Shorter chunks stay uncompressed, because the frame overhead would cancel the gain.
 const COMPRESS_FROM_BYTES: usize = 48;
-/// zstd packs a block of 128 KiB of one byte into 4 bytes; nothing claims more than this per stored byte.
+/// Maximum accepted compression ratio. At best, zstd packs a 128 KiB block of one repeated byte into 4 bytes.
 const EXPANSION_MAX: u64 = 40_000;
-/// Claims below this are believed whatever the stored length.
+/// Uncompressed lengths up to this are accepted for any stored length.
 const EXPANSION_FLOOR: u64 = 64 * 1024;
 
-/// Tag of bytes that are stored as they are.
+/// Tag of uncompressed bytes.
 pub(crate) const NONE: u8 = 0;
 const ZSTD: u8 = 1;
 const LZ4: u8 = 2;
 const SNAPPY: u8 = 3;
 
 impl Codec {
-    /// The codec for columns of numbers and for tables beside lines compressed with `self`.
+    /// Returns the codec for numbers and tables when lines are compressed with `self`.
     pub(crate) fn for_numbers(self) -> Self {
         if self == Self::None { Self::None } else { Self::Zstd(NUMBERS_LEVEL) }
     }
 }
 
-/// The name of a stored codec tag.
+/// Returns the name of a codec tag.
 pub(crate) fn name(tag: u8) -> &'static str {
     match tag {
         NONE => "none",
@@ -60,7 +60,7 @@ pub(crate) fn name(tag: u8) -> &'static str {
     }
 }
 
-/// Compresses chunk after chunk, reusing contexts and the output buffer.
+/// Compresses chunks, reusing its contexts and output buffer.
 pub(crate) struct Compressor {
     zstd: zstd::bulk::Compressor<'static>,
     level: i32,
@@ -85,7 +85,7 @@ impl Compressor {
         Ok(Self { zstd, codes, level: NUMBERS_LEVEL, snappy: snap::raw::Encoder::new(), out: Vec::new() })
     }
 
-    /// The tag and bytes to store for `raw`: those of `codec`, or `raw` itself where that is no longer.
+    /// Returns the codec tag and the bytes to store. Falls back to `raw` itself if compression does not shrink it.
     pub(crate) fn compress<'a>(&'a mut self, codec: Codec, raw: &'a [u8]) -> Result<(u8, &'a [u8]), WriteError> {
         if raw.len() < COMPRESS_FROM_BYTES {
             return Ok((NONE, raw));
@@ -113,7 +113,7 @@ impl Compressor {
         if self.out.len() < raw.len() { Ok((tag, &self.out)) } else { Ok((NONE, raw)) }
     }
 
-    /// The same with zstd for codes of a dictionary, looking only for long, near repetitions. Short ones are chance: they
+    /// Compresses dictionary codes with zstd, looking only for long, nearby matches. Short matches are accidental: they
     /// take more bits than entropy coding alone, and several times as long to decode.
     pub(crate) fn compress_codes<'a>(&'a mut self, raw: &'a [u8]) -> Result<(u8, &'a [u8]), WriteError> {
         self.out.clear();
@@ -139,11 +139,11 @@ fn failed(error: std::io::Error) -> WriteError {
 }
 
 thread_local! {
-    /// A context costs more to make than a small chunk to decompress.
+    /// Reused, because creating a context costs more than decompressing a small chunk.
     static ZSTD_CONTEXT: RefCell<Option<zstd::bulk::Decompressor<'static>>> = const { RefCell::new(None) };
 }
 
-/// The `raw_len` bytes that `stored` was made of.
+/// Decompresses `stored`, which must yield exactly `raw_len` bytes.
 pub(crate) fn decompress(tag: u8, stored: &Bytes, raw_len: u64) -> Result<Bytes, Fault> {
     if raw_len > EXPANSION_FLOOR.max((stored.len() as u64).saturating_mul(EXPANSION_MAX)) {
         return Err(Fault::Malformed("claims to expand beyond what a codec can"));

@@ -1,6 +1,8 @@
-//! Encodings of one column of a page, before compression. Each chunk names its encoding by a tag, so
-//! that later ones are added beside these; numbers stand in `numbers`, typed metadata in `typed`, lines
-//! without their identifiers in `apart`.
+//! Encodings of a page's columns, applied before compression.
+//!
+//! Each chunk names its encoding by a tag, so new encodings can be added. `numbers` encodes integers, `typed` encodes
+//! typed metadata, and `range` holds the minimum and maximum of a metadata column. The encodings of lines are in
+//! `extract` and `fields`.
 
 mod distinct;
 mod metadata;
@@ -21,23 +23,23 @@ pub(crate) use metadata::{Dictionary, MetadataValues};
 use numbers::CONSTANT;
 use range::ValueRange;
 
-/// Line bytes side by side, nothing else.
+/// Concatenated line bytes.
 pub(crate) const RAW: u8 = 0;
-/// Each number as it is.
+/// One varint per number.
 pub(crate) const VARINTS: u8 = 3;
-/// Length of all value lengths, the lengths, the values.
+/// The byte length of the lengths, the length of each value, then the values.
 pub(crate) const PLAIN: u8 = 4;
-/// The distinct values, then one byte per row that names its value; no bytes where there is one value.
+/// The distinct values, then a one-byte code per row. The codes are omitted if there is only one value.
 pub(crate) const DICTIONARY: u8 = 5;
-/// Line bytes with markers in place of identifiers, which are a column of their own.
+/// Line bytes with markers in place of identifiers, which are stored in their own column.
 pub(crate) const IDS_EXTRACTED: u8 = 11;
-/// The same with markers in place of numbers, too.
+/// Like [`IDS_EXTRACTED`], with markers in place of numbers too.
 pub(crate) const NUMBERS_EXTRACTED: u8 = 12;
 
-/// Payloads of the columns of fields, each with a codec of its own; see `fields`.
+/// Payloads of the field columns, each with its own codec. See `fields`.
 pub(crate) const FIELDS: u8 = 13;
 
-/// The name of a stored encoding tag.
+/// Returns the name of an encoding tag, as shown to users.
 pub(crate) fn name(tag: u8) -> &'static str {
     match tag {
         RAW => "raw",
@@ -82,7 +84,7 @@ fn put_differences(out: &mut Vec<u8>, ends: &[u32]) {
     }
 }
 
-/// Reads the lengths of `rows` values as the ends they lead to.
+/// Reads the lengths of `rows` values and returns their end offsets.
 pub(crate) fn take_lengths(encoding: u8, bytes: &[u8], rows: usize) -> Result<Vec<u32>, Fault> {
     let mut reader = Reader::new(bytes);
     let constant = match encoding {
@@ -108,8 +110,8 @@ fn take_ends(reader: &mut Reader<'_>, rows: usize, constant: Option<u32>) -> Res
     Ok(ends)
 }
 
-/// Encodes byte strings, by dictionary where few of them are distinct, else by their type if they have
-/// one; and tells what lies between the least and the greatest of them.
+/// Encodes byte strings: as a dictionary if few are distinct, otherwise by their type if they have one. Returns the
+/// encoding and the range of the values.
 pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder) -> (u8, Option<ValueRange>) {
     let range = ValueRange::of(values);
     if put_dictionary(out, values).is_some() {
@@ -120,7 +122,7 @@ pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder) -> (u8, Opti
         return (encoding, range);
     }
     out.clear();
-    // Lengths come first with room for their own length, which is known only behind them.
+    // The lengths are prefixed with their encoded size, so they need a buffer of their own.
     let mut lengths = Vec::with_capacity(values.ends.len() * 2);
     put_differences(&mut lengths, &values.ends);
     varint::put_bytes(out, &lengths);
@@ -128,7 +130,7 @@ pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder) -> (u8, Opti
     (PLAIN, range)
 }
 
-/// `None` where a dictionary is not worth it; `out` then holds nothing of use.
+/// Returns `None` if a dictionary does not pay off. The contents of `out` are then unspecified.
 fn put_dictionary(out: &mut Vec<u8>, values: &ColumnBuilder) -> Option<()> {
     let rows = values.ends.len();
     if values.bytes.len() > EXPANDED_BYTES_MAX {
@@ -151,7 +153,7 @@ fn put_dictionary(out: &mut Vec<u8>, values: &ColumnBuilder) -> Option<()> {
     Some(())
 }
 
-/// Reads `rows` byte strings; plain ones share `bytes`.
+/// Reads `rows` byte strings. Plain values share the buffer of `bytes`.
 pub(crate) fn take_values(encoding: u8, bytes: &Bytes, rows: usize) -> Result<LineColumn, Fault> {
     let mut reader = Reader::new(bytes);
     match encoding {
@@ -168,7 +170,7 @@ pub(crate) fn take_values(encoding: u8, bytes: &Bytes, rows: usize) -> Result<Li
     }
 }
 
-/// Lines and where they end.
+/// Builds a column from values and their end offsets, checking that they agree.
 pub(crate) fn lines(bytes: Bytes, ends: Vec<u32>) -> Result<LineColumn, Fault> {
     LineColumn::new(bytes, ends).ok_or(Fault::Malformed("values and their lengths disagree"))
 }

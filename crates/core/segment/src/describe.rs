@@ -1,4 +1,4 @@
-//! An object in words, for people: what it holds and which column takes how many bytes.
+//! Human-readable description of an object: its sections and the size of each column.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -12,29 +12,29 @@ use crate::{
     page::Column,
 };
 
-/// What one column of a section, or its index region, takes.
+/// Size of one column of a section, or of its index region.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ColumnShare {
-    /// The column, with the key of a metadata column.
+    /// Name of the column, including the key of a metadata column.
     pub column: String,
     /// Bytes in the object.
     pub stored: u64,
     /// Encoded bytes before compression.
     pub encoded: u64,
-    /// How its pages are encoded and compressed, the ways seen.
+    /// The `encoding/codec` pairs that its pages use.
     pub ways: String,
 }
 
-/// An object in words; `Display` prints it.
+/// Description of an object. Print it with `Display`.
 #[derive(Clone, Debug)]
 pub struct Description {
     /// The log position of a flushed object.
     pub commit: Option<CommitInfo>,
-    /// Each section, with the shares of its columns where its index was at hand.
+    /// Each section, with the sizes of its columns if its index was given.
     pub sections: Vec<(SectionEntry, Option<Vec<ColumnShare>>)>,
 }
 
-/// Describes an object by its directory and those section indexes that are at hand.
+/// Describes an object from its directory and any of its section indexes.
 pub fn describe(directory: &Directory, indexes: &[SectionIndex]) -> Description {
     let of = |entry: &SectionEntry| indexes.iter().find(|i| i.key == entry.key && i.data_offset == entry.data.start);
     let sections =

@@ -1,5 +1,6 @@
-//! The directory of an object: its last part, by which all others are found. It also travels alone:
-//! an ingester pushes it to the index gateways after each flush, and the catalog keeps it.
+//! The directory at the end of an object, which locates all other parts.
+//!
+//! It is also used on its own: an ingester pushes it to the index gateways after each flush, and the catalog stores it.
 
 use std::ops::{Range, RangeInclusive};
 
@@ -17,50 +18,49 @@ use crate::{
 const SECTIONS: u64 = 1;
 const COMMIT: u64 = 2;
 
-/// Which pushes of one distributor an object covers.
+/// The pushes of one distributor that an object covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Receipt {
     /// The distributor, as in `skald_model::BatchId`.
     pub distributor: String,
-    /// Numbers of its pushes, ascending and apart from one another.
+    /// Numbers of its pushes, as ascending, disjoint ranges.
     pub batches: Vec<RangeInclusive<u64>>,
 }
 
-/// What makes a flushed object its own commit.
+/// Commit record of a flushed object, which makes the object its own commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitInfo {
-    /// Its place in its writer's log.
+    /// Position of the object in its writer's log.
     pub position: LogPosition,
-    /// Drawn when the memtable was frozen: by it a writer recognises its own object after an
-    /// ambiguous upload.
+    /// Random ID chosen when the memtable was frozen. A writer uses it to recognise its own object after an ambiguous
+    /// upload.
     pub flush_id: u128,
-    /// A hash of all rows in order, set by the writer of the object: equal for equal rows however
-    /// they are paged and compressed.
+    /// Hash of all rows in order, set by the object writer. It is independent of paging and compression.
     pub row_hash: u64,
-    /// Which pushes it covers.
+    /// The pushes that the object covers.
     pub receipts: Vec<Receipt>,
 }
 
-/// All sections of an object, and for a flushed one its place in the log.
+/// The sections of an object, and the commit record of a flushed one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directory {
-    /// In the order in which they were written.
+    /// The sections, in the order they were written.
     pub sections: Vec<SectionEntry>,
     /// Present in flushed objects.
     pub commit: Option<CommitInfo>,
 }
 
-/// What the end of an object tells.
+/// Result of [`Directory::locate`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Located {
-    /// The directory lies within the bytes at hand.
+    /// The given bytes contain the directory.
     Directory(Directory),
-    /// These bytes of the object, up to its end, are needed.
+    /// The caller must fetch this range, which extends to the end of the object.
     NeedMore(Range<u64>),
 }
 
 impl Directory {
-    /// The directory as bytes, checksum included.
+    /// Encodes the directory, including its checksum.
     pub fn encode(&self) -> Vec<u8> {
         let mut sections = Vec::new();
         varint::put_u64(&mut sections, self.sections.len() as u64);
@@ -75,10 +75,10 @@ impl Directory {
         out
     }
 
-    /// Reads what [`Directory::encode`] wrote.
+    /// Decodes the output of [`Directory::encode`].
     ///
     /// # Errors
-    /// For damage, an unknown version or an unknown mandatory block.
+    /// If the bytes are corrupt, or have an unknown version or an unknown mandatory block.
     pub fn decode(bytes: &[u8]) -> Result<Self, SegmentError> {
         decode(bytes).map_err(|fault| fault.at("directory", 0))
     }
@@ -86,7 +86,7 @@ impl Directory {
     /// Finds the directory in `suffix`, the last bytes of an object of `object_len` bytes.
     ///
     /// # Errors
-    /// When the object is none of this format, damaged at its end, or of a later version.
+    /// If the object is not a segment, is corrupt at its end, or has a later version.
     pub fn locate(suffix: &[u8], object_len: u64) -> Result<Located, SegmentError> {
         let trailer_at = object_len.saturating_sub(TRAILER_BYTES);
         if object_len < HEADER.len() as u64 + TRAILER_BYTES || suffix.len() as u64 > object_len {
@@ -110,7 +110,7 @@ impl Directory {
     }
 }
 
-/// The last bytes of an object whose directory is `directory`, beginning at `offset`.
+/// Encodes the trailer of an object whose `directory` begins at `offset`.
 pub(crate) fn encode_trailer(offset: u64, directory: &[u8]) -> [u8; TRAILER_BYTES as usize] {
     let mut out = [0; TRAILER_BYTES as usize];
     out[..8].copy_from_slice(&offset.to_le_bytes());
@@ -121,7 +121,7 @@ pub(crate) fn encode_trailer(offset: u64, directory: &[u8]) -> [u8; TRAILER_BYTE
     out
 }
 
-/// Where the directory lies, by the trailer that begins at `trailer_at`.
+/// Parses the trailer at offset `trailer_at` and returns the range of the directory.
 fn trailer(bytes: &[u8], trailer_at: u64) -> Result<Range<u64>, Fault> {
     let (sealed, magic) = bytes.split_at(16);
     if magic[..7] != TRAILER_MAGIC[..7] {
@@ -139,7 +139,7 @@ fn trailer(bytes: &[u8], trailer_at: u64) -> Result<Range<u64>, Fault> {
 }
 
 fn decode(bytes: &[u8]) -> Result<Directory, Fault> {
-    // The version stands before the checksum, whose place a later version may move.
+    // Check the version first, because a later version may move the checksum.
     match bytes.first() {
         Some(&VERSION) => {}
         Some(&other) => {

@@ -1,4 +1,4 @@
-//! One section of an object, as the directory and the catalog know it.
+//! The entry that describes a section in the directory and in the catalog.
 
 use std::{fmt, ops::Range};
 
@@ -13,27 +13,27 @@ use crate::{
     label_filter::LabelFilter,
 };
 
-/// Whose rows a section holds, and from when.
+/// Shard, tenant and time window of a section.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SectionKey {
     /// The catalog shard.
     pub shard: u32,
-    /// The owner of the rows.
+    /// The tenant that owns the rows.
     pub tenant: TenantId,
-    /// First instant of the window that no row of the section leaves.
+    /// Start of the window that contains all rows of the section.
     pub window_start: Timestamp,
     /// Length of the window in nanoseconds.
     pub window_len: u64,
 }
 
 impl SectionKey {
-    /// True for an instant within the window.
+    /// Returns whether `timestamp` is within the window.
     pub fn contains(&self, timestamp: i64) -> bool {
         timestamp >= self.window_start.0 && (timestamp.wrapping_sub(self.window_start.0) as u64) < self.window_len
     }
 }
 
-/// `tenant/start+length in seconds/shard`, as error messages name a section.
+/// Formats the key for error messages, as `tenant/start+length/shard` with times in seconds.
 impl fmt::Display for SectionKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let start = self.window_start.0.div_euclid(1_000_000_000);
@@ -41,32 +41,31 @@ impl fmt::Display for SectionKey {
     }
 }
 
-/// How far rows have come on their way to one copy each.
+/// Stage of deduplication that a section has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Level(pub u8);
 
 impl Level {
-    /// As one ingester flushed them: other ingesters hold copies.
+    /// Flushed by one ingester. Other ingesters store duplicates of the rows.
     pub const FLUSHED: Self = Self(0);
-    /// Merged from flushed objects, copies dropped.
+    /// Merged from flushed objects and deduplicated.
     pub const FOLDED: Self = Self(1);
-    /// Rows that came after the run of their window was made: a later part of that run, without copies of
-    /// its other rows.
+    /// Rows that arrived after their window's run was made. They extend that run and duplicate none of its rows.
     pub const LATE: Self = Self(2);
 }
 
-/// What the catalog needs to know of one section, and where its parts lie.
+/// Catalog metadata of a section, and the location of its parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SectionEntry {
-    /// Whose rows, from when.
+    /// Shard, tenant and window.
     pub key: SectionKey,
-    /// How far they are merged.
+    /// Stage of deduplication.
     pub level: Level,
-    /// Which run the section belongs to: folded sections of one run hold no copies of one another's rows.
+    /// The run that the section belongs to. Folded sections of one run have no rows in common.
     pub run_id: u128,
-    /// Where the pages lie in the object.
+    /// Byte range of the pages in the object.
     pub data: Range<u64>,
-    /// Where the index region lies in the object.
+    /// Byte range of the index region in the object.
     pub index: Range<u64>,
     /// Earliest timestamp.
     pub tmin: Timestamp,
@@ -86,25 +85,27 @@ pub struct SectionEntry {
     pub last: Labels,
     /// The log positions that contributed rows.
     pub sources: CommitVector,
-    /// Which labels its streams have. Flushed sections say nothing: they live for minutes.
+    /// Filter of the streams' labels. Empty in flushed sections, which live only for minutes.
     pub labels: LabelFilter,
 }
 
 impl SectionEntry {
-    /// True when rows of the section may lie in `from..to`; a `to` of [`Timestamp::MAX`] is no bound.
+    /// Returns whether the section may have rows in `from..to`. A `to` of [`Timestamp::MAX`] is unbounded.
     pub fn overlaps(&self, from: Timestamp, to: Timestamp) -> bool {
         self.tmax >= from && is_before(self.tmin.0, to)
     }
 
-    /// True when no row can be in both sections: they belong to one folded run, or no instant lies in
-    /// both. A section of which this holds for all others of a view, while no ingester has rows of its
-    /// time, can be counted by its index alone.
+    /// Returns whether the sections can have no row in common: they belong to one folded run, or do not overlap in
+    /// time.
+    ///
+    /// A section can be counted from its index alone if it is disjoint from all others in a view and no ingester has
+    /// rows in its time range.
     pub fn is_disjoint_from(&self, other: &Self) -> bool {
         let folded = self.level >= Level::FOLDED && other.level >= Level::FOLDED;
         (folded && self.run_id == other.run_id) || self.tmax < other.tmin || other.tmax < self.tmin
     }
 
-    /// The entry as bytes, for the directory and the catalog's pages.
+    /// Encodes the entry for the directory and the catalog's pages.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = self.encode_without_labels();
         if !self.labels.as_bytes().is_empty() {
@@ -113,7 +114,7 @@ impl SectionEntry {
         out
     }
 
-    /// The entry as bytes for those who have no use for [`SectionEntry::labels`].
+    /// Encodes the entry for readers that do not need [`SectionEntry::labels`].
     pub fn encode_without_labels(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(256);
         out.push(VERSION);
@@ -140,17 +141,16 @@ impl SectionEntry {
         out
     }
 
-    /// Reads what [`SectionEntry::encode`] wrote. Bytes behind the fields known here are skipped, so
-    /// that later versions can add some.
+    /// Decodes the output of [`SectionEntry::encode`]. Trailing bytes are skipped, so later versions can add fields.
     ///
     /// # Errors
-    /// For an unknown version and anything cut or contradictory.
+    /// If the version is unknown, or the entry is truncated or inconsistent.
     pub fn decode(bytes: &[u8]) -> Result<Self, SegmentError> {
         decode(bytes).map_err(|fault| fault.at("section entry", 0))
     }
 }
 
-/// True before `to`, and for every instant where `to` is the last one: it bounds nothing.
+/// Returns whether `timestamp` is before `to`. A `to` of [`Timestamp::MAX`] is unbounded.
 pub(crate) fn is_before(timestamp: i64, to: Timestamp) -> bool {
     timestamp < to.0 || to == Timestamp::MAX
 }

@@ -1,16 +1,16 @@
-//! What can be wrong with stored bytes, and with rows handed to the writer.
+//! Errors from reading and writing objects.
 
 use std::{fmt, io};
 
-/// Where in an object something was found.
+/// Location of a fault in an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Place {
-    /// The section in words (`tenant "a" window 0+7200s shard 0`); empty outside sections.
+    /// The section, formatted from its [`SectionKey`](crate::SectionKey). Empty outside sections.
     pub section: String,
-    /// The part of it: a column, the page table, the directory.
+    /// The affected part, such as a column, the page table or the directory.
     pub part: String,
-    /// Where the part begins, in bytes from the start of the object; relative to the directory or
-    /// entry itself where these travel alone.
+    /// Offset of the part in the object. For a directory or entry decoded on its own, the offset is relative to its
+    /// start.
     pub offset: u64,
 }
 
@@ -23,70 +23,70 @@ impl fmt::Display for Place {
     }
 }
 
-/// Why bytes of an object cannot be used.
+/// Error from reading an object.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{place}: {fault}")]
 pub struct SegmentError {
-    /// What is wrong.
+    /// The kind of error.
     pub fault: Fault,
-    /// Where.
+    /// Its location.
     pub place: Place,
 }
 
-/// What is wrong with a part of an object.
+/// Kind of error in a part of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// The magic bytes are others: not an object of this format, or cut off.
+    /// Wrong magic bytes: the object has another format, or is truncated.
     #[error("not a segment object")]
     NotASegment,
-    /// Written by a later version that this code must not guess about.
+    /// Written in a later version of the format.
     #[error("unknown format version {0}")]
     UnknownVersion(u64),
-    /// A part that later versions require a reader to know.
+    /// A mandatory block from a later version.
     #[error("unknown mandatory block {0}")]
     UnknownBlock(u64),
-    /// A compression codec this code does not have.
+    /// An unsupported compression codec.
     #[error("unknown codec {0}")]
     UnknownCodec(u64),
-    /// A column or page encoding this code does not have.
+    /// An unsupported column or page encoding.
     #[error("unknown encoding {0}")]
     UnknownEncoding(u64),
-    /// The bytes are not those that were written.
+    /// The bytes differ from those that were written.
     #[error("checksum differs")]
     Checksum,
-    /// The checksum holds, but the content contradicts itself.
+    /// The checksum is valid, but the content is inconsistent.
     #[error("malformed: {0}")]
     Malformed(&'static str),
 }
 
 impl Fault {
-    /// This fault at a place outside sections.
+    /// Adds a location outside any section.
     pub(crate) fn at(self, part: &str, offset: u64) -> SegmentError {
         SegmentError { fault: self, place: Place { section: String::new(), part: part.to_owned(), offset } }
     }
 
-    /// This fault within a section.
+    /// Adds a location within a section.
     pub(crate) fn within(self, section: &dyn fmt::Display, part: impl Into<String>, offset: u64) -> SegmentError {
         SegmentError { fault: self, place: Place { section: section.to_string(), part: part.into(), offset } }
     }
 }
 
-/// Why an object cannot be written.
+/// Error from writing an object.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
-    /// The output refused bytes.
+    /// Writing to the output failed.
     #[error("cannot write segment: {0}")]
     Io(#[from] io::Error),
-    /// Rows came in another order than (stream, timestamp, arrival).
+    /// Rows were not sorted by (stream, timestamp, arrival).
     #[error("rows of stream {0} are not sorted")]
     Unsorted(String),
-    /// A row's timestamp lies outside its section's window.
+    /// A row's timestamp is outside its section's window.
     #[error("timestamp {0} lies outside the section's window")]
     OutsideWindow(i64),
     /// A line or metadata value is longer than a page can hold.
     #[error("a value of {0} bytes is too long")]
     TooLong(usize),
-    /// A codec failed, which only a lack of memory explains.
+    /// A codec failed, which happens only when memory runs out.
     #[error("cannot compress: {0}")]
     Compress(String),
 }

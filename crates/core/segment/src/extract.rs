@@ -1,9 +1,9 @@
-//! Identifiers and numbers taken apart from the text of lines, so that this is alike from line to line.
+//! Extracts identifiers and numbers from lines, so that the remaining text repeats and compresses well.
 //!
-//! Each of them becomes one marker byte in the text, a byte that no line of the page has. The packed digits
-//! of identifiers (`ids`) are a column of their own, and numbers that follow the same text are one (`numbers`).
-//! On logs with a trace id and some numbers in each line this saves a quarter of the stored bytes. Joining them
-//! gives back the very same bytes.
+//! Each extracted value leaves a marker in the text: one byte that occurs in no line of the page. The packed digits of
+//! identifiers form one column (`ids`). Numbers that follow the same text form a column each (`numbers`). On logs with
+//! a trace ID and a few numbers per line, this saves a quarter of the stored bytes. [`join`] restores the original
+//! bytes exactly.
 
 pub(crate) mod ids;
 mod numbers;
@@ -21,33 +21,33 @@ use ids::{Found, Seen};
 use numbers::NumberExtractor;
 pub(crate) use search::may_match;
 
-/// Bytes below this that no line of a page has are its markers: text rarely has any.
+/// Markers are bytes below this value that occur in no line of the page. Such control bytes are rare in text.
 const MARKERS_END: u8 = 32;
-/// In place of the kind of all identifiers: one for each follows.
+/// Replaces the common kind of all identifiers when their kinds differ. One kind per identifier follows.
 const KINDS_DIFFER: u8 = 255;
-/// Pages whose identifiers are less than this part of the lines keep them.
+/// Identifiers are extracted only if they make up at least 1/64 of the page's line bytes.
 const ID_SHARE_DIVISOR: usize = 64;
-/// Pieces from all over a page tell whether numbers are worth columns.
+/// Number of pieces, spread over the page, that are sampled to decide whether extracting numbers pays off.
 const SAMPLES: usize = 8;
 const SAMPLE_BYTES: usize = 4 << 10;
-/// Pieces up to this long are copied as if they had this length, which takes one instruction.
+/// Pieces up to this length are copied at this fixed length, which takes one instruction.
 const SHORT: usize = 16;
 
 const MISMATCH: Fault = Fault::Malformed("text and what was taken out of it disagree");
 
-/// What was taken out of the text.
+/// The kinds of values that were extracted from a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extracted {
     None,
     Identifiers,
-    /// Numbers, and identifiers if there are any.
+    /// Numbers, plus identifiers if there are any.
     Numbers,
 }
 
-/// The text, identifiers and numbers of a page's lines.
+/// Splits the lines of a page into text, identifiers and numbers. Reuses its buffers between pages.
 #[derive(Debug, Default)]
 pub(crate) struct Extractor {
-    /// What the markers stand for, and the text.
+    /// A header that describes the identifier markers, followed by the text.
     pub(crate) text: Vec<u8>,
     /// Packed digits of all identifiers.
     pub(crate) ids: Vec<u8>,
@@ -55,15 +55,16 @@ pub(crate) struct Extractor {
     pub(crate) numbers: Vec<u8>,
     found: Vec<Found>,
     seen: Vec<Seen>,
-    /// Lines without identifiers.
+    /// The lines with identifiers replaced by markers.
     rest: Vec<u8>,
-    /// Pieces of it.
+    /// Sample of the lines, taken after identifiers are extracted.
     sample: Vec<u8>,
     number_extractor: NumberExtractor,
 }
 
 impl Extractor {
-    /// Takes `lines` apart; what, if that is worth it. `packed` says how many bytes a codec makes of some.
+    /// Splits `lines` if that pays off, and returns the kinds of values extracted. `compressed_len` returns the
+    /// compressed size of its argument.
     pub(crate) fn split<E>(
         &mut self,
         lines: &[u8],
@@ -87,7 +88,8 @@ impl Extractor {
         Ok(Extracted::Numbers)
     }
 
-    /// Learns which numbers of `lines`, or of the `rest` of them, have columns, and whether that is worth it.
+    /// Chooses the number columns from a sample of `lines` (`None`: of `self.rest`). Returns whether they make the
+    /// sample smaller.
     fn plan_numbers<E>(
         &mut self,
         lines: Option<&[u8]>,
@@ -106,7 +108,7 @@ impl Extractor {
         Ok(compressed_len(&self.text)? + compressed_len(&self.numbers)? < compressed_len(&self.sample)?)
     }
 
-    /// Takes identifiers out, if that is worth it: `ids`, and `rest` of the lines.
+    /// Extracts identifiers into `self.ids`, leaving the text in `self.rest`. Returns false if that does not pay off.
     fn extract_ids(&mut self, lines: &[u8], marker: u8) -> bool {
         ids::find(lines, &mut self.found);
         ids::pack_all(lines, &self.found, &mut self.ids);
@@ -135,7 +137,7 @@ impl Extractor {
     }
 }
 
-/// What the marker of identifiers stands for.
+/// Writes the header of the text: the identifier marker, and the count and kinds of the identifiers.
 fn put_kinds(out: &mut Vec<u8>, marker: u8, found: &[Found]) {
     out.push(marker);
     varint::put_u64(out, found.len() as u64);
@@ -161,10 +163,10 @@ fn put(out: &mut Vec<u8>, from: &[u8], start: usize, end: usize) {
     }
 }
 
-/// Bytes that may be markers: those that no line has.
+/// Returns the bytes that are usable as markers because no line contains them.
 fn free_markers(lines: &[u8]) -> Vec<u8> {
     let mut used = 1u32;
-    // Most lines have none, which is found out many bytes at a time.
+    // Most lines have no control bytes. The minimum is vectorised, so it rules them out quickly.
     for part in lines.chunks(4096) {
         if part.iter().fold(u8::MAX, |least, &byte| least.min(byte)) < MARKERS_END {
             part.iter().filter(|&&byte| byte < MARKERS_END).for_each(|&byte| used |= 1 << byte);
@@ -173,9 +175,9 @@ fn free_markers(lines: &[u8]) -> Vec<u8> {
     (1..MARKERS_END).filter(|marker| used >> marker & 1 == 0).collect()
 }
 
-/// The lines that were split into `text`, `ids` and `numbers`; they have `len` bytes.
+/// Restores the `len` bytes of lines that were split into `text`, `ids` and `numbers`.
 pub(crate) fn join(text: &[u8], ids: &[u8], numbers: &[u8], len: usize) -> Result<Bytes, Fault> {
-    // Text grows by what was taken out of it, which is known to be at hand.
+    // Bound the allocation: the text can grow only by the extracted values.
     if len > text.len() + ids.len() * 3 + numbers.len() {
         return Err(MISMATCH);
     }
@@ -184,16 +186,16 @@ pub(crate) fn join(text: &[u8], ids: &[u8], numbers: &[u8], len: usize) -> Resul
     joined.finish(len).map(Bytes::from).ok_or(MISMATCH)
 }
 
-/// What one marker stands for.
+/// The numbers of one marker.
 #[derive(Clone, Copy, Default)]
 struct Column<'a> {
-    /// Of all values; 0: each has its own.
+    /// Length of every value, or 0 if the values have individual lengths.
     len: u8,
     lengths: &'a [u8],
     digits: &'a [u8],
 }
 
-/// The columns by their markers.
+/// Parses the number columns into an array indexed by marker.
 fn read_columns(numbers: &[u8]) -> Option<[Column<'_>; MARKERS_END as usize]> {
     let mut columns = [Column::default(); MARKERS_END as usize];
     if numbers.is_empty() {
@@ -252,7 +254,7 @@ fn join_parts(joined: &mut OutputBuffer, text: &[u8], ids: &[u8], numbers: &[u8]
     (all_used && ids.is_empty() && id == count).then_some(())
 }
 
-/// Calls `f` with the place of each byte that may be a marker.
+/// Calls `f` with the offset of each byte that may be a marker.
 #[inline(always)]
 fn for_each_control(text: &[u8], mut f: impl FnMut(usize) -> Option<()>) -> Option<()> {
     let (blocks, rest) = text.as_chunks::<BLOCK>();
@@ -275,7 +277,7 @@ mod tests {
 
     use super::*;
 
-    /// Numbers are taken apart wherever there are enough of them.
+    /// Splits with a fake codec under which extracting numbers always pays off.
     fn split(extractor: &mut Extractor, lines: &[u8]) -> Extracted {
         let mut calls = 0;
         let parts = extractor.split(lines, |_| {
@@ -291,7 +293,7 @@ mod tests {
 
     #[test]
     fn identifiers_are_found() {
-        // line, text with `*` for the marker
+        // (line, expected text with `*` for the marker)
         let id = "0123456789abcdef0123456789abcdee";
         let cases = [
             (format!("trace_id={id} x"), "trace_id=* x"),
@@ -341,7 +343,7 @@ mod tests {
             "[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}".prop_map(String::into_bytes),
             Just(b"0123456789abcdef".to_vec()),
             "[0-9a-f]{500,1100}".prop_map(String::into_bytes),
-            // Enough of one form for columns of numbers.
+            // Enough numbers in the same context to get a column.
             ("[a-z:= ]{1,9}", "[a-z:., ]{0,5}", prop::collection::vec("[0-9]{1,20}|[0-9a-f]{8}|[0-9]{250,260}", 1..60))
                 .prop_map(|(a, b, numbers)| numbers
                     .iter()

@@ -1,19 +1,23 @@
-//! Fields of structured lines as typed columns: what stands behind one key lies side by side, so that a query reads
-//! what it asks about, and numbers, instants and identifiers take what they are and not what they look like.
+//! Stores the fields of structured lines as typed columns.
 //!
-//! - `shapes`: lines without their values. Each is stored once a section, and says which column has each value.
-//! - `parse`, `ending`: the values of a line, and where each ends.
-//! - `sample`, `encode`: a page of lines as columns, where that is worth it.
-//! - `column`, `dictionary`, `typed`, `instant`, `decimal`, `packed`: how values of one key are written.
-//! - `page_head`, `heads`, `values`: heads and columns as they are read.
-//! - `open`, `selection`: a page whose columns are loaded on demand, and the rows that are still wanted of it.
-//! - `template`, `restore`: the same bytes again, or only their length.
-//! - `literal`, `search`: the rows that may contain a text, found without restoring them.
-//! - `projection`, `group`, `partition`: the columns that a query reads, and rows that agree in them.
-//! - `summary`, `column_values`: the features and the values of a page, without its lines.
-//! - `directory`: what the index of a section says of all this.
+//! The values of one key are stored together, so a query reads only the fields it uses. Numbers, instants and
+//! identifiers are stored in binary rather than as text.
 //!
-//! Odd lines are kept whole, and pages of prose are left to `apart`. Whoever writes a page restores it before it counts.
+//! - `shapes`: lines without their values. A shape is stored once per section and maps each value to a column.
+//! - `parse`, `ending`: find the values in a line.
+//! - `sample`, `encode`: turn a page of lines into columns, if that pays off.
+//! - `column`, `dictionary`, `typed`, `instant`, `decimal`, `packed`: encodings of one column.
+//! - `payload`: the stored bytes of columns.
+//! - `page_head`, `heads`, `values`: decode heads and columns.
+//! - `open`, `selection`: a page whose columns are loaded on demand, and its selected rows.
+//! - `template`, `restore`: restore the original lines, or only their lengths.
+//! - `literal`, `search`: find the rows that may contain a text, without restoring them.
+//! - `projection`, `group`, `partition`: the columns that a query reads, and grouping of rows by them.
+//! - `summary`, `sink`: the features and values of a page, without its lines.
+//! - `directory`: the shapes and page heads in a section's index.
+//!
+//! Irregular lines are kept whole, and pages of prose are left to `extract`. The writer verifies each page by restoring
+//! it before storing it.
 
 mod column;
 mod decimal;
@@ -57,12 +61,12 @@ pub use selection::Selection;
 pub(crate) use shapes::SectionShapes;
 pub use sink::ValueSink;
 
-/// Shapes of one page; lines of others are kept as they are.
+/// Maximum shapes per page. Lines of further shapes are kept whole.
 const SHAPES_MAX: usize = 4000;
-/// Values of all columns of a page: they take 8 bytes each while lines are put together.
+/// Maximum values in all columns of a page. Each takes 8 bytes while lines are restored.
 const CELLS_MAX: usize = 4 << 20;
 
-/// Numbers the columns of a page in the order in which its shapes name their keys.
+/// Numbers the columns of a page in the order their keys first appear in its shapes.
 #[derive(Default)]
 struct ColumnNumbers(HashMap<u32, usize, BuildSliceHasher>);
 

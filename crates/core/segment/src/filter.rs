@@ -1,22 +1,21 @@
-//! Text filters: for each page two small tables that say which byte strings its lines cannot contain.
+//! Text filters: two small tables per page that rule out byte strings its lines do not contain.
 //!
-//! A page may be skipped only if no line of it holds the needle, so a filter must never say no
-//! wrongly. Both tables hold keys of short stretches of bytes (`grams`), ASCII letters in lower case:
+//! A page may be skipped only if none of its lines contains the needle, so the filters must have no false negatives.
+//! Both tables store keys of short byte sequences (`grams`), with ASCII letters in lowercase:
 //!
 //! - **words**: every four bytes without a digit;
-//! - **identifiers**: of every short window of letters, digits, `-` and `.` with a digit, one gram; and
-//!   numbers of five digits with the byte before them.
+//! - **identifiers**: one gram from every short window of letters, digits, `-` and `.` that has a digit; and five-digit
+//!   numbers with the byte before them.
 //!
-//! Whether a stretch gives a key, and which, depends on its own bytes alone: not on where a word, a line
-//! or a page begins. A line that contains a needle contains all its stretches, so each key the needle
-//! gives is in the page's tables; these answer yes for every key that was put in (`ribbon`), and for
-//! others mostly no. A needle without such stretches proves nothing and passes every page.
+//! The key of a sequence, if any, depends only on its own bytes, not on where a word, line or page begins. A line that
+//! contains a needle contains all its sequences, so every key of the needle is in the page's tables. The tables
+//! (`ribbon`) find every inserted key and few others. A needle without keys passes every page.
 //!
-//! A third table, **values**, holds the identifiers among the values of structured metadata (`values`).
+//! A third table, **values**, stores the identifiers among the values of structured metadata (`values`).
 //!
-//! The tables of all pages lie stripe by stripe, so that asking all pages of a section for one key
-//! reads a few KB (`region`); `needles` turns a condition into keys, `probe` these into the
-//! stripes to read and the pages that pass.
+//! `scan` computes the keys of a page. `writer` interleaves the tables of all pages in stripes (`directory`), so that
+//! looking up one key in a whole section reads a few KB. `needles` turns a condition into keys, and `probe` turns those
+//! into the stripes to read and the pages that pass.
 
 #[cfg(target_arch = "x86_64")]
 mod avx2;
@@ -36,13 +35,13 @@ pub(crate) use probe::FilteredSection;
 pub use probe::{FilterPlan, FilterResult};
 pub(crate) use writer::FilterWriter;
 
-/// Which text filters an object gets.
+/// The text filters to build for an object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TextFilters {
-    /// None: every page of a time range is read. For flushed objects, which are folded within minutes.
+    /// No filters, so every page in a time range is read. For flushed objects, which are folded within minutes.
     #[default]
     None,
-    /// The words table: a fortieth of those for lines, and the cheap part to build.
+    /// Only the words table. It is a fortieth of the size of both line tables, and the cheap one to build.
     Words,
     /// All tables.
     Full,

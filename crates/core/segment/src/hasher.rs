@@ -4,7 +4,7 @@ use std::hash::{BuildHasherDefault, Hasher};
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// xxh3 over each slice that is hashed: fast on long keys, and independent of the process.
+/// Hashes each slice with xxh3. Fast on long keys, and deterministic across processes.
 #[derive(Debug, Default)]
 pub(crate) struct SliceHasher(u64);
 
@@ -30,7 +30,7 @@ impl Hasher for SliceHasher {
     }
 
     fn write_u64(&mut self, number: u64) {
-        // Fibonacci multiplication spreads the low bits, which tables index by.
+        // Fibonacci multiplication spreads the low bits, which tables use as the index.
         self.0 = (self.0 ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     }
 }

@@ -1,11 +1,12 @@
-//! Rows and bytes per stream, minute and detected level, in the index region: how many lines there are,
-//! and how large they are, is answered from it where no line has to be looked at.
+//! Counts of rows and bytes per stream, minute and detected level, stored in the index region. Queries that need only
+//! the number and size of lines are answered from it.
 //!
-//! Where streams are so many that a cell a stream would cost more than it saves, all streams of one
-//! service share their cells; streams sort by service, so a group is a range of streams either way.
-//! Counts are exact within whole minutes of whole groups; what an edge cuts is counted from pages.
-//! A minute ends with its last instant and begins behind that of the one before, as the ranges of metric
-//! queries do: ranges that end at whole minutes cut none.
+//! If there are too many streams for per-stream cells to pay off, the streams of a service share their cells. Streams
+//! sort by service, so a group is always a range of streams. Counts are exact for whole minutes of whole groups.
+//! Partial ones must be counted from pages.
+//!
+//! Like the range of a metric query, a minute excludes its start and includes its end. Ranges aligned to whole minutes
+//! therefore split no cell.
 
 mod count;
 
@@ -24,19 +25,19 @@ use crate::{error::Fault, streams::StreamMeta};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Histogram {
     levels: Vec<Arc<str>>,
-    /// Of each group the number of its first stream; then the number of streams.
+    /// The first stream of each group, followed by the number of streams.
     first_stream: Vec<u32>,
-    /// Of each group where its cells begin; then the number of cells.
+    /// The first cell of each group, followed by the number of cells.
     first_cell: Vec<usize>,
     cells: Vec<HistogramCell>,
 }
 
-/// Rows of one group, minute and level. Cells without rows do not exist.
+/// Counts for one group, minute and level. Empty cells are omitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HistogramCell {
-    /// The minute's last instant; it begins right after this of the minute before.
+    /// The last instant of the minute, inclusive.
     pub until: Timestamp,
-    /// Number in [`Histogram::levels`].
+    /// Index into [`Histogram::levels`].
     pub level: u8,
     /// Number of rows.
     pub rows: u64,
@@ -45,17 +46,17 @@ pub struct HistogramCell {
 }
 
 impl Histogram {
-    /// The span of a cell.
+    /// The time span of a cell.
     pub const INTERVAL_NS: i64 = 60_000_000_000;
     /// The metadata key whose values are the levels.
     pub const LEVEL_KEY: &str = "detected_level";
 
-    /// The last instant of the minute that holds `timestamp`.
+    /// Returns the last instant of the minute that contains `timestamp`.
     pub fn minute(timestamp: Timestamp) -> Timestamp {
         end_of(minute_of(timestamp.0))
     }
 
-    /// The levels that rows have; the first one, empty, is that of rows without a level.
+    /// The levels that occur. The first is empty and represents rows without a level.
     pub fn levels(&self) -> &[Arc<str>] {
         &self.levels
     }
@@ -75,7 +76,7 @@ impl Histogram {
         &self.cells[self.first_cell[group]..self.first_cell[group + 1]]
     }
 
-    /// Reads the block of a section with `streams`.
+    /// Decodes the block and checks it against the section's `streams`.
     pub(crate) fn decode(bytes: &[u8], streams: &[StreamMeta]) -> Result<Self, Fault> {
         let histogram = decode(&mut Reader::new(bytes), streams.len()).ok_or(Fault::Malformed("histogram"))?;
         let rows_agree = (0..histogram.groups()).all(|group| {
@@ -96,20 +97,20 @@ impl Histogram {
     }
 }
 
-/// The number of the minute that holds an instant; minute 0 ends at the epoch.
+/// Returns the number of the minute that contains an instant. Minute 0 ends at the epoch.
 fn minute_of(timestamp: i64) -> i64 {
     timestamp.saturating_sub(1).div_euclid(Histogram::INTERVAL_NS) + 1
 }
 
-/// The last instant of a minute.
+/// Returns the last instant of a minute.
 fn end_of(minute: i64) -> Timestamp {
     Timestamp(minute.saturating_mul(Histogram::INTERVAL_NS))
 }
 
-/// In place of a group count: each stream is a group.
+/// Special group count meaning that each stream is its own group.
 const GROUP_PER_STREAM: u64 = 0;
 
-/// Cells as they are stored: column by column, which suits the codec.
+/// Encoded cells. They are stored by column, which compresses better.
 #[derive(Debug, Default)]
 struct Columns {
     counts: Vec<u8>,
@@ -117,16 +118,16 @@ struct Columns {
     levels: Vec<u8>,
     rows: Vec<u8>,
     bytes: Vec<u8>,
-    /// Cells of the group under way, the minute of its last one, and that of the group's first.
+    /// Number of cells in the current group. The next two fields are the minutes of its last and first cell.
     open: u64,
     last_minute: i64,
     first_minute: i64,
-    /// Rows and bytes of the last cell, by which the next one's bytes are guessed.
+    /// Rows and bytes of the previous cell, used to predict the bytes of the next.
     mean: (u64, u64),
 }
 
 impl Columns {
-    /// Adds a cell to the group under way; minutes ascend within a group.
+    /// Adds a cell to the current group. Minutes must ascend within a group.
     fn put(&mut self, minute: i64, level: u8, rows: u64, bytes: u64) {
         if self.open == 0 {
             varint::put_i64(&mut self.minutes, minute.wrapping_sub(self.first_minute));
@@ -142,18 +143,18 @@ impl Columns {
         self.open += 1;
     }
 
-    /// Ends the group under way.
+    /// Ends the current group.
     fn end_group(&mut self) {
         varint::put_u64(&mut self.counts, self.open);
         self.open = 0;
     }
 
-    /// Bytes so far.
+    /// Returns the encoded size so far.
     fn len(&self) -> usize {
         self.counts.len() + self.minutes.len() + self.levels.len() + self.rows.len() + self.bytes.len()
     }
 
-    /// The block. `sizes` are the numbers of streams of the groups, where these are not all one.
+    /// Encodes the block. `sizes` has the number of streams in each group, or is `None` for one group per stream.
     fn encode(&self, levels: &[Vec<u8>], sizes: Option<&[u64]>) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.len() + 64);
         varint::put_u64(&mut out, levels.len() as u64);
@@ -172,7 +173,7 @@ impl Columns {
     }
 }
 
-/// The bytes of `rows` rows, if they are like those of the last cell.
+/// Predicts the bytes of `rows` rows from the mean line length of the previous cell.
 fn guess((last_rows, last_bytes): (u64, u64), rows: u64) -> u64 {
     (u128::from(rows) * u128::from(last_bytes) / u128::from(last_rows.max(1))) as u64
 }

@@ -1,6 +1,7 @@
-//! The index region of a section: one contiguous range that says which streams it holds and where
-//! the columns of its pages lie. Blocks with tags, so that filters and histograms stand beside these
-//! later, and a reader that does not know them skips them.
+//! The index region of a section: one contiguous range that lists its streams and locates the columns of its pages.
+//!
+//! It consists of tagged blocks, so optional parts such as filters and histograms can be added, and readers that do not
+//! support them skip them.
 
 mod blocks;
 
@@ -24,26 +25,26 @@ use blocks::Block;
 
 const STREAMS: u64 = 1;
 const PAGES: u64 = 2;
-/// Mandatory: without it the lines of some pages cannot be read.
+/// Mandatory, because the lines of columnar pages cannot be read without it.
 const FIELDS: u64 = 3;
 const HISTOGRAM: u64 = 129;
 const FILTERS: u64 = 131;
 const VALUE_FILTERS: u64 = 132;
-/// Text filters with more word keys than are looked up today, and otherwise the same.
+/// Same layout as `FILTERS`, with additional word keys that are never looked up.
 const FILTERS_WITH_MORE_KEYS: u64 = 130;
 
-/// Streams and pages of one section, decoded.
+/// The decoded streams and pages of one section.
 #[derive(Clone, Debug)]
 pub struct SectionIndex {
     pub(crate) key: SectionKey,
-    /// Where the section's pages begin in the object.
+    /// Offset of the section's pages in the object.
     pub(crate) data_offset: u64,
     pub(crate) streams: Vec<StreamMeta>,
     pub(crate) pages: Vec<PageMeta>,
-    /// The first rows of the pages whose lines are columns.
+    /// The first row of each columnar page.
     columnar: Vec<u64>,
     pub(crate) keys: Vec<Arc<str>>,
-    /// Numbers of the keys in the order of their names.
+    /// Numbers of the keys, sorted by name.
     keys_by_name: Vec<u32>,
     labels: LabelTable,
     pub(crate) filters: Option<Arc<FilterDirectory>>,
@@ -54,10 +55,10 @@ pub struct SectionIndex {
 }
 
 impl SectionIndex {
-    /// Reads the bytes of `entry.index`.
+    /// Decodes the bytes of `entry.index`.
     ///
     /// # Errors
-    /// For damage, for bytes that are another section's, and for versions this code does not know.
+    /// If the bytes are corrupt, belong to another section, or have an unknown version.
     pub fn decode(entry: &SectionEntry, bytes: &Bytes) -> Result<Self, SegmentError> {
         let fail = |fault: Fault, part: &str| fault.within(&entry.key, part, entry.index.start);
         let blocks = blocks::decode(bytes).map_err(|fault| fail(fault, "index region"))?;
@@ -67,7 +68,7 @@ impl SectionIndex {
             let raw = || block.content().map_err(|fault| fail(fault, "index block"));
             match block.tag {
                 HISTOGRAM => histogram = Some(LazyHistogram { block, decoded: OnceLock::new() }),
-                // Without its text filters a section is slower to search, and whole in all else.
+                // Not fatal: without its text filters, a section is only slower to search.
                 FILTERS | FILTERS_WITH_MORE_KEYS => {
                     match block.content().and_then(|content| FilterDirectory::decode(&content)) {
                         Ok(directory) => filters = Some(directory),
@@ -117,30 +118,30 @@ impl SectionIndex {
         }
     }
 
-    /// The streams in their order.
+    /// The streams, sorted.
     pub fn streams(&self) -> &[StreamMeta] {
         &self.streams
     }
 
-    /// The streams' labels by name and value, for matchers.
+    /// The streams' labels by name and value, for evaluating matchers.
     pub fn labels(&self) -> &LabelTable {
         &self.labels
     }
 
-    /// The pages in the order of their rows.
+    /// The pages, in row order.
     pub fn pages(&self) -> &[PageMeta] {
         &self.pages
     }
 
-    /// Names of the section's metadata keys; [`crate::Column::Metadata`] counts in this list.
+    /// Names of the section's metadata keys. [`crate::Column::Metadata`] is an index into this list.
     pub fn metadata_keys(&self) -> &[Arc<str>] {
         &self.keys
     }
 
-    /// Rows and bytes by stream, minute and level; `None` where the section has no such table.
+    /// Returns rows and bytes by stream, minute and level, or `None` if the section has no histogram.
     ///
     /// # Errors
-    /// When the table is damaged; nothing else of the section is concerned.
+    /// If the histogram is corrupt. The rest of the section is unaffected.
     pub fn histogram(&self) -> Result<Option<Arc<Histogram>>, SegmentError> {
         let Some(LazyHistogram { block, decoded }) = &self.histogram else { return Ok(None) };
         let decode = || Ok(Arc::new(Histogram::decode(&block.content()?, &self.streams)?));
@@ -148,13 +149,13 @@ impl SectionIndex {
         decoded.map(Some).map_err(|fault: Fault| fault.within(&self.key, "histogram", self.index_offset))
     }
 
-    /// Bytes the histogram takes in the object.
+    /// Returns the stored size of the histogram.
     pub(crate) fn histogram_bytes(&self) -> u64 {
         self.histogram.as_ref().map_or(0, |histogram| histogram.block.stored.len() as u64)
     }
 
-    /// Whether rows of `page` may have `value` for the metadata key `key`; false proves that none has.
-    /// An empty value is that of rows without the key.
+    /// Returns false if no row of `page` has `value` for the metadata key `key`. An empty value matches rows without
+    /// the key.
     pub fn may_hold(&self, page: &PageMeta, key: &str, value: &[u8]) -> bool {
         let Some(column) = self.key_number(key).map(Column::Metadata) else { return value.is_empty() };
         let chunk = page.chunks.iter().find(|chunk| chunk.column == column);
@@ -162,35 +163,36 @@ impl SectionIndex {
         value.is_empty() || chunk.range.is_none_or(|range| range.may_hold(value))
     }
 
-    /// The number by which pages name a metadata key.
+    /// Returns the number that pages use for a metadata key.
     pub(crate) fn key_number(&self, key: &str) -> Option<u32> {
         let position = self.keys_by_name.binary_search_by(|number| (*self.keys[*number as usize]).cmp(key));
         Some(self.keys_by_name[position.ok()?])
     }
 
-    /// What a reader of `page` needs to know of its fields; `None` where its lines are text.
+    /// Returns the shapes and head of `page`, or `None` if its lines are text.
     pub(crate) fn fields_of(&self, page: &PageMeta) -> Option<PlannedFields> {
         let directory = self.fields.as_ref().filter(|_| page.encoding == PAGE_FIELDS)?;
         directory.page(self.columnar.partition_point(|&first_row| first_row < page.first_row))
     }
 
-    /// What is damaged of the index without making it useless: each part is reported here and missing.
+    /// Errors in optional parts of the index. The index is usable, but these parts are missing.
     pub fn damage(&self) -> &[SegmentError] {
         &self.damage
     }
 
-    /// Whose section this is.
+    /// The key of the section.
     pub fn key(&self) -> &SectionKey {
         &self.key
     }
 
-    /// How much memory the table of pages takes: next to nothing beside their rows, but for rows with many metadata keys.
+    /// Returns the heap size of the page table. It is negligible compared with the rows, unless they have many metadata
+    /// keys.
     pub fn page_table_bytes(&self) -> usize {
         let chunks: usize = self.pages.iter().map(|page| page.chunks.len()).sum();
         size_of_val(&*self.pages) + chunks * size_of::<page::Chunk>()
     }
 
-    /// About how much memory the index takes, for caches.
+    /// Returns the approximate heap size of the index, for caches.
     pub fn heap_bytes(&self) -> usize {
         let streams: usize = self.streams.iter().map(|s| size_of::<StreamMeta>() + s.labels.heap_bytes()).sum();
         let filters = self.filters.as_ref().map_or(0, |filters| filters.heap_bytes());
@@ -206,7 +208,7 @@ impl SectionIndex {
             + self.keys.iter().map(|k| k.len() + 36).sum::<usize>()
     }
 
-    /// True when pages of `stored` bytes and the filters behind them make up the section's `data` bytes.
+    /// Returns whether `stored` bytes of pages plus the filters after them add up to the section's `data` bytes.
     fn fills(&self, stored: u64, data: u64) -> bool {
         match &self.filters {
             Some(filters) => {
@@ -214,13 +216,12 @@ impl SectionIndex {
                     && stored.checked_add(filters.bytes()) == Some(data)
                     && filters.page_count() == self.pages.len()
             }
-            // Damage may hide filters, or they are of a kind that this code does not know.
+            // There may be filters that are corrupt or of an unknown kind.
             None => stored <= data,
         }
     }
 
-    /// True when the tables agree with one another and with the directory. Everything that reads
-    /// pages relies on it.
+    /// Returns whether the tables agree with each other and with the directory. All page reads rely on this.
     fn is_consistent(&self, entry: &SectionEntry) -> bool {
         let stream_rows = self.streams.last().map(|s| s.first_row.checked_add(s.rows));
         let page_rows = self.pages.last().map(|p| p.first_row + u64::from(p.rows));
@@ -246,28 +247,28 @@ impl SectionIndex {
     }
 }
 
-/// Counts of a histogram grow about so much when they are decoded.
+/// Approximate factor by which a histogram grows when it is decoded.
 const CELL_GROWTH: usize = 5;
 
-/// A histogram that is decoded when it is asked for: most readers do not.
+/// A histogram that is decoded on first use, because most readers do not need it.
 #[derive(Clone, Debug)]
 struct LazyHistogram {
     block: Block,
     decoded: OnceLock<Result<Arc<Histogram>, Fault>>,
 }
 
-/// What an index region is made of.
+/// The contents of an index region.
 pub(crate) struct Tables<'a> {
     pub(crate) streams: &'a [StreamMeta],
     pub(crate) keys: &'a [Arc<str>],
     pub(crate) pages: &'a [PageMeta],
     pub(crate) filters: Option<&'a FilterDirectory>,
     pub(crate) histogram: Option<&'a [u8]>,
-    /// Shapes of lines, and the heads of pages that are columns.
+    /// The shapes of lines, and the heads of the columnar pages.
     pub(crate) fields: (&'a SectionShapes, &'a [Vec<u8>]),
 }
 
-/// The index region of a section.
+/// Encodes the index region of a section.
 pub(crate) fn encode_index(
     tables: &Tables<'_>,
     codec: Codec,

@@ -1,29 +1,28 @@
-//! Which labels the streams of a section have, in a few hundred bytes: a Bloom filter over names with their values.
+//! A Bloom filter, of a few hundred bytes, over the label names and values of a section's streams.
 //!
-//! It stands in the section's entry, so that whoever holds the catalog knows without a read that one pod of thousands
-//! never ran in a window. Filters of 57 sections in 58 do not know a label that is in none of them, or 5 in 6 where
-//! the labels crowd.
+//! It is part of the section's entry, so the catalog alone shows that one pod among thousands never ran in a window. An
+//! absent label is ruled out for 57 sections in 58, or for 5 in 6 if the filters are at capacity.
 
 use std::{collections::HashSet, fmt, sync::Arc};
 
 use skald_model::Labels;
 use xxhash_rust::xxh3::Xxh3;
 
-/// Bits for each label.
+/// Bits per label.
 const LABEL_BITS: usize = 9;
-/// Bits that a label sets.
+/// Number of bits that each label sets.
 const PROBES: u64 = 4;
-/// A filter is not larger, so that the catalog stays small.
+/// Maximum size of a filter, to keep the catalog small.
 const BYTES_MAX: usize = 1024;
-/// With more a filter of that size finds too many strangers, and there is none.
+/// Sections with more labels get no filter, because it would have too many false positives.
 const LABELS_MAX: usize = BYTES_MAX * 8 / 4;
 
-/// See the module's documentation. An empty one says nothing.
+/// Bloom filter over the labels of a section's streams. An empty filter matches everything.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct LabelFilter(Arc<[u8]>);
 
 impl LabelFilter {
-    /// The filter of all labels of `streams`; an empty one when these are too many.
+    /// Builds the filter of all labels of `streams`. Returns an empty filter if there are too many.
     pub(crate) fn of<'a>(streams: impl Iterator<Item = &'a Labels>) -> Self {
         let mut hashes = HashSet::new();
         for labels in streams {
@@ -41,17 +40,17 @@ impl LabelFilter {
         Self(bits.into())
     }
 
-    /// The filter whose bytes these are.
+    /// Creates a filter from its encoded bytes.
     pub(crate) fn from_bytes(bytes: &[u8]) -> Self {
         Self(bytes.into())
     }
 
-    /// Its bytes.
+    /// The encoded filter.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }
 
-    /// False when no stream has the label `name` with this `value`, which is not empty.
+    /// Returns false if no stream has the label `name` with this `value`. The value must not be empty.
     pub fn may_have(&self, name: &str, value: &str) -> bool {
         self.0.is_empty() || probes(hash(name, value), self.0.len()).all(|bit| self.0[bit / 8] >> (bit % 8) & 1 == 1)
     }
@@ -66,13 +65,13 @@ impl fmt::Debug for LabelFilter {
 fn hash(name: &str, value: &str) -> u64 {
     let mut hasher = Xxh3::new();
     hasher.update(name.as_bytes());
-    // No text has this byte.
+    // A separator that never occurs in UTF-8.
     hasher.update(&[0xff]);
     hasher.update(value.as_bytes());
     hasher.digest()
 }
 
-/// The bits of a label in a filter of `bytes` bytes, which is not 0.
+/// Returns the bit positions of a label in a filter of `bytes` bytes, which must not be 0.
 fn probes(hash: u64, bytes: usize) -> impl Iterator<Item = usize> {
     let step = hash >> 32 | 1;
     (0..PROBES).map(move |i| {
@@ -87,7 +86,7 @@ mod tests {
 
     #[test]
     fn no_false_negatives_and_few_false_positives() {
-        // streams, strangers found of 10 000 at most
+        // (streams, maximum false positives in 10 000 lookups)
         for (streams, false_positives) in [(1, 400), (20, 300), (400, 300), (900, 1000), (2000, 1800), (3000, 10_000)] {
             let streams: Vec<Labels> =
                 (0..streams).map(|i| Labels::from_pairs([("app", "x"), ("pod", &*format!("x-{i}"))])).collect();

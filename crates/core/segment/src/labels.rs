@@ -1,23 +1,23 @@
-//! The labels of a section's streams as numbers of names and values: a matcher is asked once for each
-//! value that occurs, not once for each stream.
+//! The labels of a section's streams as interned names and values, so that a matcher runs once per distinct value
+//! rather than once per stream.
 
 use std::sync::Arc;
 
-/// The name of a label, and what its value must be; streams without the label have the empty value.
+/// A label name and a predicate on its value. Streams without the label have the empty value.
 pub type LabelTest<'a> = (&'a str, &'a dyn Fn(&str) -> bool);
 
-/// Names and values of a section's labels, and which streams have them.
+/// The names and values of a section's labels, and the labels of each stream.
 #[derive(Clone, Debug, Default)]
 pub struct LabelTable {
     pub(crate) names: Vec<Arc<str>>,
     pub(crate) values: Vec<Arc<str>>,
     /// Name and value of each label of each stream.
     pub(crate) pairs: Vec<(u32, u32)>,
-    /// Where the pairs of each stream end.
+    /// End of each stream's pairs.
     pub(crate) ends: Vec<usize>,
 }
 
-/// What is known of a value while a matcher is answered.
+/// Cached result of a matcher for one value.
 #[derive(Clone, Copy, PartialEq)]
 enum Verdict {
     Untested,
@@ -26,13 +26,13 @@ enum Verdict {
 }
 
 impl LabelTable {
-    /// The names of all labels, each once.
+    /// The distinct label names.
     pub fn names(&self) -> &[Arc<str>] {
         &self.names
     }
 
-    /// Names of the labels that streams have, or with `name` the values of that one; each once, in no order. Of the
-    /// streams those count for which `selected` says so, in the order of the streams table.
+    /// Returns the distinct values of the label `name`, or the distinct label names if `name` is empty, in no
+    /// particular order. Only streams marked in `selected`, which parallels the streams table, are considered.
     pub fn texts_of(&self, selected: &[bool], name: &str) -> Vec<&str> {
         let number = self.number(name);
         if !name.is_empty() && number.is_none() {
@@ -55,7 +55,7 @@ impl LabelTable {
         texts.iter().zip(found).filter(|(_, found)| *found).map(|(text, _)| &**text).collect()
     }
 
-    /// Of each stream, in the order of the streams table, whether it passes all `tests`.
+    /// Returns, for each stream in the streams table, whether it passes all `tests`.
     pub fn select(&self, tests: &[LabelTest<'_>]) -> Vec<bool> {
         let mut selected = vec![true; self.ends.len()];
         for (name, test) in tests {
@@ -85,7 +85,7 @@ impl LabelTable {
         selected
     }
 
-    /// About how much memory this takes.
+    /// Returns the approximate heap size.
     pub(crate) fn heap_bytes(&self) -> usize {
         let texts = self.names.iter().chain(&self.values).map(|text| text.len() + 32).sum::<usize>();
         texts + self.pairs.len() * size_of::<(u32, u32)>() + self.ends.len() * size_of::<usize>()

@@ -1,20 +1,23 @@
-//! The columnar segment format: how rows lie in objects of the bucket. Bytes in, bytes out.
+//! The columnar segment format, in which rows are stored in the bucket.
 //!
-//! One container serves flushed log objects and folded segments: sections of sorted rows, each with
-//! its index region, a directory at the end (`docs/format/segment.md` draws every byte). Where to look:
+//! Flushed log objects and folded segments share one container: sections of sorted rows, an index region for each
+//! section, and a directory at the end. `docs/format/segment.md` specifies every byte. The entry points are:
 //!
-//! - [`ObjectWriter`]: sorted rows in, an object out, one page in memory.
-//! - [`Directory`], [`SectionEntry`]: what an object holds; kept by the catalog, pushed by RPC.
-//! - [`SectionIndex`], [`plan_read`], [`PageRead`]: which byte ranges a query needs, and rows from them.
-//! - [`ColumnPage`]: rows searched and grouped by the fields of their lines, without restoring these.
-//! - [`FilterPlan`]: which of these pages can hold a line that meets a condition.
+//! - [`ObjectWriter`]: writes sorted rows as an object, with one page in memory at a time.
+//! - [`Directory`], [`SectionEntry`]: the contents of an object, stored in the catalog and pushed by RPC.
+//! - [`SectionIndex`], [`plan_read`], [`PageRead`]: plan the byte ranges of a query and decode rows from them.
+//! - [`ColumnPage`]: searches and groups rows by their fields, without restoring the lines.
+//! - [`FilterPlan`]: finds the pages that can contain a matching line.
 //! - [`Histogram`]: rows and bytes by stream, minute and level, from the index alone.
-//! - [`sort_rows`], [`merge`]: how rows become sorted and copies of one row become one.
-//! - [`verify`], [`describe`]: a whole object checked, an object in words.
+//! - [`sort_rows`], [`merge`]: sort and deduplicate rows.
+//! - [`verify`], [`describe`]: check a whole object, and describe it for people.
 //!
-//! Not here: any I/O (callers fetch the ranges), object keys, the catalog, matchers. Every decoder
-//! takes hostile bytes: it answers with a [`SegmentError`], never panics, and allocates only in
-//! proportion to what it was given.
+//! Below these, `codec` compresses chunks and `column` encodes numbers and metadata. Lines are encoded by `extract` (as
+//! text) or by `fields` (as columns), and `filter` builds the text filters.
+//!
+//! The crate does no I/O (callers fetch the ranges) and is unaware of object keys, the catalog and matchers. Every
+//! decoder is safe on hostile input: it returns a [`SegmentError`], never panics, and allocates only in proportion to
+//! its input.
 mod append;
 mod bits;
 mod buffer;
@@ -66,6 +69,6 @@ pub use streams::StreamMeta;
 pub use verify::{Verification, verify};
 pub use writer::{Arrivals, ObjectWriter, WriterOptions};
 
-/// Bytes at the end of an object that a reader asks for first when it knows nothing of it: they hold
-/// the directory and the index regions of most objects.
+/// Number of bytes that a reader first fetches from the end of an unknown object. They contain the directory and the
+/// index regions of most objects.
 pub const SUFFIX_BYTES: u64 = 256 * 1024;

@@ -1,17 +1,17 @@
-//! Text as masks of 64 bytes, a bit for each, and the positions of their bits.
+//! Bit masks over 64-byte blocks of text, and the positions of their set bits.
 //!
-//! The starts of numbers and words cannot be predicted. Finding them a block at a time, and handling them in a second,
-//! straight loop, spares the processor most wrong guesses.
+//! The starts of numbers and words are unpredictable. Finding them a block at a time, and handling them in a second,
+//! straight loop, avoids most branch mispredictions.
 
 use std::ops::{BitAnd, Shr};
 
-/// Bytes of a block.
+/// Bytes per block.
 pub(crate) const BLOCK: usize = 64;
 
-/// The bytes of a block, or something for each of them.
+/// The bytes of a block, or one value for each of them.
 pub(crate) type Block = [u8; BLOCK];
 
-/// The blocks of `text`, and then one that ends with at least one byte of `padding`.
+/// Visits the whole blocks of `text`, then a final block with the remainder and at least one byte of `padding`.
 #[inline(always)]
 pub(crate) fn for_each_block(text: &[u8], padding: u8, mut visit: impl FnMut(usize, &Block)) {
     let (whole, rest) = text.as_chunks::<BLOCK>();
@@ -22,7 +22,7 @@ pub(crate) fn for_each_block(text: &[u8], padding: u8, mut visit: impl FnMut(usi
     }
 }
 
-/// A bit for each byte that passes `test`, which has no branches so that the loop is vectorised.
+/// Returns a mask of the bytes that pass `test`. The test should be branchless, so that the loop is vectorised.
 #[inline(always)]
 pub(crate) fn mask(block: &Block, test: impl Fn(u8) -> bool) -> u64 {
     let mut passed = [0; BLOCK];
@@ -32,17 +32,17 @@ pub(crate) fn mask(block: &Block, test: impl Fn(u8) -> bool) -> u64 {
     gather(&passed)
 }
 
-/// The highest bits of a block's bytes. One instruction takes 16 of them, and compilers do not find it by themselves.
+/// Returns the highest bit of each byte. One instruction gathers 16 bits, but compilers do not emit it on their own.
 #[cfg(all(target_arch = "x86_64", target_feature = "sse2"))]
 #[inline(always)]
 pub(crate) fn gather(bytes: &Block) -> u64 {
     use std::arch::x86_64::{_mm_loadu_si128, _mm_movemask_epi8};
-    // SAFETY: the program is compiled for SSE2, and the load takes the 16 bytes of an array, aligned or not.
+    // SAFETY: the program is compiled for SSE2, and the unaligned load reads the 16 bytes of an array.
     let sixteen = |bytes: &[u8; 16]| unsafe { _mm_movemask_epi8(_mm_loadu_si128(bytes.as_ptr().cast())) };
     bytes.as_chunks().0.iter().rev().fold(0, |mask, bytes| mask << 16 | u64::from(sixteen(bytes) as u16))
 }
 
-/// The highest bits of a block's bytes.
+/// Returns the highest bit of each byte.
 #[cfg(not(all(target_arch = "x86_64", target_feature = "sse2")))]
 #[inline(always)]
 pub(crate) fn gather(bytes: &Block) -> u64 {
@@ -53,19 +53,19 @@ pub(crate) fn gather(bytes: &Block) -> u64 {
 #[inline(always)]
 fn gather_by_words(bytes: &Block) -> u64 {
     let eight = |bytes: &[u8; 8]| {
-        // The product has the bits 0, 8, 16 ... of a factor side by side in its upper byte.
+        // The multiplication gathers bits 0, 8, 16, ... in the top byte.
         (u64::from_le_bytes(*bytes) >> 7 & 0x0101_0101_0101_0101).wrapping_mul(0x0102_0408_1020_4080) >> 56
     };
     bytes.as_chunks().0.iter().rev().fold(0, |mask, bytes| mask << 8 | eight(bytes))
 }
 
-/// The positions from which on `count` bits in a row are set; those at the end do not know what follows.
+/// Returns a mask of the positions at which `count` consecutive set bits begin. Bits past the end count as unset.
 #[inline(always)]
 pub(crate) fn all_of<Bits>(mut bits: Bits, count: usize) -> Bits
 where
     Bits: Copy + BitAnd<Output = Bits> + Shr<usize, Output = Bits>,
 {
-    // Each round knows `have` bits in a row and looks as many further, at most to the count.
+    // Invariant: each set bit starts a run of `have` bits. Each round doubles `have`, up to `count`.
     let mut have = 1;
     while have < count {
         let step = have.min(count - have);
@@ -75,10 +75,10 @@ where
     bits
 }
 
-/// Positions in a text of less than 4 GiB, from the masks of its blocks.
+/// Positions in a text of less than 4 GiB, collected from the masks of its blocks.
 #[derive(Debug, Default)]
 pub(crate) struct Positions {
-    /// The positions, and room for those of a further block.
+    /// The positions, followed by spare capacity for one more block.
     room: Vec<u32>,
     len: usize,
 }
@@ -92,8 +92,8 @@ impl Positions {
         &self.room[..self.len]
     }
 
-    /// Adds the bits of the block at `start`. `GROUP` positions are written at a time, needed or not: it should be what
-    /// most blocks do not exceed.
+    /// Adds the set bits of the block at `start`. Positions are written in groups of `GROUP`, even if fewer are needed,
+    /// so most blocks should have at most `GROUP` bits set.
     #[inline(always)]
     pub(crate) fn push<const GROUP: usize>(&mut self, start: usize, mut bits: u64) {
         if self.room.len() < self.len + BLOCK {

@@ -1,10 +1,9 @@
-//! Sorted rows of several sources as one sorted sequence without copies: what folds objects together
-//! and what gives queries one answer from replicas.
+//! Merges sorted sources of rows into one sorted, deduplicated sequence. Used to fold objects and to combine the
+//! responses of replicas in queries.
 //!
-//! Within a stream the sources that have it advance together by timestamp. Where one of them is
-//! alone, up to the next timestamp of any other, its rows pass in ranges without being looked at.
-//! Where several have rows with one timestamp, these rows are put in order (arrival, then source,
-//! then place in the source) and each that equals an earlier one is dropped.
+//! Within a stream, the sources advance together by timestamp. Rows of one source that precede the next timestamp of
+//! every other source pass through as a range, without being inspected. Rows of several sources with the same timestamp
+//! are ordered (by arrival, then source, then position in the source), and duplicates of earlier rows are dropped.
 
 mod cursor;
 mod group;
@@ -15,51 +14,50 @@ use crate::append::RowsAppender;
 use cursor::Cursor;
 use group::Group;
 
-/// Batches of rows: sorted within and from one to the next, free of copies among themselves.
+/// A source of row batches. Rows are sorted and free of duplicates, within and across batches.
 pub trait RowSource {
-    /// Why a batch cannot be had.
+    /// Error from reading a batch.
     type Error;
 
-    /// The next batch, `None` at the end. Batches may be empty.
+    /// Returns the next batch, or `None` at the end. Batches may be empty.
     ///
     /// # Errors
-    /// When rows are missing; the merge then ends with that error.
+    /// If rows cannot be read. A merge then ends with that error.
     fn next(&mut self) -> Result<Option<Rows>, Self::Error>;
 }
 
-/// Counts of one merge.
+/// Statistics of one merge.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MergeStats {
-    /// Rows the sources gave.
+    /// Rows read from the sources.
     pub rows_in: u64,
-    /// Rows dropped as copies.
+    /// Rows dropped as duplicates.
     pub duplicates: u64,
 }
 
-/// Batches are handed on when they reach this many bytes of lines: a page.
+/// Bytes of lines at which a batch is emitted: the size of a page.
 const BATCH_BYTES: usize = 1 << 20;
-/// Or this many rows.
+/// Rows at which a batch is emitted.
 const BATCH_ROWS: usize = 1 << 16;
-/// A range of at least this many bytes of lines passes as a slice of its source's buffer; below it a
-/// copy is cheaper than a batch of its own.
+/// A range with at least this many bytes of lines is emitted as a slice of its source's buffer. For smaller ranges,
+/// copying is cheaper than a separate batch.
 const PASS_BYTES: usize = 128 << 10;
 
-/// The merge in progress; itself a source.
+/// A merge in progress. It is itself a [`RowSource`].
 #[derive(Debug)]
 pub struct Merge<S> {
     cursors: Vec<Cursor<S>>,
-    /// The cursors that stand in the stream being merged, in the order of sources.
+    /// The cursors positioned in the current stream, in source order.
     active: Vec<usize>,
     started: bool,
     out: RowsAppender,
-    /// A range that passes uncopied, after what `out` holds.
+    /// A range to emit without copying, after the rows in `out`.
     passing: Option<Rows>,
     group: Group,
     stats: MergeStats,
 }
 
-/// Merges `sources`; where rows tie in everything but content, the earlier source comes first, so
-/// older runs stand before younger ones.
+/// Merges `sources`. If rows differ only in content, the earlier source comes first, so older runs precede newer ones.
 pub fn merge<S: RowSource>(sources: Vec<S>) -> Merge<S> {
     Merge {
         cursors: sources.into_iter().map(Cursor::new).collect(),
@@ -95,7 +93,7 @@ impl<S: RowSource> RowSource for Merge<S> {
 }
 
 impl<S: RowSource> Merge<S> {
-    /// Counts so far.
+    /// Returns the statistics so far.
     pub fn stats(&self) -> MergeStats {
         self.stats
     }
@@ -108,14 +106,14 @@ impl<S: RowSource> Merge<S> {
         self.passing.take()
     }
 
-    /// Finds the first stream of all cursors and who has it; false at the end.
+    /// Finds the smallest stream of all cursors and activates the cursors that have it. Returns false at the end.
     fn begin_stream(&mut self) -> bool {
         let Some(first) = self.cursors.iter().filter_map(Cursor::labels).min().cloned() else { return false };
         self.active = (0..self.cursors.len()).filter(|&i| self.cursors[i].labels() == Some(&first)).collect();
         true
     }
 
-    /// Moves on by one range of one source, or by one group of equal timestamps.
+    /// Advances by one range of one source, or by one group of equal timestamps.
     fn step(&mut self) -> Result<(), S::Error> {
         let (mut first, mut other, mut at) = (i64::MAX, i64::MAX, 0);
         let mut tied = false;
@@ -144,8 +142,7 @@ impl<S: RowSource> Merge<S> {
         self.advance(at, range.end)
     }
 
-    /// Moves the cursor at `place` of the active ones to row `to` of its batch; it leaves the active
-    /// ones where its stream ends.
+    /// Moves the active cursor at `position` to row `to` of its batch, and deactivates it if its stream ends.
     fn advance(&mut self, position: usize, to: usize) -> Result<(), S::Error> {
         let cursor = &mut self.cursors[self.active[position]];
         if !cursor.advance(to, &mut self.stats)? {
@@ -154,14 +151,14 @@ impl<S: RowSource> Merge<S> {
         Ok(())
     }
 
-    /// Takes all rows of the stream with timestamp `time` out of all sources, in order, without copies.
+    /// Takes the stream's rows with timestamp `time` from all sources, and emits them ordered and deduplicated.
     fn take_group(&mut self, time: i64) -> Result<(), S::Error> {
         self.group.clear();
         let labels = self.cursors[self.active[0]].labels().cloned().unwrap_or_else(Labels::empty);
         let mut position = 0;
         while position < self.active.len() {
             let source = self.active[position];
-            // The group may go on in the source's next batch, even where the stream's run ends.
+            // The group may continue in the source's next batch, even if the stream's run ends here.
             loop {
                 let cursor = &mut self.cursors[source];
                 let end = cursor.until_past(time);

@@ -1,4 +1,4 @@
-//! The page table: for each page of a section its statistics and where its columns lie.
+//! The page table: the statistics of each page of a section, and the locations of its columns.
 
 use std::{fmt, sync::Arc};
 
@@ -13,30 +13,30 @@ use crate::{
     format::{self, PAGE_ROWS_MAX},
 };
 
-/// Which column of a page a chunk holds.
+/// The column that a chunk stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Column {
     /// Nanoseconds since the epoch.
     Timestamps,
-    /// Bytes of each line.
+    /// Length of each line in bytes.
     LineLengths,
-    /// Arrival numbers; absent where all are 0.
+    /// Arrival numbers. Absent if all are 0.
     Arrivals,
-    /// The lines, or their text where identifiers stand apart.
+    /// The lines, or their remaining text if identifiers are extracted.
     Lines,
-    /// Digits of the lines' identifiers; absent where these stand in the lines.
+    /// Digits of the extracted identifiers. Absent if none are extracted.
     Identifiers,
-    /// Numbers of the lines; absent where these stand in the text.
+    /// The extracted numbers. Absent if none are extracted.
     Numbers,
-    /// All of the lines as columns of their fields, in place of the above.
+    /// The lines as columns of their fields. Replaces line lengths, lines, identifiers and numbers.
     Fields,
     /// The values of the section's metadata key with this number.
     Metadata(u32),
-    /// A column without rows, or of a later version: a reader of whole pages skips it.
+    /// A column without rows, or from a later version. Readers of whole pages skip it.
     Other(u32),
 }
 
-/// Codes from here on are metadata keys; those below that no column has are left for later ones.
+/// First code of a metadata key. Unused lower codes are reserved for future columns.
 const METADATA_FROM: u64 = 16;
 /// A page whose lines are text.
 pub(crate) const PAGE_PLAIN: u8 = 0;
@@ -44,7 +44,7 @@ pub(crate) const PAGE_PLAIN: u8 = 0;
 pub(crate) const PAGE_FIELDS: u8 = 1;
 
 impl Column {
-    /// The filter of the metadata values of a whole section, in its last page.
+    /// The filter of a whole section's metadata values, stored in its last page.
     pub const VALUE_FILTER: Self = Self::Other(7);
 
     fn code(self) -> u64 {
@@ -93,16 +93,16 @@ impl fmt::Display for Column {
     }
 }
 
-/// One column of one page as it is stored.
+/// One stored column of one page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Chunk {
-    /// Which column.
+    /// The column.
     pub column: Column,
-    /// How its values are encoded.
+    /// Encoding tag of the values.
     pub encoding: u8,
-    /// How the encoded bytes are compressed.
+    /// Codec tag of the encoded bytes.
     pub codec: u8,
-    /// Where it begins, in bytes from the start of the section's data.
+    /// Offset from the start of the section's data.
     pub offset: u64,
     /// Bytes in the object.
     pub stored_len: u64,
@@ -110,7 +110,7 @@ pub struct Chunk {
     pub raw_len: u64,
     /// CRC-32 of the stored bytes.
     pub crc: u32,
-    /// What the values of a metadata column lie between.
+    /// Range of the values, for a metadata column.
     pub range: Option<ValueRange>,
 }
 
@@ -129,15 +129,15 @@ pub struct PageMeta {
     pub first_stream: u32,
     /// The stream of the last row.
     pub last_stream: u32,
-    /// How its lines are stored: 0 as text, 1 as columns of their fields.
+    /// Encoding of the lines: 0 for text, 1 for columns of their fields.
     pub encoding: u8,
     /// Bytes of all lines.
     pub line_bytes: u64,
-    /// The columns in the order in which they are stored, without gaps.
+    /// The columns in storage order. They are contiguous.
     pub chunks: Vec<Chunk>,
 }
 
-/// Appends names of metadata keys and the pages.
+/// Appends the names of the metadata keys, then the pages.
 pub(crate) fn encode_pages(out: &mut Vec<u8>, keys: &[Arc<str>], pages: &[PageMeta]) {
     varint::put_u64(out, keys.len() as u64);
     keys.iter().for_each(|key| varint::put_bytes(out, key.as_bytes()));
@@ -169,7 +169,7 @@ pub(crate) fn encode_pages(out: &mut Vec<u8>, keys: &[Arc<str>], pages: &[PageMe
     }
 }
 
-/// Reads what [`encode_pages`] wrote.
+/// Decodes the output of [`encode_pages`].
 pub(crate) fn decode_pages(bytes: &[u8]) -> Result<(Vec<Arc<str>>, Vec<PageMeta>), Fault> {
     pages(&mut Reader::new(bytes)).ok_or(Fault::Malformed("page table"))
 }

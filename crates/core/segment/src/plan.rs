@@ -1,4 +1,4 @@
-//! What to fetch for a query: which pages of a section, and which byte ranges of each.
+//! Plans a read: the pages of a section that a query needs, and the byte ranges of each.
 
 mod filter;
 
@@ -13,7 +13,7 @@ use crate::{
     read::{PageRead, PlannedChunk, StreamRows},
 };
 
-/// Which metadata columns a reader wants.
+/// The metadata columns to read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MetadataWanted {
     /// Every key.
@@ -24,52 +24,50 @@ pub enum MetadataWanted {
     Keys(Vec<String>),
 }
 
-/// What a reader wants of the lines.
+/// The part of the lines to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinesWanted {
-    /// All of them.
+    /// The whole lines.
     Whole,
-    /// Their lengths: rows have lines of zero bytes, as long as the stored ones.
+    /// Only their lengths. Rows get zero-filled lines of the stored length.
     Lengths,
-    /// Nothing: rows have empty lines.
+    /// Nothing. Rows get empty lines.
     None,
 }
 
-/// Which columns a reader wants; timestamps always come.
+/// The columns to read. Timestamps are always read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Columns {
     /// The lines.
     pub lines: LinesWanted,
     /// Structured metadata.
     pub metadata: MetadataWanted,
-    /// Arrival numbers; without them they are 0.
+    /// Whether to read arrival numbers. Otherwise they are 0.
     pub arrivals: bool,
 }
 
 impl Columns {
-    /// Everything: what a merge needs.
+    /// All columns, as needed by a merge.
     pub const ALL: Self = Self { lines: LinesWanted::Whole, metadata: MetadataWanted::All, arrivals: true };
 }
 
-/// What to read of one section.
+/// Plan for reading one section.
 #[derive(Clone, Debug)]
 pub struct ReadPlan {
-    /// The pages in the order of their rows. Each stands for itself: fetch its ranges, decode.
+    /// The pages in row order. Each can be fetched and decoded independently.
     pub pages: Vec<PageRead>,
-    /// Streams that are wanted and have rows in the time range.
+    /// Number of selected streams with rows in the time range.
     pub streams: usize,
-    /// Pages that were skipped because they have no rows of the time.
+    /// Number of pages skipped because they have no rows in the time range.
     pub skipped_by_time: usize,
-    /// Pages of that time that were skipped because no wanted stream has rows there.
+    /// Number of pages in the time range skipped because they have no rows of a selected stream.
     pub skipped_by_labels: usize,
 }
 
-/// Ranges of one page that lie no further apart than this are fetched as one: a request costs more
-/// than the bytes between.
+/// Ranges of a page with a gap up to this size are fetched together, because a request costs more than the gap.
 const JOIN_GAP_BYTES: u64 = 16 * 1024;
 
-/// Which pages and which of their columns to read for the streams that are `wanted`, in `from..to`.
-/// A `to` of [`Timestamp::MAX`] is no bound.
+/// Plans the read of `columns` for the `selected` streams in `from..to`. A `to` of [`Timestamp::MAX`] is unbounded.
 pub fn plan_read(
     index: &SectionIndex,
     selected: &dyn Fn(&Labels) -> bool,
@@ -86,8 +84,8 @@ fn overlaps(from: Timestamp, to: Timestamp, tmin: Timestamp, tmax: Timestamp) ->
     tmax >= from && is_before(tmin.0, to)
 }
 
-/// Like [`plan_read`] for streams that were selected already, as by [`crate::LabelTable::select`]:
-/// `wanted` says so of each stream of the table; and for any number of stretches of time.
+/// Like [`plan_read`], but for any number of time ranges and for preselected streams. `selected` has one flag per
+/// stream in the table, as returned by [`crate::LabelTable::select`].
 pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, columns: &Columns) -> ReadPlan {
     let selected = index.streams.iter().zip(selected);
     let matching: Vec<bool> = selected.map(|(s, &selected)| selected && times.overlaps(s.tmin, s.tmax)).collect();
@@ -123,8 +121,8 @@ pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, co
     ReadPlan { pages, streams, skipped_by_time, skipped_by_labels }
 }
 
-/// The rows of matching streams in `page` that may lie in `times`, counted from its first row, and the first and last
-/// instant that they may have.
+/// Returns the rows of matching streams in `page` that may be in `times`, relative to the page's first row. Also
+/// returns the earliest and latest timestamp that they may have.
 fn select(
     index: &SectionIndex,
     page: &PageMeta,
@@ -147,7 +145,7 @@ fn select(
     (selection, span)
 }
 
-/// The byte ranges that hold the wanted columns, and their chunks.
+/// Returns the byte ranges of the selected columns, and their chunks.
 fn ranges(index: &SectionIndex, page: &PageMeta, columns: &Columns) -> (Vec<Range<u64>>, Vec<PlannedChunk>) {
     let mut ranges: Vec<Range<u64>> = Vec::new();
     let mut chunks = Vec::new();
@@ -172,7 +170,7 @@ fn is_selected(index: &SectionIndex, chunk: &Chunk, columns: &Columns) -> bool {
         Column::Timestamps => true,
         Column::LineLengths => columns.lines != LinesWanted::None,
         Column::Lines | Column::Identifiers | Column::Numbers => columns.lines == LinesWanted::Whole,
-        // Their lengths follow from the fields.
+        // A columnar page derives its line lengths from the fields.
         Column::Fields => columns.lines != LinesWanted::None,
         Column::Arrivals => columns.arrivals,
         Column::Metadata(key) => match &columns.metadata {

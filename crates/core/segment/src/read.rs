@@ -1,4 +1,4 @@
-//! Rows from the bytes of one page.
+//! Decodes rows from the bytes of one page.
 
 mod columns;
 mod narrow;
@@ -29,8 +29,8 @@ const NO_TIMESTAMPS: Fault = Fault::Malformed("no timestamps");
 /// A stream, and its rows in a page.
 pub(crate) type StreamRows = (Labels, Range<usize>);
 
-/// One page to read: which bytes to fetch, and what to make of them. Independent of the index it
-/// was planned from.
+/// Plan for reading one page: the bytes to fetch, and the means to decode them. It does not borrow the index it was
+/// planned from.
 #[derive(Clone, Debug)]
 pub struct PageRead {
     /// The page's number in its section.
@@ -39,18 +39,18 @@ pub struct PageRead {
     pub ranges: Vec<Range<u64>>,
     pub(crate) section: SectionKey,
     pub(crate) encoding: u8,
-    /// What the index says of lines that are columns of their fields.
+    /// The shapes and head of a columnar page.
     pub(crate) fields: Option<PlannedFields>,
     pub(crate) rows: usize,
-    /// Bytes of the lines of all these.
+    /// Bytes of the lines of all rows in the page.
     pub(crate) line_bytes: u64,
-    /// No wanted row is earlier than the first of these, or later than the last.
+    /// Inclusive bounds on the timestamps of the selected rows.
     pub span: (Timestamp, Timestamp),
-    /// Wanted streams and their rows, counted from the page's first.
+    /// The selected streams and their rows, relative to the page's first row.
     pub(crate) selection: Vec<StreamRows>,
-    /// Rows outside of these are left out.
+    /// Rows outside these time ranges are skipped.
     pub(crate) times: Arc<TimeSet>,
-    /// Lines are made of zeros where only their lengths are read.
+    /// Whether only line lengths are read. Lines are then filled with zeros.
     pub(crate) blank_lines: bool,
     pub(crate) chunks: Vec<PlannedChunk>,
 }
@@ -61,51 +61,51 @@ pub(crate) struct PlannedChunk {
     pub(crate) chunk: Chunk,
     /// The key of a metadata column.
     pub(crate) key: Option<Arc<str>>,
-    /// Where the chunk begins in the object.
+    /// Offset of the chunk in the object.
     pub(crate) offset: u64,
 }
 
 impl PageRead {
-    /// Bytes to fetch.
+    /// Returns the number of bytes to fetch.
     pub fn bytes(&self) -> u64 {
         self.ranges.iter().map(|r| r.end - r.start).sum()
     }
 
-    /// True when its lines are columns of their fields.
+    /// Returns whether the lines are stored as columns of their fields.
     pub fn has_columns(&self) -> bool {
         self.fields.is_some()
     }
 
-    /// Bytes of the planned chunks, before any narrowing: a request that joins the ranges of neighbours reads them all.
+    /// Returns the size of the planned chunks before any narrowing. A request that joins the ranges of adjacent pages
+    /// reads all of them.
     pub fn planned_bytes(&self) -> u64 {
         self.chunks.iter().map(|planned| planned.chunk.stored_len).sum()
     }
 
-    /// How many rows of the wanted streams the page has, whatever their time, and about how many bytes of lines.
+    /// Returns the number of rows of the selected streams, regardless of time, and their estimated line bytes.
     pub fn size(&self) -> (u64, u64) {
         let rows: usize = self.selection.iter().map(|(_, range)| range.len()).sum();
         (rows as u64, (self.line_bytes as f64 * rows as f64 / self.rows.max(1) as f64) as u64)
     }
 
-    /// The wanted rows out of `fetched`, the bytes of [`PageRead::ranges`] in their order. Sorted;
-    /// large parts share the decompressed buffer.
+    /// Decodes the selected rows, in sorted order. `fetched` holds the bytes of [`PageRead::ranges`], in order. Large
+    /// results share the decompressed buffer.
     ///
     /// # Errors
-    /// When bytes are damaged, or of an encoding or codec this code does not know. Other pages of the
-    /// section are not concerned.
+    /// If the bytes are corrupt, or use an unknown encoding or codec. Other pages of the section are unaffected.
     pub fn decode(&self, fetched: &[Bytes]) -> Result<Rows, SegmentError> {
         Ok(self.decode_matching(fetched, &LineCondition::Always)?.unwrap_or_default())
     }
 
-    /// Like [`PageRead::decode`]; `None` where no line of the page can meet `condition`. Most such pages tell by
-    /// the text of their lines alone, and nothing else of them is looked at. Where lines are columns of their fields, those
-    /// that cannot meet it may be left out.
+    /// Like [`PageRead::decode`], but returns `None` if no line of the page can match `condition`. The text of the
+    /// lines usually shows this, and then nothing else is decoded. In a columnar page, individual rows that cannot
+    /// match may be omitted.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn decode_matching(&self, fetched: &[Bytes], condition: &LineCondition) -> Result<Option<Rows>, SegmentError> {
         if let Some(mut page) = self.open(fetched)? {
-            // Lengths alone meet no condition.
+            // A condition cannot be tested on lengths alone.
             if !self.blank_lines && *condition != LineCondition::Always {
                 page.search(condition)?;
                 if page.selection.is_empty() {
@@ -133,7 +133,7 @@ impl PageRead {
         Ok(Some(self.pick(page)))
     }
 
-    /// The timestamps of the rows that [`PageRead::decode`] gives, in their order, for a fraction of its cost.
+    /// Returns the timestamps of the rows that [`PageRead::decode`] returns, in order, at a fraction of its cost.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
@@ -143,7 +143,7 @@ impl PageRead {
         Ok(self.selected_ranges(&all).into_iter().flat_map(|(_, range)| &all[range]).copied().collect())
     }
 
-    /// Leaves out rows outside of `times`.
+    /// Restricts the read to rows in `times`.
     pub fn narrow(&mut self, times: &TimeSet) {
         self.times = self.times.intersection(times).into();
     }
@@ -152,7 +152,7 @@ impl PageRead {
         self.chunks.iter().find(|planned| planned.chunk.column == column)
     }
 
-    /// The bytes of a chunk, checked and decompressed.
+    /// Returns the verified and decompressed bytes of a chunk.
     fn raw(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Result<Bytes, SegmentError> {
         let chunk = &planned.chunk;
         let range = self.ranges.partition_point(|range| range.start <= planned.offset).saturating_sub(1);
@@ -169,7 +169,7 @@ impl PageRead {
         raw.map_err(|fault| self.fail(fault, planned))
     }
 
-    /// The numbers of a chunk, one for each row of the page.
+    /// Decodes a chunk with one number per row of the page.
     fn numbers(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
         let raw = self.raw(planned, fetched)?;
         numbers::take(planned.chunk.encoding, &raw, self.rows).map_err(|fault| self.fail(fault, planned))
@@ -186,7 +186,7 @@ impl PageRead {
         }
     }
 
-    /// A fault of no single column.
+    /// Builds an error that is not specific to one column.
     fn fail_whole(&self, fault: Fault) -> SegmentError {
         let offset = self.ranges.first().map_or(0, |r| r.start);
         fault.within(&self.section, format!("page {}", self.page), offset)
@@ -200,7 +200,7 @@ impl PageRead {
         fault.within(&self.section, format!("page {} {column}", self.page), planned.offset)
     }
 
-    /// The selected rows within the stretches of time, of a page with these `timestamps`.
+    /// Returns the selected rows within the time ranges, given the page's `timestamps`.
     fn selected_ranges(&self, timestamps: &[i64]) -> Vec<(&Labels, Range<usize>)> {
         let mut picked: Vec<(&Labels, Range<usize>)> = Vec::with_capacity(self.selection.len());
         for (labels, range) in &self.selection {
@@ -220,13 +220,13 @@ impl PageRead {
         picked
     }
 
-    /// The selected rows within the stretches of time. `page` has all rows and no runs.
+    /// Picks the selected rows within the time ranges from `page`, which has all rows and no runs.
     fn pick(&self, page: Rows) -> Rows {
         let picked = self.selected_ranges(&page.timestamps);
         let (Some(first), Some(last)) = (picked.first(), picked.last()) else { return Rows::default() };
         let all = first.1.start..last.1.end;
         let contiguous = picked.windows(2).all(|w| w[0].1.end == w[1].1.start);
-        // A small part must not keep the whole page in memory.
+        // Copy a small result, so that it does not keep the whole page in memory.
         if !contiguous || all.len() * 2 < page.len() {
             let mut rows = RowsAppender::default();
             picked.into_iter().for_each(|(labels, range)| rows.append(labels, &page, range));
@@ -236,7 +236,7 @@ impl PageRead {
         for (labels, range) in picked {
             let end = (range.end - all.start) as u32;
             match runs.last_mut() {
-                // Stretches of time that meet.
+                // Adjacent time ranges split a stream's rows. Join them again.
                 Some(last) if last.labels == *labels => last.end = end,
                 _ => runs.push(StreamRun { labels: labels.clone(), end }),
             }

@@ -1,9 +1,7 @@
-//! Rows in any order become sorted rows without copies: what a memtable does when it is flushed or
-//! asked.
+//! Sorts and deduplicates rows, as needed when a memtable is flushed or queried.
 //!
-//! Runs are brought together by stream; per stream small keys are sorted, mostly they are so
-//! already, and the columns are then gathered in ranges. Batches come out one at a time, so sorting
-//! takes little memory beside the rows.
+//! Runs are first grouped by stream. Within a stream, small keys are sorted (usually they already are), and the columns
+//! are then gathered in ranges. Batches are produced one at a time, so sorting needs little memory beyond the input.
 
 use std::{cmp::Ordering, convert::Infallible, ops::Range};
 
@@ -12,20 +10,20 @@ use skald_model::{Labels, Rows};
 
 use crate::{append::RowsAppender, hasher::BuildSliceHasher, merge::RowSource};
 
-/// Bytes of lines after which a batch is handed on.
+/// Bytes of lines at which a batch is emitted.
 const BATCH_BYTES: usize = 1 << 20;
-/// Rows after which a batch is handed on.
+/// Rows at which a batch is emitted.
 const BATCH_ROWS: usize = 1 << 16;
 
-/// Sorted batches out of unsorted parts; an iterator and a [`RowSource`].
+/// Sorted batches made from unsorted parts. Both an iterator and a [`RowSource`].
 #[derive(Debug)]
 pub struct SortedRows {
     parts: Vec<Rows>,
-    /// Pieces of parts by stream, in the order of streams; pieces of one stream in the order of parts.
+    /// The pieces of all parts, sorted by stream, then by part.
     pieces: Vec<Piece>,
-    /// The next piece that has not been sorted.
+    /// Index of the first unsorted piece.
     at: usize,
-    /// The sorted rows of the current stream, and how many of them have been handed on.
+    /// The sorted rows of the current stream. The first `done` have been emitted.
     keys: Vec<Key>,
     done: usize,
     out: RowsAppender,
@@ -42,7 +40,7 @@ struct Piece {
     run: u32,
 }
 
-/// What one row is sorted by, and where it is.
+/// Sort key and location of a row.
 #[derive(Clone, Copy, Debug)]
 struct Key {
     timestamp: i64,
@@ -51,8 +49,8 @@ struct Key {
     row: u32,
 }
 
-/// Sorts the rows of `parts` by (stream, timestamp, arrival, hash) and drops copies (same stream,
-/// timestamp, line and metadata), of which the one with the smallest arrival stays.
+/// Sorts the rows of `parts` by (stream, timestamp, arrival, hash) and deduplicates them. Of rows with the same stream,
+/// timestamp, line and metadata, the one with the smallest arrival is kept.
 pub fn sort_rows(parts: Vec<Rows>) -> SortedRows {
     let pieces = pieces_by_stream(&parts);
     SortedRows { pieces, parts, at: 0, keys: Vec::new(), done: 0, out: RowsAppender::default(), duplicates: 0 }
@@ -113,17 +111,17 @@ impl RowSource for SortedRows {
 }
 
 impl SortedRows {
-    /// All rows as one batch.
+    /// Collects all rows into one batch.
     pub fn into_rows(self) -> Rows {
         self.collect()
     }
 
-    /// Copies dropped so far.
+    /// Returns the number of duplicates dropped so far.
     pub fn duplicates(&self) -> u64 {
         self.duplicates
     }
 
-    /// Sorts the keys of the next stream; false when there is none.
+    /// Sorts the keys of the next stream. Returns false if there is none.
     fn sort_stream(&mut self) -> bool {
         let Some(first) = self.pieces.get(self.at) else { return false };
         let len = self.pieces[self.at..].partition_point(|piece| piece.stream == first.stream);
@@ -149,11 +147,11 @@ impl SortedRows {
         true
     }
 
-    /// Copies rows of the current stream until it ends or the batch is full: neighbours of one part
-    /// in one piece.
+    /// Copies rows of the current stream until it ends or the batch is full. Adjacent rows of a part are copied
+    /// together.
     fn gather(&mut self) {
         let labels = {
-            // Every piece of the stream has its label set.
+            // Any piece of the stream has its labels.
             let piece = &self.pieces[self.at - 1];
             &self.parts[piece.part as usize].runs[piece.run as usize].labels
         };
@@ -177,13 +175,13 @@ impl SortedRows {
     }
 }
 
-/// By timestamp, arrival and, where both are equal, content: replicas get the parts in different orders.
+/// Orders by timestamp, arrival, then content. Content breaks ties because replicas receive parts in different orders.
 fn compare(parts: &[Rows], a: &Key, b: &Key) -> Ordering {
     let hash = |key: &Key| parts[key.part as usize].row_hash(key.row as usize);
     (a.timestamp, a.arrival).cmp(&(b.timestamp, b.arrival)).then_with(|| hash(a).cmp(&hash(b)))
 }
 
-/// Drops rows that have an earlier row's timestamp and content; says how many.
+/// Drops rows with the same timestamp and content as an earlier row. Returns the number dropped.
 fn drop_duplicates(parts: &[Rows], keys: &mut Vec<Key>) -> u64 {
     if keys.windows(2).all(|w| w[0].timestamp != w[1].timestamp) {
         return 0;

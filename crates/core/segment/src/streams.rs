@@ -1,9 +1,8 @@
-//! The streams table of a section: which streams, with what label sets, and how many rows of each.
+//! The streams table of a section: the label set and row count of each stream.
 //!
-//! Label sets of a section resemble one another: they share names, and most values recur. So names
-//! stand once, the list of names of a label set (its shape) once, and each value once; per stream
-//! there is a shape and per label a code: the value this name had in the stream before, the next new
-//! value, or the number of a known one.
+//! The label sets of a section share their names, and most values recur. So each name, each value and each list of
+//! names (a shape) is stored once. A stream then has a shape and one code per label, which selects the previous value
+//! of that name, the next new value, or an earlier value by number.
 
 use std::sync::Arc;
 
@@ -18,7 +17,7 @@ use crate::{error::Fault, format::LABEL_BYTES_MAX, hasher::BuildSliceHasher, lab
 /// One stream of a section.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamMeta {
-    /// Which stream.
+    /// Labels of the stream.
     pub labels: Labels,
     /// Number of rows.
     pub rows: u64,
@@ -32,11 +31,11 @@ pub struct StreamMeta {
     pub raw_bytes: u64,
 }
 
-/// The value is that of the same name in the last stream that had it.
+/// Same value as in the last stream that had this name.
 const CODE_SAME: u64 = 0;
-/// The value is the first one that no code has named yet.
+/// The first value that no code has referenced yet.
 const CODE_NEXT: u64 = 1;
-/// The value's number plus this.
+/// Codes from here on are a value's number plus this offset.
 const CODE_NUMBERED: u64 = 2;
 
 /// Appends the table.
@@ -67,7 +66,7 @@ pub(crate) fn encode_streams(out: &mut Vec<u8>, streams: &[StreamMeta]) {
     }
 }
 
-/// Texts in the order of their first appearance.
+/// Interned texts, in order of first appearance.
 #[derive(Default)]
 struct Texts<'a> {
     list: Vec<&'a str>,
@@ -75,7 +74,7 @@ struct Texts<'a> {
 }
 
 impl<'a> Texts<'a> {
-    /// The number of `text`, and whether it is new.
+    /// Returns the number of `text`, and whether it is new.
     fn number(&mut self, text: &'a str) -> (u32, bool) {
         let next = self.list.len() as u32;
         let number = *self.numbers.entry(text).or_insert(next);
@@ -92,7 +91,7 @@ struct Dictionary<'a> {
     values: Texts<'a>,
     shapes: Vec<Vec<u32>>,
     shape_numbers: HashMap<Vec<u32>, u32>,
-    /// Per name the value it had last.
+    /// The last value of each name.
     last: Vec<Option<u32>>,
     shape: Vec<u32>,
 }
@@ -128,7 +127,7 @@ impl<'a> Dictionary<'a> {
     }
 }
 
-/// Reads what [`encode_streams`] wrote.
+/// Decodes the output of [`encode_streams`].
 pub(crate) fn decode_streams(bytes: &[u8]) -> Result<(Vec<StreamMeta>, LabelTable), Fault> {
     let (streams, labels) = streams(&mut Reader::new(bytes)).ok_or(Fault::Malformed("streams table"))?;
     if streams.windows(2).all(|w| w[0].labels < w[1].labels) {

@@ -1,4 +1,4 @@
-//! A whole object checked: every checksum, every table, every page decoded.
+//! Verifies a whole object by checking every checksum and decoding every table and page.
 
 use bytes::Bytes;
 use skald_model::Timestamp;
@@ -12,10 +12,10 @@ use crate::{
     plan::{Columns, plan_read},
 };
 
-/// What a check of an object found.
+/// Result of [`verify`].
 #[derive(Clone, Debug, Default)]
 pub struct Verification {
-    /// Everything that is damaged or unknown, in the order of the object's sections.
+    /// All corrupt or unsupported parts, in section order.
     pub faults: Vec<SegmentError>,
     /// Rows that can be read.
     pub rows: u64,
@@ -23,8 +23,8 @@ pub struct Verification {
     pub pages: u64,
 }
 
-/// Reads all of `object`. A damaged page, index or header is reported and costs no more than itself;
-/// without a directory nothing else can be found. Takes any bytes.
+/// Reads all of `object`, which may be arbitrary bytes. A corrupt page, index or header is reported, and the check
+/// continues with the rest. Only a missing directory ends it.
 pub fn verify(object: &Bytes) -> Verification {
     let mut found = Verification::default();
     if !object.starts_with(&HEADER) {

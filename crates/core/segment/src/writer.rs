@@ -1,5 +1,7 @@
-//! Writes an object: sorted rows in, pages out as they fill. Memory is one page plus the tables of
-//! the sections, which follow all pages so that one read of the object's end fetches them together.
+//! Writes sorted rows as an object, emitting pages as they fill.
+//!
+//! The writer buffers one page plus the tables of the sections. The tables follow all pages, so one read at the end of
+//! the object fetches them together.
 
 mod options;
 mod page;
@@ -28,18 +30,19 @@ pub use options::{Arrivals, WriterOptions};
 use page::RowHash;
 use section::OpenSection;
 
-/// More than this in a page would come near what `u32` ends can address.
+/// Maximum page size. Larger pages would approach the limit of `u32` offsets.
 const PAGE_BYTES_MAX: usize = 64 << 20;
 
-/// Cells (keys times rows) that metadata may take in a page for each row and each value. A chunk of a page has at
-/// least a bit for every row, so pages with more keys than that are cut: work and memory follow values. Pages of many
-/// services, each with attributes of its own, stay below it.
+/// Maximum metadata cells (keys times rows) in a page, per row and per value.
+///
+/// A chunk takes at least one bit per row, so pages with more keys are ended early. This keeps work and memory
+/// proportional to the number of values. Pages of many services, each with its own attributes, stay below the limit.
 const PAGE_CELLS_MAX: usize = 64;
 
-/// Rows that are added at a time where metadata is sparse, so that a page is not much too wide when it is cut.
+/// Rows appended at a time when metadata is sparse, so that a page ends soon after it becomes too wide.
 const SPARSE_ROWS: usize = 64;
 
-/// Writes one object to `W`: begin a section, push its rows in order, begin the next, finish.
+/// Writes one object to `W`. For each section, begin it and push its rows in order, then finish the object.
 #[derive(Debug)]
 pub struct ObjectWriter<W> {
     out: W,
@@ -54,7 +57,7 @@ pub struct ObjectWriter<W> {
     extractor: Extractor,
     fields: Encoder,
     packed: Vec<u8>,
-    /// Encoded columns before compression, and the hashes of a page's rows.
+    /// Scratch space for encoded columns before compression, and for the hashes of a page's rows.
     scratch: Vec<u8>,
     row_hash: RowHash,
     duplicates: u64,
@@ -65,7 +68,7 @@ impl<W: Write> ObjectWriter<W> {
     /// Begins an object in `out`.
     ///
     /// # Errors
-    /// When `out` refuses the first bytes.
+    /// If writing the header fails.
     pub fn new(mut out: W, options: WriterOptions) -> Result<Self, WriteError> {
         out.write_all(&HEADER)?;
         let options = WriterOptions { page_bytes: options.page_bytes.clamp(1, PAGE_BYTES_MAX), ..options };
@@ -89,10 +92,10 @@ impl<W: Write> ObjectWriter<W> {
         })
     }
 
-    /// Begins a section, ending the one before it. `sources` are the log positions its rows come from.
+    /// Ends the previous section and begins a new one. `sources` are the log positions that its rows come from.
     ///
     /// # Errors
-    /// When the rest of the section before cannot be written.
+    /// If the rest of the previous section cannot be written.
     pub fn begin_section(
         &mut self,
         key: SectionKey,
@@ -105,21 +108,20 @@ impl<W: Write> ObjectWriter<W> {
         Ok(())
     }
 
-    /// Compresses the lines and metadata of the section that was just begun, and of those after it, with `codec`
-    /// instead of the one of the options.
+    /// Sets the codec for the lines and metadata of the section just begun, and of later sections.
     pub fn set_codec(&mut self, codec: Codec) {
         self.options.codec = codec;
     }
 
-    /// Adds rows, which must follow those before them in the order (stream, timestamp, arrival). A row
-    /// that equals the one before it in stream, timestamp, line and metadata is dropped.
+    /// Adds rows, which must continue the order (stream, timestamp, arrival). A row that equals its predecessor in
+    /// stream, timestamp, line and metadata is dropped.
     ///
     /// # Errors
-    /// For rows out of order or outside the section's window, values beyond 1 GiB, a failing output.
-    /// The object is of no use afterwards.
+    /// If rows are out of order or outside the section's window, a value exceeds 1 GiB, or the output fails. The object
+    /// is unusable afterwards.
     ///
     /// # Panics
-    /// When no section is open.
+    /// If no section is open.
     pub fn push(&mut self, rows: &Rows) -> Result<(), WriteError> {
         check_lengths(&rows.lines)?;
         rows.metadata.columns().iter().try_for_each(|c| check_lengths(&c.values))?;
@@ -134,10 +136,10 @@ impl<W: Write> ObjectWriter<W> {
         Ok(())
     }
 
-    /// Ends the section, which writes its last page. A section without rows leaves no trace.
+    /// Ends the section and writes its last page. A section without rows is omitted.
     ///
     /// # Errors
-    /// When the output fails.
+    /// If the output fails.
     pub fn end_section(&mut self) -> Result<(), WriteError> {
         self.write_page(None)?;
         let Some(section) = self.open.take().filter(|section| !section.streams.is_empty()) else {
@@ -198,11 +200,11 @@ impl<W: Write> ObjectWriter<W> {
         Ok(())
     }
 
-    /// Ends the open section and writes index regions, directory and trailer. `commit` belongs in
-    /// flushed objects; its row hash, over the rows of flushed sections, is filled in here.
+    /// Ends the open section and writes the index regions, directory and trailer. Flushed objects pass a `commit`. Its
+    /// row hash, over the rows of flushed sections, is filled in here.
     ///
     /// # Errors
-    /// When the output fails.
+    /// If the output fails.
     pub fn finish(mut self, commit: Option<CommitInfo>) -> Result<(W, Directory), WriteError> {
         self.end_section()?;
         let mut directory = Directory::default();
@@ -220,24 +222,24 @@ impl<W: Write> ObjectWriter<W> {
         Ok((self.out, directory))
     }
 
-    /// Bytes written so far, without the tables that follow the pages.
+    /// Returns the bytes written so far, excluding the tables that follow the pages.
     pub fn bytes_written(&self) -> u64 {
         self.position
     }
 
-    /// Columns of pages written so far: each takes its place in the index of a section, which is held whole where it is
-    /// read.
+    /// Returns the number of chunks written so far. Each takes space in a section's index, which readers keep in memory
+    /// in full.
     pub fn chunks_written(&self) -> usize {
         self.chunks
     }
 
-    /// Rows dropped because they equalled the row before them.
+    /// Returns the number of rows dropped as duplicates of their predecessor.
     pub fn duplicates(&self) -> u64 {
         self.duplicates
     }
 
-    /// Copies `range` into page buffers, writing each page when the first row of the next one comes:
-    /// only then is it known whether a run of equal timestamps goes on.
+    /// Copies `range` into the page buffer. A full page is written only when the next row arrives, because that row
+    /// shows whether a run of equal timestamps continues.
     fn append(&mut self, labels: &Labels, rows: &Rows, range: Range<usize>) -> Result<(), WriteError> {
         let mut at = range.start;
         while at < range.end {
@@ -281,7 +283,7 @@ impl<W: Write> ObjectWriter<W> {
     }
 }
 
-/// How many values from `at` on it takes to reach `room` bytes: at least one, at most to `end`.
+/// Returns the number of values from `at` needed to fill `room` bytes: at least one, and none past `end`.
 fn fitting(column: &LineColumn, at: usize, end: usize, room: usize) -> usize {
     let start = column.start(at);
     let below = column.ends()[at..end].partition_point(|&e| (e as usize - start) < room);

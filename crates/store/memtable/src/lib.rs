@@ -1,11 +1,16 @@
-//! Rows in memory between the write-ahead log and the bucket.
+//! Rows in memory, between the WAL and the bucket.
 //!
-//! A [`Memtable`] keeps the batches of each stream as the encoded bytes they arrived as; nothing is
-//! decoded until somebody reads. One thread inserts (the one that writes the log, in the log's
-//! order), any number read: they take cheap copies of handles under a short lock and decode outside
-//! of it. Rows come out sorted by (stream, timestamp, arrival) with exact copies dropped.
+//! A [`Memtable`] keeps the batches of each stream in their encoded form and decodes them only for reads. One thread
+//! inserts: the WAL's writer, in WAL order. Any number of threads read: they clone cheap handles under a short lock and
+//! decode outside it. Reads return rows sorted by (stream, timestamp, arrival) and deduplicated.
 //!
-//! Not here: when to freeze and how to flush (the ingester's), durability (the log's).
+//! - `table`: the table, inserts and statistics.
+//! - `select`: selects the streams and batches of a query.
+//! - `sorted`: turns selected batches into sorted rows.
+//! - `order`: sorts streams by their labels.
+//! - `part`: splits a table that is too large for one object.
+//!
+//! The ingester decides when to freeze and how to flush. The WAL provides durability.
 mod order;
 mod part;
 mod select;

@@ -1,24 +1,24 @@
-//! Putting many streams in order.
+//! Sorts many streams by their labels.
 //!
-//! A full memtable may have a hundred thousand streams whose labels begin alike: the same service, cluster and
-//! namespace. Comparing these in pairs reads the same beginnings again and again from all over memory. So the
-//! labels become keys that lie side by side, what all keys of a group have in common is passed over once, and the
-//! eight bytes behind it, compared as a number, divide the group.
+//! A full memtable may have 100 000 streams whose labels share a prefix: the same service, cluster and namespace.
+//! Pairwise comparison would reread these prefixes from scattered memory. Instead, the labels are copied into
+//! contiguous keys. The common prefix of a group is skipped once, and the next eight bytes, compared as an integer,
+//! split the group.
 
 use skald_model::Labels;
 
-/// Groups of so few are compared in pairs.
+/// Groups up to this size are sorted by pairwise comparison.
 const GROUP_MIN: usize = 16;
 
-/// A stream on its way to its place.
+/// A stream being sorted.
 #[derive(Clone, Copy)]
 struct Item {
-    /// The part of its key that is looked at.
+    /// The eight bytes of its key that are being compared.
     head: u64,
     index: u32,
 }
 
-/// Sorts `items` by the label sets that `labels` finds in them. Those with equal label sets are in no particular order.
+/// Sorts `items` by the label sets that `labels` returns. The sort is unstable.
 pub(crate) fn sort_by_labels<'l, T: Copy>(items: &mut [T], labels: impl Fn(&T) -> &'l Labels) {
     if items.len() <= GROUP_MIN || u32::try_from(items.len()).is_err() {
         return items.sort_unstable_by(|a, b| labels(a).cmp(labels(b)));
@@ -37,10 +37,10 @@ pub(crate) fn sort_by_labels<'l, T: Copy>(items: &mut [T], labels: impl Fn(&T) -
     items.copy_from_slice(&found);
 }
 
-/// The numbers below `count` in the order of their keys.
+/// Returns the indexes below `count`, sorted by their keys.
 fn order<'k>(count: u32, key: impl Fn(u32) -> &'k [u8]) -> Vec<Item> {
     let mut items: Vec<Item> = (0..count).map(|index| Item { head: 0, index }).collect();
-    // Groups to be sorted, and how many bytes the keys of each have in common.
+    // Unsorted groups, each with the length of its keys' common prefix.
     let mut groups = vec![(0..items.len(), 0)];
     while let Some((range, depth)) = groups.pop() {
         let group = &mut items[range.clone()];
@@ -64,7 +64,7 @@ fn order<'k>(count: u32, key: impl Fn(u32) -> &'k [u8]) -> Vec<Item> {
                 groups.push((part, depth + common));
             }
         }
-        // Keys that end here or go on with zeros have one head; they are not divided by another look.
+        // Keys that end here or continue with zeros have equal heads, so another round would not split them.
         if let Some((part, _)) = groups.last()
             && *part == range
         {
@@ -75,12 +75,12 @@ fn order<'k>(count: u32, key: impl Fn(u32) -> &'k [u8]) -> Vec<Item> {
     items
 }
 
-/// How many bytes `a` and `b` have in common at their beginning.
+/// Returns the length of the common prefix of `a` and `b`.
 fn common_prefix_len(a: &[u8], b: &[u8]) -> usize {
     if b.starts_with(a) { a.len() } else { a.iter().zip(b).take_while(|(a, b)| a == b).count() }
 }
 
-/// The first eight bytes as a number that compares as they do; zeros where there are fewer.
+/// Returns the first eight bytes, padded with zeros, as an integer with the same ordering.
 fn head(bytes: &[u8]) -> u64 {
     let mut head = [0; 8];
     let len = bytes.len().min(head.len());
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn the_order_is_that_of_label_sets() {
-        // Numbers of few digits, so that many begin alike and some are equal or the beginning of others.
+        // Short numbers, so that many share a prefix, and some are equal or prefixes of others.
         let value = |n: u64| format!("{:b}", n.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (50 + n % 14));
         for count in [0, 1, 15, 16, 17, 300, 5000] {
             let labels: Vec<Labels> = (0..count)

@@ -1,13 +1,13 @@
-//! Dividing a table whose rows are too many for one object: by arrival numbers, so that the parts are
-//! the same whenever they are made again from the same batches.
+//! Splits a table that is too large for one object. It splits by arrival number, so the same batches always give the
+//! same parts.
 
 use skald_model::{StreamBatch, StreamBatchBuilder, TenantId, Timestamp};
 
 use crate::{Memtable, table::Tenant};
 
 impl Memtable {
-    /// An arrival number that divides the rows into about equal halves by bytes, at least one row before
-    /// it and one from it on; `None` when all rows have the same number.
+    /// Returns an arrival number that splits the rows into halves of about equal size, with at least one row before it
+    /// and one at or after it. Returns `None` if all rows have the same number.
     pub fn middle(&self) -> Option<u64> {
         let tenants = self.tenants();
         let tables: Vec<_> = tenants.iter().filter_map(|tenant| self.tenant(tenant.as_str())).collect();
@@ -24,7 +24,7 @@ impl Memtable {
             before += extent.bytes;
             before > half
         })?;
-        // Rows of one batch count as equally long.
+        // Assume that the rows of a batch have equal length.
         let missing = half.saturating_sub(before - median.bytes);
         let rows = median.last - median.first + 1;
         let share = u128::from(missing) * u128::from(rows) / u128::from(median.bytes.max(1));
@@ -32,9 +32,10 @@ impl Memtable {
         (lowest < highest).then(|| middle.clamp(lowest + 1, highest))
     }
 
-    /// The rows that arrived with a number from `first` to `last`, both included. Batches that lie inside
-    /// are shared. The pushes are noted in the part that reaches up to [`u64::MAX`]: of a push that is
-    /// divided the last rows decide when it is complete.
+    /// Returns a table of the rows with arrival numbers in `first..=last`. Batches entirely in the range are shared.
+    ///
+    /// Pushes are recorded in the part that ends at [`u64::MAX`], because a split push is complete only with its last
+    /// rows.
     pub fn part(&self, first: u64, last: u64) -> Self {
         let part = Self::new();
         part.begin(self.first_insert_ns());
@@ -55,7 +56,7 @@ impl Memtable {
     }
 }
 
-/// The arrival numbers of a batch.
+/// The arrival numbers and size of a batch.
 struct Extent {
     first: u64,
     last: u64,
@@ -69,7 +70,7 @@ impl Extent {
     }
 }
 
-/// Batches with exactly the rows of `first..=last`, those of a stream in the order of the log.
+/// Returns batches with exactly the rows in `first..=last`. The batches of a stream stay in WAL order.
 fn rows_of(table: &Tenant, first: u64, last: u64) -> Vec<StreamBatch> {
     let streams = table.streams.read();
     let all = streams.values().flat_map(|stream| &stream.batches);
@@ -84,7 +85,7 @@ fn rows_of(table: &Tenant, first: u64, last: u64) -> Vec<StreamBatch> {
     .collect()
 }
 
-/// The rows of `batch` that arrived with a number from `first` to `last`, which lie inside of it.
+/// Returns the rows of `batch` with arrival numbers in `first..=last`, which must be within the batch.
 fn slice_batch(batch: &StreamBatch, first: u64, last: u64) -> Option<StreamBatch> {
     let rows = batch.rows();
     let at = |number: u64| usize::try_from(number - batch.arrival_base()).unwrap_or(usize::MAX);

@@ -1,24 +1,24 @@
-//! Reading: which streams and batches can hold what is asked for, and their rows in order.
+//! Selects the streams and batches that may match a query.
 
 use skald_model::{LabelTexts, Labels, StreamBatch, Timestamp};
 
 use crate::{Batches, Memtable, order::sort_by_labels, table::Stream};
 
-/// Batches of one stream that may hold rows of a time range. Holds the bytes, not the table.
+/// The batches of one stream that may have rows in a time range. Keeps their bytes alive, but not the table.
 #[derive(Clone, Debug)]
 pub struct StreamRows {
-    /// Which stream.
+    /// Labels of the stream.
     pub labels: Labels,
-    /// In the order of the log.
+    /// The batches, in WAL order.
     pub batches: Batches,
 }
 
-/// How much of a stream lies in a time range. Copies of a row count as often as they came.
+/// Statistics of a stream within a time range. Duplicates are counted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamUsage {
-    /// Which stream.
+    /// Labels of the stream.
     pub labels: Labels,
-    /// Rows.
+    /// Number of rows.
     pub rows: u64,
     /// Bytes of lines and metadata values.
     pub raw_bytes: u64,
@@ -29,8 +29,8 @@ pub struct StreamUsage {
 }
 
 impl Memtable {
-    /// The streams of `tenant` that `matches` accepts and that may have rows in `from..to` (a `to` of
-    /// [`Timestamp::MAX`] is no bound), sorted by labels.
+    /// Returns the streams of `tenant` that `matches` accepts and that may have rows in `from..to`, sorted by labels. A
+    /// `to` of [`Timestamp::MAX`] is unbounded.
     pub fn select(
         &self,
         tenant: &str,
@@ -48,14 +48,14 @@ impl Memtable {
                 }
             }
         }
-        // Outside of the lock.
+        // Sort outside the lock.
         let mut order: Vec<usize> = (0..found.len()).collect();
-        sort_by_labels(&mut order, |&at| &found[at].as_ref().expect("none is taken before all are in order").labels);
+        sort_by_labels(&mut order, |&at| &found[at].as_ref().expect("streams are taken only after sorting").labels);
         order.into_iter().filter_map(|at| found[at].take()).collect()
     }
 
-    /// Adds to `texts` the labels of the streams that [`Memtable::select`] would find rows of. Rows are looked at only
-    /// where nothing else says whether any lies in the range, and only for labels that are not known yet.
+    /// Adds to `texts` the labels of the streams in which [`Memtable::select`] would find rows. Rows are decoded only
+    /// if the time bounds are inconclusive and the stream would add something to `texts`.
     pub fn labels(
         &self,
         tenant: &str,
@@ -77,7 +77,7 @@ impl Memtable {
                 partial.push(StreamRows { labels: labels.clone(), batches });
             }
         }
-        // Decoding happens outside of the lock.
+        // Decode outside the lock.
         for stream in partial {
             if !texts.know(&stream.labels) && stream.count(from, to).is_some() {
                 texts.add(&stream.labels);
@@ -85,7 +85,7 @@ impl Memtable {
         }
     }
 
-    /// What [`Memtable::select`] would find, counted. Unsorted.
+    /// Returns statistics of the streams that [`Memtable::select`] would find, unsorted.
     pub fn streams(
         &self,
         tenant: &str,
@@ -107,17 +107,17 @@ impl Memtable {
                 partial.push(StreamRows { labels: labels.clone(), batches });
             }
         }
-        // Decoding happens outside of the lock.
+        // Decode outside the lock.
         found.extend(partial.iter().filter_map(|stream| stream.count(from, to)));
         found
     }
 }
 
-/// Selections of several memtables as one, sorted by labels; batches of one stream come in the order
-/// of the selections.
+/// Combines the selections of several memtables, sorted by labels. The batches of a stream keep the order of the
+/// selections.
 pub fn join(selections: Vec<Vec<StreamRows>>) -> Vec<StreamRows> {
     let mut all: Vec<StreamRows> = selections.into_iter().flatten().collect();
-    // Stable: the order of selections stays.
+    // A stable sort keeps the order of the selections.
     all.sort_by(|a, b| a.labels.cmp(&b.labels));
     all.dedup_by(|later, kept| {
         let same = later.labels == kept.labels;
@@ -175,12 +175,12 @@ fn batch_overlaps(batch: &StreamBatch, from: Timestamp, to: Timestamp) -> bool {
     overlaps(min, max, from, to)
 }
 
-/// True when an instant of `min..=max` may lie in `from..to`.
+/// Returns whether `min..=max` overlaps `from..to`.
 pub(crate) fn overlaps(min: Timestamp, max: Timestamp, from: Timestamp, to: Timestamp) -> bool {
     max >= from && (min < to || to == Timestamp::MAX)
 }
 
-/// True when all of `min..=max` lies in `from..to`.
+/// Returns whether `min..=max` is entirely within `from..to`.
 pub(crate) fn within(min: Timestamp, max: Timestamp, from: Timestamp, to: Timestamp) -> bool {
     min >= from && (max < to || to == Timestamp::MAX)
 }

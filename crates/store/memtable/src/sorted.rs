@@ -1,8 +1,8 @@
-//! Rows of selected streams in order.
+//! Produces the sorted rows of selected streams.
 //!
-//! Agents send lines as they are written, so the batches of a stream are mostly sorted and follow one
-//! another. Such batches are joined column by column, or passed on as they are where they are large;
-//! only the others are sorted row by row.
+//! Agents send lines in the order they are written, so the batches of a stream are usually sorted and consecutive. Such
+//! batches are concatenated column by column, or passed through if they are large. Only the others are sorted row by
+//! row.
 
 use std::{convert::Infallible, vec};
 
@@ -14,29 +14,29 @@ use crate::{
     select::{overlaps, within},
 };
 
-/// Encoded bytes that are decoded and sorted row by row at a time; streams are not split.
+/// Encoded bytes that are decoded and sorted at a time. Streams are never split.
 const SORT_BYTES: usize = 4 << 20;
-/// Bytes of lines after which joined batches are handed on.
+/// Bytes of lines at which joined batches are emitted.
 const JOINED_BYTES: usize = 1 << 20;
-/// Rows after which joined batches are handed on.
+/// Rows at which joined batches are emitted.
 const JOINED_ROWS: usize = 1 << 16;
-/// A batch with this many bytes of lines is handed on by itself, sharing its memory: copying it
-/// would cost more than the tables of another batch of rows.
+/// A batch with this many bytes of lines is emitted on its own, sharing its memory. Copying it would cost more than the
+/// overhead of a separate batch.
 const PASS_BYTES: usize = 16 << 10;
-/// The same for many short lines.
+/// A batch with this many rows is also emitted on its own.
 const PASS_ROWS: usize = 4096;
 
-/// Rows of streams sorted by (stream, timestamp, arrival), exact copies dropped, in batches of up to
-/// about a megabyte. Decodes a few streams at a time, so it takes little memory beside the selection.
+/// The rows of streams, sorted by (stream, timestamp, arrival) and deduplicated, in batches of up to about 1 MB.
+/// Decodes a few streams at a time, so it needs little memory beyond the selection.
 #[derive(Debug)]
 pub struct SortedBatches {
     streams: vec::IntoIter<StreamRows>,
     from: Timestamp,
     to: Timestamp,
-    /// The stream in hand, when its batches need only be joined.
+    /// The remaining batches of the current stream, if they only need joining.
     joining: smallvec::IntoIter<[StreamBatch; 1]>,
     joined: RowsBuilder,
-    /// A batch that goes as it is, after what has been joined.
+    /// A batch to emit unchanged, after the rows in `joined`.
     passing: Option<Rows>,
     /// A stream taken from `streams` that must be sorted.
     unordered: Option<StreamRows>,
@@ -44,7 +44,7 @@ pub struct SortedBatches {
 }
 
 impl SortedBatches {
-    /// The rows of `streams` in `from..to`. The streams must be sorted by labels.
+    /// Creates an iterator over the rows of `streams` in `from..to`. The streams must be sorted by labels.
     pub fn new(streams: Vec<StreamRows>, from: Timestamp, to: Timestamp) -> Self {
         Self {
             streams: streams.into_iter(),
@@ -58,7 +58,7 @@ impl SortedBatches {
         }
     }
 
-    /// Takes a step; rows when some are ready.
+    /// Does one step of work, and returns rows if any are ready.
     fn step(&mut self) -> Step {
         if let Some(rows) = self.sorting.as_mut().and_then(Iterator::next) {
             return Step::Ready(rows);
@@ -97,7 +97,7 @@ impl SortedBatches {
         }
     }
 
-    /// Sorts `stream`, and as many of those behind it that need it too as go in one step.
+    /// Sorts `stream`, together with the following streams that need sorting, up to `SORT_BYTES`.
     fn sort_from(&mut self, stream: StreamRows) -> SortedRows {
         let (mut parts, mut bytes) = (Vec::new(), 0);
         let mut next = Some(stream);
@@ -149,8 +149,8 @@ impl RowSource for SortedBatches {
     }
 }
 
-/// Puts `batches` of one stream in the order of their times. True when all their rows lie in
-/// `from..to` and one after the other are sorted, without two of one timestamp.
+/// Tries to order the `batches` of a stream by time. Returns whether their concatenation is entirely within `from..to`
+/// and has strictly increasing timestamps.
 fn order_if_consecutive(batches: &mut [StreamBatch], from: Timestamp, to: Timestamp) -> bool {
     let alone = batches.iter().all(|batch| {
         let (min, max) = batch.time_range();
@@ -167,7 +167,7 @@ fn order_if_consecutive(batches: &mut [StreamBatch], from: Timestamp, to: Timest
     batches.is_sorted_by(follows)
 }
 
-/// The rows of a batch in `from..to`, in the order of arrival.
+/// Returns the rows of a batch in `from..to`, in arrival order.
 fn rows_between(batch: &StreamBatch, from: Timestamp, to: Timestamp) -> Rows {
     let rows = batch.rows();
     let (min, max) = batch.time_range();

@@ -1,4 +1,4 @@
-//! The table: tenants, their streams, the batches of each, and how large it all is.
+//! The table of tenants, streams and batches, and its size statistics.
 
 use std::{
     hash::{BuildHasherDefault, Hasher},
@@ -13,21 +13,20 @@ use parking_lot::{Mutex, RwLock};
 use skald_model::{BatchId, Labels, StreamBatch, TenantId, Timestamp};
 use smallvec::{SmallVec, smallvec};
 
-/// Batches of any number of tenants' streams. Shared behind an `Arc`; inserts are expected from one
-/// thread, reads from any.
+/// The batches of all tenants' streams. Shared through an `Arc`, with one inserting thread and any number of readers.
 #[derive(Debug, Default)]
 pub struct Memtable {
     tenants: RwLock<HashMap<TenantId, Arc<Tenant>>>,
-    /// Which pushes of which distributor are in it.
+    /// Numbers of the inserted pushes, by distributor.
     pushes: Mutex<HashMap<String, Vec<u64>>>,
     bytes: AtomicU64,
     rows: AtomicU64,
     streams: AtomicU64,
-    /// When the first row came, in nanoseconds; 0 before.
+    /// Time of the first insert in nanoseconds, or 0 before it.
     first_insert_ns: AtomicI64,
 }
 
-/// One tenant's part.
+/// The streams of one tenant.
 #[derive(Debug)]
 pub(crate) struct Tenant {
     pub(crate) streams: RwLock<HashMap<Labels, Stream, BuildHasherDefault<LabelsHasher>>>,
@@ -41,10 +40,10 @@ impl Default for Tenant {
     }
 }
 
-/// Batches of one stream. Where streams are many, most have a single one in a memtable.
+/// The batches of one stream. When there are many streams, most have only one batch per memtable.
 pub type Batches = SmallVec<[StreamBatch; 1]>;
 
-/// One stream's batches in the order of the log.
+/// One stream's batches, in WAL order, and their statistics.
 #[derive(Debug)]
 pub(crate) struct Stream {
     pub(crate) batches: Batches,
@@ -57,15 +56,15 @@ pub(crate) struct Stream {
 /// Sizes of a memtable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MemtableStats {
-    /// About how much memory it holds, in bytes.
+    /// Approximate memory use in bytes.
     pub bytes: u64,
-    /// Rows, copies included.
+    /// Number of rows, including duplicates.
     pub rows: u64,
-    /// Streams of all tenants.
+    /// Number of streams of all tenants.
     pub streams: u64,
 }
 
-/// Labels bring a hash of their own; hashing it again would only cost time.
+/// Passes through the precomputed hash of [`Labels`], to avoid hashing it again.
 #[derive(Debug, Default)]
 pub(crate) struct LabelsHasher(u64);
 
@@ -86,7 +85,7 @@ impl Hasher for LabelsHasher {
 }
 
 impl Memtable {
-    /// An empty table.
+    /// Creates an empty table.
     pub fn new() -> Self {
         Self::default()
     }
@@ -101,7 +100,7 @@ impl Memtable {
         self.insert_batches(tenant, batches);
     }
 
-    /// Notes when the first row came, unless it is known.
+    /// Records the time of the first insert, unless it is already set.
     pub(crate) fn begin(&self, now_ns: Option<i64>) {
         // Zero means "no rows yet".
         let _ = self.first_insert_ns.compare_exchange(0, now_ns.map_or(0, |ns| ns.max(1)), Relaxed, Relaxed);
@@ -128,7 +127,7 @@ impl Memtable {
                 }
                 None => {
                     let labels = batch.labels().clone();
-                    // The batch, which is counted already, lies in the entry.
+                    // The first batch is stored inline in the entry, and is already counted.
                     bytes += labels.heap_bytes() + size_of::<(Labels, Stream)>() - size_of::<StreamBatch>();
                     new_streams += 1;
                     let stream = Stream {
@@ -148,7 +147,7 @@ impl Memtable {
         self.streams.fetch_add(new_streams, Relaxed);
     }
 
-    /// Sizes.
+    /// Returns the current sizes.
     pub fn stats(&self) -> MemtableStats {
         MemtableStats {
             bytes: self.bytes.load(Relaxed),
@@ -157,31 +156,31 @@ impl Memtable {
         }
     }
 
-    /// True before the first row.
+    /// Returns whether the table has no rows.
     pub fn is_empty(&self) -> bool {
         self.rows.load(Relaxed) == 0
     }
 
-    /// When the first row came, by the clock given to [`Memtable::insert`]; `None` without rows.
+    /// Returns the time passed to the first [`Memtable::insert`], or `None` if there are no rows.
     pub fn first_insert_ns(&self) -> Option<i64> {
         Some(self.first_insert_ns.load(Relaxed)).filter(|&ns| ns != 0)
     }
 
-    /// Tenants that have rows, sorted.
+    /// Returns the tenants that have rows, sorted.
     pub fn tenants(&self) -> Vec<TenantId> {
         let mut tenants: Vec<_> = self.tenants.read().keys().cloned().collect();
         tenants.sort_unstable();
         tenants
     }
 
-    /// Earliest and latest timestamp of a tenant's rows.
+    /// Returns the earliest and latest timestamp of a tenant's rows.
     pub fn bounds(&self, tenant: &str) -> Option<(Timestamp, Timestamp)> {
         let table = self.tenant(tenant)?;
         let (min, max) = (table.min.load(Relaxed), table.max.load(Relaxed));
         (min <= max).then_some((Timestamp(min), Timestamp(max)))
     }
 
-    /// The pushes whose rows are in it: per distributor the numbers, ascending. Sorted by distributor.
+    /// Returns the ascending numbers of the inserted pushes for each distributor, sorted by distributor.
     pub fn pushes(&self) -> Vec<(String, Vec<u64>)> {
         let mut pushes: Vec<_> = self.pushes.lock().iter().map(|(d, numbers)| (d.clone(), numbers.clone())).collect();
         pushes.sort_unstable_by(|a, b| a.0.cmp(&b.0));

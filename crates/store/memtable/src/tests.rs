@@ -1,4 +1,4 @@
-//! The table against a plain list of rows.
+//! Tests the table against a plain list of rows.
 
 use skald_model::{BatchId, LabelTexts, Labels, Rows, StreamBatch, StreamBatchBuilder, TenantId, Timestamp};
 
@@ -78,8 +78,8 @@ fn joined_passed_and_sorted_batches_read_as_one() {
     let long = "x".repeat(3000);
     let mut expect: Vec<Row> = Vec::new();
     let mut arrival = 1000;
-    // Streams whose batches only need joining, some large enough to pass as they are, stand between
-    // streams that must be sorted, because a time comes twice or batches overlap.
+    // Mix streams whose batches only need joining (some large enough to pass through) with streams that need sorting
+    // because a timestamp repeats or batches overlap.
     for stream in 0..30 {
         let app = format!("{stream:02}");
         for push in [1, 0, 2] {
@@ -108,7 +108,7 @@ fn joined_passed_and_sorted_batches_read_as_one() {
 #[test]
 fn a_thousand_equal_timestamps_keep_the_order_of_arrival() {
     let table = Memtable::new();
-    // Two halves, the later one first, as replicas may see them.
+    // Insert the later half first, as a replica may receive it.
     for half in [500u64, 0] {
         let lines: Vec<String> = (half..half + 500).map(|i| format!("{}", (i * 7919) % 1000)).collect();
         let rows: Vec<(i64, &str)> = lines.iter().map(|l| (77, l.as_str())).collect();
@@ -160,9 +160,9 @@ fn parts_hold_every_row_once_and_their_bytes_are_halves() {
     }
     let part = table.part(110, 119);
     assert_eq!(all(&part), [(110..120).collect::<Vec<_>>(), vec![]]);
-    // Equal lines at equal times are copies.
+    // Equal lines at equal times are duplicates.
     assert_eq!(read(&part, "t", None, 0, 10).len(), 7);
-    // A single row cannot be divided; two can, and the last number is no special case.
+    // One row cannot be split, but two can, even at the largest arrival number.
     assert_eq!(table.part(119, 119).middle(), None);
     assert_eq!(table.part(118, 119).middle(), Some(119));
     let late = Memtable::new();
@@ -196,7 +196,7 @@ fn counts_agree_with_rows_also_where_a_batch_is_cut() {
     }
 }
 
-/// The streams whose labels are found are those that have rows, also where a batch is cut between two of them.
+/// Labels are found only for streams with rows in the range, even if the range falls between two rows of a batch.
 #[test]
 fn labels_are_those_of_streams_with_rows() {
     let table = Memtable::new();

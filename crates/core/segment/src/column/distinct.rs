@@ -1,14 +1,14 @@
-//! Codes for the distinct values of a column. Every value of every folded line comes through here.
+//! Assigns codes to the distinct values of a column. Hot path: it sees every value of every folded line.
 
 use hashbrown::HashMap;
 
 use super::DICTIONARY_VALUES_MAX;
 use crate::hasher::BuildSliceHasher;
 
-/// Bits of a place in the cache, which has four places for each value.
+/// Bits of a cache slot number. The cache has four slots per value.
 const SLOT_BITS: u32 = 10;
 
-/// The length and both ends of a value, which are all of it up to 16 bytes.
+/// The length and both ends of a value. Identifies values of up to 16 bytes exactly.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Fingerprint(usize, u64, u64);
 
@@ -32,11 +32,11 @@ impl Fingerprint {
     }
 }
 
-/// Up to 256 values, numbered as they come.
+/// Up to 256 values, numbered in order of first appearance.
 pub(crate) struct Distinct<'a> {
     pub(crate) values: Vec<&'a [u8]>,
     fingerprints: Vec<Fingerprint>,
-    /// The code that was last seen at each place: mostly the right one, found without hashing the whole value.
+    /// The code last seen in each slot. It is usually the right one, which avoids hashing the whole value.
     cache: [u8; 1 << SLOT_BITS],
     codes: HashMap<&'a [u8], u8, BuildSliceHasher>,
 }
@@ -46,7 +46,7 @@ impl<'a> Distinct<'a> {
         Self { values: Vec::new(), fingerprints: Vec::new(), cache: [0; 1 << SLOT_BITS], codes: HashMap::default() }
     }
 
-    /// `None` where it is one value too many.
+    /// Returns the code of `value`, or `None` if it is new and all codes are taken.
     #[inline(always)]
     pub(crate) fn code(&mut self, value: &'a [u8]) -> Option<u8> {
         let fingerprint = Fingerprint::of(value);

@@ -1,4 +1,4 @@
-//! A metadata column as it is read. Dictionaries stay coded until the wanted rows are known.
+//! Reads a metadata column. Dictionaries are expanded only once the selected rows are known.
 
 use std::ops::Range;
 
@@ -12,12 +12,12 @@ use crate::{
     format::EXPANDED_BYTES_MAX,
 };
 
-/// The distinct values of a column, and a code a row.
+/// The distinct values of a column, and one code per row.
 pub(crate) struct Dictionary {
     texts: Vec<u8>,
     /// The position of each value in `texts`.
     values: Vec<Range<usize>>,
-    /// Empty where there is one value.
+    /// Empty if there is only one value.
     codes: Bytes,
 }
 
@@ -52,7 +52,7 @@ impl Dictionary {
         self.codes.get(row).copied().unwrap_or(0)
     }
 
-    /// The values of `rows`.
+    /// Returns the values of `rows`.
     pub(crate) fn expand(&self, rows: impl ExactSizeIterator<Item = usize> + Clone) -> Result<LineColumn, Fault> {
         let values = rows.map(|row| &self.values[usize::from(self.code(row))]);
         let total = values.clone().map(Range::len).sum();
@@ -75,7 +75,7 @@ pub(crate) enum MetadataValues {
 }
 
 impl MetadataValues {
-    /// The values of `rows`, which ascend.
+    /// Returns the values of `rows`, which must be ascending.
     pub(crate) fn gather(self, rows: &[u32]) -> Result<LineColumn, Fault> {
         match self {
             Self::Coded(dictionary) => dictionary.expand(rows.iter().map(|&row| row as usize)),

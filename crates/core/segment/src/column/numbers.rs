@@ -1,4 +1,4 @@
-//! Columns of whole numbers that differ little from one to the next: timestamps, arrivals, metadata.
+//! Encodings of integers that change little between rows: timestamps, arrivals and metadata.
 
 use skald_model::varint::{self, Reader};
 
@@ -10,16 +10,17 @@ use crate::{
 
 /// One number for all rows.
 pub(crate) const CONSTANT: u8 = 1;
-/// A scale, then each number as signed difference to the one before, divided by the scale.
+/// A scale, then each number as the signed delta from its predecessor, divided by the scale.
 pub(crate) const DELTAS: u8 = 2;
-/// The same differences in blocks of 128: the smallest of a block, how many bits of the others above it
-/// are stored side by side, these, and the upper bits of the few that have more.
+/// The same deltas, bit-packed in blocks of 128. A block has its minimum, a bit width, the low bits of each delta's
+/// offset from the minimum, and the upper bits of the few offsets that exceed the width.
 pub(crate) const PACKED: u8 = 6;
 
-/// Clients send whole seconds, milliseconds or microseconds more often than nanoseconds.
+/// Largest scale. Clients send whole seconds, milliseconds or microseconds more often than nanoseconds.
 const SCALE_MAX: i64 = 1_000_000_000;
 
-/// Encodes numbers of any sign whose differences are smaller than themselves.
+/// Encodes signed numbers as a constant or as deltas, and returns the encoding. Suits numbers whose deltas are smaller
+/// than the numbers themselves.
 pub(crate) fn put(out: &mut Vec<u8>, values: &[i64]) -> u8 {
     let first = values.first().copied().unwrap_or(0);
     if values.iter().all(|&v| v == first) {
@@ -33,7 +34,7 @@ pub(crate) fn put(out: &mut Vec<u8>, values: &[i64]) -> u8 {
     DELTAS
 }
 
-/// Encodes numbers that [`put`] does not find constant, for those that no codec makes smaller.
+/// Encodes non-constant numbers as bit-packed deltas. Suits numbers that a codec cannot shrink.
 pub(crate) fn put_packed(out: &mut Vec<u8>, values: &[i64]) -> u8 {
     let scale = scale(values);
     varint::put_u64(out, scale as u64);
@@ -62,7 +63,7 @@ pub(crate) fn put_packed(out: &mut Vec<u8>, values: &[i64]) -> u8 {
     }
 }
 
-/// The bits to store of each of `values` (at most 128): those of most; the others cost extra.
+/// Returns the cheapest bit width for `values` (at most 128 of them). Wider values are stored as exceptions.
 fn width(values: impl Iterator<Item = u64>) -> u32 {
     let mut of_width = [0u32; 65];
     values.for_each(|value| of_width[64 - value.leading_zeros() as usize] += 1);
@@ -70,7 +71,7 @@ fn width(values: impl Iterator<Item = u64>) -> u32 {
     let (mut best, mut least) = (64, u32::MAX);
     let (mut exceptions, mut exception_bits) = (0, 0);
     for width in (0..=64).rev() {
-        // A place, and a varint of the upper bits.
+        // An exception costs a position byte and a varint of its upper bits.
         let cost = width * count + exceptions * 8 + exception_bits - exceptions * width + exceptions * 8;
         if cost <= least {
             (best, least) = (width, cost);
@@ -81,7 +82,7 @@ fn width(values: impl Iterator<Item = u64>) -> u32 {
     best
 }
 
-/// The largest unit that all differences are multiples of.
+/// Returns the largest power of 1000, up to `SCALE_MAX`, that divides all deltas.
 fn scale(values: &[i64]) -> i64 {
     let mut scale = SCALE_MAX;
     for pair in values.windows(2) {
@@ -103,7 +104,7 @@ fn differences(values: &[i64], scale: i64) -> impl Iterator<Item = i64> {
     })
 }
 
-/// Encodes numbers with their encoding before them, by whichever of the two is shorter.
+/// Encodes numbers in the shortest encoding, prefixed with its tag.
 pub(crate) fn put_tagged(out: &mut Vec<u8>, values: &[i64]) {
     let at = out.len();
     out.push(0);
@@ -120,13 +121,13 @@ pub(crate) fn put_tagged(out: &mut Vec<u8>, values: &[i64]) {
     out[at] = encoding;
 }
 
-/// Reads what [`put_tagged`] wrote.
+/// Decodes the output of [`put_tagged`].
 pub(crate) fn take_tagged(reader: &mut Reader<'_>, count: usize) -> Result<Vec<i64>, Fault> {
     let encoding = reader.u8().ok_or(TRUNCATED)?;
     take_from(encoding, reader, count)
 }
 
-/// Reads `rows` numbers, which are all of `bytes`.
+/// Decodes `rows` numbers, which must fill `bytes` exactly.
 pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<Vec<i64>, Fault> {
     let mut reader = Reader::new(bytes);
     let values = take_from(encoding, &mut reader, rows)?;
@@ -165,7 +166,7 @@ fn take_from(encoding: u8, reader: &mut Reader<'_>, rows: usize) -> Result<Vec<i
             let upper = reader.u64().ok_or(TRUNCATED)?;
             *above.get_mut(slot).ok_or(TRUNCATED)? |= upper.checked_shl(width as u32).unwrap_or(0);
         }
-        // The sum is the closure's own, so that it stays in a register.
+        // The closure owns the sum, so that it stays in a register.
         let mut sum = values.last().copied().unwrap_or(last);
         values.extend(above.iter().map(move |&above| {
             sum = sum.wrapping_add(least.wrapping_add(above as i64).wrapping_mul(scale));

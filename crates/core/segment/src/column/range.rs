@@ -1,5 +1,4 @@
-//! What the values of one metadata column of a page lie between, so that pages which cannot hold a value
-//! are skipped without being read.
+//! The range of the values in a page's metadata column, used to skip pages without reading them.
 
 use skald_model::{
     ColumnBuilder,
@@ -8,21 +7,21 @@ use skald_model::{
 
 use super::typed;
 
-/// The least and the greatest of the values that rows have.
+/// The minimum and maximum of a column's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueRange {
-    /// All values are whole numbers in canonical decimals.
+    /// All values are integers in canonical decimal form.
     Integers {
-        /// The least.
+        /// The minimum.
         min: i64,
-        /// The greatest.
+        /// The maximum.
         max: i64,
     },
-    /// Texts in the order of their bytes.
+    /// Texts, compared bytewise.
     Texts {
-        /// How the least one begins.
+        /// Prefix of the minimum.
         min: Prefix,
-        /// How the greatest one begins.
+        /// Prefix of the maximum.
         max: Prefix,
     },
 }
@@ -35,7 +34,7 @@ pub struct Prefix {
 }
 
 impl Prefix {
-    /// The bytes kept.
+    /// Maximum length of a prefix.
     const LEN: usize = 8;
 
     fn of(value: &[u8]) -> Self {
@@ -52,7 +51,7 @@ impl Prefix {
 }
 
 impl ValueRange {
-    /// Whether `value` may be among the values; false proves that it is not.
+    /// Returns false if `value` cannot be among the values.
     pub fn may_hold(&self, value: &[u8]) -> bool {
         match self {
             Self::Integers { min, max } => typed::integer(value).is_some_and(|value| (*min..=*max).contains(&value)),
@@ -63,7 +62,7 @@ impl ValueRange {
         }
     }
 
-    /// The range of the values that are not empty; `None` where there are none.
+    /// Returns the range of the non-empty values, or `None` if there are none.
     pub(crate) fn of(values: &ColumnBuilder) -> Option<Self> {
         let mut start = 0;
         let present = values.ends.iter().filter_map(|&end| {
@@ -75,7 +74,7 @@ impl ValueRange {
         let mut bounds: Option<(&[u8], &[u8])> = None;
         let mut integers: Option<(i64, i64)> = Some((i64::MAX, i64::MIN));
         for value in present {
-            // Values mostly repeat the one before.
+            // Most values repeat their predecessor.
             if value == last {
                 continue;
             }

@@ -1,30 +1,30 @@
-//! Metadata values that are something else than text: integers, hexadecimal digits, UUIDs, instants.
-//! Each is stored as what it means in a fraction of its bytes, and only where printing that gives back
-//! the very same text.
+//! Encodings of typed metadata values: integers, hexadecimal digits, UUIDs and instants.
+//!
+//! They are stored in binary, at a fraction of their size, but only if printing them restores the exact text.
 
 use skald_model::{ColumnBuilder, LineColumn, varint::Reader};
 
 use super::{TRAILING_BYTES, TRUNCATED, numbers};
 use crate::{civil, column, error::Fault};
 
-/// Which rows have a value, then whole numbers in canonical decimals.
+/// Presence of values, then integers. They print in canonical decimal form.
 pub(crate) const INTEGERS: u8 = 7;
-/// Which rows have a value, then the number of bytes of each, then digits in lower case, two a byte.
+/// Presence of values, the bytes per value, then lowercase digits packed two per byte.
 pub(crate) const HEX: u8 = 8;
-/// Which rows have a value, then 16 bytes each.
+/// Presence of values, then 16 bytes per value.
 pub(crate) const UUIDS: u8 = 9;
-/// Which rows have a value, then the digits of a second's fraction, then nanoseconds since the epoch.
+/// Presence of values, the number of fractional digits, then nanoseconds since the epoch.
 pub(crate) const INSTANTS: u8 = 10;
 
-/// All rows have a value; otherwise a bit a row follows.
+/// Presence tag: all rows have a value. The other tag is followed by one bit per row.
 const ALL_PRESENT: u8 = 0;
 const SOME_PRESENT: u8 = 1;
-/// Longer digits are no identifiers.
+/// Maximum packed size of a hexadecimal value. Longer values are not identifiers.
 const HEX_BYTES_MAX: usize = 64;
-/// Where the dashes of a UUID stand.
+/// Offsets of the dashes in a UUID.
 const DASHES: [usize; 4] = [8, 13, 18, 23];
 
-/// Encodes values that all are of one type; `None` where they are not, and `out` holds nothing of use.
+/// Encodes values that all have the same type. Otherwise returns `None`, and the contents of `out` are unspecified.
 pub(crate) fn put(out: &mut Vec<u8>, values: &ColumnBuilder) -> Option<u8> {
     let present = || iter(values).filter(|value| !value.is_empty());
     let first = present().next()?;
@@ -79,7 +79,7 @@ fn put_presence(out: &mut Vec<u8>, values: &ColumnBuilder) {
     }
 }
 
-/// A whole number as it is printed: no sign but a minus, no leading zeros.
+/// Parses a canonical integer: no plus sign and no leading zeros.
 pub(crate) fn integer(text: &[u8]) -> Option<i64> {
     let digits = text.strip_prefix(b"-").unwrap_or(text);
     let canonical = match digits {
@@ -112,7 +112,7 @@ fn put_uuid(out: &mut Vec<u8>, text: &[u8]) -> Option<()> {
     [0..8, 9..13, 14..18, 19..23, 24..36].into_iter().try_for_each(|range| put_hex(out, &text[range]))
 }
 
-/// Reads `rows` values of one of the encodings above.
+/// Decodes `rows` values in one of the typed encodings.
 pub(crate) fn take(encoding: u8, bytes: &[u8], rows: usize) -> Result<LineColumn, Fault> {
     let mut reader = Reader::new(bytes);
     let present: Vec<bool> = match reader.u8().ok_or(TRUNCATED)? {

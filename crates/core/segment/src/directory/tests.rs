@@ -32,7 +32,7 @@ fn sample() -> Directory {
     Directory { sections: vec![entry], commit: Some(commit) }
 }
 
-/// An object of 150 bytes of content before its directory.
+/// Builds an object with 150 bytes of content before its directory.
 fn object(directory: &Directory) -> Vec<u8> {
     let mut out = vec![0; 150];
     let encoded = directory.encode();

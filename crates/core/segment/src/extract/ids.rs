@@ -1,27 +1,29 @@
-//! Identifiers: random hexadecimal digits that a codec can only halve, at a price, and that break up the
-//! text around them. Packed two a byte they take as much as that, and nothing compresses them.
+//! Finds and packs identifiers: runs of random hexadecimal digits.
 //!
-//! Identifiers that a page has more than once are left alone: there a codec refers to the first one.
+//! A codec can at best halve them, at a cost in time, and they break up the text around them. Packing two digits per
+//! byte gives the same size, and the result is incompressible.
+//!
+//! Identifiers that occur more than once in a page stay in the text, where the codec can refer back to the first.
 
 use std::ops::Range;
 
 use crate::masks::{BLOCK, Block, all_of, for_each_block, mask};
 
-/// Shorter runs of digits gain less than their marker costs.
+/// Minimum digits of an identifier. Shorter runs save less than their marker costs.
 pub(super) const DIGITS_MIN: usize = 16;
-/// What a kind of one byte can count; longer runs are cut.
+/// Maximum digits that a one-byte kind can describe. Longer runs are split.
 const DIGITS_MAX: usize = 510;
-/// The kind of an identifier in the form 8-4-4-4-12. Other kinds are the number of bytes of packed digits.
+/// Kind of an identifier in the form 8-4-4-4-12. Any other kind is the length of the packed digits in bytes.
 pub(crate) const UUID: u8 = 0;
 pub(crate) const UUID_LEN: usize = 36;
 const UUID_BYTES: usize = 16;
 
-/// An identifier in the lines.
+/// An identifier found in the lines.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Found {
     pub(super) start: usize,
     pub(super) kind: u8,
-    /// Another one has the same digits.
+    /// Whether another identifier has the same digits.
     pub(super) repeated: bool,
 }
 
@@ -35,12 +37,12 @@ impl Found {
     }
 }
 
-/// Bytes that the digits of an identifier take.
+/// Returns the packed size of an identifier in bytes.
 pub(crate) fn packed_len(kind: u8) -> usize {
     if kind == UUID { UUID_BYTES } else { kind.into() }
 }
 
-/// 0 to 15 for digits in lower case, 16 for other bytes.
+/// Maps lowercase hexadecimal digits to 0..=15 and all other bytes to 16.
 const DIGIT: [u8; 256] = {
     let mut table = [16; 256];
     let mut value = 0;
@@ -55,10 +57,10 @@ pub(crate) fn is_digit(byte: u8) -> bool {
     DIGIT[usize::from(byte)] < 16
 }
 
-/// Runs of digits with at least one letter (numbers in decimals resemble one another, and a codec sees
-/// that), and UUIDs; in ascending order.
+/// Finds UUIDs and runs of digits with at least one letter, in ascending order. Purely decimal runs are skipped: they
+/// resemble each other, so the codec handles them well.
 pub(super) fn find(lines: &[u8], found: &mut Vec<Found>) {
-    /// Digits of the last group of a UUID, the shortest run that matters.
+    /// Length of a UUID's last group, which is the shortest run of interest.
     const RUN_MIN: usize = 12;
     found.clear();
     let mut floor = 0;
@@ -71,15 +73,15 @@ pub(super) fn find(lines: &[u8], found: &mut Vec<Found>) {
     });
 }
 
-/// Calls `visit` with start and end of each run of at least `least` digits.
+/// Calls `visit` with the start and end of each run of at least `len_min` digits.
 #[inline(always)]
 fn for_each_run(text: &[u8], len_min: usize, mut visit: impl FnMut(usize, usize)) {
     let digits = |block: &Block| mask(block, |byte| (byte.wrapping_sub(b'0') < 10) | (byte.wrapping_sub(b'a') < 6));
-    // The mask of the block before, and the start of a run that has not ended.
+    // The mask of the previous block, and the start of the current run.
     let (mut before, mut open) = (0u64, None);
     for_each_block(text, 0, |start, block| {
         let here = digits(block);
-        // Bit `n`: the `least` bytes before the block's byte `n` are digits. One bit more says so of the next block.
+        // Bit `n` is set if the `len_min` bytes before byte `n` are digits. Bit 64 is for the next block's first byte.
         let in_run = all_of(u128::from(before) | u128::from(here) << BLOCK, len_min) >> (BLOCK - len_min);
         let mut changes = (in_run ^ in_run >> 1) as u64;
         while changes != 0 {
@@ -94,7 +96,8 @@ fn for_each_run(text: &[u8], len_min: usize, mut visit: impl FnMut(usize, usize)
     });
 }
 
-/// Adds the identifier that a run of digits is or ends, unless it begins before `floor`. Returns the end of the last one.
+/// Adds the identifier that a run of digits forms or ends, unless it begins before `floor`. Returns the end of the last
+/// identifier.
 #[inline(always)]
 fn add(lines: &[u8], Range { start, end }: Range<usize>, floor: usize, found: &mut Vec<Found>) -> usize {
     let run = &lines[start..end];
@@ -112,7 +115,7 @@ fn add(lines: &[u8], Range { start, end }: Range<usize>, floor: usize, found: &m
     id.end()
 }
 
-/// True when `digits` are not all decimal. Letters have bit 6; the first 16 are looked at together.
+/// Returns whether `digits` contains a letter. Letters have bit 6 set, so the first 16 bytes are tested at once.
 #[inline(always)]
 fn has_letter(digits: &[u8]) -> bool {
     let first = digits.first_chunk().map_or(0, |first| u128::from_le_bytes(*first));
@@ -124,7 +127,7 @@ pub(crate) fn is_uuid(text: &[u8]) -> bool {
         && text.iter().enumerate().all(|(i, &b)| if matches!(i, 8 | 13 | 18 | 23) { b == b'-' } else { is_digit(b) })
 }
 
-/// Marks identifiers that stand more than once, by their digits in `packed`.
+/// Marks identifiers that occur more than once, comparing their digits in `packed`.
 pub(super) fn mark_repeated(packed: &[u8], found: &mut [Found], table: &mut Vec<Seen>) {
     const EMPTY: u32 = u32::MAX;
     let slots = (found.len() * 2).next_power_of_two();
@@ -133,7 +136,7 @@ pub(super) fn mark_repeated(packed: &[u8], found: &mut [Found], table: &mut Vec<
     let mut at = 0;
     for i in 0..found.len() {
         let id = &packed[at..at + found[i].packed_len()];
-        // All have eight bytes; random ones differ in them, others by what follows.
+        // Every identifier has at least eight bytes. Random ones differ at the start, others at the end.
         let word = |bytes: &[u8]| bytes.first_chunk().map_or(0, |chunk| u64::from_le_bytes(*chunk));
         let hash = (word(id) ^ word(&id[id.len() - 8..]).rotate_left(29)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let mut slot = (hash >> 32) as usize & (slots - 1);
@@ -156,14 +159,14 @@ pub(super) fn mark_repeated(packed: &[u8], found: &mut [Found], table: &mut Vec<
     }
 }
 
-/// The first identifier with some digits, and where these stand among the packed ones.
+/// Hash table entry: the first identifier with given digits, and its offset in the packed digits.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Seen {
     id: u32,
     at: u32,
 }
 
-/// Appends the digits of `found`, two a byte.
+/// Replaces `out` with the digits of `found`, two per byte.
 pub(super) fn pack_all(lines: &[u8], found: &[Found], out: &mut Vec<u8>) {
     out.clear();
     out.reserve(found.iter().map(|id| id.packed_len()).sum());
@@ -172,7 +175,7 @@ pub(super) fn pack_all(lines: &[u8], found: &[Found], out: &mut Vec<u8>) {
     }
 }
 
-/// Appends the digits of one identifier, two a byte.
+/// Appends the digits of one identifier, two per byte.
 #[inline]
 pub(crate) fn pack_one(text: &[u8], kind: u8, out: &mut Vec<u8>) {
     if kind == UUID {
@@ -186,7 +189,7 @@ fn pack(digits: &[u8], out: &mut Vec<u8>) {
     let (eights, rest) = digits.as_chunks::<8>();
     for eight in eights {
         let text = u64::from_le_bytes(*eight);
-        // Letters have bit 6, and 9 more than their low four bits.
+        // Letters have bit 6 set, and their value is 9 plus their low four bits.
         let values = (text & 0x0f0f_0f0f_0f0f_0f0f) + 9 * (text >> 6 & 0x0101_0101_0101_0101);
         let pairs = (values << 4 | values >> 8) & 0x00ff_00ff_00ff_00ff;
         let fours = (pairs | pairs >> 8) & 0x0000_ffff_0000_ffff;
@@ -196,7 +199,7 @@ fn pack(digits: &[u8], out: &mut Vec<u8>) {
     out.extend(rest.as_chunks().0.iter().map(pair));
 }
 
-/// Writes the identifier of this kind that was packed to the start of `out`: its length, if there is room.
+/// Prints a packed identifier at the start of `out`. Returns its length, or `None` if `out` is too short.
 pub(crate) fn unpack(packed: &[u8], kind: u8, out: &mut [u8]) -> Option<usize> {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     const PAIRS: [[u8; 2]; 256] = {

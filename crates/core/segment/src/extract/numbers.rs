@@ -1,9 +1,9 @@
-//! Numbers that follow the same text, and so can stand in a column of their own.
+//! Extracts numbers that follow the same text into a column of their own.
 //!
-//! Logs say the same thing again and again with other numbers. These cut the text into short pieces, each
-//! of which costs a codec more than its bytes do. What a number means is told by the four bytes before it,
-//! numbers among them counted as one byte: such numbers belong together. Which texts are followed by numbers
-//! that are worth a column is learnt from a sample of the page.
+//! Logs repeat the same messages with different numbers. The numbers cut the text into short matches, each of which
+//! costs the codec more than its bytes. A number's *context* is the four bytes before it, with an earlier number
+//! counted as one byte. Numbers with the same context share a column. A sample of the page decides which contexts get
+//! one.
 
 use std::cmp::Reverse;
 
@@ -18,22 +18,22 @@ use crate::{
 
 /// Longer runs of digits stay in the text.
 const DIGITS_MAX: usize = 255;
-/// Shorter runs with letters among the digits count as decimals in a word.
+/// Minimum length of a hexadecimal number. Shorter runs with letters count as decimals inside a word.
 const HEX_DIGITS_MIN: usize = 4;
-/// Fewer numbers in the sample are not worth a column.
+/// Minimum occurrences in the sample for a context to get a column.
 const COUNT_MIN: u32 = 8;
-/// Numbers of which fewer than one in so many differ from the one before stay in the text, where they join
-/// what is around them: hours and minutes.
+/// A context gets a column only if at least one in this many numbers differs from its predecessor. Steadier ones, such
+/// as hours and minutes, compress better as part of the surrounding text.
 const CHANGE_EVERY: u32 = 8;
-/// Stands for a number in the bytes before another one, which otherwise have no digits.
+/// Placeholder for an earlier number in a context. Contexts contain no other digits.
 const NUMBER: u32 = b'0' as u32;
 
-/// What numbers of the sample behind the same text have in common.
+/// Statistics of the sampled numbers with one context.
 #[derive(Clone, Copy, Debug, Default)]
 struct Context {
     before: u32,
     count: u32,
-    /// How many differ from the one before.
+    /// Count of numbers that differ from their predecessor.
     changes: u32,
     last: (usize, usize),
 }
@@ -45,17 +45,17 @@ struct Column {
     digits: Vec<u8>,
 }
 
-/// Finds and takes out numbers, page after page.
+/// Finds and extracts numbers. Reuses its buffers between pages.
 #[derive(Debug, Default)]
 pub(super) struct NumberExtractor {
-    /// The text before the numbers of each column.
+    /// The context of each column.
     table: ColumnTable,
     columns: Vec<Column>,
-    /// How many of them this page has.
+    /// Number of columns in the current page.
     count: usize,
 }
 
-/// Small enough for the nearest cache, and sparse: a text is mostly found, or not, at once.
+/// Hash table from context to column. It fits the L1 cache and is sparse, so most lookups take one probe.
 #[derive(Debug)]
 struct ColumnTable([(u32, u8); Self::LEN]);
 
@@ -98,7 +98,7 @@ impl Default for ColumnTable {
 }
 
 impl NumberExtractor {
-    /// Learns from `sample` which numbers get one of at most `columns_max` columns; how many these are.
+    /// Chooses at most `columns_max` contexts from `sample` to get a column. Returns the number of columns.
     pub(super) fn learn(&mut self, sample: &[u8], columns_max: usize) -> usize {
         let mut contexts: Vec<Context> = Vec::new();
         let mut by_text: HashMap<u32, usize, BuildSliceHasher> = HashMap::default();
@@ -121,7 +121,8 @@ impl NumberExtractor {
         self.count
     }
 
-    /// Appends `text` to `rest` with a marker for each number that has a column, and writes these to `numbers`.
+    /// Appends `text` to `rest`, replacing each number that has a column with its marker. Writes the columns to
+    /// `numbers`.
     pub(super) fn extract(&mut self, text: &[u8], markers: &[u8], rest: &mut Vec<u8>, numbers: &mut Vec<u8>) {
         self.columns.resize_with(self.count.max(self.columns.len()), Column::default);
         self.columns.iter_mut().for_each(|column| {
@@ -144,7 +145,7 @@ impl NumberExtractor {
         self.put(markers, numbers);
     }
 
-    /// Writes the columns: what their markers are, then of each the lengths of numbers, if they differ, and their digits.
+    /// Writes the column headers, then for each column the lengths of its numbers (if they differ) and their digits.
     fn put(&self, markers: &[u8], out: &mut Vec<u8>) {
         out.clear();
         varint::put_u64(out, self.count as u64);
@@ -166,13 +167,13 @@ impl NumberExtractor {
     }
 }
 
-/// Calls `f` with the four bytes before each number, and where it begins and ends.
+/// Calls `visit` with the context, start and end of each number.
 #[inline(always)]
 fn for_each_number(text: &[u8], mut visit: impl FnMut(u32, usize, usize)) {
     let (whole, rest) = text.as_chunks::<BLOCK>();
     let mut last = [0; BLOCK];
     last[..rest.len()].copy_from_slice(rest);
-    // Where the last number ended, and the four bytes before that.
+    // The end of the previous number, and the context at that point.
     let (mut floor, mut before) = (0, 0);
     let (mut digits_before, mut open) = (0, usize::MAX);
     for (number, block) in whole.iter().chain([&last]).enumerate() {
@@ -203,7 +204,7 @@ fn for_each_number(text: &[u8], mut visit: impl FnMut(u32, usize, usize)) {
     }
 }
 
-/// The last four bytes of `text`, or of what was `before` it and `text`.
+/// Returns the last four bytes of `before` followed by `text`.
 #[inline(always)]
 fn four_before(before: u32, text: &[u8]) -> u32 {
     match text.last_chunk() {
@@ -212,7 +213,7 @@ fn four_before(before: u32, text: &[u8]) -> u32 {
     }
 }
 
-/// The whole word of hexadecimal digits around the decimals `start..end`, if it is one.
+/// Widens the decimals `start..end` to the surrounding word, if that word is hexadecimal.
 #[inline(always)]
 fn hexadecimal(text: &[u8], floor: usize, start: usize, end: usize) -> Option<(usize, usize)> {
     let letter = |at: usize| text.get(at).is_some_and(|byte| matches!(byte, b'a'..=b'f'));

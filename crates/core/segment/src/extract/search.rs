@@ -1,15 +1,15 @@
-//! Whether lines can hold what a query asks for, told by their text alone: without joining them.
+//! Searches the text of a page without restoring its identifiers and numbers.
 
 use memchr::memmem;
 use skald_model::LineCondition;
 
 use super::ids::{DIGITS_MIN, is_digit};
 
-/// Alternatives that are searched for one after the other: more take longer than decoding the rest of a page.
+/// Maximum number of alternatives to search for. More would take longer than decoding the rest of the page.
 const SEARCHES_MAX: usize = 16;
 
-/// Whether a line may meet `condition`; false proves that none does. `text` has all lines, with markers in place of
-/// what was taken `apart`.
+/// Returns false if no line can match `condition`. `text` holds all lines, with markers in place of identifiers and
+/// numbers if `is_extracted`.
 pub(crate) fn may_match(text: &[u8], condition: &LineCondition, is_extracted: bool) -> bool {
     match condition {
         LineCondition::Literal { bytes, case_insensitive: false } if is_extracted => {
@@ -24,9 +24,11 @@ pub(crate) fn may_match(text: &[u8], condition: &LineCondition, is_extracted: bo
     }
 }
 
-/// The parts of `literal` that stay in the text of whatever line it stands in. Only words of digits in lower case go:
-/// numbers, which have a decimal, and identifiers, which are long; UUIDs are both with dashes between. A word that
-/// touches an end of the literal may go on in the line.
+/// Returns the parts of `literal` that remain in the text of any line that contains it.
+///
+/// Only words of lowercase hexadecimal digits are extracted: numbers, which contain a decimal digit; identifiers, which
+/// are long; and UUIDs, which have dashes too. A word at either end of the literal may continue in the line, so it
+/// counts as extractable.
 fn stable_parts(literal: &[u8]) -> Vec<&[u8]> {
     let mut parts = Vec::new();
     let (mut start, mut at) = (0, 0);
@@ -43,7 +45,7 @@ fn stable_parts(literal: &[u8]) -> Vec<&[u8]> {
     }
     parts.push(&literal[start..]);
     parts.retain(|part| !part.is_empty());
-    // A long part is found, or not, in fewer steps.
+    // Longer parts are faster to search for.
     parts.sort_by_key(|part| std::cmp::Reverse(part.len()));
     parts
 }
@@ -58,7 +60,7 @@ mod tests {
             |count: usize| LineCondition::any((0..count).map(|i| LineCondition::literal(format!("<{i}>").as_bytes())));
         assert!(!may_match(b"text", &condition(SEARCHES_MAX), false));
         assert!(may_match(b"text <0>", &condition(SEARCHES_MAX), false));
-        assert!(may_match(b"text", &condition(SEARCHES_MAX + 1), false), "nobody looks");
+        assert!(may_match(b"text", &condition(SEARCHES_MAX + 1), false), "too many to search");
     }
 
     #[test]

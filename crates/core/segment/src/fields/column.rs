@@ -1,4 +1,4 @@
-//! One column as it is written: the values behind one key, by whichever encoding is the shortest for them.
+//! Writes the values of one key as a column, in the shortest encoding.
 
 use std::borrow::Cow;
 
@@ -23,22 +23,22 @@ use crate::{
 
 /// All rows have the same value.
 pub(super) const CONSTANT: u8 = 0;
-/// The distinct values, and a code a row.
+/// The distinct values, and one code per row.
 pub(super) const DICTIONARY: u8 = 1;
-/// Decimals with the same text around them.
+/// Decimals with a common prefix and suffix.
 pub(super) const NUMBERS: u8 = 2;
-/// Differences to the timestamps of the rows.
+/// Differences from the timestamps of the rows.
 pub(super) const INSTANTS: u8 = 3;
 /// IPv4 addresses.
 pub(super) const ADDRESSES: u8 = 4;
-/// Hexadecimal digits of one length behind the same text.
+/// Hexadecimal digits of one length, with a common prefix.
 pub(super) const IDENTIFIERS: u8 = 5;
-/// Anything else: lengths, and the values side by side.
+/// Any other values: their lengths, then their concatenated bytes.
 pub(super) const TEXTS: u8 = 6;
 
-/// Dictionaries smaller than this are not worth a comparison with anything else.
+/// Dictionaries up to this size are used without trying other encodings.
 const SMALL: usize = 64;
-/// Shorter texts gain nothing from taking identifiers and numbers out of them.
+/// Minimum size of texts for extracting identifiers and numbers. Shorter ones gain nothing.
 const EXTRACT_BYTES_MIN: usize = 4 << 10;
 
 /// Values of a column, and the timestamps of their rows.
@@ -48,7 +48,7 @@ pub(super) struct Values<'a> {
 }
 
 impl Values<'_> {
-    /// Writes the column; how many of its stored bytes are text.
+    /// Writes the column. Returns the number of stored bytes that are text.
     pub(super) fn put(&self, out: &mut Output<'_>, extractor: &mut Extractor) -> Result<usize, WriteError> {
         let first = self.texts.first().copied().unwrap_or_default();
         if first.len() <= INDEXED_BYTES_MAX && self.texts.iter().all(|text| *text == first) {
@@ -71,7 +71,7 @@ impl Values<'_> {
         self.put_texts(out, extractor)
     }
 
-    /// Writes values that are all of one type, if that takes less than `most` bytes.
+    /// Writes the values in a typed encoding if they share a type and take less than `bytes_max`.
     fn put_typed(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
         Ok(self.put_instants(bytes_max, out)?
             || self.put_decimals(bytes_max, out)?
@@ -178,7 +178,7 @@ impl Values<'_> {
     }
 }
 
-/// The numbers, if each value is one. Unlike `collect` it allocates once.
+/// Collects the numbers, or returns `None` if one is missing. Unlike `collect`, it allocates only once.
 fn all(numbers: impl ExactSizeIterator<Item = Option<u64>>) -> Option<Vec<u64>> {
     let mut all = Vec::with_capacity(numbers.len());
     for number in numbers {

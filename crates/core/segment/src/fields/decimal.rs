@@ -1,15 +1,15 @@
-//! Numbers written as decimals.
+//! Prints numbers as decimals.
 
 use crate::buffer::OutputBuffer;
 
-/// Writes `number` in decimals, the last `fraction` (at most 18) digits behind a point.
+/// Prints `number` with its last `fraction` digits (at most 18) after a decimal point.
 #[inline(always)]
 pub(super) fn decimal(number: u64, fraction: u8, out: &mut OutputBuffer) -> Option<()> {
     if number < 100_000_000 && fraction < 8 {
         return out.put_with(|room| Some(short_decimal(number, fraction.into(), room.first_chunk_mut()?)));
     }
     let len = decimal_len(number, fraction);
-    // Digits are written in place: copying them right after writing them one by one stalls the processor.
+    // Write the digits in place: copying them right after single-byte writes stalls the processor.
     out.put_with(|room| {
         let text = room.get_mut(..len)?;
         let (whole, after) = text.split_at_mut(len - usize::from(fraction) - usize::from(fraction > 0));
@@ -23,10 +23,10 @@ pub(super) fn decimal(number: u64, fraction: u8, out: &mut OutputBuffer) -> Opti
     })
 }
 
-/// [`decimal`] for up to eight digits, without a branch on how many there are. Returns the length.
+/// Fast path of [`decimal`] for up to eight digits, with no branch on their count. Returns the length.
 #[inline(always)]
 fn short_decimal(number: u64, fraction: usize, room: &mut [u8; 16]) -> usize {
-    // Halves, quarters and eighths of the word are each divided at once; the first digit ends in the lowest byte.
+    // Divide both halves of the word at once, then quarters, then eighths. The first digit ends in the lowest byte.
     let fours = (number / 10_000) | (number % 10_000) << 32;
     let hundreds = (fours * 10_486) >> 20 & 0x0000_007f_0000_007f;
     let pairs = hundreds | (fours - hundreds * 100) << 16;
@@ -43,13 +43,13 @@ fn short_decimal(number: u64, fraction: usize, room: &mut [u8; 16]) -> usize {
     9 - zeros
 }
 
-/// The length of what [`decimal`] writes.
+/// Returns the length of the output of [`decimal`].
 #[inline(always)]
 pub(super) fn decimal_len(number: u64, fraction: u8) -> usize {
     (number.checked_ilog10().unwrap_or(0) as usize).max(fraction.into()) + 1 + usize::from(fraction > 0)
 }
 
-/// Fills `out` with the last digits of `number`, and returns the others.
+/// Fills `out` with the last digits of `number` and returns the remaining leading digits.
 #[inline(always)]
 pub(super) fn last_digits(mut number: u64, out: &mut [u8]) -> u64 {
     const PAIRS: [[u8; 2]; 100] = {

@@ -1,12 +1,13 @@
-//! The dictionary of a column as it is written.
+//! Builds the dictionary of a column.
 
 use crate::column::Distinct;
 
 pub(super) const DICTIONARY_VALUES_MAX: usize = 256;
-/// Constants and dictionaries lie in the index, which every query reads: longer ones, such as stack traces, are texts.
+/// Size limit of a constant or dictionary. These are stored in the index, which every query reads, so longer values
+/// such as stack traces are stored as texts.
 pub(super) const INDEXED_BYTES_MAX: usize = 16 << 10;
 
-/// Distinct values, a code for each value, and about how many bytes that takes.
+/// The distinct values, a code for each value, and the estimated size in bytes.
 pub(super) struct Dictionary<'a> {
     pub(super) distinct: Vec<&'a [u8]>,
     pub(super) codes: Vec<u8>,
@@ -14,7 +15,7 @@ pub(super) struct Dictionary<'a> {
 }
 
 impl<'a> Dictionary<'a> {
-    /// `None` where there are many distinct values.
+    /// Returns `None` if the distinct values are too many or too long.
     pub(super) fn of(texts: &[&'a [u8]]) -> Option<Self> {
         let (mut distinct, mut counts) = (Distinct::new(), [0u32; DICTIONARY_VALUES_MAX]);
         let mut codes = Vec::with_capacity(texts.len());
@@ -29,7 +30,7 @@ impl<'a> Dictionary<'a> {
         if distinct.len() * 2 >= rows.max(8) || texts > INDEXED_BYTES_MAX {
             return None;
         }
-        // The size of the codes with an ideal codec; ours needs at least a bit or so for each.
+        // Entropy is the size of the codes under an ideal codec. Ours needs about one bit per code at least.
         let bits = |&count: &u32| -f64::from(count) * (f64::from(count) / rows as f64).log2();
         let entropy: f64 = counts[..distinct.len()].iter().map(bits).sum();
         let size = (entropy as usize / 8).max(rows / 10) + texts / 2;

@@ -1,4 +1,4 @@
-//! What the index of a section says of its pages of columns: their shapes, and a head for each page.
+//! The fields block of a section's index: the shapes, and a head for each columnar page.
 
 use std::sync::Arc;
 
@@ -7,15 +7,15 @@ use skald_model::varint::{self, Reader};
 
 use super::{PageFields, SectionShapes};
 
-/// Shapes and heads of a section. Pages share the shapes, so that each is read once.
+/// Shapes and page heads of a section. Pages share the shapes, so each is decoded once.
 #[derive(Clone, Debug)]
 pub(crate) struct FieldsDirectory {
     shapes: Arc<SectionShapes>,
-    /// In the order of the pages that are columns.
+    /// One head per columnar page, in page order.
     heads: Vec<Bytes>,
 }
 
-/// What one page needs of it.
+/// The shapes and the head needed to read one page.
 #[derive(Clone, Debug)]
 pub(crate) struct PlannedFields {
     shapes: Arc<SectionShapes>,
@@ -29,14 +29,14 @@ impl PlannedFields {
 }
 
 impl FieldsDirectory {
-    /// Appends the shapes, and the heads of pages in their order.
+    /// Appends the shapes, then the page heads in order.
     pub(crate) fn encode(out: &mut Vec<u8>, shapes: &SectionShapes, heads: &[Vec<u8>]) {
         shapes.encode(out);
         varint::put_u64(out, heads.len() as u64);
         heads.iter().for_each(|head| varint::put_bytes(out, head));
     }
 
-    /// Reads what [`FieldsDirectory::encode`] wrote. Heads are read where their pages are.
+    /// Decodes the output of [`FieldsDirectory::encode`]. A head is parsed only when its page is read.
     pub(crate) fn decode(bytes: &Bytes) -> Option<Self> {
         let mut reader = Reader::new(bytes);
         let shapes = Arc::new(SectionShapes::decode(&mut reader)?);
@@ -48,17 +48,17 @@ impl FieldsDirectory {
         (reader.remaining() == 0).then_some(Self { shapes, heads })
     }
 
-    /// How many pages have heads.
+    /// Returns the number of columnar pages.
     pub(crate) fn page_count(&self) -> usize {
         self.heads.len()
     }
 
-    /// What the reader of page `number`, among those that are columns, needs.
+    /// Returns the shapes and head of page `number`, counting only columnar pages.
     pub(crate) fn page(&self, number: usize) -> Option<PlannedFields> {
         Some(PlannedFields { shapes: self.shapes.clone(), head: self.heads.get(number)?.clone() })
     }
 
-    /// About how much memory it takes.
+    /// Returns the approximate heap size.
     pub(crate) fn heap_bytes(&self) -> usize {
         self.shapes.heap_bytes() + self.heads.iter().map(|head| head.len() + size_of::<Bytes>()).sum::<usize>()
     }

@@ -1,4 +1,4 @@
-//! A page of lines taken apart into columns.
+//! Encodes a page of lines as columns.
 
 use std::borrow::Cow;
 
@@ -19,44 +19,44 @@ use crate::{
     format::EXPANDED_BYTES_MAX,
 };
 
-/// Lines are compared with this many of the last shapes before they are parsed.
+/// Number of recently used shapes that a line is matched against before it is parsed.
 const RECENT: usize = 4;
-/// Longer lines, and those with more values, are kept as they are.
+/// Longer lines, and lines with more values, are kept whole.
 const LINE_BYTES_MAX: usize = 64 << 10;
 const VALUES_MAX: usize = 512;
-/// Formats of plain text that are remembered as not worth columns.
+/// Maximum number of plain-text formats remembered as unsuitable for columns.
 const DECLINED_MAX: usize = 256;
-/// So many shapes of plain text count as structured, the most frequent ones.
+/// Number of the most frequent plain-text shapes that count as structured.
 const TEXT_SHAPES: usize = 30;
 
-/// Rows of one shape, and their values side by side.
+/// The rows of one shape, and the byte ranges of their values, row by row.
 #[derive(Debug, Default)]
 struct Members {
     rows: Vec<u32>,
     values: Vec<(u32, u32)>,
 }
 
-/// Takes pages apart, one after the other.
+/// Encodes pages as columns. Reuses its buffers between pages.
 #[derive(Debug, Default)]
 pub(crate) struct Encoder {
-    /// The shapes of the page at hand, and the rows of each.
+    /// The shapes of the current page. `members` has the rows of each.
     shapes: Shapes,
     members: Vec<Members>,
     /// Rows that are kept as whole lines.
     whole: Vec<u32>,
     found: Vec<Found>,
     written: Vec<u8>,
-    /// Formats of plain text whose columns were mostly text again, as those of access logs are: they are tried once.
+    /// Plain-text formats whose columns turned out to be mostly text, as in access logs. They are not tried again.
     declined: Vec<u64>,
-    /// What the index says of the page.
+    /// The page's head, which is stored in the index.
     pub(crate) head: Vec<u8>,
     /// The payloads of its columns.
     pub(crate) data: Vec<u8>,
 }
 
 impl Encoder {
-    /// Takes `lines` apart into `head` and `data`, if that is worth it. The shapes that they have are added to those of
-    /// the section.
+    /// Encodes `lines` into `head` and `data`, and adds their shapes to `section`. Returns false if columns do not pay
+    /// off.
     pub(crate) fn encode(
         &mut self,
         lines: &ColumnBuilder,
@@ -103,7 +103,7 @@ impl Encoder {
         for users in &columns {
             text_bytes += values(&self.members, users, lines, timestamps).put(&mut out, extractor)?;
         }
-        // Types always gain; texts, which are compressed apart from what is around them, may not.
+        // Typed columns always save space. Text columns lose their surrounding context, so they may not.
         if text_bytes * 2 <= self.data.len() {
             return Ok(true);
         }
@@ -111,7 +111,7 @@ impl Encoder {
         Ok(format.is_none() && self.data.len() + self.head.len() < plain_size(lines, (codec, compressor), extractor)?)
     }
 
-    /// Sorts rows by the shapes of their lines; false where too few lines are structured.
+    /// Groups rows by shape. Returns false if too few lines are structured.
     fn sort(&mut self, lines: &ColumnBuilder) -> bool {
         self.shapes.clear();
         self.members.clear();
@@ -131,7 +131,7 @@ impl Encoder {
         self.is_structured(lines.ends.len())
     }
 
-    /// The shape of `line`, which begins at `start`. Its values join those of the shape.
+    /// Finds the shape of `line`, which begins at offset `start`, and adds the line's values to that shape.
     fn shape_of(&mut self, line: &[u8], start: u32, recent: &mut [usize; RECENT]) -> Option<usize> {
         for rank in 0..RECENT {
             let number = recent[rank];
@@ -161,7 +161,7 @@ impl Encoder {
         Some(number)
     }
 
-    /// True when nearly all `rows` are JSON, `logfmt`, or of few other shapes.
+    /// Returns whether nearly all `rows` are JSON, `logfmt`, or of a few other shapes.
     fn is_structured(&self, rows: usize) -> bool {
         let (mut structured, mut texts) = (0, Vec::new());
         for (number, members) in self.members.iter().enumerate() {
@@ -175,11 +175,11 @@ impl Encoder {
         structured * 20 >= rows * 19
     }
 
-    /// The shapes that are worth columns, the most frequent ones first, with their numbers in the section. Rows of others
-    /// become whole lines.
+    /// Returns the shapes that get columns, most frequent first, each with its number in the section. Rows of other
+    /// shapes become whole lines.
     fn keep(&mut self, rows: usize, section: &mut SectionShapes) -> Vec<(usize, usize)> {
         let rows_min = |kind: Kind| match kind {
-            // Structured lines are much alike, so that few of them pay for a shape.
+            // Structured shapes resemble each other, so a few lines are enough to pay for one.
             Kind::Json | Kind::Logfmt => 2,
             Kind::Text => 8.max(rows / 2000),
         };
@@ -199,7 +199,7 @@ impl Encoder {
     }
 }
 
-/// Which shapes of a page have a column, and in which place: the columns in the order in which the shapes name them.
+/// Returns the (shape, slot) pairs of each column. Columns are in the order their keys first appear.
 fn columns(kept: &[(usize, usize)], section: &SectionShapes) -> Vec<Vec<(usize, usize)>> {
     let mut columns: Vec<Vec<(usize, usize)>> = Vec::new();
     let mut of_key = super::ColumnNumbers::default();
@@ -215,7 +215,7 @@ fn columns(kept: &[(usize, usize)], section: &SectionShapes) -> Vec<Vec<(usize, 
     columns
 }
 
-/// The values of the column that `users` have, in the order of rows.
+/// Returns the values of a column in row order. `users` are its (shape, slot) pairs.
 fn values<'a>(
     members: &[Members],
     users: &[(usize, usize)],
@@ -235,7 +235,7 @@ fn values<'a>(
     }
     let mut all = Vec::new();
     users.iter().for_each(|user| all.extend(of_user(user).map(|(&row, value)| (row, value))));
-    // Runs of ascending rows, one a shape: a merge sort takes them as they are.
+    // Each shape contributes an ascending run, and the stable merge sort takes advantage of that.
     all.sort_by_key(|&(row, _)| row);
     let (texts, timestamps) = all.into_iter().map(|(row, value)| (text(value), timestamps[row as usize])).unzip();
     Values { texts, timestamps: Cow::Owned(timestamps) }
@@ -249,7 +249,7 @@ fn line(lines: &ColumnBuilder, row: usize) -> &[u8] {
     &lines.bytes[start(lines, row)..lines.ends[row] as usize]
 }
 
-/// What the lines take as text.
+/// Returns the stored size of the lines as text.
 fn plain_size(
     lines: &ColumnBuilder,
     (codec, compressor): (Codec, &mut Compressor),

@@ -1,27 +1,29 @@
-//! How a value of a line ends. Parsers of queries must find the same end, so each rule admits no more than what all
-//! of them agree on; anything else makes a line that is kept whole.
+//! Rules for finding the end of a value in a line.
+//!
+//! The parsers of queries must find the same end, so each rule accepts only input that all of them agree on. Any other
+//! line is kept whole.
 
-/// What tells where a value ends.
+/// The rule that ends a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Ending {
-    /// A quote that no backslash precedes.
+    /// Ends at an unescaped quote.
     Quoted = 1,
-    /// The same, of a value that is not empty: an empty one is no label to `logfmt`.
+    /// Like `Quoted`, but the value is not empty. In `logfmt`, an empty value yields no label.
     Filled = 2,
-    /// What follows a number, `true` or `false` in JSON.
+    /// Ends after a JSON number, `true` or `false`.
     Bare = 3,
-    /// A blank or the end of the line, of a value without quotes in `logfmt`.
+    /// An unquoted `logfmt` value, which ends at a space or at the end of the line.
     Word = 4,
-    /// Punctuation or a blank, of a word with a digit.
+    /// A word with a digit, which ends at punctuation or a space.
     Digits = 5,
 }
 
-/// Between words of plain text.
+/// Class of bytes that separate words of plain text.
 const BETWEEN: u8 = 1;
-/// Behind a bare value of JSON.
+/// Class of bytes that may follow a bare JSON value.
 const AFTER_BARE: u8 = 2;
-/// Blanks and control characters.
+/// Class of spaces and control characters.
 const CONTROL: u8 = 4;
 const DIGIT: u8 = 8;
 
@@ -49,18 +51,18 @@ fn class(byte: u8) -> u8 {
     CLASSES[usize::from(byte)]
 }
 
-/// Whether `byte` stands between words of plain text.
+/// Returns whether `byte` separates words of plain text.
 pub(super) fn is_between(byte: u8) -> bool {
     class(byte) & BETWEEN != 0
 }
 
-/// Whether `byte` is a blank or a control character.
+/// Returns whether `byte` is a space or a control character.
 pub(super) fn is_control(byte: u8) -> bool {
     class(byte) & CONTROL != 0
 }
 
 impl Ending {
-    /// The ending with this code.
+    /// Decodes a stored code.
     pub(super) fn from_code(code: u8) -> Option<Self> {
         Some(match code {
             1 => Self::Quoted,
@@ -72,7 +74,7 @@ impl Ending {
         })
     }
 
-    /// Where the value that begins at `start` ends; `None` where there is none of this kind.
+    /// Returns the end of the value that begins at `start`, or `None` if there is no value of this kind.
     #[inline(always)]
     pub(super) fn find(self, line: &[u8], start: usize) -> Option<usize> {
         match self {
@@ -94,7 +96,7 @@ impl Ending {
     }
 }
 
-/// The first byte from `start` on that is of `classes`, and the classes of those before it.
+/// Returns the offset of the first byte from `start` that is in `classes`, and the classes of the bytes skipped.
 #[inline(always)]
 fn until(line: &[u8], start: usize, classes: u8) -> (usize, u8) {
     let mut seen = 0;
@@ -107,10 +109,10 @@ fn until(line: &[u8], start: usize, classes: u8) -> (usize, u8) {
     (line.len(), seen)
 }
 
-/// A one in each byte of a word.
+/// A word with 1 in every byte.
 const ONES: u64 = u64::MAX / 255;
 
-/// Flags the first byte of `word` that is less than `bound` (at most 128), and perhaps later ones.
+/// Flags the first byte of `word` that is less than `bound` (at most 128). Later bytes may be flagged too.
 #[inline(always)]
 fn below(word: u64, bound: u8) -> u64 {
     word.wrapping_sub(ONES * u64::from(bound)) & !word & ONES << 7
@@ -121,8 +123,8 @@ fn equal(word: u64, byte: u8) -> u64 {
     below(word ^ (ONES * u64::from(byte)), 1)
 }
 
-/// The first byte from `start` on that `flags` finds, or the end of the line. Eight bytes at a time: most values are too
-/// short for a call of `memchr`.
+/// Returns the offset of the first byte from `start` that `flags` finds, or the end of the line. Scans eight bytes at a
+/// time, because most values are too short to pay for a call to `memchr`.
 #[inline(always)]
 fn first(line: &[u8], start: usize, flags: impl Fn(u64) -> u64) -> usize {
     let mut at = start;
@@ -135,7 +137,7 @@ fn first(line: &[u8], start: usize, flags: impl Fn(u64) -> u64) -> usize {
     at + line[at..].iter().take_while(|&&byte| flags(byte.into()) & 0x80 == 0).count()
 }
 
-/// The quote that ends a string.
+/// Returns the offset of the quote that ends a string.
 #[inline(always)]
 fn quote(line: &[u8], start: usize) -> Option<usize> {
     let mut at = start;
@@ -151,7 +153,7 @@ fn quote(line: &[u8], start: usize) -> Option<usize> {
     }
 }
 
-/// Whether `text` is a number, `true` or `false` of JSON.
+/// Returns whether `text` is a JSON number, `true` or `false`.
 #[inline(always)]
 fn is_bare(text: &[u8]) -> bool {
     let [first, rest @ ..] = text else { return false };

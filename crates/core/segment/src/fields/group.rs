@@ -1,4 +1,4 @@
-//! Rows grouped by the fields that a query reads. Other columns are not decoded.
+//! Groups rows by the fields that a query reads, without decoding other columns.
 
 use hashbrown::HashMap;
 use skald_model::{FieldReader, ShapeUse};
@@ -45,7 +45,7 @@ impl OpenPage<'_> {
         Ok(samples)
     }
 
-    /// Each code with the columns of its `slots`, except constant ones.
+    /// Returns each code with the non-constant columns of its `slots`.
     fn varying(
         &self,
         codes: &[usize],
@@ -60,7 +60,7 @@ impl OpenPage<'_> {
         codes.iter().map(|&code| (code, columns(code))).collect()
     }
 
-    /// Splits rows of different shapes, unless these are of one class and are read in the same columns.
+    /// Separates rows of different shapes, unless the shapes have the same class and read the same columns.
     fn split_by_shape(
         &self,
         selection: &Selection,
@@ -86,7 +86,7 @@ impl OpenPage<'_> {
         }
     }
 
-    /// Writes the samples of a column's cells. Returns the cells that give none.
+    /// Writes the sample of each cell to `samples`. Returns the cells that yield none.
     fn sample(
         &self,
         column: usize,

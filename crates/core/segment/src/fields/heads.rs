@@ -1,4 +1,4 @@
-//! The head of one column: its encoding, its dictionary or shared texts, and its payloads.
+//! The head of a column: its encoding, its dictionary or common texts, and its payloads.
 
 use std::ops::Range;
 
@@ -67,7 +67,7 @@ impl<'a> ColumnHead<'a> {
         })
     }
 
-    /// The prefix and the suffix that all values share.
+    /// Returns the prefix and suffix that all values share.
     pub(super) fn affixes(&self) -> (Text, Text) {
         match self {
             Self::Constant(text) => (*text, Text::EMPTY),
@@ -78,18 +78,18 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// Bytes of prefix and suffix.
+    /// Returns the total length of prefix and suffix.
     pub(super) fn text_len(&self) -> usize {
         let (prefix, suffix) = self.affixes();
         prefix.len() + suffix.len()
     }
 
-    /// True when the prefix is the whole value.
+    /// Returns whether the prefix is the whole value.
     pub(super) fn is_constant(&self) -> bool {
         matches!(self, Self::Constant(_))
     }
 
-    /// The length between prefix and suffix, where it is the same for all values.
+    /// Returns the length between prefix and suffix, if it is the same for all values.
     pub(super) fn fixed_len(&self) -> Option<usize> {
         match self {
             Self::Constant(_) => Some(0),
@@ -100,7 +100,7 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// A text for a value that is not read. It touches no literal that the column cannot touch.
+    /// Returns a substitute for a value that is not read. It touches a literal only if the column can.
     pub(super) fn placeholder<'h>(&self, head: &'h [u8]) -> &'h [u8] {
         match self {
             Self::Constant(_) => b"",
@@ -111,7 +111,7 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// The bytes of its payloads in the page's chunk.
+    /// Returns the byte range of the column's payloads in the page's chunk.
     pub(super) fn range(&self) -> Option<Range<usize>> {
         match self {
             Self::Constant(_) => None,
@@ -128,7 +128,7 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// The `count` values of the column.
+    /// Decodes the `count` values of the column.
     pub(super) fn load(&self, payloads: &mut Payloads, count: usize) -> Result<Column, Fault> {
         let numbers = |payloads: &mut Payloads, payload: &Payload<'_>| {
             packed::take(&payloads.load(payload)?, count).ok_or(MALFORMED)

@@ -1,4 +1,4 @@
-//! Instants as lines write them. Most repeat the timestamp of their row, and then cost nothing.
+//! Instants in the formats that lines use. Most equal their row's timestamp and then take no space.
 
 use skald_model::varint::Reader;
 
@@ -10,18 +10,18 @@ use crate::{
 
 const DAY: i64 = 86_400;
 const NANOS: i64 = 1_000_000_000;
-/// Numbers further from their row's timestamp are no instants.
+/// Numbers further than this from their row's timestamp are not treated as instants.
 const FAR_SECONDS: i64 = 400 * DAY;
 const MONTHS: [&[u8; 3]; 12] =
     [b"Jan", b"Feb", b"Mar", b"Apr", b"May", b"Jun", b"Jul", b"Aug", b"Sep", b"Oct", b"Nov", b"Dec"];
 
-/// What stands before the time of day.
+/// Format of the date before the time of day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 enum Date {
-    /// The whole is a number of units since the epoch.
+    /// No date or time of day: the instant is a number of units since the epoch.
     Epoch = 0,
-    /// Nothing.
+    /// Only the time of day.
     Missing = 1,
     /// `2026-12-22`.
     Iso = 2,
@@ -29,20 +29,21 @@ enum Date {
     Log = 3,
 }
 
-/// How the instants of a column are written, all of them with the same length.
+/// Format of the instants in a column. All of them have the same length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct TimeFormat {
     date: Date,
-    /// Between date and time.
+    /// Separator between date and time.
     between: u8,
-    /// Before the fraction of the second.
+    /// Separator before the fraction of the second.
     point: u8,
     /// Digits of the fraction, at most 9.
     digits: u8,
 }
 
 impl TimeFormat {
-    /// The clock that wrote the start of `text`, and how many bytes that is; `timestamp` is the row's own.
+    /// Detects the format of the instant at the start of `text`, and returns it with the instant's length. `timestamp`
+    /// is that of the row.
     pub(super) fn of(text: &[u8], timestamp: i64) -> Option<(Self, usize)> {
         let numeric = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
         if let (10 | 13 | 16 | 19, true) = (numeric, numeric == text.len()) {
@@ -67,12 +68,12 @@ impl TimeFormat {
         format.read(text.get(..len)?).map(|_| (format, len))
     }
 
-    /// Units in a second.
+    /// Returns the number of units per second.
     fn units(self) -> i64 {
         [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000, NANOS][usize::from(self.digits)]
     }
 
-    /// The timestamp of a row in units of this clock.
+    /// Converts a row's timestamp to the units of this format.
     #[inline]
     pub(super) fn to_units(self, timestamp: i64) -> i64 {
         let unit = 9 - self.digits;
@@ -82,7 +83,7 @@ impl TimeFormat {
         }
     }
 
-    /// The instant that [`Clock::write`] writes as `text`.
+    /// Parses an instant. The inverse of [`TimeFormat::write`].
     pub(super) fn read(self, text: &[u8]) -> Option<i64> {
         let (days, time) = match self.date {
             Date::Epoch => {
@@ -115,7 +116,7 @@ impl TimeFormat {
         }
     }
 
-    /// Writes an instant. Any number gives some text.
+    /// Prints an instant. Accepts any number.
     #[inline]
     pub(super) fn write(self, instant: i64, out: &mut OutputBuffer) -> Option<()> {
         if self.date == Date::Epoch {
@@ -143,7 +144,7 @@ impl TimeFormat {
         out.put(&text.bytes, 0, text.len)
     }
 
-    /// The length of every instant.
+    /// Returns the length of a printed instant.
     pub(super) fn len(self) -> usize {
         let digits = usize::from(self.digits);
         let time = 8 + usize::from(digits > 0) + digits;
@@ -155,7 +156,7 @@ impl TimeFormat {
         }
     }
 
-    /// False when no instant contains `part`, in any case of letters.
+    /// Returns false if no instant can contain `part`, ignoring case.
     pub(super) fn may_write(self, part: &[u8]) -> bool {
         let signs = [self.between, self.point, b':', b'-', b'/'];
         let is_sign = |byte: &u8| self.date != Date::Epoch && signs.iter().any(|sign| sign.eq_ignore_ascii_case(byte));
@@ -182,7 +183,7 @@ impl TimeFormat {
     }
 }
 
-/// `number` without its last `digits` digits, rounded down. The usual divisors are constants, which need no division.
+/// Drops the last `digits` digits of `number`, rounding down. Common divisors are constants to avoid a division.
 #[inline(always)]
 fn shifted(number: i64, digits: u8) -> i64 {
     match digits {
@@ -194,7 +195,7 @@ fn shifted(number: i64, digits: u8) -> i64 {
     }
 }
 
-/// A number of at most 19 digits.
+/// Parses a number of at most 19 digits.
 #[inline]
 fn number(text: &[u8]) -> Option<i64> {
     let number = text.iter().try_fold(0u64, |number, byte| {
@@ -204,7 +205,7 @@ fn number(text: &[u8]) -> Option<i64> {
     number?.try_into().ok()
 }
 
-/// The day since the epoch of a date that exists.
+/// Converts a date to days since the epoch, or returns `None` if it does not exist.
 fn day(year: &[u8], month: i64, day: &[u8]) -> Option<i64> {
     let (year, day) = (number(year)?, number(day)?);
     if !(1..=12).contains(&month) || !(1..=31).contains(&day) {

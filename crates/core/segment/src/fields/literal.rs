@@ -1,7 +1,7 @@
-//! The ways in which a literal can lie in a line of a template.
+//! Determines where a literal can occur in the lines of a template.
 //!
-//! An occurrence lies within one text of the template, or it *touches* a value: it lies within the value, or goes on over
-//! one of its ends. A value that touches no occurrence can be replaced by another such value without changing any of them.
+//! An occurrence is either within one text of the template, or it *touches* a value: it is inside the value or crosses
+//! one of its ends. Replacing one untouched value with another changes no occurrence.
 
 use std::borrow::Cow;
 
@@ -9,20 +9,20 @@ use memchr::memmem::{self, Finder};
 
 use super::{heads::ColumnHead, template::Template};
 
-/// The longest literal: [`Cuts`] have a bit for each of its positions.
+/// Maximum length of a literal. [`Cuts`] has one bit for each position.
 pub(super) const LITERAL_BYTES_MAX: usize = 127;
 
-/// The Kelvin sign and the long s: the only other characters that are ASCII letters in another case.
+/// The Kelvin sign and the long s, the only non-ASCII characters that fold to ASCII letters.
 const ODD_CASES: [&str; 2] = ["\u{212a}", "\u{17f}"];
 
-/// A text that is searched for.
+/// A text to search for.
 pub(super) struct Literal {
-    /// In lower case where case is ignored.
+    /// Lowercase if the search ignores case.
     pub(super) finder: Finder<'static>,
     case_insensitive: bool,
 }
 
-/// Positions within a literal at which a value may begin and end, as far as the texts around it tell; a bit for each.
+/// Positions in a literal at which a value may begin or end, given the texts around it. One bit per position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Cuts {
     starts: u128,
@@ -48,16 +48,16 @@ fn positions(mut bits: u128) -> impl Iterator<Item = usize> {
     })
 }
 
-/// The places that a literal may have in the lines of a template.
+/// The possible positions of a literal in the lines of a template.
 pub(super) struct Placement {
-    /// True when one of the texts contains it.
+    /// Whether one of the template's texts contains the literal.
     pub(super) in_text: bool,
     /// The cuts of each step.
     pub(super) cuts: Vec<Cuts>,
 }
 
 impl Literal {
-    /// `None` for literals that are too long, or whose case only Unicode's tables can ignore.
+    /// Returns `None` if the literal is empty or too long, or if ignoring its case needs Unicode tables.
     pub(super) fn new(bytes: &[u8], case_insensitive: bool) -> Option<Self> {
         if !(1..=LITERAL_BYTES_MAX).contains(&bytes.len()) || case_insensitive && !bytes.is_ascii() {
             return None;
@@ -66,7 +66,7 @@ impl Literal {
         Some(Self { finder: Finder::new(&bytes).into_owned(), case_insensitive })
     }
 
-    /// `text` in the case of the literal; `None` where that would change its length.
+    /// Lowercases `text` if the search ignores case. Returns `None` if case folding would change its length.
     pub(super) fn fold<'t>(&self, text: &'t [u8]) -> Option<Cow<'t, [u8]>> {
         if !self.case_insensitive {
             return Some(text.into());
@@ -75,7 +75,7 @@ impl Literal {
         is_plain.then(|| text.to_ascii_lowercase().into())
     }
 
-    /// `None` where the literal may be anywhere.
+    /// Locates the literal in `template`. Returns `None` if it may be anywhere.
     pub(super) fn placement(&self, template: &Template) -> Option<Placement> {
         let all = self.fold(&template.text)?;
         let text = |at: usize| &all[template.before(at)];
@@ -86,7 +86,7 @@ impl Literal {
         Some(Placement { in_text, cuts: cuts.collect() })
     }
 
-    /// The positions at which a value may begin behind the text `before`, which may itself follow a value.
+    /// Returns the positions at which a value may begin after the text `before`, which may itself follow a value.
     fn starts(&self, before: &[u8], follows_value: bool) -> u128 {
         let literal = self.finder.needle();
         let near = (1..literal.len()).filter(|&cut| before.last().is_none_or(|&last| last == literal[cut - 1]));
@@ -95,7 +95,7 @@ impl Literal {
         fitting.fold(0, |bits, cut| bits | 1 << cut)
     }
 
-    /// The positions at which a value may end before the text `behind`, which may itself precede a value.
+    /// Returns the positions at which a value may end before the text `after`, which may itself precede a value.
     fn ends(&self, after: &[u8], precedes_value: bool) -> u128 {
         let literal = self.finder.needle();
         let near = (1..literal.len()).filter(|&cut| after.first().is_none_or(|&first| first == literal[cut]));
@@ -104,7 +104,7 @@ impl Literal {
         fitting.fold(0, |bits, cut| bits | 1 << cut)
     }
 
-    /// True when the literal may go on over an end of `value`, which is [folded](Literal::fold).
+    /// Returns whether the literal may cross an end of `value`, which must be [folded](Literal::fold).
     #[inline]
     pub(super) fn crosses(&self, value: &[u8], cuts: Cuts) -> bool {
         let literal = self.finder.needle();
@@ -115,12 +115,12 @@ impl Literal {
         positions(cuts.starts).any(enters) || positions(cuts.ends).any(|cut| value.ends_with(&literal[..cut]))
     }
 
-    /// True when the literal may touch `value`.
+    /// Returns whether the literal may touch `value`.
     pub(super) fn touches(&self, value: &[u8], cuts: Cuts) -> bool {
         self.fold(value).is_none_or(|value| self.finder.find(&value).is_some() || self.crosses(&value, cuts))
     }
 
-    /// True when the literal may touch a value of the column, as far as the `head` of its page tells.
+    /// Returns whether the literal may touch a value of the column, judging only by the page's `head`.
     pub(super) fn may_touch(&self, column: &ColumnHead<'_>, head: &[u8], cuts: Cuts) -> bool {
         match column {
             ColumnHead::Constant(_) => false,
@@ -137,7 +137,8 @@ impl Literal {
         }
     }
 
-    /// True when a part of the literal between its ends or cuts `fits` into a typed value. These are never empty.
+    /// Returns whether some part of the literal, delimited by its ends or by cuts, `fits` a typed value. Typed values
+    /// are never empty.
     fn has_part(&self, cuts: Cuts, fits: impl Fn(&[u8]) -> bool) -> bool {
         let literal = self.finder.needle();
         positions(cuts.starts | 1).any(|start| {
@@ -153,7 +154,7 @@ mod tests {
 
     #[test]
     fn literals_touch_values_within_and_over_their_ends() {
-        // literal, text before, value, text behind
+        // (literal, text before, value, text after, touches)
         let cases = [
             ("timeout", "msg=\"", "a timeout", "\"", true),
             ("timeout", "msg=\"", "time", "\"", false),

@@ -1,7 +1,7 @@
-//! A page whose columns are loaded on demand, and the places of a row's values in them.
+//! A page whose columns are loaded on demand, and the mapping from rows to positions in columns.
 //!
-//! A column has values only for rows whose shape has its key. So the place of a row's value is the number of such rows
-//! before it, which is the row's own number where all shapes have the key.
+//! A column has values only for rows whose shape has its key. The position of a row's value is therefore the number of
+//! such rows before it. If all shapes have the key, that is the row number.
 
 use bytes::Bytes;
 
@@ -14,13 +14,13 @@ use super::{
 };
 use crate::{error::Fault, format::EXPANDED_BYTES_MAX};
 
-/// The head and the codes of a page, and the columns that were loaded so far.
+/// The head and codes of a page, and the columns loaded so far.
 pub(crate) struct OpenPage<'a> {
     pub(super) head: PageHead<'a>,
     pub(super) rows: usize,
     /// Bytes of all lines.
     pub(super) line_bytes: usize,
-    /// The code of each row; empty where all have the same.
+    /// The code of each row. Empty if all rows have the same code.
     codes: Vec<u16>,
     /// The number of rows with each code.
     pub(super) code_rows: Vec<usize>,
@@ -32,14 +32,14 @@ pub(crate) struct OpenPage<'a> {
 
 /// The selected rows that have a value in a column.
 pub(super) enum Cells {
-    /// All of them, each at the place of its row number.
+    /// All selected rows. A value's position is its row number.
     All,
-    /// Some: the index in the selection, and the place in the column.
+    /// Some of the rows, as (index in the selection, position in the column).
     Some(Vec<(u32, u32)>),
 }
 
 impl Cells {
-    /// Calls `visit` with the index in the selection and the place in the column.
+    /// Calls `visit` with each cell's index in the selection and position in the column.
     #[inline(always)]
     pub(super) fn each(
         &self,
@@ -57,7 +57,7 @@ impl Cells {
 }
 
 impl<'a> OpenPage<'a> {
-    /// Opens a page of which `parts` were fetched, each with its offset in a chunk of `data_len` bytes.
+    /// Opens a page from the fetched `parts` of its chunk of `data_len` bytes. Each part comes with its offset.
     pub(crate) fn new(
         fields: PageFields<'a>,
         parts: Vec<(usize, Bytes)>,
@@ -88,7 +88,7 @@ impl<'a> OpenPage<'a> {
         Ok(Self { head, rows, line_bytes, codes, code_rows, column_rows, payloads, columns })
     }
 
-    /// Opens a page with its whole chunk.
+    /// Opens a page from its whole chunk.
     pub(crate) fn whole(fields: PageFields<'a>, data: Bytes, rows: usize, line_bytes: u64) -> Result<Self, Fault> {
         let data_len = data.len();
         Self::new(fields, vec![(0, data)], data_len, rows, line_bytes)
@@ -99,7 +99,7 @@ impl<'a> OpenPage<'a> {
         self.codes.get(row as usize).map_or(self.head.only(), |&code| code.into())
     }
 
-    /// The codes that selected rows have, ascending.
+    /// Returns the distinct codes of the selected rows, in ascending order.
     pub(super) fn codes_of(&self, selection: &Selection) -> Vec<usize> {
         let all = 0..self.code_rows.len();
         if self.codes.is_empty() || selection.len() == self.rows {
@@ -110,7 +110,7 @@ impl<'a> OpenPage<'a> {
         all.filter(|&code| is_present[code]).collect()
     }
 
-    /// Decodes a column unless it is decoded already.
+    /// Decodes a column if it is not loaded yet.
     pub(super) fn load(&mut self, column: usize) -> Result<(), Fault> {
         if self.columns[column].is_none() {
             self.columns[column] = Some(self.head.columns[column].load(&mut self.payloads, self.column_rows[column])?);
@@ -118,17 +118,18 @@ impl<'a> OpenPage<'a> {
         Ok(())
     }
 
-    /// A column that was loaded.
+    /// Returns a loaded column.
     pub(super) fn column(&self, column: usize) -> Result<&Column, Fault> {
         self.columns[column].as_ref().ok_or(MALFORMED)
     }
 
-    /// True when every row has a value in the column.
+    /// Returns whether every row has a value in the column.
     pub(super) fn is_dense(&self, column: usize) -> bool {
         self.column_rows[column] == self.rows
     }
 
-    /// Loads columns and finds their cells. `wanted` has each of [`OpenPage::codes_of`] with the columns to read in its rows.
+    /// Loads columns and returns their cells. `required` pairs each code from [`OpenPage::codes_of`] with the columns
+    /// to read in its rows.
     pub(super) fn cells(
         &mut self,
         selection: &Selection,
@@ -163,10 +164,10 @@ impl<'a> OpenPage<'a> {
     }
 }
 
-/// The places of one row's values in some columns, for rows in ascending order.
+/// Tracks the positions of a row's values in some columns. Moves only forward.
 pub(super) struct Cursor<'p> {
     page: &'p OpenPage<'p>,
-    /// The followed columns of each code; empty where no column is followed.
+    /// The tracked columns of each code. Empty if no column is tracked.
     followed: Vec<Vec<usize>>,
     row: u32,
     pub(super) positions: Vec<u32>,

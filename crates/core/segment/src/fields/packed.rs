@@ -1,5 +1,6 @@
-//! Whole numbers in blocks, so that any row is found without those before it: the least number of a block, and of the
-//! others what they are above it, in as many bits as the greatest needs.
+//! Integers in bit-packed blocks, so that any row can be decoded without those before it.
+//!
+//! A block stores its minimum, then each number's offset from it in as many bits as the largest offset needs.
 
 use skald_model::varint::{self, Reader};
 
@@ -10,7 +11,7 @@ fn width(block: &[u64]) -> (u64, u32) {
     (least, 64 - (greatest - least).leading_zeros())
 }
 
-/// How many bytes `numbers` take, about.
+/// Estimates the encoded size of `numbers` in bytes.
 pub(super) fn size(numbers: &[u64]) -> usize {
     let block = |block: &[u64]| {
         let (least, width) = width(block);
@@ -29,7 +30,7 @@ pub(super) fn put(out: &mut Vec<u8>, numbers: &[u64]) {
     }
 }
 
-/// Reads `count` numbers, which are all of `bytes`.
+/// Decodes `count` numbers, which must fill `bytes` exactly.
 pub(super) fn take(bytes: &[u8], count: usize) -> Option<Vec<u64>> {
     let mut reader = Reader::new(bytes);
     let mut numbers = Vec::with_capacity(count);

@@ -10,27 +10,27 @@ use crate::{error::Fault, format::EXPANDED_BYTES_MAX};
 
 pub(super) const MALFORMED: Fault = Fault::Malformed("fields of a page");
 
-/// The index's part of a page of columns.
+/// The parts of the index that describe a columnar page.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PageFields<'a> {
-    /// Those of the section.
+    /// The shapes of the section.
     pub(crate) shapes: &'a SectionShapes,
     pub(crate) head: &'a [u8],
 }
 
-/// The head of a page, read.
+/// The decoded head of a page.
 pub(super) struct PageHead<'a> {
     pub(super) fields: PageFields<'a>,
-    /// By code: the number of a shape in the section. Code 0, whole lines, has none.
+    /// For each code, the number of its shape in the section. Code 0 is for whole lines and has no shape.
     pub(super) shapes: Vec<Option<usize>>,
-    /// The column of each value of each code's lines.
+    /// For each code, the column of each slot.
     pub(super) slot_columns: Vec<Vec<usize>>,
     pub(super) codes: Vec<Payload<'a>>,
     pub(super) columns: Vec<ColumnHead<'a>>,
 }
 
 impl<'a> PageHead<'a> {
-    /// Reads the head of a page whose payloads take `data_len` bytes.
+    /// Decodes the head of a page whose payloads take `data_len` bytes.
     pub(super) fn read(fields: PageFields<'a>, data_len: usize) -> Option<Self> {
         let mut head = Head::new(fields.head);
         let count = head.reader.count().filter(|&count| count <= SHAPES_MAX)?;
@@ -51,14 +51,14 @@ impl<'a> PageHead<'a> {
                 codes.push(head.payload()?);
             }
         }
-        // Whole lines come first, and are a column like the others.
+        // Whole lines are the first column.
         if has_whole {
             slot_columns.iter_mut().flatten().for_each(|column| *column += 1);
             slot_columns[0].push(0);
         }
         let columns = (0..numbers.len() + usize::from(has_whole)).map(|_| ColumnHead::take(&mut head));
         let columns: Vec<ColumnHead<'_>> = columns.collect::<Option<_>>()?;
-        // Each code has a line with its texts, so these are no longer than the lines of a page.
+        // Every code has at least one line, so the texts of all codes cannot exceed the line bytes of a page.
         let mut budget = EXPANDED_BYTES_MAX;
         for (shape, slot_columns) in shapes.iter().zip(&slot_columns) {
             let own = shape.map_or(0, |shape| fields.shapes.text_len(shape));
@@ -68,7 +68,7 @@ impl<'a> PageHead<'a> {
         (head.finish()? == data_len).then_some(Self { fields, shapes, slot_columns, codes, columns })
     }
 
-    /// The code of each row, not checked against the shapes; `None` where all have the same.
+    /// Returns the code of each row, or `None` if all have the same. The codes are not checked against the shapes.
     pub(super) fn codes(&self, rows: usize, payloads: &mut Payloads) -> Result<Option<Vec<u16>>, Fault> {
         let planes = self.codes.iter().map(|plane| payloads.load(plane)).collect::<Result<Vec<_>, _>>()?;
         if planes.iter().any(|plane| plane.len() != rows) {
@@ -82,12 +82,12 @@ impl<'a> PageHead<'a> {
         Ok(Some(codes))
     }
 
-    /// The code that all rows have where they have no codes.
+    /// Returns the code of all rows of a page that stores no codes.
     pub(super) fn only(&self) -> usize {
         self.shapes.len() - 1
     }
 
-    /// The shape of rows with this code; whole lines have none.
+    /// Returns the shape of rows with this code, or `None` for whole lines.
     pub(super) fn shape(&self, code: usize) -> Option<Shape<'a>> {
         self.fields.shapes.get(self.shapes[code]?)
     }

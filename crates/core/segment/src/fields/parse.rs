@@ -12,7 +12,7 @@ pub(super) struct Found {
     pub(super) ending: Ending,
 }
 
-/// Writes the values of `line` to `found`, in their order.
+/// Writes the values of `line` to `found`, in order, and returns the kind of the line.
 pub(super) fn parse(line: &[u8], found: &mut Vec<Found>) -> Kind {
     found.clear();
     if line.first() == Some(&b'{') && json(line, found).is_some() {
@@ -27,7 +27,7 @@ pub(super) fn parse(line: &[u8], found: &mut Vec<Found>) -> Kind {
     Kind::Text
 }
 
-/// Objects and arrays within one another; deeper lines are text.
+/// Maximum nesting of objects and arrays. Deeper lines are treated as text.
 const DEPTH_MAX: u32 = 60;
 
 fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
@@ -36,7 +36,7 @@ fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
         found.push(Found { start, end, ending });
         Some(end)
     };
-    // A bit for each thing that is open, the innermost one last: 1 for objects.
+    // A stack of open containers, one bit each, with the innermost in the lowest bit: 1 for objects.
     let (mut open, mut depth, mut at) = (0u64, 0, 0);
     loop {
         at = skip_blanks(line, at);
@@ -62,7 +62,7 @@ fn json(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
             b'n' if line[at..].starts_with(b"null") => at += 4,
             _ => at = add(Ending::Bare, at)?,
         }
-        // What follows a value: the ends of what it stands in, then the next one.
+        // After a value: close any containers that end here, then move to the next value.
         loop {
             at = skip_blanks(line, at);
             if depth == 0 {
@@ -96,7 +96,7 @@ fn skip_blanks(line: &[u8], at: usize) -> usize {
     at + line[at..].iter().take_while(|byte| matches!(byte, b' ' | b'\t' | b'\r' | b'\n')).count()
 }
 
-/// The byte behind the colon of the key that begins at `at`.
+/// Returns the offset after the colon of the key that begins at `at`.
 fn skip_key(line: &[u8], at: usize) -> Option<usize> {
     if *line.get(at)? != b'"' {
         return None;
@@ -105,7 +105,7 @@ fn skip_key(line: &[u8], at: usize) -> Option<usize> {
     (*line.get(end + 1)? == b':').then_some(end + 2)
 }
 
-/// Pairs, and words without a digit between them: at least two pairs, and more of them than words.
+/// Parses `logfmt`: at least two pairs, possibly mixed with words without digits. Pairs must outnumber words.
 fn logfmt(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
     let (mut pairs, mut words, mut at) = (0, 0, 0);
     while at < line.len() {
@@ -132,7 +132,7 @@ fn logfmt(line: &[u8], found: &mut Vec<Found>) -> Option<()> {
     (pairs >= 2 && pairs > words).then_some(())
 }
 
-/// Adds the value behind an equals sign, and gives the place behind it.
+/// Adds the value after an equals sign and returns the offset after it.
 fn pair_value(line: &[u8], start: usize, found: &mut Vec<Found>) -> Option<usize> {
     match line.get(start) {
         None | Some(b' ') => Some(start),
@@ -151,7 +151,7 @@ fn pair_value(line: &[u8], start: usize, found: &mut Vec<Found>) -> Option<usize
     }
 }
 
-/// What stands in quotes, and words with a digit.
+/// Finds the values of plain text: quoted strings and words with a digit.
 fn text(line: &[u8], found: &mut Vec<Found>) {
     let mut at = 0;
     while at < line.len() {

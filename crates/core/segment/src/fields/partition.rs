@@ -1,19 +1,19 @@
-//! Rows in groups that are split column by column.
+//! A partition of rows into groups, refined column by column.
 
 use std::hash::Hash;
 
 use hashbrown::HashMap;
 
-/// Up to this many groups are numbered by arithmetic, whether they have rows or not. Beyond it a hash table is cheaper
-/// than going through the empty ones.
+/// Up to this many groups are numbered arithmetically, including empty ones. Beyond that, a hash table is cheaper than
+/// visiting the empty groups.
 const COMPUTED_MAX: usize = 1 << 14;
 
 /// The group of each row.
 pub(crate) struct Partition {
     groups: Vec<u32>,
-    /// A bound of the numbers in `groups`.
+    /// Exclusive upper bound of the numbers in `groups`.
     count: usize,
-    /// True when each row is a group of its own.
+    /// Whether every row is its own group.
     is_finest: bool,
 }
 
@@ -25,7 +25,7 @@ pub(crate) struct Groups {
 }
 
 impl Partition {
-    /// One group for each run of rows, given where these end.
+    /// Creates one group per run of rows, given the ends of the runs.
     pub(crate) fn of_runs(ends: impl Iterator<Item = usize>) -> Self {
         let (mut groups, mut count) = (Vec::new(), 0);
         for end in ends {
@@ -35,7 +35,7 @@ impl Partition {
         Self { groups, count, is_finest: false }
     }
 
-    /// Splits by a key for every row; all keys are less than `bound`.
+    /// Splits the groups by a key for every row. All keys must be less than `bound`.
     pub(crate) fn split_all(&mut self, bound: usize, keys: impl Iterator<Item = u32>) {
         if self.is_finest || self.count.saturating_mul(bound) > COMPUTED_MAX {
             return self.split(keys.enumerate());
@@ -44,7 +44,7 @@ impl Partition {
         self.count *= bound;
     }
 
-    /// Splits some rows from the others, and from one another by their keys.
+    /// Separates the given rows from all others, and from each other by their keys.
     pub(crate) fn split<K: Hash + Eq>(&mut self, keys: impl Iterator<Item = (usize, K)>) {
         if self.is_finest {
             return;
@@ -55,14 +55,14 @@ impl Partition {
             self.groups[row] = *numbers.entry((self.groups[row], key)).or_insert(next);
         }
         self.count += numbers.len();
-        // Where most rows differ, hashing further columns costs more than the few larger groups save.
+        // If most rows differ, hashing further columns costs more than the few larger groups save.
         if numbers.len() * 4 > self.groups.len() * 3 {
             self.isolate(0..self.groups.len());
             self.is_finest = true;
         }
     }
 
-    /// Gives each of `rows` a group of its own.
+    /// Moves each of `rows` into its own group.
     pub(super) fn isolate(&mut self, rows: impl Iterator<Item = usize>) {
         for row in rows {
             self.groups[row] = self.count as u32;
@@ -71,7 +71,7 @@ impl Partition {
     }
 
     pub(crate) fn finish(mut self) -> Groups {
-        // Number and size of each group.
+        // The new number and the size of each group.
         let mut seen = vec![(0u32, 0u32); self.count];
         let mut firsts = Vec::new();
         for (group, row) in self.groups.iter_mut().zip(0..) {

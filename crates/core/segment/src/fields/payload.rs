@@ -1,5 +1,7 @@
-//! The bytes of columns: the head of a page says where each payload lies in the page's chunk, so that one of them can be
-//! read without the others. Short ones lie in the head itself.
+//! Payloads: the stored bytes of columns.
+//!
+//! The head of a page locates each payload in the page's chunk, so payloads can be read individually. Short ones are
+//! inlined in the head.
 
 use std::ops::Range;
 
@@ -12,18 +14,18 @@ use crate::{
     format::{self, EXPANDED_BYTES_MAX},
 };
 
-/// Longer payloads stand in the chunk.
+/// Maximum size of an inline payload. Longer ones are stored in the chunk.
 const INLINE_MAX: usize = 64;
-/// Says that a payload is inline; others begin with their codec and this.
+/// Tag of an inline payload. Other payloads are tagged with `STORED` plus their codec.
 const INLINE: u8 = 0;
 const STORED: u8 = 1;
 
-/// The head of a page and its payloads, as they are written.
+/// Output buffers for the head and payloads of a page.
 pub(super) struct Output<'a> {
     pub(super) head: &'a mut Vec<u8>,
     pub(super) data: &'a mut Vec<u8>,
     pub(super) compressor: &'a mut Compressor,
-    /// How texts are compressed.
+    /// Codec for texts.
     pub(super) codec: Codec,
 }
 
@@ -39,7 +41,7 @@ impl Output<'_> {
         Ok(())
     }
 
-    /// Adds a byte for each row.
+    /// Adds a payload of one-byte codes.
     pub(super) fn put_codes(&mut self, raw: &[u8]) -> Result<(), WriteError> {
         if raw.len() <= INLINE_MAX || self.codec == Codec::None {
             return self.put(raw, Codec::None);
@@ -48,7 +50,7 @@ impl Output<'_> {
         Ok(())
     }
 
-    /// Adds numbers, which gain from one codec only.
+    /// Adds a payload of numbers, compressed with the codec for numbers.
     pub(super) fn put_numbers(&mut self, raw: &[u8]) -> Result<(), WriteError> {
         self.put(raw, self.codec.for_numbers())
     }
@@ -62,7 +64,7 @@ fn put_stored(head: &mut Vec<u8>, data: &mut Vec<u8>, (tag, stored): (u8, &[u8])
     data.extend_from_slice(stored);
 }
 
-/// The position of a payload.
+/// The location of a payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Payload<'a> {
     Inline(&'a [u8]),
@@ -70,7 +72,7 @@ pub(super) enum Payload<'a> {
 }
 
 impl Payload<'_> {
-    /// Its bytes in the page's chunk; `None` where it lies in the head.
+    /// Returns the byte range in the page's chunk, or `None` for an inline payload.
     pub(super) fn range(&self) -> Option<Range<usize>> {
         match self {
             Self::Inline(_) => None,
@@ -79,7 +81,7 @@ impl Payload<'_> {
     }
 }
 
-/// A text in the head of a page.
+/// Byte range of a text in the head of a page.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Text {
     pub(super) start: usize,
@@ -93,16 +95,16 @@ impl Text {
         self.end - self.start
     }
 
-    /// The text in `head`, which it was read from.
+    /// Returns the text from the `head` it was read from.
     pub(super) fn of(self, head: &[u8]) -> &[u8] {
         &head[self.start..self.end]
     }
 }
 
-/// Reads the head of a page, and finds the payloads it speaks of.
+/// Reader for the head of a page. Tracks the offsets of the payloads.
 pub(super) struct Head<'a> {
     pub(super) reader: Reader<'a>,
-    /// Where the next payload begins.
+    /// Offset of the next payload in the chunk.
     at: usize,
 }
 
@@ -129,13 +131,13 @@ impl<'a> Head<'a> {
         Some(Payload::Stored { codec: tag - STORED, raw_len, range, crc })
     }
 
-    /// How many bytes all payloads take, at the end of the head.
+    /// Returns the total size of the payloads, or `None` if the head has unread bytes.
     pub(super) fn finish(self) -> Option<usize> {
         (self.reader.remaining() == 0).then_some(self.at)
     }
 }
 
-/// The payloads of a page, and how much more they may expand to.
+/// The fetched payloads of a page, and the remaining budget for their decompressed size.
 pub(super) struct Payloads {
     /// The fetched parts of the chunk, each with its offset.
     parts: Vec<(usize, Bytes)>,

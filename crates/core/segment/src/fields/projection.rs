@@ -1,4 +1,4 @@
-//! The slots of a page that a query reads. They follow from the head alone, so they are known before the page is fetched.
+//! The slots of a page that a query reads. They depend only on the head, so they are known before the page is fetched.
 
 use std::{
     cell::{OnceCell, RefCell},
@@ -19,10 +19,10 @@ use super::{
     template::Template,
 };
 
-/// Pages with more shapes are fetched whole: going through all of them twice costs more than the bytes.
+/// Pages with more shapes are fetched whole, because visiting every shape twice costs more than the bytes saved.
 const PLANNED_SHAPES_MAX: usize = 64;
 
-/// The use that a query makes of each code's lines; `None`: it reads them whole.
+/// A query's use of each code's lines. `None` means that it reads them whole.
 pub(crate) struct Projection(pub(super) Vec<Option<Arc<ShapeUse>>>);
 
 impl Projection {
@@ -48,14 +48,14 @@ impl Projection {
 }
 
 impl OpenPage<'_> {
-    /// The slots that `reader` reads.
+    /// Returns the slots that `reader` reads.
     pub(crate) fn project(&self, reader: &mut dyn FieldReader) -> Projection {
         Projection::new(&self.head, reader)
     }
 }
 
 impl PageFields<'_> {
-    /// The payloads that `reader` needs of a chunk of `data_len` bytes; `None`: all.
+    /// Returns the ranges that `reader` needs from a chunk of `data_len` bytes, or `None` for the whole chunk.
     pub(crate) fn payloads_read(self, data_len: usize, reader: &mut dyn FieldReader) -> Option<Vec<Range<usize>>> {
         Reader::new(self.head).count().filter(|&shapes| shapes <= PLANNED_SHAPES_MAX)?;
         let head = PageHead::read(self, data_len)?;
@@ -72,7 +72,7 @@ impl PageFields<'_> {
     }
 }
 
-/// A literal, and the last answer of each column about it: most shapes ask the same of the columns that they share.
+/// A literal and its last result for each column. Most shapes that share a column repeat the same test.
 struct LiteralCache {
     bytes: Vec<u8>,
     case_insensitive: bool,

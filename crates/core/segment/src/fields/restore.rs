@@ -1,4 +1,4 @@
-//! Lines out of the columns of a page, or only their lengths.
+//! Restores lines, or only their lengths, from the columns of a page.
 
 use skald_model::LineColumn;
 
@@ -13,17 +13,17 @@ use super::{
 };
 use crate::{buffer::OutputBuffer, error::Fault};
 
-/// A step of a template with its column at hand.
+/// A step of a template, with its loaded column.
 struct Piece<'p> {
     start: usize,
     end: usize,
     values: &'p Column,
-    /// The number of the column, where some rows have no value in it.
+    /// The column's number, if some rows have no value in it.
     sparse: Option<usize>,
 }
 
 impl OpenPage<'_> {
-    /// The lines of the selected rows.
+    /// Restores the lines of the selected rows.
     pub(crate) fn lines(&mut self, selection: &Selection) -> Result<LineColumn, Fault> {
         let lines = self.write(selection, |_, _| true)?;
         if selection.len() == self.rows && lines.buffer().len() != self.line_bytes {
@@ -32,7 +32,7 @@ impl OpenPage<'_> {
         Ok(lines)
     }
 
-    /// The lines of the selected rows with placeholders in the slots that are not read.
+    /// Restores the lines of the selected rows, with placeholders in the slots that are not read.
     pub(crate) fn examples(&mut self, selection: &Selection, projection: &Projection) -> Result<LineColumn, Fault> {
         self.write(selection, |code, slot| projection.reads(code, slot))
     }
@@ -86,7 +86,7 @@ impl OpenPage<'_> {
         Ok(pieces)
     }
 
-    /// The lengths of the selected lines. Columns whose values have one length are not read.
+    /// Returns the lengths of the selected lines, without loading columns of fixed-length values.
     pub(super) fn lengths(&mut self, selection: &Selection) -> Result<Vec<usize>, Fault> {
         let (mut fixed, mut required) = (vec![0; self.code_rows.len()], Vec::new());
         for code in self.codes_of(selection) {
@@ -107,7 +107,7 @@ impl OpenPage<'_> {
         if lengths.iter().sum::<usize>() > self.line_bytes { Err(MALFORMED) } else { Ok(lengths) }
     }
 
-    /// Lines of zeros, as long as the selected ones.
+    /// Returns zero-filled lines with the lengths of the selected ones.
     pub(crate) fn blank_lines(&mut self, selection: &Selection) -> Result<LineColumn, Fault> {
         let (mut ends, mut end) = (Vec::with_capacity(selection.len()), 0);
         for len in self.lengths(selection)? {

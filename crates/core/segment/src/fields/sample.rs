@@ -1,5 +1,6 @@
-//! A look at a few lines that tells pages of prose from structured ones, before any work is spent on columns. Prose in
-//! columns is a little smaller at best, but takes two to four times as long to write and to search.
+//! Samples a few lines to tell prose from structured pages before any work is spent on columns.
+//!
+//! Prose in columns is slightly smaller at best, but takes two to four times as long to write and to search.
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -8,9 +9,9 @@ use super::{
     shapes::write_shape,
 };
 
-/// Lines that are looked at, from all over the page.
+/// Number of lines sampled, spread over the page.
 const LINES: usize = 48;
-/// Shapes of plain text that count as structured: the most frequent ones.
+/// Number of the most frequent plain-text shapes that count as structured.
 const TEXT_SHAPES: usize = 3;
 
 /// The kind of most lines of a page.

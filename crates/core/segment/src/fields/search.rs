@@ -1,5 +1,6 @@
-//! The rows of a page whose lines may meet a condition, found in the texts of shapes, in dictionaries, and in the few
-//! columns whose type can hold a literal.
+//! Finds the rows of a page whose lines may match a condition.
+//!
+//! It searches the texts of shapes, the dictionaries, and the few columns whose type can contain the literal.
 
 use skald_model::LineCondition;
 
@@ -13,10 +14,10 @@ use super::{
 };
 use crate::{buffer::OutputBuffer, error::Fault};
 
-/// Literals that are searched for in a page: more take longer than restoring its lines.
+/// Maximum number of literals to search for in a page. More would take longer than restoring its lines.
 const LITERALS_MAX: usize = 16;
 
-/// The search of one page.
+/// State of a search in one page.
 struct Search<'s, 'a> {
     page: &'s mut OpenPage<'a>,
     selection: &'s Selection,
@@ -27,7 +28,7 @@ struct Search<'s, 'a> {
     budget: usize,
 }
 
-/// The selected rows that may meet a condition.
+/// The selected rows that may match a condition.
 enum Hits {
     All,
     None,
@@ -57,8 +58,8 @@ impl Hits {
 }
 
 impl OpenPage<'_> {
-    /// Deselects rows whose lines cannot meet `condition`. With a `projection` only the slots that its query reads are
-    /// searched: no other value can make that query keep a row.
+    /// Deselects rows whose lines cannot match `condition`. With a `projection`, only the slots that its query reads
+    /// are searched, because no other value can make that query keep a row.
     pub(crate) fn search(
         &mut self,
         selection: &mut Selection,
@@ -108,7 +109,7 @@ impl Search<'_, '_> {
     fn literal(&mut self, literal: &Literal) -> Result<Hits, Fault> {
         let head = &self.page.head;
         let mut in_text = vec![false; head.shapes.len()];
-        // A column is searched once, with the cuts of all shapes that share it.
+        // Each column is searched once, with the cuts of all shapes that share it.
         let mut cuts = vec![Cuts::default(); head.columns.len()];
         let mut required = Vec::with_capacity(self.templates.len());
         for (code, template) in &self.templates {
@@ -182,7 +183,7 @@ impl Search<'_, '_> {
     }
 }
 
-/// For each of the values that lie side by side in `texts`: true when the literal touches it.
+/// Returns, for each of the values concatenated in `texts`, whether the literal touches it.
 fn touched(texts: &[u8], ends: &[u32], literal: &Literal, cuts: Cuts) -> Vec<bool> {
     let Some(texts) = literal.fold(texts) else { return vec![true; ends.len()] };
     let mut touched = vec![false; ends.len()];
@@ -191,7 +192,7 @@ fn touched(texts: &[u8], ends: &[u32], literal: &Literal, cuts: Cuts) -> Vec<boo
         let start = from + at;
         position += ends[position..].iter().take_while(|&&end| end as usize <= start).count();
         let Some(&end) = ends.get(position) else { break };
-        // A match that goes on into the next value is in neither, and so is any later one that begins in this value.
+        // A match that extends into the next value counts for neither. Any later match in this value would too.
         touched[position] = start + literal.finder.needle().len() <= end as usize;
         from = end as usize;
     }

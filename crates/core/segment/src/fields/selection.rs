@@ -1,8 +1,8 @@
-//! The rows of a page that are still wanted.
+//! The selected rows of a page.
 
 use std::ops::Range;
 
-/// Ascending rows of a page, with their timestamps.
+/// Rows of a page in ascending order, with their timestamps.
 #[derive(Clone, Debug, Default)]
 pub struct Selection {
     rows: Vec<u32>,
@@ -10,12 +10,12 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// All rows of a page with these timestamps.
+    /// Selects all rows of a page with these timestamps.
     pub(crate) fn all(timestamps: Vec<i64>) -> Self {
         Self { rows: (0..timestamps.len() as u32).collect(), timestamps }
     }
 
-    /// The rows in `ranges`, which ascend, of a page with these timestamps.
+    /// Selects the rows in the ascending `ranges` of a page with these timestamps.
     pub(crate) fn of(mut timestamps: Vec<i64>, ranges: &[Range<usize>]) -> Self {
         let mut rows = Vec::with_capacity(ranges.iter().map(Range::len).sum());
         for range in ranges {
@@ -33,7 +33,7 @@ impl Selection {
         self.rows.len()
     }
 
-    /// True when no row is left.
+    /// Returns whether no row is selected.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
@@ -47,10 +47,10 @@ impl Selection {
         &self.timestamps
     }
 
-    /// Keeps the rows for which `keep`, given the index in the selection and the timestamp, is true.
+    /// Keeps the rows for which `keep` returns true. Its arguments are the index in the selection and the timestamp.
     pub fn retain(&mut self, mut keep: impl FnMut(usize, i64) -> bool) {
         let (mut indexes, mut kept) = (vec![0; self.len()], 0);
-        // No branch on the answer: filters make it unpredictable.
+        // Branchless, because the results of filters are unpredictable.
         for (index, &timestamp) in self.timestamps.iter().enumerate() {
             indexes[kept] = index as u32;
             kept += usize::from(keep(index, timestamp));
@@ -60,7 +60,7 @@ impl Selection {
         }
     }
 
-    /// The rows at these ascending indexes of the selection.
+    /// Returns the rows at these ascending indexes of the selection.
     pub(crate) fn gather(&self, indexes: &[u32]) -> Self {
         Self {
             rows: indexes.iter().map(|&index| self.rows[index as usize]).collect(),

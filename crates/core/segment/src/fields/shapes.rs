@@ -1,8 +1,9 @@
-//! Shapes: lines without their values. All lines of a shape have the same keys and punctuation, so that a value is
-//! told by its place alone.
+//! Shapes: lines without their values.
 //!
-//! A shape is written as the text of a line in which two bytes stand for each value: a mark that no text has, and how
-//! the value ends.
+//! All lines of a shape have the same keys and punctuation, so a value is identified by its position (its *slot*).
+//!
+//! A shape is encoded as the text of a line with two bytes in place of each value: a mark that cannot occur in text,
+//! and the value's [`Ending`].
 
 use std::ops::Range;
 
@@ -16,12 +17,12 @@ use super::{
 };
 use crate::hasher::BuildSliceHasher;
 
-/// Stands for a value; UTF-8 never has this byte.
+/// Marks a value. This byte never occurs in UTF-8.
 const MARK: u8 = 0xff;
-/// What the shapes of a section may take; lines of others are kept as they are.
+/// Size limit of a section's shapes. Lines of further shapes are kept whole.
 const TEXT_BYTES_MAX: usize = 16 << 20;
 
-/// The text before a value, as a part of all texts, and how the value ends.
+/// A value's slot: the range of the text before it (in the text of all shapes), and its ending.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Slot {
     pub(super) start: u32,
@@ -29,14 +30,14 @@ pub(super) struct Slot {
     pub(super) ending: Ending,
 }
 
-/// Where one shape lies.
+/// The location of one shape in [`Shapes`].
 #[derive(Clone, Debug)]
 struct Entry {
     kind: Kind,
-    /// The whole of it in the text.
+    /// Range of the whole encoded shape.
     text: Range<u32>,
     slots: Range<u32>,
-    /// The text behind its last value.
+    /// Range of the text after the last value.
     tail: Range<u32>,
 }
 
@@ -44,25 +45,26 @@ struct Entry {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shape<'a> {
     pub(super) kind: Kind,
-    /// Of all shapes.
+    /// The text of all shapes.
     pub(super) text: &'a [u8],
     pub(super) slots: &'a [Slot],
     pub(super) tail: (u32, u32),
 }
 
 impl<'a> Shape<'a> {
-    /// The text before value `slot`.
+    /// Returns the text before value `slot`.
     pub(super) fn before(&self, slot: usize) -> &'a [u8] {
         let slot = self.slots[slot];
         &self.text[slot.start as usize..slot.end as usize]
     }
 
-    /// The text behind the last value.
+    /// Returns the text after the last value.
     pub(super) fn after(&self) -> &'a [u8] {
         &self.text[self.tail.0 as usize..self.tail.1 as usize]
     }
 
-    /// Whether `line` has this shape. If so, its values are appended to `values`, each with `offset` added.
+    /// Returns whether `line` has this shape. If so, appends the ranges of its values, shifted by `offset`, to
+    /// `values`.
     #[inline]
     pub(super) fn match_line(&self, line: &[u8], offset: u32, values: &mut Vec<(u32, u32)>) -> bool {
         let before = values.len();
@@ -91,7 +93,7 @@ impl<'a> Shape<'a> {
     }
 }
 
-/// True when `line` begins with the first `len` bytes of `text`. Short ones are compared as one number.
+/// Returns whether `line` begins with the first `len` bytes of `text`. Compares short prefixes as one integer.
 #[inline(always)]
 fn begins(line: &[u8], text: &[u8], len: usize) -> bool {
     match (line.first_chunk(), text.first_chunk()) {
@@ -102,7 +104,7 @@ fn begins(line: &[u8], text: &[u8], len: usize) -> bool {
     }
 }
 
-/// Shapes by number.
+/// A set of numbered shapes.
 #[derive(Debug, Default)]
 pub(super) struct Shapes {
     text: Vec<u8>,
@@ -133,14 +135,14 @@ impl Shapes {
         })
     }
 
-    /// The shape as it is written.
+    /// Returns the encoded shape.
     pub(super) fn written(&self, number: usize) -> &[u8] {
         let text = &self.entries[number].text;
         &self.text[text.start as usize..text.end as usize]
     }
 
-    /// The number of a shape that is `written` so, and whether it is new; `None` where there is no room for it, or it
-    /// is no shape.
+    /// Interns an encoded shape. Returns its number and whether it is new, or `None` if it is invalid or the set is
+    /// full.
     pub(super) fn number(&mut self, written: &[u8]) -> Option<(usize, bool)> {
         let hash = xxh3_64(written);
         let text_of = |number: &u32| {
@@ -186,7 +188,7 @@ impl Shapes {
     }
 }
 
-/// Writes the shape of `line`, whose values were `found`.
+/// Encodes the shape of `line`, given the values `found` in it.
 pub(super) fn write_shape(kind: Kind, line: &[u8], found: &[Found], out: &mut Vec<u8>) {
     out.clear();
     out.push(kind as u8);
@@ -199,8 +201,8 @@ pub(super) fn write_shape(kind: Kind, line: &[u8], found: &[Found], out: &mut Ve
     out.extend_from_slice(&line[done..]);
 }
 
-/// The shapes of a section's pages. Values behind the same key have the same number, whatever shape they stand in: they
-/// share a column.
+/// The shapes of a section's pages. Values of the same key get the same key number in every shape, so they share a
+/// column.
 #[derive(Debug, Default)]
 pub(crate) struct SectionShapes {
     pub(super) shapes: Shapes,
@@ -210,13 +212,13 @@ pub(crate) struct SectionShapes {
 }
 
 impl SectionShapes {
-    /// The keys of a shape's values.
+    /// Returns the key numbers of a shape's values.
     pub(super) fn keys(&self, shape: usize) -> &[u32] {
         let slots = &self.shapes.entries[shape].slots;
         &self.keys[slots.start as usize..slots.end as usize]
     }
 
-    /// Bytes of a shape's text: without its kind, and without the two bytes in place of each value.
+    /// Returns the length of a shape's text, without its kind and the two bytes for each value.
     pub(super) fn text_len(&self, shape: usize) -> usize {
         self.shapes.written(shape).len().saturating_sub(1 + 2 * self.keys(shape).len())
     }
@@ -229,13 +231,13 @@ impl SectionShapes {
         self.shapes.get(number)
     }
 
-    /// About how much memory they take.
+    /// Returns the approximate heap size.
     pub(crate) fn heap_bytes(&self) -> usize {
         let Shapes { text, slots, entries, .. } = &self.shapes;
         text.len() + size_of_val(&**slots) + size_of_val(&**entries) + size_of_val(&*self.keys) + entries.len() * 8
     }
 
-    /// The number here of shape `number` of a page; `None` where there is no room for it.
+    /// Adds shape `number` of a page. Returns its number in the section, or `None` if the section is full.
     pub(super) fn adopt(&mut self, page: &Shapes, number: usize) -> Option<usize> {
         let (adopted, is_new) = self.shapes.number(page.written(number))?;
         if is_new {
@@ -256,11 +258,11 @@ impl SectionShapes {
         }
     }
 
-    /// Reads what [`SectionShapes::encode`] wrote.
+    /// Decodes the output of [`SectionShapes::encode`].
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
         let mut all = Self::default();
         for expect in 0..reader.count()? {
-            // A shape that stands there twice would shift the numbers of those behind it.
+            // A repeated shape would shift the numbers of all later ones.
             let (number, _) = all.shapes.number(reader.bytes()?).filter(|&(number, _)| number == expect)?;
             for _ in 0..all.shapes.get(number)?.slots.len() {
                 all.keys.push(reader.u32()?);
@@ -271,8 +273,8 @@ impl SectionShapes {
     }
 }
 
-/// What tells the values of each column from those of others: the key before them, and how many of the same key stand
-/// in the line before it. Values of plain text are told by their place and the text before them.
+/// Returns the column identity of each slot: the key before the value, and the count of earlier occurrences of that key
+/// in the line. In plain text, it is the slot number and the text before the value.
 fn keys(shape: &Shape<'_>) -> Vec<Vec<u8>> {
     let mut seen: HashMap<&[u8], u64, BuildSliceHasher> = HashMap::default();
     let key = |slot: usize| {

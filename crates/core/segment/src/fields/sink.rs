@@ -1,4 +1,4 @@
-//! The values of one column on their way to a [`ValueSink`], without those that cannot change its answer.
+//! Feeds the values of a column to a [`ValueSink`], skipping those that cannot change its result.
 
 use std::sync::Arc;
 
@@ -14,33 +14,33 @@ use super::{
 };
 use crate::{buffer::OutputBuffer, error::Fault};
 
-/// Numbers below this, and all codes of dictionaries, are given once a page.
+/// Numbers below this value, and all dictionary codes, are emitted only once per page.
 const REPEATING: usize = 1 << 13;
 
-/// A collector of the values of fields, which it numbers itself.
+/// A collector of field values. It assigns the field numbers itself.
 pub trait ValueSink {
-    /// The field of each value between the `texts` of a shape, in streams with the names of `labels`; `None`: it needs
-    /// these lines whole.
+    /// Returns the field of each value between the `texts` of a shape, for streams with the label names of `labels`.
+    /// Returns `None` if the sink needs these lines whole.
     fn slots(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Arc<[Option<u32>]>>;
 
-    /// The field of a metadata key.
+    /// Returns the field of a metadata key.
     fn metadata(&mut self, labels: &Labels, key: &str) -> Option<u32>;
 
-    /// Takes a value as it is stored; false: it needs the row whole.
+    /// Accepts a value in its stored form. Returns false if the sink needs the whole row.
     fn value(&mut self, field: u32, value: &[u8]) -> bool;
 
-    /// The greatest xxh3-64 of a value that `field` still needs. Numbers, instants, addresses and identifiers above it
-    /// are left out, once one of their column has shown its type.
+    /// Returns the largest xxh3-64 of a value that `field` still needs. Numbers, instants, addresses and identifiers
+    /// with a larger hash are skipped once the sink has seen one value of their column, and thus its type.
     fn hash_max(&self, field: u32) -> u64;
 }
 
-/// A loaded column, and the rows that are wanted of it.
+/// A loaded column and its selected rows.
 pub(super) struct ColumnValues<'p> {
     values: &'p Column,
     head: &'p [u8],
     affixes: (Text, Text),
     selection: &'p Selection,
-    /// The most that one value can take.
+    /// Upper bound on the size of one value.
     line_bytes: usize,
 }
 
@@ -50,7 +50,7 @@ impl<'p> ColumnValues<'p> {
         Ok(Self { values, head: page.head.fields.head, affixes, selection, line_bytes: page.line_bytes })
     }
 
-    /// Gives the values of `cells` to `field`, and marks in `whole` the rows of the page that `sink` needs whole.
+    /// Feeds the values of `cells` to `sink` as `field`. Marks in `whole` the rows that the sink needs in full.
     pub(super) fn emit(
         &self,
         cells: &Cells,
@@ -76,7 +76,7 @@ impl<'p> ColumnValues<'p> {
         Ok(())
     }
 
-    /// The cells as index in the selection and place in the column, without repeats that are cheap to tell.
+    /// Returns the cells as (index in the selection, position in the column), without repeats that are cheap to detect.
     fn without_repeats(&self, cells: &Cells) -> Vec<(usize, usize)> {
         match (cells, self.selection.rows()) {
             (Cells::All, rows) => self.firsts(rows.iter().map(|&row| row as usize).enumerate()),
@@ -105,7 +105,7 @@ impl<'p> ColumnValues<'p> {
         }
     }
 
-    /// Replaces `text` with value `place`.
+    /// Replaces `text` with the value at `position`.
     #[inline(always)]
     fn write(&self, position: usize, timestamp: i64, text: &mut OutputBuffer) -> Option<()> {
         let (prefix, suffix) = self.affixes;

@@ -1,7 +1,7 @@
-//! The contents of a page without its lines: the features that its head shows, and the values of its columns.
+//! Summarises a page without restoring its lines: the features in its head, and the values of its columns.
 //!
-//! A *feature* is the hash of a shape, or of a key with a value of its dictionary. Equal features of two pages mean the
-//! same, so the heads tell which pages have something that others lack.
+//! A *feature* is the hash of a shape, or of a key with one of its dictionary values. Features are comparable across
+//! pages, so the heads show which pages contain something new.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ impl PageHead<'_> {
         Some(xxh3_64(self.fields.shapes.shapes.written(self.shapes[code]?)))
     }
 
-    /// For each column the features of its dictionary by code, or the one of the text that its values share.
+    /// Returns the features of each column: one per dictionary code, or one for the common prefix and suffix.
     fn value_features(&self) -> Vec<Vec<u64>> {
         let mut features = vec![Vec::new(); self.columns.len()];
         for (code, columns) in self.slot_columns.iter().enumerate() {
@@ -48,18 +48,18 @@ impl PageHead<'_> {
 }
 
 impl PageFields<'_> {
-    /// The features of the shapes and those of the values, given the length of the page's chunk.
+    /// Returns the features of the shapes and those of the values. `data_len` is the length of the page's chunk.
     pub(crate) fn features(self, data_len: usize) -> Option<(Vec<u64>, Vec<u64>)> {
         let head = PageHead::read(self, data_len)?;
         let mut shapes: Vec<u64> = (0..head.shapes.len()).filter_map(|code| head.shape_feature(code)).collect();
-        // Whole lines are those of rare shapes, of which the head says nothing.
+        // Whole lines have rare shapes that the head does not list, so the page counts as unique.
         shapes.extend((!head.slot_columns[0].is_empty()).then(|| xxh3_64(self.head)));
         Some((shapes, head.value_features().concat()))
     }
 }
 
 impl OpenPage<'_> {
-    /// Marks the selected rows that are whole lines, or the first with a feature that `is_new`.
+    /// Marks the selected rows that are whole lines, or are the first to have a feature for which `is_new` is true.
     pub(crate) fn novel(
         &mut self,
         selection: &Selection,
@@ -91,7 +91,7 @@ impl OpenPage<'_> {
         Ok(novel)
     }
 
-    /// Gives the values of the selected rows to `sink`, and marks in `whole` the rows of the page that it needs whole.
+    /// Feeds the values of the selected rows to `sink`. Marks in `whole` the rows that the sink needs in full.
     pub(crate) fn values(
         &mut self,
         selection: &Selection,
@@ -120,7 +120,7 @@ impl OpenPage<'_> {
             let (fields, values) = (&fields[column], ColumnValues::new(self, column, selection)?);
             match fields.iter().all(|(_, field)| *field == fields[0].1) {
                 true => values.emit(&cells, fields[0].1, sink, whole)?,
-                // Shapes name a column differently where its key stands in other objects.
+                // A column maps to several fields if its key occurs in different JSON objects.
                 false => {
                     for (field, cells) in self.cells_by_field(selection, &cells, fields)? {
                         values.emit(&Cells::Some(cells), field, sink, whole)?;
@@ -131,7 +131,7 @@ impl OpenPage<'_> {
         Ok(())
     }
 
-    /// Divides `cells` by the field that `fields` names for the code of their row.
+    /// Groups `cells` by the field that `fields` assigns to the code of their row.
     fn cells_by_field(
         &self,
         selection: &Selection,

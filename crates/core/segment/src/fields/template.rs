@@ -1,29 +1,29 @@
-//! A shape as one page fills it: constants, prefixes and suffixes are joined to the text between the values.
+//! A shape specialised for one page: constants, prefixes and suffixes are merged into the text between the values.
 
 use std::ops::Range;
 
 use super::page_head::PageHead;
 use crate::buffer::SHORT;
 
-/// A value that differs from row to row, and the text before it.
+/// A value that varies between rows, and the text before it.
 pub(super) struct Step {
     pub(super) before: Range<usize>,
     pub(super) slot: usize,
     pub(super) column: usize,
 }
 
-/// The lines of one code: texts and values in turn.
+/// Template for the lines of one code: alternating texts and values.
 #[derive(Default)]
 pub(super) struct Template {
-    /// All texts, and padding so that short ones can be copied as longer ones.
+    /// All texts, padded so that short ones can be copied at a fixed length.
     pub(super) text: Vec<u8>,
     pub(super) steps: Vec<Step>,
-    /// The text behind the last value.
+    /// The text after the last value.
     pub(super) tail: Range<usize>,
 }
 
 impl Template {
-    /// The template of `code`, with placeholders in the slots that are not read.
+    /// Builds the template of `code`, with placeholders in the slots that are not read.
     pub(super) fn new(head: &PageHead<'_>, code: usize, is_read: impl Fn(usize) -> bool) -> Self {
         let (shape, columns, bytes) = (head.shape(code), &head.slot_columns[code], head.fields.head);
         let (mut text, mut steps, mut start) = (Vec::with_capacity(256), Vec::with_capacity(columns.len()), 0);
@@ -46,7 +46,7 @@ impl Template {
         Self { text, steps, tail }
     }
 
-    /// The position of the text before step `at`; of the tail behind the last step.
+    /// Returns the range of the text before step `at`, or of the tail if `at` is past the last step.
     pub(super) fn before(&self, at: usize) -> Range<usize> {
         self.steps.get(at).map_or(&self.tail, |step| &step.before).clone()
     }

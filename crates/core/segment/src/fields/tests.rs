@@ -1,4 +1,4 @@
-//! Pages of lines nobody should write, restored to the same bytes; and heads that lie.
+//! Round trips of pages with irregular lines, and decoding of corrupt heads.
 
 use std::{ops::Range, rc::Rc};
 
@@ -13,7 +13,7 @@ use crate::{
     extract::Extractor,
 };
 
-/// A page as it is stored.
+/// An encoded page.
 struct Stored {
     shapes: Rc<SectionShapes>,
     head: Bytes,
@@ -30,7 +30,7 @@ fn column(lines: &[Vec<u8>]) -> ColumnBuilder {
     column
 }
 
-/// Pages of one section, as they are stored; `None` for those that are not worth columns.
+/// Encodes pages as one section. A page is `None` if columns do not pay off.
 fn store(pages: &[(&[Vec<u8>], &[i64])], codec: Codec) -> Vec<Option<Stored>> {
     let (mut encoder, mut shapes) = (Encoder::default(), SectionShapes::default());
     let (mut compressor, mut extractor) = (Compressor::new().unwrap(), Extractor::default());
@@ -75,7 +75,7 @@ fn check(lines: &[Vec<u8>], timestamps: &[i64]) -> Option<Stored> {
     Some(stored)
 }
 
-/// Lines that have a literal come back whatever else is left out.
+/// Checks that a search never drops a line that contains the literal.
 fn check_search(lines: &[Vec<u8>], timestamps: &[i64], stored: &Stored) {
     let part =
         |line: &Vec<u8>, from: usize, len: usize| line[from.min(line.len())..(from + len).min(line.len())].to_vec();
@@ -98,7 +98,7 @@ fn bytes(lines: impl Iterator<Item = String>) -> Vec<Vec<u8>> {
     lines.map(String::into_bytes).collect()
 }
 
-/// What a codec and the present encoding make of the same lines.
+/// Returns the size of the lines when compressed as plain text.
 fn plain(lines: &[Vec<u8>]) -> usize {
     Compressor::new().unwrap().compress(Codec::default(), &lines.concat()).unwrap().1.len()
 }
@@ -182,7 +182,7 @@ fn value() -> impl Strategy<Value = String> {
     ]
 }
 
-/// Texts in which `#` stands for values.
+/// Line templates with `#` in place of values.
 fn form() -> impl Strategy<Value = String> {
     let key = prop::sample::select(vec!["a", "b", "a.b", "é", "a_b", "level", "time", ""]);
     let json_value = prop::sample::select(vec!["#", "\"#\"", "[#,\"#\"]", "{\"a\":#}", "null", "{}", "\"x\""]);
@@ -196,7 +196,7 @@ fn form() -> impl Strategy<Value = String> {
     prop_oneof![3 => json, 3 => logfmt, 1 => text.prop_map(str::to_owned)]
 }
 
-/// Lines of few forms, some of them cut, changed or made longer.
+/// Lines from a few templates, some of them truncated, altered or extended.
 fn odd_lines() -> impl Strategy<Value = Vec<Vec<u8>>> {
     let line = (any::<prop::sample::Index>(), prop::collection::vec(value(), 12), 0..40u8, any::<(u16, u8)>());
     (prop::collection::vec(form(), 1..5), prop::collection::vec(line, 0..200)).prop_map(|(forms, lines)| {

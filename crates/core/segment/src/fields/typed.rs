@@ -1,12 +1,11 @@
-//! Values read as what they are: numbers, addresses, identifiers. Each reader takes only texts that the writer of that
-//! type gives back byte for byte.
+//! Parsers for typed values: numbers, addresses and identifiers. Each accepts only texts that print back byte for byte.
 
 use crate::extract::ids::{self, UUID, UUID_LEN};
 
 /// Longer numbers would not fit into 64 bits.
 const DIGITS_MAX: usize = 18;
 
-/// The number without its point, and the digits behind that.
+/// Parses a decimal. Returns its digits as an integer, and the number of digits after the point.
 #[inline]
 pub(super) fn number(text: &[u8]) -> Option<(u64, u8)> {
     if text.is_empty() || text.len() > DIGITS_MAX || text[0] == b'0' && text.len() > 1 && text[1] != b'.' {
@@ -26,7 +25,7 @@ pub(super) fn number(text: &[u8]) -> Option<(u64, u8)> {
     Some((number, point.map_or(0, |point| text.len() - point) as u8))
 }
 
-/// An IPv4 address as a number.
+/// Parses an IPv4 address.
 #[inline]
 pub(super) fn ipv4(text: &[u8]) -> Option<u64> {
     let (mut address, mut parts) = (0u64, 0);
@@ -41,23 +40,23 @@ pub(super) fn ipv4(text: &[u8]) -> Option<u64> {
     (parts == 4).then_some(address)
 }
 
-/// Shorter words of digits are dictionaries or text.
+/// Minimum packed size of an identifier. Shorter ones are stored as dictionaries or text.
 const HEX_BYTES_MIN: usize = 2;
 
-/// What kind of identifier `text` is: see [`ids::packed_len`].
+/// Returns the kind of identifier that `text` is. See [`ids::packed_len`].
 pub(super) fn identifier_kind(text: &[u8]) -> Option<u8> {
     if text.len() == UUID_LEN && ids::is_uuid(text) {
         return Some(UUID);
     }
     let bytes = text.len() / 2;
-    // Without table and early exit, so that the loop is vectorised.
+    // No table and no early exit, so that the loop is vectorised.
     let is_digit = |byte: u8| (byte.wrapping_sub(b'0') < 10) | (byte.wrapping_sub(b'a') < 6);
     let is_hex = text.len().is_multiple_of(2) && text.iter().fold(true, |all, &byte| all & is_digit(byte));
     if is_hex && bytes >= HEX_BYTES_MIN { u8::try_from(bytes).ok() } else { None }
 }
 
-/// How many bytes all values begin with, and end with, up to what `belongs` to the part that changes. In short values
-/// the two may overlap.
+/// Returns the lengths of the common prefix and suffix of `values`, excluding adjacent bytes that `belongs` assigns to
+/// the varying part. In short values, prefix and suffix may overlap.
 pub(super) fn affix_lens(values: &[&[u8]], belongs: fn(u8) -> bool) -> (usize, usize) {
     let first = values.first().copied().unwrap_or_default();
     let (mut before, mut after) = (first.len(), first.len());

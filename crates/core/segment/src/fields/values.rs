@@ -1,4 +1,4 @@
-//! One column as it is read: values by their place in it.
+//! A decoded column, with access to values by position.
 
 use bytes::Bytes;
 use skald_model::varint::unzigzag;
@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{buffer::OutputBuffer, extract::ids};
 
-/// The values of a column, without the prefix and suffix that they share.
+/// The values of a column, without their common prefix and suffix.
 #[derive(Debug)]
 pub(super) enum Column {
     Constant,
@@ -22,7 +22,7 @@ pub(super) enum Column {
         fraction: u8,
         numbers: Vec<u64>,
     },
-    /// No differences: all instants are those of their rows.
+    /// If `differences` is empty, every instant equals its row's timestamp.
     Instants {
         format: TimeFormat,
         differences: Vec<u64>,
@@ -39,7 +39,7 @@ pub(super) enum Column {
 }
 
 impl Column {
-    /// Value `at` as a number that no other value has; `None` for identifiers and texts.
+    /// Returns a number that uniquely identifies value `at`, or `None` for identifiers and texts.
     #[inline(always)]
     pub(super) fn number(&self, at: usize, timestamp: i64) -> Option<u64> {
         match self {
@@ -51,7 +51,7 @@ impl Column {
         }
     }
 
-    /// The stored bytes of an identifier or a text.
+    /// Returns the stored bytes of an identifier or a text.
     pub(super) fn bytes(&self, at: usize) -> Option<&[u8]> {
         match self {
             Self::Identifiers { kind, digits, .. } => {
@@ -66,7 +66,7 @@ impl Column {
         }
     }
 
-    /// The length of value `at`; `None` where the head gives the length of all values.
+    /// Returns the length of value `at`, or `None` if the head gives a fixed length for all values.
     #[inline(always)]
     pub(super) fn len(&self, at: usize) -> Option<usize> {
         match self {
@@ -81,7 +81,7 @@ impl Column {
         }
     }
 
-    /// Appends value `at` of a row with this `timestamp`; `head` is that of the page.
+    /// Appends value `at`. `timestamp` is that of its row, and `head` that of the page.
     #[inline(always)]
     pub(super) fn write(&self, at: usize, timestamp: i64, head: &[u8], out: &mut OutputBuffer) -> Option<()> {
         match self {
@@ -111,7 +111,7 @@ impl Column {
 /// Writes an IPv4 address.
 #[inline(always)]
 fn address(address: u64, out: &mut OutputBuffer) -> Option<()> {
-    /// Each number with a dot behind it, and how long that is.
+    /// Each octet printed with a trailing dot, and the length of that text.
     const NUMBERS: [([u8; 4], u8); 256] = {
         let mut numbers = [([0; 4], 0); 256];
         let mut value = 0;
@@ -137,7 +137,7 @@ fn address(address: u64, out: &mut OutputBuffer) -> Option<()> {
     })
 }
 
-/// Instant `at` of a column, in a row with this timestamp.
+/// Returns instant `at` of a column, given the timestamp of its row.
 #[inline(always)]
 fn instant(format: TimeFormat, differences: &[u64], at: usize, timestamp: i64) -> Option<i64> {
     let difference = if differences.is_empty() { 0 } else { *differences.get(at)? };

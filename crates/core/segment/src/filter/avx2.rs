@@ -1,5 +1,5 @@
-//! The same code for processors with AVX2: vectors of 32 bytes, and single instructions for finding,
-//! counting and clearing bits. Without them a page's tables take half as long again.
+//! The filter code compiled for AVX2: 32-byte vectors, and single instructions to find, count and clear bits. Without
+//! these, building a page's tables takes 50% longer.
 
 use std::arch::x86_64::{
     __m256i, _mm256_and_si256, _mm256_loadu_si256, _mm256_min_epu16, _mm256_movemask_epi8, _mm256_mullo_epi16,
@@ -14,13 +14,12 @@ use super::{
 };
 use crate::masks::Block;
 
-/// Proof that the processor has what this is compiled for; there is no other way to make one than
-/// [`Avx2::detect`].
+/// Proof that the processor has the required features. Only [`Avx2::detect`] can create one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Avx2(());
 
 impl Avx2 {
-    /// The answer is kept by the standard library.
+    /// Detects the features. The standard library caches the result.
     pub(super) fn detect() -> Option<Self> {
         let detected = is_x86_feature_detected!("avx2")
             && is_x86_feature_detected!("bmi1")
@@ -29,7 +28,7 @@ impl Avx2 {
         detected.then_some(Self(()))
     }
 
-    /// [`FilterWriter::add_with`].
+    /// Runs [`PageSink::add_with`] with the features enabled.
     pub(super) fn add(self, sink: &mut impl PageSink, lines: &ColumnBuilder) {
         // SAFETY: `self` exists only where the instructions were detected.
         unsafe { add(self, sink, lines) }
@@ -55,15 +54,15 @@ fn add(avx2: Avx2, sink: &mut impl PageSink, lines: &ColumnBuilder) {
     sink.add_with(lines, avx2);
 }
 
-/// [`Lanes::fold`], apart from its caller: loops over arrays become vectors best in functions of their own.
+/// [`Lanes::fold`]. Not inlined, because loops over arrays vectorise best in a function of their own.
 #[inline(never)]
 #[target_feature(enable = "avx2,bmi1,bmi2,popcnt")]
 fn fold(from: &Block, to: &mut Block) -> Classes {
     blocks::fold(from, to, |bytes| gather(bytes))
 }
 
-/// [`Lanes::chosen_grams`]. Bytes read as `u16` are the pairs at every second position, so windows at even and at odd
-/// positions are two vectors, and nothing passes through memory.
+/// [`Lanes::chosen_grams`]. Reading the bytes as `u16` gives the pairs at every second position. The windows at even
+/// and odd positions therefore form two vectors, and everything stays in registers.
 #[inline]
 #[target_feature(enable = "avx2")]
 fn chosen_grams(bytes: &[u8; REACH], starts: u64) -> u128 {
@@ -79,7 +78,7 @@ fn chosen_grams(bytes: &[u8; REACH], starts: u64) -> u128 {
             even = _mm256_min_epu16(even, _mm256_or_si256(order(pair), gram));
             odd = _mm256_min_epu16(odd, _mm256_or_si256(order(pair + 1), gram));
         }
-        // A byte for each position, whose lowest two bits name the gram.
+        // One byte per position, whose lowest two bits select the gram.
         let grams = _mm256_or_si256(_mm256_and_si256(even, _mm256_set1_epi16(3)), _mm256_slli_epi16::<8>(odd));
         second |= highest_bits(_mm256_slli_epi16::<7>(grams)) << half;
         third |= highest_bits(_mm256_slli_epi16::<6>(grams)) << half;
@@ -87,7 +86,7 @@ fn chosen_grams(bytes: &[u8; REACH], starts: u64) -> u128 {
     blocks::grams_of(starts, second, third)
 }
 
-/// The highest bits of a block's bytes.
+/// Returns the highest bit of each byte of a block.
 #[target_feature(enable = "avx2")]
 fn gather(bytes: &Block) -> u64 {
     highest_bits(load(bytes)) | highest_bits(load(&bytes[32..])) << 32
@@ -98,9 +97,9 @@ fn highest_bits(bytes: __m256i) -> u64 {
     u64::from(_mm256_movemask_epi8(bytes) as u32)
 }
 
-/// The first 32 bytes.
+/// Loads the first 32 bytes.
 #[target_feature(enable = "avx2")]
 fn load(bytes: &[u8]) -> __m256i {
-    // SAFETY: the slice has the 32 bytes that are read, and the instruction asks for no alignment.
+    // SAFETY: the slice has the 32 bytes that are read, and the instruction requires no alignment.
     unsafe { _mm256_loadu_si256(bytes[..32].as_ptr().cast()) }
 }

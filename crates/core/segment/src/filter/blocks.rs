@@ -1,16 +1,17 @@
-//! What is computed for all 64 positions of a block at once: plain loops over arrays, which the compiler
-//! makes vectors of, as wide as the processor has them that the caller is compiled for.
+//! Operations on all 64 positions of a block at once.
+//!
+//! They are plain loops over arrays, which the compiler vectorises for the target features of the caller.
 
 use skald_model::ColumnBuilder;
 
 use super::grams::{GRAM_OF_PAIR, WINDOW_BYTES, pair_order};
 use crate::masks::{BLOCK, Block, gather};
 
-/// The operations on blocks, compiled for some processor.
+/// The block operations, compiled for a particular instruction set.
 pub(super) trait Lanes: Copy {
-    /// [`fold`].
+    /// See [`fold`].
     fn fold(self, from: &Block, to: &mut Block) -> Classes;
-    /// [`chosen_grams`].
+    /// See [`chosen_grams`].
     fn chosen_grams(self, bytes: &[u8; REACH], starts: u64) -> u128;
 }
 
@@ -21,7 +22,7 @@ pub(super) trait PageSink {
     fn add_with(&mut self, lines: &ColumnBuilder, lanes: impl Lanes);
 }
 
-/// Compiled for every processor.
+/// The implementation for any processor.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Portable;
 
@@ -35,29 +36,29 @@ impl Lanes for Portable {
     }
 }
 
-/// One bit per byte of a block, for each class of bytes.
+/// One mask per class of bytes, with one bit per byte of a block.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Classes {
     /// ASCII digits.
     pub(super) digits: u64,
     /// Letters up to `f`.
     pub(super) hex_letters: u64,
-    /// The others.
+    /// Letters from `g` to `z`.
     pub(super) far_letters: u64,
-    /// Bytes of identifiers.
+    /// Bytes that may be part of an identifier.
     pub(super) ids: u64,
     pub(super) dots: u64,
-    /// Bytes that may stand before an anchored number.
+    /// Bytes that may precede an anchored number.
     pub(super) anchors: u64,
 }
 
-/// 0x80 for one of the `count` bytes from `first` on, otherwise 0.
+/// Returns 0x80 if `byte` is one of the `count` values starting at `first`, otherwise 0.
 #[inline(always)]
 fn among(byte: u8, first: u8, count: u8) -> u8 {
     u8::from(byte.wrapping_sub(first) < count) << 7
 }
 
-/// Writes `from` in lower case to `to` and classifies its bytes.
+/// Writes `from` in lowercase to `to` and classifies its bytes.
 #[inline(always)]
 pub(super) fn fold(from: &Block, to: &mut Block, gather: impl Fn(&Block) -> u64) -> Classes {
     for (to, &from) in to.iter_mut().zip(from) {
@@ -76,11 +77,11 @@ pub(super) fn fold(from: &Block, to: &mut Block, gather: impl Fn(&Block) -> u64)
     Classes { digits, hex_letters, far_letters: letters & !hex_letters, ids, dots, anchors: !ids | dashes }
 }
 
-/// Bytes that windows of a block reach into, rounded up.
+/// Number of bytes covered by the windows that start in a block, rounded up.
 pub(super) const REACH: usize = BLOCK + 16;
 
-/// Where the grams begin that the windows give which begin in a block at the bits of `starts`: a bit each,
-/// the upper half for the block behind.
+/// Returns a mask of the grams chosen by the windows that begin at the bits of `starts`. Each bit is the start of a
+/// gram. The upper half of the mask is for the next block.
 #[inline(always)]
 fn chosen_grams(bytes: &[u8; REACH], starts: u64) -> u128 {
     let mut orders = [0; BLOCK + WINDOW_BYTES];
@@ -103,7 +104,7 @@ fn chosen_grams(bytes: &[u8; REACH], starts: u64) -> u128 {
     grams_of(starts, having(1), having(2))
 }
 
-/// The starts of grams, given the windows that choose their `second` and their `third` one.
+/// Returns the starts of the grams, given masks of the windows that choose their `second` and their `third` gram.
 #[inline(always)]
 pub(super) fn grams_of(starts: u64, second: u64, third: u64) -> u128 {
     let (second, third) = (starts & second, starts & third);

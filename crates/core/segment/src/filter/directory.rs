@@ -1,9 +1,8 @@
-//! What a section's index says of its text filters: the shape of each page's tables, and where the
-//! stripes lie that hold them.
+//! The filter blocks of a section's index: the shape of each page's tables, and the location of their stripes.
 //!
-//! A table is cut into as many equal parts as the section has stripes, and each stripe holds one such
-//! part of every page's table, page after page. As one key lies at the same fraction of every table,
-//! asking all pages for it takes one or two stripes.
+//! A table is cut into as many equal parts as the section has stripes. Each stripe holds one part of every page's
+//! table, in page order. A key is at the same relative position in every table, so looking it up in all pages reads one
+//! or two stripes.
 
 use std::ops::Range;
 
@@ -21,9 +20,9 @@ use crate::{
     page::{Chunk, Column},
 };
 
-/// More stripes than this would cost more in checksums than they save in reading.
+/// Maximum number of stripes. More would cost more in checksums than they save in reads.
 pub(super) const STRIPES_MAX: usize = 1024;
-/// A table beyond this is no page's: it would hold 50 million keys.
+/// Maximum groups per table. A larger table would hold 50 million keys, more than any page has.
 const GROUPS_MAX: u32 = 1 << 20;
 
 /// The tables of one page.
@@ -31,14 +30,14 @@ const GROUPS_MAX: u32 = 1 << 20;
 pub(super) struct PageTables {
     pub(super) words: Shape,
     pub(super) ids: Shape,
-    /// How many of 256 identifier keys are in the table: a page that has too many keeps those with the
-    /// smallest lower bytes.
+    /// Fraction of identifier keys in the table, out of 256. A page with too many keys keeps those with the smallest
+    /// low byte.
     pub(super) ids_kept: u16,
     pub(super) values: Shape,
 }
 
 impl PageTables {
-    /// Whether the identifiers table has `key` if the page does.
+    /// Returns whether `key` is among the identifier keys that the table keeps.
     pub(super) fn keeps(&self, key: u32) -> bool {
         key & 0xff < u32::from(self.ids_kept)
     }
@@ -53,7 +52,7 @@ pub(super) enum Table {
 }
 
 impl Table {
-    /// The name of a stripe in messages.
+    /// Returns the name of a stripe for error messages.
     pub(super) fn stripe_name(self, number: usize) -> String {
         let name = match self {
             Self::Words => "words",
@@ -83,9 +82,9 @@ impl Table {
 /// The stripes of one table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Stripes {
-    /// Where each stripe begins in the filters, and where the last one ends.
+    /// Offset of each stripe in the filters, followed by the end of the last one.
     pub(super) bounds: Vec<u64>,
-    /// CRC-32 of each.
+    /// CRC-32 of each stripe.
     pub(super) crcs: Vec<u32>,
 }
 
@@ -94,12 +93,12 @@ impl Stripes {
         self.crcs.len() as u64
     }
 
-    /// The groups of a table of `shape` that stripe `number` holds.
+    /// Returns the groups of a table of `shape` that are in stripe `number`.
     pub(super) fn groups(&self, shape: Shape, number: u64) -> Range<u64> {
         cut(shape, number, self.count())..cut(shape, number + 1, self.count())
     }
 
-    /// The stripe that holds `group` of a table of `shape`.
+    /// Returns the stripe that contains `group` of a table of `shape`.
     pub(super) fn containing(&self, shape: Shape, group: u32) -> u64 {
         ((u64::from(group) + 1) * self.count() - 1) / u64::from(shape.groups)
     }
@@ -123,7 +122,7 @@ impl Stripes {
     }
 }
 
-/// The first group of a table of `shape` that lies in stripe `number` of `count`.
+/// Returns the first group of a table of `shape` in stripe `number` of `count`.
 pub(super) fn cut(shape: Shape, number: u64, count: u64) -> u64 {
     u64::from(shape.groups) * number / count
 }
@@ -131,25 +130,26 @@ pub(super) fn cut(shape: Shape, number: u64, count: u64) -> u64 {
 /// Text filters of one section.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct FilterDirectory {
-    /// Where the filters begin, in bytes from the start of the section's data: behind its pages.
+    /// Offset of the text filters in the section's data. They follow the pages.
     pub(crate) offset: u64,
     /// The tables of each page.
     pub(super) pages: Vec<PageTables>,
     pub(super) words: Stripes,
     pub(super) ids: Stripes,
-    /// These end at `offset`, as a chunk of the last page: readers that do not know them find the data filled.
+    /// These stripes end at `offset`. They are listed as a chunk of the last page, so that readers without support for
+    /// them find no gap in the data.
     pub(super) values: Stripes,
-    /// For each page the metadata keys that its values table covers, ascending; empty without such tables.
+    /// For each page, the metadata keys that its values table covers, ascending. Empty if there are no such tables.
     pub(super) covered: Vec<Vec<u32>>,
 }
 
 impl FilterDirectory {
-    /// Bytes of the values tables.
+    /// Returns the size of the values tables.
     pub(crate) fn value_bytes(&self) -> u64 {
         self.values.bounds.last().copied().unwrap_or(0)
     }
 
-    /// The stripes of the values tables as a chunk; `None` where there are none.
+    /// Returns the stripes of the values tables as a chunk, or `None` if there are none.
     pub(crate) fn value_chunk(&self) -> Option<Chunk> {
         let mut crc = crc32fast::Hasher::new();
         for (bounds, &stripe) in self.values.bounds.windows(2).zip(&self.values.crcs) {
@@ -160,36 +160,36 @@ impl FilterDirectory {
         (len > 0).then_some(Chunk { column, encoding, codec, offset, stored_len: len, raw_len: len, crc, range: None })
     }
 
-    /// The position in the section's data from which the stripes of `table` count.
+    /// Returns the offset in the section's data that the stripe bounds of `table` are relative to.
     pub(super) fn origin(&self, table: Table) -> u64 {
         if table == Table::Values { self.offset - self.value_bytes() } else { self.offset }
     }
 
-    /// Bytes of the filters of lines.
+    /// Returns the total size of the words and identifiers tables.
     pub(crate) fn bytes(&self) -> u64 {
         let last = self.ids.bounds.last().or(self.words.bounds.last());
         last.copied().unwrap_or(0)
     }
 
-    /// Bytes of the words and of the identifier tables.
+    /// Returns the sizes of the words tables and of the identifiers tables.
     pub(crate) fn bytes_by_table(&self) -> (u64, u64) {
         let words = self.words.bounds.last().copied().unwrap_or(0);
         (words, self.bytes() - words)
     }
 
-    /// Number of pages the filters are of.
+    /// Returns the number of pages that the filters cover.
     pub(crate) fn page_count(&self) -> usize {
         self.pages.len()
     }
 
-    /// About how much memory this takes.
+    /// Returns the approximate heap size.
     pub(crate) fn heap_bytes(&self) -> usize {
         let stripes = |s: &Stripes| s.bounds.len() * size_of::<u64>() + s.crcs.len() * size_of::<u32>();
         let covered: usize = self.covered.iter().map(|keys| size_of_val(keys) + size_of_val(&keys[..])).sum();
         size_of_val(&self.pages[..]) + stripes(&self.words) + stripes(&self.ids) + stripes(&self.values) + covered
     }
 
-    /// Every stripe: its name, its bytes within the section's data, and its checksum.
+    /// Returns the name, the byte range in the section's data and the checksum of every stripe.
     pub(crate) fn stripes(&self) -> impl Iterator<Item = (String, Range<u64>, u32)> {
         [Table::Values, Table::Words, Table::Ids].into_iter().flat_map(move |table| {
             let (stripes, origin) = (self.table(table), self.origin(table));
@@ -222,7 +222,7 @@ impl FilterDirectory {
         decode(&mut Reader::new(bytes)).ok_or(Fault::Malformed("text filters"))
     }
 
-    /// The block of the values tables.
+    /// Encodes the index block of the values tables.
     pub(crate) fn encode_values(&self, out: &mut Vec<u8>) {
         for (page, covered) in self.pages.iter().zip(&self.covered) {
             put_shape(out, page.values);
@@ -232,7 +232,7 @@ impl FilterDirectory {
         self.values.encode(out);
     }
 
-    /// Adds the block of the values tables; `None`, and no change, where it is malformed.
+    /// Decodes the index block of the values tables. If it is malformed, returns `None` and changes nothing.
     pub(crate) fn decode_values(&mut self, bytes: &[u8]) -> Option<()> {
         let mut reader = Reader::new(bytes);
         let (mut pages, mut covered) = (self.pages.clone(), Vec::new());

@@ -1,63 +1,64 @@
-//! Which keys a stretch of bytes gives: the definition. `scan` computes the same for whole pages.
+//! The reference definition of the keys of a text. `scan` computes the same keys for whole pages.
 
 use std::ops::RangeInclusive;
 
-/// Bits of a word key: a page has some thousand, of which few should collide.
+/// Bits of a word key. A page has a few thousand keys, and few of them should collide.
 pub(super) const WORD_KEY_BITS: u32 = 18;
-/// Bits of an identifier key: a page has up to a hundred thousand, and with 22 bits one of 40 strangers would
-/// have the key of another.
+/// Bits of an identifier key. A page has up to 100 000 keys, so with 22 bits one absent key in 40 would collide.
 pub(super) const ID_KEY_BITS: u32 = 24;
 /// Bytes of a word gram.
 pub(super) const WORD_BYTES: usize = 4;
-/// Bytes of an identifier gram, and of an anchored number with the byte before it.
+/// Bytes of an identifier gram, and of an anchored number including the byte before it.
 pub(super) const ID_BYTES: usize = 6;
-/// Bytes of a window, of whose three identifier grams one is taken.
+/// Bytes of a window. One of its three identifier grams becomes a key.
 pub(super) const WINDOW_BYTES: usize = 8;
-/// Digits behind a dot that make a fraction.
+/// Number of digits after a dot that count as a fraction.
 pub(super) const FRACTION_DIGITS: usize = 4;
 /// Digits of an anchored number.
 pub(super) const NUMBER_DIGITS: usize = 5;
-/// The gram that a window gives, by the place of its smallest pair of bytes. Neighbouring windows mostly
-/// agree, and mostly skip one gram: the nearer the distances are to two, the more an identifier of a given
-/// length proves for its keys. Found by trying all such tables on random digits.
+/// The gram chosen for a window, indexed by the position of its smallest byte pair.
+///
+/// Neighbouring windows usually choose the same gram, and otherwise usually skip one. The closer the distance between
+/// chosen grams is to two, the more selective an identifier of a given length is for its number of keys. Found by
+/// trying all such tables on random digits.
 pub(super) const GRAM_OF_PAIR: [u16; WINDOW_BYTES - 1] = [0, 1, 2, 0, 1, 0, 1];
-/// The factor that puts pairs of bytes into an order that looks random.
+/// Multiplier that puts byte pairs in a pseudo-random order.
 pub(super) const PAIR_FACTOR: u16 = 0x9e35;
-/// An anchored number gives two keys: it is a single gram, and one bit of proof would be too little.
+/// An anchored number yields two keys. It is a single gram, and one bit would not be selective enough.
 pub(super) const NUMBER_KINDS: [u64; 2] = [1, 2];
 
-/// Mixes the bits of `x` so that the upper ones depend on all.
+/// Mixes `x` so that the upper bits depend on all bits.
 #[inline(always)]
 pub(super) fn mix(x: u64) -> u64 {
     let x = x.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     (x ^ x >> 32).wrapping_mul(0xd6e8_feb8_6659_fd93)
 }
 
-/// The key of four bytes, which stand in `gram` in little-endian order.
+/// Returns the key of the four little-endian bytes in `gram`.
 #[inline(always)]
 pub(super) fn word_key(gram: u32) -> u32 {
     (mix(gram.into()) >> (64 - WORD_KEY_BITS)) as u32
 }
 
-/// The key of the first six of eight bytes in little-endian order; `kind` is 0 for a gram of a window.
+/// Returns the key of the first six of eight little-endian bytes. `kind` is 0 for the gram of a window.
 #[inline(always)]
 pub(super) fn id_key(bytes: u64, kind: u64) -> u32 {
     (mix(bytes << 16 | kind) >> (64 - ID_KEY_BITS)) as u32
 }
 
-/// What pairs of bytes are compared by; the lowest two bits are free for what [`GRAM_OF_PAIR`] says.
+/// Returns the sort key of a byte pair. The lowest two bits are left free for an entry of [`GRAM_OF_PAIR`].
 #[inline(always)]
 pub(super) fn pair_order(first: u8, second: u8) -> u16 {
     (u16::from(first) | u16::from(second) << 8).wrapping_mul(PAIR_FACTOR) & !3
 }
 
-/// A byte of an identifier, in lower case.
+/// Returns whether a lowercase `byte` may be part of an identifier.
 fn is_id(byte: u8) -> bool {
     byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-' || byte == b'.'
 }
 
-/// The word keys of `text`, which is in lower case. Where letters up to `f` stand alone or beside punctuation they
-/// give none: identifiers have all of them between their digits and at their ends, on every page.
+/// Returns the word keys of the lowercase `text`. Grams whose only letters are `a` to `f` yield no key: such grams
+/// occur within and at the ends of identifiers, so every page has them.
 pub(super) fn words(text: &[u8]) -> impl Iterator<Item = u32> {
     let has = |window: &[u8], bytes: RangeInclusive<u8>| window.iter().any(|b| bytes.contains(b));
     let yields_key =
@@ -67,8 +68,8 @@ pub(super) fn words(text: &[u8]) -> impl Iterator<Item = u32> {
         .map(|window| word_key(u32::from_le_bytes([window[0], window[1], window[2], window[3]])))
 }
 
-/// The keys of identifiers in `text`, which is in lower case. Fractions of numbers are no identifiers:
-/// every line has one in its time, and nobody looks for them.
+/// Returns the identifier keys of the lowercase `text`. Decimal fractions yield no key: every line has one in its
+/// timestamp, and they are not searched for.
 pub(super) fn ids(text: &[u8]) -> impl Iterator<Item = u32> {
     let fraction = |window: &[u8]| window[0] == b'.' && window[1..].iter().all(u8::is_ascii_digit);
     let yields_key = move |window: &&[u8]| {
@@ -83,8 +84,8 @@ pub(super) fn ids(text: &[u8]) -> impl Iterator<Item = u32> {
     text.windows(WINDOW_BYTES).filter(yields_key).map(move |window| id_key(six(&window[gram(window)..]), 0))
 }
 
-/// The keys of anchored numbers in `text`, which is in lower case: five digits behind a byte that is
-/// neither a letter nor a digit nor a dot.
+/// Returns the keys of anchored numbers in the lowercase `text`. An anchored number is five digits after a byte that is
+/// not a letter, digit or dot.
 pub(super) fn numbers(text: &[u8]) -> impl Iterator<Item = u32> {
     let anchor = |byte: u8| !byte.is_ascii_alphanumeric() && byte != b'.';
     let yields_key = move |window: &&[u8]| anchor(window[0]) && window[1..].iter().all(u8::is_ascii_digit);
@@ -97,9 +98,10 @@ fn six(bytes: &[u8]) -> u64 {
     bytes.iter().take(ID_BYTES).rev().fold(0, |all, &byte| all << 8 | u64::from(byte))
 }
 
-/// The parts of a literal that every line containing it contains in the same bytes but for the case of
-/// ASCII letters, in lower case. With `any_case` of Unicode these end at `k` and `s`, which U+212A and
-/// U+017F also stand for, and at bytes outside ASCII, whose letters have other cases of other bytes.
+/// Returns the parts of a literal, in lowercase, that every matching line contains up to ASCII case.
+///
+/// With `any_case` (Unicode case folding), the literal is split at `k` and `s`, which also match U+212A and U+017F. It
+/// is also split at non-ASCII bytes, whose other cases are encoded differently.
 pub(super) fn certain_parts(literal: &[u8], any_case: bool) -> Vec<Vec<u8>> {
     let lower = literal.to_ascii_lowercase();
     if !any_case {

@@ -1,6 +1,6 @@
-//! Sets of keys: what a page gives many times is kept once, and keys of like size stand together.
+//! A set that deduplicates the keys of a page and sorts them roughly.
 
-/// Lower bits of a key, by which it stands in the bitmap of its bucket: 8 KB, which stay in the nearest cache.
+/// Number of low key bits that index a bucket's bitmap. The bitmap takes 8 KB and stays in the L1 cache.
 const LOWER_BITS: u32 = 16;
 
 /// Keys of up to 24 bits, collected in buckets by their upper bits.
@@ -20,7 +20,7 @@ impl KeySet {
         self.buckets[(key >> LOWER_BITS) as usize].push(key as u16);
     }
 
-    /// Moves the keys to `keys`, those of a bucket in the order in which they came.
+    /// Moves the distinct keys to `keys`, bucket by bucket. Within a bucket they are in insertion order.
     #[inline(always)]
     pub(super) fn drain(&mut self, keys: &mut Vec<u32>) {
         keys.resize(self.buckets.iter().map(Vec::len).sum(), 0);
@@ -28,7 +28,7 @@ impl KeySet {
         for (upper, bucket) in (0u32..).zip(&mut self.buckets) {
             for &key in &*bucket {
                 let word = &mut bitmap[usize::from(key >> 6)];
-                // Written in any case and kept if new: so there is no branch.
+                // Branchless: always write the key, and advance only if it is new.
                 room[count] = upper << LOWER_BITS | u32::from(key);
                 count += usize::from(*word >> (key & 63) & 1 == 0);
                 *word |= 1 << (key & 63);

@@ -1,4 +1,4 @@
-//! A condition as keys of the text filters.
+//! Translates a condition into keys of the text filters.
 
 use skald_model::LineCondition;
 
@@ -8,17 +8,17 @@ use super::{
 };
 use crate::read::PageRead;
 
-/// Word keys that a literal is looked up by at most: grams of one phrase tell little more together.
+/// Maximum word keys looked up per literal. Further grams of the same phrase add little selectivity.
 const WORD_KEYS_MAX: usize = 32;
-/// Bits of proof beyond one for each halving of the pages: a page passes by mistake in one section of a thousand.
-/// Most identifiers of 32 digits do not have as many.
+/// Bits of selectivity required beyond log2 of the page count, for a false positive in one section in a thousand. Most
+/// identifiers of 32 digits have fewer keys than that.
 const SPARE_BITS: usize = 10;
 
-/// A condition as keys.
+/// A condition expressed as filter keys.
 #[derive(Clone, Debug)]
 pub(super) enum KeyTest {
     Maybe,
-    /// The keys of a page with the literal.
+    /// The keys that a page must have if it contains the literal.
     Literal {
         words: Vec<u32>,
         ids: Vec<u32>,
@@ -59,7 +59,7 @@ impl KeyTest {
             keys.sort_unstable();
             keys.dedup();
         }
-        // An identifier that proves enough by itself needs no words beside it.
+        // Skip the words if the identifier keys are selective enough on their own.
         if selectivity.by_ids_alone(&ids) {
             words.clear();
             keep_close(&mut ids, selectivity.bits);
@@ -72,7 +72,7 @@ impl KeyTest {
         Self::Literal { words, ids }
     }
 
-    /// The keys that are looked up in `table` of a page with `tables`.
+    /// Calls `visit` with each key to look up in `table` of a page with `tables`.
     pub(super) fn for_each_key(&self, table: Table, tables: &PageTables, visit: &mut impl FnMut(u32)) {
         match self {
             Self::Maybe => {}
@@ -87,8 +87,8 @@ impl KeyTest {
         }
     }
 
-    /// True when a page with `tables` can hold a line that meets the condition; `may_have` says what these hold,
-    /// and `covered` which metadata keys they know.
+    /// Returns whether a page with `tables` can contain a matching line. `may_have` looks up a key in a table, and
+    /// `covered` lists the metadata keys that the values table covers.
     pub(super) fn passes(&self, tables: &PageTables, covered: &[u32], may_have: &impl Fn(Table, u32) -> bool) -> bool {
         match self {
             Self::Maybe => true,
@@ -103,7 +103,7 @@ impl KeyTest {
     }
 }
 
-/// How much proof a literal should give, and whether identifiers can.
+/// The selectivity in bits that a literal should reach, and whether identifier keys alone can provide it.
 #[derive(Debug)]
 pub(super) struct Selectivity {
     pub(super) bits: usize,
@@ -125,7 +125,7 @@ impl Selectivity {
     }
 }
 
-/// Keeps `count` of the keys, which ascend: those that lie closest together, as their stripes do.
+/// Keeps the `count` ascending keys that are closest together, so that their stripes are close too.
 fn keep_close(keys: &mut Vec<u32>, count: usize) {
     if keys.len() <= count || count == 0 {
         return;

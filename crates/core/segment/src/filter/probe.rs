@@ -1,5 +1,6 @@
-//! Asks the text filters of a section for a condition: first which bytes of them are needed, then,
-//! from these bytes, which pages can hold a line that meets it.
+//! Looks up a condition in the text filters of a section.
+//!
+//! The first step plans the byte ranges to fetch. The second uses those bytes to find the pages that can match.
 
 use std::{ops::Range, sync::Arc};
 
@@ -18,36 +19,35 @@ use crate::{
     read::PageRead,
 };
 
-/// Filters are asked where this many times their bytes are at stake in pages.
+/// Filters are read only if the pages they could skip are at least this many times their size.
 const GAIN_FACTOR_MIN: u64 = 2;
 
-/// Which bytes of a section's text filters to fetch for a condition, and what to make of them.
-/// Independent of the index it was planned from.
+/// The byte ranges of a section's text filters that a condition needs, and the means to evaluate them. It does not
+/// borrow the index it was planned from.
 #[derive(Clone, Debug)]
 pub struct FilterPlan {
     /// Byte ranges of the object to fetch, in ascending order.
     pub ranges: Vec<Range<u64>>,
-    /// Where all text filters of the section lie in the object: other conditions need other ranges of it.
+    /// Byte range of all the section's filters in the object. Other conditions need other parts of it.
     pub area: Range<u64>,
     section: SectionKey,
     /// The start of the section's data in the object.
     base: u64,
     directory: Arc<FilterDirectory>,
     test: KeyTest,
-    /// The pages asked about.
+    /// The candidate pages.
     pages: Vec<u32>,
     words: Vec<PlannedStripe>,
     ids: Vec<PlannedStripe>,
     values: Vec<PlannedStripe>,
 }
 
-/// Which pages can hold a wanted line.
+/// The pages that can contain a matching line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FilterResult {
-    /// One answer for each page asked about, in their order; false proves that no line of the page
-    /// meets the condition.
+    /// One result per candidate page, in order. False means that no line of the page matches the condition.
     pub passes: Vec<bool>,
-    /// Stripes that are damaged. What they would have said counts as yes.
+    /// Corrupt stripes. Keys in them are assumed to be present.
     pub faults: Vec<SegmentError>,
 }
 
@@ -61,13 +61,13 @@ pub(crate) struct FilteredSection<'a, F> {
     pub(crate) key_number: F,
 }
 
-/// A stripe and where it lies in the fetched ranges.
+/// A stripe and its location in the fetched ranges.
 #[derive(Clone, Debug)]
 struct PlannedStripe {
     number: u64,
     range: usize,
     at: usize,
-    /// Where the stripe begins in the object.
+    /// Offset of the stripe in the object.
     offset: u64,
 }
 
@@ -110,12 +110,12 @@ impl FilterPlan {
         (plan.bytes() * GAIN_FACTOR_MIN <= page_bytes).then_some(plan)
     }
 
-    /// Bytes to fetch.
+    /// Returns the number of bytes to fetch.
     pub fn bytes(&self) -> u64 {
         self.ranges.iter().map(|r| r.end - r.start).sum()
     }
 
-    /// The answer, from `fetched`, the bytes of [`FilterPlan::ranges`] in their order.
+    /// Evaluates the filters. `fetched` holds the bytes of [`FilterPlan::ranges`], in order.
     pub fn answer(&self, fetched: &[Bytes]) -> FilterResult {
         let mut faults = Vec::new();
         let tables = [
@@ -127,12 +127,12 @@ impl FilterPlan {
         FilterResult { passes, faults }
     }
 
-    /// The stripes of `table` that the test's keys lie in for any page; their ranges are added.
+    /// Returns the stripes of `table` that contain the test's keys for any page, and adds their ranges to the plan.
     fn stripes(&mut self, table: Table) -> Vec<PlannedStripe> {
         let stripes = self.directory.table(table);
         let mut needed = vec![false; stripes.crcs.len()];
-        // Of all pages, so that the parts of a query, which ask about some each, want the same bytes: one of them
-        // fetches.
+        // Consider all pages, not only the candidates. The parts of a query then request the same bytes, and only one
+        // of them has to fetch.
         for page in &self.directory.pages {
             let shape = table.of(page);
             if shape.groups == 0 {
@@ -159,7 +159,7 @@ impl FilterPlan {
         planned
     }
 
-    /// The fetched stripes of a table that are whole.
+    /// Opens the fetched stripes of a table. Corrupt ones are skipped and reported in `faults`.
     fn open(
         &self,
         table: Table,
@@ -203,7 +203,7 @@ impl FilterPlan {
     }
 }
 
-/// Whether `page` can hold a line that meets the condition of `test`.
+/// Returns whether `page` can contain a line that passes `test`.
 fn can_pass(test: &KeyTest, [words, ids, values]: &[OpenTable; 3], directory: &FilterDirectory, page: u32) -> bool {
     let Some(tables) = directory.pages.get(page as usize) else { return true };
     let covered = directory.covered.get(page as usize).map_or(&[][..], Vec::as_slice);
@@ -214,7 +214,7 @@ fn can_pass(test: &KeyTest, [words, ids, values]: &[OpenTable; 3], directory: &F
     })
 }
 
-/// The stripes at hand of one table, by number.
+/// The fetched stripes of one table, by number.
 struct OpenTable {
     table: Table,
     stripes: Vec<Option<OpenStripe>>,
@@ -223,12 +223,12 @@ struct OpenTable {
 #[derive(Clone)]
 struct OpenStripe {
     words: Vec<u64>,
-    /// Of each page the first group in the stripe, and at which byte it stands.
+    /// For each page, its first group in the stripe and that group's byte offset.
     pages: Vec<(u32, usize)>,
 }
 
 impl OpenTable {
-    /// Whether `page` may have `key`.
+    /// Returns whether `page` may have `key`.
     fn may_have(&self, directory: &FilterDirectory, page: u32, key: u32) -> bool {
         let Some(shape) = directory.pages.get(page as usize).map(|tables| self.table.of(tables)) else { return true };
         if shape.bits == 0 || shape.groups == 0 {
@@ -247,7 +247,7 @@ impl OpenTable {
     }
 }
 
-/// All stripes of some filters at once, for tests of the tables alone.
+/// Opens all stripes of the words and identifiers tables, for tests of the tables alone.
 #[cfg(test)]
 pub(super) fn oracle(directory: FilterDirectory, bytes: Vec<u8>) -> Oracle {
     let directory = Arc::new(directory);
@@ -291,7 +291,7 @@ pub(super) struct Oracle {
 
 #[cfg(test)]
 impl Oracle {
-    /// Whether `page` passes, and whether the condition proves anything at all.
+    /// Returns whether `page` passes, and whether the condition has any keys.
     pub(super) fn check(&self, condition: &LineCondition, page: u32) -> (bool, bool) {
         let test = KeyTest::new(condition, &Selectivity { bits: usize::MAX, all_ids: false });
         (can_pass(&test, &self.tables, &self.directory, page), !matches!(test, KeyTest::Maybe))

@@ -1,67 +1,68 @@
-//! Ribbon tables: a set of keys in little more than `bits` bits each. A key that was put in is always
-//! found; another one is found with probability 2^-bits.
+//! Ribbon filters: sets of keys in little more than `bits` bits per key. An inserted key is always found. Any other key
+//! is found with probability 2^-bits.
 //!
-//! Each key names 64 consecutive slots by a start and a pattern of ones; the table holds one bit (per
-//! plane) for each slot such that the ones of every key's pattern add up to 0 modulo 2, and is random in
-//! all else. Such a table exists for any keys, and where they crowd, strangers are found more often.
-//! (Dillinger, Hübschle-Schneider, Sanders, Walzer 2022: "Fast succinct retrieval and approximate
-//! membership using ribbon", section on homogeneous ribbon filters.) The start follows the key, so that
-//! elimination is local, and one key lies at the same fraction of every page's table.
+//! Each key selects among 64 consecutive slots with a start and a bit pattern. The table has one bit per slot and
+//! plane, chosen so that the bits selected by every key sum to 0 modulo 2. All other bits are random. Such a table
+//! exists for any set of keys, but false positives are more frequent where keys crowd together. The start grows with
+//! the key, so elimination is local, and a key is at the same relative position in every page's table.
+//!
+//! See Dillinger, Hübschle-Schneider, Sanders, Walzer 2022: "Fast succinct retrieval and approximate membership using
+//! ribbon", section on homogeneous ribbon filters.
 
 use std::hint::select_unpredictable;
 
 use super::grams::mix;
 
-/// Slots a key's pattern spans: one machine word.
+/// Number of slots that a key's pattern spans: one machine word.
 const WIDTH: u32 = 64;
-/// Slots for 100 keys. With 105 as few strangers are found, but placing the equations takes half as long again.
+/// Slots per 100 keys. 105 gives the same false-positive rate, but placing the equations takes 50% longer.
 const SLOTS_PER_100_KEYS: u64 = 110;
 
-/// With so many one stranger in 64 is found.
+/// Maximum planes of a text table, for a false-positive rate of 1 in 64.
 pub(super) const PLANES_MAX: u8 = 6;
 
-/// Planes of a table that is asked for a single key: one stranger in 65 536 is found.
+/// Planes of a values table, which is probed with a single key. The false-positive rate is 1 in 65 536.
 pub(super) const VALUE_PLANES: u8 = 16;
-/// Slots for 100 keys there: a crowded stretch would let more strangers in than all others together.
+/// Slots per 100 keys in a values table. One crowded region would cause more false positives than all the rest.
 const VALUE_SLOTS_PER_100_KEYS: u64 = 116;
 
-/// What has to be known of a table to look into it.
+/// The dimensions of a table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Shape {
-    /// Planes; 0 where there is no table, which means that nothing is known.
+    /// Number of planes. 0 means there is no table, so any key may be present.
     pub(super) bits: u8,
-    /// Groups of 64 slots, each of `bits` words of 64 bits. 0 in a table without keys.
+    /// Number of groups of 64 slots, each stored as `bits` 64-bit words. 0 in a table without keys.
     pub(super) groups: u32,
 }
 
-/// Where a key lies in a table.
+/// The position of a key in a table.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Position {
-    /// The group of its first slot; the pattern ends in the next one.
+    /// The group of the key's first slot. The pattern ends in the next group.
     pub(super) group: u32,
     shift: u32,
     pattern: u64,
 }
 
 impl Shape {
-    /// Bytes of one group.
+    /// Returns the size of one group in bytes.
     pub(super) fn group_bytes(self) -> u64 {
         u64::from(self.bits) * 8
     }
 
-    /// Bytes of the table.
+    /// Returns the size of the table in bytes.
     pub(super) fn bytes(self) -> u64 {
         u64::from(self.groups) * self.group_bytes()
     }
 
-    /// Where `key` of `key_bits` bits lies. The table has keys, so it has at least two groups.
+    /// Returns the position of `key`, which has `key_bits` bits. The table must have keys, and thus at least two
+    /// groups.
     pub(super) fn position(self, key: u32, key_bits: u32) -> Position {
         let slot = self.slot(key, key_bits);
         Position { group: slot / WIDTH, shift: slot % WIDTH, pattern: pattern(key) }
     }
 
-    /// The first slot of `key`. A pattern may always reach into a next group, so that a lookup reads two
-    /// whatever the start.
+    /// Returns the first slot of `key`. It is never in the last group, so a lookup can always read two groups.
     #[inline(always)]
     fn slot(self, key: u32, key_bits: u32) -> u32 {
         ((u64::from(key) * u64::from((self.groups - 1) * WIDTH)) >> key_bits) as u32
@@ -69,8 +70,8 @@ impl Shape {
 }
 
 impl Position {
-    /// Whether the slots are those of a key that was put in. `word` gives a word of the key's groups by
-    /// its number, those of the first group before those of the second.
+    /// Returns whether the key may be in the table. `word` returns a word of the key's two groups by index, with the
+    /// words of the first group first.
     pub(super) fn contains(&self, bits: u8, word: impl Fn(usize) -> u64) -> bool {
         (0..usize::from(bits)).all(|plane| {
             let (low, high) = (word(plane), word(plane + usize::from(bits)));
@@ -80,21 +81,21 @@ impl Position {
     }
 }
 
-/// The pattern's first one stands in the first slot, so that elimination moves forward only.
+/// Returns the pattern of `key`. Its lowest bit is set, so elimination only moves forward.
 #[inline(always)]
 fn pattern(key: u32) -> u64 {
     mix(key.into()) | 1
 }
 
-/// Builds tables one after the other, keeping its memory.
+/// Builds tables, reusing its buffers.
 #[derive(Debug, Default)]
 pub(super) struct Builder {
     rows: Vec<Row>,
-    /// Of each slot the pattern of the equation that is solved there, 0 where there is none.
+    /// For each slot, the pattern of the equation solved there, or 0 if there is none.
     slots: Vec<u64>,
 }
 
-/// A key's equation: the ones of its pattern, laid at its first slot, add up to 0.
+/// A key's equation: the slots that its pattern selects, starting at `slot`, sum to 0.
 #[derive(Clone, Copy, Debug, Default)]
 struct Row {
     pattern: u64,
@@ -102,8 +103,8 @@ struct Row {
 }
 
 impl Builder {
-    /// The table of `keys`, which nearly ascend, with `bits` planes, 1 to 3, [`PLANES_MAX`] or [`VALUE_PLANES`];
-    /// its words are appended to `out`.
+    /// Builds the table of the nearly sorted `keys` and appends it to `out`. The number of planes, `bits`, is 1 to 3,
+    /// [`PLANES_MAX`] or [`VALUE_PLANES`].
     #[inline(always)]
     pub(super) fn build(&mut self, keys: &[u32], key_bits: u32, bits: u8, out: &mut Vec<u8>) -> Shape {
         if keys.is_empty() {
@@ -132,7 +133,7 @@ impl Builder {
         self.slots.clear();
         self.slots.resize((shape.groups * WIDTH) as usize, 0);
         let count = self.rows.len();
-        // So that a lane may look at the row behind its last one.
+        // A sentinel, so that a lane may read the row after its last.
         self.rows.push(Row::default());
         let (rows, slots) = (&self.rows[..], &mut self.slots[..]);
         let mut lanes: [Lane; LANES] = std::array::from_fn(|lane| {
@@ -140,7 +141,7 @@ impl Builder {
             Lane { row: rows[first], next: first + 1 }
         });
         let left = |lanes: &[Lane; LANES], lane: usize| count * (lane + 1) / LANES + 1 - lanes[lane].next;
-        // A step places one equation at most.
+        // A step places at most one equation.
         while let rounds @ 1.. = (0..LANES).map(|lane| left(&lanes, lane)).min().unwrap_or(0) {
             for _ in 0..rounds {
                 lanes.iter_mut().for_each(|lane| lane.step(rows, slots));
@@ -158,11 +159,11 @@ impl Builder {
     fn solve<const PLANES: usize>(&self, shape: Shape, out: &mut Vec<u8>) {
         let base = out.len();
         out.resize(base + shape.bytes() as usize, 0);
-        // Per plane the bits of the 64 slots from the current one on.
+        // For each plane, the bits of the 64 slots starting at the current one.
         let mut ahead = [0u64; PLANES];
         let groups = out[base..].as_chunks_mut::<8>().0.chunks_exact_mut(PLANES);
         for ((number, out), slots) in groups.enumerate().zip(self.slots.chunks_exact(WIDTH as usize)).rev() {
-            // Slots without an equation are free, and strangers are kept out where these are random.
+            // Slots without an equation are free. Filling them randomly keeps false positives rare.
             let mut random: [u64; PLANES] = std::array::from_fn(|plane| mix((number * PLANES + plane + 1) as u64));
             for &pattern in slots.iter().rev() {
                 let free = u64::from(pattern == 0);
@@ -180,27 +181,27 @@ impl Builder {
     }
 }
 
-/// Equations that are placed at a time: while a step of one waits for memory, one of the other is under way.
-/// More do not fit into the registers.
+/// Number of equations placed concurrently, so that one lane works while the other waits for memory. More lanes do not
+/// fit in the registers.
 const LANES: usize = 2;
 
-/// An equation on its way to a free slot, and those that follow it.
+/// The equation being placed, and a cursor over the remaining ones.
 #[derive(Clone, Copy, Debug)]
 struct Lane {
     row: Row,
-    /// The number of the equation behind it.
+    /// Index of the next equation.
     next: usize,
 }
 
 impl Lane {
-    /// Puts the equation into its slot, and goes on with its sum with the one that was there, if any. How many steps
-    /// one takes cannot be predicted, so there is no branch.
+    /// Stores the equation in its slot, and continues with its sum with the displaced equation, if any. Branchless,
+    /// because the number of steps per equation is unpredictable.
     #[inline(always)]
     fn step(&mut self, rows: &[Row], slots: &mut [u64]) {
         let (Row { pattern, slot }, following) = (self.row, rows[self.next]);
         let previous = std::mem::replace(&mut slots[slot as usize], pattern);
         let sum = pattern ^ previous;
-        // Equations that say the same add up to nothing.
+        // Identical equations cancel out.
         let done = previous.min(sum) == 0;
         let skip = sum.trailing_zeros();
         self.row.pattern = select_unpredictable(done, following.pattern, sum.wrapping_shr(skip));
@@ -226,7 +227,7 @@ mod tests {
     fn no_false_negatives_and_few_false_positives() {
         let mut builder = Builder::default();
         for (count, bits) in [(1, 1), (2, 3), (63, 3), (1000, 3), (1000, 6), (40_000, 1), (100_000, 1), (40_000, 2)] {
-            // Every second key of some that are spread over the whole space by chance.
+            // Insert every second key of a random set spread over the whole key space.
             let mut all: Vec<u32> = (0..count * 2).map(|i| (mix(i + 1) >> 40) as u32).collect();
             all.sort_unstable();
             all.dedup();

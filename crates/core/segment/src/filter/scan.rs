@@ -1,5 +1,5 @@
-//! The keys of all lines of a page, block by block: masks of 64 bytes say at which positions a stretch
-//! gives a key, and shifts and ANDs find these without a branch per byte.
+//! Computes the keys of all lines of a page, in blocks of 64 bytes. Shifts and ANDs on the masks of a block find the
+//! positions that yield keys, without a branch per byte.
 
 use skald_model::ColumnBuilder;
 
@@ -13,14 +13,14 @@ use super::{
 };
 use crate::masks::{BLOCK, Positions, all_of};
 
-/// Finds keys page after page, keeping its memory.
+/// Finds the keys of pages, reusing its buffers.
 #[derive(Debug)]
 pub(super) struct Scanner {
-    /// The lines in lower case, and a block behind them for what is read together with the last bytes.
+    /// The lines in lowercase, plus one block of padding for reads past the end.
     text: Vec<u8>,
-    /// A bit for each byte that begins a line, and for all behind the last line.
+    /// One bit per byte, set at the start of each line and everywhere after the last line.
     breaks: Vec<u64>,
-    /// Of each block.
+    /// One entry per block.
     starts: Vec<Starts>,
     positions: Positions,
     phrases: Phrases,
@@ -41,7 +41,7 @@ impl Scanner {
         }
     }
 
-    /// Takes the lines of a page in. Those of the page before are forgotten.
+    /// Loads the lines of a page, replacing the previous page.
     #[inline(always)]
     pub(super) fn load(&mut self, lines: &ColumnBuilder, lanes: impl Lanes) {
         let len = lines.bytes.len();
@@ -72,10 +72,10 @@ impl Scanner {
         }
     }
 
-    /// The word keys of the page, nearly ascending.
+    /// Writes the word keys of the page to `keys`, nearly sorted.
     #[inline(always)]
     pub(super) fn words(&mut self, keys: &mut Vec<u32>) {
-        // Where runs of grams begin and end, in turn.
+        // Collect the alternating starts and ends of runs of grams.
         self.positions.clear();
         let mut before = 0;
         for (number, starts) in self.starts.iter().enumerate() {
@@ -88,7 +88,7 @@ impl Scanner {
             let [start, end] = run.map(|at| at as usize);
             for at in (start..end).step_by(PHRASE_GRAMS) {
                 let grams = (end - at).min(PHRASE_GRAMS);
-                let bytes = self.text[at..].first_chunk().expect("a block lies behind the lines");
+                let bytes = self.text[at..].first_chunk().expect("the lines are padded with a block");
                 if self.phrases.is_new(bytes, grams) {
                     for gram in bytes.windows(WORD_BYTES).take(grams) {
                         self.word_keys.insert(word_key(u32::from_le_bytes([gram[0], gram[1], gram[2], gram[3]])));
@@ -99,22 +99,23 @@ impl Scanner {
         self.word_keys.drain(keys);
     }
 
-    /// The identifier keys of the page, nearly ascending.
+    /// Writes the identifier keys of the page to `keys`, nearly sorted.
     #[inline(always)]
     pub(super) fn ids(&mut self, keys: &mut Vec<u32>, lanes: impl Lanes) {
         let text = &self.text[..];
-        let eight = |at: usize| u64::from_le_bytes(*text[at..].first_chunk().expect("a block lies behind the lines"));
+        let eight =
+            |at: usize| u64::from_le_bytes(*text[at..].first_chunk().expect("the lines are padded with a block"));
         self.positions.clear();
         let mut grams = 0;
         for (number, starts) in self.starts.iter().enumerate() {
-            let bytes = text[number * BLOCK..].first_chunk().expect("a block lies behind the lines");
+            let bytes = text[number * BLOCK..].first_chunk().expect("the lines are padded with a block");
             if starts.windows != 0 || grams != 0 {
                 grams |= lanes.chosen_grams(bytes, starts.windows);
                 self.positions.push::<8>(number * BLOCK, grams as u64);
             }
             grams >>= BLOCK;
         }
-        // Grams of the last windows may begin in the block behind the last.
+        // Bits left over would be grams that begin in the padding block.
         debug_assert_eq!(grams, 0, "a window ends within the lines");
         for &at in self.positions.as_slice() {
             self.id_keys.insert(id_key(eight(at as usize), 0));
@@ -130,7 +131,7 @@ impl Scanner {
     }
 }
 
-/// Where in a block stretches begin that give keys, a bit each.
+/// Masks of the positions in a block at which key-yielding sequences begin.
 #[derive(Clone, Copy, Debug)]
 struct Starts {
     words: u64,
@@ -141,10 +142,10 @@ struct Starts {
 }
 
 impl Starts {
-    /// From the classes and line breaks of a block and the one behind it.
+    /// Computes the masks from the classes and line breaks of a block and its successor.
     #[inline(always)]
     fn new(classes: [Classes; 2], breaks: [u64; 2]) -> Self {
-        // Stretches reach at most a window beyond their start, so two words that overlap know all of a block.
+        // A sequence is at most one window long, so two overlapping words cover a whole block.
         const VALID_BITS: usize = BLOCK - WINDOW_BYTES;
         let first = Self::within(classes, breaks, |here, _| here);
         let last = Self::within(classes, breaks, |here, next| here >> VALID_BITS | next << WINDOW_BYTES);
@@ -156,10 +157,10 @@ impl Starts {
         }
     }
 
-    /// The starts within the word that `join` makes of the masks of both blocks.
+    /// Computes the masks within the word that `join` builds from the masks of both blocks.
     #[inline(always)]
     fn within([here, next]: [Classes; 2], breaks: [u64; 2], join: impl Fn(u64, u64) -> u64) -> Self {
-        // A stretch may begin with a line, but no line may begin within it.
+        // A sequence may begin at the start of a line, but must not span two lines.
         let breaks = join(breaks[0], breaks[1]);
         let in_line = |bytes: usize| all_of(!breaks >> 1, bytes - 1);
         let digits = join(here.digits, next.digits);
@@ -177,26 +178,26 @@ impl Starts {
     }
 }
 
-/// Word grams that are looked up together: those of 16 bytes.
+/// Number of word grams in a phrase of 16 bytes.
 const PHRASE_GRAMS: usize = 16 - WORD_BYTES + 1;
-/// More would not stay in the nearest cache beside the rest.
+/// Bits of a slot in the phrase cache. A larger cache would not stay in L1 with the other data.
 const PHRASES_BITS: u32 = 10;
 
-/// Stretches of 16 bytes that were met. Lines of a stream are alike but for numbers and identifiers, so
-/// most of their words come in stretches whose keys are known already.
+/// Cache of recently seen 16-byte phrases. The lines of a stream differ mainly in numbers and identifiers, so most
+/// words occur in phrases whose keys are already inserted.
 #[derive(Debug)]
 struct Phrases(Box<[u128; 1 << PHRASES_BITS]>);
 
 impl Phrases {
     fn clear(&mut self) {
-        // No stretch begins with a digit, so that all digits, which count as 0, stand for none.
+        // Zero represents a phrase of digits. No phrase begins with a digit, so it marks an empty slot.
         self.0.fill(0);
     }
 
-    /// Whether the first `grams` grams of `bytes` may have keys that are not known yet.
+    /// Returns whether the first `grams` grams of `bytes` may have keys that are not inserted yet.
     #[inline(always)]
     fn is_new(&mut self, bytes: &[u8; 16], grams: usize) -> bool {
-        // Ones for the bytes of the grams; the others become digits, which no gram has.
+        // Keep the bytes of the grams. The others become digits, which no gram contains.
         const MASKS: [u8; 32] =
             *b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0";
         let mask = MASKS[PHRASE_GRAMS - grams..].first_chunk().expect("a phrase has a gram");

@@ -1,4 +1,4 @@
-//! No false negatives, whatever the bytes; and the vectors compute what the definition says.
+//! Tests that the filters have no false negatives, and that the vectorised code matches the reference.
 
 use proptest::prelude::*;
 use skald_model::{ColumnBuilder, LineCondition};
@@ -13,7 +13,7 @@ use super::{
     writer::FilterWriter,
 };
 
-/// A small generator: what is tested must not depend on the run.
+/// A small deterministic random number generator.
 struct Random(u64);
 
 impl Random {
@@ -57,7 +57,7 @@ const PIECES: &[&str] = &[
     "7f3a9c21-77de-4b1e-a0c9-1f2e3d4c5b6a ",
 ];
 
-/// Lines of words, identifiers, Unicode and noise.
+/// Returns a line of words, identifiers, Unicode and noise.
 fn line(random: &mut Random) -> Vec<u8> {
     let mut line = Vec::new();
     for _ in 0..random.below(9) {
@@ -100,7 +100,7 @@ fn build_with(
     (directory.unwrap().unwrap(), bytes)
 }
 
-/// Pages of random lines; some so dense that not all their keys are kept.
+/// Returns pages of random lines. Some are so dense that not all their keys are kept.
 fn corpus(random: &mut Random) -> Vec<Vec<Vec<u8>>> {
     let mut pages: Vec<Vec<Vec<u8>>> = (0..10).map(|_| (0..400).map(|_| line(random)).collect()).collect();
     let hex = |random: &mut Random| (0..8).flat_map(|_| format!("{:016x}", random.next()).into_bytes()).collect();
@@ -111,7 +111,7 @@ fn corpus(random: &mut Random) -> Vec<Vec<Vec<u8>>> {
     pages
 }
 
-/// Random needles: a hundred thousand, a million in long runs.
+/// Returns the number of random needles: 100 000, or a million in long runs.
 fn checks() -> usize {
     if std::env::var_os("SKALD_TEST_LONG").is_some() { 1_000_000 } else { 100_000 }
 }
@@ -152,14 +152,14 @@ fn no_substring_of_any_line_is_ever_missed() {
         };
         for oracle in &oracles {
             let (passes, is_selective) = oracle.check(&condition, number as u32);
-            assert!(passes, "page {number} was said not to have {condition}");
+            assert!(passes, "false negative: page {number} has {condition}");
             proved += usize::from(is_selective);
         }
     }
     assert!(proved > checks(), "most needles should prove something, of {} did {proved}", 2 * checks());
 }
 
-/// The same text in another case, with the letters outside ASCII that fold to ASCII ones.
+/// Changes the case of `needle`, including to the non-ASCII letters that fold to ASCII.
 fn swap_case(needle: &mut Vec<u8>, random: &mut Random) {
     let Ok(text) = std::str::from_utf8(needle) else {
         return needle.iter_mut().for_each(|b| *b = if b.is_ascii_lowercase() { b.to_ascii_uppercase() } else { *b });
@@ -228,7 +228,7 @@ fn scanner_matches_the_reference() {
     }
 }
 
-/// Tables of before have keys of all stretches without a digit but those of four letters up to `f`.
+/// Tables of block 130 have keys for all grams without a digit, except those of four letters from `a` to `f`.
 #[test]
 fn words_are_looked_up_by_keys_that_older_tables_have() {
     let mut random = Random(5);

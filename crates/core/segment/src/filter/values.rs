@@ -1,4 +1,4 @@
-//! The keys of the values table: identifiers in structured metadata, such as trace ids.
+//! Keys of the values table: identifiers in structured metadata, such as trace IDs.
 //!
 //! Label filters compare whole values, so one key with many planes is enough, and a lookup reads one stripe.
 
@@ -7,14 +7,14 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::column::{self, range::ValueRange, typed};
 
-/// Bits of a key: among the 10 000 of a page, one absent value in 400 000 finds its own.
+/// Bits of a key. With 10 000 keys in a page, one absent value in 400 000 collides.
 pub(super) const VALUE_KEY_BITS: u32 = 32;
-/// Keys of a page beyond which further columns stay out of its table.
+/// Once a page has this many keys, further columns are left out of its table.
 const KEYS_MAX: usize = 1 << 20;
-/// Integers that differ by less than this part of their size are clocks or counters, which their range prunes.
+/// Integers that vary by less than 1/1000 of their magnitude are clocks or counters, and are pruned by their range.
 const NARROW: u64 = 1000;
 
-/// The key of `value` under the metadata key `name`; `None` where it is no identifier.
+/// Returns the key of `value` under the metadata key `name`, or `None` if the value is not an identifier.
 pub(super) fn key(name: &str, value: &[u8]) -> Option<u32> {
     seeded_key(xxh3_64(name.as_bytes()), value)
 }
@@ -30,12 +30,12 @@ fn seeded_key(seed: u64, value: &[u8]) -> Option<u32> {
 #[derive(Debug, Default)]
 pub(crate) struct ValueKeys {
     pub(super) keys: Vec<u32>,
-    /// The numbers of the metadata keys whose identifiers are all among them.
+    /// Numbers of the metadata keys whose identifiers are all in `keys`.
     pub(super) covered: Vec<u32>,
 }
 
 impl ValueKeys {
-    /// Adds a metadata column, given its `values` and the bytes that they were `encoded` as.
+    /// Adds a metadata column, given its `values` and their `encoded` bytes.
     pub(crate) fn add(
         &mut self,
         (number, name): (u32, &str),
@@ -54,7 +54,7 @@ impl ValueKeys {
         }
         let seed = xxh3_64(name.as_bytes());
         if encoding == column::DICTIONARY {
-            // Levels and the like cost nothing for each row.
+            // Hash only the distinct values, so that columns such as levels cost nothing per row.
             let Some(distinct) = dictionary(encoded) else { return };
             self.keys.extend(distinct.into_iter().filter_map(|value| seeded_key(seed, value)));
         } else {

@@ -1,4 +1,4 @@
-//! Builds the filters of a section: a page's tables when it is written, the stripes at the end.
+//! Builds the filters of a section: the tables as each page is written, and the stripes at the end.
 
 use skald_model::ColumnBuilder;
 
@@ -12,18 +12,20 @@ use super::{
 };
 use crate::error::WriteError;
 
-/// Pages with fewer bytes of lines get no tables: reading them costs no more than asking.
+/// Pages with fewer bytes of lines get no tables, because reading them is as cheap as a lookup.
 const PAGE_BYTES_MIN: usize = 4096;
-/// Planes of the words table by word keys in a MiB of lines: ordinary logs have a thousand, prose ten;
-/// beyond the last the lines have no vocabulary and the table would cost more than it tells. A short word that
-/// no line has gives only two or three keys, and there are a thousand pages in a GB that these must keep out.
+/// Planes of the words table, by the number of word keys per MiB of lines.
+///
+/// Ordinary logs have a thousand keys, prose ten thousand. Beyond the last entry the lines have no vocabulary, and a
+/// table would not pay off. A short absent word has only two or three keys, and these must exclude the thousand pages
+/// in a GB.
 const WORD_BITS: [(u64, u8); 4] = [(2048, PLANES_MAX), (4096, 3), (16 << 10, 2), (64 << 10, 1)];
-/// Planes of the identifiers table: many keys of one bit prove more than few keys of many.
+/// Planes of the identifiers table. Many keys of one bit are more selective than a few keys of many bits.
 const ID_BITS: u8 = 1;
-/// Identifier keys in a MiB of lines that are kept: an identifier of 32 digits in lines of 130 bytes gives
-/// 100 thousand, base64 throughout 300 thousand.
+/// Identifier keys kept per MiB of lines. A 32-digit identifier in every 130-byte line yields 100 000, and pure base64
+/// yields 300 000.
 const ID_KEYS_PER_MIB: u64 = 120_000;
-/// A stripe of less would cost more in its checksum and request than in bytes read for nothing.
+/// Minimum size of a stripe. Smaller ones would cost more in checksums and requests than they save in bytes read.
 const STRIPE_BYTES: usize = 2048;
 
 /// Collects the tables of the section being written.
@@ -34,7 +36,7 @@ pub(crate) struct FilterWriter {
     builder: Builder,
     keys: Vec<u32>,
     pages: Vec<PageTables>,
-    /// The tables of all pages one after the other.
+    /// The concatenated tables of all pages.
     words: Vec<u8>,
     ids: Vec<u8>,
     values: Vec<u8>,
@@ -43,7 +45,7 @@ pub(crate) struct FilterWriter {
 }
 
 impl FilterWriter {
-    /// `None` where no filters are wanted.
+    /// Returns `None` for [`TextFilters::None`].
     pub(crate) fn new(kinds: TextFilters) -> Option<Self> {
         (kinds != TextFilters::None).then(|| Self {
             kinds,
@@ -59,7 +61,7 @@ impl FilterWriter {
         })
     }
 
-    /// The collector for the metadata of the next page; `None` where it gets no table.
+    /// Returns the collector for the next page's metadata, or `None` if values tables are not built.
     pub(crate) fn value_keys(&mut self) -> Option<&mut ValueKeys> {
         (self.kinds == TextFilters::Full).then_some(&mut self.value_keys)
     }
@@ -73,8 +75,8 @@ impl FilterWriter {
         self.add_with(lines, Portable);
     }
 
-    /// The filters of the section, which `write` takes in order, and their directory; `offset` is
-    /// where they will lie. `None` where no page has a table.
+    /// Passes the section's filters to `write` in order and returns their directory, or `None` if no page has a table.
+    /// `offset` is their position in the section's data.
     pub(crate) fn finish(
         &mut self,
         offset: u64,
@@ -102,8 +104,7 @@ impl FilterWriter {
 }
 
 impl PageSink for FilterWriter {
-    /// [`FilterWriter::add`]. All that takes time is inlined here, so that it is compiled for what the
-    /// caller is compiled for.
+    /// All expensive work is inlined here, so that it is compiled with the caller's target features.
     #[inline(always)]
     fn add_with(&mut self, lines: &ColumnBuilder, lanes: impl Lanes) {
         let mut tables = PageTables::default();

@@ -1,5 +1,5 @@
-//! Counts rows for the histogram while a section is written, stream by stream and service by service
-//! at once, and keeps the finer of the two that is small enough.
+//! Builds the histogram while a section is written. It counts both per stream and per service, and keeps the finer
+//! histogram that fits the size limit.
 
 use std::collections::BTreeMap;
 
@@ -8,26 +8,26 @@ use skald_model::Rows;
 use super::{Columns, Histogram, end_of, minute_of};
 use crate::error::WriteError;
 
-/// A histogram may take this part of the lines' bytes: 0.3 %.
+/// A histogram may take 1/333 (0.3%) of the line bytes.
 const SIZE_DIVISOR: u64 = 333;
-/// Smaller histograms are kept whatever they describe.
+/// Histograms up to this size are always kept.
 const BYTES_FLOOR: u64 = 4096;
-/// Before compression it may take twice that, and is given up early when it takes more by this.
+/// Per-stream counting is abandoned when its uncompressed size exceeds twice the limit by this much.
 const SLACK_BYTES: u64 = 1 << 20;
-/// Sections with more levels have names for something else there: no histogram.
+/// Maximum number of levels. With more, the key is being used for something else, and no histogram is written.
 const LEVELS_MAX: usize = 32;
 
-/// The cells of the section under way.
+/// Collects the cells of the section being written.
 #[derive(Debug)]
 pub(crate) struct CellWriter {
-    /// The first one is that of rows without a level. `None`: there are too many.
+    /// The levels seen, or `None` if there are too many. The first represents rows without a level.
     levels: Option<Vec<Vec<u8>>>,
-    /// A group a stream, until that is too much.
+    /// Cells with one group per stream. `None` once they are too large.
     by_stream: Option<Columns>,
     /// Cells of the stream's current minute, by level.
     minute: Vec<(u8, u64, u64)>,
     current_minute: i64,
-    /// A group a service, and of each how many streams it has.
+    /// Cells with one group per service. `sizes` has the number of streams in each.
     by_service: Columns,
     sizes: Vec<u64>,
     service: String,
@@ -50,7 +50,7 @@ impl CellWriter {
         }
     }
 
-    /// The rows that follow are those of another stream, of `service`.
+    /// Begins the next stream, which belongs to `service`.
     pub(crate) fn begin_stream(&mut self, service: &str) {
         if !self.sizes.is_empty() {
             self.end_stream();
@@ -68,13 +68,13 @@ impl CellWriter {
         }
     }
 
-    /// Counts rows of the stream under way.
+    /// Counts rows of the current stream.
     pub(crate) fn add(&mut self, rows: &Rows, range: std::ops::Range<usize>) {
         let Some(levels) = &mut self.levels else { return };
         let values = rows.metadata.column(Histogram::LEVEL_KEY).map(|column| &column.values);
         let sparse = values.is_none() && !rows.metadata.sparse().is_empty();
         let mut last: (&[u8], u8) = (&[], 0);
-        // After the first, up to the second.
+        // Bounds of the current minute: the start is exclusive, the end inclusive.
         let mut bounds = (i64::MAX, i64::MAX);
         let mut minute = self.current_minute;
         for i in range {
@@ -114,8 +114,8 @@ impl CellWriter {
         debug_assert_eq!(minute, self.current_minute);
     }
 
-    /// The block for the section's index, if it is worth its bytes. `stored_len` tells what a block takes
-    /// when it is stored. Begins anew.
+    /// Returns the block for the section's index if it is small enough, and resets the writer. `stored_len` returns the
+    /// compressed size of a block.
     pub(crate) fn finish(
         &mut self,
         mut stored_len: impl FnMut(&[u8]) -> Result<usize, WriteError>,
@@ -156,7 +156,7 @@ impl CellWriter {
     }
 }
 
-/// Moves the cells of a minute to where they belong.
+/// Moves the cells of a minute into the per-stream and per-service histograms.
 fn flush(
     cells: &mut Vec<(u8, u64, u64)>,
     minute: i64,

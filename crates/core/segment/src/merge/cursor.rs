@@ -6,14 +6,14 @@ use skald_model::{Labels, Rows};
 
 use super::{MergeStats, RowSource};
 
-/// Where a source stands.
+/// A source and the position in its current batch.
 #[derive(Debug)]
 pub(super) struct Cursor<S> {
     source: S,
     pub(super) rows: Arc<Rows>,
     /// The next row.
     pub(super) at: usize,
-    /// Its run, and where that ends.
+    /// The run of the next row, and the end of that run.
     pub(super) run: usize,
     pub(super) run_end: usize,
 }
@@ -23,7 +23,7 @@ impl<S: RowSource> Cursor<S> {
         Self { source, rows: Arc::default(), at: 0, run: 0, run_end: 0 }
     }
 
-    /// The stream of the next row, `None` at the end.
+    /// Returns the stream of the next row, or `None` at the end.
     pub(super) fn labels(&self) -> Option<&Labels> {
         self.rows.runs.get(self.run).map(|run| &run.labels)
     }
@@ -32,7 +32,7 @@ impl<S: RowSource> Cursor<S> {
         self.rows.timestamps[self.at]
     }
 
-    /// Gets the next batch that has rows; without one the cursor stands at the end.
+    /// Loads the next non-empty batch. If there is none, the cursor is at the end.
     pub(super) fn fill(&mut self, stats: &mut MergeStats) -> Result<(), S::Error> {
         loop {
             let batch = self.source.next()?;
@@ -47,7 +47,7 @@ impl<S: RowSource> Cursor<S> {
         }
     }
 
-    /// Moves to row `to`, at most the end of the run. True while the stream goes on.
+    /// Moves to row `to`, at most the end of the run. Returns whether the stream continues.
     pub(super) fn advance(&mut self, to: usize, stats: &mut MergeStats) -> Result<bool, S::Error> {
         self.at = to;
         if to < self.run_end {
@@ -63,17 +63,17 @@ impl<S: RowSource> Cursor<S> {
         Ok(before.as_ref() == self.labels())
     }
 
-    /// Rows of the run from here on that are before `time`.
+    /// Returns the remaining rows of the run that are before `time`.
     pub(super) fn until(&self, time: i64) -> Range<usize> {
         self.at..self.gallop(|t| t < time)
     }
 
-    /// Where rows of the run with timestamp `time`, which begin here, end.
+    /// Returns the end of the rows with timestamp `time` that begin at the cursor.
     pub(super) fn until_past(&self, time: i64) -> usize {
         self.gallop(|t| t <= time)
     }
 
-    /// The first row of the run that is not `before`: most answers are near.
+    /// Returns the first row of the run that is not `before`. Uses exponential search, because the row is usually near.
     fn gallop(&self, before: impl Fn(i64) -> bool) -> usize {
         let times = &self.rows.timestamps[self.at..self.run_end];
         let mut bound = 1;
@@ -92,7 +92,7 @@ impl<S: RowSource> Cursor<S> {
         }
     }
 
-    /// The rows `range`, which begin at this cursor, sharing buffers; the whole batch moves.
+    /// Returns the rows in `range`, which begins at the cursor, sharing the buffers of the batch.
     pub(super) fn pass(&mut self, range: Range<usize>) -> Rows {
         if range.len() < self.rows.len() { self.rows.slice(range) } else { Rows::clone(&self.rows) }
     }

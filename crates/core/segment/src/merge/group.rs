@@ -14,7 +14,7 @@ const COMPARE_ROWS_MAX: usize = 8;
 #[derive(Debug, Default)]
 pub(super) struct Group {
     batches: Vec<Arc<Rows>>,
-    /// Arrival, batch, row. Batches stand in the order of sources, so this is the order of rows.
+    /// (arrival, batch, row). Batches are in source order, so sorting these tuples gives the output order.
     rows: Vec<(u64, u32, u32)>,
     kept: Vec<(u32, u32)>,
     seen: HashSet<u64, BuildSliceHasher>,
@@ -32,7 +32,7 @@ impl Group {
         self.rows.extend(range.map(|row| (rows.arrivals[row], batch, row as u32)));
     }
 
-    /// Appends the rows in order without copies and says how many copies there were.
+    /// Appends the rows in order, without duplicates. Returns the number of duplicates.
     pub(super) fn emit(&mut self, labels: &Labels, out: &mut RowsAppender) -> u64 {
         self.rows.sort_unstable();
         self.kept.clear();

@@ -9,14 +9,13 @@ use crate::{
 };
 
 impl FilterPlan {
-    /// What to fetch to learn which of `pages` (those that a query would read, of the section of
-    /// `index`) can hold lines that meet `condition`. `None` where the filters cannot tell, or where
-    /// asking them costs more than they can save.
+    /// Plans a lookup of `condition` for `pages`, the pages of the section of `index` that a query would read. Returns
+    /// `None` if the filters cannot evaluate the condition, or if reading them costs more than they can save.
     pub fn new(index: &SectionIndex, condition: &LineCondition, pages: &[PageRead]) -> Option<Self> {
         Self::with_values(index, condition, &[], pages)
     }
 
-    /// Like [`FilterPlan::new`], for rows that also have all these metadata keys and values.
+    /// Like [`FilterPlan::new`], but rows must also have all these metadata keys and values.
     pub fn with_values(
         index: &SectionIndex,
         condition: &LineCondition,

@@ -1,4 +1,4 @@
-//! A page whose lines are columns of their fields: rows are selected first, and restored last or never.
+//! Reads a columnar page. Rows are selected first, and lines are restored last, if at all.
 
 use bytes::Bytes;
 use skald_model::{
@@ -13,19 +13,20 @@ use crate::{
     page::Column,
 };
 
-/// An opened page of columns.
+/// An open columnar page.
 pub struct ColumnPage<'a> {
     pub(super) read: &'a PageRead,
     pub(super) fetched: &'a [Bytes],
     /// The chunk of the fields.
     chunk: &'a PlannedChunk,
     pub(super) fields: OpenPage<'a>,
-    /// The rows that are still wanted.
+    /// The currently selected rows.
     pub selection: Selection,
 }
 
 impl PageRead {
-    /// The page with the rows of [`PageRead::decode`] selected; `None` where its lines are text or not read.
+    /// Opens the page and selects the rows that [`PageRead::decode`] would return. Returns `None` if the lines are text
+    /// or are not read.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
@@ -39,7 +40,7 @@ impl PageRead {
         self.reopen(fetched, Selection::of(timestamps, &selected)).map(Some)
     }
 
-    /// The page with a `selection` that was made of it before.
+    /// Opens the page with a `selection` made from it earlier.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
@@ -50,7 +51,7 @@ impl PageRead {
         if chunk.chunk.encoding != column::FIELDS {
             return Err(self.fail(Fault::UnknownEncoding(chunk.chunk.encoding.into()), chunk));
         }
-        // Each payload has a checksum of its own, so parts of the chunk are enough.
+        // Each payload has its own checksum, so the chunk need not be fetched whole.
         let parts =
             self.ranges.iter().zip(fetched).filter(|(range, _)| range.end > chunk.offset).map(|(range, bytes)| {
                 let before = bytes.len().min(chunk.offset.saturating_sub(range.start) as usize);
@@ -69,7 +70,7 @@ impl PageRead {
 }
 
 impl<'a> ColumnPage<'a> {
-    /// Deselects rows whose lines cannot meet `condition`.
+    /// Deselects rows whose lines cannot match `condition`.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
@@ -77,8 +78,8 @@ impl<'a> ColumnPage<'a> {
         self.fields.search(&mut self.selection, condition, None).map_err(|fault| self.fail(fault))
     }
 
-    /// The selected rows, grouped by stream and by the fields and metadata that `reader` reads. Rows that cannot meet
-    /// `condition`, which must follow from the reader's query, are deselected first.
+    /// Groups the selected rows by stream and by the fields and metadata that `reader` reads. Rows that cannot match
+    /// `condition` are deselected first. The reader's query must imply that condition.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
@@ -144,7 +145,7 @@ impl<'a> ColumnPage<'a> {
         self.read.fail(fault, self.chunk)
     }
 
-    /// The metadata columns with `wanted` keys.
+    /// Reads the metadata columns whose keys are `selected`.
     pub(super) fn metadata(
         &self,
         selected: impl Fn(&str) -> bool,
@@ -161,7 +162,7 @@ impl<'a> ColumnPage<'a> {
         Ok(columns)
     }
 
-    /// The streams of `rows`.
+    /// Returns the stream runs of `rows`.
     fn runs(&self, rows: &[u32]) -> Vec<StreamRun> {
         let mut runs: Vec<StreamRun> = Vec::new();
         for (labels, range) in &self.read.selection {
@@ -173,7 +174,7 @@ impl<'a> ColumnPage<'a> {
         runs
     }
 
-    /// The rows of `selection`, without arrivals.
+    /// Assembles the rows of `selection`, without arrivals.
     fn assemble(
         &self,
         selection: &Selection,

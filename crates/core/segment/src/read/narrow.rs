@@ -1,4 +1,4 @@
-//! The byte ranges of a page of columns that a query needs.
+//! Narrows the read of a columnar page to the columns that a query needs.
 
 use std::ops::Range;
 
@@ -7,12 +7,13 @@ use skald_model::FieldReader;
 use super::PageRead;
 use crate::page::Column;
 
-/// Ranges into which a page is cut at most: each is an entry of the caches.
+/// Maximum number of ranges per page, because each becomes a cache entry.
 const RANGES_MAX: usize = 8;
 
 impl PageRead {
-    /// Narrows [`PageRead::ranges`] to the columns that `readers` read, where that is at most half of the page. Each
-    /// column is a range of its own, so that queries share it in the caches. Afterwards the page serves only
+    /// Narrows [`PageRead::ranges`] to the columns that `readers` read, if these are at most half of the page.
+    ///
+    /// Each column is a separate range, so that queries share it in the caches. Afterwards the page supports only
     /// [`groups`](super::ColumnPage::groups) with these readers.
     pub fn narrow_to_fields<R: FieldReader>(&mut self, readers: &mut [R]) {
         let Some(mut ranges) = self.ranges_read(readers) else { return };
@@ -43,7 +44,7 @@ impl PageRead {
         Some(ranges)
     }
 
-    /// Tells `reader` the names of the page's labels and metadata.
+    /// Starts the page in `reader`, passing a test for the names of its labels and metadata.
     pub(super) fn begin(&self, reader: &mut dyn FieldReader) {
         reader.begin_page(&|name| {
             self.chunks.iter().any(|planned| planned.key.as_deref() == Some(name))

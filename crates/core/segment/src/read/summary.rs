@@ -1,4 +1,4 @@
-//! A page for readers that ask which shapes, fields and values there are.
+//! Reads the shapes, fields and values of a page instead of its lines.
 
 use std::collections::BTreeMap;
 
@@ -8,23 +8,23 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{ColumnPage, PageRead};
 use crate::{column::MetadataValues, error::SegmentError, fields::ValueSink, page::Column};
 
-/// Hashes of the things that the index shows of a page. They may stem from rows that are not wanted or deleted, so they
-/// serve to choose pages and never enter an answer.
+/// Hashes of a page's contents as visible in the index. They may come from unselected or deleted rows, so they serve
+/// only to choose pages and never enter a result.
 #[derive(Clone, Debug, Default)]
 pub struct PageFeatures {
     /// Shapes of lines and metadata keys.
     pub shapes: Vec<u64>,
-    /// Values in dictionaries; for a page of text, its wanted streams.
+    /// Dictionary values, or the selected streams for a page of text.
     pub values: Vec<u64>,
 }
 
 impl PageRead {
-    /// Bytes of the lines of all its rows, wanted or not.
+    /// Returns the line bytes of all rows in the page, selected or not.
     pub fn line_bytes(&self) -> u64 {
         self.line_bytes
     }
 
-    /// The features of the page, known without fetching it.
+    /// Returns the features of the page. Needs no fetch.
     pub fn features(&self) -> PageFeatures {
         let head = self.fields.as_ref().zip(self.chunk(Column::Fields));
         let (mut shapes, values) = head
@@ -36,27 +36,27 @@ impl PageRead {
 }
 
 impl ColumnPage<'_> {
-    /// Keeps about one in `stride` of the selected rows, all whole lines, and the first row with each feature that
-    /// `is_new`.
+    /// Subsamples the selection to about one row in `stride`. Always keeps whole lines, and the first row with each
+    /// feature for which `is_new` is true.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn thin(&mut self, stride: u64, is_new: &mut dyn FnMut(u64) -> bool) -> Result<(), SegmentError> {
         let novel = self.fields.novel(&self.selection, is_new).map_err(|fault| self.fail(fault))?;
-        // By chance, since programs write their lines in cycles.
+        // Sample by hash, because programs write their lines in cycles.
         let bound = u64::MAX / stride.max(1);
         self.selection
             .retain(|index, timestamp| novel[index] || xxh3_64(&(timestamp ^ index as i64).to_le_bytes()) <= bound);
         Ok(())
     }
 
-    /// Gives the fields and metadata of the selected rows to `sink`. The rows that it needs whole stay selected.
+    /// Feeds the fields and metadata of the selected rows to `sink`. Only the rows that it needs whole stay selected.
     ///
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
         let rows = self.selection.rows().to_vec();
-        // A label renames a field of the same name, so streams go together where they have the same names.
+        // A label renames a field of the same name, so group the streams by their label names.
         let mut by_names: BTreeMap<Vec<&str>, (&Labels, Vec<u32>)> = BTreeMap::new();
         for (labels, range) in &self.read.selection {
             let [start, end] =

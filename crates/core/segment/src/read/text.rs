@@ -1,4 +1,4 @@
-//! The chunks of a page whose lines are text.
+//! Decodes the chunks of a page whose lines are text.
 
 use bytes::Bytes;
 use skald_model::{LineColumn, LineCondition, MetadataCollector, MetadataColumn, Rows};
@@ -12,17 +12,17 @@ use crate::{
     page::Column,
 };
 
-/// More bytes of lines than a page can have: it is cut at 64 MiB, and a line has at most 1 GiB.
+/// Upper bound on the line bytes of a page: a page ends at 64 MiB, and its last line has at most 1 GiB.
 const BLANK_BYTES_MAX: usize = VALUE_BYTES_MAX + (64 << 20);
 
-/// Columns of a page as they are decoded.
+/// The columns of a page decoded so far.
 #[derive(Default)]
 pub(super) struct TextPage {
     timestamps: Option<Vec<i64>>,
     arrivals: Option<Vec<u64>>,
     line_ends: Option<Vec<u32>>,
     line_bytes: Option<Bytes>,
-    /// Lines without identifiers and numbers, and these.
+    /// The lines without their identifiers and numbers, which are in the next two fields.
     line_text: Option<Bytes>,
     identifiers: Option<Bytes>,
     numbers: Option<Bytes>,
@@ -57,7 +57,7 @@ impl TextPage {
         Ok(())
     }
 
-    /// True when a line may meet `condition`, as far as the text of lines tells.
+    /// Returns whether a line may match `condition`, judging only by the text.
     pub(super) fn may_match(&self, condition: &LineCondition) -> bool {
         match (&self.line_bytes, &self.line_text) {
             (Some(lines), _) => extract::may_match(lines, condition, false),
@@ -66,7 +66,8 @@ impl TextPage {
         }
     }
 
-    /// All rows of the page, without runs. With `blank_lines`, lines are zeros where only lengths are known.
+    /// Returns all rows of the page, without runs. With `blank_lines`, lines of which only the lengths were read are
+    /// filled with zeros.
     pub(super) fn finish(self, rows: usize, blank_lines: bool) -> Result<Rows, Fault> {
         let timestamps = self.timestamps.ok_or(NO_TIMESTAMPS)?;
         let mut line_bytes = self.line_bytes;

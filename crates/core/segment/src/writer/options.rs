@@ -2,31 +2,31 @@
 
 use crate::{codec::Codec, filter::TextFilters};
 
-/// Which arrival numbers an object keeps.
+/// The arrival numbers that an object keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arrivals {
-    /// All: for flushed objects, whose rows still meet copies and neighbours from other ingesters.
+    /// All of them. For flushed objects, whose rows will be merged with duplicates and neighbours from other ingesters.
     All,
-    /// Only those within runs of equal timestamps of one stream, where they decide the order; 0 elsewhere.
+    /// Only those that decide the order, between rows of a stream with equal timestamps. The others become 0.
     EqualTimestamps,
 }
 
-/// How an object is written.
+/// Options for writing an object.
 #[derive(Clone, Copy, Debug)]
 pub struct WriterOptions {
-    /// Bytes of lines (or of one metadata key's values) that fill a page. Larger pages compress a
-    /// little better, smaller ones cost less to read for one row. At most 64 MiB.
+    /// Bytes of lines, or of one metadata key's values, that fill a page. At most 64 MiB. Larger pages compress
+    /// slightly better, and smaller ones make reading a single row cheaper.
     pub page_bytes: usize,
-    /// How lines and metadata are compressed.
+    /// Codec for lines and metadata.
     pub codec: Codec,
-    /// Which arrival numbers are kept.
+    /// The arrival numbers to keep.
     pub keep_arrivals: Arrivals,
-    /// Which text filters are built.
+    /// The text filters to build.
     pub text_filters: TextFilters,
-    /// Whether rows are counted by stream, minute and level: for folded objects, in which copies are
-    /// merged already, so that counts are true.
+    /// Whether to count rows by stream, minute and level. For folded objects, whose counts are accurate because they
+    /// are deduplicated.
     pub histogram: bool,
-    /// True when structured lines of folded objects become columns of their fields.
+    /// Whether structured lines of folded objects are stored as columns of their fields.
     pub fields: bool,
 }
 

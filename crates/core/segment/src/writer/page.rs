@@ -1,4 +1,4 @@
-//! One page: its columns, and what is hashed of its rows.
+//! Writes the columns of one page and hashes its rows.
 
 use std::io::Write;
 
@@ -20,7 +20,7 @@ use crate::{
     page::{Column, PAGE_FIELDS, PAGE_PLAIN, PageMeta},
 };
 
-/// The hash of all rows; its state is nobody's business.
+/// Running hash of all rows. The wrapper exists to implement `Debug`.
 pub(super) struct RowHash(pub(super) Xxh3);
 
 impl std::fmt::Debug for RowHash {
@@ -30,8 +30,7 @@ impl std::fmt::Debug for RowHash {
 }
 
 impl<W: Write> ObjectWriter<W> {
-    /// Writes the rows of the page buffer, if any. `next` is the timestamp of the row that follows in
-    /// the same stream.
+    /// Writes the buffered rows, if any, as a page. `next` is the timestamp of the next row in the same stream.
     pub(super) fn write_page(&mut self, next: Option<i64>) -> Result<(), WriteError> {
         if self.page.is_empty() {
             return Ok(());
@@ -110,7 +109,7 @@ impl<W: Write> ObjectWriter<W> {
     }
 }
 
-/// Writes lines as text, without their identifiers and numbers where that is worth it.
+/// Writes lines as text, extracting identifiers and numbers if that pays off.
 fn put_text<W: Write>(
     chunks: &mut ChunkWriter<'_, W>,
     lines: &[u8],
@@ -133,8 +132,7 @@ fn put_text<W: Write>(
     Ok(())
 }
 
-/// Whether columns give back the very lines that they were made of: whatever else an error in them could do, it cannot
-/// cost a byte.
+/// Returns whether the columns restore the page's lines exactly. This ensures that an encoder bug cannot lose data.
 fn round_trips(encoded: &Encoder, shapes: &SectionShapes, page: &RowsAppender) -> bool {
     let fields = PageFields { shapes, head: &encoded.head };
     let data = Bytes::copy_from_slice(&encoded.data);

@@ -1,4 +1,4 @@
-//! The section being written: which rows may follow, and what its tables will say.
+//! State of the section being written: the order check for its rows, and its tables.
 
 use std::{cmp::Ordering, ops::Range, sync::Arc};
 
@@ -15,7 +15,7 @@ use crate::{
     streams::StreamMeta,
 };
 
-/// A section under way: its streams, pages and keys so far.
+/// The streams, pages and keys of the section being written.
 #[derive(Debug)]
 pub(super) struct OpenSection {
     pub(super) key: SectionKey,
@@ -26,21 +26,21 @@ pub(super) struct OpenSection {
     pub(super) streams: Vec<StreamMeta>,
     pub(super) pages: Vec<PageMeta>,
     pub(super) keys: Vec<Arc<str>>,
-    /// Of the lines in pages that are columns.
+    /// Shapes of the lines in columnar pages.
     pub(super) shapes: SectionShapes,
-    /// What the index will say of each of these pages.
+    /// The head of each columnar page, for the index.
     pub(super) heads: Vec<Vec<u8>>,
     key_numbers: HashMap<Arc<str>, u32, BuildSliceHasher>,
     /// The stream of the first row in the page buffer.
     pub(super) first_stream: u32,
-    /// Timestamp and arrival of the row pushed last.
+    /// Timestamp and arrival of the last row pushed.
     pub(super) last: (i64, u64),
-    /// Timestamp of the last row of the page written last, while the page buffer goes on with its stream.
+    /// Timestamp of the previous page's last row, if the page buffer continues that row's stream.
     pub(super) before_page: Option<i64>,
 }
 
 impl OpenSection {
-    /// A section without rows, whose pages begin at `data_start`.
+    /// Creates an empty section whose pages begin at `data_start`.
     pub(super) fn new(key: SectionKey, level: Level, run_id: u128, sources: CommitVector, data_start: u64) -> Self {
         Self {
             key,
@@ -60,7 +60,7 @@ impl OpenSection {
         }
     }
 
-    /// The number by which pages name the metadata key `name`.
+    /// Returns the number of the metadata key `name`, assigning one if it is new.
     pub(super) fn key_number(&mut self, name: &Arc<str>) -> u32 {
         if let Some(number) = self.key_numbers.get(name) {
             return *number;
@@ -71,8 +71,8 @@ impl OpenSection {
         number
     }
 
-    /// Checks that rows `range` of stream `labels` may follow, and names those that are no copies of
-    /// the row before them. `page` ends with the row pushed last.
+    /// Checks that the rows in `range` of stream `labels` are in order and within the window. Returns the ranges of
+    /// rows that do not duplicate their predecessor. `page` must end with the last row pushed.
     pub(super) fn admit(
         &mut self,
         labels: &Labels,
@@ -135,7 +135,7 @@ impl OpenSection {
     }
 }
 
-/// True when the last row of `page` has the line and metadata of row `i`.
+/// Returns whether the last row of `page` has the same line and metadata as row `i`.
 fn ends_with(page: &RowsAppender, rows: &Rows, i: usize) -> bool {
     let (last, ends) = (page.len() - 1, &page.lines.ends);
     let start = if last == 0 { 0 } else { ends[last - 1] as usize };

@@ -100,7 +100,7 @@ fn fewer_bytes_than_planned_are_an_error() {
     }
 }
 
-/// Sets a byte and makes every checksum over it right again, so that what is behind checksums is met.
+/// Sets a byte and repairs every checksum over it, to reach the code after the checksum tests.
 fn resealed(object: &Bytes, at: usize, value: u8) -> Bytes {
     let mut bytes = object.to_vec();
     bytes[at] = value;
@@ -124,7 +124,8 @@ fn crc32(bytes: &[u8]) -> [u8; 4] {
     crc32fast::hash(bytes).to_le_bytes()
 }
 
-/// The index region of uncompressed objects: version, two blocks of (tag, codec, stored length, raw length, crc), crc, contents.
+/// Repairs the checksums of an uncompressed index region. Its layout: version, two block heads (tag, codec, stored
+/// length, raw length, CRC), CRC, contents.
 fn reseal_index(region: &mut [u8]) {
     let mut reader = skald_model::varint::Reader::new(region);
     let mut heads = Vec::new();

@@ -1,4 +1,4 @@
-//! Objects whose structured lines are columns: everybody who reads rows gets what text gives.
+//! Tests that columnar pages give every reader the same rows as text pages.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ fn folded(batches: &[Rows], page_bytes: usize, fields: bool) -> Bytes {
     writer.finish(None).unwrap().0.into()
 }
 
-/// Lines of services: JSON with optional keys, `logfmt`, and now and then something else.
+/// Returns typical service logs: JSON with optional keys, `logfmt`, and an occasional other line.
 fn structured_rows(count: usize) -> Vec<Row> {
     let line = |i: usize| match (i / 200 % 2, i % 37) {
         (_, 36) => format!("panic: index {i} out of range"),
@@ -107,7 +107,7 @@ proptest! {
     }
 }
 
-/// A query that compares the status of JSON, and nothing of other lines.
+/// A query that reads the status of JSON lines, and nothing from other lines.
 struct ByStatus;
 
 impl FieldReader for ByStatus {

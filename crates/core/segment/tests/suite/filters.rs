@@ -1,4 +1,4 @@
-//! Text filters through whole objects: plan, fetch, answer, damage.
+//! Tests of the text filters on whole objects: planning, fetching, evaluation and corruption.
 
 use bytes::Bytes;
 use skald_model::{Labels, LineCondition, Rows, RowsBuilder, Timestamp};
@@ -6,7 +6,7 @@ use skald_segment::*;
 
 use crate::support::*;
 
-/// The word that only this page's lines hold, and the identifier of one of its lines.
+/// Returns a word that occurs only in this page's lines.
 fn word(page: u64) -> String {
     (0..6).map(|i| char::from(b'g' + (page * 7 + i * page) as u8 % 13)).collect()
 }
@@ -23,7 +23,7 @@ fn id(row: u64) -> String {
 const PAGES: u64 = 12;
 const ROWS: u64 = 300;
 
-/// Each page about 300 lines of its own word.
+/// Writes pages of about 300 lines, each page with its own word.
 fn sample(text_filters: TextFilters) -> Bytes {
     let labels = Labels::from_pairs([("app", "a")]);
     let page = |page: u64| -> Rows {
@@ -35,12 +35,12 @@ fn sample(text_filters: TextFilters) -> Bytes {
         builder.finish()
     };
     let pages: Vec<Rows> = (0..PAGES).map(page).collect();
-    // Lines have the same length but for the digits of one number, so pages end where batches do, or nearly.
+    // Line lengths differ only by one number's digits, so pages end at or near the ends of the batches.
     let page_bytes = pages.iter().map(|rows| rows.lines.buffer().len()).max().unwrap();
     write(&pages, WriterOptions { page_bytes, text_filters, ..WriterOptions::default() })
 }
 
-/// The pages that pass, by their numbers, and the bytes of filters read for it.
+/// Returns the numbers of the pages that pass, the filter bytes read, and the number of faults.
 fn probe(object: &Bytes, condition: &LineCondition) -> Option<(Vec<usize>, u64, usize)> {
     let entry = &directory(object).sections[0];
     let index = index(object, entry);
@@ -64,7 +64,7 @@ fn conditions_find_their_pages() {
     let mut passed = 0;
     for page in 0..PAGES as usize {
         let found = |condition: &LineCondition| probe(&object, condition).unwrap().0;
-        // A row at a border may lie in the next page.
+        // Use a middle row, because a row at the boundary may be in the next page.
         let needle = id(page as u64 * ROWS + ROWS / 2);
         for condition in [literal(&needle), literal(&needle[5..29]), literal(&word(page as u64)).and(literal("level="))]
         {
@@ -102,7 +102,7 @@ fn damaged_filters_let_pages_pass_and_are_reported() {
     assert!(whole.faults.is_empty(), "{whole:?}");
     let wanted = literal(&id(700));
     let (found, ..) = probe(&object, &wanted).unwrap();
-    // The filters lie at the end of the data; the last bytes are identifiers.
+    // The filters are at the end of the data, and the identifiers tables come last.
     for at in (entry.data.end - 2000..entry.data.end).step_by(61) {
         let mut damaged = object.to_vec();
         damaged[at as usize] ^= 1;
@@ -116,7 +116,7 @@ fn damaged_filters_let_pages_pass_and_are_reported() {
         assert!(found.iter().all(|page| passed.contains(page)));
         assert!(faults <= 1);
     }
-    // The block of the index region that describes them: the last one.
+    // Corrupt the filters' block, which is the last in the index region.
     let mut damaged = object.to_vec();
     damaged[entry.index.end as usize - 3] ^= 1;
     let damaged = Bytes::from(damaged);
@@ -125,7 +125,7 @@ fn damaged_filters_let_pages_pass_and_are_reported() {
     assert_eq!(probe(&damaged, &wanted), None);
 }
 
-/// Parts of a query ask about some pages each: what one of them fetched must serve the others.
+/// Each part of a query looks up a subset of the pages. The bytes that one part fetches must serve the others.
 #[test]
 fn subsets_of_pages_fetch_the_same_ranges() {
     let object = sample(TextFilters::Full);
@@ -138,7 +138,7 @@ fn subsets_of_pages_fetch_the_same_ranges() {
     }
 }
 
-/// Block 130 has more word keys than block 131, so what is looked up in one is in the other.
+/// Block 130 has a superset of the word keys of block 131, so the same lookups work in both.
 #[test]
 fn filters_of_block_130_are_read() {
     let object = sample(TextFilters::Full);

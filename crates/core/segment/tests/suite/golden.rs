@@ -1,4 +1,4 @@
-//! Stored objects: the samples in `docs/format/segment.md` byte for byte, and those in `tests/samples`.
+//! Golden tests: the samples in `docs/format/segment.md`, byte for byte, and the objects in `tests/samples`.
 
 use bytes::Bytes;
 use skald_model::{Labels, LineCondition, Rows, RowsBuilder, Timestamp};
@@ -27,7 +27,7 @@ fn sample_object() -> Vec<u8> {
     writer.finish(Some(commit())).unwrap().0
 }
 
-/// The bytes of the code block after `heading`: hexadecimal digits, a bar, what they are.
+/// Parses the code block after `heading`. Each line has hexadecimal bytes, a bar and a description.
 fn documented(heading: &str) -> Vec<u8> {
     let text = std::fs::read_to_string(DOCUMENT).unwrap();
     let block = text.split_once(heading).unwrap().1.split("```").nth(1).unwrap();
@@ -81,7 +81,7 @@ fn the_documented_columns_are_written_and_read() {
     assert_eq!(read_all(&stored), from_rows(&columnar_rows()));
 }
 
-/// A folded object as commit `e020686` wrote it, with columns of every type and all three filters.
+/// A folded object written by commit `e020686`, with columns of every type and all three filters.
 const FILTERED: &[u8] = include_bytes!("../samples/e020686.seg");
 
 fn identifier(number: u128) -> String {

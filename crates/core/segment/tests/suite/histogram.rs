@@ -1,4 +1,4 @@
-//! Histograms against counting rows one by one, and value ranges of pages.
+//! Tests histograms against row-by-row counts, and the value ranges of pages.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::support::*;
 
 const MINUTE: i64 = Histogram::INTERVAL_NS;
 
-/// Rows of `services` times `pods` streams over some minutes, some before the epoch.
+/// Returns rows of `services` times `pods` streams over several minutes, some before the epoch.
 fn sample(services: usize, pods: usize, rows: usize) -> Vec<Row> {
     let mut out = Vec::new();
     for service in 0..services {

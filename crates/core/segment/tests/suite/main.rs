@@ -1,4 +1,4 @@
-//! The segment format from outside: rows in, bytes, the same rows out; damage, hostile bytes, order, golden bytes.
+//! Tests of the public API: round trips, corruption, hostile bytes, ordering and golden bytes.
 #![cfg(test)]
 
 mod damage;

@@ -6,7 +6,7 @@ use skald_segment::*;
 
 use crate::support::*;
 
-/// Batches from memory.
+/// A source of in-memory batches.
 struct Batches(std::vec::IntoIter<Rows>);
 
 impl RowSource for Batches {
@@ -28,7 +28,7 @@ fn merged(sources: &[Vec<Row>], batch: usize) -> (Vec<Row>, MergeStats) {
     (out, merge.stats())
 }
 
-/// By the book: all rows in the order (stream, timestamp, arrival, source, place), copies dropped.
+/// Reference merge: sorts by (stream, timestamp, arrival, source, position) and drops duplicates.
 fn reference_merge(sources: &[Vec<Row>]) -> Vec<Row> {
     let mut all: Vec<(usize, usize, &Row)> =
         sources.iter().enumerate().flat_map(|(s, rows)| rows.iter().enumerate().map(move |(i, r)| (s, i, r))).collect();
@@ -77,7 +77,7 @@ proptest! {
     }
 }
 
-/// A thousand lines with one timestamp, in three replicas that each lack some and got them in other orders.
+/// A thousand lines share one timestamp. Each of three replicas lacks some and received the rest in its own order.
 #[test]
 fn a_thousand_lines_of_one_instant_keep_their_order() {
     let all: Vec<Row> = (0..1000u64).map(|i| row("a", 7, 500 + i, &format!("line {}", (i * 7919) % 1000))).collect();

@@ -148,7 +148,7 @@ fn constant_metadata_costs_next_to_nothing() {
 fn pages_and_index_follow_values_and_not_metadata_keys() {
     const ROWS: usize = 5000;
     let labels = Labels::from_pairs([("app", "a")]);
-    // Cells of all columns and bytes of the index, each for one row.
+    // Returns the cells of all columns and the index bytes, both per row.
     let cost = |keys: usize| {
         let mut builder = RowsBuilder::new();
         for i in 0..ROWS {

@@ -1,11 +1,11 @@
-//! Writing and reading whole objects, and random rows.
+//! Helpers that write and read whole objects and generate random rows.
 
 use bytes::Bytes;
 use proptest::prelude::*;
 use skald_model::{CommitVector, Labels, LineCondition, LogPosition, Rows, RowsBuilder, TenantId, Timestamp, Writer};
 use skald_segment::*;
 
-/// A row as tests speak of it.
+/// An owned row, for assertions.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Row {
     pub(crate) labels: Labels,
@@ -58,7 +58,7 @@ pub(crate) fn sources() -> CommitVector {
     [(Writer::new("ing-0").unwrap(), 3)].into_iter().collect()
 }
 
-/// One section with `batches`, which must be sorted.
+/// Writes an object with one section of `batches`, which must be sorted.
 pub(crate) fn write(batches: &[Rows], options: WriterOptions) -> Bytes {
     write_sections(&[("fake", batches)], options)
 }
@@ -75,7 +75,7 @@ pub(crate) fn write_sections(sections: &[(&str, &[Rows])], options: WriterOption
 pub(crate) fn directory(object: &Bytes) -> Directory {
     match Directory::locate(object, object.len() as u64).unwrap() {
         Located::Directory(directory) => directory,
-        Located::NeedMore(range) => panic!("the whole object is at hand, {range:?} asked"),
+        Located::NeedMore(range) => panic!("{range:?} requested although the object is complete"),
     }
 }
 
@@ -87,7 +87,7 @@ pub(crate) fn index(object: &Bytes, entry: &SectionEntry) -> SectionIndex {
     SectionIndex::decode(entry, &cut(object, &entry.index)).unwrap()
 }
 
-/// Rows of section `number` that are wanted.
+/// Reads the selected rows of section `number`.
 pub(crate) fn read(
     object: &Bytes,
     number: usize,
@@ -107,7 +107,7 @@ pub(crate) fn read_pages(object: &Bytes, plan: &ReadPlan) -> Vec<Row> {
         assert!(page.timestamps(&fetched).unwrap().into_iter().eq(rows.iter().map(|row| row.timestamp)));
         if let Some(row) = rows.last() {
             let found = page.decode_matching(&fetched, &LineCondition::literal(&*row.line)).unwrap();
-            // Lines that cannot meet the condition may be left out.
+            // Lines that cannot match the condition may be omitted.
             let has = |other: &&Row| memchr::memmem::find(&other.line, &row.line).is_some();
             let found = found.map(|found| from_rows(&found)).unwrap_or_default();
             assert!(found.iter().filter(has).eq(rows.iter().filter(has)), "{row:?} is denied");
@@ -122,7 +122,7 @@ pub(crate) fn read_all(object: &Bytes) -> Vec<Row> {
     read(object, 0, &|_| true, i64::MIN, i64::MAX, &Columns::ALL)
 }
 
-/// Sorted as the slow reference does it: (stream, timestamp, arrival, hash), of copies the first stays.
+/// Reference sort by (stream, timestamp, arrival, hash). Keeps the first of any duplicates.
 pub(crate) fn reference_sort(mut rows: Vec<Row>) -> Vec<Row> {
     let hash = |row: &Row| to_rows(std::slice::from_ref(row)).row_hash(0);
     rows.sort_by_key(|r| (r.labels.clone(), r.timestamp, r.arrival, hash(r)));
@@ -142,7 +142,7 @@ pub(crate) fn deduplicated(rows: Vec<Row>) -> Vec<Row> {
     kept
 }
 
-/// Rows of few streams, timestamps and lines, so that copies and equal timestamps abound.
+/// Generates rows from few streams, timestamps and lines, so that duplicates and equal timestamps are common.
 pub(crate) fn arbitrary_rows(max: usize) -> impl Strategy<Value = Vec<Row>> {
     prop::collection::vec(arbitrary_row(), 0..max)
 }
@@ -164,7 +164,7 @@ fn arbitrary_row() -> impl Strategy<Value = Row> {
         2 => "[0-9a-f]{32}".prop_map(String::into_bytes),
         1 => any::<i16>().prop_map(|n| n.to_string().into_bytes()),
     ];
-    // These are more keys than have columns in memory.
+    // More keys than get a dense column in memory.
     let rare = (0..200u8).prop_map(|key| format!("key_{key}"));
     let metadata = prop_oneof![
         8 => prop::collection::btree_map(name, value.clone(), 0..3),

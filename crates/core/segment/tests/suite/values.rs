@@ -1,4 +1,4 @@
-//! The filter of metadata values through whole objects.
+//! Tests of the filter of metadata values on whole objects.
 
 use bytes::Bytes;
 use skald_model::{LineCondition, Timestamp};
@@ -14,7 +14,7 @@ fn trace(number: usize) -> String {
     format!("{:032x}", xxh3_128(&number.to_le_bytes()))
 }
 
-/// Pages of [`ROWS`] rows with the metadata `id`.
+/// Writes pages of [`ROWS`] rows with the metadata key `id`.
 fn object(text_filters: TextFilters, id: impl Fn(usize) -> String) -> Bytes {
     let line = "a line without any of the identifiers, and longer than these";
     let one = |i: usize| Row { metadata: vec![("id".into(), id(i).into())], ..row("a", i as i64, 0, line) };
