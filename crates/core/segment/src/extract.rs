@@ -367,10 +367,10 @@ mod tests {
         }
 
         #[test]
-        fn search_has_no_false_negatives(lines in lines(), number_extractor in prop::collection::vec((any::<prop::sample::Index>(), 1usize..70), 20)) {
+        fn search_has_no_false_negatives(lines in lines(), spans in prop::collection::vec((any::<prop::sample::Index>(), 1usize..70), 20)) {
             let mut extractor = Extractor::default();
             if split(&mut extractor, &lines) != Extracted::None {
-                for (start, len) in number_extractor {
+                for (start, len) in spans {
                     let start = start.index(lines.len());
                     let needle = &lines[start..lines.len().min(start + len)];
                     prop_assert!(may_match(&extractor.text, &LineCondition::literal(needle), true), "{needle:?}");

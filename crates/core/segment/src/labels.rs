@@ -92,6 +92,6 @@ impl LabelTable {
     }
 
     fn number(&self, name: &str) -> Option<u32> {
-        self.names.iter().position(|cached| **cached == *name).map(|number| number as u32)
+        self.names.iter().position(|other| **other == *name).map(|number| number as u32)
     }
 }

@@ -9,8 +9,8 @@
 //! - [`ColumnPage`]: searches and groups rows by their fields, without restoring the lines.
 //! - [`FilterPlan`]: finds the pages that can contain a matching line.
 //! - [`Histogram`]: rows and bytes by stream, minute and level, from the index alone.
-//! - [`sort_rows`], [`merge`]: sort and deduplicate rows.
-//! - [`verify`], [`describe`]: check a whole object, and describe it for people.
+//! - [`sort_rows`], [`merge()`]: sort and deduplicate rows.
+//! - [`verify()`], [`describe()`]: check a whole object, and describe it for people.
 //!
 //! Below these, `codec` compresses chunks and `column` encodes numbers and metadata. Lines are encoded by `extract` (as
 //! text) or by `fields` (as columns), and `filter` builds the text filters.

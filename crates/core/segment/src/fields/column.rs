@@ -98,16 +98,16 @@ impl Values<'_> {
 
     fn put_decimals(&self, bytes_max: usize, out: &mut Output<'_>) -> Result<bool, WriteError> {
         let first = self.texts.first().copied().unwrap_or_default();
-        let (before, suffix) = typed::affix_lens(&self.texts, |byte| byte.is_ascii_digit() || byte == b'.');
+        let (prefix, suffix) = typed::affix_lens(&self.texts, |byte| byte.is_ascii_digit() || byte == b'.');
         let mut fraction = None;
         let number = |text: &&[u8]| {
-            let (number, digits) = typed::number(text.get(before..text.len().checked_sub(suffix)?)?)?;
+            let (number, digits) = typed::number(text.get(prefix..text.len().checked_sub(suffix)?)?)?;
             (*fraction.get_or_insert(digits) == digits).then_some(number)
         };
         let numbers: Option<Vec<u64>> = all(self.texts.iter().map(number));
         let Some(numbers) = numbers.filter(|all| packed::size(all) < bytes_max) else { return Ok(false) };
         out.head.push(NUMBERS);
-        varint::put_bytes(out.head, &first[..before]);
+        varint::put_bytes(out.head, &first[..prefix]);
         varint::put_bytes(out.head, &first[first.len() - suffix..]);
         out.head.push(fraction.unwrap_or(0));
         put_packed(&numbers, out)?;
@@ -127,17 +127,17 @@ impl Values<'_> {
         if self.texts.iter().any(|text| text.len() != first.len()) {
             return Ok(false);
         }
-        let before = typed::affix_lens(&self.texts, |byte| byte.is_ascii_alphanumeric()).0;
-        let Some(kind) = typed::identifier_kind(&first[before..]) else { return Ok(false) };
+        let prefix = typed::affix_lens(&self.texts, |byte| byte.is_ascii_alphanumeric()).0;
+        let Some(kind) = typed::identifier_kind(&first[prefix..]) else { return Ok(false) };
         if packed_len(kind) * self.texts.len() >= bytes_max
-            || self.texts.iter().any(|text| typed::identifier_kind(&text[before..]) != Some(kind))
+            || self.texts.iter().any(|text| typed::identifier_kind(&text[prefix..]) != Some(kind))
         {
             return Ok(false);
         }
         let mut digits = Vec::with_capacity(packed_len(kind) * self.texts.len());
-        self.texts.iter().for_each(|text| pack_one(&text[before..], kind, &mut digits));
+        self.texts.iter().for_each(|text| pack_one(&text[prefix..], kind, &mut digits));
         out.head.push(IDENTIFIERS);
-        varint::put_bytes(out.head, &first[..before]);
+        varint::put_bytes(out.head, &first[..prefix]);
         out.head.push(kind);
         out.put(&digits, Codec::None)?;
         Ok(true)
