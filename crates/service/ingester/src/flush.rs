@@ -9,8 +9,6 @@
 //!
 //! Cancellation falls between steps or into a request whose outcome the next start settles.
 
-mod encode;
-mod file;
 mod seal;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
@@ -24,9 +22,8 @@ use skald_runtime::Clock;
 use skald_wal::{WalDir, WalError};
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use file::{FileError, FlushFile, Pages};
-
 use crate::{
+    flush_file::{EncodeError, FlushFile},
     gateways::{self, Gateways},
     metrics::Metrics,
     replay,
@@ -66,7 +63,7 @@ enum StepError {
     #[error(transparent)]
     Wal(#[from] WalError),
     #[error("cannot encode a memtable: {0}")]
-    Encode(#[from] file::EncodeError),
+    Encode(#[from] EncodeError),
     #[error("a row alone is larger than an object may be")]
     Indivisible,
     #[error(transparent)]

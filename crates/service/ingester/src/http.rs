@@ -13,14 +13,16 @@ use serde::Deserialize;
 
 use crate::service::{Ingester, StopOptions};
 
-/// The routes.
-pub(crate) fn router(ingester: Arc<Ingester>) -> Router {
-    Router::new()
-        .route("/flush", get(flush).post(flush))
-        .route("/ingester/shutdown", get(shutdown).post(shutdown))
-        .route("/ingester/prepare_shutdown", get(prepared).post(prepare).delete(unprepare))
-        .route("/ingester/read_only", get(read_only).post(begin_read_only).delete(end_read_only))
-        .with_state(ingester)
+impl Ingester {
+    /// The public HTTP routes.
+    pub fn router(self: &Arc<Self>) -> Router {
+        Router::new()
+            .route("/flush", get(flush).post(flush))
+            .route("/ingester/shutdown", get(shutdown).post(shutdown))
+            .route("/ingester/prepare_shutdown", get(prepared).post(prepare).delete(unprepare))
+            .route("/ingester/read_only", get(read_only).post(begin_read_only).delete(end_read_only))
+            .with_state(self.clone())
+    }
 }
 
 /// Begins to flush everything; the answer does not wait for it.

@@ -14,14 +14,17 @@
 //! Not here: bytes of the log (`wal`), bytes of objects (`segment`), placement (`ring`).
 mod dedup;
 mod flush;
+mod flush_file;
 mod gateways;
 mod http;
+mod listeners;
 mod metrics;
 mod push;
 mod read;
 mod replay;
 mod service;
 mod settings;
+mod shared;
 mod streams;
 mod tables;
 mod tail;

@@ -1,19 +1,12 @@
 //! What an ingester tells Prometheus. Names are Loki's where the meaning is.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use prometheus_client::{
-    collector::Collector,
-    encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric},
-    metrics::{
-        counter::{ConstCounter, Counter},
-        family::Family,
-        gauge::{ConstGauge, Gauge},
-    },
+    encoding::EncodeLabelSet,
+    metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
-
-use crate::service::Shared;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct TenantLabel {
@@ -82,49 +75,5 @@ impl Metrics {
         );
         registry.register("loki_ingester_wal_disk_usage_percent", "How full the disk is", m.disk_usage_percent.clone());
         m
-    }
-}
-
-/// Sizes that are looked up when somebody asks.
-pub(crate) struct Sizes(pub(crate) Arc<Shared>);
-
-impl fmt::Debug for Sizes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Sizes")
-    }
-}
-
-impl Collector for Sizes {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        use std::sync::atomic::Ordering::Relaxed;
-        let shared = &self.0;
-        let active = shared.tables.active().stats();
-        let frozen = shared.tables.frozen();
-        let mut gauge = |name: &str, help: &str, value: u64| {
-            let metric = ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX));
-            metric.encode(encoder.encode_descriptor(name, help, None, metric.metric_type())?)
-        };
-        gauge("skald_ingester_memtable_bytes", "Bytes in the memtable being filled", active.bytes)?;
-        gauge("skald_ingester_memtable_rows", "Rows in the memtable being filled", active.rows)?;
-        gauge("skald_ingester_frozen_memtables", "Memtables that are not committed", frozen.len() as u64)?;
-        gauge("skald_ingester_frozen_bytes", "Bytes of them in memory", frozen.iter().map(|f| f.memory_bytes()).sum())?;
-        gauge("loki_ingester_flush_queue_length", "Memtables that wait for their flush", frozen.len() as u64)?;
-        gauge("loki_ingester_wal_bytes_in_use", "Bytes of the write-ahead log", shared.dir.bytes())?;
-        let Ok(wal) = shared.wal() else { return Ok(()) };
-        let stats = wal.stats();
-        let mut counter = |name: &str, help: &str, value: u64| {
-            let metric = ConstCounter::new(value);
-            metric.encode(encoder.encode_descriptor(name, help, None, metric.metric_type())?)
-        };
-        counter("loki_ingester_wal_records_logged", "Records written", stats.records.load(Relaxed))?;
-        counter("skald_ingester_wal_bytes_written", "Bytes of records written", stats.bytes.load(Relaxed))?;
-        counter("skald_ingester_wal_groups", "Groups of records that shared a sync", stats.groups.load(Relaxed))?;
-        counter(
-            "loki_ingester_wal_disk_full_failures",
-            "Groups the disk had no room for",
-            stats.disk_full.load(Relaxed),
-        )?;
-        counter("skald_ingester_wal_sync_failures", "Failed syncs of the log", stats.sync_failures.load(Relaxed))?;
-        counter("skald_ingester_wal_write_failures", "Failed writes of the log", stats.write_failures.load(Relaxed))
     }
 }

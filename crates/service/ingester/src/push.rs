@@ -10,7 +10,7 @@ use skald_wal::{
 };
 use skald_wire::{RpcError, pb};
 
-use crate::{flush::blocking, service::Shared, streams::local_limit};
+use crate::{flush::blocking, shared::Shared, streams::local_limit};
 
 /// Pushes larger than this are decoded on a thread that may work; the detour costs some 20 µs, which
 /// decoding 64 KiB takes as well.

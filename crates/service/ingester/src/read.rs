@@ -7,6 +7,7 @@
 mod labels;
 mod limited;
 mod query;
+mod rows;
 
 use std::collections::BTreeMap;
 
@@ -20,10 +21,11 @@ use skald_wire::{RpcError, labels_to_bytes, pb};
 pub(crate) use labels::labels;
 #[cfg(test)]
 pub(crate) use limited::limited;
-pub(crate) use query::{EncodedParts, query, select_rows};
+pub(crate) use query::query;
+pub(crate) use rows::{EncodedParts, select_rows};
 
 use crate::{
-    flush::{FileError, Pages},
+    flush_file::{FileError, Pages},
     tables::{Held, Snapshot},
 };
 

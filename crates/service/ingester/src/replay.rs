@@ -13,7 +13,7 @@ use skald_wal::{FileReport, FrozenFiles, Part, Recovered, Rotated, WalDir, WalEr
 
 use crate::{
     flush::blocking,
-    service::Shared,
+    shared::Shared,
     tables::{Frozen, ROWS_BYTES_MAX},
 };
 

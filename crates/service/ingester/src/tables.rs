@@ -13,7 +13,7 @@ use skald_model::{CommitVector, Writer};
 use skald_wal::{FrozenFiles, Owner, Rotated};
 use tokio::sync::Notify;
 
-use crate::flush::FlushFile;
+use crate::flush_file::FlushFile;
 
 /// Bytes of rows beyond which a memtable is frozen early, so that its object is seldom larger than
 /// [`skald_blob::OBJECT_BYTES_MAX`] even if nothing can be compressed; what is larger all the same (a

@@ -10,11 +10,11 @@ use skald_memtable::Memtable;
 use skald_model::LogPosition;
 use skald_wal::FrozenFiles;
 
-use super::{
-    BACKOFF_MIN, Flusher, StepError, blocking,
-    file::{EncodeError, FlushFile, Target},
+use super::{BACKOFF_MIN, Flusher, StepError, blocking};
+use crate::{
+    flush_file::{EncodeError, FlushFile, Target},
+    tables::{Frozen, Held, Tables},
 };
-use crate::tables::{Frozen, Held, Tables};
 
 /// Encoded memtables that may wait for their upload in memory: with more the bucket is slow, and
 /// readers are served from the files.

@@ -6,7 +6,7 @@ use skald_wire::pb;
 
 use super::{Wanted, streams};
 use crate::{
-    flush::FileError,
+    flush_file::FileError,
     tables::{Held, Snapshot},
 };
 

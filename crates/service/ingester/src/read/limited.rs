@@ -11,7 +11,8 @@ use skald_model::{Direction, Rows, StreamBatch};
 use skald_segment::{RowSource, sort_rows};
 use skald_wire::RpcError;
 
-use super::{Selected, Wanted, query::select_rows};
+use super::{Selected, Wanted, rows::select_rows};
+use crate::flush_file::FileError;
 
 /// Rows kept beside the limit before those that fell behind are dropped.
 const SLACK_ROWS: usize = 1 << 16;
@@ -26,7 +27,7 @@ pub(crate) fn limited(
     direction: Direction,
     gone: &dyn Fn() -> bool,
 ) -> Result<Rows, RpcError> {
-    let failed = |e: crate::flush::FileError| RpcError::Internal(e.to_string());
+    let failed = |e: FileError| RpcError::Internal(e.to_string());
     let Selected { streams, files } = selected;
     let mut best = Best { limit, direction, ranks: BinaryHeap::new(), seen: HashSet::new(), kept: Vec::new(), rows: 0 };
     let mut scratch = Vec::new();

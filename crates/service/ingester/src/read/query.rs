@@ -15,13 +15,15 @@ use tokio::sync::{
 };
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::{Selected, Source, Wanted, limited::limited, on_thread, select};
-use crate::{flush::FileError, service::Shared, tables::Snapshot};
+use super::{
+    Selected, Source, Wanted,
+    limited::limited,
+    on_thread,
+    rows::{EncodedParts, select_rows},
+    select,
+};
+use crate::{flush_file::FileError, shared::Shared, tables::Snapshot};
 
-/// Bytes of lines and metadata in one part, as far as rows allow: parts are decoded whole.
-const PART_BYTES: usize = 1 << 20;
-/// Rows in one part.
-const PART_ROWS: usize = 1 << 16;
 /// Parts made ahead of a slow caller: memory of each query that waits, however many do.
 const PARTS_AHEAD: usize = 2;
 /// Stretches of time that an answer names, and gaps that it fills: enough to tell late rows from new ones.
@@ -191,43 +193,4 @@ fn filter_of(query: &str, now: Timestamp) -> Result<Option<Pipeline>, RpcError> 
     }
     let log = parse_log_selector_allow_empty(query).map_err(|e| RpcError::Invalid(e.to_string()))?;
     Pipeline::compile(&log, now).map(Some).map_err(|e| RpcError::Invalid(e.to_string()))
-}
-
-/// Those of `rows` that pass the filter.
-pub(crate) fn select_rows(rows: Rows, filter: Option<&mut Pipeline>, scratch: &mut Vec<u32>) -> Result<Rows, RpcError> {
-    let Some(filter) = filter else { return Ok(rows) };
-    filter.select(&rows, scratch).map_err(|e| RpcError::Invalid(e.to_string()))?;
-    Ok(if scratch.len() == rows.len() { rows } else { rows.gather(scratch) })
-}
-
-/// Rows as they travel, in parts that are decoded whole; none without rows.
-#[derive(Default)]
-pub(crate) struct EncodedParts {
-    rows: Rows,
-    /// The first row that is not encoded.
-    start: usize,
-}
-
-impl EncodedParts {
-    /// The parts of `rows`.
-    pub(crate) fn new(rows: Rows) -> Self {
-        Self { rows, start: 0 }
-    }
-}
-
-impl Iterator for EncodedParts {
-    type Item = Bytes;
-
-    fn next(&mut self) -> Option<Bytes> {
-        let Self { rows, start } = self;
-        if *start == rows.len() {
-            return None;
-        }
-        let room = rows.lines.start(*start).saturating_add(PART_BYTES);
-        let fitting = rows.lines.ends()[*start..].partition_point(|&end| end as usize <= room);
-        let end = *start + rows.metadata.encodable(*start..*start + fitting.clamp(1, PART_ROWS));
-        let part = *start..end;
-        *start = end;
-        Some(if part == (0..rows.len()) { rows.encode() } else { rows.slice(part).encode() })
-    }
 }

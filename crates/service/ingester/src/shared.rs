@@ -20,7 +20,9 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{dedup::Pushes, metrics::Metrics, settings::Settings, streams::Streams, tables::Tables, tail::Tails};
+use crate::{
+    dedup::Pushes, listeners::Listeners, metrics::Metrics, settings::Settings, streams::Streams, tables::Tables,
+};
 
 /// Bytes at which a new file of the log is begun: replay reads files whole.
 const WAL_FILE_BYTES: u64 = 16 << 20;
@@ -40,7 +42,7 @@ pub(crate) struct Shared {
     pub(crate) dir: Arc<WalDir>,
     pub(crate) pushes: Pushes,
     pub(crate) streams: Streams,
-    pub(crate) tails: Tails,
+    pub(crate) tails: Listeners,
     pub(crate) limits: LimitsHandle,
     pub(crate) ring: RingConfig,
     pub(crate) metrics: Arc<Metrics>,
@@ -48,17 +50,17 @@ pub(crate) struct Shared {
     /// True while pushes are taken. Every push holds a read lock to its end.
     pub(crate) gate: RwLock<bool>,
     wal: OnceLock<Wal>,
-    pub(super) disk_full: AtomicBool,
-    pub(super) healthy: AtomicUsize,
+    pub(crate) disk_full: AtomicBool,
+    pub(crate) healthy: AtomicUsize,
     /// [`skald_ring::RingView::flush_up_to_ms`].
-    pub(super) flush_up_to_ms: AtomicU64,
+    pub(crate) flush_up_to_ms: AtomicU64,
     push_room: Semaphore,
-    pub(super) query_room: Arc<Semaphore>,
+    pub(crate) query_room: Arc<Semaphore>,
 }
 
 impl Shared {
     /// The state of an ingester whose `tables` have no rows yet.
-    pub(super) fn new(
+    pub(crate) fn new(
         settings: Settings,
         dir: Arc<WalDir>,
         tables: Tables,
@@ -68,7 +70,7 @@ impl Shared {
         clock: Clock,
     ) -> Self {
         Self {
-            tails: Tails::new(tables.memory.clone(), metrics.clone()),
+            tails: Listeners::new(tables.memory.clone(), metrics.clone()),
             tables: Arc::new(tables),
             dir,
             pushes: Pushes::default(),
@@ -89,7 +91,7 @@ impl Shared {
     }
 
     /// Opens the log for pushes: replay has ended.
-    pub(super) fn set_wal(&self, wal: Wal) {
+    pub(crate) fn set_wal(&self, wal: Wal) {
         // Only the start sets it, once.
         let _ = self.wal.set(wal);
     }

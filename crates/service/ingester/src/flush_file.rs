@@ -1,6 +1,8 @@
 //! An encoded memtable: what is uploaded, and what readers may be served from while the bucket takes
 //! nothing. It is a file of the local disk, or memory where the disk has no room for it.
 
+mod encode;
+
 use std::{
     io::{self, BufWriter},
     path::{Path, PathBuf},
@@ -17,7 +19,7 @@ use skald_segment::{
     Columns, Directory, PageRead, RowSource, SectionIndex, SegmentError, StreamMeta, WriteError, plan_read,
 };
 
-use super::encode::{Bounded, DiskWriter, encode};
+use encode::{Bounded, DiskWriter, encode};
 
 /// Bytes collected before they are handed to the disk.
 const BUFFER_BYTES: usize = 1 << 20;

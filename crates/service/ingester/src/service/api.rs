@@ -1,0 +1,57 @@
+//! The [`IngesterApi`] that distributors and queriers call.
+
+use async_trait::async_trait;
+use skald_model::Timestamp;
+use skald_server::Turn;
+use skald_wire::{
+    RpcError,
+    api::{IngesterApi, RpcStream},
+    pb,
+};
+
+use super::Ingester;
+use crate::{
+    push::push,
+    read::{self, Wanted},
+    tail::tail,
+};
+
+#[async_trait]
+impl IngesterApi for Ingester {
+    async fn push(&self, request: pb::PushBatches) -> Result<pb::PushOutcome, RpcError> {
+        push(&self.shared, request).await
+    }
+
+    async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
+        read::query(&self.shared, &self.workers, request).await
+    }
+
+    async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsAnswer, RpcError> {
+        let _room = self.shared.query_room().await?;
+        let snapshot = self.shared.tables.snapshot();
+        let need = (&snapshot.need).into();
+        let find = move |_: &Turn| {
+            let wanted = Wanted::parse(&request)?;
+            let found = match &request.labels {
+                Some(labels) => read::labels(&snapshot, wanted, labels),
+                None => read::streams(&snapshot, &wanted).map(|streams| (Vec::new(), streams)),
+            };
+            found.map_err(|e| RpcError::Internal(e.to_string()))
+        };
+        let (labels, streams) = read::on_thread(&self.workers, find).await?;
+        Ok(pb::StreamsAnswer { need: Some(need), streams, labels })
+    }
+
+    async fn bounds(&self, request: pb::BoundsRequest) -> Result<pb::BoundsAnswer, RpcError> {
+        let snapshot = self.shared.tables.snapshot();
+        let bounds = read::bounds(&snapshot, &request.tenant);
+        let (min_ns, max_ns) = bounds.map_or((0, 0), |(min, max)| (min.0, max.0));
+        Ok(pb::BoundsAnswer { need: Some((&snapshot.need).into()), any: bounds.is_some(), min_ns, max_ns })
+    }
+
+    async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError> {
+        let (shared, workers) = (self.shared.clone(), self.workers.clone());
+        let listen = move |_: &Turn| tail(&shared.tails, &request, Timestamp(shared.clock.now_ns()), workers);
+        read::on_thread(&self.workers, listen).await
+    }
+}
