@@ -2,6 +2,7 @@
 //! another for it (`peers`). `bound` keeps users with a selector to their own groups.
 
 mod bound;
+mod error;
 mod filter;
 mod form;
 mod peers;
@@ -12,7 +13,7 @@ use std::sync::Arc;
 
 use axum::{Router, routing::get};
 
-use crate::service::Shared;
+use crate::shared::Shared;
 
 /// All routes of the ruler.
 pub(crate) fn router(shared: &Arc<Shared>) -> Router {

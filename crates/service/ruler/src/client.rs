@@ -11,10 +11,7 @@ use reqwest::{
 };
 use skald_limits::{AlertmanagerClientConfig, Authorization, BasicAuth, RemoteWriteTarget, Secret, TlsConfig};
 
-use crate::{
-    answer::{Refusal, judge},
-    frontend::chain,
-};
+use crate::response::{Refusal, chain, judge};
 
 /// Who we are; the specification of remote write wants it.
 const USER_AGENT: &str = concat!("Skald/", env!("CARGO_PKG_VERSION"));

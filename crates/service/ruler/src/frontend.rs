@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use reqwest::{Client, StatusCode};
 use serde::Deserialize;
-use skald_limits::mask_urls;
+
 use skald_model::{Labels, TenantId};
 use skald_rules::Sample;
 use tokio::time::sleep;
+
+use crate::response::chain;
 
 /// How often a query is asked that failed on the frontend's side: it may be restarting.
 const ATTEMPTS: u32 = 4;
@@ -121,17 +123,6 @@ fn form(query: &str, at: i64) -> String {
     let mut url = reqwest::Url::parse("http://form").expect("a URL");
     url.query_pairs_mut().append_pair("query", query).append_pair("time", &at.to_string());
     url.query().unwrap_or_default().to_owned()
-}
-
-/// An error with its causes: those of HTTP clients say little by themselves, and may quote a URL with its password.
-pub(crate) fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text = format!("{text}: {cause}");
-        source = cause.source();
-    }
-    mask_urls(&text).into_owned()
 }
 
 /// The name of a rule as the value of a query tag.

@@ -1,37 +1,19 @@
 //! One group: its rules, what became of them, and their evaluation for one instant.
 
-use std::{
-    collections::BTreeSet,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
-use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use skald_config::RulerConfig;
-use skald_model::Labels;
-use skald_rules::{
-    AlertSet, AlertingRule, Answers, Notice, Notices, RecordingRule, RuleGroup, RuleKind, Sample, Surroundings,
-};
+use skald_rules::{AlertSet, AlertingRule, RecordingRule, RuleGroup, RuleKind};
 
 use crate::{
-    frontend::QueryError,
-    metrics::GroupMetrics,
-    remote::{Recorded, STALE},
+    metrics::{GroupMetrics, Metrics},
     rules::GroupKey,
-    service::Shared,
     state::GroupState,
 };
 
-/// Rules of one group whose queries are asked at the same time. Nothing a rule records can be read by
-/// another, so their order does not matter.
-const RULES_AT_ONCE: usize = 8;
-
 /// No group is evaluated more often, whatever it says: a mistyped unit must not keep the frontends busy.
 const INTERVAL_MIN_NS: i64 = 1_000_000_000;
-
-/// Queries that the templates of one rule may ask in one evaluation.
-const TEMPLATE_QUERIES_MAX: usize = 100;
 
 /// How the last evaluation of a rule went.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,36 +51,24 @@ pub(crate) struct Group {
     pub(crate) interval_ns: i64,
     pub(crate) status: Mutex<GroupStatus>,
     pub(crate) metrics: GroupMetrics,
-    rules: Vec<Compiled>,
+    pub(crate) rules: Vec<Compiled>,
 }
 
-enum Compiled {
+/// A rule with its templates parsed.
+pub(crate) enum Compiled {
     Alerting(AlertingRule),
     Recording(RecordingRule),
-}
-
-/// What a rule keeps from one evaluation to the next beside its alerts.
-#[derive(Default)]
-pub(crate) struct Memory {
-    notices: Notices,
-    /// The series of the last evaluation.
-    series: BTreeSet<Labels>,
-}
-
-/// What an evaluation leads to.
-#[derive(Default)]
-pub(crate) struct Outcome {
-    /// What Alertmanagers must hear, each with the query behind it.
-    pub(crate) notices: Vec<(Notice, String)>,
-    pub(crate) recorded: Vec<Recorded>,
-    /// More than values changed: the alerts are worth writing down.
-    pub(crate) changed: bool,
 }
 
 impl Group {
     /// # Errors
     /// A template that does not parse; such rules are not let into the store.
-    pub(crate) fn new(key: GroupKey, definition: Arc<RuleGroup>, shared: &Shared) -> Result<Self, String> {
+    pub(crate) fn new(
+        key: GroupKey,
+        definition: Arc<RuleGroup>,
+        config: &RulerConfig,
+        metrics: &Metrics,
+    ) -> Result<Self, String> {
         let compile = |rule: &skald_rules::Rule| {
             Ok(match rule.kind() {
                 RuleKind::Alerting => Compiled::Alerting(AlertingRule::new(&definition, rule)?),
@@ -107,8 +77,8 @@ impl Group {
         };
         let rules = definition.rules.iter().map(compile).collect::<Result<Vec<_>, String>>()?;
         let status = GroupStatus { rules: vec![RuleStatus::default(); rules.len()], ..GroupStatus::default() };
-        let interval_ns = interval_ns(&definition, &shared.config);
-        let metrics = shared.metrics.group(&key, rules.len(), interval_ns);
+        let interval_ns = interval_ns(&definition, config);
+        let metrics = metrics.group(&key, rules.len(), interval_ns);
         Ok(Self { key, definition, interval_ns, status: Mutex::new(status), metrics, rules })
     }
 
@@ -122,143 +92,10 @@ impl Group {
     pub(crate) fn len(&self) -> usize {
         self.rules.len()
     }
-
-    /// Evaluates every rule for the instant `time`.
-    pub(crate) async fn evaluate(&self, shared: &Shared, memories: &mut [Memory], time: i64) -> Outcome {
-        let begun = Instant::now();
-        let limits = shared.limits.for_tenant(&self.key.tenant);
-        let delay = self.definition.query_offset.unwrap_or(limits.ruler_evaluation_delay_duration);
-        let queried = time - delay.as_nanos();
-        let works: Vec<_> = (memories.iter_mut().enumerate())
-            .map(|(index, memory)| self.rule(shared, memory, index, time, queried))
-            .collect();
-        let outcomes = stream::iter(works).buffered(RULES_AT_ONCE).collect::<Vec<_>>().await;
-        let mut all = Outcome::default();
-        for outcome in outcomes {
-            all.notices.extend(outcome.notices);
-            all.recorded.extend(outcome.recorded);
-            all.changed |= outcome.changed;
-        }
-        let mut status = self.status.lock();
-        (status.evaluated, status.took) = (time, begun.elapsed());
-        self.metrics.evaluated(time, status.took);
-        all
-    }
-
-    /// Evaluates one rule and notes how it went.
-    async fn rule(&self, shared: &Shared, memory: &mut Memory, index: usize, time: i64, queried: i64) -> Outcome {
-        let begun = Instant::now();
-        let outcome = match &self.rules[index] {
-            Compiled::Alerting(rule) => self.alerting(shared, memory, index, rule, time, queried).await,
-            Compiled::Recording(rule) => self.recording(shared, memory, index, rule, time, queried).await,
-        };
-        let mut status = self.status.lock();
-        let status = &mut status.rules[index];
-        (status.evaluated, status.took) = (time, begun.elapsed());
-        self.metrics.rule(status.took, outcome.is_ok());
-        match outcome {
-            Ok(outcome) => {
-                (status.health, status.last_error) = (Health::Ok, String::new());
-                outcome
-            }
-            Err(error) => {
-                let rule = self.definition.rules[index].name();
-                tracing::warn!(group = %self.key, rule, error, "a rule cannot be evaluated");
-                (status.health, status.last_error) = (Health::Failed, error);
-                Outcome::default()
-            }
-        }
-    }
-
-    async fn query(&self, shared: &Shared, index: usize, query: &str, at: i64) -> Result<Vec<Sample>, QueryError> {
-        let _permit = shared.queries.acquire().await;
-        shared.frontend.instant(&self.key.tenant, self.definition.rules[index].name(), query, at).await
-    }
-
-    async fn alerting(
-        &self,
-        shared: &Shared,
-        memory: &mut Memory,
-        index: usize,
-        rule: &AlertingRule,
-        time: i64,
-        queried: i64,
-    ) -> Result<Outcome, String> {
-        let expr = &self.definition.rules[index].expr;
-        let samples = self.query(shared, index, expr, queried).await.map_err(|error| error.to_string())?;
-        let mut answers = Answers::new();
-        let found = loop {
-            let around = Surroundings {
-                external_labels: &shared.config.external_labels,
-                external_url: &shared.config.external_url,
-                now: time,
-                answers: &answers,
-            };
-            match rule.found(&samples, &around) {
-                Ok(found) => break found,
-                Err(_) if answers.len() >= TEMPLATE_QUERIES_MAX => {
-                    return Err(format!("templates ask more than {TEMPLATE_QUERIES_MAX} queries"));
-                }
-                Err(query) => {
-                    let answer = self.query(shared, index, &query, queried).await.map_err(|error| error.to_string());
-                    answers.insert(query, answer);
-                }
-            }
-        };
-        let mut status = self.status.lock();
-        let alerts = &mut status.rules[index].alerts;
-        let changed = alerts.step(found, rule.hold, rule.keep, time)?;
-        let (limit, active) = (self.definition.limit, alerts.active().count());
-        if limit > 0 && active > limit {
-            alerts.clear();
-            return Err(format!("exceeded limit of {limit} with {active} alerts"));
-        }
-        let resend = i64::try_from(shared.renewal.as_nanos()).unwrap_or(i64::MAX);
-        let notices = memory.notices.due(alerts, self.interval_ns, resend, time);
-        let recorded = memory.record(alerts.series(), time);
-        let notices = notices.into_iter().map(|notice| (notice, expr.clone())).collect();
-        Ok(Outcome { notices, recorded, changed })
-    }
-
-    async fn recording(
-        &self,
-        shared: &Shared,
-        memory: &mut Memory,
-        index: usize,
-        rule: &RecordingRule,
-        time: i64,
-        queried: i64,
-    ) -> Result<Outcome, String> {
-        let expr = &self.definition.rules[index].expr;
-        let samples = self.query(shared, index, expr, queried).await.map_err(|error| error.to_string())?;
-        let recorded = rule.recorded(&samples)?;
-        let limit = self.definition.limit;
-        if limit > 0 && recorded.len() > limit {
-            return Err(format!("exceeded limit of {limit} with {} series", recorded.len()));
-        }
-        Ok(Outcome { recorded: memory.record(recorded, time), ..Outcome::default() })
-    }
 }
 
 /// How often a group is evaluated.
 pub(crate) fn interval_ns(group: &RuleGroup, config: &RulerConfig) -> i64 {
     let own = group.interval.filter(|interval| !interval.is_zero());
     own.unwrap_or(config.evaluation_interval).as_nanos().max(INTERVAL_MIN_NS)
-}
-
-impl Memory {
-    /// The samples to write for `time`: those given, and the end of series that were there before.
-    fn record(&mut self, samples: Vec<Sample>, time: i64) -> Vec<Recorded> {
-        let time_ms = time / 1_000_000;
-        let mut gone = std::mem::take(&mut self.series);
-        let mut recorded = Vec::with_capacity(samples.len());
-        for Sample { labels, value } in samples {
-            gone.remove(&labels);
-            self.series.insert(labels.clone());
-            recorded.push(Recorded { labels, value, time_ms });
-        }
-        let end = |labels| Recorded { labels, value: f64::from_bits(STALE), time_ms };
-        recorded.extend(gone.into_iter().map(end));
-        recorded
-    }
 }

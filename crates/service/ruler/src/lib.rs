@@ -14,22 +14,24 @@
 //! What a rule is, when it is due and what becomes of an alert is decided in `skald-rules`, by functions
 //! without a clock; here are the clock, the network and the disk.
 
-mod answer;
 mod api;
 mod client;
+mod evaluate;
 mod frontend;
 mod group;
 mod links;
 mod manager;
 mod metrics;
+#[cfg(test)]
+mod mock_server;
 mod names;
 mod notify;
 mod remote;
+mod response;
 mod rules;
 mod senders;
 mod service;
-#[cfg(test)]
-mod stand_in;
+mod shared;
 mod state;
 #[cfg(test)]
 mod tests;

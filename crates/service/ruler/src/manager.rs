@@ -13,7 +13,7 @@ use crate::{
     group::Group,
     metrics::user,
     rules::{GroupKey, RuleSet},
-    service::Shared,
+    shared::Shared,
     worker,
 };
 
@@ -118,7 +118,7 @@ impl Manager {
             _ => (None, since),
         };
         let shared = Arc::clone(&self.shared);
-        let group = match Group::new(key.clone(), Arc::clone(definition), &shared) {
+        let group = match Group::new(key.clone(), Arc::clone(definition), &shared.config, &shared.metrics) {
             Ok(group) => Arc::new(group),
             Err(error) => {
                 tracing::error!(group = %key, error, "a rule group cannot be evaluated");

@@ -5,7 +5,7 @@
 //! counted, and what still fires comes again with the next round.
 
 mod discovery;
-mod outlet;
+mod queue;
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -26,7 +26,7 @@ use crate::{
     senders::Senders,
 };
 use discovery::{Discovery, Endpoint};
-use outlet::{Outlet, OutletParts};
+use queue::{Outlet, OutletParts};
 
 /// How often SRV records are looked up again.
 const LOOKUP_PERIOD: Duration = Duration::from_secs(60);
@@ -166,7 +166,7 @@ mod tests {
     use skald_model::Labels;
 
     use super::*;
-    use crate::stand_in::{Asked, StandIn};
+    use crate::mock_server::{Asked, StandIn};
 
     #[tokio::test]
     async fn tenants_have_alertmanagers_of_their_own() {

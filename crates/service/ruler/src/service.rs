@@ -1,6 +1,6 @@
 //! The ruler as a whole: what its parts share, its start and its end.
 
-use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc, time::Duration};
+use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
@@ -17,13 +17,13 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     api,
     frontend::Frontend,
-    group::Group,
     links::Links,
     manager::Manager,
     metrics::Metrics,
     notify::Notifier,
     remote::{RemoteWriter, Targets},
-    rules::{BucketRules, GroupKey, LocalRules, RuleStore},
+    rules::{BucketRules, LocalRules, RuleStore},
+    shared::Shared,
     state::States,
 };
 
@@ -75,35 +75,6 @@ pub enum RulerError {
     /// No HTTP client can be made.
     #[error("HTTP client: {0}")]
     Client(#[from] reqwest::Error),
-}
-
-/// What the parts of a ruler share.
-pub(crate) struct Shared {
-    pub(crate) id: String,
-    pub(crate) config: Arc<RulerConfig>,
-    pub(crate) renewal: Duration,
-    pub(crate) path_prefix: String,
-    pub(crate) limits: LimitsHandle,
-    pub(crate) ring: Arc<dyn Fn() -> RingView + Send + Sync>,
-    pub(crate) clock: Clock,
-    pub(crate) rules: RuleStore,
-    pub(crate) states: States,
-    pub(crate) frontend: Frontend,
-    /// To the other rulers.
-    pub(crate) client: reqwest::Client,
-    pub(crate) token: http::HeaderValue,
-    /// The scheme of their URLs.
-    pub(crate) scheme: &'static str,
-    /// One permit for each query under way.
-    pub(crate) queries: Semaphore,
-    pub(crate) links: Links,
-    pub(crate) notifier: Notifier,
-    pub(crate) remote: RemoteWriter,
-    pub(crate) metrics: Metrics,
-    /// The groups that are evaluated here.
-    pub(crate) running: Mutex<BTreeMap<GroupKey, Arc<Group>>>,
-    /// The rules were changed by this process.
-    pub(crate) changed: Notify,
 }
 
 /// A running ruler.

@@ -6,9 +6,10 @@ use skald_rules::Schedule;
 use tokio::time::sleep;
 
 use crate::{
-    group::{Group, Memory, Outcome},
+    evaluate::{Memory, Outcome},
+    group::Group,
     notify::WireAlert,
-    service::Shared,
+    shared::Shared,
     state::GroupState,
 };
 

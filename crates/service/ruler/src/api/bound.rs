@@ -10,10 +10,10 @@ use skald_model::TenantId;
 use skald_rules::RuleGroup;
 use skald_server::ApiError;
 
-use super::store::failed;
+use super::error::failed;
 use crate::{
     rules::{GroupKey, RuleSet, RuleStoreError},
-    service::Shared,
+    shared::Shared,
 };
 
 /// The groups of `tenant` that are within `bound`.

@@ -9,7 +9,7 @@ use skald_model::TenantId;
 use skald_server::Tenant;
 
 use super::{bound, form::GroupForm};
-use crate::{frontend::chain, group::interval_ns, rules::RuleStoreError, service::Shared};
+use crate::{group::interval_ns, response::chain, rules::RuleStoreError, shared::Shared};
 
 /// Where a ruler shows the groups it evaluates itself.
 pub(super) const PATH: &str = "/ruler/groups";

@@ -15,7 +15,7 @@ use skald_limits::mask_urls;
 use skald_server::{ApiError, Bounded};
 
 use super::{filter::Filter, form::GroupForm, peers::all_groups};
-use crate::service::Shared;
+use crate::shared::Shared;
 
 /// The envelope of every answer; nothing of it is ever left out.
 #[derive(Serialize)]

@@ -18,12 +18,13 @@ use skald_server::{ApiError, Bounded, FORM_BYTES_MAX};
 
 use super::{
     bound::{confine, visible},
+    error::{failed, refused},
     prometheus::Envelope,
 };
 use crate::{
     names::escape,
-    rules::{GroupKey, RuleSet, RuleStore, RuleStoreError},
-    service::Shared,
+    rules::{GroupKey, RuleSet, RuleStore},
+    shared::Shared,
 };
 
 type App = State<Arc<Shared>>;
@@ -41,18 +42,6 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
             .route(&format!("{root}/{{namespace}}"), get(list_namespace).post(put).delete(delete_namespace))
             .route(&format!("{root}/{{namespace}}/{{group}}"), get(read).delete(delete))
     })
-}
-
-fn refused(status: StatusCode, text: impl Into<std::borrow::Cow<'static, str>>) -> ApiError {
-    ApiError::push(status, text)
-}
-
-pub(super) fn failed(error: RuleStoreError) -> ApiError {
-    let status = match error {
-        RuleStoreError::ReadOnly => StatusCode::METHOD_NOT_ALLOWED,
-        _ => StatusCode::INTERNAL_SERVER_ERROR,
-    };
-    refused(status, error.to_string())
 }
 
 fn yaml(text: String) -> Response {

@@ -158,8 +158,8 @@ mod tests {
 
     use super::*;
     use crate::{
+        mock_server::StandIn,
         remote::{Recorded, RemoteWriter},
-        stand_in::StandIn,
     };
 
     /// One receiver for everybody, and another that the tenant `t` has for itself.

@@ -172,7 +172,7 @@ mod tests {
     use skald_rules::Notice;
 
     use super::*;
-    use crate::{metrics::user, stand_in::StandIn};
+    use crate::{metrics::user, mock_server::StandIn};
 
     #[tokio::test]
     async fn what_is_sent_again_and_what_is_lost() {

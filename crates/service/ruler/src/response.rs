@@ -60,6 +60,17 @@ fn patience(value: &str, now: Timestamp) -> Option<Duration> {
     Some(asked.min(RETRY_AFTER_MAX))
 }
 
+/// An error with its causes: those of HTTP clients say little by themselves, and may quote a URL with its password.
+pub(crate) fn chain(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(cause) = source {
+        text = format!("{text}: {cause}");
+        source = cause.source();
+    }
+    mask_urls(&text).into_owned()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
