@@ -18,7 +18,7 @@ use skald_catalog::{Catalog, FlushOutcome};
 use skald_disk::Disk;
 use skald_gossip::{Gossip, Lifecycler};
 use skald_model::{LogPosition, Writer};
-use skald_runtime::Clock;
+use skald_runtime::{Backoff, Clock, blocking};
 use skald_wal::{WalDir, WalError};
 use tokio_util::sync::CancellationToken;
 
@@ -74,7 +74,7 @@ impl Flusher {
     /// Uploads encoded memtables, oldest first, until stopped.
     pub(crate) async fn upload_loop(self: Arc<Self>) {
         let ready = |t: &Tables| t.frozen().first().and_then(|f| Some((f.clone(), f.file()?)));
-        let mut backoff = BACKOFF_MIN;
+        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         loop {
             tokio::select! {
                 () = self.stop.cancelled() => return,
@@ -91,7 +91,7 @@ impl Flusher {
                 Err(error) => Err(error),
             };
             match done {
-                Ok(()) => backoff = BACKOFF_MIN,
+                Ok(()) => backoff.reset(),
                 Err(error) => {
                     self.metrics.flush_failures.inc();
                     // The bucket may stay away for long: the file serves readers, the memory is free.
@@ -115,7 +115,7 @@ impl Flusher {
     /// The object of `file` is durable in the bucket.
     async fn commit(self: &Arc<Self>, file: Arc<FlushFile>) -> Result<(), StepError> {
         let (dir, seq) = (self.dir.clone(), file.position.seq);
-        blocking(move || dir.record_committed(seq)).await?;
+        blocking(move || dir.record_committed(seq)).await.expect("the commit does not panic")?;
         self.lifecycler.set_last_seq(seq);
         self.gossip.raise_head(&file.position.writer, seq);
         tokio::spawn(gateways::tell((self.gateways)(), file.position.clone(), file.directory.clone()));
@@ -127,7 +127,8 @@ impl Flusher {
             this.tables.committed(&file.position.writer, file.position.seq);
             file.remove(&*this.disk);
         })
-        .await;
+        .await
+        .expect("the cleanup does not panic");
         Ok(())
     }
 
@@ -154,20 +155,20 @@ impl Flusher {
             }
             Ok(())
         };
-        blocking(job).await?;
+        blocking(job).await.expect("renumbering does not panic")?;
         self.lifecycler.set_writer(writer);
         self.tables.ring();
         Ok(())
     }
 
-    async fn pause(&self, error: &StepError, backoff: &mut Duration) {
-        tracing::warn!(%error, retry_in = ?*backoff, "cannot flush yet");
+    async fn pause(&self, error: &StepError, backoff: &mut Backoff) {
+        let delay = backoff.next_delay();
+        tracing::warn!(%error, retry_in = ?delay, "cannot flush yet");
         self.tables.ring();
         tokio::select! {
             () = self.stop.cancelled() => {}
-            () = tokio::time::sleep(*backoff) => {}
+            () = tokio::time::sleep(delay) => {}
         }
-        *backoff = (*backoff * 2).min(BACKOFF_MAX);
     }
 
     fn random128(&self) -> u128 {
@@ -179,9 +180,4 @@ impl Flusher {
 pub(crate) fn new_writer(id: &str, entropy: &Entropy) -> Writer {
     let readable: String = id.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).take(60).collect();
     Writer::new(&format!("{readable}-{:016x}", entropy())).expect("at most 77 allowed characters")
-}
-
-/// Runs `job` where it may block and work.
-pub(crate) async fn blocking<T: Send + 'static>(job: impl FnOnce() -> T + Send + 'static) -> T {
-    tokio::task::spawn_blocking(job).await.expect("jobs of the ingester do not panic")
 }

@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skald_model::{BatchId, StreamBatch, TenantId};
+use skald_runtime::blocking;
 use skald_wal::{
     AppendError,
     record::{EncodedRecord, Record},
 };
 use skald_wire::{RpcError, pb};
 
-use crate::{flush::blocking, shared::Shared, streams::local_limit};
+use crate::{shared::Shared, streams::local_limit};
 
 /// Pushes larger than this are decoded on a thread that may work; the detour costs some 20 µs, which
 /// decoding 64 KiB takes as well.
@@ -48,7 +49,7 @@ pub(crate) async fn push(shared: &Arc<Shared>, request: pb::PushBatches) -> Resu
         prepare(shared, tenant, id, request.batches)
     } else {
         let shared = shared.clone();
-        blocking(move || prepare(&shared, tenant, id, request.batches)).await
+        blocking(move || prepare(&shared, tenant, id, request.batches)).await.expect("decoding does not panic")
     }?;
     let Prepared { tenant, id, batches, record, refused } = prepared;
     if batches.is_empty() {

@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use skald_memtable::Memtable;
 use skald_model::{BatchId, StreamBatch, TenantId};
+use skald_runtime::blocking;
 use skald_wal::{FileReport, FrozenFiles, Part, Recovered, Rotated, WalDir, WalError};
 
 use crate::{
-    flush::blocking,
     shared::Shared,
     tables::{Frozen, ROWS_BYTES_MAX},
 };
@@ -95,7 +95,8 @@ pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result
                 job.admit_streams(tenant, batches, 0);
             })
         })
-        .await?;
+        .await
+        .expect("replay does not panic")?;
         total.add(&replayed);
         let rotated = Rotated { files: place.files.clone(), active_from: 0 };
         shared.tables.restore(Frozen::new(rotated, memtable, Some(place)));
@@ -112,7 +113,8 @@ pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result
                 job.admit_streams(tenant, batches, 0);
             })
         })
-        .await?;
+        .await
+        .expect("replay does not panic")?;
         total.add(&replayed);
         pending.push(file);
         let held = shared.tables.active().stats().bytes;

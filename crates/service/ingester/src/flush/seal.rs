@@ -4,13 +4,14 @@
 //! disk takes no file the object is made in memory, one at a time and only when its turn to be uploaded
 //! has come: so a full disk drains, in the memory of one object.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use skald_memtable::Memtable;
 use skald_model::LogPosition;
+use skald_runtime::{Backoff, blocking};
 use skald_wal::FrozenFiles;
 
-use super::{BACKOFF_MIN, Flusher, StepError, blocking};
+use super::{BACKOFF_MAX, BACKOFF_MIN, Flusher, StepError};
 use crate::{
     flush_file::{EncodeError, FlushFile, Target},
     tables::{Frozen, Held, Tables},
@@ -28,7 +29,7 @@ impl Flusher {
     /// Numbers and encodes frozen memtables until stopped.
     pub(crate) async fn seal_loop(self: Arc<Self>) {
         let wanting = |t: &Tables| t.frozen().into_iter().find(|f| f.file().is_none());
-        let mut backoff = BACKOFF_MIN;
+        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         loop {
             tokio::select! {
                 () = self.stop.cancelled() => return,
@@ -40,7 +41,7 @@ impl Flusher {
             let sealed = self.seal(frozen.clone()).await;
             drop(numbering);
             match sealed {
-                Ok(()) => backoff = BACKOFF_MIN,
+                Ok(()) => backoff.reset(),
                 Err(error) => self.pause_before_turn(&error, &mut backoff, &frozen, waits).await,
             }
         }
@@ -48,7 +49,7 @@ impl Flusher {
 
     async fn seal(self: &Arc<Self>, frozen: Arc<Frozen>) -> Result<(), StepError> {
         let this = self.clone();
-        blocking(move || this.seal_now(&frozen)).await?;
+        blocking(move || this.seal_now(&frozen)).await.expect("sealing does not panic")?;
         self.tables.ring();
         Ok(())
     }
@@ -109,7 +110,7 @@ impl Flusher {
     }
 
     /// Waits before the next attempt. One that had to wait for others need wait no longer than for them.
-    async fn pause_before_turn(&self, error: &StepError, backoff: &mut Duration, frozen: &Arc<Frozen>, waits: bool) {
+    async fn pause_before_turn(&self, error: &StepError, backoff: &mut Backoff, frozen: &Arc<Frozen>, waits: bool) {
         let turn = async {
             match waits {
                 true => self.tables.until(|t| is_next(t, frozen)).await,
@@ -118,7 +119,7 @@ impl Flusher {
         };
         tokio::select! {
             () = self.pause(error, backoff) => {}
-            () = turn => *backoff = BACKOFF_MIN,
+            () = turn => backoff.reset(),
         }
     }
 }

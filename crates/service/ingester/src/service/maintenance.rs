@@ -3,11 +3,11 @@
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use skald_ring::INGESTER_RING;
+use skald_runtime::blocking;
 use skald_wal::SyncMode;
 use tokio::time::MissedTickBehavior;
 
 use super::Ingester;
-use crate::flush::blocking;
 
 /// Ticks between two looks for idle streams and tails, which walk over all of them.
 const TICKS_PER_SWEEP: u32 = 30;
@@ -61,7 +61,7 @@ impl Ingester {
         self.shared.healthy.store(ring.healthy_count(), Relaxed);
         self.shared.flush_up_to_ms.store(ring.flush_up_to_ms(), Relaxed);
         let usage = self.disk_usage.clone();
-        let Some(space) = blocking(move || usage()).await else { return };
+        let Some(space) = blocking(move || usage()).await.expect("the disk check does not panic") else { return };
         self.shared.metrics.disk_usage_percent.set((space.used * 100.0) as i64);
         let full = self.shared.settings.is_full(space);
         if full != self.shared.disk_full.swap(full, Relaxed) {
@@ -84,7 +84,8 @@ impl Ingester {
                 shared.metrics.streams_removed.get_or_create(&label).inc_by(removed);
             }
         })
-        .await;
+        .await
+        .expect("the sweep does not panic");
     }
 }
 

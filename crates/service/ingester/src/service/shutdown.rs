@@ -4,10 +4,11 @@ use std::{io, sync::atomic::Ordering::Relaxed};
 
 use skald_model::LogPosition;
 use skald_ring::INGESTER_RING;
+use skald_runtime::blocking;
 use tokio::time::timeout;
 
 use super::Ingester;
-use crate::{flush::blocking, gateways};
+use crate::gateways;
 
 /// How to stop.
 #[derive(Clone, Copy, Debug)]
@@ -22,14 +23,15 @@ impl Ingester {
     /// Sets or removes the mark by which the next stop flushes and leaves; it outlives a restart.
     pub(crate) async fn set_prepared(&self, prepared: bool) -> io::Result<()> {
         let marker = self.shared.settings.marker.clone();
-        let done = blocking(move || match prepared {
+        blocking(move || match prepared {
             true => std::fs::write(marker, b"the next stop flushes and leaves the ring\n"),
             false => match std::fs::remove_file(marker) {
                 Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
                 _ => Ok(()),
             },
-        });
-        done.await?;
+        })
+        .await
+        .expect("file I/O does not panic")?;
         self.prepared.store(prepared, Relaxed);
         Ok(())
     }
@@ -83,7 +85,7 @@ impl Ingester {
         self.shared.dir.unlock();
         if options.delete_token
             && let Some(file) = self.tokens_file.clone()
-            && let Err(error) = blocking(move || std::fs::remove_file(file)).await
+            && let Err(error) = blocking(move || std::fs::remove_file(file)).await.expect("file I/O does not panic")
         {
             tracing::warn!(%error, "cannot remove the token file");
         }

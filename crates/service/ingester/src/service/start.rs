@@ -15,14 +15,14 @@ use skald_gossip::{Gossip, Lifecycler, LifecyclerConfig, LifecyclerError};
 use skald_memory::Memory;
 use skald_model::CommitVector;
 use skald_ring::RingConfig;
-use skald_runtime::Clock;
+use skald_runtime::{Clock, blocking};
 use skald_server::Workers;
 use skald_wal::{Wal, WalDir, WalError, WalOptions};
 use tokio_util::sync::CancellationToken;
 
 use super::{Ingester, collector::Sizes};
 use crate::{
-    flush::{Flusher, blocking, new_writer},
+    flush::{Flusher, new_writer},
     gateways::Gateways,
     metrics::Metrics,
     replay::replay,
@@ -92,7 +92,9 @@ impl Ingester {
         let metrics = Metrics::register(parts.registry);
         let (disk, wal_dir, entropy) = (parts.disk.clone(), settings.wal_dir.clone(), parts.entropy.clone());
         let id = parts.lifecycler.id.clone();
-        let recovered = blocking(move || WalDir::open(disk, &wal_dir, || new_writer(&id, &entropy), entropy())).await?;
+        let recovered = blocking(move || WalDir::open(disk, &wal_dir, || new_writer(&id, &entropy), entropy()))
+            .await
+            .expect("opening the WAL does not panic")?;
         if recovered.manifest_lost {
             tracing::error!(
                 "the manifest of the write-ahead log is lost, its rows are flushed again under a new writer id"
@@ -107,7 +109,8 @@ impl Ingester {
             }
             Ok(marker.exists())
         })
-        .await?;
+        .await
+        .expect("the cleanup does not panic")?;
 
         let manifest = recovered.dir.manifest();
         let mut need: CommitVector = manifest.former.iter().cloned().collect();
