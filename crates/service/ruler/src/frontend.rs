@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use skald_model::{Labels, TenantId};
 use skald_rules::Sample;
-use tokio::time::sleep;
+use skald_runtime::Backoff;
 
 use crate::response::chain;
 
@@ -17,6 +17,8 @@ const ATTEMPTS: u32 = 4;
 
 /// Before the second attempt; doubled for every further one.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
+/// Longest delay between attempts.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// What a frontend is told to have queries logged and counted as.
 const QUERY_TAGS: &str = "x-query-tags";
@@ -78,13 +80,12 @@ impl Frontend {
         query: &str,
         at: i64,
     ) -> Result<Vec<Sample>, QueryError> {
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = Backoff::new(FIRST_PAUSE, PAUSE_MAX);
         for _ in 1..ATTEMPTS {
             match self.ask(tenant, rule, query, at).await {
                 Err(QueryError::Unavailable(reason)) => {
                     tracing::debug!(%tenant, rule, reason, "a rule's query is asked again");
-                    sleep(pause).await;
-                    pause *= 2;
+                    backoff.sleep().await;
                 }
                 outcome => return outcome,
             }

@@ -19,6 +19,7 @@ use prost::Message;
 use skald_config::{LimitsHandle, RulerConfig};
 use skald_limits::{Relabeling, RemoteWriteTarget};
 use skald_model::{Labels, TenantId};
+use skald_runtime::blocking;
 
 use crate::{
     metrics::{Metrics, user},
@@ -145,7 +146,7 @@ impl RemoteWriter {
     pub(crate) async fn start(folder: PathBuf, targets: Targets, metrics: Metrics) -> io::Result<Self> {
         let writer = Self { folder, targets, metrics, queues: Mutex::default(), senders: Senders::default() };
         let folder = writer.folder.clone();
-        for (tenant, target) in blocking(move || left_over(&folder)).await? {
+        for (tenant, target) in blocking(move || left_over(&folder)).await?? {
             writer.queue(&tenant, &target).await?;
         }
         Ok(writer)
@@ -160,7 +161,9 @@ impl RemoteWriter {
             }
             let (body, count) = (encode(&samples), samples.len() as u64);
             let written = match self.queue(tenant, &target).await {
-                Ok(queue) => blocking(move || queue.append(&body, count)).await,
+                Ok(queue) => {
+                    blocking(move || queue.append(&body, count)).await.unwrap_or_else(|error| Err(error.into()))
+                }
                 Err(error) => Err(error),
             };
             let labels = user(tenant);
@@ -192,7 +195,7 @@ impl RemoteWriter {
         }
         let folder = self.folder.join(escape(tenant.as_str())).join(escape(target));
         let gauge = self.metrics.disk_size.get_or_create_owned(&user(tenant));
-        let opened = Arc::new(blocking(move || Queue::open(folder, QUEUE_BYTES_MAX, gauge)).await?);
+        let opened = Arc::new(blocking(move || Queue::open(folder, QUEUE_BYTES_MAX, gauge)).await??);
         let mut queues = self.queues.lock();
         // Two groups may have come at the same time: the first one's queue is everybody's.
         let queue = queues.entry(key).or_insert_with(|| {
@@ -214,11 +217,6 @@ impl RemoteWriter {
     pub(crate) async fn shutdown(&self) {
         self.senders.shutdown().await;
     }
-}
-
-/// Runs file operations where they block nobody.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
-    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
 }
 
 /// The tenants and receivers that have folders.

@@ -8,6 +8,7 @@ use skald_access::Bound;
 use skald_logql::template::AlertTemplate;
 use skald_model::TenantId;
 use skald_rules::RuleGroup;
+use skald_runtime::blocking;
 use skald_server::ApiError;
 
 use super::error::failed;
@@ -28,7 +29,7 @@ pub(super) async fn visible(shared: &Shared, tenant: &TenantId, bound: &Bound) -
         groups
     };
     // It fails only while the process ends; no groups are the safe answer then.
-    Ok(tokio::task::spawn_blocking(retain).await.unwrap_or_default())
+    Ok(blocking(retain).await.unwrap_or_default())
 }
 
 /// `group` as it may be stored at `key` for a user with `bound`.
@@ -43,7 +44,7 @@ pub(super) async fn confine(
     }
     let before = shared.rules.load(Some(&key.tenant)).await.map_err(failed)?.rules.remove(key);
     let bound = bound.clone();
-    let confined = tokio::task::spawn_blocking(move || match before {
+    let confined = blocking(move || match before {
         Some(before) if check(&before, &bound).is_err() => {
             Err(format!("a group of this name exists, and is not within the user's selector {bound}"))
         }

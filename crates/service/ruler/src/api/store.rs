@@ -14,6 +14,7 @@ use serde_json::Value;
 use skald_access::Bound;
 use skald_model::TenantId;
 use skald_rules::{RuleFileError, RuleGroup};
+use skald_runtime::blocking;
 use skald_server::{ApiError, Bounded, FORM_BYTES_MAX};
 
 use super::{
@@ -146,7 +147,7 @@ async fn put(
         refused(error.status(), text)
     })?;
     // Thousands of rules take a while.
-    let parsed = tokio::task::spawn_blocking(move || RuleGroup::parse(&body)).await;
+    let parsed = blocking(move || RuleGroup::parse(&body)).await;
     let parsed = parsed.map_err(|error| refused(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
     let group = parsed.map_err(|error| {
         let text = match error {

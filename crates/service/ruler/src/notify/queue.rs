@@ -4,6 +4,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use reqwest::StatusCode;
+use skald_runtime::Backoff;
 use tokio::{sync::Notify, time::sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -135,7 +136,7 @@ impl Shared {
 
     /// Sends a batch, several times if need be.
     async fn deliver(&self, connection: &mut Connection, batch: &[Arc<WireAlert>]) -> Result<(), ClientError> {
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = Backoff::new(FIRST_PAUSE, PAUSE_MAX);
         let mut attempt = 1;
         loop {
             let Err(error) = connection.send(|client| client.post(&self.parts.url).json(batch)).await else {
@@ -146,8 +147,7 @@ impl Shared {
                 return Err(error);
             }
             let asked = if let ClientError::Refused(refusal) = &error { refusal.retry_after } else { None };
-            sleep(pause.max(asked.unwrap_or_default()).min(PAUSE_MAX)).await;
-            pause *= 2;
+            sleep(backoff.next_delay().max(asked.unwrap_or_default()).min(PAUSE_MAX)).await;
             attempt += 1;
         }
     }

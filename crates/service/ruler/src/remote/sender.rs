@@ -1,15 +1,16 @@
 //! Sends the requests of one queue to their receiver, one after the other.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use reqwest::{StatusCode, header};
 use skald_limits::RemoteWriteTarget;
 use skald_model::TenantId;
+use skald_runtime::{Backoff, blocking};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::{Targets, blocking, queue::Queue};
+use super::{Targets, queue::Queue};
 use crate::{
     client::{Access, ClientError, Connection},
     metrics::{Metrics, user},
@@ -45,6 +46,12 @@ struct Delay {
     asked: Duration,
 }
 
+impl Delay {
+    fn from_error(error: impl std::error::Error) -> Self {
+        error.to_string().into()
+    }
+}
+
 impl From<String> for Delay {
     fn from(reason: String) -> Self {
         Self { reason, asked: Duration::ZERO }
@@ -55,12 +62,14 @@ impl Sender {
     /// Runs until cancelled; between two requests nothing is held, and one that was cut off is sent again.
     pub(super) async fn run(self) {
         let mut connection: Option<(RemoteWriteTarget, Connection)> = None;
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = Backoff::new(FIRST_PAUSE, PAUSE_MAX);
+        let mut is_failing = false;
         loop {
             let outcome = self.step(&mut connection).await;
             let delay = match outcome {
                 Ok(true) => {
-                    pause = FIRST_PAUSE;
+                    backoff.reset();
+                    is_failing = false;
                     continue;
                 }
                 Ok(false) => {
@@ -73,20 +82,20 @@ impl Sender {
                 }
                 Err(delay) => delay,
             };
-            if pause == FIRST_PAUSE {
+            if !is_failing {
+                is_failing = true;
                 let (target, error) = (&self.name, delay.reason);
                 tracing::warn!(tenant = %self.tenant, target, error, "recorded samples wait to be sent");
             }
             self.metrics.samples_retried.get_or_create(&user(&self.tenant)).inc();
-            sleep(pause.max(delay.asked)).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            sleep(backoff.next_delay().max(delay.asked)).await;
         }
     }
 
     /// Sends the oldest request; false when there is none.
     async fn step(&self, connection: &mut Option<(RemoteWriteTarget, Connection)>) -> Result<bool, Delay> {
         let queue = Arc::clone(&self.queue);
-        let first = blocking(move || queue.first()).await.map_err(|error| error.to_string())?;
+        let first = blocking(move || queue.first()).await.map_err(Delay::from_error)?.map_err(Delay::from_error)?;
         let Some((request, body)) = first else { return Ok(false) };
         // Asked every time: a tenant's receivers change while the process runs.
         let target = self.targets.of(&self.tenant).remove(&self.name);
@@ -109,7 +118,7 @@ impl Sender {
             Sent::Later(delay) => return Err(delay),
         };
         let queue = Arc::clone(&self.queue);
-        blocking(move || queue.remove(request)).await.map_err(|error: io::Error| error.to_string())?;
+        blocking(move || queue.remove(request)).await.map_err(Delay::from_error)?.map_err(Delay::from_error)?;
         Ok(true)
     }
 

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use skald_blob::{BlobError, BlobMeta, BlobStore};
 use skald_model::TenantId;
 use skald_rules::RuleGroup;
-use skald_runtime::Clock;
+use skald_runtime::{Clock, blocking};
 
 use super::{GroupKey, Loaded, RuleStoreError};
 use crate::names::{escape, unescape};
@@ -100,7 +100,7 @@ impl BucketRules {
             Err(error) => return Err(error.into()),
         };
         // Thousands of rules take a while.
-        let parsed = tokio::task::spawn_blocking(move || {
+        let parsed = blocking(move || {
             let text = std::str::from_utf8(&body).map_err(|error| error.to_string())?;
             RuleGroup::parse(text).map_err(|error| error.to_string())
         });

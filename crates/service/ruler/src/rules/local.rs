@@ -11,6 +11,7 @@ use std::{
 use parking_lot::Mutex;
 use skald_model::TenantId;
 use skald_rules::{RuleFile, RuleGroup};
+use skald_runtime::blocking;
 
 use super::{GroupKey, Loaded, RuleStoreError};
 
@@ -32,8 +33,8 @@ impl LocalRules {
 
     pub(super) async fn load(&self, tenant: Option<&TenantId>) -> Result<Loaded, RuleStoreError> {
         let (shared, tenant) = (Arc::clone(&self.shared), tenant.cloned());
-        let read = tokio::task::spawn_blocking(move || shared.load(tenant.as_ref()));
-        Ok(read.await.map_err(io::Error::other)??)
+        let read = blocking(move || shared.load(tenant.as_ref()));
+        Ok(read.await.map_err(io::Error::from)??)
     }
 }
 
