@@ -167,7 +167,6 @@ pub fn fuzz(data: &[u8]) {
         let again = record.encode().map(|e| e.pieces().collect::<Vec<_>>().concat());
         assert_eq!(again.map(|b| decode_body(&b.into())), Ok(Some(record)));
     }
-    crate::scan::Scan::new(bytes, 0).for_each(drop);
 }
 
 fn decode_body(body: &Bytes) -> Option<Record> {

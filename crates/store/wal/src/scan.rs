@@ -86,6 +86,12 @@ impl Iterator for Scan {
     }
 }
 
+/// Fuzz target: [`record::fuzz`], then a scan of `data` as a whole file.
+pub fn fuzz(data: &[u8]) {
+    record::fuzz(data);
+    Scan::new(Bytes::copy_from_slice(data), 0).for_each(drop);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -128,5 +134,14 @@ mod tests {
         check(|f, _| f.truncate(HEADER_BYTES), "");
         check(|f, _| f.truncate(5), "torn");
         check(|f, e| drop(f.drain(e[1]..e[1] + 7)), "1 skipped 3");
+    }
+
+    #[test]
+    fn truncated_files_never_panic() {
+        let file = [&header(0)[..], &written(&sample(300, &[b"one", b"three"]), 0)].concat();
+        (0..file.len()).for_each(|at| {
+            fuzz(&file[..at]);
+            fuzz(&file[at..]);
+        });
     }
 }

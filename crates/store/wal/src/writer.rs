@@ -10,26 +10,21 @@
 //! repeated on its file, whose later bytes the kernel may have dropped: its pushes fail and a new
 //! file is begun. Nothing is applied that was not made durable.
 
+mod thread;
+
 use std::{
     io,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
-    },
-    thread,
+    sync::{Arc, atomic::AtomicU64},
 };
 
-use skald_disk::DiskFile;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::{WalDir, dir::is_full, record::EncodedRecord, scan::HEADER_BYTES};
+use crate::{WalDir, record::EncodedRecord};
+use thread::Writer;
 
 /// Appends that may wait in the queue: a group is rarely longer than the pushes that arrive during
 /// one fdatasync; beyond it callers wait in turn.
 const QUEUE_RECORDS_MAX: usize = 1024;
-/// A group ends at this size, so that the first append of a group is not held up by the last.
-const GROUP_BYTES_MAX: usize = 16 << 20;
-
 /// When an append is answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncMode {
@@ -130,8 +125,8 @@ impl Wal {
     pub fn start(dir: Arc<WalDir>, active: Vec<u64>, options: WalOptions, owner: Box<dyn Owner>) -> io::Result<Self> {
         let (commands, receiver) = mpsc::channel(QUEUE_RECORDS_MAX);
         let stats = Arc::new(WalStats::default());
-        let writer = Writer { dir, options, owner, files: active, current: None, stats: stats.clone() };
-        thread::Builder::new().name("wal".to_owned()).spawn(move || writer.run(receiver))?;
+        let writer = Writer::new(dir, options, owner, active, stats.clone());
+        std::thread::Builder::new().name("wal".to_owned()).spawn(move || writer.run(receiver))?;
         Ok(Self { commands, stats })
     }
 
@@ -191,194 +186,5 @@ impl Wal {
     /// Counters.
     pub fn stats(&self) -> &WalStats {
         &self.stats
-    }
-}
-
-struct Writer {
-    dir: Arc<WalDir>,
-    options: WalOptions,
-    owner: Box<dyn Owner>,
-    /// Files of the memtable being filled.
-    files: Vec<u64>,
-    current: Option<Open>,
-    stats: Arc<WalStats>,
-}
-
-struct Open {
-    file: Box<dyn DiskFile>,
-    number: u64,
-    salt: u32,
-    /// Bytes that belong to acknowledged groups.
-    len: u64,
-}
-
-impl Writer {
-    fn run(mut self, mut commands: mpsc::Receiver<Command>) {
-        let mut next = commands.blocking_recv();
-        while let Some(command) = next.take() {
-            match command {
-                Command::Append(first) => {
-                    let mut bytes = first.record.written_len();
-                    if self.owner.is_full(bytes) {
-                        self.rotate();
-                    }
-                    let mut group = vec![first];
-                    while bytes < GROUP_BYTES_MAX {
-                        match commands.try_recv() {
-                            Ok(Command::Append(append)) => {
-                                bytes += append.record.written_len();
-                                group.push(append);
-                            }
-                            Ok(other) => {
-                                next = Some(other);
-                                break;
-                            }
-                            Err(_) => break,
-                        }
-                    }
-                    self.commit(group, bytes);
-                    if self.owner.is_full(0) {
-                        self.rotate();
-                    }
-                }
-                Command::Rotate(reply) => {
-                    self.rotate();
-                    let _ = reply.send(());
-                }
-                Command::Sync(reply) => {
-                    self.sync_current();
-                    let _ = reply.send(());
-                }
-                #[cfg(test)]
-                Command::Hold(hold, reply) => {
-                    hold();
-                    let _ = reply.send(());
-                }
-                Command::Close(reply) => {
-                    self.sync_current();
-                    commands.close();
-                    let _ = reply.send(());
-                    return;
-                }
-            }
-            next = next.or_else(|| commands.blocking_recv());
-        }
-        self.sync_current();
-    }
-
-    fn commit(&mut self, group: Vec<Append>, bytes: usize) {
-        match self.write(&group, bytes) {
-            Ok(()) => {
-                self.stats.groups.fetch_add(1, Relaxed);
-                self.stats.records.fetch_add(group.len() as u64, Relaxed);
-                self.stats.bytes.fetch_add(bytes as u64, Relaxed);
-                let replies: Vec<_> = group
-                    .into_iter()
-                    .map(|append| {
-                        (append.applied)();
-                        append.reply
-                    })
-                    .collect();
-                for reply in replies {
-                    let _ = reply.send(Ok(()));
-                }
-            }
-            Err(error) => {
-                tracing::error!(%error, pushes = group.len(), "write-ahead log");
-                for append in group {
-                    let _ = append.reply.send(Err(error.clone()));
-                }
-            }
-        }
-    }
-
-    fn write(&mut self, group: &[Append], bytes: usize) -> Result<(), AppendError> {
-        if self.current.as_ref().is_some_and(|open| open.len >= self.options.file_bytes_max) {
-            self.end_file();
-        }
-        let mut open = match self.current.take() {
-            Some(open) => open,
-            None => self.create().map_err(|e| self.failure(&e))?,
-        };
-        let frames: Vec<_> = group.iter().map(|append| append.record.frame(open.salt)).collect();
-        let pieces: Vec<&[u8]> = group
-            .iter()
-            .zip(&frames)
-            .flat_map(|(append, frame)| std::iter::once(&frame[..]).chain(append.record.pieces()))
-            .collect();
-        // Nothing below takes the directory's own lock, whose holder may be waiting for this one.
-        let Some(leave) = self.dir.leave_to_append() else {
-            self.current = Some(open);
-            self.stats.disk_full.fetch_add(1, Relaxed);
-            return Err(AppendError::DiskFull);
-        };
-        if let Err(error) = open.file.append_vectored(&pieces) {
-            if open.file.truncate(open.len).is_ok() {
-                self.current = Some(open);
-            }
-            return Err(self.failure(&error));
-        }
-        if self.options.sync == SyncMode::Always
-            && let Err(error) = open.file.sync_data()
-        {
-            // Best effort: whether or not the cut succeeds, these pushes were not acknowledged.
-            let _ = open.file.truncate(open.len);
-            self.stats.sync_failures.fetch_add(1, Relaxed);
-            return Err(classify(&error));
-        }
-        drop(leave);
-        open.len += bytes as u64;
-        self.dir.set_len(open.number, open.len);
-        self.current = Some(open);
-        Ok(())
-    }
-
-    fn create(&mut self) -> io::Result<Open> {
-        let (number, salt, file) = self.dir.create_file()?;
-        self.files.push(number);
-        Ok(Open { file, number, salt, len: HEADER_BYTES as u64 })
-    }
-
-    fn failure(&self, error: &io::Error) -> AppendError {
-        let failure = classify(error);
-        let counter = match failure {
-            AppendError::DiskFull => &self.stats.disk_full,
-            _ => &self.stats.write_failures,
-        };
-        counter.fetch_add(1, Relaxed);
-        failure
-    }
-
-    fn rotate(&mut self) {
-        self.end_file();
-        let rotated = Rotated { files: std::mem::take(&mut self.files), active_from: self.dir.next_file() };
-        self.owner.rotated(rotated);
-    }
-
-    /// The current file gets no more records.
-    fn end_file(&mut self) {
-        self.sync_current();
-        self.current = None;
-    }
-
-    /// In [`SyncMode::Always`] everything is synced already.
-    fn sync_current(&mut self) {
-        if self.options.sync == SyncMode::Always {
-            return;
-        }
-        if let Some(open) = &mut self.current
-            && let Err(error) = open.file.sync_data()
-        {
-            tracing::error!(%error, "cannot sync the write-ahead log; the rows since the last sync may be lost by a power cut");
-            self.stats.sync_failures.fetch_add(1, Relaxed);
-            self.current = None;
-        }
-    }
-}
-
-fn classify(error: &io::Error) -> AppendError {
-    match is_full(error) {
-        true => AppendError::DiskFull,
-        false => AppendError::Failed(error.to_string()),
     }
 }
