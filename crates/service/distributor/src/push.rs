@@ -12,6 +12,7 @@ use skald_http_formats::push::{Payload, PayloadLimits, PushApi, PushBodyError};
 use skald_limits::{IngestionRateStrategy, Limits};
 use skald_memory::Share;
 use skald_model::{StreamBatch, Timestamp};
+use skald_runtime::blocking;
 
 use crate::{
     Distributor,
@@ -89,7 +90,7 @@ impl Distributor {
         let view = self.ingesters(&request.sender.tenant, &limits);
         let sender = Arc::clone(&request.sender);
         let this = Arc::clone(self);
-        let prepared = tokio::task::spawn_blocking(move || this.prepare(request, &limits))
+        let prepared = blocking(move || this.prepare(request, &limits))
             .await
             .map_err(|_| PushError::Unavailable("the push could not be decoded".into()))??;
         let Prepared { number, batches, memory, refused } = prepared;
