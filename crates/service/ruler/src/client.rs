@@ -201,8 +201,8 @@ mod tests {
             let got = request.headers().get(http::header::AUTHORIZATION).map(|value| value.to_str().unwrap());
             assert_eq!(got, expect, "{access:?}");
         }
-        let refused = ["http://user:hunter2@127.0.0.1:1/x", "http://user:hunter2/@host/x"];
-        for url in refused {
+        let (_socket, address) = crate::mock_server::closed_port();
+        for url in [&*format!("http://user:hunter2@{address}/x"), "http://user:hunter2/@host/x"] {
             let mut connection = Connection::new(Access::default(), Duration::from_secs(10));
             let error = connection.send(|client| client.post(url)).await.unwrap_err().to_string();
             assert!(!error.contains("hunter2"), "{error}");

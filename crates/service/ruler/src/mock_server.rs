@@ -10,6 +10,14 @@ use axum::{
 };
 use parking_lot::Mutex;
 
+/// A local address that refuses connections for as long as the returned socket lives.
+pub(crate) fn closed_port() -> (tokio::net::TcpSocket, std::net::SocketAddr) {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = socket.local_addr().unwrap();
+    (socket, address)
+}
+
 /// One request.
 pub(crate) struct Asked {
     pub(crate) method: Method,

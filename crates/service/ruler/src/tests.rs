@@ -21,13 +21,10 @@ use skald_ring::{Instance, RULER_RING, RingConfig, State as InstanceState};
 use skald_runtime::Clock;
 use tower::ServiceExt;
 
-use crate::{Ruler, RulerParts};
+use crate::{Ruler, RulerParts, mock_server::closed_port};
 
 /// Bound on everything that is waited for: seconds, unless something is broken.
 const PATIENCE: Duration = Duration::from_secs(120);
-
-/// Where nobody listens.
-const NOBODY: &str = "http://127.0.0.1:1";
 
 /// What the stand-ins answer and were told.
 #[derive(Default)]
@@ -145,7 +142,9 @@ async fn ask(ruler: &Ruler, method: Method, path: &str, body: &str) -> (u16, Str
 async fn statuses_and_bodies_of_the_rules_api() {
     let folder = tempfile::tempdir().unwrap();
     let limits = Limits { ruler_max_rules_per_rule_group: 2, ruler_max_rule_groups_per_tenant: 2, ..Limits::default() };
-    let ruler = ruler(NOBODY, config(NOBODY), &folder, Arc::new(MemoryStore::new()), limits).await;
+    let (_socket, address) = closed_port();
+    let url = format!("http://{address}");
+    let ruler = ruler(&url, config(&url), &folder, Arc::new(MemoryStore::new()), limits).await;
     const RULE: &str = "{record: r, expr: 'count_over_time({a=\"b\"}[1m])'}";
     let group = |name: &str, rules: usize| format!("name: {name}\nrules: [{}]", vec![RULE; rules].join(", "));
     let accepted = r#"{"status":"success","data":null,"errorType":"","error":""}"#;
@@ -189,9 +188,11 @@ async fn rules_in_files_are_only_shown() {
     let (files, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     std::fs::create_dir(files.path().join("t")).unwrap();
     std::fs::write(files.path().join("t/web.yaml"), "groups: [{name: g, rules: []}]").unwrap();
-    let mut config = config(NOBODY);
+    let (_socket, address) = closed_port();
+    let url = format!("http://{address}");
+    let mut config = config(&url);
     config.storage.local.directory = files.path().to_owned();
-    let ruler = ruler(NOBODY, config, &folder, Arc::new(MemoryStore::new()), Limits::default()).await;
+    let ruler = ruler(&url, config, &folder, Arc::new(MemoryStore::new()), Limits::default()).await;
     for (method, path, status, text) in [
         (Method::GET, "/loki/api/v1/rules/web.yaml/g", 200, "name: g\n"),
         (Method::GET, "/loki/api/v1/rules/test/test", 400, "GetRuleGroup unsupported in rule local store\n"),
