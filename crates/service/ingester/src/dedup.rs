@@ -19,36 +19,36 @@ type Key = (u64, u64);
 
 #[derive(Default)]
 struct Window {
-    known: HashSet<Key>,
+    stored: HashSet<Key>,
     order: VecDeque<Key>,
 }
 
 /// The window. All methods may be called from any thread.
 #[derive(Default)]
-pub(crate) struct Pushes {
+pub(crate) struct RecentPushes {
     window: Mutex<Window>,
     hasher: RandomState,
 }
 
-impl Pushes {
+impl RecentPushes {
     /// True when the push is known to be stored.
     pub(crate) fn contains(&self, tenant: &TenantId, id: &BatchId) -> bool {
         let key = self.key(tenant, id);
-        self.window.lock().known.contains(&key)
+        self.window.lock().stored.contains(&key)
     }
 
     /// Remembers a push all of whose streams are durable.
     pub(crate) fn add(&self, tenant: &TenantId, id: &BatchId) {
         let key = self.key(tenant, id);
         let mut window = self.window.lock();
-        if !window.known.insert(key) {
+        if !window.stored.insert(key) {
             return;
         }
         window.order.push_back(key);
         if window.order.len() > PUSHES_MAX
             && let Some(oldest) = window.order.pop_front()
         {
-            window.known.remove(&oldest);
+            window.stored.remove(&oldest);
         }
     }
 
@@ -62,14 +62,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn remembers_the_latest_and_tells_tenants_and_distributors_apart() {
-        let pushes = Pushes::default();
+    fn remembers_the_latest_pushes_per_tenant_and_distributor() {
+        let pushes = RecentPushes::default();
         let tenant = |t: &str| TenantId::new(t).unwrap();
         let id = |d: &str, number| BatchId { distributor: d.to_owned(), number };
         pushes.add(&tenant("a"), &id("d", 1));
-        for (t, d, n, known) in [("a", "d", 1, true), ("b", "d", 1, false), ("a", "e", 1, false), ("a", "d", 2, false)]
+        for (t, d, n, stored) in [("a", "d", 1, true), ("b", "d", 1, false), ("a", "e", 1, false), ("a", "d", 2, false)]
         {
-            assert_eq!(pushes.contains(&tenant(t), &id(d, n)), known, "{t} {d} {n}");
+            assert_eq!(pushes.contains(&tenant(t), &id(d, n)), stored, "{t} {d} {n}");
         }
         (2..=PUSHES_MAX as u64).for_each(|n| pushes.add(&tenant("a"), &id("d", n)));
         assert!(pushes.contains(&tenant("a"), &id("d", 1)));

@@ -9,7 +9,7 @@
 //!
 //! Cancellation falls between steps or into a request whose outcome the next start settles.
 
-mod seal;
+mod encoder;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -28,7 +28,7 @@ use crate::{
     metrics::Metrics,
     replay,
     settings::Entropy,
-    tables::{Held, Tables},
+    tables::{Backing, Frozen, Tables},
 };
 
 /// First pause after a failure; it doubles.
@@ -73,14 +73,13 @@ enum StepError {
 impl Flusher {
     /// Uploads encoded memtables, oldest first, until stopped.
     pub(crate) async fn upload_loop(self: Arc<Self>) {
-        let ready = |t: &Tables| t.frozen().first().and_then(|f| Some((f.clone(), f.file()?)));
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         loop {
             tokio::select! {
                 () = self.stop.cancelled() => return,
-                () = self.tables.until(|t| ready(t).is_some()) => {}
+                () = self.tables.wait_until(|tables| next_to_upload(tables).is_some()) => {}
             }
-            let Some((frozen, file)) = ready(&self.tables) else { continue };
+            let Some((frozen, file)) = next_to_upload(&self.tables) else { continue };
             let uploaded = tokio::select! {
                 () = self.stop.cancelled() => return,
                 uploaded = self.upload(&file) => uploaded,
@@ -96,7 +95,7 @@ impl Flusher {
                     self.metrics.flush_failures.inc();
                     // The bucket may stay away for long: the file serves readers, the memory is free.
                     frozen.spill();
-                    self.pause(&error, &mut backoff).await;
+                    self.back_off(&error, &mut backoff).await;
                 }
             }
         }
@@ -118,7 +117,7 @@ impl Flusher {
         blocking(move || dir.record_committed(seq)).await.expect("the commit does not panic")?;
         self.lifecycler.set_last_seq(seq);
         self.gossip.raise_head(&file.position.writer, seq);
-        tokio::spawn(gateways::tell((self.gateways)(), file.position.clone(), file.directory.clone()));
+        tokio::spawn(gateways::notify_commit((self.gateways)(), file.position.clone(), file.directory.clone()));
         self.metrics.flushes.inc();
         self.metrics.flushed_bytes.inc_by(file.bytes);
         self.metrics.flushed_rows.inc_by(file.directory.sections.iter().map(|s| s.rows).sum());
@@ -140,15 +139,15 @@ impl Flusher {
         tracing::warn!(%old, %writer, "the log was sealed by others, its rows are flushed again under a new writer id");
         let (this, new) = (self.clone(), writer.clone());
         let job = move || -> Result<(), StepError> {
-            let places = this.dir.change_writer(new, || this.random128())?;
-            for (frozen, place) in this.tables.frozen().iter().zip(places) {
+            let entries = this.dir.change_writer(new, || this.random128())?;
+            for (frozen, entry) in this.tables.frozen().iter().zip(entries) {
                 let old_file = frozen.file();
-                let memtable = match frozen.held() {
-                    Held::Memory(memtable) => memtable,
-                    Held::File(_) => replay::memtable(&this.dir, &place, this.clock.now_ns(), &mut |_, _, _| ())?.0,
+                let memtable = match frozen.backing() {
+                    Backing::Memory(memtable) => memtable,
+                    Backing::File(_) => replay::memtable(&this.dir, &entry, this.clock.now_ns(), &mut |_, _, _| ())?.0,
                 };
-                frozen.set_place(place);
-                frozen.unfile(memtable);
+                frozen.set_entry(entry);
+                frozen.discard_file(memtable);
                 if let Some(file) = old_file {
                     file.remove(&*this.disk);
                 }
@@ -157,14 +156,14 @@ impl Flusher {
         };
         blocking(job).await.expect("renumbering does not panic")?;
         self.lifecycler.set_writer(writer);
-        self.tables.ring();
+        self.tables.notify_changed();
         Ok(())
     }
 
-    async fn pause(&self, error: &StepError, backoff: &mut Backoff) {
+    async fn back_off(&self, error: &StepError, backoff: &mut Backoff) {
         let delay = backoff.next_delay();
         tracing::warn!(%error, retry_in = ?delay, "cannot flush yet");
-        self.tables.ring();
+        self.tables.notify_changed();
         tokio::select! {
             () = self.stop.cancelled() => {}
             () = tokio::time::sleep(delay) => {}
@@ -174,6 +173,13 @@ impl Flusher {
     fn random128(&self) -> u128 {
         u128::from((self.entropy)()) << 64 | u128::from((self.entropy)())
     }
+}
+
+/// The oldest frozen memtable and its flush file, if it is encoded.
+fn next_to_upload(tables: &Tables) -> Option<(Arc<Frozen>, Arc<FlushFile>)> {
+    let oldest = tables.frozen().into_iter().next()?;
+    let file = oldest.file()?;
+    Some((oldest, file))
 }
 
 /// A writer id for the log of instance `id`: readable, and unlike any other.

@@ -103,7 +103,7 @@ impl FlushFile {
             _ => {}
         }
         let out = BufWriter::with_capacity(BUFFER_BYTES, DiskWriter(disk.create(&path)?));
-        let out = Bounded { out, left: bytes_max };
+        let out = Bounded { out, remaining: bytes_max };
         let written =
             encode(out, memtable, &position, flush_id).map_err(EncodeError::from).and_then(|(out, directory)| {
                 let mut file = out.out.into_inner().map_err(io::IntoInnerError::into_error)?.0;
@@ -125,7 +125,7 @@ impl FlushFile {
     /// When the object would be too large.
     pub(crate) fn in_memory(memtable: &Memtable, target: Target) -> Result<Self, EncodeError> {
         let Target { position, flush_id, bytes_max } = target;
-        let out = Bounded { out: Vec::new(), left: bytes_max };
+        let out = Bounded { out: Vec::new(), remaining: bytes_max };
         let (out, directory) = encode(out, memtable, &position, flush_id)?;
         let bytes = out.out.len() as u64;
         Ok(Self { position, flush_id, directory, bytes, body: Body::Memory(out.out.into()) })
@@ -186,14 +186,17 @@ impl FlushFile {
 
     /// Earliest and latest timestamp of a tenant's rows.
     pub(crate) fn bounds(&self, tenant: &str) -> Option<(Timestamp, Timestamp)> {
-        let mine = || self.directory.sections.iter().filter(|e| e.key.tenant.as_str() == tenant);
-        Some((mine().map(|e| e.tmin).min()?, mine().map(|e| e.tmax).max()?))
+        let sections = || self.directory.sections.iter().filter(|e| e.key.tenant.as_str() == tenant);
+        Some((sections().map(|e| e.tmin).min()?, sections().map(|e| e.tmax).max()?))
     }
 
     /// Indexes of the sections of `tenant` with rows in `from..to`.
     fn indexes(&self, tenant: &str, from: Timestamp, to: Timestamp) -> Result<Vec<SectionIndex>, FileError> {
-        let wanted = self.directory.sections.iter().filter(|e| e.key.tenant.as_str() == tenant && e.overlaps(from, to));
-        wanted.map(|entry| Ok(SectionIndex::decode(entry, &self.read(entry.index.start, entry.index.end)?)?)).collect()
+        let sections =
+            self.directory.sections.iter().filter(|e| e.key.tenant.as_str() == tenant && e.overlaps(from, to));
+        sections
+            .map(|entry| Ok(SectionIndex::decode(entry, &self.read(entry.index.start, entry.index.end)?)?))
+            .collect()
     }
 
     fn read(&self, start: u64, end: u64) -> io::Result<Bytes> {

@@ -20,7 +20,7 @@ const NOTICE_TIMEOUT: Duration = Duration::from_secs(2);
 const SEEN_POLL: Duration = Duration::from_millis(50);
 
 /// Tells all gateways; failures are not worth more than a line in the debug log.
-pub(crate) async fn tell(gateways: Vec<Arc<dyn GatewayApi>>, position: LogPosition, directory: Directory) {
+pub(crate) async fn notify_commit(gateways: Vec<Arc<dyn GatewayApi>>, position: LogPosition, directory: Directory) {
     let position = pb::LogPosition { writer: position.writer.to_string(), seq: position.seq };
     let notice = pb::CommitNotice { position: Some(position), directory: Bytes::from(directory.encode()) };
     join_all(gateways.iter().map(async |gateway| {
@@ -34,18 +34,18 @@ pub(crate) async fn tell(gateways: Vec<Arc<dyn GatewayApi>>, position: LogPositi
 }
 
 /// Returns once a gateway has seen `position`. Dropping the future gives up.
-pub(crate) async fn until_seen(gateways: &Gateways, position: &LogPosition) {
+pub(crate) async fn wait_until_seen(gateways: &Gateways, position: &LogPosition) {
     let need: CommitVector = [(position.writer.clone(), position.seq)].into_iter().collect();
     loop {
-        let asked = gateways();
-        if asked.is_empty() {
+        let clients = gateways();
+        if clients.is_empty() {
             return;
         }
-        let answers = join_all(asked.iter().map(async |gateway| {
+        let responses = join_all(clients.iter().map(async |gateway| {
             let seen = tokio::time::timeout(NOTICE_TIMEOUT, gateway.seen()).await.ok()?.ok()?;
             CommitVector::try_from(&seen).ok()
         }));
-        if answers.await.into_iter().flatten().any(|seen| seen.covers(&need)) {
+        if responses.await.into_iter().flatten().any(|seen| seen.covers(&need)) {
             return;
         }
         tokio::time::sleep(SEEN_POLL).await;

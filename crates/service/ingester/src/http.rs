@@ -68,11 +68,11 @@ async fn prepared(State(ingester): State<Arc<Ingester>>) -> &'static str {
 }
 
 async fn prepare(State(ingester): State<Arc<Ingester>>) -> Response {
-    answer(ingester.set_prepared(true).await)
+    respond(ingester.set_prepared(true).await)
 }
 
 async fn unprepare(State(ingester): State<Arc<Ingester>>) -> Response {
-    answer(ingester.set_prepared(false).await)
+    respond(ingester.set_prepared(false).await)
 }
 
 async fn read_only(State(ingester): State<Arc<Ingester>>) -> &'static str {
@@ -90,8 +90,8 @@ async fn end_read_only(State(ingester): State<Arc<Ingester>>) -> StatusCode {
     StatusCode::NO_CONTENT
 }
 
-fn answer(done: std::io::Result<()>) -> Response {
-    match done {
+fn respond(result: std::io::Result<()>) -> Response {
+    match result {
         Ok(()) => StatusCode::NO_CONTENT.into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
     }

@@ -50,7 +50,7 @@ pub(crate) struct Backlog {
 impl Backlog {
     /// Counts a batch of so many bytes that is to be queued; false when there is no room. An empty queue has always some:
     /// what was lost is told with the next part, so one has to come.
-    fn enter(&self, bytes: u64) -> bool {
+    fn try_reserve(&self, bytes: u64) -> bool {
         let queued = self.queued_bytes.load(Relaxed);
         let fits = queued == 0 || queued + bytes <= QUEUED_BYTES_MAX && self.memory.hold(queued + bytes).is_ok();
         if fits {
@@ -60,7 +60,7 @@ impl Backlog {
     }
 
     /// Takes a batch of so many bytes off the count of queued ones.
-    pub(crate) fn leave(&self, bytes: u64) {
+    pub(crate) fn release(&self, bytes: u64) {
         self.memory.note(self.queued_bytes.fetch_sub(bytes, Relaxed) - bytes);
     }
 }
@@ -76,9 +76,9 @@ pub(crate) struct Dropped {
 
 impl Dropped {
     fn add(&mut self, batch: StreamBatch) {
-        let known = self.rows;
+        let earlier_rows = self.rows;
         self.rows += batch.len() as u64;
-        if known < DROPPED_ROWS_MAX as u64 && self.bytes < DROPPED_BYTES_MAX {
+        if earlier_rows < DROPPED_ROWS_MAX as u64 && self.bytes < DROPPED_BYTES_MAX {
             self.bytes += batch.bytes().len();
             self.batches.push(batch);
         }
@@ -104,10 +104,10 @@ impl Listeners {
         for listener in listeners {
             for batch in batches.iter().filter(|b| listener.matchers.iter().all(|m| m.matches(b.labels()))) {
                 let bytes = batch.bytes().len() as u64;
-                if listener.backlog.enter(bytes) {
+                if listener.backlog.try_reserve(bytes) {
                     match listener.batches.try_send(batch.clone()) {
                         Ok(()) => continue,
-                        Err(_) => listener.backlog.leave(bytes),
+                        Err(_) => listener.backlog.release(bytes),
                     }
                 }
                 if !listener.batches.is_closed() {

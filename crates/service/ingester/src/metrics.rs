@@ -43,37 +43,45 @@ pub(crate) struct Metrics {
 
 impl Metrics {
     pub(crate) fn register(registry: &mut Registry) -> Arc<Self> {
-        let m = Arc::new(Self::default());
+        let metrics = Arc::new(Self::default());
         let mut counter = |name: &str, help: &str, counter: &Counter| registry.register(name, help, counter.clone());
-        counter("skald_ingester_rows_received", "Rows stored, copies included", &m.rows);
-        counter("skald_ingester_bytes_received", "Encoded bytes of rows stored", &m.bytes);
-        counter("skald_ingester_repeated_pushes", "Pushes that were stored already", &m.repeated_pushes);
-        counter("skald_ingester_flushes", "Memtables committed to the bucket", &m.flushes);
-        counter("skald_ingester_flush_failures", "Failed attempts to upload a memtable", &m.flush_failures);
+        counter("skald_ingester_rows_received", "Rows stored, copies included", &metrics.rows);
+        counter("skald_ingester_bytes_received", "Encoded bytes of rows stored", &metrics.bytes);
+        counter("skald_ingester_repeated_pushes", "Pushes that were stored already", &metrics.repeated_pushes);
+        counter("skald_ingester_flushes", "Memtables committed to the bucket", &metrics.flushes);
+        counter("skald_ingester_flush_failures", "Failed attempts to upload a memtable", &metrics.flush_failures);
         counter(
             "skald_ingester_flushes_from_memory",
             "Memtables encoded in memory because the disk took no file",
-            &m.flushes_from_memory,
+            &metrics.flushes_from_memory,
         );
-        counter("skald_ingester_flushed_bytes", "Bytes of committed objects", &m.flushed_bytes);
-        counter("skald_ingester_flushed_rows", "Rows in committed objects", &m.flushed_rows);
-        counter("skald_ingester_tail_dropped_rows", "Rows that slow tails did not get", &m.tail_dropped);
-        counter("skald_ingester_wal_replayed_records", "Records found at the start", &m.replayed_records);
-        counter("loki_ingester_wal_corruptions", "Damaged places in the write-ahead log", &m.corruptions);
-        registry.register("loki_ingester_memory_streams", "Active streams", m.streams.clone());
-        registry.register("loki_ingester_streams_created", "Streams that became active", m.streams_created.clone());
+        counter("skald_ingester_flushed_bytes", "Bytes of committed objects", &metrics.flushed_bytes);
+        counter("skald_ingester_flushed_rows", "Rows in committed objects", &metrics.flushed_rows);
+        counter("skald_ingester_tail_dropped_rows", "Rows that slow tails did not get", &metrics.tail_dropped);
+        counter("skald_ingester_wal_replayed_records", "Records found at the start", &metrics.replayed_records);
+        counter("loki_ingester_wal_corruptions", "Damaged places in the write-ahead log", &metrics.corruptions);
+        registry.register("loki_ingester_memory_streams", "Active streams", metrics.streams.clone());
+        registry.register(
+            "loki_ingester_streams_created",
+            "Streams that became active",
+            metrics.streams_created.clone(),
+        );
         registry.register(
             "loki_ingester_streams_removed",
             "Streams that stopped being active",
-            m.streams_removed.clone(),
+            metrics.streams_removed.clone(),
         );
-        registry.register("loki_ingester_wal_replay_active", "1 during replay", m.replay_active.clone());
+        registry.register("loki_ingester_wal_replay_active", "1 during replay", metrics.replay_active.clone());
         registry.register(
             "skald_ingester_wal_replay_milliseconds",
             "Length of the last replay",
-            m.replay_millis.clone(),
+            metrics.replay_millis.clone(),
         );
-        registry.register("loki_ingester_wal_disk_usage_percent", "How full the disk is", m.disk_usage_percent.clone());
-        m
+        registry.register(
+            "loki_ingester_wal_disk_usage_percent",
+            "How full the disk is",
+            metrics.disk_usage_percent.clone(),
+        );
+        metrics
     }
 }

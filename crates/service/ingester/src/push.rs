@@ -32,8 +32,8 @@ struct Prepared {
 /// Stores a push; what it answers is durable.
 pub(crate) async fn push(shared: &Arc<Shared>, request: pb::PushBatches) -> Result<pb::PushOutcome, RpcError> {
     // Held to the end: a stop waits for pushes under way.
-    let gate = shared.gate.read().await;
-    if !*gate {
+    let accepts_pushes = shared.accepts_pushes.read().await;
+    if !*accepts_pushes {
         return Err(RpcError::Unavailable("ingester is shutting down".into()));
     }
     shared.check_disk()?;
@@ -44,7 +44,7 @@ pub(crate) async fn push(shared: &Arc<Shared>, request: pb::PushBatches) -> Resu
         return Ok(pb::PushOutcome::default());
     }
     let bytes: usize = request.batches.iter().map(Bytes::len).sum();
-    let _room = shared.room_for(bytes).await?;
+    let _reservation = shared.reserve_push_memory(bytes).await?;
     let prepared = if bytes <= INLINE_BYTES_MAX {
         prepare(shared, tenant, id, request.batches)
     } else {
@@ -56,14 +56,14 @@ pub(crate) async fn push(shared: &Arc<Shared>, request: pb::PushBatches) -> Resu
         return Ok(pb::PushOutcome { refused });
     }
     let rows: usize = batches.iter().map(StreamBatch::len).sum();
-    let whole = refused.is_empty();
+    let is_complete = refused.is_empty();
     let applied = shared.clone();
     let apply = move || {
         let now_ns = applied.clock.now_ns();
         applied.tails.publish(&tenant, &batches);
         applied.tables.active().insert(&tenant, &id, batches, now_ns);
-        applied.tables.count();
-        if whole {
+        applied.tables.update_memory_usage();
+        if is_complete {
             applied.pushes.add(&tenant, &id);
         }
     };
@@ -83,7 +83,7 @@ fn prepare(shared: &Shared, tenant: TenantId, id: BatchId, encoded: Vec<Bytes>) 
     if decoded.iter().any(has_row_too_large) {
         return Err(RpcError::Invalid(format!("a row of more than {ROW_BYTES_MAX} bytes cannot be stored")));
     }
-    let in_cluster = shared.limits.for_tenant(&tenant).max_global_streams_per_user;
+    let global_limit = shared.limits.for_tenant(&tenant).max_global_streams_per_user;
     let limit = stream_limit(shared, &tenant);
     let admitted = shared.admit_streams(&tenant, &decoded, limit);
     let mut batches = Vec::with_capacity(decoded.len());
@@ -98,7 +98,7 @@ fn prepare(shared: &Shared, tenant: TenantId, id: BatchId, encoded: Vec<Bytes>) 
                     "maximum active stream limit exceeded when trying to create stream {}, reduce the number of active \
                      streams (reduce labels or reduce label values), or contact your Skald administrator to see if the \
                      limit can be increased, user: '{tenant}' (active on this ingester: {limit}, its share of \
-                     limits_config.max_global_streams_per_user: {in_cluster})",
+                     limits_config.max_global_streams_per_user: {global_limit})",
                     batch.labels()
                 ),
                 status: 429,

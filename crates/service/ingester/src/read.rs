@@ -26,11 +26,11 @@ pub(crate) use rows::{EncodedParts, select_rows};
 
 use crate::{
     flush_file::{FileError, Pages},
-    tables::{Held, Snapshot},
+    tables::{Backing, Snapshot},
 };
 
 /// Runs the CPU work of a query on the threads for it.
-pub(crate) async fn on_thread<T: Send + 'static>(
+pub(crate) async fn on_worker<T: Send + 'static>(
     workers: &Workers,
     work: impl FnOnce(&Turn) -> Result<T, RpcError> + Send + 'static,
 ) -> Result<T, RpcError> {
@@ -38,7 +38,7 @@ pub(crate) async fn on_thread<T: Send + 'static>(
 }
 
 /// Which rows somebody wants.
-pub(crate) struct Wanted {
+pub(crate) struct RowSelector {
     pub(crate) tenant: String,
     matchers: Vec<Matcher>,
     streams: StreamRange,
@@ -46,7 +46,7 @@ pub(crate) struct Wanted {
     pub(crate) to: Timestamp,
 }
 
-impl Wanted {
+impl RowSelector {
     pub(crate) fn parse(selection: &pb::Selection) -> Result<Self, RpcError> {
         Ok(Self {
             tenant: selection.tenant.clone(),
@@ -106,29 +106,29 @@ impl Selected {
     }
 
     /// All wanted rows, sorted, without copies.
-    pub(crate) fn sorted(self, wanted: &Wanted) -> Merge<Source> {
+    pub(crate) fn sorted(self, selector: &RowSelector) -> Merge<Source> {
         let mut sources: Vec<Source> = self.files.into_iter().map(Source::File).collect();
-        sources.push(Source::Memory(Box::new(SortedBatches::new(self.streams, wanted.from, wanted.to))));
+        sources.push(Source::Memory(Box::new(SortedBatches::new(self.streams, selector.from, selector.to))));
         merge(sources)
     }
 }
 
 /// Finds what may hold wanted rows.
-pub(crate) fn select(snapshot: &Snapshot, wanted: &Wanted) -> Result<Selected, FileError> {
-    let matches = |labels: &Labels| wanted.matches(labels);
+pub(crate) fn select(snapshot: &Snapshot, selector: &RowSelector) -> Result<Selected, FileError> {
+    let matches = |labels: &Labels| selector.matches(labels);
     let (mut selections, mut files) = (Vec::new(), Vec::new());
     for frozen in &snapshot.frozen {
-        match frozen.held() {
-            Held::Memory(m) => selections.push(m.select(&wanted.tenant, &matches, wanted.from, wanted.to)),
-            Held::File(file) => files.extend(file.rows(&wanted.tenant, &matches, wanted.from, wanted.to)?),
+        match frozen.backing() {
+            Backing::Memory(m) => selections.push(m.select(&selector.tenant, &matches, selector.from, selector.to)),
+            Backing::File(file) => files.extend(file.rows(&selector.tenant, &matches, selector.from, selector.to)?),
         }
     }
-    selections.push(snapshot.active.select(&wanted.tenant, &matches, wanted.from, wanted.to));
+    selections.push(snapshot.active.select(&selector.tenant, &matches, selector.from, selector.to));
     Ok(Selected { streams: join(selections), files })
 }
 
 /// Streams with wanted rows, sorted by labels, with sizes. Blocks and works.
-pub(crate) fn streams(snapshot: &Snapshot, wanted: &Wanted) -> Result<Vec<pb::StreamInfo>, FileError> {
+pub(crate) fn streams(snapshot: &Snapshot, selector: &RowSelector) -> Result<Vec<pb::StreamInfo>, FileError> {
     let mut found: BTreeMap<Labels, pb::StreamInfo> = BTreeMap::new();
     let mut add = |labels: &Labels, rows: u64, bytes: u64, min: Timestamp, max: Timestamp| {
         let new =
@@ -139,20 +139,22 @@ pub(crate) fn streams(snapshot: &Snapshot, wanted: &Wanted) -> Result<Vec<pb::St
         info.min_ns = info.min_ns.min(min.0);
         info.max_ns = info.max_ns.max(max.0);
     };
-    let matches = |labels: &Labels| wanted.matches(labels);
+    let matches = |labels: &Labels| selector.matches(labels);
     let mut memtables = vec![snapshot.active.clone()];
     for frozen in &snapshot.frozen {
-        match frozen.held() {
-            Held::Memory(memtable) => memtables.push(memtable),
-            Held::File(file) => {
-                for s in file.streams(&wanted.tenant, wanted.from, wanted.to)?.iter().filter(|s| matches(&s.labels)) {
+        match frozen.backing() {
+            Backing::Memory(memtable) => memtables.push(memtable),
+            Backing::File(file) => {
+                for s in
+                    file.streams(&selector.tenant, selector.from, selector.to)?.iter().filter(|s| matches(&s.labels))
+                {
                     add(&s.labels, s.rows, s.raw_bytes, s.tmin, s.tmax);
                 }
             }
         }
     }
     for memtable in memtables {
-        for s in memtable.streams(&wanted.tenant, &matches, wanted.from, wanted.to) {
+        for s in memtable.streams(&selector.tenant, &matches, selector.from, selector.to) {
             add(&s.labels, s.rows, s.raw_bytes, s.min, s.max);
         }
     }
@@ -161,9 +163,9 @@ pub(crate) fn streams(snapshot: &Snapshot, wanted: &Wanted) -> Result<Vec<pb::St
 
 /// Earliest and latest timestamp of a tenant's rows.
 pub(crate) fn bounds(snapshot: &Snapshot, tenant: &str) -> Option<(Timestamp, Timestamp)> {
-    let frozen = snapshot.frozen.iter().filter_map(|f| match f.held() {
-        Held::Memory(memtable) => memtable.bounds(tenant),
-        Held::File(file) => file.bounds(tenant),
+    let frozen = snapshot.frozen.iter().filter_map(|f| match f.backing() {
+        Backing::Memory(memtable) => memtable.bounds(tenant),
+        Backing::File(file) => file.bounds(tenant),
     });
     frozen.chain(snapshot.active.bounds(tenant)).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)))
 }

@@ -19,14 +19,14 @@ use crate::{
 
 /// What a replay came to.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Replayed {
+pub(crate) struct ReplayReport {
     pub(crate) files: u64,
     pub(crate) report: FileReport,
     /// Batches in whole records that are no batches all the same.
     pub(crate) malformed: u64,
 }
 
-impl Replayed {
+impl ReplayReport {
     fn add(&mut self, other: &Self) {
         self.files += other.files;
         self.malformed += other.malformed;
@@ -38,22 +38,22 @@ impl Replayed {
 }
 
 /// Hears of every push before its rows are in a memtable.
-type Seen<'a> = &'a mut dyn FnMut(&TenantId, &BatchId, &[StreamBatch]);
+type OnPush<'a> = &'a mut dyn FnMut(&TenantId, &BatchId, &[StreamBatch]);
 
 /// The rows that belong to `place`. Blocks and works.
 pub(crate) fn memtable(
     dir: &WalDir,
-    place: &FrozenFiles,
+    entry: &FrozenFiles,
     now_ns: i64,
-    seen: Seen<'_>,
-) -> Result<(Arc<Memtable>, Replayed), WalError> {
+    on_push: OnPush<'_>,
+) -> Result<(Arc<Memtable>, ReplayReport), WalError> {
     let mut memtable = Memtable::new();
-    let mut replayed = Replayed::default();
-    for &file in &place.files {
-        replayed.add(&replay_file(dir, file, &memtable, now_ns, seen)?);
+    let mut replayed = ReplayReport::default();
+    for &file in &entry.files {
+        replayed.add(&replay_file(dir, file, &memtable, now_ns, on_push)?);
     }
-    if place.part != Part::ALL {
-        memtable = memtable.part(place.part.first, place.part.last);
+    if entry.part != Part::ALL {
+        memtable = memtable.part(entry.part.first, entry.part.last);
     }
     Ok((Arc::new(memtable), replayed))
 }
@@ -63,8 +63,8 @@ fn replay_file(
     file: u64,
     memtable: &Memtable,
     now_ns: i64,
-    seen: Seen<'_>,
-) -> Result<Replayed, WalError> {
+    on_push: OnPush<'_>,
+) -> Result<ReplayReport, WalError> {
     let mut malformed = 0;
     let report = dir.replay(file, &mut |record| {
         let mut batches = Vec::with_capacity(record.batches.len());
@@ -77,34 +77,34 @@ fn replay_file(
                 }
             }
         }
-        seen(&record.tenant, &record.id, &batches);
+        on_push(&record.tenant, &record.id, &batches);
         memtable.insert(&record.tenant, &record.id, batches, now_ns);
     })?;
-    Ok(Replayed { files: 1, report, malformed })
+    Ok(ReplayReport { files: 1, report, malformed })
 }
 
 /// Brings back everything; returns the files of the memtable that goes on being filled.
-pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result<(Vec<u64>, Replayed), WalError> {
-    let mut total = Replayed::default();
-    for place in recovered.frozen {
-        wait_for_room(shared).await;
-        let (dir, wanted, job) = (recovered.dir.clone(), place.clone(), shared.clone());
+pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result<(Vec<u64>, ReplayReport), WalError> {
+    let mut total = ReplayReport::default();
+    for entry in recovered.frozen {
+        wait_for_memory(shared).await;
+        let (dir, files, job) = (recovered.dir.clone(), entry.clone(), shared.clone());
         let (memtable, replayed) = blocking(move || {
             // A push found here is not remembered: a repetition of it is stored again, and then equal rows are dropped.
-            memtable(&dir, &wanted, job.clock.now_ns(), &mut |tenant, _, batches| {
+            memtable(&dir, &files, job.clock.now_ns(), &mut |tenant, _, batches| {
                 job.admit_streams(tenant, batches, 0);
             })
         })
         .await
         .expect("replay does not panic")?;
         total.add(&replayed);
-        let rotated = Rotated { files: place.files.clone(), active_from: 0 };
-        shared.tables.restore(Frozen::new(rotated, memtable, Some(place)));
+        let rotated = Rotated { files: entry.files.clone(), active_from: 0 };
+        shared.tables.restore(Frozen::new(rotated, memtable, Some(entry)));
     }
     let mut pending: Vec<u64> = Vec::new();
     let mut files = recovered.active.into_iter().peekable();
     while let Some(file) = files.next() {
-        wait_for_room(shared).await;
+        wait_for_memory(shared).await;
         let (dir, job) = (recovered.dir.clone(), shared.clone());
         let replayed = blocking(move || {
             let active = job.tables.active();
@@ -117,9 +117,10 @@ pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result
         .expect("replay does not panic")?;
         total.add(&replayed);
         pending.push(file);
-        let held = shared.tables.active().stats().bytes;
+        let active_bytes = shared.tables.active().stats().bytes;
         // The next file could bring it beyond what fits one object.
-        let full = held >= shared.settings.memtable_bytes || held + shared.file_bytes_max() > ROWS_BYTES_MAX;
+        let full =
+            active_bytes >= shared.settings.memtable_bytes || active_bytes + shared.file_bytes_max() > ROWS_BYTES_MAX;
         if full && let Some(&next) = files.peek() {
             shared.tables.freeze(Rotated { files: std::mem::take(&mut pending), active_from: next });
         }
@@ -127,10 +128,10 @@ pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result
     Ok((pending, total))
 }
 
-async fn wait_for_room(shared: &Shared) {
+async fn wait_for_memory(shared: &Shared) {
     let max = shared.settings.frozen_bytes_max;
     // More than frozen memtables keep when they are encoded, so that this comes true without a bucket.
     let frozen_max = shared.tables.memory.limit() / 4;
-    let has_room = |frozen: u64, active: u64| frozen == 0 || frozen <= frozen_max && frozen + active <= max;
-    shared.tables.until(|t| has_room(t.frozen_bytes(), t.active().stats().bytes)).await;
+    let fits = |frozen: u64, active: u64| frozen == 0 || frozen <= frozen_max && frozen + active <= max;
+    shared.tables.wait_until(|t| fits(t.frozen_bytes(), t.active().stats().bytes)).await;
 }

@@ -64,7 +64,7 @@ impl Ingester {
     /// Freezes what there is and waits until everything is committed.
     pub async fn flush(&self) {
         self.freeze().await;
-        self.shared.tables.until(|t| t.frozen().is_empty()).await;
+        self.shared.tables.wait_until(|t| t.frozen().is_empty()).await;
     }
 
     /// Returns when every row that `tenant` has pushed to streams that `matchers` (`{app="x"}`; empty for all)
@@ -87,7 +87,7 @@ impl Ingester {
         }
         self.freeze().await;
         let end = self.shared.tables.frozen_up_to();
-        self.shared.tables.until(|t| t.frozen().iter().all(|f| f.rotated.active_from > end)).await;
+        self.shared.tables.wait_until(|t| t.frozen().iter().all(|f| f.rotated.active_from > end)).await;
         Ok(())
     }
 

@@ -21,7 +21,7 @@ use tokio::{
 };
 
 use crate::{
-    dedup::Pushes, listeners::Listeners, metrics::Metrics, settings::Settings, streams::Streams, tables::Tables,
+    dedup::RecentPushes, listeners::Listeners, metrics::Metrics, settings::Settings, streams::Streams, tables::Tables,
 };
 
 /// Bytes at which a new file of the log is begun: replay reads files whole.
@@ -40,7 +40,7 @@ pub(crate) struct Shared {
     pub(crate) settings: Settings,
     pub(crate) tables: Arc<Tables>,
     pub(crate) dir: Arc<WalDir>,
-    pub(crate) pushes: Pushes,
+    pub(crate) pushes: RecentPushes,
     pub(crate) streams: Streams,
     pub(crate) tails: Listeners,
     pub(crate) limits: LimitsHandle,
@@ -48,14 +48,14 @@ pub(crate) struct Shared {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) clock: Clock,
     /// True while pushes are taken. Every push holds a read lock to its end.
-    pub(crate) gate: RwLock<bool>,
+    pub(crate) accepts_pushes: RwLock<bool>,
     wal: OnceLock<Wal>,
     pub(crate) disk_full: AtomicBool,
     pub(crate) healthy: AtomicUsize,
     /// [`skald_ring::RingView::flush_up_to_ms`].
     pub(crate) flush_up_to_ms: AtomicU64,
-    push_room: Semaphore,
-    pub(crate) query_room: Arc<Semaphore>,
+    push_permits: Semaphore,
+    pub(crate) query_permits: Arc<Semaphore>,
 }
 
 impl Shared {
@@ -73,19 +73,19 @@ impl Shared {
             tails: Listeners::new(tables.memory.clone(), metrics.clone()),
             tables: Arc::new(tables),
             dir,
-            pushes: Pushes::default(),
+            pushes: RecentPushes::default(),
             streams: Streams::default(),
             limits,
             ring,
             metrics,
             clock,
-            gate: RwLock::new(true),
+            accepts_pushes: RwLock::new(true),
             wal: OnceLock::new(),
             disk_full: AtomicBool::new(false),
             healthy: AtomicUsize::new(1),
             flush_up_to_ms: AtomicU64::new(0),
-            push_room: Semaphore::new(PUSH_BYTES_MAX),
-            query_room: Arc::new(Semaphore::new(QUERIES_MAX)),
+            push_permits: Semaphore::new(PUSH_BYTES_MAX),
+            query_permits: Arc::new(Semaphore::new(QUERIES_MAX)),
             settings,
         }
     }
@@ -139,20 +139,20 @@ impl Shared {
 
     /// Waits until memory has room for a push of `bytes`; gives it back when dropped. Where the process has none, what is
     /// held is flushed early.
-    pub(crate) async fn room_for(&self, bytes: usize) -> Result<impl Sized, RpcError> {
+    pub(crate) async fn reserve_push_memory(&self, bytes: usize) -> Result<impl Sized, RpcError> {
         let share = u32::try_from(bytes.clamp(1, PUSH_BYTES_MAX)).expect("PUSH_BYTES_MAX fits");
         let max = self.settings.frozen_bytes_max;
         let (memory, bytes) = (self.tables.memory.share(Part::Rows), bytes as u64);
-        let room = async {
-            let permit = self.push_room.acquire_many(share).await;
-            self.tables.until(|t| t.frozen_bytes() <= max && !t.is_sealer_behind()).await;
+        let reservation = async {
+            let permit = self.push_permits.acquire_many(share).await;
+            self.tables.wait_until(|t| t.frozen_bytes() <= max && !t.is_encoder_behind()).await;
             if memory.hold(bytes).is_err() {
                 self.flush_early().await;
                 memory.wait_for(bytes).await;
             }
             permit
         };
-        match timeout(PUSH_WAIT, room).await {
+        match timeout(PUSH_WAIT, reservation).await {
             Ok(Ok(permit)) => Ok((permit, memory)),
             Ok(Err(_)) => Err(RpcError::Unavailable("ingester is shutting down".into())),
             Err(_) => Err(RpcError::Unavailable(match memory.hold(bytes) {
@@ -165,8 +165,9 @@ impl Shared {
     /// Freezes the memtable being filled, unless others are about to free memory. While the bucket is away those that are
     /// read from their files hold none.
     async fn flush_early(&self) {
-        let worth_it = self.tables.active().stats().bytes >= EARLY_BYTES_MIN && self.tables.frozen_bytes() == 0;
-        if (worth_it || self.tables.frozen().is_empty())
+        let is_worth_flushing =
+            self.tables.active().stats().bytes >= EARLY_BYTES_MIN && self.tables.frozen_bytes() == 0;
+        if (is_worth_flushing || self.tables.frozen().is_empty())
             && let Ok(wal) = self.wal()
         {
             // A closed log has nothing to freeze.
@@ -175,8 +176,8 @@ impl Shared {
     }
 
     /// Waits for one of the places of queries.
-    pub(crate) async fn query_room(&self) -> Result<OwnedSemaphorePermit, RpcError> {
-        let permit = self.query_room.clone().acquire_owned().await;
+    pub(crate) async fn query_permit(&self) -> Result<OwnedSemaphorePermit, RpcError> {
+        let permit = self.query_permits.clone().acquire_owned().await;
         permit.map_err(|_| RpcError::Unavailable("ingester is shutting down".into()))
     }
 }

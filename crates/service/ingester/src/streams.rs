@@ -46,9 +46,9 @@ impl Streams {
         let mut tenants = self.tenants.lock();
         let mut report = Vec::with_capacity(tenants.len());
         tenants.retain(|tenant, active| {
-            let had = active.len();
+            let count_before = active.len();
             active.retain(|_, last| *last >= before_ns);
-            report.push((tenant.clone(), (had - active.len()) as u64, active.len()));
+            report.push((tenant.clone(), (count_before - active.len()) as u64, active.len()));
             if active.capacity() > 4 * active.len() {
                 active.shrink_to_fit();
             }
@@ -78,8 +78,8 @@ mod tests {
         let tenant = TenantId::new("t").unwrap();
         let labels = |v: &str| Labels::from_pairs([("app", v)]);
         let admit = |names: &[&str], now| {
-            let wanted: Vec<Labels> = names.iter().map(|n| labels(n)).collect();
-            let (admitted, created) = streams.admit(&tenant, wanted.iter(), 2, now);
+            let pushed: Vec<Labels> = names.iter().map(|n| labels(n)).collect();
+            let (admitted, created) = streams.admit(&tenant, pushed.iter(), 2, now);
             (admitted.iter().map(Option::is_some).collect::<Vec<_>>(), created)
         };
         assert_eq!(admit(&["a", "b", "c"], 1), (vec![true, true, false], 2));

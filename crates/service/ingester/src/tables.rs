@@ -26,13 +26,13 @@ pub(crate) struct Frozen {
     pub(crate) rotated: Rotated,
     /// When its first row came, see [`Memtable::first_insert_ns`].
     since_ns: Option<i64>,
-    held: RwLock<Held>,
+    backing: RwLock<Backing>,
     state: Mutex<Progress>,
 }
 
 /// Where the rows of a frozen memtable are read from.
 #[derive(Clone)]
-pub(crate) enum Held {
+pub(crate) enum Backing {
     /// Memory.
     Memory(Arc<Memtable>),
     /// The encoded memtable, because the bucket takes nothing and memory is scarce.
@@ -42,23 +42,23 @@ pub(crate) enum Held {
 #[derive(Default)]
 struct Progress {
     /// Its sequence number, once the log's manifest has it.
-    place: Option<FrozenFiles>,
+    entry: Option<FrozenFiles>,
     /// Its encoded form, once there is one.
     file: Option<Arc<FlushFile>>,
 }
 
 impl Frozen {
-    pub(crate) fn new(rotated: Rotated, memtable: Arc<Memtable>, place: Option<FrozenFiles>) -> Self {
-        let state = Mutex::new(Progress { place, file: None });
-        Self { rotated, since_ns: memtable.first_insert_ns(), held: RwLock::new(Held::Memory(memtable)), state }
+    pub(crate) fn new(rotated: Rotated, memtable: Arc<Memtable>, entry: Option<FrozenFiles>) -> Self {
+        let state = Mutex::new(Progress { entry, file: None });
+        Self { rotated, since_ns: memtable.first_insert_ns(), backing: RwLock::new(Backing::Memory(memtable)), state }
     }
 
-    pub(crate) fn held(&self) -> Held {
-        self.held.read().clone()
+    pub(crate) fn backing(&self) -> Backing {
+        self.backing.read().clone()
     }
 
-    pub(crate) fn place(&self) -> Option<FrozenFiles> {
-        self.state.lock().place.clone()
+    pub(crate) fn entry(&self) -> Option<FrozenFiles> {
+        self.state.lock().entry.clone()
     }
 
     pub(crate) fn file(&self) -> Option<Arc<FlushFile>> {
@@ -66,8 +66,8 @@ impl Frozen {
     }
 
     /// Gives it its number, or another one.
-    pub(crate) fn set_place(&self, place: FrozenFiles) {
-        self.state.lock().place = Some(place);
+    pub(crate) fn set_entry(&self, entry: FrozenFiles) {
+        self.state.lock().entry = Some(entry);
     }
 
     pub(crate) fn set_file(&self, file: Arc<FlushFile>) {
@@ -75,23 +75,23 @@ impl Frozen {
     }
 
     /// Forgets the encoded file: it is of no use. The rows are `memtable`'s from here on.
-    pub(crate) fn unfile(&self, memtable: Arc<Memtable>) {
-        *self.held.write() = Held::Memory(memtable);
+    pub(crate) fn discard_file(&self, memtable: Arc<Memtable>) {
+        *self.backing.write() = Backing::Memory(memtable);
         self.state.lock().file = None;
     }
 
     /// Serves readers from the encoded file, if there is one, and frees the memory.
     pub(crate) fn spill(&self) {
         if let Some(file) = self.file() {
-            *self.held.write() = Held::File(file);
+            *self.backing.write() = Backing::File(file);
         }
     }
 
     /// Bytes of rows in memory.
     pub(crate) fn memory_bytes(&self) -> u64 {
-        match &*self.held.read() {
-            Held::Memory(memtable) => memtable.stats().bytes,
-            Held::File(file) => file.memory_bytes(),
+        match &*self.backing.read() {
+            Backing::Memory(memtable) => memtable.stats().bytes,
+            Backing::File(file) => file.memory_bytes(),
         }
     }
 }
@@ -109,7 +109,7 @@ pub(crate) struct Tables {
     pub(crate) memory: Memory,
     /// Memory that all rows take. Locked while they are counted: an old count that comes after a newer one could keep
     /// pushes out for good.
-    held: Mutex<Share>,
+    usage: Mutex<Share>,
     /// Rung at every change of the list of frozen memtables or of one of them.
     changed: Notify,
 }
@@ -125,7 +125,7 @@ impl Tables {
     /// No rows; `need` is what earlier lives have committed.
     pub(crate) fn new(need: CommitVector, memory: Memory) -> Self {
         let inner = Inner { active: Arc::default(), frozen: VecDeque::new(), need };
-        Self { inner: RwLock::new(inner), held: Mutex::new(memory.share(Part::Rows)), memory, changed: Notify::new() }
+        Self { inner: RwLock::new(inner), usage: Mutex::new(memory.share(Part::Rows)), memory, changed: Notify::new() }
     }
 
     pub(crate) fn active(&self) -> Arc<Memtable> {
@@ -138,7 +138,7 @@ impl Tables {
 
     /// True when several memtables wait to be encoded, more than a large one holds. Pushes then wait, too: the CPU is the
     /// limit, and a longer queue would only take memory.
-    pub(crate) fn is_sealer_behind(&self) -> bool {
+    pub(crate) fn is_encoder_behind(&self) -> bool {
         let waiting = self.frozen().into_iter().filter(|frozen| frozen.file().is_none());
         let (count, bytes) = waiting.fold((0, 0), |(count, bytes), frozen| (count + 1, bytes + frozen.memory_bytes()));
         count > 1 && bytes > ROWS_BYTES_MAX
@@ -159,45 +159,45 @@ impl Tables {
         let memtable = std::mem::take(&mut inner.active);
         inner.frozen.push_back(Arc::new(Frozen::new(rotated, memtable, None)));
         drop(inner);
-        self.ring();
+        self.notify_changed();
     }
 
     /// Puts `halves` in the place of a frozen memtable, and gives them and all after them the numbers in
     /// `places`. Those before it may be committed meanwhile; it itself cannot be, for it is not encoded.
-    pub(crate) fn divide(&self, whole: &Arc<Frozen>, halves: [Arc<Memtable>; 2], places: &[FrozenFiles]) {
+    pub(crate) fn split(&self, whole: &Arc<Frozen>, halves: [Arc<Memtable>; 2], entries: &[FrozenFiles]) {
         let mut inner = self.inner.write();
         if let Some(i) = inner.frozen.iter().position(|f| Arc::ptr_eq(f, whole)) {
             inner.frozen.remove(i);
             for (at, half) in (i..).zip(halves) {
                 inner.frozen.insert(at, Arc::new(Frozen::new(whole.rotated.clone(), half, None)));
             }
-            for (frozen, place) in inner.frozen.iter().skip(i).zip(places) {
-                frozen.set_place(place.clone());
+            for (frozen, entry) in inner.frozen.iter().skip(i).zip(entries) {
+                frozen.set_entry(entry.clone());
             }
         }
         drop(inner);
-        self.ring();
+        self.notify_changed();
     }
 
     /// Adds a frozen memtable that a restart found.
     pub(crate) fn restore(&self, frozen: Frozen) {
         self.inner.write().frozen.push_back(Arc::new(frozen));
-        self.ring();
+        self.notify_changed();
     }
 
     /// The oldest frozen memtable is object `seq` of `writer` now: it goes, and readers are told so.
     pub(crate) fn committed(&self, writer: &Writer, seq: u64) {
         let mut inner = self.inner.write();
         inner.need.raise(writer, seq);
-        let gone = inner.frozen.pop_front();
+        let flushed = inner.frozen.pop_front();
         drop(inner);
         // Freeing many batches takes a while: not under the lock.
-        drop(gone);
-        self.ring();
+        drop(flushed);
+        self.notify_changed();
     }
 
     /// True when every row is in the bucket.
-    pub(crate) fn hold_nothing(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         let inner = self.inner.read();
         inner.active.is_empty() && inner.frozen.is_empty()
     }
@@ -220,19 +220,19 @@ impl Tables {
     }
 
     /// Tells the process how much the rows in memory take; to be called when there are more.
-    pub(crate) fn count(&self) {
-        let held = self.held.lock();
-        held.note(self.frozen_bytes() + self.active().stats().bytes);
+    pub(crate) fn update_memory_usage(&self) {
+        let usage = self.usage.lock();
+        usage.note(self.frozen_bytes() + self.active().stats().bytes);
     }
 
     /// Says that something has changed.
-    pub(crate) fn ring(&self) {
-        self.count();
+    pub(crate) fn notify_changed(&self) {
+        self.update_memory_usage();
         self.changed.notify_waiters();
     }
 
     /// Waits until `done` says so; it is asked again at every change.
-    pub(crate) async fn until(&self, done: impl Fn(&Self) -> bool) {
+    pub(crate) async fn wait_until(&self, done: impl Fn(&Self) -> bool) {
         loop {
             let changed = self.changed.notified();
             tokio::pin!(changed);
@@ -262,8 +262,8 @@ impl TableOwner {
 
 impl Owner for TableOwner {
     fn is_full(&mut self, bytes: usize) -> bool {
-        let held = self.tables.active().stats().bytes;
-        held >= self.memtable_bytes || (held > 0 && held + bytes as u64 > ROWS_BYTES_MAX)
+        let active_bytes = self.tables.active().stats().bytes;
+        active_bytes >= self.memtable_bytes || (active_bytes > 0 && active_bytes + bytes as u64 > ROWS_BYTES_MAX)
     }
 
     fn rotated(&mut self, mut rotated: Rotated) {

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     listeners::{Backlog, DROPPED_ROWS_MAX, Dropped, Listeners, Subscription},
-    read::{EncodedParts, on_thread, select_rows},
+    read::{EncodedParts, on_worker, select_rows},
 };
 
 /// Batches that become one part when they wait together.
@@ -51,15 +51,15 @@ async fn next_parts(state: TailState) -> Option<(Parts, TailState)> {
             bytes += batch.bytes().len();
             batches.push(batch);
         }
-        backlog.leave(bytes as u64);
+        backlog.release(bytes as u64);
         // Batches are lost only while others are queued, so there is always a part to tell it with.
         let lost = std::mem::take(&mut *backlog.dropped.lock());
-        let made = on_thread(&workers, move |_| parts(&batches, &lost, &mut pipeline).map(|parts| (parts, pipeline)));
-        let (parts, back) = match made.await {
-            Ok(made) => made,
+        let result = on_worker(&workers, move |_| parts(&batches, &lost, &mut pipeline).map(|parts| (parts, pipeline)));
+        let (parts, returned) = match result.await {
+            Ok(result) => result,
             Err(error) => return Some((vec![Err(error)], None)),
         };
-        pipeline = back;
+        pipeline = returned;
         if !parts.is_empty() {
             return Some((parts.into_iter().map(Ok).collect(), Some((receiver, pipeline, backlog, workers))));
         }
@@ -74,10 +74,10 @@ fn parts(batches: &[StreamBatch], lost: &Dropped, pipeline: &mut Pipeline) -> Re
         select_rows(rows, Some(&mut *pipeline), &mut scratch)
     };
     let rows = selected(batches)?;
-    let gone = selected(&lost.batches)?;
-    let dropped_rows = gone.streams().flat_map(|(labels, range)| {
+    let lost_rows = selected(&lost.batches)?;
+    let dropped_rows = lost_rows.streams().flat_map(|(labels, range)| {
         let labels = labels_to_bytes(labels);
-        let row = |i| (labels.clone(), gone.timestamps[i], gone.row_hash(i));
+        let row = |i| (labels.clone(), lost_rows.timestamps[i], lost_rows.row_hash(i));
         range.map(row).collect::<Vec<_>>()
     });
     let dropped_rows = dropped_rows

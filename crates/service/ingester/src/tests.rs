@@ -40,7 +40,10 @@ use skald_wire::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::{DiskSpace, Ingester, IngesterError, IngesterParts, Settings};
+use crate::{
+    DiskSpace, Ingester, IngesterError, IngesterParts, Settings,
+    tables::{Backing, Tables},
+};
 
 /// Stream, timestamp, line.
 type Row = (String, i64, String);
@@ -61,7 +64,7 @@ struct World {
     process: Memory,
     unregister: bool,
     shutdown_wait: Duration,
-    lives: AtomicU64,
+    incarnations: AtomicU64,
     terminate: CancellationToken,
     registry: Mutex<Registry>,
     gossip: Mutex<Option<Gossip>>,
@@ -86,7 +89,7 @@ impl World {
             process: Memory::unlimited(),
             unregister: true,
             shutdown_wait: Duration::from_secs(30),
-            lives: AtomicU64::new(0),
+            incarnations: AtomicU64::new(0),
             terminate: CancellationToken::new(),
             registry: Mutex::new(Registry::default()),
             gossip: Mutex::new(None),
@@ -99,11 +102,11 @@ impl World {
     }
 
     async fn try_start(&self) -> Result<Arc<Ingester>, IngesterError> {
-        let life = self.lives.fetch_add(1, Relaxed);
+        let incarnation = self.incarnations.fetch_add(1, Relaxed);
         let settings = Settings {
             wal_dir: PathBuf::from("/data/wal"),
             // A life that a test cut short may still be writing into its own.
-            flush_dir: self.temp.path().join(format!("flush-{life}")),
+            flush_dir: self.temp.path().join(format!("flush-{incarnation}")),
             marker: self.temp.path().join("marker"),
             sync: SyncMode::Always,
             memtable_bytes: self.memtable_bytes,
@@ -117,7 +120,8 @@ impl World {
             unregister_on_shutdown: self.unregister,
             shutdown_wait: self.shutdown_wait,
         };
-        let (now, space, state) = (self.now_ns.clone(), self.disk_space.clone(), Arc::new(AtomicU64::new(life << 32)));
+        let (now, space, state) =
+            (self.now_ns.clone(), self.disk_space.clone(), Arc::new(AtomicU64::new(incarnation << 32)));
         let millis = now.clone();
         let gossip = Gossip::in_process(Clock::new(move || millis.load(Relaxed)));
         *self.gossip.lock() = Some(gossip.clone());

@@ -89,16 +89,16 @@ fn windows_of(batch: &StreamBatch) -> BTreeSet<i64> {
 /// An output that takes so many bytes and then says [`io::ErrorKind::FileTooLarge`].
 pub(crate) struct Bounded<W> {
     pub(crate) out: W,
-    pub(crate) left: u64,
+    pub(crate) remaining: u64,
 }
 
 impl<W: Write> Write for Bounded<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if bytes.len() as u64 > self.left {
+        if bytes.len() as u64 > self.remaining {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
         let written = self.out.write(bytes)?;
-        self.left -= written as u64;
+        self.remaining -= written as u64;
         Ok(written)
     }
 

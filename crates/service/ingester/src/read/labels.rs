@@ -4,38 +4,38 @@ use skald_memtable::Memtable;
 use skald_model::{LabelTexts, Labels, Timestamp};
 use skald_wire::pb;
 
-use super::{Wanted, streams};
+use super::{RowSelector, streams};
 use crate::{
     flush_file::FileError,
-    tables::{Held, Snapshot},
+    tables::{Backing, Snapshot},
 };
 
 /// Labels of streams with wanted rows, and those streams of which only the caller knows whether they may be seen. Blocks
 /// and works.
 pub(crate) fn labels(
     snapshot: &Snapshot,
-    wanted: Wanted,
+    selector: RowSelector,
     labels: &pb::LabelsWanted,
 ) -> Result<(Vec<String>, Vec<pb::StreamInfo>), FileError> {
     let seen_from = Timestamp(labels.seen_from_ns);
-    let matches = |labels: &Labels| wanted.matches(labels);
-    let from = wanted.from.max(seen_from);
+    let matches = |labels: &Labels| selector.matches(labels);
+    let from = selector.from.max(seen_from);
     let mut texts = LabelTexts::of(&labels.name);
-    let mut add = |memtable: &Memtable| memtable.labels(&wanted.tenant, &matches, from, wanted.to, &mut texts);
-    let mut filed = Vec::new();
+    let mut add = |memtable: &Memtable| memtable.labels(&selector.tenant, &matches, from, selector.to, &mut texts);
+    let mut flushed_streams = Vec::new();
     add(&snapshot.active);
-    for frozen in snapshot.frozen.iter().filter(|_| from < wanted.to) {
-        match frozen.held() {
-            Held::Memory(memtable) => add(&memtable),
-            Held::File(file) => filed.extend(file.streams(&wanted.tenant, from, wanted.to)?),
+    for frozen in snapshot.frozen.iter().filter(|_| from < selector.to) {
+        match frozen.backing() {
+            Backing::Memory(memtable) => add(&memtable),
+            Backing::File(file) => flushed_streams.extend(file.streams(&selector.tenant, from, selector.to)?),
         }
     }
-    for stream in filed.iter().filter(|stream| matches(&stream.labels)) {
+    for stream in flushed_streams.iter().filter(|stream| matches(&stream.labels)) {
         texts.add(&stream.labels);
     }
-    let unsure = match wanted.from < seen_from {
-        true => streams(snapshot, &Wanted { to: wanted.to.min(seen_from), ..wanted })?,
+    let unverified = match selector.from < seen_from {
+        true => streams(snapshot, &RowSelector { to: selector.to.min(seen_from), ..selector })?,
         false => Vec::new(),
     };
-    Ok((texts.into_sorted(), unsure))
+    Ok((texts.into_sorted(), unverified))
 }

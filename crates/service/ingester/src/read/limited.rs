@@ -11,7 +11,7 @@ use skald_model::{Direction, Rows, StreamBatch};
 use skald_segment::{RowSource, sort_rows};
 use skald_wire::RpcError;
 
-use super::{Selected, Wanted, rows::select_rows};
+use super::{RowSelector, Selected, rows::select_rows};
 use crate::flush_file::FileError;
 
 /// Rows kept beside the limit before those that fell behind are dropped.
@@ -21,21 +21,22 @@ const SLACK_ROWS: usize = 1 << 16;
 /// Stops between batches once the caller is `gone`; what it returns then is for nobody.
 pub(crate) fn limited(
     selected: Selected,
-    wanted: &Wanted,
+    selector: &RowSelector,
     mut filter: Option<&mut Pipeline>,
     limit: usize,
     direction: Direction,
-    gone: &dyn Fn() -> bool,
+    is_cancelled: &dyn Fn() -> bool,
 ) -> Result<Rows, RpcError> {
-    let failed = |e: FileError| RpcError::Internal(e.to_string());
+    let internal_error = |e: FileError| RpcError::Internal(e.to_string());
     let Selected { streams, files } = selected;
-    let mut best = Best { limit, direction, ranks: BinaryHeap::new(), seen: HashSet::new(), kept: Vec::new(), rows: 0 };
+    let mut top =
+        TopRows { limit, direction, ranks: BinaryHeap::new(), seen: HashSet::new(), kept: Vec::new(), rows: 0 };
     let mut scratch = Vec::new();
     for mut pages in files {
-        while !gone()
-            && let Some(rows) = pages.next().map_err(failed)?
+        while !is_cancelled()
+            && let Some(rows) = pages.next().map_err(internal_error)?
         {
-            best.offer(&select_rows(rows, filter.as_deref_mut(), &mut scratch)?);
+            top.offer(&select_rows(rows, filter.as_deref_mut(), &mut scratch)?);
         }
     }
     let mut batches: Vec<StreamBatch> = streams.into_iter().flat_map(|s| s.batches).collect();
@@ -45,19 +46,19 @@ pub(crate) fn limited(
     };
     batches.sort_by_key(rank);
     for batch in batches {
-        if gone() || best.worst().is_some_and(|worst| rank(&batch) > worst) {
+        if is_cancelled() || top.worst().is_some_and(|worst| rank(&batch) > worst) {
             break;
         }
         let rows = batch.rows();
         let inside = |&i: &u32| {
             let t = rows.timestamps[i as usize];
-            t >= wanted.from.0 && (t < wanted.to.0 || wanted.to.0 == i64::MAX) && best.may_enter(t)
+            t >= selector.from.0 && (t < selector.to.0 || selector.to.0 == i64::MAX) && top.is_candidate(t)
         };
         let selection: Vec<u32> = (0..rows.len() as u32).filter(inside).collect();
         let rows = if selection.len() == rows.len() { rows } else { rows.gather(&selection) };
-        best.offer(&select_rows(rows, filter.as_deref_mut(), &mut scratch)?);
+        top.offer(&select_rows(rows, filter.as_deref_mut(), &mut scratch)?);
     }
-    Ok(best.finish())
+    Ok(top.finish())
 }
 
 /// Smaller is better.
@@ -68,7 +69,7 @@ fn rank(direction: Direction, timestamp: i64) -> i64 {
     }
 }
 
-struct Best {
+struct TopRows {
     limit: usize,
     direction: Direction,
     /// Ranks of the best distinct rows so far, the worst of them on top.
@@ -79,13 +80,13 @@ struct Best {
     rows: usize,
 }
 
-impl Best {
+impl TopRows {
     /// The rank beyond which no row enters; `None` while there is room.
     fn worst(&self) -> Option<i64> {
         (self.ranks.len() >= self.limit).then(|| self.ranks.peek().copied()).flatten()
     }
 
-    fn may_enter(&self, timestamp: i64) -> bool {
+    fn is_candidate(&self, timestamp: i64) -> bool {
         self.worst().is_none_or(|worst| rank(self.direction, timestamp) <= worst)
     }
 
@@ -94,7 +95,7 @@ impl Best {
         for (labels, range) in rows.streams() {
             for i in range {
                 let timestamp = rows.timestamps[i];
-                if !self.may_enter(timestamp) {
+                if !self.is_candidate(timestamp) {
                     continue;
                 }
                 // A copy is kept too: of two copies the one that arrived first stays in the end.
@@ -123,7 +124,7 @@ impl Best {
         self.rows = 0;
         for rows in kept {
             let selection: Vec<u32> =
-                (0..rows.len() as u32).filter(|&i| self.may_enter(rows.timestamps[i as usize])).collect();
+                (0..rows.len() as u32).filter(|&i| self.is_candidate(rows.timestamps[i as usize])).collect();
             if !selection.is_empty() {
                 self.rows += selection.len();
                 self.kept.push(if selection.len() == rows.len() { rows } else { rows.gather(&selection) });

@@ -16,9 +16,9 @@ use tokio::sync::{
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::{
-    Selected, Source, Wanted,
+    RowSelector, Selected, Source,
     limited::limited,
-    on_thread,
+    on_worker,
     rows::{EncodedParts, select_rows},
     select,
 };
@@ -38,20 +38,20 @@ pub(crate) async fn query(
     workers: &Workers,
     request: pb::QueryRows,
 ) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
-    let room = shared.query_room().await?;
+    let permit = shared.query_permit().await?;
     let now = Timestamp(shared.clock.now_ns());
     let begin = move |_: &Turn| {
         let selection =
             request.selection.as_ref().ok_or_else(|| RpcError::Invalid("a query without a selection".into()))?;
-        let wanted = Wanted::parse(selection)?.within(request.streams.as_ref())?;
-        Ok((wanted, filter_of(&request.query, now)?, request))
+        let selector = RowSelector::parse(selection)?.within(request.streams.as_ref())?;
+        Ok((selector, compile_filter(&request.query, now)?, request))
     };
-    let (wanted, filter, request) = on_thread(workers, begin).await?;
-    let answer = Answer { wanted, filter, request, left: Left::All(shared.tables.snapshot()) };
+    let (selector, filter, request) = on_worker(workers, begin).await?;
+    let response = Response { selector, filter, request, remaining: Remaining::All(shared.tables.snapshot()) };
     let (parts, receiver) = mpsc::channel::<Part>(PARTS_AHEAD);
     let (shared, workers) = (shared.clone(), workers.clone());
     tokio::spawn(async move {
-        if let Err(error) = produce(&shared, &workers, answer, room, &parts).await {
+        if let Err(error) = produce(&shared, &workers, response, permit, &parts).await {
             // An error here means that the caller has gone away: nothing is left to do.
             let _ = parts.send(Err(error)).await;
         }
@@ -64,36 +64,36 @@ pub(crate) async fn query(
 async fn produce(
     shared: &Shared,
     workers: &Workers,
-    mut answer: Answer,
-    room: OwnedSemaphorePermit,
+    mut response: Response,
+    permit: OwnedSemaphorePermit,
     parts: &mpsc::Sender<Part>,
 ) -> Result<(), RpcError> {
-    let mut room = Some(room);
+    let mut permit = Some(permit);
     loop {
         let sender = parts.clone();
         let work = move |turn: &Turn| {
-            let waiting = answer.go_on(&Parts { sender, turn })?;
-            Ok((answer, waiting))
+            let unsent = response.advance(&PartSender { sender, turn })?;
+            Ok((response, unsent))
         };
-        let waiting;
-        (answer, waiting) = on_thread(workers, work).await?;
-        drop(room);
-        let Some(part) = waiting else { return Ok(()) };
+        let unsent;
+        (response, unsent) = on_worker(workers, work).await?;
+        drop(permit);
+        let Some(part) = unsent else { return Ok(()) };
         if parts.send(Ok(part)).await.is_err() {
             return Ok(());
         }
         // An ingester that stops takes no new queries, and ends those that have begun.
-        room = shared.query_room().await.ok();
+        permit = shared.query_permit().await.ok();
     }
 }
 
 /// The way to the caller, for work that goes on while it is there.
-struct Parts<'a> {
+struct PartSender<'a> {
     sender: mpsc::Sender<Part>,
     turn: &'a Turn,
 }
 
-impl Parts<'_> {
+impl PartSender<'_> {
     /// Hands a part over, or gives it back where the caller has enough to read.
     fn send(&self, part: pb::QueryRowsPart) -> Option<pb::QueryRowsPart> {
         match self.sender.try_send(Ok(part)) {
@@ -105,21 +105,21 @@ impl Parts<'_> {
 
     /// True when the caller has gone away. Asked between batches, also where none of them has rows to send; other work
     /// may have its turn then.
-    fn gone(&self) -> bool {
+    fn is_cancelled(&self) -> bool {
         self.turn.check().is_err() || self.sender.is_closed()
     }
 }
 
 /// An answer, made as far as the caller reads it.
-struct Answer {
-    wanted: Wanted,
+struct Response {
+    selector: RowSelector,
     filter: Option<Pipeline>,
     request: pb::QueryRows,
-    left: Left,
+    remaining: Remaining,
 }
 
 /// What of an answer is still to be made.
-enum Left {
+enum Remaining {
     All(Snapshot),
     /// The first rows in one direction.
     Limited(Selected),
@@ -127,57 +127,59 @@ enum Left {
     Sorted(EncodedParts, Option<Box<Merge<Source>>>),
 }
 
-impl Answer {
+impl Response {
     /// Makes parts until the answer is complete, or until the caller has enough to read: then one is left to send.
-    fn go_on(&mut self, parts: &Parts<'_>) -> Result<Option<pb::QueryRowsPart>, RpcError> {
-        let failed = |e: FileError| RpcError::Internal(e.to_string());
+    fn advance(&mut self, parts: &PartSender<'_>) -> Result<Option<pb::QueryRowsPart>, RpcError> {
+        let internal_error = |e: FileError| RpcError::Internal(e.to_string());
         let mut scratch = Vec::new();
-        while !parts.gone() {
+        while !parts.is_cancelled() {
             let content = |rows: Rows| if self.request.lines { rows } else { rows.stubs(self.request.metadata) };
-            let nothing = Left::Sorted(EncodedParts::default(), None);
-            let (left, part) = match std::mem::replace(&mut self.left, nothing) {
-                Left::All(snapshot) => {
-                    let selected = select(&snapshot, &self.wanted).map_err(failed)?;
-                    let first = first_part(&snapshot, &self.wanted, &selected);
-                    let left = match self.request.limit {
-                        0 => Left::Sorted(EncodedParts::default(), Some(Box::new(selected.sorted(&self.wanted)))),
-                        _ => Left::Limited(selected),
+            let empty = Remaining::Sorted(EncodedParts::default(), None);
+            let (remaining, part) = match std::mem::replace(&mut self.remaining, empty) {
+                Remaining::All(snapshot) => {
+                    let selected = select(&snapshot, &self.selector).map_err(internal_error)?;
+                    let first = first_part(&snapshot, &self.selector, &selected);
+                    let remaining = match self.request.limit {
+                        0 => {
+                            Remaining::Sorted(EncodedParts::default(), Some(Box::new(selected.sorted(&self.selector))))
+                        }
+                        _ => Remaining::Limited(selected),
                     };
-                    (left, Some(first))
+                    (remaining, Some(first))
                 }
-                Left::Limited(selected) => {
+                Remaining::Limited(selected) => {
                     let direction = if self.request.backward { Direction::Backward } else { Direction::Forward };
                     let limit = usize::try_from(self.request.limit).unwrap_or(usize::MAX);
                     let filter = self.filter.as_mut();
-                    let rows = limited(selected, &self.wanted, filter, limit, direction, &|| parts.gone())?;
-                    (Left::Sorted(EncodedParts::new(content(rows)), None), None)
+                    let rows = limited(selected, &self.selector, filter, limit, direction, &|| parts.is_cancelled())?;
+                    (Remaining::Sorted(EncodedParts::new(content(rows)), None), None)
                 }
-                Left::Sorted(mut ready, source) => match (ready.next(), source) {
+                Remaining::Sorted(mut ready, source) => match (ready.next(), source) {
                     (Some(rows), source) => {
-                        (Left::Sorted(ready, source), Some(pb::QueryRowsPart { rows, ..Default::default() }))
+                        (Remaining::Sorted(ready, source), Some(pb::QueryRowsPart { rows, ..Default::default() }))
                     }
                     (None, None) => return Ok(None),
-                    (None, Some(mut source)) => match source.next().map_err(failed)? {
+                    (None, Some(mut source)) => match source.next().map_err(internal_error)? {
                         None => return Ok(None),
                         Some(rows) => {
                             let rows = select_rows(rows, self.filter.as_mut(), &mut scratch)?;
-                            (Left::Sorted(EncodedParts::new(content(rows)), Some(source)), None)
+                            (Remaining::Sorted(EncodedParts::new(content(rows)), Some(source)), None)
                         }
                     },
                 },
             };
-            self.left = left;
-            if let Some(waiting) = part.and_then(|part| parts.send(part)) {
-                return Ok(Some(waiting));
+            self.remaining = remaining;
+            if let Some(unsent) = part.and_then(|part| parts.send(part)) {
+                return Ok(Some(unsent));
             }
         }
         Ok(None)
     }
 }
 
-fn first_part(snapshot: &Snapshot, wanted: &Wanted, selected: &Selected) -> pb::QueryRowsPart {
+fn first_part(snapshot: &Snapshot, selector: &RowSelector, selected: &Selected) -> pb::QueryRowsPart {
     let times =
-        selected.times().coarser(GAP_NS, STRETCHES_MAX).intersection(&TimeSet::union([(wanted.from, wanted.to)]));
+        selected.times().coarser(GAP_NS, STRETCHES_MAX).intersection(&TimeSet::union([(selector.from, selector.to)]));
     let stretch = |(from, to): &(Timestamp, Timestamp)| pb::TimeStretch { from_ns: from.0, to_ns: to.0 };
     pb::QueryRowsPart {
         need: Some((&snapshot.need).into()),
@@ -187,7 +189,7 @@ fn first_part(snapshot: &Snapshot, wanted: &Wanted, selected: &Selected) -> pb::
 }
 
 /// The stages that rows must pass; `None` when all do.
-fn filter_of(query: &str, now: Timestamp) -> Result<Option<Pipeline>, RpcError> {
+fn compile_filter(query: &str, now: Timestamp) -> Result<Option<Pipeline>, RpcError> {
     if query.is_empty() {
         return Ok(None);
     }

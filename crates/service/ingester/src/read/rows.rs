@@ -40,8 +40,8 @@ impl Iterator for EncodedParts {
         if *start == rows.len() {
             return None;
         }
-        let room = rows.lines.start(*start).saturating_add(PART_BYTES);
-        let fitting = rows.lines.ends()[*start..].partition_point(|&end| end as usize <= room);
+        let end_max = rows.lines.start(*start).saturating_add(PART_BYTES);
+        let fitting = rows.lines.ends()[*start..].partition_point(|&end| end as usize <= end_max);
         let end = *start + rows.metadata.encodable(*start..*start + fitting.clamp(1, PART_ROWS));
         let part = *start..end;
         *start = end;

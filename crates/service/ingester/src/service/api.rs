@@ -12,7 +12,7 @@ use skald_wire::{
 use super::Ingester;
 use crate::{
     push::push,
-    read::{self, Wanted},
+    read::{self, RowSelector},
     tail::tail,
 };
 
@@ -27,18 +27,18 @@ impl IngesterApi for Ingester {
     }
 
     async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsAnswer, RpcError> {
-        let _room = self.shared.query_room().await?;
+        let _permit = self.shared.query_permit().await?;
         let snapshot = self.shared.tables.snapshot();
         let need = (&snapshot.need).into();
         let find = move |_: &Turn| {
-            let wanted = Wanted::parse(&request)?;
+            let selector = RowSelector::parse(&request)?;
             let found = match &request.labels {
-                Some(labels) => read::labels(&snapshot, wanted, labels),
-                None => read::streams(&snapshot, &wanted).map(|streams| (Vec::new(), streams)),
+                Some(labels) => read::labels(&snapshot, selector, labels),
+                None => read::streams(&snapshot, &selector).map(|streams| (Vec::new(), streams)),
             };
             found.map_err(|e| RpcError::Internal(e.to_string()))
         };
-        let (labels, streams) = read::on_thread(&self.workers, find).await?;
+        let (labels, streams) = read::on_worker(&self.workers, find).await?;
         Ok(pb::StreamsAnswer { need: Some(need), streams, labels })
     }
 
@@ -52,6 +52,6 @@ impl IngesterApi for Ingester {
     async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError> {
         let (shared, workers) = (self.shared.clone(), self.workers.clone());
         let listen = move |_: &Turn| tail(&shared.tails, &request, Timestamp(shared.clock.now_ns()), workers);
-        read::on_thread(&self.workers, listen).await
+        read::on_worker(&self.workers, listen).await
     }
 }

@@ -14,15 +14,15 @@ use prometheus_client::{
 use crate::shared::Shared;
 
 /// Sizes that are looked up when somebody asks.
-pub(super) struct Sizes(pub(super) Arc<Shared>);
+pub(super) struct SizeCollector(pub(super) Arc<Shared>);
 
-impl fmt::Debug for Sizes {
+impl fmt::Debug for SizeCollector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Sizes")
+        f.write_str("SizeCollector")
     }
 }
 
-impl Collector for Sizes {
+impl Collector for SizeCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let shared = &self.0;
         let active = shared.tables.active().stats();

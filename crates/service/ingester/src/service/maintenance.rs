@@ -14,28 +14,28 @@ const TICKS_PER_SWEEP: u32 = 30;
 
 impl Ingester {
     /// Looks at everything that changes with time. Cancellation falls between two looks.
-    pub(super) async fn tick_loop(self: Arc<Self>) {
+    pub(super) async fn maintenance_loop(self: Arc<Self>) {
         let mut ticks = tokio::time::interval(self.shared.settings.tick);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut count = 0u32;
         let started_ns = self.shared.clock.now_ns();
         // A replayed memtable has the time of the replay: its rows came at any time before.
-        let came_ms = |first_ns: i64| if first_ns <= started_ns { 0 } else { millis(first_ns) };
+        let arrived_ms = |first_ns: i64| if first_ns <= started_ns { 0 } else { millis(first_ns) };
         loop {
             tokio::select! {
                 () = self.stop.cancelled() => return,
                 _ = ticks.tick() => {}
             }
-            self.look_around().await;
+            self.refresh_status().await;
             let now_ns = self.shared.clock.now_ns();
             if let Some(first_ns) = self.shared.tables.active().first_insert_ns() {
                 let age = i64::try_from(self.shared.settings.memtable_age.as_nanos()).unwrap_or(i64::MAX);
                 let old = now_ns.saturating_sub(first_ns) >= age;
-                if old || self.may_be_last_copies(came_ms(first_ns), millis(now_ns)) {
+                if old || self.may_be_last_replica(arrived_ms(first_ns), millis(now_ns)) {
                     self.freeze().await;
                 }
             }
-            self.lifecycler.set_flushed(self.shared.tables.unflushed_since_ns().map_or(millis(now_ns), came_ms));
+            self.lifecycler.set_flushed(self.shared.tables.unflushed_since_ns().map_or(millis(now_ns), arrived_ms));
             if self.shared.settings.sync == SyncMode::Interval
                 && let Ok(wal) = self.shared.wal()
             {
@@ -50,13 +50,13 @@ impl Ingester {
 
     /// Whether rows that came since `came_ms` had their second copies on a disk that another ingester has lost. A span
     /// that is not over yet is waited for, so that one flush is enough.
-    fn may_be_last_copies(&self, came_ms: u64, now_ms: u64) -> bool {
+    fn may_be_last_replica(&self, arrived_ms: u64, now_ms: u64) -> bool {
         let up_to_ms = self.shared.flush_up_to_ms.load(Relaxed);
-        up_to_ms > 0 && came_ms <= up_to_ms && up_to_ms < now_ms
+        up_to_ms > 0 && arrived_ms <= up_to_ms && up_to_ms < now_ms
     }
 
     /// The ring and the disk.
-    pub(super) async fn look_around(&self) {
+    pub(super) async fn refresh_status(&self) {
         let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
         self.shared.healthy.store(ring.healthy_count(), Relaxed);
         self.shared.flush_up_to_ms.store(ring.flush_up_to_ms(), Relaxed);

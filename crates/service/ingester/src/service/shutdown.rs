@@ -41,7 +41,7 @@ impl Ingester {
             self.stopped.cancelled().await;
             return;
         }
-        *self.shared.gate.write().await = false;
+        *self.shared.accepts_pushes.write().await = false;
         self.shared.tails.close();
         let wait = self.shared.settings.shutdown_wait;
         if self.is_prepared() {
@@ -56,7 +56,7 @@ impl Ingester {
                 );
             }
         }
-        let flushed = self.shared.tables.hold_nothing();
+        let flushed = self.shared.tables.is_empty();
         let manifest = self.shared.dir.manifest();
         let end = LogPosition { writer: manifest.writer, seq: manifest.committed };
         let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
@@ -66,7 +66,7 @@ impl Ingester {
         }
         if flushed && options.flush {
             self.lifecycler.leaving(end.seq);
-            if end.seq > 0 && timeout(wait, gateways::until_seen(&self.gateways, &end)).await.is_err() {
+            if end.seq > 0 && timeout(wait, gateways::wait_until_seen(&self.gateways, &end)).await.is_err() {
                 tracing::warn!(seq = end.seq, "stops before an index gateway has confirmed the last flush");
             }
         }
@@ -74,7 +74,7 @@ impl Ingester {
         if let Ok(wal) = self.shared.wal() {
             wal.close().await;
         }
-        self.shared.query_room.close();
+        self.shared.query_permits.close();
         self.stop.cancel();
         let tasks = std::mem::take(&mut *self.tasks.lock());
         for task in tasks {

@@ -20,7 +20,7 @@ use skald_server::Workers;
 use skald_wal::{Wal, WalDir, WalError, WalOptions};
 use tokio_util::sync::CancellationToken;
 
-use super::{Ingester, collector::Sizes};
+use super::{Ingester, collector::SizeCollector};
 use crate::{
     flush::{Flusher, new_writer},
     gateways::Gateways,
@@ -124,7 +124,7 @@ impl Ingester {
             metrics.clone(),
             parts.clock.clone(),
         ));
-        parts.registry.register_collector(Box::new(Sizes(shared.clone())));
+        parts.registry.register_collector(Box::new(SizeCollector(shared.clone())));
         let tokens_file = parts.lifecycler.tokens_file.clone();
         let config = LifecyclerConfig { writer: Some(manifest.writer), ..parts.lifecycler };
         let lifecycler = Arc::new(Lifecycler::start(parts.gossip.clone(), config).await?);
@@ -147,7 +147,7 @@ impl Ingester {
             registered: Mutex::new(None),
             stop: stop.clone(),
         });
-        let tasks = vec![tokio::spawn(flusher.clone().seal_loop()), tokio::spawn(flusher.upload_loop())];
+        let tasks = vec![tokio::spawn(flusher.clone().encode_loop()), tokio::spawn(flusher.upload_loop())];
         let ingester = Arc::new(Self {
             shared: shared.clone(),
             workers: parts.workers,
@@ -190,8 +190,8 @@ impl Ingester {
         let owner = TableOwner::new(shared.tables.clone(), shared.settings.memtable_bytes);
         let wal = Wal::start(shared.dir.clone(), active, options, Box::new(owner))?;
         shared.set_wal(wal);
-        ingester.look_around().await;
-        ingester.tasks.lock().push(tokio::spawn(ingester.clone().tick_loop()));
+        ingester.refresh_status().await;
+        ingester.tasks.lock().push(tokio::spawn(ingester.clone().maintenance_loop()));
         ingester.lifecycler.activate();
         Ok(ingester)
     }

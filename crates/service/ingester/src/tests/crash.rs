@@ -7,7 +7,7 @@ use skald_disk::Loss;
 use super::*;
 
 /// One life in a runtime of its own, which ends with all its blocking jobs before the next begins.
-fn life<T>(job: impl AsyncFnOnce() -> T) -> T {
+fn incarnation<T>(job: impl AsyncFnOnce() -> T) -> T {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let result = runtime.block_on(job());
     runtime.shutdown_timeout(Duration::from_secs(30));
@@ -19,7 +19,7 @@ fn check(world: &World, stop_after: u64, loss: Loss) {
     let mut pushed: BTreeSet<Row> = BTreeSet::new();
     let mut next = 0;
     for round in 0..3 {
-        life(async || {
+        incarnation(async || {
             let ingester = world.start().await;
             let found = read_everything(world, &ingester).await;
             let lost: Vec<_> = acknowledged.difference(&found).collect();
@@ -46,18 +46,18 @@ fn check(world: &World, stop_after: u64, loss: Loss) {
                 if step % 2 == 1 {
                     ingester.freeze().await;
                     let tables = &ingester.shared().tables;
-                    tables.until(|t| t.frozen().len() < 2 || world.disk.is_stopped()).await;
+                    tables.wait_until(|t| t.frozen().len() < 2 || world.disk.is_stopped()).await;
                 }
             }
             let tables = &ingester.shared().tables;
-            tables.until(|t| t.frozen().is_empty() || world.disk.is_stopped()).await;
+            tables.wait_until(|t| t.frozen().is_empty() || world.disk.is_stopped()).await;
         });
         world.disk.crash(loss);
     }
 }
 
 #[test]
-fn every_crash_point_keeps_what_was_acknowledged() {
+fn acknowledged_rows_survive_every_crash_point() {
     let plans = [FaultPlan::default(), FaultPlan { landed: 300, lost: 300, ..FaultPlan::default() }];
     for round in 0..skald_effort::cases(1) {
         for (i, plan) in plans.into_iter().enumerate() {

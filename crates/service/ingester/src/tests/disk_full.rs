@@ -101,11 +101,11 @@ async fn fill(world: &World, ingester: &Ingester, flushes: &FullDisk, memtables:
     }
     // The oldest has failed its first upload and left memory for its encoded form; the second has its
     // number, and finds no file: nothing is being written now.
-    let settled = |t: &crate::tables::Tables| {
+    let settled = |t: &Tables| {
         let frozen = t.frozen();
-        matches!(frozen[0].held(), crate::tables::Held::File(_)) && frozen[1].place().is_some()
+        matches!(frozen[0].backing(), Backing::File(_)) && frozen[1].entry().is_some()
     };
-    ingester.shared().tables.until(settled).await;
+    ingester.shared().tables.wait_until(settled).await;
     world.disk.set_capacity(Some(world.disk.used_bytes()));
     assert!(matches!(push(ingester, 1000).await, Err(RpcError::Unavailable(_))));
     rows
@@ -119,7 +119,7 @@ async fn a_full_disk_drains_one_object_at_a_time() {
     let ingester = world.start().await;
     let rows = fill(&world, &ingester, &flushes, 5).await;
     let tables = &ingester.shared().tables;
-    let encoded = |t: &crate::tables::Tables| t.frozen().iter().filter(|f| f.file().is_some()).count();
+    let encoded = |t: &Tables| t.frozen().iter().filter(|f| f.file().is_some()).count();
     assert_eq!((encoded(tables), tables.frozen().len()), (1, 5));
     assert!(tables.frozen()[0].memory_bytes() > 0);
     assert_eq!(query(&ingester, all()).await.unwrap().1.into_iter().collect::<BTreeSet<_>>(), rows);
@@ -139,7 +139,7 @@ async fn a_full_disk_drains_one_object_at_a_time() {
 }
 
 #[tokio::test]
-async fn a_life_that_ends_on_a_full_disk_leaves_everything_to_the_next() {
+async fn shutdown_on_a_full_disk_loses_nothing() {
     let flushes = FullDisk::default();
     let mut world = World::new(2);
     world.flush_disk = Arc::new(flushes.clone());
@@ -149,10 +149,10 @@ async fn a_life_that_ends_on_a_full_disk_leaves_everything_to_the_next() {
     ingester.shutdown().await;
     drop(ingester);
     world.disk.crash(skald_disk::Loss::Everything);
-    let again = world.start().await;
-    assert_eq!(read_everything(&world, &again).await, rows);
+    let restarted = world.start().await;
+    assert_eq!(read_everything(&world, &restarted).await, rows);
     world.store.refuse_next(0);
-    again.flush().await;
+    restarted.flush().await;
     let stored = world.bucket_rows().await;
     assert_eq!((stored.len(), stored.into_iter().collect::<BTreeSet<_>>()), (rows.len(), rows));
 }

@@ -5,7 +5,6 @@ use skald_catalog::{Catalog, SHARD_ZERO};
 use skald_model::{LogPosition, Writer};
 
 use super::*;
-use crate::tables::Held;
 
 #[tokio::test]
 async fn rows_move_from_memory_to_the_bucket_in_one_step() {
@@ -42,23 +41,20 @@ async fn a_full_memtable_and_an_old_one_are_flushed_by_themselves() {
     world.memtable_bytes = 1;
     let ingester = world.start().await;
     push(&ingester, 1).await.unwrap();
-    let committed = |n: usize| {
-        move |t: &crate::tables::Tables| {
-            t.frozen().is_empty() && t.snapshot().need.iter().any(|(_, seq)| seq == n as u64)
-        }
-    };
-    ingester.shared().tables.until(committed(1)).await;
+    let committed =
+        |n: usize| move |t: &Tables| t.frozen().is_empty() && t.snapshot().need.iter().any(|(_, seq)| seq == n as u64);
+    ingester.shared().tables.wait_until(committed(1)).await;
     ingester.shutdown().await;
 
     world.memtable_bytes = 1 << 20;
     let ingester = world.start().await;
     push(&ingester, 2).await.unwrap();
     world.now_ns.fetch_add(61_000_000_000, Relaxed);
-    ingester.shared().tables.until(committed(2)).await;
+    ingester.shared().tables.wait_until(committed(2)).await;
 }
 
 #[tokio::test]
-async fn a_section_never_crosses_a_window_and_tenants_are_apart() {
+async fn a_section_has_one_window_and_one_tenant() {
     let world = World::new(1);
     let ingester = world.start().await;
     let hour = 3600 * 1_000_000_000i64;
@@ -140,7 +136,7 @@ async fn push_incompressible(ingester: &Ingester, number: u64, rows: u64) -> BTr
 }
 
 #[tokio::test]
-async fn what_is_too_large_for_one_object_becomes_several_in_order() {
+async fn an_oversized_memtable_becomes_several_objects_in_order() {
     let mut world = World::new(1);
     world.object_bytes_max = 20_000;
     let ingester = world.start().await;
@@ -179,8 +175,8 @@ async fn a_divided_memtable_survives_a_restart_and_a_sealed_log() {
         ingester.freeze().await;
         rows.insert(push(&ingester, 9).await.unwrap());
         ingester.freeze().await;
-        let divided = |t: &crate::tables::Tables| t.frozen().len() > 4 && t.frozen().iter().all(|f| f.file().is_some());
-        ingester.shared().tables.until(divided).await;
+        let divided = |t: &Tables| t.frozen().len() > 4 && t.frozen().iter().all(|f| f.file().is_some());
+        ingester.shared().tables.wait_until(divided).await;
         let parts = ingester.shared().tables.frozen().len();
         let found = query(&ingester, all()).await.unwrap().1;
         assert_eq!((found.len(), found.into_iter().collect::<BTreeSet<_>>()), (601, rows.clone()));
@@ -203,10 +199,10 @@ async fn a_divided_memtable_survives_a_restart_and_a_sealed_log() {
         drop(ingester);
         world.disk.crash(skald_disk::Loss::Everything);
 
-        let again = world.start().await;
-        assert_eq!(read_everything(&world, &again).await, rows);
+        let restarted = world.start().await;
+        assert_eq!(read_everything(&world, &restarted).await, rows);
         if sealed {
-            let writer = again.shared().dir.manifest().writer;
+            let writer = restarted.shared().dir.manifest().writer;
             let catalog = Catalog::new(world.memory.clone(), SHARD_ZERO);
             // Whatever the new life has flushed by now, its next object finds the log closed.
             let mut seq = 2;
@@ -214,7 +210,7 @@ async fn a_divided_memtable_survives_a_restart_and_a_sealed_log() {
                 seq += 1;
             }
         }
-        again.flush().await;
+        restarted.flush().await;
         let stored = world.bucket_rows().await;
         assert_eq!(world.bucket_keys().await.len(), parts + usize::from(sealed));
         assert_eq!((stored.len(), stored.into_iter().collect::<BTreeSet<_>>()), (601, rows));
@@ -222,7 +218,7 @@ async fn a_divided_memtable_survives_a_restart_and_a_sealed_log() {
 }
 
 #[tokio::test]
-async fn pushes_go_on_without_a_bucket_and_memory_is_freed() {
+async fn pushes_succeed_and_memory_is_freed_while_the_bucket_is_down() {
     let mut world = World::new(1);
     world.frozen_bytes_max = 4000;
     let ingester = world.start().await;
@@ -235,8 +231,8 @@ async fn pushes_go_on_without_a_bucket_and_memory_is_freed() {
         }
     }
     let tables = &ingester.shared().tables;
-    let on_disk = |t: &crate::tables::Tables| t.frozen().iter().filter(|f| matches!(f.held(), Held::File(_))).count();
-    tables.until(|t| on_disk(t) >= 4 && t.frozen_bytes() <= 4000).await;
+    let on_disk = |t: &Tables| t.frozen().iter().filter(|f| matches!(f.backing(), Backing::File(_))).count();
+    tables.wait_until(|t| on_disk(t) >= 4 && t.frozen_bytes() <= 4000).await;
     let (_, found) = query(&ingester, all()).await.unwrap();
     assert!(found.is_sorted_by_key(|r| (r.0.clone(), r.1)));
     assert_eq!((found.len(), found.into_iter().collect::<BTreeSet<_>>()), (30, rows.clone()));
@@ -266,8 +262,8 @@ async fn a_sealed_log_with_spilled_memtables_loses_nothing() {
             ingester.freeze().await;
         }
     }
-    let spilled = |t: &crate::tables::Tables| t.frozen().iter().any(|f| matches!(f.held(), Held::File(_)));
-    ingester.shared().tables.until(spilled).await;
+    let spilled = |t: &Tables| t.frozen().iter().any(|f| matches!(f.backing(), Backing::File(_)));
+    ingester.shared().tables.wait_until(spilled).await;
     let old: Writer = ingester.shared().dir.manifest().writer;
     let catalog = Catalog::new(world.memory.clone(), SHARD_ZERO);
     catalog.seal_log(&LogPosition { writer: old, seq: 1 }).await.unwrap();

@@ -5,7 +5,7 @@ use skald_memory::Part;
 use super::*;
 
 #[tokio::test]
-async fn streams_beyond_the_limit_are_refused_by_name() {
+async fn streams_beyond_the_limit_are_rejected_by_name() {
     let mut world = World::new(1);
     world.limits.max_global_streams_per_user = 2;
     let ingester = world.start().await;
@@ -44,14 +44,14 @@ async fn streams_in_the_log_count_after_a_restart() {
     push(&ingester, 2).await.unwrap();
     ingester.shutdown().await;
     drop(ingester);
-    let again = world.start().await;
+    let restarted = world.start().await;
     assert!(world.metrics().contains("loki_ingester_memory_streams{tenant=\"t\"} 2\n"));
-    let third = again.push(push_of(3, vec![batch("app3", 3, &[(3, "x".to_owned())])])).await.unwrap();
+    let third = restarted.push(push_of(3, vec![batch("app3", 3, &[(3, "x".to_owned())])])).await.unwrap();
     assert_eq!(third.refused.len(), 1);
 }
 
 #[tokio::test]
-async fn a_repeated_call_is_answered_and_not_logged_again() {
+async fn a_retried_push_is_acknowledged_and_not_logged_again() {
     let world = World::new(1);
     let ingester = world.start().await;
     for _ in 0..3 {
@@ -82,7 +82,7 @@ async fn malformed_pushes_get_an_error_and_change_nothing() {
 }
 
 #[tokio::test]
-async fn a_full_disk_refuses_pushes_and_recovers() {
+async fn a_full_disk_rejects_pushes_and_recovers() {
     let world = World::new(1);
     let ingester = world.start().await;
     let first = push(&ingester, 1).await.unwrap();
@@ -118,7 +118,7 @@ async fn rows_are_flushed_early_where_the_process_has_no_memory() {
         ingester.push(push_of(number, vec![line(number)])).await.unwrap();
         assert!(world.process.held(Part::Rows) <= 4 << 20, "{number}");
     }
-    ingester.shared().tables.until(|t| t.frozen().is_empty()).await;
+    ingester.shared().tables.wait_until(|t| t.frozen().is_empty()).await;
     assert!(!world.bucket_keys().await.is_empty());
 
     // Somebody else has all there is: the agent is told why, and to come back.
@@ -134,7 +134,7 @@ async fn rows_are_flushed_early_where_the_process_has_no_memory() {
 }
 
 #[tokio::test]
-async fn scarce_memory_takes_rows_while_the_bucket_is_away() {
+async fn pushes_succeed_with_little_memory_while_the_bucket_is_down() {
     let mut world = World::new(1);
     world.process = Memory::new(8 << 20);
     let ingester = world.start().await;

@@ -38,8 +38,8 @@ async fn a_stop_flushes_and_leaves_with_the_end_of_the_log() {
     // Again is harmless.
     ingester.shutdown().await;
     drop(ingester);
-    let again = world.start().await;
-    assert!(query(&again, all()).await.unwrap().1.is_empty());
+    let restarted = world.start().await;
+    assert!(query(&restarted, all()).await.unwrap().1.is_empty());
 }
 
 /// An index gateway that sees of the log what the test shows it.
@@ -47,7 +47,7 @@ async fn a_stop_flushes_and_leaves_with_the_end_of_the_log() {
 struct SlowGateway {
     seen: Mutex<CommitVector>,
     /// How often it was asked for that.
-    asked: watch::Sender<u32>,
+    calls: watch::Sender<u32>,
 }
 
 #[async_trait::async_trait]
@@ -65,7 +65,7 @@ impl GatewayApi for SlowGateway {
     }
 
     async fn seen(&self) -> Result<pb::CommitVector, RpcError> {
-        self.asked.send_modify(|asked| *asked += 1);
+        self.calls.send_modify(|calls| *calls += 1);
         Ok((&*self.seen.lock()).into())
     }
 }
@@ -77,13 +77,13 @@ async fn a_stop_waits_until_a_gateway_has_seen_the_end_of_the_log() {
     world.gateways.push(gateway.clone());
     let ingester = world.start().await;
     let row = push(&ingester, 1).await.unwrap();
-    let mut asked = gateway.asked.subscribe();
+    let mut calls = gateway.calls.subscribe();
     let stop = ingester.shutdown();
     tokio::pin!(stop);
     tokio::select! {
         () = &mut stop => panic!("it is gone, and no gateway knows its last object"),
         // A second question: the first answer was not enough.
-        _ = asked.wait_for(|asked| *asked >= 2) => {}
+        _ = calls.wait_for(|calls| *calls >= 2) => {}
     }
     assert_eq!((record(&world), world.bucket_rows().await), ((State::Leaving, 1), vec![row]));
     *gateway.seen.lock() = ingester.shared().tables.snapshot().need.clone();
@@ -92,7 +92,7 @@ async fn a_stop_waits_until_a_gateway_has_seen_the_end_of_the_log() {
 }
 
 #[tokio::test]
-async fn an_ingester_that_keeps_its_place_keeps_its_rows_in_the_log() {
+async fn an_ingester_that_stays_registered_keeps_its_rows_in_the_wal() {
     let mut world = World::new(1);
     world.unregister = false;
     let ingester = world.start().await;
@@ -101,20 +101,20 @@ async fn an_ingester_that_keeps_its_place_keeps_its_rows_in_the_log() {
     assert_eq!(record(&world).0, State::Leaving);
     assert!(world.bucket_keys().await.is_empty());
     drop(ingester);
-    let again = world.start().await;
-    assert_eq!(query(&again, all()).await.unwrap().1, [row]);
+    let restarted = world.start().await;
+    assert_eq!(query(&restarted, all()).await.unwrap().1, [row]);
     // The repetition of a push from before the restart is known.
-    push(&again, 1).await.unwrap();
-    assert_eq!(again.shared().tables.active().stats().rows, 1);
+    push(&restarted, 1).await.unwrap();
+    assert_eq!(restarted.shared().tables.active().stats().rows, 1);
 
-    assert_eq!(call(&again, Method::GET, "/ingester/prepare_shutdown").await.1, "unset\n");
-    assert_eq!(call(&again, Method::POST, "/ingester/prepare_shutdown").await.0, StatusCode::NO_CONTENT);
-    assert_eq!(call(&again, Method::GET, "/ingester/prepare_shutdown").await.1, "set\n");
-    again.shutdown().await;
+    assert_eq!(call(&restarted, Method::GET, "/ingester/prepare_shutdown").await.1, "unset\n");
+    assert_eq!(call(&restarted, Method::POST, "/ingester/prepare_shutdown").await.0, StatusCode::NO_CONTENT);
+    assert_eq!(call(&restarted, Method::GET, "/ingester/prepare_shutdown").await.1, "set\n");
+    restarted.shutdown().await;
     assert_eq!(world.bucket_keys().await.len(), 1);
     // Prepared, it gives its place up, whatever an ordinary restart does.
     assert_eq!(record(&world).0, State::Left);
-    drop(again);
+    drop(restarted);
     let third = world.start().await;
     assert_eq!(call(&third, Method::GET, "/ingester/prepare_shutdown").await.1, "unset\n");
     assert_eq!(call(&third, Method::DELETE, "/ingester/prepare_shutdown").await.0, StatusCode::NO_CONTENT);
@@ -143,8 +143,8 @@ async fn routes_flush_and_shut_down() {
     let ingester = world.start().await;
     push(&ingester, 1).await.unwrap();
     assert_eq!(call(&ingester, Method::POST, "/flush").await.0, StatusCode::NO_CONTENT);
-    let committed = |t: &crate::tables::Tables| !t.snapshot().need.is_empty();
-    ingester.shared().tables.until(committed).await;
+    let committed = |t: &Tables| !t.snapshot().need.is_empty();
+    ingester.shared().tables.wait_until(committed).await;
     push(&ingester, 2).await.unwrap();
     let (status, _) = call(&ingester, Method::GET, "/ingester/shutdown?flush=true&terminate=true").await;
     assert_eq!(status, StatusCode::NO_CONTENT);
@@ -154,7 +154,7 @@ async fn routes_flush_and_shut_down() {
 }
 
 #[tokio::test]
-async fn one_tenant_is_flushed_before_the_answer() {
+async fn flush_tenant_returns_after_the_flush() {
     let world = World::new(1);
     let ingester = world.start().await;
     push(&ingester, 1).await.unwrap();
@@ -171,7 +171,7 @@ async fn one_tenant_is_flushed_before_the_answer() {
 }
 
 #[tokio::test]
-async fn whoever_has_rows_that_the_bucket_has_not_does_not_say_that_it_left() {
+async fn an_ingester_with_unflushed_rows_does_not_become_left() {
     for (flush, bucket_down) in [(false, false), (true, true)] {
         let mut world = World::new(1);
         world.shutdown_wait = Duration::from_millis(50);
@@ -183,8 +183,8 @@ async fn whoever_has_rows_that_the_bucket_has_not_does_not_say_that_it_left() {
         assert_eq!(record(&world).0, State::Leaving);
         assert!(!world.terminate.is_cancelled());
         drop(ingester);
-        let again = world.start().await;
-        assert_eq!(query(&again, all()).await.unwrap().1, [row]);
+        let restarted = world.start().await;
+        assert_eq!(query(&restarted, all()).await.unwrap().1, [row]);
     }
     // Without rows there is nothing to be missed.
     let world = World::new(1);
@@ -219,8 +219,8 @@ async fn a_long_log_is_replayed_in_little_memory() {
     drop(ingester);
     world.memtable_bytes = 1 << 20;
     world.frozen_bytes_max = 1 << 20;
-    let again = world.start().await;
-    let (need, rows) = query(&again, all()).await.unwrap();
+    let restarted = world.start().await;
+    let (need, rows) = query(&restarted, all()).await.unwrap();
     assert!(need.iter().all(|(_, seq)| seq >= 1));
-    assert!(read_everything(&world, &again).await.len() == total, "{}", rows.len());
+    assert!(read_everything(&world, &restarted).await.len() == total, "{}", rows.len());
 }

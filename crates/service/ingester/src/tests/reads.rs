@@ -14,7 +14,7 @@ fn random(state: &mut u64, bound: u64) -> u64 {
 }
 
 #[tokio::test]
-async fn limited_answers_are_the_ends_of_the_whole_answer() {
+async fn limited_results_are_the_ends_of_the_full_result() {
     let world = World::new(1);
     let ingester = world.start().await;
     let mut state = 3;
@@ -83,7 +83,7 @@ async fn a_thousand_equal_timestamps_stay_in_order_in_memory_and_in_the_bucket()
 }
 
 #[tokio::test]
-async fn large_answers_come_in_parts() {
+async fn large_responses_come_in_parts() {
     let world = World::new(1);
     let ingester = world.start().await;
     for number in 0..6u64 {
@@ -98,7 +98,7 @@ async fn large_answers_come_in_parts() {
 /// Callers who do not read on may be waiting for other ingesters, where others wait who cannot go on before they are
 /// answered here.
 #[tokio::test]
-async fn callers_who_do_not_read_keep_nobody_waiting() {
+async fn stalled_callers_do_not_block_other_queries() {
     let world = World::new(1);
     let ingester = world.start().await;
     for number in 0..6u64 {
@@ -128,7 +128,7 @@ async fn callers_who_do_not_read_keep_nobody_waiting() {
 
 /// Those who count get stubs: a fraction of the bytes, by which copies are recognised nevertheless.
 #[tokio::test]
-async fn lines_and_metadata_travel_only_to_those_who_want_them() {
+async fn lines_and_metadata_are_sent_only_on_request() {
     let world = World::new(1);
     let ingester = world.start().await;
     let mut builder = StreamBatchBuilder::with_capacity(64);
@@ -158,30 +158,35 @@ async fn lines_and_metadata_travel_only_to_those_who_want_them() {
 
 /// A caller that leaves while its filter lets nothing through stops the work with the next batch.
 #[tokio::test]
-async fn a_caller_that_leaves_stops_the_work() {
-    use crate::read::{Wanted, limited, select};
+async fn cancellation_stops_the_work() {
+    use crate::read::{RowSelector, limited, select};
     let world = World::new(1);
     let ingester = world.start().await;
     for number in 1..=200 {
         push(&ingester, number).await.unwrap();
     }
     let snapshot = ingester.shared().tables.snapshot();
-    let wanted = Wanted::parse(&selection("{}", i64::MIN, i64::MAX)).unwrap();
-    for stays in [0, 7, 1000] {
-        let asked = std::cell::Cell::new(0);
-        let gone = || {
-            asked.set(asked.get() + 1);
-            asked.get() > stays
+    let selector = RowSelector::parse(&selection("{}", i64::MIN, i64::MAX)).unwrap();
+    for checks_allowed in [0, 7, 1000] {
+        let calls = std::cell::Cell::new(0);
+        let is_cancelled = || {
+            calls.set(calls.get() + 1);
+            calls.get() > checks_allowed
         };
         let rows =
-            limited(select(&snapshot, &wanted).unwrap(), &wanted, None, 1000, Direction::Forward, &gone).unwrap();
+            limited(select(&snapshot, &selector).unwrap(), &selector, None, 1000, Direction::Forward, &is_cancelled)
+                .unwrap();
         // One row a batch.
-        assert_eq!((asked.get(), rows.len()), ((stays + 1).min(200), stays.min(200)), "{stays}");
+        assert_eq!(
+            (calls.get(), rows.len()),
+            ((checks_allowed + 1).min(200), checks_allowed.min(200)),
+            "{checks_allowed}"
+        );
     }
 }
 
 #[tokio::test]
-async fn streams_and_bounds_tell_what_is_in_memory() {
+async fn streams_and_bounds_describe_the_rows_in_memory() {
     let world = World::new(1);
     let ingester = world.start().await;
     let nothing = ingester.bounds(pb::BoundsRequest { tenant: "t".to_owned() }).await.unwrap();
@@ -189,17 +194,21 @@ async fn streams_and_bounds_tell_what_is_in_memory() {
     for number in 1..=9 {
         push(&ingester, number).await.unwrap();
     }
-    let answer = ingester.streams(selection(r#"{app!="app0"}"#, 2, 8)).await.unwrap();
-    let sizes: Vec<_> = answer.streams.iter().map(|s| (s.rows, s.bytes, s.min_ns, s.max_ns)).collect();
+    let response = ingester.streams(selection(r#"{app!="app0"}"#, 2, 8)).await.unwrap();
+    let sizes: Vec<_> = response.streams.iter().map(|s| (s.rows, s.bytes, s.min_ns, s.max_ns)).collect();
     assert_eq!(sizes, [(2, 12, 4, 7), (2, 12, 2, 5)]);
     // Whether rows before a certain instant may be seen is known to the caller alone.
-    for (name, seen_from_ns, labels, unsure) in
+    for (name, seen_from_ns, labels, unverified) in
         [("", 0, "app", 0), ("app", 2, "app1 app2", 0), ("app", 6, "app1", 2), ("app", 9, "", 2), ("pod", 0, "", 0)]
     {
         let labels_wanted = Some(pb::LabelsWanted { name: name.to_owned(), seen_from_ns });
-        let wanted = pb::Selection { labels: labels_wanted, ..selection(r#"{app!="app0"}"#, 2, 8) };
-        let answer = ingester.streams(wanted).await.unwrap();
-        assert_eq!((answer.labels.join(" ").as_str(), answer.streams.len()), (labels, unsure), "{name} {seen_from_ns}");
+        let selector = pb::Selection { labels: labels_wanted, ..selection(r#"{app!="app0"}"#, 2, 8) };
+        let response = ingester.streams(selector).await.unwrap();
+        assert_eq!(
+            (response.labels.join(" ").as_str(), response.streams.len()),
+            (labels, unverified),
+            "{name} {seen_from_ns}"
+        );
     }
     let bounds = ingester.bounds(pb::BoundsRequest { tenant: "t".to_owned() }).await.unwrap();
     assert_eq!((bounds.any, bounds.min_ns, bounds.max_ns), (true, 1, 9));
@@ -207,7 +216,7 @@ async fn streams_and_bounds_tell_what_is_in_memory() {
 }
 
 #[tokio::test]
-async fn tails_see_new_rows_of_their_query_and_count_what_they_miss() {
+async fn tails_receive_matching_rows_and_count_dropped_ones() {
     let world = World::new(1);
     let ingester = world.start().await;
     push(&ingester, 1).await.unwrap();

@@ -1,0 +1,145 @@
+//! The sealer: gives frozen memtables their numbers and encodes them, oldest first.
+//!
+//! What does not fit one object is divided, and its parts are sealed one after the other. Where the
+//! disk takes no file the object is made in memory, one at a time and only when its turn to be uploaded
+//! has come: so a full disk drains, in the memory of one object.
+
+use std::sync::Arc;
+
+use skald_memtable::Memtable;
+use skald_model::LogPosition;
+use skald_runtime::{Backoff, blocking};
+use skald_wal::FrozenFiles;
+
+use super::{BACKOFF_MAX, BACKOFF_MIN, Flusher, StepError};
+use crate::{
+    flush_file::{EncodeError, FlushFile, Target},
+    tables::{Backing, Frozen, Tables},
+};
+
+/// Encoded memtables that may wait for their upload in memory: with more the bucket is slow, and
+/// readers are served from the files.
+const ENCODED_IN_MEMORY_MAX: usize = 2;
+
+/// Of the process's memory frozen memtables keep no more than this part once they are encoded: the bucket may be away,
+/// and pushes need room.
+const MEMORY_DIVISOR: u64 = 8;
+
+impl Flusher {
+    /// Numbers and encodes frozen memtables until stopped.
+    pub(crate) async fn encode_loop(self: Arc<Self>) {
+        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
+        loop {
+            tokio::select! {
+                () = self.stop.cancelled() => return,
+                () = self.tables.wait_until(|tables| next_to_encode(tables).is_some()) => {}
+            }
+            let numbering = self.numbering.lock().await;
+            let Some(frozen) = next_to_encode(&self.tables) else { continue };
+            let is_queued = !is_next(&self.tables, &frozen);
+            let encoded = self.encode(frozen.clone()).await;
+            drop(numbering);
+            match encoded {
+                Ok(()) => backoff.reset(),
+                Err(error) => self.back_off_or_wait_until_next(&error, &mut backoff, &frozen, is_queued).await,
+            }
+        }
+    }
+
+    async fn encode(self: &Arc<Self>, frozen: Arc<Frozen>) -> Result<(), StepError> {
+        let this = self.clone();
+        blocking(move || this.encode_blocking(&frozen)).await.expect("encoding does not panic")?;
+        self.tables.notify_changed();
+        Ok(())
+    }
+
+    fn encode_blocking(&self, frozen: &Arc<Frozen>) -> Result<(), StepError> {
+        let entry = match frozen.entry() {
+            Some(entry) => entry,
+            None => {
+                let rotated = frozen.rotated.clone();
+                let entry = self.dir.record_frozen(rotated.files, rotated.active_from, self.random128())?;
+                frozen.set_entry(entry.clone());
+                entry
+            }
+        };
+        let Backing::Memory(memtable) = frozen.backing() else { return Ok(()) };
+        let file = match self.write_object(frozen, &memtable, &entry) {
+            Err(EncodeError::TooLarge) => return self.split(frozen, &memtable, &entry),
+            encoded => encoded?,
+        };
+        tracing::debug!(seq = entry.seq, bytes = file.bytes, rows = memtable.stats().rows, "encoded a memtable");
+        frozen.set_file(Arc::new(file));
+        let waiting = self.tables.frozen().iter().filter(|f| f.file().is_some()).count();
+        if waiting > ENCODED_IN_MEMORY_MAX || self.tables.frozen_bytes() > self.tables.memory.limit() / MEMORY_DIVISOR {
+            frozen.spill();
+        }
+        Ok(())
+    }
+
+    /// To a file, or if the disk refuses and no other object waits before it, to memory.
+    fn write_object(
+        &self,
+        frozen: &Arc<Frozen>,
+        memtable: &Memtable,
+        entry: &FrozenFiles,
+    ) -> Result<FlushFile, EncodeError> {
+        let target = Target {
+            position: LogPosition { writer: self.dir.manifest().writer, seq: entry.seq },
+            flush_id: entry.flush_id,
+            bytes_max: self.object_bytes_max,
+        };
+        match FlushFile::write(&*self.disk, &self.flush_dir, memtable, target.clone()) {
+            Err(EncodeError::Io(error)) if is_next(&self.tables, frozen) => {
+                tracing::warn!(%error, seq = entry.seq, "the disk takes no encoded memtable, memory does");
+                self.metrics.flushes_from_memory.inc();
+                FlushFile::in_memory(memtable, target)
+            }
+            written => written,
+        }
+    }
+
+    /// Makes two memtables of one whose object would be too large.
+    fn split(&self, frozen: &Arc<Frozen>, memtable: &Memtable, entry: &FrozenFiles) -> Result<(), StepError> {
+        let middle = memtable.middle().ok_or(StepError::Indivisible)?;
+        let halves = [memtable.part(entry.part.first, middle - 1), memtable.part(middle, entry.part.last)];
+        let entries = self.dir.split_frozen(entry.seq, middle, [self.random128(), self.random128()])?;
+        tracing::info!(
+            seq = entry.seq,
+            rows = memtable.stats().rows,
+            "a memtable is too large for one object, divided"
+        );
+        self.tables.split(frozen, halves.map(Arc::new), &entries);
+        Ok(())
+    }
+
+    /// Waits before the next attempt. One that had to wait for others need wait no longer than for them.
+    async fn back_off_or_wait_until_next(
+        &self,
+        error: &StepError,
+        backoff: &mut Backoff,
+        frozen: &Arc<Frozen>,
+        is_queued: bool,
+    ) {
+        let becomes_next = async {
+            match is_queued {
+                true => self.tables.wait_until(|t| is_next(t, frozen)).await,
+                false => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            () = self.back_off(error, backoff) => {}
+            () = becomes_next => backoff.reset(),
+        }
+    }
+}
+
+/// The oldest frozen memtable that has no flush file.
+fn next_to_encode(tables: &Tables) -> Option<Arc<Frozen>> {
+    tables.frozen().into_iter().find(|frozen| frozen.file().is_none())
+}
+
+/// True when `frozen` is the one to be uploaded next.
+fn is_next(tables: &Tables, frozen: &Arc<Frozen>) -> bool {
+    tables.frozen().first().is_some_and(|first| Arc::ptr_eq(first, frozen))
+}
