@@ -11,7 +11,7 @@ use reqwest::{
 };
 use skald_limits::{AlertmanagerClientConfig, Authorization, BasicAuth, RemoteWriteTarget, Secret, TlsConfig};
 
-use crate::response::{Refusal, chain, judge};
+use crate::response::{Rejection, check_status, error_chain};
 
 /// Who we are; the specification of remote write wants it.
 const USER_AGENT: &str = concat!("Skald/", env!("CARGO_PKG_VERSION"));
@@ -30,23 +30,23 @@ pub(crate) enum ClientError {
     #[error("{path}: {error}")]
     File { path: PathBuf, error: std::io::Error },
     /// No connection, or files that hold no TLS configuration.
-    #[error("{}", chain(.0))]
+    #[error("{}", error_chain(.0))]
     Http(#[from] reqwest::Error),
     /// An answer that is no success.
     #[error("{0}")]
-    Refused(Refusal),
+    Rejected(Rejection),
 }
 
 /// Who we are to a server, and whom we believe to be it.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Access {
+pub(crate) struct ClientAuth {
     tls: TlsConfig,
     headers: Vec<(String, Secret)>,
     basic: Option<BasicAuth>,
     token: Option<Authorization>,
 }
 
-impl Access {
+impl ClientAuth {
     pub(crate) fn of_alertmanager(config: &AlertmanagerClientConfig) -> Self {
         let tls = TlsConfig {
             ca_file: config.tls_ca_path.clone(),
@@ -103,10 +103,10 @@ impl Access {
     /// `request` with our credentials and headers.
     async fn authorize(&self, mut request: RequestBuilder) -> Result<RequestBuilder, ClientError> {
         if let Some(BasicAuth { username, password, password_file }) = &self.basic {
-            request = request.basic_auth(username, Some(current(password, password_file).await?.reveal()));
+            request = request.basic_auth(username, Some(read_secret(password, password_file).await?.reveal()));
         } else if let Some(Authorization { scheme, credentials, credentials_file }) = &self.token {
             let scheme = if scheme.is_empty() { "Bearer" } else { scheme };
-            let token = current(credentials, credentials_file).await?;
+            let token = read_secret(credentials, credentials_file).await?;
             request = request.header(http::header::AUTHORIZATION, format!("{scheme} {}", token.reveal()));
         }
         Ok(self.headers.iter().fold(request, |request, (name, value)| request.header(name, value.reveal())))
@@ -115,15 +115,15 @@ impl Access {
 
 /// Requests to one server.
 pub(crate) struct Connection {
-    access: Access,
+    auth: ClientAuth,
     timeout: Duration,
     client: Option<Client>,
 }
 
 impl Connection {
     /// `timeout`: how long an answer may take.
-    pub(crate) fn new(access: Access, timeout: Duration) -> Self {
-        Self { access, timeout, client: None }
+    pub(crate) fn new(auth: ClientAuth, timeout: Duration) -> Self {
+        Self { auth, timeout, client: None }
     }
 
     /// Sends what `request` makes.
@@ -134,11 +134,11 @@ impl Connection {
     pub(crate) async fn send(&mut self, request: impl Fn(&Client) -> RequestBuilder) -> Result<(), ClientError> {
         let client = match self.client.take() {
             Some(client) => client,
-            None => self.access.client(self.timeout).await?,
+            None => self.auth.client(self.timeout).await?,
         };
-        let response = self.access.authorize(request(&client)).await?.send().await?;
+        let response = self.auth.authorize(request(&client)).await?.send().await?;
         self.client = Some(client);
-        judge(response).await.map_err(ClientError::Refused)
+        check_status(response).await.map_err(ClientError::Rejected)
     }
 }
 
@@ -161,7 +161,7 @@ fn is_reserved(header: &str) -> bool {
 }
 
 /// The text of `file` where there is one: others keep it current.
-async fn current(text: &Secret, file: &Path) -> Result<Secret, ClientError> {
+async fn read_secret(text: &Secret, file: &Path) -> Result<Secret, ClientError> {
     if file.as_os_str().is_empty() {
         return Ok(text.clone());
     }
@@ -179,14 +179,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn credentials_and_where_they_come_from() {
+    async fn credentials_come_from_settings_and_files() {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let (folder, client) = (tempfile::tempdir().unwrap(), Client::new());
         let file = folder.path().join("secret");
-        let alertmanager = |config| Access::of_alertmanager(&serde_json::from_value(config).unwrap());
-        let target = |config| Access::of_target(&serde_json::from_value(config).unwrap());
-        for (access, expect) in [
-            (Access::default(), None),
+        let alertmanager = |config| ClientAuth::of_alertmanager(&serde_json::from_value(config).unwrap());
+        let target = |config| ClientAuth::of_target(&serde_json::from_value(config).unwrap());
+        for (auth, expect) in [
+            (ClientAuth::default(), None),
             (alertmanager(json!({"credentials": "a"})), Some("Bearer a")),
             (alertmanager(json!({"credentials_file": file, "type": "Token"})), Some("Token current")),
             (alertmanager(json!({"basic_auth_username": "u", "basic_auth_password": "p"})), Some("Basic dTpw")),
@@ -196,14 +196,14 @@ mod tests {
         ] {
             // Written after the access was made: files are read for every request.
             std::fs::write(&file, "current\n").unwrap();
-            let request = access.authorize(client.post("http://a")).await.unwrap().build().unwrap();
+            let request = auth.authorize(client.post("http://a")).await.unwrap().build().unwrap();
             std::fs::write(&file, "old").unwrap();
             let got = request.headers().get(http::header::AUTHORIZATION).map(|value| value.to_str().unwrap());
-            assert_eq!(got, expect, "{access:?}");
+            assert_eq!(got, expect, "{auth:?}");
         }
         let (_socket, address) = crate::mock_server::closed_port();
         for url in [&*format!("http://user:hunter2@{address}/x"), "http://user:hunter2/@host/x"] {
-            let mut connection = Connection::new(Access::default(), Duration::from_secs(10));
+            let mut connection = Connection::new(ClientAuth::default(), Duration::from_secs(10));
             let error = connection.send(|client| client.post(url)).await.unwrap_err().to_string();
             assert!(!error.contains("hunter2"), "{error}");
         }

@@ -15,14 +15,14 @@ use crate::{
 
 /// Rules of one group whose queries are asked at the same time. Nothing a rule records can be read by
 /// another, so their order does not matter.
-const RULES_AT_ONCE: usize = 8;
+const RULE_CONCURRENCY: usize = 8;
 
 /// Queries that the templates of one rule may ask in one evaluation.
 const TEMPLATE_QUERIES_MAX: usize = 100;
 
 /// What a rule keeps from one evaluation to the next beside its alerts.
 #[derive(Default)]
-pub(crate) struct Memory {
+pub(crate) struct RuleMemo {
     notices: Notices,
     /// The series of the last evaluation.
     series: BTreeSet<Labels>,
@@ -40,15 +40,15 @@ pub(crate) struct Outcome {
 
 impl Group {
     /// Evaluates every rule for the instant `time`.
-    pub(crate) async fn evaluate(&self, shared: &Shared, memories: &mut [Memory], time: i64) -> Outcome {
-        let begun = Instant::now();
+    pub(crate) async fn evaluate(&self, shared: &Shared, memos: &mut [RuleMemo], time: i64) -> Outcome {
+        let started = Instant::now();
         let limits = shared.limits.for_tenant(&self.key.tenant);
         let delay = self.definition.query_offset.unwrap_or(limits.ruler_evaluation_delay_duration);
-        let queried = time - delay.as_nanos();
-        let works: Vec<_> = (memories.iter_mut().enumerate())
-            .map(|(index, memory)| self.rule(shared, memory, index, time, queried))
+        let query_time = time - delay.as_nanos();
+        let evaluations: Vec<_> = (memos.iter_mut().enumerate())
+            .map(|(index, memo)| self.rule(shared, memo, index, time, query_time))
             .collect();
-        let outcomes = stream::iter(works).buffered(RULES_AT_ONCE).collect::<Vec<_>>().await;
+        let outcomes = stream::iter(evaluations).buffered(RULE_CONCURRENCY).collect::<Vec<_>>().await;
         let mut all = Outcome::default();
         for outcome in outcomes {
             all.notices.extend(outcome.notices);
@@ -56,22 +56,22 @@ impl Group {
             all.changed |= outcome.changed;
         }
         let mut status = self.status.lock();
-        (status.evaluated, status.took) = (time, begun.elapsed());
-        self.metrics.evaluated(time, status.took);
+        (status.evaluated, status.duration) = (time, started.elapsed());
+        self.metrics.evaluated(time, status.duration);
         all
     }
 
     /// Evaluates one rule and notes how it went.
-    async fn rule(&self, shared: &Shared, memory: &mut Memory, index: usize, time: i64, queried: i64) -> Outcome {
-        let begun = Instant::now();
+    async fn rule(&self, shared: &Shared, memo: &mut RuleMemo, index: usize, time: i64, query_time: i64) -> Outcome {
+        let started = Instant::now();
         let outcome = match &self.rules[index] {
-            Compiled::Alerting(rule) => self.alerting(shared, memory, index, rule, time, queried).await,
-            Compiled::Recording(rule) => self.recording(shared, memory, index, rule, time, queried).await,
+            Compiled::Alerting(rule) => self.alerting(shared, memo, index, rule, time, query_time).await,
+            Compiled::Recording(rule) => self.recording(shared, memo, index, rule, time, query_time).await,
         };
         let mut status = self.status.lock();
         let status = &mut status.rules[index];
-        (status.evaluated, status.took) = (time, begun.elapsed());
-        self.metrics.rule(status.took, outcome.is_ok());
+        (status.evaluated, status.duration) = (time, started.elapsed());
+        self.metrics.rule(status.duration, outcome.is_ok());
         match outcome {
             Ok(outcome) => {
                 (status.health, status.last_error) = (Health::Ok, String::new());
@@ -94,29 +94,29 @@ impl Group {
     async fn alerting(
         &self,
         shared: &Shared,
-        memory: &mut Memory,
+        memo: &mut RuleMemo,
         index: usize,
         rule: &AlertingRule,
         time: i64,
-        queried: i64,
+        query_time: i64,
     ) -> Result<Outcome, String> {
         let expr = &self.definition.rules[index].expr;
-        let samples = self.query(shared, index, expr, queried).await.map_err(|error| error.to_string())?;
+        let samples = self.query(shared, index, expr, query_time).await.map_err(|error| error.to_string())?;
         let mut answers = Answers::new();
         let found = loop {
-            let around = Surroundings {
+            let surroundings = Surroundings {
                 external_labels: &shared.config.external_labels,
                 external_url: &shared.config.external_url,
                 now: time,
                 answers: &answers,
             };
-            match rule.found(&samples, &around) {
+            match rule.found(&samples, &surroundings) {
                 Ok(found) => break found,
                 Err(_) if answers.len() >= TEMPLATE_QUERIES_MAX => {
                     return Err(format!("templates ask more than {TEMPLATE_QUERIES_MAX} queries"));
                 }
                 Err(query) => {
-                    let answer = self.query(shared, index, &query, queried).await.map_err(|error| error.to_string());
+                    let answer = self.query(shared, index, &query, query_time).await.map_err(|error| error.to_string());
                     answers.insert(query, answer);
                 }
             }
@@ -130,8 +130,8 @@ impl Group {
             return Err(format!("exceeded limit of {limit} with {active} alerts"));
         }
         let resend = i64::try_from(shared.renewal.as_nanos()).unwrap_or(i64::MAX);
-        let notices = memory.notices.due(alerts, self.interval_ns, resend, time);
-        let recorded = memory.record(alerts.series(), time);
+        let notices = memo.notices.due(alerts, self.interval_ns, resend, time);
+        let recorded = memo.record(alerts.series(), time);
         let notices = notices.into_iter().map(|notice| (notice, expr.clone())).collect();
         Ok(Outcome { notices, recorded, changed })
     }
@@ -139,36 +139,36 @@ impl Group {
     async fn recording(
         &self,
         shared: &Shared,
-        memory: &mut Memory,
+        memo: &mut RuleMemo,
         index: usize,
         rule: &RecordingRule,
         time: i64,
-        queried: i64,
+        query_time: i64,
     ) -> Result<Outcome, String> {
         let expr = &self.definition.rules[index].expr;
-        let samples = self.query(shared, index, expr, queried).await.map_err(|error| error.to_string())?;
+        let samples = self.query(shared, index, expr, query_time).await.map_err(|error| error.to_string())?;
         let recorded = rule.recorded(&samples)?;
         let limit = self.definition.limit;
         if limit > 0 && recorded.len() > limit {
             return Err(format!("exceeded limit of {limit} with {} series", recorded.len()));
         }
-        Ok(Outcome { recorded: memory.record(recorded, time), ..Outcome::default() })
+        Ok(Outcome { recorded: memo.record(recorded, time), ..Outcome::default() })
     }
 }
 
-impl Memory {
+impl RuleMemo {
     /// The samples to write for `time`: those given, and the end of series that were there before.
     fn record(&mut self, samples: Vec<Sample>, time: i64) -> Vec<Recorded> {
         let time_ms = time / 1_000_000;
-        let mut gone = std::mem::take(&mut self.series);
+        let mut ended = std::mem::take(&mut self.series);
         let mut recorded = Vec::with_capacity(samples.len());
         for Sample { labels, value } in samples {
-            gone.remove(&labels);
+            ended.remove(&labels);
             self.series.insert(labels.clone());
             recorded.push(Recorded { labels, value, time_ms });
         }
         let end = |labels| Recorded { labels, value: f64::from_bits(STALE), time_ms };
-        recorded.extend(gone.into_iter().map(end));
+        recorded.extend(ended.into_iter().map(end));
         recorded
     }
 }

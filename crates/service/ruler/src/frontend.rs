@@ -10,15 +10,15 @@ use skald_model::{Labels, TenantId};
 use skald_rules::Sample;
 use skald_runtime::Backoff;
 
-use crate::response::chain;
+use crate::response::error_chain;
 
 /// How often a query is asked that failed on the frontend's side: it may be restarting.
 const ATTEMPTS: u32 = 4;
 
 /// Before the second attempt; doubled for every further one.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const BACKOFF_MIN: Duration = Duration::from_millis(250);
 /// Longest delay between attempts.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 /// What a frontend is told to have queries logged and counted as.
 const QUERY_TAGS: &str = "x-query-tags";
@@ -28,7 +28,7 @@ const QUERY_TAGS: &str = "x-query-tags";
 pub(crate) enum QueryError {
     /// The query is at fault, or beyond a limit.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
     /// The frontend is.
     #[error("the query frontend cannot answer: {0}")]
     Unavailable(String),
@@ -80,9 +80,9 @@ impl Frontend {
         query: &str,
         at: i64,
     ) -> Result<Vec<Sample>, QueryError> {
-        let mut backoff = Backoff::new(FIRST_PAUSE, PAUSE_MAX);
+        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         for _ in 1..ATTEMPTS {
-            match self.ask(tenant, rule, query, at).await {
+            match self.send(tenant, rule, query, at).await {
                 Err(QueryError::Unavailable(reason)) => {
                     tracing::debug!(%tenant, rule, reason, "a rule's query is asked again");
                     backoff.sleep().await;
@@ -90,11 +90,11 @@ impl Frontend {
                 outcome => return outcome,
             }
         }
-        self.ask(tenant, rule, query, at).await
+        self.send(tenant, rule, query, at).await
     }
 
-    async fn ask(&self, tenant: &TenantId, rule: &str, query: &str, at: i64) -> Result<Vec<Sample>, QueryError> {
-        let unavailable = |error: reqwest::Error| QueryError::Unavailable(chain(&error));
+    async fn send(&self, tenant: &TenantId, rule: &str, query: &str, at: i64) -> Result<Vec<Sample>, QueryError> {
+        let unavailable = |error: reqwest::Error| QueryError::Unavailable(error_chain(&error));
         let request = self
             .client
             .post(&self.url)
@@ -107,13 +107,13 @@ impl Frontend {
         let status = response.status();
         let body = response.bytes().await.map_err(unavailable)?;
         if status.is_success() {
-            return read(&body).map_err(QueryError::Unavailable);
+            return parse_response(&body).map_err(QueryError::Unavailable);
         }
         let text = String::from_utf8_lossy(&body).trim().to_owned();
         Err(match status {
             // The frontend learns of a new ruler's token by gossip.
             StatusCode::UNAUTHORIZED => QueryError::Unavailable(format!("{status}: {text}")),
-            status if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS => QueryError::Refused(text),
+            status if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS => QueryError::Rejected(text),
             _ => QueryError::Unavailable(format!("{status}: {text}")),
         })
     }
@@ -131,7 +131,7 @@ fn tag(rule: &str) -> String {
     rule.chars().map(|c| if c.is_ascii_alphanumeric() || "-.@".contains(c) { c } else { '_' }).collect()
 }
 
-fn read(body: &[u8]) -> Result<Vec<Sample>, String> {
+fn parse_response(body: &[u8]) -> Result<Vec<Sample>, String> {
     let body: Body = serde_json::from_slice(body).map_err(|error| format!("no answer to a metric query: {error}"))?;
     let sample = |labels: Labels, value: &str| -> Result<Sample, String> {
         let value = value.parse().map_err(|_| format!("'{value}' is not a number"))?;
@@ -161,7 +161,7 @@ mod tests {
             (r#"{"data":{"resultType":"streams","result":[]}}"#, Err("no answer to a metric query")),
             ("<html>", Err("no answer to a metric query")),
         ] {
-            let got = read(body.as_bytes());
+            let got = parse_response(body.as_bytes());
             match expect {
                 Ok(samples) => {
                     let got = got.unwrap();

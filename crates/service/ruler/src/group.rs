@@ -31,7 +31,7 @@ pub(crate) struct RuleStatus {
     pub(crate) last_error: String,
     /// The evaluation time, in ns since 1970; 0 before the first.
     pub(crate) evaluated: i64,
-    pub(crate) took: Duration,
+    pub(crate) duration: Duration,
     pub(crate) alerts: AlertSet,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct RuleStatus {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupStatus {
     pub(crate) evaluated: i64,
-    pub(crate) took: Duration,
+    pub(crate) duration: Duration,
     pub(crate) rules: Vec<RuleStatus>,
 }
 

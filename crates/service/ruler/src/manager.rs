@@ -46,22 +46,22 @@ impl Manager {
 
     /// Runs until cancelled, and then gives every group up.
     pub(crate) async fn run(mut self) {
-        let mut read: Option<Instant> = None;
+        let mut reloaded_at: Option<Instant> = None;
         loop {
-            if read.is_none_or(|at| at.elapsed() >= self.shared.renewal) {
-                self.read().await;
-                read = Some(Instant::now());
+            if reloaded_at.is_none_or(|at| at.elapsed() >= self.shared.renewal) {
+                self.reload().await;
+                reloaded_at = Some(Instant::now());
             }
-            self.divide();
+            self.reconcile();
             // Both branches only wait.
             tokio::select! {
                 () = sleep(RING_PERIOD) => {}
-                () = self.shared.changed.notified() => read = None,
+                () = self.shared.changed.notified() => reloaded_at = None,
             }
         }
     }
 
-    async fn read(&mut self) {
+    async fn reload(&mut self) {
         let loaded = match self.shared.rules.load(None).await {
             Ok(loaded) => loaded,
             Err(error) => {
@@ -81,7 +81,7 @@ impl Manager {
     }
 
     /// Gives up groups that are gone or others', and begins with those that are new here.
-    fn divide(&mut self) {
+    fn reconcile(&mut self) {
         let view = (self.shared.ring)();
         let rules = std::mem::take(&mut self.rules);
         let is_own = |key: &GroupKey| {
@@ -98,16 +98,16 @@ impl Manager {
             kept
         });
         // Whoever is silent was heard of last at that instant, and may have evaluated nothing since.
-        let silent_since = view.unhealthy().map(|member| member.instance.heartbeat_ms).min();
-        let since = silent_since.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000));
+        let last_heartbeat = view.unhealthy().map(|member| member.instance.heartbeat_ms).min();
+        let since = last_heartbeat.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000));
         for (key, definition) in own {
-            self.keep_running(key, definition, since);
+            self.ensure_running(key, definition, since);
         }
         self.rules = rules;
     }
 
     /// Begins with a group unless it runs as it is.
-    fn keep_running(&mut self, key: &GroupKey, definition: &Arc<RuleGroup>, since: Option<i64>) {
+    fn ensure_running(&mut self, key: &GroupKey, definition: &Arc<RuleGroup>, since: Option<i64>) {
         let before = self.running.get(key);
         if before.is_some_and(|running| running.group.definition == *definition && !running.task.is_finished()) {
             return;

@@ -62,47 +62,49 @@ pub(crate) fn user(tenant: &TenantId) -> [(&'static str, String); 1] {
 }
 
 impl Metrics {
-    pub(crate) fn new(r: &mut Registry) -> Self {
+    pub(crate) fn new(registry: &mut Registry) -> Self {
         // 1 ms to about a minute.
         let rule_seconds = Histogram::new(exponential_buckets(0.001, 4.0, 9));
         Self {
-            evaluations: r.metric("loki_prometheus_rule_evaluations", "Rules evaluated"),
-            evaluation_failures: r.metric("loki_prometheus_rule_evaluation_failures", "Rules whose evaluation failed"),
-            iterations: r.metric("loki_prometheus_rule_group_iterations", "Evaluations of a group"),
-            iterations_missed: r.metric(
+            evaluations: registry.metric("loki_prometheus_rule_evaluations", "Rules evaluated"),
+            evaluation_failures: registry
+                .metric("loki_prometheus_rule_evaluation_failures", "Rules whose evaluation failed"),
+            iterations: registry.metric("loki_prometheus_rule_group_iterations", "Evaluations of a group"),
+            iterations_missed: registry.metric(
                 "loki_prometheus_rule_group_iterations_missed",
                 "Evaluations left out because the one before took too long",
             ),
-            last_evaluation: r.metric(
+            last_evaluation: registry.metric(
                 "loki_prometheus_rule_group_last_evaluation_timestamp_seconds",
                 "The instant a group was last evaluated for",
             ),
-            last_duration: r.metric("loki_prometheus_rule_group_last_duration_seconds", "How long that took"),
-            interval: r.metric("loki_prometheus_rule_group_interval_seconds", "How often a group is evaluated"),
-            rules: r.metric("loki_prometheus_rule_group_rules", "Rules in a group"),
-            rule_seconds: r.add(
+            last_duration: registry.metric("loki_prometheus_rule_group_last_duration_seconds", "How long that took"),
+            interval: registry.metric("loki_prometheus_rule_group_interval_seconds", "How often a group is evaluated"),
+            rules: registry.metric("loki_prometheus_rule_group_rules", "Rules in a group"),
+            rule_seconds: registry.add(
                 "loki_prometheus_rule_evaluation_duration_seconds",
                 "How long rules took",
                 rule_seconds,
             ),
-            reload_successful: r
+            reload_successful: registry
                 .metric("loki_ruler_config_last_reload_successful", "Whether the tenant's rules could all be read"),
-            sent: r.metric("loki_prometheus_notifications_sent", "Alerts that an Alertmanager took"),
-            dropped: r.metric("loki_prometheus_notifications_dropped", "Alerts that an Alertmanager did not get"),
-            errors: r.metric("loki_prometheus_notifications_errors", "Requests to Alertmanagers that failed"),
-            queued: r.metric("loki_prometheus_notifications_queue_length", "Alerts that wait to be sent"),
-            alertmanagers: r
+            sent: registry.metric("loki_prometheus_notifications_sent", "Alerts that an Alertmanager took"),
+            dropped: registry
+                .metric("loki_prometheus_notifications_dropped", "Alerts that an Alertmanager did not get"),
+            errors: registry.metric("loki_prometheus_notifications_errors", "Requests to Alertmanagers that failed"),
+            queued: registry.metric("loki_prometheus_notifications_queue_length", "Alerts that wait to be sent"),
+            alertmanagers: registry
                 .metric("loki_prometheus_notifications_alertmanagers_discovered", "Alertmanagers there are"),
-            samples_appended: r.metric("loki_ruler_wal_samples_appended", "Recorded samples written to disk"),
-            samples_sent: r
+            samples_appended: registry.metric("loki_ruler_wal_samples_appended", "Recorded samples written to disk"),
+            samples_sent: registry
                 .metric("loki_ruler_wal_prometheus_remote_storage_samples", "Recorded samples that receivers took"),
-            samples_failed: r
+            samples_failed: registry
                 .metric("loki_ruler_wal_prometheus_remote_storage_samples_failed", "Recorded samples that are lost"),
-            samples_retried: r.metric(
+            samples_retried: registry.metric(
                 "loki_ruler_wal_prometheus_remote_storage_samples_retried",
                 "Requests to receivers tried again",
             ),
-            disk_size: r.metric("loki_ruler_wal_disk_size", "Bytes of recorded samples on disk"),
+            disk_size: registry.metric("loki_ruler_wal_disk_size", "Bytes of recorded samples on disk"),
         }
     }
 
@@ -149,18 +151,18 @@ pub(crate) struct GroupMetrics {
 
 impl GroupMetrics {
     /// Counts an evaluation of the whole group for the instant `time` (ns).
-    pub(crate) fn evaluated(&self, time: i64, took: Duration) {
+    pub(crate) fn evaluated(&self, time: i64, duration: Duration) {
         self.iterations.inc();
         self.last_evaluation.set(time as f64 / 1e9);
-        self.last_duration.set(took.as_secs_f64());
+        self.last_duration.set(duration.as_secs_f64());
     }
 
     /// Counts an evaluation of one rule.
-    pub(crate) fn rule(&self, took: Duration, ok: bool) {
+    pub(crate) fn rule(&self, duration: Duration, ok: bool) {
         self.evaluations.inc();
         if !ok {
             self.evaluation_failures.inc();
         }
-        self.rule_seconds.observe(took.as_secs_f64());
+        self.rule_seconds.observe(duration.as_secs_f64());
     }
 }

@@ -19,7 +19,7 @@ pub(crate) fn closed_port() -> (tokio::net::TcpSocket, std::net::SocketAddr) {
 }
 
 /// One request.
-pub(crate) struct Asked {
+pub(crate) struct ReceivedRequest {
     pub(crate) method: Method,
     pub(crate) path: String,
     pub(crate) headers: HeaderMap,
@@ -27,47 +27,48 @@ pub(crate) struct Asked {
 }
 
 /// A status, and a header.
-type Answer = (u16, Option<(HeaderName, String)>);
+type MockResponse = (u16, Option<(HeaderName, String)>);
 
 #[derive(Default)]
-struct Memory {
-    answers: Mutex<VecDeque<Answer>>,
-    asked: Mutex<Vec<Asked>>,
+struct ServerState {
+    responses: Mutex<VecDeque<MockResponse>>,
+    requests: Mutex<Vec<ReceivedRequest>>,
 }
 
 /// The running server.
-pub(crate) struct StandIn {
+pub(crate) struct MockServer {
     pub(crate) url: String,
-    memory: Arc<Memory>,
+    state: Arc<ServerState>,
 }
 
-impl StandIn {
+impl MockServer {
     pub(crate) async fn start(statuses: &[u16]) -> Self {
-        Self::answering(statuses.iter().map(|status| (*status, None))).await
+        Self::responding(statuses.iter().map(|status| (*status, None))).await
     }
 
     /// Sends the first visitor elsewhere.
     pub(crate) async fn redirecting(status: u16, to: &str) -> Self {
-        Self::answering([(status, Some((header::LOCATION, to.to_owned())))]).await
+        Self::responding([(status, Some((header::LOCATION, to.to_owned())))]).await
     }
 
-    pub(crate) async fn answering(answers: impl IntoIterator<Item = Answer>) -> Self {
+    pub(crate) async fn responding(responses: impl IntoIterator<Item = MockResponse>) -> Self {
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let memory = Arc::new(Memory { answers: Mutex::new(answers.into_iter().collect()), ..Memory::default() });
-        let answer = async |State(memory): State<Arc<Memory>>, method, uri: Uri, headers, body| {
-            memory.asked.lock().push(Asked { method, path: uri.path().to_owned(), headers, body });
-            let (status, header) = memory.answers.lock().pop_front().unwrap_or((200, None));
+        let state =
+            Arc::new(ServerState { responses: Mutex::new(responses.into_iter().collect()), ..ServerState::default() });
+        let handler = async |State(state): State<Arc<ServerState>>, method, uri: Uri, headers, body| {
+            state.requests.lock().push(ReceivedRequest { method, path: uri.path().to_owned(), headers, body });
+            let (status, header) = state.responses.lock().pop_front().unwrap_or((200, None));
             (StatusCode::from_u16(status).unwrap(), HeaderMap::from_iter(header.map(|(n, v)| (n, v.parse().unwrap()))))
         };
-        let router = Router::new().fallback(answer).with_state(Arc::clone(&memory));
+        let router = Router::new().fallback(handler).with_state(Arc::clone(&state));
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
-        Self { url, memory }
+        Self { url, state }
     }
 
     /// What it was asked since the last call.
-    pub(crate) fn asked(&self) -> Vec<Asked> {
-        std::mem::take(&mut self.memory.asked.lock())
+    pub(crate) fn requests(&self) -> Vec<ReceivedRequest> {
+        std::mem::take(&mut self.state.requests.lock())
     }
 }

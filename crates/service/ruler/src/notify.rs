@@ -21,12 +21,12 @@ use skald_model::TenantId;
 use skald_rules::Notice;
 
 use crate::{
-    client::Access,
+    client::ClientAuth,
     metrics::{Metrics, user},
     senders::Senders,
 };
 use discovery::{Discovery, Endpoint};
-use queue::{Outlet, OutletParts};
+use queue::{AlertQueue, AlertQueueParts};
 
 /// How often SRV records are looked up again.
 const LOOKUP_PERIOD: Duration = Duration::from_secs(60);
@@ -81,7 +81,7 @@ pub(crate) struct Notifier {
 struct Tenant {
     config: Option<AlertmanagerConfig>,
     looked_up: Option<Instant>,
-    outlets: HashMap<Endpoint, Outlet>,
+    queues: HashMap<Endpoint, AlertQueue>,
 }
 
 impl Notifier {
@@ -107,12 +107,12 @@ impl Notifier {
         let relabeled =
             |mut alert: WireAlert| config.alert_relabel_configs.apply(&mut alert.labels).then(|| Arc::new(alert));
         let alerts: Vec<Arc<WireAlert>> = alerts.into_iter().filter_map(relabeled).collect();
-        if state.outlets.is_empty() && !config.alertmanager_url.is_empty() {
+        if state.queues.is_empty() && !config.alertmanager_url.is_empty() {
             // Names that stand for nobody: nobody hears of these.
             self.metrics.dropped.get_or_create(&user(tenant)).inc_by(alerts.len() as u64);
         }
-        for outlet in state.outlets.values() {
-            outlet.push(&alerts);
+        for queue in state.queues.values() {
+            queue.push(&alerts);
         }
     }
 
@@ -124,32 +124,32 @@ impl Notifier {
         }
         if !same {
             // Credentials may have changed: everybody is met anew.
-            state.outlets.clear();
+            state.queues.clear();
         }
         let found = self.discovery.endpoints(config).await;
         // Names that stand for nothing at the moment are a name server that does not answer.
         if !found.is_empty() || !same {
-            state.outlets.retain(|endpoint, _| found.contains(endpoint));
+            state.queues.retain(|endpoint, _| found.contains(endpoint));
         }
-        let access = config.alertmanager_client.as_ref().map(Access::of_alertmanager).unwrap_or_default();
+        let auth = config.alertmanager_client.as_ref().map(ClientAuth::of_alertmanager).unwrap_or_default();
         for endpoint in found {
-            state.outlets.entry(endpoint).or_insert_with_key(|endpoint| {
-                let parts = OutletParts {
-                    access: access.clone(),
+            state.queues.entry(endpoint).or_insert_with_key(|endpoint| {
+                let parts = AlertQueueParts {
+                    auth: auth.clone(),
                     url: endpoint.alerts_url(),
                     capacity: QUEUE_MAX,
                     labels: user(tenant),
                     metrics: self.metrics.clone(),
                     drain: self.senders.drain(),
                 };
-                Outlet::start(parts, &self.senders)
+                AlertQueue::start(parts, &self.senders)
             });
         }
         // Counters exist before the first failure, so that its increase can be seen.
         for counter in [&self.metrics.sent, &self.metrics.dropped, &self.metrics.errors] {
             drop(counter.get_or_create(&user(tenant)));
         }
-        self.metrics.alertmanagers.get_or_create(&user(tenant)).set(state.outlets.len() as i64);
+        self.metrics.alertmanagers.get_or_create(&user(tenant)).set(state.queues.len() as i64);
         (state.config, state.looked_up) = (Some(config.clone()), Some(Instant::now()));
     }
 
@@ -166,11 +166,11 @@ mod tests {
     use skald_model::Labels;
 
     use super::*;
-    use crate::mock_server::{Asked, StandIn};
+    use crate::mock_server::{MockServer, ReceivedRequest};
 
     #[tokio::test]
     async fn tenants_have_alertmanagers_of_their_own() {
-        let server = StandIn::start(&[]).await;
+        let server = MockServer::start(&[]).await;
         let at = |path: &str| AlertmanagerConfig {
             alertmanager_url: format!("{}{path}", server.url),
             ..AlertmanagerConfig::default()
@@ -187,15 +187,15 @@ mod tests {
             notifier.send(&tenant, vec![WireAlert::new(notice, &external, String::new())]).await;
         }
         notifier.shutdown().await;
-        let told = |asked: Asked| {
-            let alerts: serde_json::Value = serde_json::from_slice(&asked.body).unwrap();
-            format!("{} {}", asked.path, alerts[0]["labels"])
+        let summary = |request: ReceivedRequest| {
+            let alerts: serde_json::Value = serde_json::from_slice(&request.body).unwrap();
+            format!("{} {}", request.path, alerts[0]["labels"])
         };
-        let mut told: Vec<String> = server.asked().into_iter().map(told).collect();
-        told.sort();
+        let mut summary: Vec<String> = server.requests().into_iter().map(summary).collect();
+        summary.sort();
         // An alert's own labels win over external ones.
         assert_eq!(
-            told,
+            summary,
             [
                 r#"/all/api/v2/alerts {"alertname":"A","cluster":"other","zone":"a"}"#,
                 r#"/own/api/v2/alerts {"alertname":"A","cluster":"own","zone":"a"}"#,

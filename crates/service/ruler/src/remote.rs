@@ -146,7 +146,7 @@ impl RemoteWriter {
     pub(crate) async fn start(folder: PathBuf, targets: Targets, metrics: Metrics) -> io::Result<Self> {
         let writer = Self { folder, targets, metrics, queues: Mutex::default(), senders: Senders::default() };
         let folder = writer.folder.clone();
-        for (tenant, target) in blocking(move || left_over(&folder)).await?? {
+        for (tenant, target) in blocking(move || existing_queues(&folder)).await?? {
             writer.queue(&tenant, &target).await?;
         }
         Ok(writer)
@@ -220,7 +220,7 @@ impl RemoteWriter {
 }
 
 /// The tenants and receivers that have folders.
-fn left_over(folder: &Path) -> io::Result<Vec<(TenantId, String)>> {
+fn existing_queues(folder: &Path) -> io::Result<Vec<(TenantId, String)>> {
     let mut found = Vec::new();
     for (tenant, folder) in folders(folder)? {
         let Ok(tenant) = TenantId::new(&tenant) else { continue };
@@ -253,7 +253,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn series_that_become_one() {
+    fn relabeling_merges_series() {
         let of = |pod: &str, value| {
             let labels = Labels::from_pairs([("__name__", "a:b"), ("pod", pod)]);
             Recorded { labels, value, time_ms: 1 }

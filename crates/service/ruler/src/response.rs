@@ -14,30 +14,30 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
 
 /// An answer that is no success.
 #[derive(Debug)]
-pub(crate) struct Refusal {
+pub(crate) struct Rejection {
     pub(crate) status: StatusCode,
     /// How long to wait before the next request, if the server says so.
     pub(crate) retry_after: Option<Duration>,
     text: String,
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for Rejection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.status, self.text)
     }
 }
 
 /// Whether the server has taken a request.
-pub(crate) async fn judge(mut response: Response) -> Result<(), Refusal> {
+pub(crate) async fn check_status(mut response: Response) -> Result<(), Rejection> {
     let status = response.status();
     if status.is_success() {
         return Ok(());
     }
     let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
-    let retry_after = header(header::RETRY_AFTER).and_then(|value| patience(value, Timestamp::now()));
+    let retry_after = header(header::RETRY_AFTER).and_then(|value| parse_retry_after(value, Timestamp::now()));
     if let Some(location) = header(header::LOCATION).filter(|_| status.is_redirection()) {
         let text = format!("it redirects to {}, which must be configured instead", mask_urls(location));
-        return Err(Refusal { status, retry_after, text });
+        return Err(Rejection { status, retry_after, text });
     }
     let mut text = Vec::new();
     while text.len() < TEXT_BYTES_MAX
@@ -45,23 +45,23 @@ pub(crate) async fn judge(mut response: Response) -> Result<(), Refusal> {
     {
         text.extend_from_slice(&chunk[..chunk.len().min(TEXT_BYTES_MAX - text.len())]);
     }
-    Err(Refusal { status, retry_after, text: String::from_utf8_lossy(&text).trim().to_owned() })
+    Err(Rejection { status, retry_after, text: String::from_utf8_lossy(&text).trim().to_owned() })
 }
 
 /// The value of `Retry-After`: seconds, or a date (RFC 9110, 10.2.3).
-fn patience(value: &str, now: Timestamp) -> Option<Duration> {
-    let asked = match value.trim().parse() {
+fn parse_retry_after(value: &str, now: Timestamp) -> Option<Duration> {
+    let delay = match value.trim().parse() {
         Ok(seconds) => Duration::from_secs(seconds),
         Err(_) => {
             let at = rfc2822::DateTimeParser::new().parse_timestamp(value.trim()).ok()?;
             Duration::try_from(at.duration_since(now)).unwrap_or_default()
         }
     };
-    Some(asked.min(RETRY_AFTER_MAX))
+    Some(delay.min(RETRY_AFTER_MAX))
 }
 
 /// An error with its causes: those of HTTP clients say little by themselves, and may quote a URL with its password.
-pub(crate) fn chain(error: &dyn std::error::Error) -> String {
+pub(crate) fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(cause) = source {
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn how_long_a_server_wants_to_be_left_alone() {
+    fn retry_after_is_seconds_or_a_date() {
         let now = "2015-10-21T07:28:00Z".parse().unwrap();
         for (value, expect) in [
             ("0", Some(0)),
@@ -87,7 +87,7 @@ mod tests {
             ("soon", None),
             ("-1", None),
         ] {
-            assert_eq!(patience(value, now), expect.map(Duration::from_secs), "{value}");
+            assert_eq!(parse_retry_after(value, now), expect.map(Duration::from_secs), "{value}");
         }
     }
 }

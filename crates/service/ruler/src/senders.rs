@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// How long a stopping ruler goes on sending what waits. Samples that are left follow after the restart.
-const PATIENCE: Duration = Duration::from_secs(5);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A group of such tasks.
 #[derive(Default)]
@@ -35,7 +35,7 @@ impl Senders {
     pub(crate) async fn shutdown(&self) {
         self.tasks.close();
         self.drain.cancel();
-        if tokio::time::timeout(PATIENCE, self.tasks.wait()).await.is_err() {
+        if tokio::time::timeout(DRAIN_TIMEOUT, self.tasks.wait()).await.is_err() {
             self.stop.cancel();
             self.tasks.wait().await;
         }

@@ -24,7 +24,7 @@ use crate::{
     remote::{RemoteWriter, Targets},
     rules::{BucketRules, LocalRules, RuleStore},
     shared::Shared,
-    state::States,
+    state::StateStore,
 };
 
 /// Queries of rules under way at once: a ruler shares the frontends with people.
@@ -109,7 +109,7 @@ impl Ruler {
             ring: parts.ring,
             clock: parts.clock,
             rules,
-            states: States { store: parts.store },
+            states: StateStore { store: parts.store },
             frontend: Frontend::new(client.clone(), &parts.frontend_url, parts.token.clone()),
             token: parts.token,
             client,

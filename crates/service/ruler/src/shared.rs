@@ -16,7 +16,7 @@ use crate::{
     notify::Notifier,
     remote::RemoteWriter,
     rules::{GroupKey, RuleStore},
-    state::States,
+    state::StateStore,
 };
 
 /// What the parts of a ruler share.
@@ -29,7 +29,7 @@ pub(crate) struct Shared {
     pub(crate) ring: Arc<dyn Fn() -> RingView + Send + Sync>,
     pub(crate) clock: Clock,
     pub(crate) rules: RuleStore,
-    pub(crate) states: States,
+    pub(crate) states: StateStore,
     pub(crate) frontend: Frontend,
     /// To the other rulers.
     pub(crate) client: reqwest::Client,

@@ -26,7 +26,7 @@ pub(crate) struct GroupState {
 }
 
 /// Where states are kept.
-pub(crate) struct States {
+pub(crate) struct StateStore {
     pub(crate) store: Arc<dyn BlobStore>,
 }
 
@@ -53,7 +53,7 @@ fn identities(group: &RuleGroup) -> impl Iterator<Item = Option<String>> {
     })
 }
 
-impl States {
+impl StateStore {
     /// What was last written of a group; nothing where there is none or it cannot be read.
     pub(crate) async fn read(&self, key: &GroupKey) -> GroupState {
         let body = match self.store.get(&key_of(ROOT, key)).await {

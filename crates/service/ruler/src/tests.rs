@@ -24,7 +24,7 @@ use tower::ServiceExt;
 use crate::{Ruler, RulerParts, mock_server::closed_port};
 
 /// Bound on everything that is waited for: seconds, unless something is broken.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// What the stand-ins answer and were told.
 #[derive(Default)]
@@ -130,7 +130,7 @@ async fn ruler(
 }
 
 /// Status and text of a request for the tenant `t`.
-async fn ask(ruler: &Ruler, method: Method, path: &str, body: &str) -> (u16, String) {
+async fn call(ruler: &Ruler, method: Method, path: &str, body: &str) -> (u16, String) {
     let request = Request::builder().method(method).uri(path).header("x-scope-orgid", "t");
     let response = ruler.router().oneshot(request.body(Body::from(body.to_owned())).unwrap()).await.unwrap();
     let status = response.status().as_u16();
@@ -175,16 +175,16 @@ async fn statuses_and_bodies_of_the_rules_api() {
         (&delete, "/loki/api/v1/rules/a%2Fb", "", 202, accepted),
         (&delete, "/loki/api/v1/rules/a%2Fb", "", 404, "group namespace does not exist\n"),
     ] {
-        let (got_status, got) = ask(&ruler, method.clone(), path, body).await;
+        let (got_status, got) = call(&ruler, method.clone(), path, body).await;
         assert!(got_status == status && got.contains(text), "{method} {path}: {got_status} {got}");
     }
-    let nobody = Request::builder().uri("/prometheus/api/v1/alerts").body(Body::empty()).unwrap();
-    assert_eq!(ruler.router().oneshot(nobody).await.unwrap().status(), 500);
+    let anonymous = Request::builder().uri("/prometheus/api/v1/alerts").body(Body::empty()).unwrap();
+    assert_eq!(ruler.router().oneshot(anonymous).await.unwrap().status(), 500);
     ruler.shutdown().await;
 }
 
 #[tokio::test]
-async fn rules_in_files_are_only_shown() {
+async fn rules_in_files_are_read_only() {
     let (files, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     std::fs::create_dir(files.path().join("t")).unwrap();
     std::fs::write(files.path().join("t/web.yaml"), "groups: [{name: g, rules: []}]").unwrap();
@@ -199,23 +199,23 @@ async fn rules_in_files_are_only_shown() {
         (Method::POST, "/loki/api/v1/rules/web.yaml", 405, "change them there"),
         (Method::DELETE, "/loki/api/v1/rules/web.yaml/g", 405, "change them there"),
     ] {
-        let (got_status, got) = ask(&ruler, method.clone(), path, "name: g\nrules: []").await;
+        let (got_status, got) = call(&ruler, method.clone(), path, "name: g\nrules: []").await;
         assert!(got_status == status && got.contains(text), "{method} {path}: {got_status} {got}");
     }
     ruler.shutdown().await;
 }
 
 /// Waits until `look` finds something.
-async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+async fn wait_for<T>(description: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     let found = async {
         loop {
-            if let Some(found) = look() {
+            if let Some(found) = probe() {
                 return found;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, found).await.unwrap_or_else(|_| panic!("no {what}"))
+    tokio::time::timeout(TIMEOUT, found).await.unwrap_or_else(|_| panic!("no {description}"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -232,19 +232,19 @@ rules:
   - {alert: Errors, expr: 'count_over_time({a="b"}[1m]) > 1', annotations: {summary: "{{ $value }}"}}
   - {record: 'a:b', expr: 'count_over_time({a="b"}[1m])', labels: {team: web}}
 "#;
-    assert_eq!(ask(&first, Method::POST, "/loki/api/v1/rules/n", rules).await.0, 202);
+    assert_eq!(call(&first, Method::POST, "/loki/api/v1/rules/n", rules).await.0, 202);
 
-    let alert = until("alert", || world.alerts.lock().first().cloned()).await;
+    let alert = wait_for("alert", || world.alerts.lock().first().cloned()).await;
     assert_eq!(alert["labels"], json!({"alertname": "Errors", "cluster": "eu", "service": "eu/shop"}));
     assert_eq!(alert["annotations"]["summary"], "7");
-    assert_eq!(until("alert", || world.second.lock().first().cloned()).await, alert);
+    assert_eq!(wait_for("alert", || world.second.lock().first().cloned()).await, alert);
     assert!(alert["generatorURL"].as_str().unwrap().contains("explore"), "{alert}");
-    let (headers, body) = until("samples", || world.writes.lock().first().cloned()).await;
+    let (headers, body) = wait_for("samples", || world.writes.lock().first().cloned()).await;
     assert_eq!((&headers["x-scope-orgid"], &headers["x-own"]), (&"t".parse().unwrap(), &"1".parse().unwrap()));
     for text in ["__name__", "a:b", "owner", "web", "ALERTS", "firing"] {
         assert!(body.windows(text.len()).any(|window| window == text.as_bytes()), "no {text}");
     }
-    let shown = ask(&first, Method::GET, "/prometheus/api/v1/alerts", "").await.1;
+    let shown = call(&first, Method::GET, "/prometheus/api/v1/alerts", "").await.1;
     let shown: Value = serde_json::from_str(&shown).unwrap();
     let shown = &shown["data"]["alerts"][0];
     assert_eq!((&shown["state"], &shown["value"]), (&json!("firing"), &json!("7e+00")));
@@ -254,14 +254,14 @@ rules:
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, written).await.expect("the state is written down");
+    tokio::time::timeout(TIMEOUT, written).await.expect("the state is written down");
     first.shutdown().await;
 
     // Its successor knows since when the alert is active, and says when it is over.
     let second = ruler(&url, config(&url), &folder, store, Limits::default()).await;
     let again = async {
         loop {
-            let text = ask(&second, Method::GET, "/prometheus/api/v1/alerts", "").await.1;
+            let text = call(&second, Method::GET, "/prometheus/api/v1/alerts", "").await.1;
             let value: Value = serde_json::from_str(&text).unwrap();
             if let Some(alert) = value["data"]["alerts"].get(0) {
                 return alert.clone();
@@ -269,10 +269,10 @@ rules:
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    let again = tokio::time::timeout(PATIENCE, again).await.unwrap();
+    let again = tokio::time::timeout(TIMEOUT, again).await.unwrap();
     assert_eq!(again["activeAt"], shown["activeAt"]);
     *world.value.lock() = None;
-    let over = until("end", || {
+    let over = wait_for("end", || {
         let alerts = world.alerts.lock();
         let over = |alert: &&Value| {
             let ends: jiff::Timestamp = alert["endsAt"].as_str().unwrap().parse().unwrap();

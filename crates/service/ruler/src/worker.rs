@@ -6,7 +6,7 @@ use skald_rules::Schedule;
 use tokio::time::sleep;
 
 use crate::{
-    evaluate::{Memory, Outcome},
+    evaluate::{Outcome, RuleMemo},
     group::Group,
     notify::WireAlert,
     shared::Shared,
@@ -29,13 +29,13 @@ const JITTER_MAX: Duration = Duration::from_secs(10);
 /// Evaluates `group` until its future is dropped. `state`: the alerts as they were here before; without it
 /// they are read from the bucket. `since`: nobody may have evaluated it after that instant (ns).
 pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, state: Option<GroupState>, since: Option<i64>) {
-    let every = Duration::from_nanos(group.interval_ns.unsigned_abs());
-    let schedule = Schedule::new(every, JITTER_MAX, &group.key.to_string());
+    let period = Duration::from_nanos(group.interval_ns.unsigned_abs());
+    let schedule = Schedule::new(period, JITTER_MAX, &group.key.to_string());
     let interval = schedule.interval_ns();
     let mut written = restore(&group, &shared, state).await;
-    let mut unwritten = false;
-    let mut memories: Vec<Memory> = Vec::new();
-    memories.resize_with(group.len(), Memory::default);
+    let mut is_dirty = false;
+    let mut memos: Vec<RuleMemo> = Vec::new();
+    memos.resize_with(group.len(), RuleMemo::default);
 
     // The present one at once: who took a group over cannot know whether it was evaluated, and twice is the same.
     let present = schedule.last_due(shared.clock.now_ns());
@@ -47,18 +47,18 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, state: Option<Gr
         if wait > 0 {
             sleep(Duration::from_nanos(wait.unsigned_abs())).await;
         }
-        let Outcome { notices, recorded, changed } = group.evaluate(&shared, &mut memories, next).await;
+        let Outcome { notices, recorded, changed } = group.evaluate(&shared, &mut memos, next).await;
         if !notices.is_empty() {
             let external = &shared.config.external_labels;
             let wire = |(notice, query): (_, String)| WireAlert::new(notice, external, shared.links.of(&query));
             shared.notifier.send(&group.key.tenant, notices.into_iter().map(wire).collect()).await;
         }
         shared.remote.write(&group.key.tenant, &recorded).await;
-        unwritten |= changed;
+        is_dirty |= changed;
         let state = group.state();
         let old = next - written >= STATE_AGE_MAX_NS;
-        if (unwritten || (old && !state.alerts.is_empty())) && shared.states.write(&group.key, &state).await {
-            (written, unwritten) = (next, false);
+        if (is_dirty || (old && !state.alerts.is_empty())) && shared.states.write(&group.key, &state).await {
+            (written, is_dirty) = (next, false);
         }
         next = schedule.after(next);
         let last = schedule.last_due(shared.clock.now_ns());

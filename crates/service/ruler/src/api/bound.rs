@@ -11,7 +11,7 @@ use skald_rules::RuleGroup;
 use skald_runtime::blocking;
 use skald_server::ApiError;
 
-use super::error::failed;
+use super::error::store_error;
 use crate::{
     rules::{GroupKey, RuleSet, RuleStoreError},
     shared::Shared,
@@ -42,7 +42,7 @@ pub(super) async fn confine(
     if bound.is_open() {
         return Ok(group);
     }
-    let before = shared.rules.load(Some(&key.tenant)).await.map_err(failed)?.rules.remove(key);
+    let before = shared.rules.load(Some(&key.tenant)).await.map_err(store_error)?.rules.remove(key);
     let bound = bound.clone();
     let confined = blocking(move || match before {
         Some(before) if check(&before, &bound).is_err() => {
@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_are_bounded_or_refused() {
+    fn groups_are_bounded_or_rejected() {
         let bound = Bound::parse(r#"{env="prod"}"#).unwrap();
         let own = r#"rate({env="prod"}  [1m])"#;
         for (expr, annotation, expect) in [

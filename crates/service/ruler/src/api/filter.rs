@@ -54,7 +54,7 @@ impl Filter {
                         Some(limit.ok_or_else(|| format!("group_limit must be a positive number, not \"{value}\""))?);
                 }
                 "group_next_token" => {
-                    filter.from = Some(group_of(&value).ok_or("group_next_token is none that this server gave")?);
+                    filter.from = Some(decode_token(&value).ok_or("group_next_token is none that this server gave")?);
                 }
                 _ => {}
             }
@@ -65,7 +65,7 @@ impl Filter {
     /// Leaves what is asked for of `groups`, which are in the order of their namespaces and names. The token with
     /// which the next page is asked for, where there is one.
     pub(super) fn apply(&self, groups: &mut Vec<GroupForm>) -> Option<String> {
-        let wanted = |list: &[String], value: &String| list.is_empty() || list.contains(value);
+        let is_listed = |list: &[String], value: &String| list.is_empty() || list.contains(value);
         let before = |group: &GroupForm| {
             self.from.as_ref().is_some_and(|(file, name)| (&group.file, &group.name) < (file, name))
         };
@@ -73,11 +73,11 @@ impl Filter {
             let all = group.rules.len();
             group.rules.retain(|rule| {
                 self.kind.is_none_or(|kind| rule.kind == kind)
-                    && wanted(&self.names, &rule.name)
+                    && is_listed(&self.names, &rule.name)
                     && self.labels.fits(&rule.labels)
             });
             let emptied = all > 0 && group.rules.is_empty();
-            !emptied && wanted(&self.groups, &group.name) && wanted(&self.files, &group.file) && !before(group)
+            !emptied && is_listed(&self.groups, &group.name) && is_listed(&self.files, &group.file) && !before(group)
         });
         if self.exclude_alerts {
             groups
@@ -86,18 +86,18 @@ impl Filter {
                 .filter_map(|rule| rule.alerts.as_mut())
                 .for_each(Vec::clear);
         }
-        let next = self.group_limit.and_then(|limit| groups.get(limit)).map(token_of);
+        let next = self.group_limit.and_then(|limit| groups.get(limit)).map(encode_token);
         groups.truncate(self.group_limit.unwrap_or(usize::MAX));
         next
     }
 }
 
 /// Names the group itself, so that pages go on rightly when groups come and go meanwhile.
-fn token_of(group: &GroupForm) -> String {
+fn encode_token(group: &GroupForm) -> String {
     format!("{}.{}", escape(&group.file).replace('.', "=2e"), escape(&group.name))
 }
 
-fn group_of(token: &str) -> Option<(String, String)> {
+fn decode_token(token: &str) -> Option<(String, String)> {
     let (file, name) = token.split_once('.')?;
     Some((unescape(file)?, unescape(name)?))
 }
@@ -141,7 +141,7 @@ b/c:
     }
 
     #[test]
-    fn what_is_asked_for() {
+    fn filters_select_rules() {
         const ALL: &str = "a.yaml/g.1:A,a:b a.yaml/g.2:B b/c/empty: b/c/g.1:A ";
         for (pairs, expect) in [
             (&[][..], ALL),

@@ -97,7 +97,7 @@ impl GroupForm {
                 last_error: status.last_error.clone(),
                 kind: if alerting { "alerting" } else { "recording" }.to_owned(),
                 last_evaluation: instant(status.evaluated),
-                evaluation_time: status.took.as_secs_f64(),
+                evaluation_time: status.duration.as_secs_f64(),
             }
         };
         Self {
@@ -107,7 +107,7 @@ impl GroupForm {
             interval: interval_ns as f64 / 1e9,
             limit: group.limit,
             last_evaluation: instant(status.evaluated),
-            evaluation_time: status.took.as_secs_f64(),
+            evaluation_time: status.duration.as_secs_f64(),
         }
     }
 }

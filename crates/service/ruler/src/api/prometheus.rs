@@ -64,7 +64,7 @@ async fn rules(
             }
             Json(Envelope::success(data)).into_response()
         }
-        Err(answer) => answer,
+        Err(response) => response,
     }
 }
 
@@ -75,12 +75,12 @@ async fn alerts(State(shared): State<Arc<Shared>>, tenant: Result<Bounded, ApiEr
             let alerts: Vec<_> = rules.filter_map(|rule| rule.alerts).flatten().collect();
             Json(Envelope::success(json!({ "alerts": alerts }))).into_response()
         }
-        Err(answer) => answer,
+        Err(response) => response,
     }
 }
 
 async fn groups(shared: &Shared, tenant: Result<Bounded, ApiError>) -> Result<Vec<GroupForm>, Response> {
-    let failed = |text: String| Envelope::error(StatusCode::INTERNAL_SERVER_ERROR, text);
-    let Bounded(tenant, bound) = tenant.map_err(|_| failed("no valid org id found".to_owned()))?;
-    all_groups(shared, &tenant, &bound).await.map_err(|error| failed(error.to_string()))
+    let internal_error = |text: String| Envelope::error(StatusCode::INTERNAL_SERVER_ERROR, text);
+    let Bounded(tenant, bound) = tenant.map_err(|_| internal_error("no valid org id found".to_owned()))?;
+    all_groups(shared, &tenant, &bound).await.map_err(|error| internal_error(error.to_string()))
 }

@@ -19,7 +19,7 @@ use skald_server::{ApiError, Bounded, FORM_BYTES_MAX};
 
 use super::{
     bound::{confine, visible},
-    error::{failed, refused},
+    error::{api_error, store_error},
     prometheus::Envelope,
 };
 use crate::{
@@ -55,9 +55,9 @@ fn accepted() -> Response {
 
 /// Loki keeps rules in folders and refuses names that lead out of them. So are such names refused here: rules
 /// can be copied there and back.
-fn check_name(what: &str, name: &str) -> Result<(), ApiError> {
-    let leads_out = name.starts_with('/') || name.split('/').any(|part| part == "..");
-    let reason = if leads_out || name.is_empty() {
+fn check_name(kind: &str, name: &str) -> Result<(), ApiError> {
+    let escapes_directory = name.starts_with('/') || name.split('/').any(|part| part == "..");
+    let reason = if escapes_directory || name.is_empty() {
         "it must be a local path"
     } else if name.contains(char::is_control) {
         "it holds control characters"
@@ -66,7 +66,7 @@ fn check_name(what: &str, name: &str) -> Result<(), ApiError> {
     } else {
         return Ok(());
     };
-    Err(refused(StatusCode::BAD_REQUEST, format!("invalid {what} {name:?}: {reason}")))
+    Err(api_error(StatusCode::BAD_REQUEST, format!("invalid {kind} {name:?}: {reason}")))
 }
 
 async fn list(
@@ -93,17 +93,17 @@ async fn listing(
     namespace: Option<&str>,
     labels: &str,
 ) -> Result<Response, ApiError> {
-    let wanted: Vec<(&str, &str)> = labels.split(',').filter_map(|pair| pair.split_once(':')).collect();
+    let required: Vec<(&str, &str)> = labels.split(',').filter_map(|pair| pair.split_once(':')).collect();
     let mut groups: BTreeMap<String, Vec<RuleGroup>> = BTreeMap::new();
-    for (key, group) in visible(shared, tenant, bound).await.map_err(failed)? {
+    for (key, group) in visible(shared, tenant, bound).await.map_err(store_error)? {
         if namespace.is_some_and(|namespace| namespace != key.namespace) {
             continue;
         }
         let mut group = Arc::unwrap_or_clone(group);
-        if !wanted.is_empty() {
+        if !required.is_empty() {
             let all = std::mem::take(&mut group.rules);
             let has = |labels: &BTreeMap<String, String>| {
-                wanted.iter().all(|(name, value)| labels.get(*name).is_some_and(|own| own == value))
+                required.iter().all(|(name, value)| labels.get(*name).is_some_and(|own| own == value))
             };
             group.rules = all.into_iter().filter(|rule| has(&group.labels_of(rule))).collect();
             if group.rules.is_empty() {
@@ -113,7 +113,7 @@ async fn listing(
         groups.entry(key.namespace).or_default().push(group);
     }
     if groups.is_empty() {
-        return Err(refused(StatusCode::NOT_FOUND, "no rule groups found"));
+        return Err(api_error(StatusCode::NOT_FOUND, "no rule groups found"));
     }
     Ok(yaml(skald_rules::listing_to_yaml(&groups)))
 }
@@ -123,14 +123,14 @@ async fn read(
     Bounded(tenant, bound): Bounded,
     Path((namespace, group)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
-    let mut rules = visible(&shared, &tenant, &bound).await.map_err(failed)?;
+    let mut rules = visible(&shared, &tenant, &bound).await.map_err(store_error)?;
     let found = rules.remove(&GroupKey { tenant, namespace, group });
     match (found, &shared.rules) {
         (Some(group), _) => Ok(yaml(group.to_yaml())),
-        (None, RuleStore::Bucket(_)) => Err(refused(StatusCode::NOT_FOUND, "group does not exist")),
+        (None, RuleStore::Bucket(_)) => Err(api_error(StatusCode::NOT_FOUND, "group does not exist")),
         // Grafana asks for some group, and by Loki's words knows that rules can only be shown.
         (None, RuleStore::Local(_)) => {
-            Err(refused(StatusCode::BAD_REQUEST, "GetRuleGroup unsupported in rule local store"))
+            Err(api_error(StatusCode::BAD_REQUEST, "GetRuleGroup unsupported in rule local store"))
         }
     }
 }
@@ -144,23 +144,23 @@ async fn put(
     check_name("namespace", &namespace)?;
     let body = body.map_err(|error| {
         let text = format!("cannot read the group, which may have {FORM_BYTES_MAX} bytes: {}", error.body_text());
-        refused(error.status(), text)
+        api_error(error.status(), text)
     })?;
     // Thousands of rules take a while.
     let parsed = blocking(move || RuleGroup::parse(&body)).await;
-    let parsed = parsed.map_err(|error| refused(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
+    let parsed = parsed.map_err(|error| api_error(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
     let group = parsed.map_err(|error| {
         let text = match error {
             RuleFileError::Syntax(reason) => format!("unable to decoded rule group: {reason}"),
             RuleFileError::Invalid(problems) => problems.join(", "),
         };
-        refused(StatusCode::BAD_REQUEST, text)
+        api_error(StatusCode::BAD_REQUEST, text)
     })?;
     check_name("group", &group.name)?;
     let key = GroupKey { tenant, namespace, group: group.name.clone() };
     let group = confine(&shared, &key, group, &bound).await?;
     check_limits(&shared, &key, &group).await?;
-    shared.rules.put(&key, &group).await.map_err(failed)?;
+    shared.rules.put(&key, &group).await.map_err(store_error)?;
     shared.changed.notify_one();
     Ok(accepted())
 }
@@ -168,10 +168,10 @@ async fn put(
 /// The limits of a tenant; how many groups there are is only asked where that is limited.
 async fn check_limits(shared: &Shared, key: &GroupKey, group: &RuleGroup) -> Result<(), ApiError> {
     let limits = shared.limits.for_tenant(&key.tenant);
-    let check = |what: &str, setting: &str, limit: u32, actual: usize| match limit > 0 && actual > limit as usize {
-        true => Err(refused(
+    let check = |kind: &str, setting: &str, limit: u32, actual: usize| match limit > 0 && actual > limit as usize {
+        true => Err(api_error(
             StatusCode::BAD_REQUEST,
-            format!("per-user {what} limit (limit: {limit} actual: {actual}) exceeded, see limits_config.{setting}"),
+            format!("per-user {kind} limit (limit: {limit} actual: {actual}) exceeded, see limits_config.{setting}"),
         )),
         false => Ok(()),
     };
@@ -182,8 +182,8 @@ async fn check_limits(shared: &Shared, key: &GroupKey, group: &RuleGroup) -> Res
         group.rules.len(),
     )?;
     if limits.ruler_max_rule_groups_per_tenant > 0 {
-        let there = shared.rules.load(Some(&key.tenant)).await.map_err(failed)?.rules;
-        let actual = there.len() + usize::from(!there.contains_key(key));
+        let existing = shared.rules.load(Some(&key.tenant)).await.map_err(store_error)?.rules;
+        let actual = existing.len() + usize::from(!existing.contains_key(key));
         check("rule groups", "ruler_max_rule_groups_per_tenant", limits.ruler_max_rule_groups_per_tenant, actual)?;
     }
     Ok(())
@@ -195,7 +195,7 @@ async fn delete(
     Path((namespace, group)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
     let removed = remove(&shared, &tenant, &bound, |key| key.namespace == namespace && key.group == group).await?;
-    if removed { Ok(accepted()) } else { Err(refused(StatusCode::NOT_FOUND, "group does not exist")) }
+    if removed { Ok(accepted()) } else { Err(api_error(StatusCode::NOT_FOUND, "group does not exist")) }
 }
 
 async fn delete_namespace(
@@ -204,7 +204,7 @@ async fn delete_namespace(
     Path(namespace): Path<String>,
 ) -> Result<Response, ApiError> {
     let removed = remove(&shared, &tenant, &bound, |key| key.namespace == namespace).await?;
-    if removed { Ok(accepted()) } else { Err(refused(StatusCode::NOT_FOUND, "group namespace does not exist")) }
+    if removed { Ok(accepted()) } else { Err(api_error(StatusCode::NOT_FOUND, "group namespace does not exist")) }
 }
 
 /// Removes the groups that `which` names, with what is written down of their alerts; false when there are none.
@@ -212,14 +212,14 @@ async fn remove(
     shared: &Shared,
     tenant: &TenantId,
     bound: &Bound,
-    which: impl Fn(&GroupKey) -> bool,
+    predicate: impl Fn(&GroupKey) -> bool,
 ) -> Result<bool, ApiError> {
-    let there: RuleSet = visible(shared, tenant, bound).await.map_err(failed)?;
-    let keys: Vec<GroupKey> = there.into_keys().filter(which).collect();
+    let existing: RuleSet = visible(shared, tenant, bound).await.map_err(store_error)?;
+    let keys: Vec<GroupKey> = existing.into_keys().filter(predicate).collect();
     if keys.is_empty() {
         return Ok(false);
     }
-    shared.rules.delete(&keys).await.map_err(failed)?;
+    shared.rules.delete(&keys).await.map_err(store_error)?;
     shared.states.forget(&keys).await;
     shared.changed.notify_one();
     Ok(true)

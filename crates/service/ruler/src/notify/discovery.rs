@@ -44,7 +44,7 @@ impl Discovery {
                 found.insert(Endpoint(url.to_owned()));
                 continue;
             };
-            match timeout(LOOKUP_TIMEOUT, self.look_up(&parsed)).await {
+            match timeout(LOOKUP_TIMEOUT, self.resolve(&parsed)).await {
                 Ok(Ok(endpoints)) => found.extend(endpoints),
                 Ok(Err(error)) => tracing::warn!(url, error, "Alertmanagers cannot be looked up"),
                 Err(_) => tracing::warn!(url, "Alertmanagers cannot be looked up: the name server does not answer"),
@@ -54,7 +54,7 @@ impl Discovery {
     }
 
     /// The targets of the SRV records that the host of `service` names.
-    async fn look_up(&self, service: &Url) -> Result<Vec<Endpoint>, String> {
+    async fn resolve(&self, service: &Url) -> Result<Vec<Endpoint>, String> {
         let host = service.host_str().ok_or("the URL has no host")?;
         let resolver = self.resolver.get_or_try_init(|| async {
             let builder = TokioResolver::builder_tokio().map_err(|error| error.to_string())?;
@@ -63,8 +63,8 @@ impl Discovery {
         let records = resolver.await?.srv_lookup(host).await.map_err(|error| error.to_string())?;
         let endpoint = |target: &str, port| {
             let mut url = service.clone();
-            let known = url.set_host(Some(target)).is_ok() && url.set_port(Some(port)).is_ok();
-            known.then(|| Endpoint(url.to_string()))
+            let is_valid = url.set_host(Some(target)).is_ok() && url.set_port(Some(port)).is_ok();
+            is_valid.then(|| Endpoint(url.to_string()))
         };
         Ok(records
             .iter()
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn service_names_stand_for_all_their_pods() {
+    async fn service_names_resolve_to_all_pods() {
         let server = name_server().await;
         let servers = NameServerConfigGroup::from_ips_clear(&[server.ip()], server.port(), true);
         // As in a pod: names are completed with the domains of the cluster.
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn each_url_is_one() {
+    async fn each_url_is_an_endpoint() {
         for (urls, expect) in [("", &[][..]), ("http://a:9093/x/, https://b", &["http://a:9093/x/", "https://b"])] {
             let config = AlertmanagerConfig { alertmanager_url: urls.to_owned(), ..AlertmanagerConfig::default() };
             let found = Discovery::default().endpoints(&config).await;

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::WireAlert;
 use crate::{
-    client::{Access, ClientError, Connection},
+    client::{ClientAuth, ClientError, Connection},
     metrics::Metrics,
     senders::Senders,
 };
@@ -22,16 +22,16 @@ const BATCH: usize = 256;
 const ATTEMPTS: u32 = 5;
 
 /// How long an Alertmanager may take to answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Before the second attempt; doubled for every further one.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const BACKOFF_MIN: Duration = Duration::from_millis(250);
 
 /// The longest pause, also where an Alertmanager asks for more: firing alerts are sent anew every minute.
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
-pub(super) struct OutletParts {
-    pub(super) access: Access,
+pub(super) struct AlertQueueParts {
+    pub(super) auth: ClientAuth,
     pub(super) url: String,
     /// Alerts that may wait.
     pub(super) capacity: usize,
@@ -43,19 +43,19 @@ pub(super) struct OutletParts {
 }
 
 /// Its handle; dropping it ends the task.
-pub(super) struct Outlet {
+pub(super) struct AlertQueue {
     shared: Arc<Shared>,
     stop: CancellationToken,
 }
 
 struct Shared {
-    parts: OutletParts,
+    parts: AlertQueueParts,
     queue: Mutex<VecDeque<Arc<WireAlert>>>,
     filled: Notify,
 }
 
-impl Outlet {
-    pub(super) fn start(parts: OutletParts, senders: &Senders) -> Self {
+impl AlertQueue {
+    pub(super) fn start(parts: AlertQueueParts, senders: &Senders) -> Self {
         let shared = Arc::new(Shared { parts, queue: Mutex::default(), filled: Notify::new() });
         let task = Arc::clone(&shared);
         // Cancelled between or within requests: what waits is lost, which is why shutdown drains first.
@@ -80,7 +80,7 @@ impl Outlet {
     }
 }
 
-impl Drop for Outlet {
+impl Drop for AlertQueue {
     fn drop(&mut self) {
         self.stop.cancel();
         let parts = &self.shared.parts;
@@ -92,24 +92,24 @@ impl Drop for Outlet {
 
 /// Alerts that left the queue: dropped, and counted as such, unless an Alertmanager takes them; also when the task that
 /// sends them is cancelled.
-struct Departed<'a> {
-    parts: &'a OutletParts,
+struct InFlight<'a> {
+    parts: &'a AlertQueueParts,
     alerts: u64,
-    taken: bool,
+    is_sent: bool,
 }
 
-impl Drop for Departed<'_> {
+impl Drop for InFlight<'_> {
     fn drop(&mut self) {
-        let OutletParts { metrics, labels, .. } = self.parts;
-        let counter = if self.taken { &metrics.sent } else { &metrics.dropped };
+        let AlertQueueParts { metrics, labels, .. } = self.parts;
+        let counter = if self.is_sent { &metrics.sent } else { &metrics.dropped };
         counter.get_or_create(labels).inc_by(self.alerts);
     }
 }
 
 impl Shared {
     async fn run(&self) {
-        let OutletParts { labels, metrics, drain, url, access, .. } = &self.parts;
-        let mut connection = Connection::new(access.clone(), ANSWER_TIMEOUT);
+        let AlertQueueParts { labels, metrics, drain, url, auth, .. } = &self.parts;
+        let mut connection = Connection::new(auth.clone(), RESPONSE_TIMEOUT);
         loop {
             let batch: Vec<Arc<WireAlert>> = {
                 let mut queue = self.queue.lock();
@@ -126,9 +126,9 @@ impl Shared {
             }
             let count = batch.len() as u64;
             metrics.queued.get_or_create(labels).dec_by(count as i64);
-            let mut departed = Departed { parts: &self.parts, alerts: count, taken: false };
+            let mut in_flight = InFlight { parts: &self.parts, alerts: count, is_sent: false };
             match self.deliver(&mut connection, &batch).await {
-                Ok(()) => departed.taken = true,
+                Ok(()) => in_flight.is_sent = true,
                 Err(error) => tracing::warn!(alertmanager = url, %error, count, "alerts could not be sent"),
             }
         }
@@ -136,18 +136,18 @@ impl Shared {
 
     /// Sends a batch, several times if need be.
     async fn deliver(&self, connection: &mut Connection, batch: &[Arc<WireAlert>]) -> Result<(), ClientError> {
-        let mut backoff = Backoff::new(FIRST_PAUSE, PAUSE_MAX);
+        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         let mut attempt = 1;
         loop {
             let Err(error) = connection.send(|client| client.post(&self.parts.url).json(batch)).await else {
                 return Ok(());
             };
             self.parts.metrics.errors.get_or_create(&self.parts.labels).inc();
-            if !may_pass(&error) || attempt == ATTEMPTS {
+            if !is_retryable(&error) || attempt == ATTEMPTS {
                 return Err(error);
             }
-            let asked = if let ClientError::Refused(refusal) = &error { refusal.retry_after } else { None };
-            sleep(backoff.next_delay().max(asked.unwrap_or_default()).min(PAUSE_MAX)).await;
+            let retry_after = if let ClientError::Rejected(rejection) = &error { rejection.retry_after } else { None };
+            sleep(backoff.next_delay().max(retry_after.unwrap_or_default()).min(BACKOFF_MAX)).await;
             attempt += 1;
         }
     }
@@ -155,11 +155,11 @@ impl Shared {
 
 /// Whether the same request may be taken later. Alertmanager refuses alerts for good with 400 and fails with 500
 /// (`api/v2/openapi.yaml`); proxies before it answer with the other statuses.
-fn may_pass(error: &ClientError) -> bool {
+fn is_retryable(error: &ClientError) -> bool {
     match error {
-        ClientError::Refused(refusal) => {
-            refusal.status.is_server_error()
-                || matches!(refusal.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT)
+        ClientError::Rejected(rejection) => {
+            rejection.status.is_server_error()
+                || matches!(rejection.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT)
         }
         ClientError::File { .. } | ClientError::Http(_) => true,
     }
@@ -172,10 +172,10 @@ mod tests {
     use skald_rules::Notice;
 
     use super::*;
-    use crate::{metrics::user, mock_server::StandIn};
+    use crate::{metrics::user, mock_server::MockServer};
 
     #[tokio::test]
-    async fn what_is_sent_again_and_what_is_lost() {
+    async fn retries_and_drops() {
         let notice = Notice { labels: Labels::empty(), annotations: Default::default(), starts_at: 1, ends_at: 2 };
         let alert = Arc::new(WireAlert::new(notice, &Default::default(), String::new()));
         // (the server's first answers, alerts, sizes of the requests, sent, dropped, failed requests)
@@ -186,24 +186,24 @@ mod tests {
             (&[400], 300, &[256, 44], 44, 256, 1),
             (&[401], 3, &[3], 0, 3, 1),
         ] {
-            let (server, senders) = (StandIn::start(statuses).await, Senders::default());
+            let (server, senders) = (MockServer::start(statuses).await, Senders::default());
             let metrics = Metrics::new(&mut Registry::default());
             let labels = user(&TenantId::new("t").unwrap());
-            let parts = OutletParts {
-                access: Access::default(),
+            let parts = AlertQueueParts {
+                auth: ClientAuth::default(),
                 url: format!("{}/api/v2/alerts", server.url),
                 capacity: 500,
                 labels: labels.clone(),
                 metrics: metrics.clone(),
                 drain: senders.drain(),
             };
-            let outlet = Outlet::start(parts, &senders);
+            let queue = AlertQueue::start(parts, &senders);
             // The task waits already when the alerts come, and is told to end right after them.
             tokio::task::yield_now().await;
-            outlet.push(&vec![Arc::clone(&alert); alerts]);
+            queue.push(&vec![Arc::clone(&alert); alerts]);
             senders.shutdown().await;
             let size = |body: &[u8]| serde_json::from_slice::<Vec<serde_json::Value>>(body).unwrap().len();
-            assert_eq!(server.asked().iter().map(|asked| size(&asked.body)).collect::<Vec<_>>(), requests);
+            assert_eq!(server.requests().iter().map(|request| size(&request.body)).collect::<Vec<_>>(), requests);
             let counters = [&metrics.sent, &metrics.dropped, &metrics.errors];
             let counted = counters.map(|counter| counter.get_or_create(&labels).get());
             assert_eq!(counted, [sent, dropped, errors], "{statuses:?}");
@@ -218,26 +218,29 @@ mod tests {
         let notice = Notice { labels: Labels::empty(), annotations: Default::default(), starts_at: 1, ends_at: 2 };
         let alert = Arc::new(WireAlert::new(notice, &Default::default(), String::new()));
         for (status, sent, dropped) in [(301, 0, 1), (302, 0, 1), (303, 0, 1), (307, 1, 0), (308, 1, 0)] {
-            let (server, senders) = (StandIn::start(&[]).await, Senders::default());
-            let proxy = StandIn::redirecting(status, &format!("{}/api/v2/alerts", server.url)).await;
+            let (server, senders) = (MockServer::start(&[]).await, Senders::default());
+            let proxy = MockServer::redirecting(status, &format!("{}/api/v2/alerts", server.url)).await;
             let metrics = Metrics::new(&mut Registry::default());
             let labels = user(&TenantId::new("t").unwrap());
-            let parts = OutletParts {
-                access: Access::default(),
+            let parts = AlertQueueParts {
+                auth: ClientAuth::default(),
                 url: format!("{}/api/v2/alerts", proxy.url),
                 capacity: 500,
                 labels: labels.clone(),
                 metrics: metrics.clone(),
                 drain: senders.drain(),
             };
-            let outlet = Outlet::start(parts, &senders);
-            outlet.push(&[Arc::clone(&alert)]);
+            let queue = AlertQueue::start(parts, &senders);
+            queue.push(&[Arc::clone(&alert)]);
             senders.shutdown().await;
             let counted = [&metrics.sent, &metrics.dropped].map(|counter| counter.get_or_create(&labels).get());
             assert_eq!(counted, [sent, dropped], "{status}");
-            let arrived = server.asked();
+            let arrived = server.requests();
             assert_eq!(arrived.len() as u64, sent, "{status}");
-            assert!(arrived.iter().all(|asked| asked.method == "POST" && asked.body.starts_with(b"[{")), "{status}");
+            assert!(
+                arrived.iter().all(|request| request.method == "POST" && request.body.starts_with(b"[{")),
+                "{status}"
+            );
         }
     }
 }

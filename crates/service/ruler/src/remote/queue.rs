@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_make_room() {
+    fn a_full_queue_drops_the_oldest_requests() {
         let folder = tempfile::tempdir().unwrap();
         let (queue, gauge) = open(&folder, 10);
         assert_eq!(queue.append(b"12345", 5).unwrap(), 0);

@@ -12,13 +12,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Targets, queue::Queue};
 use crate::{
-    client::{Access, ClientError, Connection},
+    client::{ClientAuth, ClientError, Connection},
     metrics::{Metrics, user},
 };
 
 /// Before the second attempt; doubled for every further one up to [`PAUSE_MAX`].
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct Sender {
     pub(super) tenant: TenantId,
@@ -32,18 +32,18 @@ pub(super) struct Sender {
 }
 
 /// What came of a request.
-enum Sent {
-    Taken,
+enum SendOutcome {
+    Accepted,
     /// It never will be.
-    Refused(String),
-    Later(Delay),
+    Rejected(String),
+    Retry(Delay),
 }
 
 /// Why nothing can be sent at the moment.
 struct Delay {
     reason: String,
     /// How long the receiver wants to be left alone.
-    asked: Duration,
+    retry_after: Duration,
 }
 
 impl Delay {
@@ -54,7 +54,7 @@ impl Delay {
 
 impl From<String> for Delay {
     fn from(reason: String) -> Self {
-        Self { reason, asked: Duration::ZERO }
+        Self { reason, retry_after: Duration::ZERO }
     }
 }
 
@@ -62,7 +62,7 @@ impl Sender {
     /// Runs until cancelled; between two requests nothing is held, and one that was cut off is sent again.
     pub(super) async fn run(self) {
         let mut connection: Option<(RemoteWriteTarget, Connection)> = None;
-        let mut backoff = Backoff::new(FIRST_PAUSE, PAUSE_MAX);
+        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         let mut is_failing = false;
         loop {
             let outcome = self.step(&mut connection).await;
@@ -88,7 +88,7 @@ impl Sender {
                 tracing::warn!(tenant = %self.tenant, target, error, "recorded samples wait to be sent");
             }
             self.metrics.samples_retried.get_or_create(&user(&self.tenant)).inc();
-            sleep(backoff.next_delay().max(delay.asked)).await;
+            sleep(backoff.next_delay().max(delay.retry_after)).await;
         }
     }
 
@@ -101,21 +101,21 @@ impl Sender {
         let target = self.targets.of(&self.tenant).remove(&self.name);
         let target = target.ok_or_else(|| "the receiver is not configured".to_owned())?;
         let (target, connection) = match connection {
-            Some(known) if known.0 == target => known,
+            Some(cached) if cached.0 == target => cached,
             other => {
                 let timeout = target.remote_timeout.0;
-                let connection = Connection::new(Access::of_target(&target), timeout);
+                let connection = Connection::new(ClientAuth::of_target(&target), timeout);
                 other.insert((target, connection))
             }
         };
         let labels = user(&self.tenant);
         match self.send(connection, target, body.into()).await {
-            Sent::Taken => self.metrics.samples_sent.get_or_create(&labels).inc_by(request.samples),
-            Sent::Refused(error) => {
+            SendOutcome::Accepted => self.metrics.samples_sent.get_or_create(&labels).inc_by(request.samples),
+            SendOutcome::Rejected(error) => {
                 tracing::warn!(tenant = %self.tenant, target = self.name, error, "recorded samples are refused");
                 self.metrics.samples_failed.get_or_create(&labels).inc_by(request.samples)
             }
-            Sent::Later(delay) => return Err(delay),
+            SendOutcome::Retry(delay) => return Err(delay),
         };
         let queue = Arc::clone(&self.queue);
         blocking(move || queue.remove(request)).await.map_err(Delay::from_error)?.map_err(Delay::from_error)?;
@@ -124,9 +124,9 @@ impl Sender {
 
     /// The statuses are those of the specification of remote write 1.0, "Retries & Backoff": 5xx is tried again, 429 may
     /// be, other 4xx never.
-    async fn send(&self, connection: &mut Connection, target: &RemoteWriteTarget, body: Bytes) -> Sent {
+    async fn send(&self, connection: &mut Connection, target: &RemoteWriteTarget, body: Bytes) -> SendOutcome {
         let names_tenant = target.headers.keys().any(|name| name.eq_ignore_ascii_case(skald_server::ORG_ID));
-        let answer = connection.send(|client| {
+        let response = connection.send(|client| {
             let request = client
                 .post(&target.url)
                 .header(header::CONTENT_TYPE, "application/x-protobuf")
@@ -138,20 +138,20 @@ impl Sender {
                 false => request.header(skald_server::ORG_ID, self.tenant.as_str()),
             }
         });
-        let error = match answer.await {
-            Ok(()) => return Sent::Taken,
+        let error = match response.await {
+            Ok(()) => return SendOutcome::Accepted,
             Err(error) => error,
         };
         let reason = error.to_string();
-        let ClientError::Refused(refusal) = error else { return Sent::Later(reason.into()) };
-        let waits = match refusal.status {
+        let ClientError::Rejected(rejection) = error else { return SendOutcome::Retry(reason.into()) };
+        let should_retry = match rejection.status {
             StatusCode::TOO_MANY_REQUESTS => target.queue_config.unwrap_or_default().retry_on_http_429,
             // The URL is wrong, not the samples.
             status => status.is_server_error() || status.is_redirection(),
         };
-        match waits {
-            true => Sent::Later(Delay { reason, asked: refusal.retry_after.unwrap_or_default() }),
-            false => Sent::Refused(reason),
+        match should_retry {
+            true => SendOutcome::Retry(Delay { reason, retry_after: rejection.retry_after.unwrap_or_default() }),
+            false => SendOutcome::Rejected(reason),
         }
     }
 }
@@ -167,7 +167,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        mock_server::StandIn,
+        mock_server::MockServer,
         remote::{Recorded, RemoteWriter},
     };
 
@@ -187,11 +187,11 @@ mod tests {
 
     /// Answers as the specification of remote write 1.0 has them ("Retries & Backoff"), each for one sample.
     #[tokio::test]
-    async fn answers_and_what_becomes_of_the_samples() {
+    async fn status_decides_between_retry_and_drop() {
         let after = |status, value: &str| (status, Some((header::RETRY_AFTER, value.to_owned())));
         let elsewhere = |status| (status, Some((header::LOCATION, "/other".to_owned())));
         // (the first answer, whether samples wait when there are too many, requests, taken, lost)
-        for (answer, waits, requests, taken, lost) in [
+        for (response, should_retry, requests, accepted, lost) in [
             ((200, None), true, 1, 1, 0),
             ((204, None), true, 1, 1, 0),
             ((400, None), true, 1, 0, 1),
@@ -203,38 +203,38 @@ mod tests {
             (elsewhere(308), true, 2, 1, 0),
             (elsewhere(302), true, 2, 1, 0),
         ] {
-            let what = format!("{answer:?}, waits: {waits}");
-            let begun = std::time::Instant::now();
-            let patience = Duration::from_secs(u64::from(what.contains("retry-after")));
-            let (server, folder) = (StandIn::answering([answer]).await, tempfile::tempdir().unwrap());
+            let case = format!("{response:?}, retry: {should_retry}");
+            let started = std::time::Instant::now();
+            let min_duration = Duration::from_secs(u64::from(case.contains("retry-after")));
+            let (server, folder) = (MockServer::responding([response]).await, tempfile::tempdir().unwrap());
             let metrics = Metrics::new(&mut Registry::default());
             let mut targets = targets(&server.url);
             let mut config = (*targets.config).clone();
             let all = config.remote_write.clients.get_mut("all").unwrap();
-            all.queue_config = Some(QueueConfig { retry_on_http_429: waits });
+            all.queue_config = Some(QueueConfig { retry_on_http_429: should_retry });
             targets.config = Arc::new(config);
             let writer = RemoteWriter::start(folder.path().to_owned(), targets, metrics.clone()).await.unwrap();
             let tenant = TenantId::new("u").unwrap();
             writer.write(&tenant, &[Recorded { labels: Labels::empty(), value: 1.0, time_ms: 1 }]).await;
             writer.shutdown().await;
-            let took = begun.elapsed();
-            assert!(took >= patience, "{what}: {took:?}, {} requests", server.asked().len());
-            let asked = server.asked();
-            assert_eq!(asked.len(), requests, "{what}");
-            for asked in &asked {
-                assert!(asked.method == "POST" && !asked.body.is_empty(), "{what}");
-                let agent = asked.headers["user-agent"].to_str().unwrap();
+            let duration = started.elapsed();
+            assert!(duration >= min_duration, "{case}: {duration:?}, {} requests", server.requests().len());
+            let received = server.requests();
+            assert_eq!(received.len(), requests, "{case}");
+            for received in &received {
+                assert!(received.method == "POST" && !received.body.is_empty(), "{case}");
+                let agent = received.headers["user-agent"].to_str().unwrap();
                 assert!(agent.starts_with("Skald/"), "{agent}");
             }
             let labels = user(&tenant);
             let counted = [&metrics.samples_sent, &metrics.samples_failed].map(|c| c.get_or_create(&labels).get());
-            assert_eq!(counted, [taken, lost], "{what}");
+            assert_eq!(counted, [accepted, lost], "{case}");
         }
     }
 
     #[tokio::test]
-    async fn what_is_sent_again_and_what_is_lost() {
-        let (server, folder) = (StandIn::start(&[500, 429, 400]).await, tempfile::tempdir().unwrap());
+    async fn retries_and_drops() {
+        let (server, folder) = (MockServer::start(&[500, 429, 400]).await, tempfile::tempdir().unwrap());
         let metrics = Metrics::new(&mut Registry::default());
         let writer = RemoteWriter::start(folder.path().to_owned(), targets(&server.url), metrics.clone());
         let (writer, tenant) = (writer.await.unwrap(), TenantId::new("u").unwrap());
@@ -242,7 +242,7 @@ mod tests {
             writer.write(&tenant, &[Recorded { labels: Labels::empty(), value: 1.0, time_ms }]).await;
         }
         writer.shutdown().await;
-        let bodies: Vec<_> = server.asked().into_iter().map(|asked| asked.body).collect();
+        let bodies: Vec<_> = server.requests().into_iter().map(|received| received.body).collect();
         assert!(bodies.len() == 4 && bodies[0] == bodies[1] && bodies[1] == bodies[2] && bodies[2] != bodies[3]);
         let labels = user(&tenant);
         assert_eq!(metrics.samples_retried.get_or_create(&labels).get(), 2);
@@ -252,7 +252,7 @@ mod tests {
 
     #[tokio::test]
     async fn tenants_have_receivers_of_their_own() {
-        let (server, folder) = (StandIn::start(&[]).await, tempfile::tempdir().unwrap());
+        let (server, folder) = (MockServer::start(&[]).await, tempfile::tempdir().unwrap());
         let metrics = Metrics::new(&mut Registry::default());
         let writer = RemoteWriter::start(folder.path().to_owned(), targets(&server.url), metrics).await.unwrap();
         for tenant in ["t", "u"] {
@@ -260,11 +260,12 @@ mod tests {
             writer.write(&TenantId::new(tenant).unwrap(), &samples).await;
         }
         writer.shutdown().await;
-        let asked = server.asked().into_iter();
-        let mut asked: Vec<_> = asked.map(|asked| (asked.path, asked.headers["x-scope-orgid"].clone())).collect();
-        asked.sort_by(|a, b| (&a.0, a.1.as_bytes()).cmp(&(&b.0, b.1.as_bytes())));
+        let received = server.requests().into_iter();
+        let mut received: Vec<_> =
+            received.map(|received| (received.path, received.headers["x-scope-orgid"].clone())).collect();
+        received.sort_by(|a, b| (&a.0, a.1.as_bytes()).cmp(&(&b.0, b.1.as_bytes())));
         assert_eq!(
-            asked,
+            received,
             [("/all", "t"), ("/all", "u"), ("/own", "other")]
                 .map(|(path, tenant)| (path.to_owned(), tenant.parse().unwrap()))
         );

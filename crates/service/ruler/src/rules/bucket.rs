@@ -30,11 +30,11 @@ const SETTLED_AFTER_MS: i64 = 10_000;
 pub(crate) struct BucketRules {
     store: Arc<dyn BlobStore>,
     clock: Clock,
-    known: Mutex<HashMap<String, Known>>,
+    cached: Mutex<HashMap<String, CachedGroup>>,
 }
 
 #[derive(Clone)]
-struct Known {
+struct CachedGroup {
     meta: BlobMeta,
     read_ms: i64,
     /// The last version that could be read.
@@ -44,7 +44,7 @@ struct Known {
 
 impl BucketRules {
     pub(crate) fn new(store: Arc<dyn BlobStore>, clock: Clock) -> Self {
-        Self { store, clock, known: Mutex::default() }
+        Self { store, clock, cached: Mutex::default() }
     }
 
     pub(super) async fn load(&self, tenant: Option<&TenantId>) -> Result<Loaded, RuleStoreError> {
@@ -63,17 +63,17 @@ impl BucketRules {
             }
         }
         if tenant.is_none() {
-            let there: std::collections::HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
-            self.known.lock().retain(|key, _| there.contains(key.as_str()));
+            let listed_keys: std::collections::HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
+            self.cached.lock().retain(|key, _| listed_keys.contains(key.as_str()));
         }
         let reads = stream::iter(listed).map(|meta| self.read(meta)).buffered(READS_MAX);
         let mut loaded = Loaded::default();
         for outcome in reads.collect::<Vec<_>>().await {
-            let Some((key, known)) = outcome? else { continue };
-            if known.broken {
+            let Some((key, cached)) = outcome? else { continue };
+            if cached.broken {
                 loaded.broken.insert(key.tenant.clone());
             }
-            if let Some(group) = known.group {
+            if let Some(group) = cached.group {
                 loaded.rules.insert(key, group);
             }
         }
@@ -81,17 +81,17 @@ impl BucketRules {
     }
 
     /// One group, from memory where it has not changed; `None` for an object that is no group or has gone.
-    async fn read(&self, meta: BlobMeta) -> Result<Option<(GroupKey, Known)>, RuleStoreError> {
+    async fn read(&self, meta: BlobMeta) -> Result<Option<(GroupKey, CachedGroup)>, RuleStoreError> {
         let Some(key) = group_of(&meta.key) else {
             tracing::warn!(key = meta.key, "an object among the rules is none");
             return Ok(None);
         };
-        let before = self.known.lock().get(&meta.key).cloned();
-        if let Some(known) = &before
-            && known.meta == meta
-            && known.read_ms - meta.modified_ms > SETTLED_AFTER_MS
+        let before = self.cached.lock().get(&meta.key).cloned();
+        if let Some(cached) = &before
+            && cached.meta == meta
+            && cached.read_ms - meta.modified_ms > SETTLED_AFTER_MS
         {
-            return Ok(before.map(|known| (key, known)));
+            return Ok(before.map(|cached| (key, cached)));
         }
         let read_ms = self.clock.now_ms();
         let body = match self.store.get(&meta.key).await {
@@ -107,21 +107,21 @@ impl BucketRules {
         let parsed = parsed.await.unwrap_or_else(|error| Err(error.to_string()));
         // The key says the name, whatever the text does: it may be a copy.
         let parsed = parsed.map(|group| RuleGroup { name: key.group.clone(), ..group });
-        let known = match parsed {
-            Ok(group) => Known { meta, read_ms, group: Some(Arc::new(group)), broken: false },
+        let cached = match parsed {
+            Ok(group) => CachedGroup { meta, read_ms, group: Some(Arc::new(group)), broken: false },
             Err(error) => {
                 tracing::warn!(group = %key, error, "rules in the bucket cannot be read, the last good ones hold");
-                Known { meta, read_ms, group: before.and_then(|known| known.group), broken: true }
+                CachedGroup { meta, read_ms, group: before.and_then(|cached| cached.group), broken: true }
             }
         };
-        self.known.lock().insert(known.meta.key.clone(), known.clone());
-        Ok(Some((key, known)))
+        self.cached.lock().insert(cached.meta.key.clone(), cached.clone());
+        Ok(Some((key, cached)))
     }
 
     pub(super) async fn put(&self, key: &GroupKey, group: &RuleGroup) -> Result<(), RuleStoreError> {
         let key = key_of(ROOT, key);
         self.store.put(&key, Bytes::from(group.to_yaml())).await?;
-        self.known.lock().remove(&key);
+        self.cached.lock().remove(&key);
         Ok(())
     }
 
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_last_good_version_holds() {
+    async fn the_last_valid_version_stays_in_effect() {
         let store = Arc::new(MemoryStore::new());
         let rules = BucketRules::new(store.clone(), Clock::system());
         let group = |interval: &str| RuleGroup::parse(&format!("name: g\ninterval: {interval}\nrules: []")).unwrap();

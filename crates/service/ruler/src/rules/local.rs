@@ -23,12 +23,12 @@ pub(crate) struct LocalRules {
 struct Shared {
     directory: PathBuf,
     /// The last good content of each file.
-    known: Mutex<HashMap<PathBuf, Vec<Arc<RuleGroup>>>>,
+    cached: Mutex<HashMap<PathBuf, Vec<Arc<RuleGroup>>>>,
 }
 
 impl LocalRules {
     pub(crate) fn new(directory: PathBuf) -> Self {
-        Self { shared: Arc::new(Shared { directory, known: Mutex::default() }) }
+        Self { shared: Arc::new(Shared { directory, cached: Mutex::default() }) }
     }
 
     pub(super) async fn load(&self, tenant: Option<&TenantId>) -> Result<Loaded, RuleStoreError> {
@@ -72,12 +72,12 @@ impl Shared {
         match parsed {
             Ok(content) => {
                 let groups: Vec<_> = content.groups.into_iter().map(Arc::new).collect();
-                self.known.lock().insert(file.to_owned(), groups.clone());
+                self.cached.lock().insert(file.to_owned(), groups.clone());
                 (groups, false)
             }
             Err(error) => {
                 tracing::warn!(file = %file.display(), error, "a rule file cannot be read, the last good rules hold");
-                (self.known.lock().get(file).cloned().unwrap_or_default(), true)
+                (self.cached.lock().get(file).cloned().unwrap_or_default(), true)
             }
         }
     }
