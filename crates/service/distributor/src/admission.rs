@@ -15,13 +15,13 @@ use crate::{
     numbering::Numbering,
     rates::{StreamRates, StreamVerdict},
     rejection::{Reason, Rejection, Rejections},
-    times::Times,
+    timestamps::Timestamps,
 };
 
 /// A push after admission.
 #[derive(Debug, Default)]
 pub(crate) struct Admitted {
-    taken: BatchEncoder,
+    accepted: BatchEncoder,
     /// Entries taken.
     pub(crate) lines: u64,
     /// Bytes of lines and metadata taken, as limits count them.
@@ -48,7 +48,7 @@ pub(crate) fn admit(
 ) -> Admitted {
     let entries = body.streams.iter().flat_map(|stream| &stream.entries);
     let bytes = entries.map(|entry| entry.line.len() + ENTRY_BYTES).sum::<usize>() + body.streams.len() * STREAM_BYTES;
-    let mut out = Admitted { taken: BatchEncoder::with_capacity(bytes), ..Admitted::default() };
+    let mut out = Admitted { accepted: BatchEncoder::with_capacity(bytes), ..Admitted::default() };
     if !body.unread.is_empty() {
         // Entries that could not be read belong to no stream.
         let Unread { entries, bytes, .. } = body.unread;
@@ -56,21 +56,21 @@ pub(crate) fn admit(
     }
     let levels = LevelDetector::of_tenant(limits);
     let mut admission = Admission { tenant, limits, rates, now, levels: levels.as_ref(), out };
-    let mut room = Room::default();
+    let mut buffers = Buffers::default();
     let mut label_pairs = LabelsBuilder::new();
     let labels = body
         .streams
         .iter()
         .map(|stream| (!stream.entries.is_empty()).then(|| labels::admit(&stream.labels, limits, &mut label_pairs)));
     let labels: Vec<_> = labels.collect();
-    let times = Times::of(&body.streams, labels.iter().map(|labels| labels.as_ref()?.as_ref().ok()), limits);
-    for (place, (stream, labels)) in body.streams.iter().zip(labels).enumerate() {
+    let timestamps = Timestamps::of(&body.streams, labels.iter().map(|labels| labels.as_ref()?.as_ref().ok()), limits);
+    for (position, (stream, labels)) in body.streams.iter().zip(labels).enumerate() {
         match labels {
             None => {}
-            Some(Ok(labels)) => admission.stream(place, stream, &labels, &times, &mut room),
+            Some(Ok(labels)) => admission.stream(position, stream, &labels, &timestamps, &mut buffers),
             Some(Err(Rejection { reason, text })) => {
                 let bytes = stream.entries.iter().map(|e| e.line.len() as u64).sum();
-                admission.out.rejections.add(place, reason, stream.entries.len() as u64, bytes, || text);
+                admission.out.rejections.add(position, reason, stream.entries.len() as u64, bytes, || text);
             }
         }
     }
@@ -89,7 +89,7 @@ struct Admission<'p> {
 
 /// Memory that is used for stream after stream.
 #[derive(Default)]
-struct Room<'a> {
+struct Buffers<'a> {
     /// One for each part of the stream in hand.
     parts: Vec<StreamBatchBuilder>,
     metadata: Metadata<'a>,
@@ -98,59 +98,59 @@ struct Room<'a> {
 impl Admission<'_> {
     fn stream<'a>(
         &mut self,
-        place: usize,
+        position: usize,
         stream: &'a PushStream<'a>,
         labels: &Labels,
-        times: &Times,
-        room: &mut Room<'a>,
+        timestamps: &Timestamps,
+        buffers: &mut Buffers<'a>,
     ) {
         let limits = self.limits;
         let rules = EntryRules::new(limits, self.levels, labels, self.now);
         let line_bytes: u64 = stream.entries.iter().map(|e| e.line.len() as u64).sum();
-        let refused = match self.rates.admit(self.tenant, labels, line_bytes, limits, self.now) {
+        let verdict = match self.rates.admit(self.tenant, labels, line_bytes, limits, self.now) {
             StreamVerdict::Shards(shards) => Ok(shards as usize),
             StreamVerdict::Limited => Err(Reason::PerStreamRateLimit),
-            StreamVerdict::TooMuchAtOnce => Err(Reason::StreamBurst),
+            StreamVerdict::OverBurst => Err(Reason::StreamBurst),
         };
-        let shards = match refused {
+        let shards = match verdict {
             Ok(shards) => shards,
             Err(reason) => {
                 let text = || stream_limit_text(reason, labels, line_bytes, limits);
-                return self.out.rejections.add(place, reason, stream.entries.len() as u64, line_bytes, text);
+                return self.out.rejections.add(position, reason, stream.entries.len() as u64, line_bytes, text);
             }
         };
-        room.parts.resize_with(shards.max(room.parts.len()), StreamBatchBuilder::default);
-        let mut moved = times.of_stream(place).peekable();
-        let mut taken = 0;
+        buffers.parts.resize_with(shards.max(buffers.parts.len()), StreamBatchBuilder::default);
+        let mut moved = timestamps.of_stream(position).peekable();
+        let mut accepted = 0;
         for (index, entry) in stream.entries.iter().enumerate() {
             let timestamp = moved.next_if(|&(entry, _)| entry == index).map_or(entry.timestamp, |(_, at)| at);
-            let checked = match rules.admit(stream, entry, &mut room.metadata) {
+            let checked = match rules.admit(stream, entry, &mut buffers.metadata) {
                 Ok(checked) => checked,
                 Err(fault) => {
                     let text = || rules.describe(entry, fault);
-                    self.out.rejections.add(place, fault.reason(), 1, entry.line.len() as u64, text);
+                    self.out.rejections.add(position, fault.reason(), 1, entry.line.len() as u64, text);
                     continue;
                 }
             };
             let level = checked.level.as_deref().map(|level| (DETECTED_LEVEL, level));
-            let metadata = room.metadata.iter().map(|(n, v)| (&**n, *v)).chain(level);
+            let metadata = buffers.metadata.iter().map(|(n, v)| (&**n, *v)).chain(level);
             let metadata_bytes = metadata.clone().map(|(n, v)| (n.len() + v.len()) as u64).sum::<u64>();
             // More than fits into the tenant's burst is refused as a whole, so the rest is only counted:
             // metadata that entries share would make much of a small body.
             if self.out.bytes as f64 <= limits.ingestion_burst_bytes() {
-                let shard = taken % shards;
-                let rows = &mut room.parts[shard];
+                let shard = accepted % shards;
+                let rows = &mut buffers.parts[shard];
                 rows.push(timestamp, checked.line, metadata.map(|(n, v)| (n, v.as_bytes())));
                 if rows.is_full() {
                     self.add(labels, shards, shard, rows);
                 }
             }
-            taken += 1;
+            accepted += 1;
             self.out.lines += 1;
             self.out.metadata_bytes += metadata_bytes;
             self.out.bytes += checked.line.len() as u64 + metadata_bytes;
         }
-        for (shard, rows) in room.parts.iter_mut().enumerate().filter(|(_, rows)| !rows.is_empty()) {
+        for (shard, rows) in buffers.parts.iter_mut().enumerate().filter(|(_, rows)| !rows.is_empty()) {
             self.add(labels, shards, shard, rows);
         }
     }
@@ -158,8 +158,8 @@ impl Admission<'_> {
     /// Encodes rows of part `shard` of a stream.
     fn add(&mut self, labels: &Labels, shards: usize, shard: usize, rows: &mut StreamBatchBuilder) {
         match shards {
-            1 => self.out.taken.add(labels, rows),
-            _ => self.out.taken.add(&with_shard(labels, shard), rows),
+            1 => self.out.accepted.add(labels, rows),
+            _ => self.out.accepted.add(&with_shard(labels, shard), rows),
         }
     }
 }
@@ -187,13 +187,13 @@ fn with_shard(labels: &Labels, shard: usize) -> Labels {
 impl Admitted {
     /// True when nothing was taken.
     pub(crate) fn is_empty(&self) -> bool {
-        self.taken.is_empty()
+        self.accepted.is_empty()
     }
 
     /// The batches of what was taken, with their rows numbered; the number names the push.
     pub(crate) fn encode(self, numbering: &Numbering, now: Timestamp) -> (u64, Vec<StreamBatch>) {
         let number = numbering.number(now, self.lines);
-        (number, self.taken.finish(number))
+        (number, self.accepted.finish(number))
     }
 }
 
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn the_good_part_of_a_push_is_taken() {
+    fn the_valid_part_of_a_push_is_accepted() {
         let limits = Limits { max_line_size: ByteSize(5), ..Limits::default() };
         let admitted = run(vec![stream("a", &["ok", "too long"]), stream("", &["x"]), stream("b", &[])], &limits);
         assert_eq!(admitted.lines, 1);
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hot_stream_is_dealt_round_robin() {
+    fn a_hot_stream_is_sharded_round_robin() {
         let limits = Limits { per_stream_rate_limit: ByteSize(6), ..Limits::default() };
         let (_, batches) = run(vec![stream("a", &["11", "22", "33"])], &limits).encode(&Numbering::default(), NOW);
         let parts: Vec<_> = batches

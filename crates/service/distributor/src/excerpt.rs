@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_things_are_cut() {
+    fn long_texts_are_truncated() {
         assert_eq!(word("short").to_string(), "short");
         assert_eq!(word(&"é".repeat(101)).to_string(), "é".repeat(100) + "…");
         assert_eq!(labels(format_args!("{{{}", "x".repeat(2000))).to_string().len(), 1000 + "…".len());

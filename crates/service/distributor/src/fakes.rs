@@ -16,7 +16,7 @@ use skald_wire::{
 pub(crate) enum Behaviour {
     #[default]
     Store,
-    Refuse,
+    Reject,
     Fail,
     Silent,
 }
@@ -37,14 +37,14 @@ impl IngesterApi for Fake {
                 self.stored.lock().push(request);
                 Ok(pb::PushOutcome::default())
             }
-            Behaviour::Refuse => {
-                let refuse = |batch| pb::RefusedStream {
+            Behaviour::Reject => {
+                let reject = |batch| pb::RefusedStream {
                     batch,
                     reason: "stream_limit".into(),
                     message: "too many".into(),
                     status: 429,
                 };
-                Ok(pb::PushOutcome { refused: (0..request.batches.len() as u32).map(refuse).collect() })
+                Ok(pb::PushOutcome { refused: (0..request.batches.len() as u32).map(reject).collect() })
             }
             Behaviour::Fail => Err(RpcError::Unavailable("gone".into())),
             Behaviour::Silent => std::future::pending().await,

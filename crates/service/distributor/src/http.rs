@@ -20,7 +20,7 @@ use skald_server::ApiError;
 use crate::{
     Distributor,
     excerpt::shorten,
-    push::{BLOCKED, PushError, PushRequest, Refusal},
+    push::{BLOCKED, PushError, PushRequest, RejectedLines},
     sender::Sender,
 };
 
@@ -29,7 +29,7 @@ use crate::{
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// How long a push waits for memory: shorter than an agent's patience, long enough for a query to end or a flush.
-const ROOM_WAIT: Duration = Duration::from_secs(4);
+const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How the user agent of Fluent Bit's output to Loki begins.
 const FLUENT_BIT: &str = "Fluent-Bit";
@@ -51,7 +51,7 @@ async fn push_v1(
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    answer(state.0, PushApi::V1, sender, &headers, body).await
+    respond(state.0, PushApi::V1, sender, &headers, body).await
 }
 
 async fn push_legacy(
@@ -60,11 +60,11 @@ async fn push_legacy(
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    answer(state.0, PushApi::Legacy, sender, &headers, body).await
+    respond(state.0, PushApi::Legacy, sender, &headers, body).await
 }
 
 /// Takes one push and answers as Loki does, in a way that its sender takes as it is meant.
-async fn answer(
+async fn respond(
     distributor: Arc<Distributor>,
     api: PushApi,
     sender: Sender,
@@ -82,23 +82,23 @@ async fn answer(
 /// Fluent Bit gives a batch up after 400 only. Other refusals for good are the same to it as those that pass: the batch
 /// comes again, and where retries have no limit it does so for ever.
 fn for_fluent_bit(error: ApiError) -> ApiError {
-    let comes_again = error.status() == StatusCode::TOO_MANY_REQUESTS || error.status().is_server_error();
-    if comes_again { error } else { ApiError::push(StatusCode::BAD_REQUEST, error.message().to_owned()) }
+    let is_retryable = error.status() == StatusCode::TOO_MANY_REQUESTS || error.status().is_server_error();
+    if is_retryable { error } else { ApiError::push(StatusCode::BAD_REQUEST, error.message().to_owned()) }
 }
 
 async fn push_otlp(state: State<Arc<Distributor>>, sender: Sender, headers: HeaderMap, body: Body) -> Response {
     let encoding = OtlpEncoding::of(&text(&headers, header::CONTENT_TYPE));
-    otlp_answer(push(state.0, PushApi::Otlp, sender, &headers, body).await, encoding)
+    otlp_response(push(state.0, PushApi::Otlp, sender, &headers, body).await, encoding)
 }
 
 /// The outcome as the specification of OTLP has it. Loki answers 204 without a body, which some exporters take
 /// for a failure, and refuses an export with 400 of which it has stored a part.
-fn otlp_answer(outcome: Result<(), PushError>, encoding: OtlpEncoding) -> Response {
+fn otlp_response(outcome: Result<(), PushError>, encoding: OtlpEncoding) -> Response {
     let (mut response, body) = match outcome {
         Ok(()) => (StatusCode::OK.into_response(), encoding.success()),
         // To a blocked tenant's agents, too, the lines are to be dropped and nothing else is wrong.
-        Err(PushError::Refused(refusal @ Refusal { partial: true, .. }) | PushError::Blocked(refusal)) => {
-            (StatusCode::OK.into_response(), encoding.partial_success(refusal.lines, &refusal.text))
+        Err(PushError::Rejected(rejection @ RejectedLines { partial: true, .. }) | PushError::Blocked(rejection)) => {
+            (StatusCode::OK.into_response(), encoding.partial_success(rejection.lines, &rejection.text))
         }
         Err(error) => {
             let error = ApiError::from(error);
@@ -129,14 +129,14 @@ async fn push(
     body: Body,
 ) -> Result<(), PushError> {
     let sender = Arc::new(sender);
-    let mut bytes = announced(headers).unwrap_or(0);
+    let mut bytes = content_length(headers).unwrap_or(0);
     let outcome = match distributor.inflight.try_acquire() {
         Err(_) => Err(PushError::Busy("too many pushes at once, try again".to_owned())),
-        Ok(_place) => {
+        Ok(_permit) => {
             let _counted = InFlight::new(&distributor.metrics.inflight);
             async {
                 let memory = distributor.memory.share(Part::Pushes);
-                let body = read(body, headers, distributor.body_bytes_max, &memory).await?;
+                let body = read_body(body, headers, distributor.body_bytes_max, &memory).await?;
                 bytes = body.len() as u64;
                 let content_type = text(headers, header::CONTENT_TYPE);
                 let content_encoding = text(headers, header::CONTENT_ENCODING);
@@ -147,7 +147,7 @@ async fn push(
         }
     };
     if let Err(error) = &outcome {
-        distributor.note_failure(&sender, bytes, error);
+        distributor.record_failure(&sender, bytes, error);
     }
     outcome
 }
@@ -174,20 +174,20 @@ fn text(headers: &HeaderMap, name: HeaderName) -> String {
 }
 
 /// The length of the body, if the client says it.
-fn announced(headers: &HeaderMap) -> Option<u64> {
+fn content_length(headers: &HeaderMap) -> Option<u64> {
     text(headers, header::CONTENT_LENGTH).parse().ok()
 }
 
 /// The whole body, unless it is larger than `max`. It counts in `memory` as it comes; while there is no room for more,
 /// nothing more is read.
-async fn read(body: Body, headers: &HeaderMap, max: usize, memory: &Share) -> Result<Bytes, PushError> {
-    let announced = announced(headers);
+async fn read_body(body: Body, headers: &HeaderMap, max: usize, memory: &Share) -> Result<Bytes, PushError> {
+    let content_length = content_length(headers);
     let too_large = || {
         // Without an announcement the size is only known to be more than the bound.
-        let size = announced.unwrap_or(max as u64 + 1);
+        let size = content_length.unwrap_or(max as u64 + 1);
         PushError::Body(PushBodyError::TooLarge { what: "", size, max: max as u64 })
     };
-    if announced.is_some_and(|len| len > max as u64) {
+    if content_length.is_some_and(|len| len > max as u64) {
         return Err(too_large());
     }
     let (mut body, mut parts, mut len) = (Limited::new(body, max), Vec::new(), 0);
@@ -199,18 +199,18 @@ async fn read(body: Body, headers: &HeaderMap, max: usize, memory: &Share) -> Re
                 parts.push(data);
             }
             Err(error) if error.is::<LengthLimitError>() => return Err(too_large()),
-            Err(error) => return Err(PushError::BrokenOff(format!("cannot read the body: {error}"))),
+            Err(error) => return Err(PushError::Aborted(format!("cannot read the body: {error}"))),
         }
-        room(memory, len).await?;
+        reserve_memory(memory, len).await?;
     }
     Ok(if parts.len() == 1 { parts.remove(0) } else { parts.concat().into() })
 }
 
 /// Waits until there is room for a body of `len` bytes and as much again, for what is made of it.
-async fn room(memory: &Share, len: usize) -> Result<(), PushError> {
+async fn reserve_memory(memory: &Share, len: usize) -> Result<(), PushError> {
     let bytes = 2 * len as u64;
     let Err(shortage) = memory.hold(bytes) else { return Ok(()) };
-    let waited = tokio::time::timeout(ROOM_WAIT, memory.wait_for(bytes)).await;
+    let waited = tokio::time::timeout(MEMORY_TIMEOUT, memory.wait_for(bytes)).await;
     waited.map_err(|_| PushError::Busy(shortage.to_string()))
 }
 
@@ -222,12 +222,12 @@ impl From<PushError> for ApiError {
                 Self::push(StatusCode::UNPROCESSABLE_ENTITY, shorten(error.to_string()))
             }
             PushError::Body(error) => Self::push(StatusCode::BAD_REQUEST, shorten(error.to_string())),
-            PushError::BrokenOff(text) => Self::push(StatusCode::BAD_REQUEST, shorten(text)),
+            PushError::Aborted(text) => Self::push(StatusCode::BAD_REQUEST, shorten(text)),
             PushError::OverBurst(text) => Self::body_too_large(text),
-            PushError::Refused(refusal) => Self::push(StatusCode::BAD_REQUEST, refusal.text),
+            PushError::Rejected(rejection) => Self::push(StatusCode::BAD_REQUEST, rejection.text),
             PushError::Limited(text) => Self::rate_limited(text, RETRY_AFTER),
-            PushError::Blocked(refusal) => {
-                Self::push(StatusCode::from_u16(BLOCKED).unwrap_or(StatusCode::FORBIDDEN), refusal.text)
+            PushError::Blocked(rejection) => {
+                Self::push(StatusCode::from_u16(BLOCKED).unwrap_or(StatusCode::FORBIDDEN), rejection.text)
             }
             PushError::Busy(text) => Self::unavailable(text, RETRY_AFTER),
             PushError::Unavailable(text) => {
@@ -243,31 +243,31 @@ mod tests {
 
     /// What agents do after each status is in `docs/outside-systems.md`.
     #[test]
-    fn every_refusal_means_the_same_to_fluent_bit() {
+    fn permanent_errors_are_400_for_fluent_bit() {
         let text = || "why".to_owned();
-        let refusal = || Refusal { partial: false, lines: 1, text: text() };
+        let rejection = || RejectedLines { partial: false, lines: 1, text: text() };
         let too_large = PushBodyError::TooLarge { what: "", size: 2, max: 1 };
         for (error, status, to_fluent_bit) in [
             (PushError::Body(too_large), 413, 400),
             (PushError::Body(PushBodyError::NothingFound(text())), 422, 400),
-            (PushError::BrokenOff(text()), 400, 400),
+            (PushError::Aborted(text()), 400, 400),
             (PushError::OverBurst(text()), 413, 400),
-            (PushError::Refused(refusal()), 400, 400),
-            (PushError::Blocked(refusal()), 260, 400),
+            (PushError::Rejected(rejection()), 400, 400),
+            (PushError::Blocked(rejection()), 260, 400),
             (PushError::Limited(text()), 429, 429),
             (PushError::Busy(text()), 503, 503),
             (PushError::Unavailable(text()), 500, 500),
         ] {
             let usual = ApiError::from(error);
-            let told = for_fluent_bit(usual.clone());
-            assert_eq!((usual.status().as_u16(), told.status().as_u16()), (status, to_fluent_bit));
-            assert_eq!(usual.message(), told.message());
+            let converted = for_fluent_bit(usual.clone());
+            assert_eq!((usual.status().as_u16(), converted.status().as_u16()), (status, to_fluent_bit));
+            assert_eq!(usual.message(), converted.message());
         }
     }
 
     #[tokio::test]
-    async fn answers_to_opentelemetry() {
-        let refusal = |partial| Refusal { partial, lines: 2, text: "no".to_owned() };
+    async fn otlp_responses() {
+        let rejection = |partial| RejectedLines { partial, lines: 2, text: "no".to_owned() };
         let unavailable = || Err(PushError::Unavailable("x".to_owned()));
         let partial = &br#"{"partialSuccess":{"errorMessage":"no","rejectedLogRecords":"2"}}"#[..];
         use OtlpEncoding::{Json, Protobuf};
@@ -281,14 +281,14 @@ mod tests {
                 br#"{"message":"no"}"#,
                 None,
             ),
-            (Err(PushError::Refused(refusal(true))), Json, 200, partial, None),
-            (Err(PushError::Blocked(refusal(false))), Json, 200, partial, None),
-            (Err(PushError::Refused(refusal(false))), Json, 400, br#"{"message":"no"}"#, None),
-            (Err(PushError::Refused(refusal(false))), Protobuf, 400, b"\x12\x02no", None),
+            (Err(PushError::Rejected(rejection(true))), Json, 200, partial, None),
+            (Err(PushError::Blocked(rejection(false))), Json, 200, partial, None),
+            (Err(PushError::Rejected(rejection(false))), Json, 400, br#"{"message":"no"}"#, None),
+            (Err(PushError::Rejected(rejection(false))), Protobuf, 400, b"\x12\x02no", None),
             (Err(PushError::Limited("slow".to_owned())), Protobuf, 429, b"\x12\x04slow", Some("1")),
             (unavailable(), Protobuf, 503, b"\x12\x01x", Some("1")),
         ] {
-            let response = otlp_answer(outcome, encoding);
+            let response = otlp_response(outcome, encoding);
             assert_eq!(response.status().as_u16(), status);
             let content_type = if encoding == Json { "application/json" } else { "application/x-protobuf" };
             assert_eq!(response.headers()[header::CONTENT_TYPE], content_type);

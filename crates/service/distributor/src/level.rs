@@ -59,9 +59,9 @@ impl<'n> LevelDetector<'n> {
     pub(crate) fn of_pairs<'p>(&self, pairs: impl Iterator<Item = (&'p str, &'p str)>) -> Option<&'p str> {
         // One look at each pair: most are told apart by the length of their names.
         let possible = pairs.filter(|(name, value)| self.has_length(name.len()) && !value.is_empty());
-        let place = |name: &str| self.names.iter().position(|known| known == name);
-        let ranked = possible.filter_map(|(name, value)| Some((place(name)?, value)));
-        let (_, value) = ranked.min_by_key(|(place, _)| *place)?;
+        let rank = |name: &str| self.names.iter().position(|candidate| candidate == name);
+        let ranked = possible.filter_map(|(name, value)| Some((rank(name)?, value)));
+        let (_, value) = ranked.min_by_key(|(rank, _)| *rank)?;
         Some(of_value(value.as_bytes()).unwrap_or(value))
     }
 
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn pairs_go_by_the_best_name() {
+    fn the_first_configured_name_wins() {
         let names = names();
         let detector = LevelDetector::new(&names);
         type Pairs<'a> = &'a [(&'a str, &'a str)];

@@ -19,13 +19,13 @@ mod metrics;
 mod numbering;
 mod push;
 mod rates;
-mod refusals;
 mod rejection;
+mod rejection_log;
 mod replicate;
 mod sender;
 #[cfg(test)]
 mod tests;
-mod times;
+mod timestamps;
 
 use std::{sync::Arc, time::Duration};
 
@@ -43,7 +43,7 @@ use crate::{
     numbering::Numbering,
     push::INFLIGHT_PUSHES_MAX,
     rates::{StreamRates, TenantRates},
-    refusals::Refusals,
+    rejection_log::RejectionLog,
     replicate::Replicator,
 };
 
@@ -90,7 +90,7 @@ pub struct Distributor {
     replicator: Replicator,
     inflight: Semaphore,
     metrics: Arc<Metrics>,
-    refusals: Refusals,
+    rejection_log: RejectionLog,
 }
 
 impl Distributor {
@@ -113,7 +113,7 @@ impl Distributor {
             replicator: Replicator::new(parts.ingesters, parts.remote_timeout, name, Arc::clone(&metrics)),
             inflight: Semaphore::new(INFLIGHT_PUSHES_MAX),
             metrics,
-            refusals: Refusals::default(),
+            rejection_log: RejectionLog::default(),
         })
     }
 
@@ -125,7 +125,7 @@ impl Distributor {
     /// Waits for calls to ingesters that are still under way. Call it when no new pushes can come.
     pub async fn shutdown(&self) {
         self.replicator.drain(DRAIN_TIMEOUT).await;
-        self.refusals.finish();
+        self.rejection_log.finish();
     }
 
     /// The part of the ingester ring that holds the tenant's streams.

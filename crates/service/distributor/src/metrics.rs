@@ -43,21 +43,22 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    pub(crate) fn register(r: &mut Registry, replication_factor: usize) -> Self {
+    pub(crate) fn register(registry: &mut Registry, replication_factor: usize) -> Self {
         let metadata_bytes = "loki_distributor_structured_metadata_bytes_received";
-        let copies: Gauge = r.metric("loki_distributor_replication_factor", "Copies of every stream");
-        copies.set(replication_factor as i64);
+        let replicas: Gauge = registry.metric("loki_distributor_replication_factor", "Copies of every stream");
+        replicas.set(replication_factor as i64);
         Self {
-            bytes: r.metric("loki_distributor_bytes_received", "Bytes of accepted lines and metadata"),
-            metadata_bytes: r.metric(metadata_bytes, "Bytes of accepted structured metadata"),
-            lines: r.metric("loki_distributor_lines_received", "Accepted lines"),
-            discarded_samples: r.metric("loki_discarded_samples", "Lines that were refused"),
-            discarded_bytes: r.metric("loki_discarded_bytes", "Bytes of lines that were refused"),
-            appends: r.metric("loki_distributor_ingester_appends", "Calls to ingesters"),
-            append_failures: r.metric("loki_distributor_ingester_append_failures", "Calls to ingesters that failed"),
-            append_timeouts: r
+            bytes: registry.metric("loki_distributor_bytes_received", "Bytes of accepted lines and metadata"),
+            metadata_bytes: registry.metric(metadata_bytes, "Bytes of accepted structured metadata"),
+            lines: registry.metric("loki_distributor_lines_received", "Accepted lines"),
+            discarded_samples: registry.metric("loki_discarded_samples", "Lines that were refused"),
+            discarded_bytes: registry.metric("loki_discarded_bytes", "Bytes of lines that were refused"),
+            appends: registry.metric("loki_distributor_ingester_appends", "Calls to ingesters"),
+            append_failures: registry
+                .metric("loki_distributor_ingester_append_failures", "Calls to ingesters that failed"),
+            append_timeouts: registry
                 .metric("loki_distributor_ingester_append_timeouts", "Calls to ingesters that got no answer in time"),
-            inflight: r.metric("skald_distributor_inflight_pushes", "Pushes being worked on"),
+            inflight: registry.metric("skald_distributor_inflight_pushes", "Pushes being worked on"),
         }
     }
 

@@ -47,15 +47,15 @@ pub(crate) enum PushError {
     /// 413, 422 or 400.
     Body(PushBodyError),
     /// 400, if anybody is left to hear it: the body did not arrive.
-    BrokenOff(String),
+    Aborted(String),
     /// 413: more than the tenant may send at once, which no repetition changes.
     OverBurst(String),
     /// 400: some lines were refused for good, the others are stored.
-    Refused(Refusal),
+    Rejected(RejectedLines),
     /// 429: a rate or a number of streams is exceeded, and what it refused may come again. The rest may be stored.
     Limited(String),
     /// The tenant is blocked: [`BLOCKED`].
-    Blocked(Refusal),
+    Blocked(RejectedLines),
     /// 503: no room for another push; retry.
     Busy(String),
     /// 500: fewer than a quorum of replicas; retry.
@@ -64,7 +64,7 @@ pub(crate) enum PushError {
 
 /// Lines that are not taken and need not come again.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Refusal {
+pub(crate) struct RejectedLines {
     /// Whether other lines of the push are stored.
     pub(crate) partial: bool,
     /// How many are refused.
@@ -80,7 +80,7 @@ struct Prepared {
     /// The share of the process's memory for these rows; ingesters of this process hold theirs beside it.
     memory: Share,
     /// When something was refused: whether some of it may come again, and what to say.
-    refused: Option<(bool, Refusal)>,
+    rejected: Option<(bool, RejectedLines)>,
 }
 
 impl Distributor {
@@ -93,16 +93,16 @@ impl Distributor {
         let prepared = blocking(move || this.prepare(request, &limits))
             .await
             .map_err(|_| PushError::Unavailable("the push could not be decoded".into()))??;
-        let Prepared { number, batches, memory, refused } = prepared;
+        let Prepared { number, batches, memory, rejected } = prepared;
         if !batches.is_empty() {
             let stored = self.replicator.replicate(&view, &sender.tenant, number, batches).await;
             stored.map_err(|error| self.replicate_error(&sender, error))?;
         }
         drop(memory);
-        match refused {
+        match rejected {
             None => Ok(()),
-            Some((true, refusal)) => Err(PushError::Limited(refusal.text)),
-            Some((false, refusal)) => Err(PushError::Refused(refusal)),
+            Some((true, rejection)) => Err(PushError::Limited(rejection.text)),
+            Some((false, rejection)) => Err(PushError::Rejected(rejection)),
         }
     }
 
@@ -128,20 +128,20 @@ impl Distributor {
                 _ => example.clone(),
             };
             self.metrics.discarded(&sender.tenant, reason.label(), *entries, *bytes);
-            self.trace(&sender, reason.in_log(), *entries, *bytes, &example);
+            self.log_rejection(&sender, reason.log_label(), *entries, *bytes, &example);
         }
-        let refused = (!admitted.rejections.is_empty()).then(|| {
+        let rejected = (!admitted.rejections.is_empty()).then(|| {
             // What a rate refused must come again; agents drop it with the rest after a 400.
             let limited = admitted.rejections.counts().iter().any(|count| count.reason == Reason::PerStreamRateLimit);
             let (lines, text) = (admitted.rejections.lines(), admitted.rejections.text());
-            (limited, Refusal { partial: !admitted.is_empty(), lines, text })
+            (limited, RejectedLines { partial: !admitted.is_empty(), lines, text })
         });
         if admitted.is_empty() {
-            return Ok(Prepared { number: 0, batches: Vec::new(), memory, refused });
+            return Ok(Prepared { number: 0, batches: Vec::new(), memory, rejected });
         }
         let (number, batches) = admitted.encode(&self.numbering, now);
         memory.note(batches.iter().map(|batch| batch.bytes().len() as u64).sum());
-        Ok(Prepared { number, batches, memory, refused })
+        Ok(Prepared { number, batches, memory, rejected })
     }
 
     fn check_blocked(
@@ -159,7 +159,7 @@ impl Distributor {
         let text = format!("ingestion blocked for user '{tenant}' until '{until}' with status code '{BLOCKED}'");
         self.discard(sender, Reason::Blocked.label(), admitted.lines, admitted.bytes, &text);
         let lines = admitted.lines + admitted.rejections.lines();
-        Err(PushError::Blocked(Refusal { partial: false, lines, text }))
+        Err(PushError::Blocked(RejectedLines { partial: false, lines, text }))
     }
 
     fn check_rate(
@@ -197,13 +197,13 @@ impl Distributor {
 
     fn replicate_error(&self, sender: &Arc<Sender>, error: ReplicateError) -> PushError {
         match error {
-            ReplicateError::Refused { status, reason, text, lines, bytes } => {
+            ReplicateError::Rejected { status, reason, text, lines, bytes } => {
                 let text = shorten(text);
                 self.discard(sender, &reason, lines, bytes, &text);
                 match status {
                     429 => PushError::Limited(text),
                     // Of the other streams nothing is known yet.
-                    _ => PushError::Refused(Refusal { partial: false, lines, text }),
+                    _ => PushError::Rejected(RejectedLines { partial: false, lines, text }),
                 }
             }
             ReplicateError::Ring(error) => PushError::Unavailable(error.to_string()),

@@ -49,7 +49,7 @@ pub(crate) enum StreamVerdict {
     /// Over its rate limit: refuse, it may come again.
     Limited,
     /// More at once than the burst, which no repetition changes.
-    TooMuchAtOnce,
+    OverBurst,
     /// Take it, dealt to this many streams (1: as it is).
     Shards(u32),
 }
@@ -57,23 +57,23 @@ pub(crate) enum StreamVerdict {
 /// Measured rates of streams, as this distributor sees them.
 #[derive(Debug, Default)]
 pub(crate) struct StreamRates {
-    known: Mutex<Known>,
+    table: Mutex<StreamTable>,
     hasher: RandomState,
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct StreamTable {
     /// By a hash of tenant and stream. Two streams with one hash would share a rate, which of a
     /// million streams happens to one pair in thirty million tries.
-    streams: HashMap<u64, StreamRate, BuildHasherDefault<AsItIs>>,
+    streams: HashMap<u64, StreamRate, BuildHasherDefault<IdentityHasher>>,
     swept: Option<Timestamp>,
 }
 
 /// The keys are hashes already.
 #[derive(Debug, Default)]
-struct AsItIs(u64);
+struct IdentityHasher(u64);
 
-impl Hasher for AsItIs {
+impl Hasher for IdentityHasher {
     fn finish(&self) -> u64 {
         self.0
     }
@@ -87,7 +87,7 @@ impl Hasher for AsItIs {
     }
 }
 
-impl Known {
+impl StreamTable {
     /// The rate of a stream that is known, or for which there is room.
     fn stream(&mut self, key: u64, now: Timestamp, new: impl FnOnce() -> StreamRate) -> Option<&mut StreamRate> {
         if self.streams.len() >= STREAMS_MAX && !self.streams.contains_key(&key) {
@@ -125,9 +125,9 @@ impl StreamRates {
         let rate_max = limits.per_stream_rate_limit.0 as f64;
         let burst = limits.per_stream_rate_limit_burst.0 as f64;
         let key = self.hasher.hash_one((tenant.as_str(), labels.hash64()));
-        let mut known = self.known.lock();
+        let mut table = self.table.lock();
         let new = || StreamRate { average: 0.0, at: now, limiter: RateLimiter::new(rate_max, burst, now) };
-        let Some(stream) = known.stream(key, now, new) else { return StreamVerdict::Shards(1) };
+        let Some(stream) = table.stream(key, now, new) else { return StreamVerdict::Shards(1) };
         let elapsed = now.as_nanos().saturating_sub(stream.at.as_nanos()).max(0) as f64;
         stream.average = stream.average * (-elapsed / AVERAGE_NS).exp() + bytes as f64 / (AVERAGE_NS / 1e9);
         stream.at = now;
@@ -142,7 +142,7 @@ impl StreamRates {
         let share = bytes.div_ceil(u64::from(shards));
         match rate_max == 0.0 || burst == 0.0 || stream.limiter.allow(now, share) {
             true => StreamVerdict::Shards(shards),
-            false if share as f64 > burst => StreamVerdict::TooMuchAtOnce,
+            false if share as f64 > burst => StreamVerdict::OverBurst,
             false => StreamVerdict::Limited,
         }
     }
@@ -199,11 +199,11 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_bound_known_streams_are_counted_and_idle_ones_make_room() {
-        let mut known = Known::default();
+    fn a_full_table_keeps_tracked_streams_and_evicts_idle_ones() {
+        let mut table = StreamTable::default();
         let mut at = |key: u64, second: i64| {
             let now = Timestamp(second * SECOND);
-            let stream = known.stream(key, now, || StreamRate {
+            let stream = table.stream(key, now, || StreamRate {
                 average: 0.0,
                 at: now,
                 limiter: RateLimiter::new(1.0, 1.0, now),
@@ -229,6 +229,6 @@ mod tests {
         let labels = Labels::from_pairs([("app", "x")]);
         assert_eq!(rates.admit(&tenant, &labels, 100, &limits, Timestamp(0)), StreamVerdict::Shards(1));
         assert_eq!(rates.admit(&tenant, &labels, 1, &limits, Timestamp(0)), StreamVerdict::Limited);
-        assert_eq!(rates.admit(&tenant, &labels, 101, &limits, Timestamp(SECOND)), StreamVerdict::TooMuchAtOnce);
+        assert_eq!(rates.admit(&tenant, &labels, 101, &limits, Timestamp(SECOND)), StreamVerdict::OverBurst);
     }
 }

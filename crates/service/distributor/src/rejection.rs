@@ -53,7 +53,7 @@ impl Reason {
     }
 
     /// The reason in the log of the process: a finer one where the label hides a mistake of another kind.
-    pub(crate) fn in_log(self) -> &'static str {
+    pub(crate) fn log_label(self) -> &'static str {
         if self == Self::OtherUnit { "wrong_unit_of_time" } else { self.label() }
     }
 }
@@ -118,14 +118,14 @@ impl Rejections {
         bytes: u64,
         text: impl FnOnce() -> String,
     ) {
-        let known = self.counts.iter_mut().find(|count| count.reason == reason);
-        let is_new = known.is_none();
-        if let Some(count) = known {
+        let existing = self.counts.iter_mut().find(|count| count.reason == reason);
+        let is_new = existing.is_none();
+        if let Some(count) = existing {
             count.entries += entries;
             count.bytes += bytes;
         }
-        let alike = |known: &&mut Text| known.stream == stream && known.reason == reason;
-        if let Some(text) = self.texts.iter_mut().rev().find(alike) {
+        let is_similar = |existing: &&mut Text| existing.stream == stream && existing.reason == reason;
+        if let Some(text) = self.texts.iter_mut().rev().find(is_similar) {
             text.count += 1;
             return;
         }
@@ -159,8 +159,8 @@ impl Rejections {
         let mut out = String::new();
         let mut texts: Vec<(&str, usize)> = Vec::new();
         for Text { text, count, .. } in &self.texts {
-            match texts.iter_mut().find(|(known, _)| known == text) {
-                Some((_, known)) => *known += count,
+            match texts.iter_mut().find(|(existing, _)| existing == text) {
+                Some((_, existing)) => *existing += count,
                 None => texts.push((text, *count)),
             }
         }
@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn alike_refusals_are_counted_and_many_are_cut() {
+    fn similar_rejections_are_grouped_and_texts_are_limited() {
         let mut all = Rejections::default();
         let mut texts = 0;
         let mut add = |stream, reason, bytes, text: &str| {

@@ -25,7 +25,7 @@ use crate::metrics::Metrics;
 const BACKGROUND_BYTES_MAX: usize = 512 << 20;
 
 /// How long a push waits for room in that budget.
-const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
+const RESERVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a push was not stored, or not whole.
 #[derive(Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub(crate) enum ReplicateError {
     /// The ring names too few replicas.
     Ring(RingError),
     /// Streams were refused by their ingesters: status and text for the client, and what was in them.
-    Refused { status: u16, reason: String, text: String, lines: u64, bytes: u64 },
+    Rejected { status: u16, reason: String, text: String, lines: u64, bytes: u64 },
     /// A stream lost its quorum.
     Quorum(String),
     /// Too much is on its way already.
@@ -45,20 +45,20 @@ pub(crate) struct Replicator {
     clients: ClientFactory<dyn IngesterApi>,
     timeout: Duration,
     distributor: String,
-    room: Arc<Semaphore>,
+    budget: Arc<Semaphore>,
     metrics: Arc<Metrics>,
 }
 
 /// What one ingester gets.
-struct Share {
+struct Assignment {
     instance: Arc<Instance>,
     /// Indexes into the push's batches.
     batches: Vec<usize>,
 }
 
 /// What one ingester answered.
-struct Answer {
-    share: usize,
+struct Response {
+    assignment: usize,
     outcome: Result<pb::PushOutcome, RpcError>,
 }
 
@@ -69,7 +69,7 @@ impl Replicator {
         distributor: String,
         metrics: Arc<Metrics>,
     ) -> Self {
-        Self { clients, timeout, distributor, room: Arc::new(Semaphore::new(BACKGROUND_BYTES_MAX)), metrics }
+        Self { clients, timeout, distributor, budget: Arc::new(Semaphore::new(BACKGROUND_BYTES_MAX)), metrics }
     }
 
     /// Stores `batches` on the replicas that `view` names.
@@ -83,25 +83,25 @@ impl Replicator {
         number: u64,
         batches: Vec<StreamBatch>,
     ) -> Result<(), ReplicateError> {
-        let (shares, mut streams) = assign(view, tenant, &batches)?;
+        let (assignments, mut streams) = assign(view, tenant, &batches)?;
         let bytes: Vec<Bytes> = batches.into_iter().map(|batch| batch.bytes().clone()).collect();
-        let (answers, mut answered) = mpsc::channel(shares.len().max(1));
-        for (index, share) in shares.iter().enumerate() {
+        let (responses, mut receiver) = mpsc::channel(assignments.len().max(1));
+        for (index, assignment) in assignments.iter().enumerate() {
             let request = pb::PushBatches {
                 tenant: tenant.to_string(),
                 distributor: self.distributor.clone(),
                 number,
-                batches: share.batches.iter().map(|&i| bytes[i].clone()).collect(),
+                batches: assignment.batches.iter().map(|&i| bytes[i].clone()).collect(),
             };
-            let room = self.reserve(&request).await?;
-            self.send(index, share, request, room, answers.clone());
+            let permit = self.reserve(&request).await?;
+            self.send(index, assignment, request, permit, responses.clone());
         }
-        drop(answers);
+        drop(responses);
         let mut pending = streams.len();
         while pending > 0 {
-            let answer =
-                answered.recv().await.ok_or_else(|| ReplicateError::Quorum("ingester calls ended early".into()))?;
-            pending -= settle(&shares[answer.share], answer.outcome, &mut streams)?;
+            let response =
+                receiver.recv().await.ok_or_else(|| ReplicateError::Quorum("ingester calls ended early".into()))?;
+            pending -= count_response(&assignments[response.assignment], response.outcome, &mut streams)?;
         }
         Ok(())
     }
@@ -109,9 +109,9 @@ impl Replicator {
     async fn reserve(&self, request: &pb::PushBatches) -> Result<OwnedSemaphorePermit, ReplicateError> {
         let bytes: usize = request.batches.iter().map(Bytes::len).sum();
         let permits = bytes.clamp(1, BACKGROUND_BYTES_MAX) as u32;
-        let room = Arc::clone(&self.room).acquire_many_owned(permits);
-        match tokio::time::timeout(ROOM_TIMEOUT, room).await {
-            Ok(permit) => Ok(permit.expect("the semaphore is never closed")),
+        let permit = Arc::clone(&self.budget).acquire_many_owned(permits);
+        match tokio::time::timeout(RESERVE_TIMEOUT, permit).await {
+            Ok(acquired) => Ok(acquired.expect("the semaphore is never closed")),
             Err(_) => Err(ReplicateError::Busy),
         }
     }
@@ -120,13 +120,13 @@ impl Replicator {
     fn send(
         &self,
         index: usize,
-        share: &Share,
+        assignment: &Assignment,
         request: pb::PushBatches,
-        room: OwnedSemaphorePermit,
-        answers: mpsc::Sender<Answer>,
+        permit: OwnedSemaphorePermit,
+        responses: mpsc::Sender<Response>,
     ) {
-        let client = (self.clients)(&share.instance.addr);
-        let (timeout, metrics, instance) = (self.timeout, Arc::clone(&self.metrics), Arc::clone(&share.instance));
+        let client = (self.clients)(&assignment.instance.addr);
+        let (timeout, metrics, instance) = (self.timeout, Arc::clone(&self.metrics), Arc::clone(&assignment.instance));
         tokio::spawn(skald_server::in_current_request(async move {
             let outcome = match tokio::time::timeout(timeout, client.push(request)).await {
                 Ok(outcome) => outcome,
@@ -136,14 +136,14 @@ impl Replicator {
             };
             metrics.append(&instance.addr, outcome.as_ref().err());
             // Nobody listens any more once every stream is decided.
-            let _ = answers.send(Answer { share: index, outcome }).await;
-            drop(room);
+            let _ = responses.send(Response { assignment: index, outcome }).await;
+            drop(permit);
         }));
     }
 
     /// Waits until no call is under way, at most `bound`.
     pub(crate) async fn drain(&self, bound: Duration) {
-        let all = Arc::clone(&self.room).acquire_many_owned(BACKGROUND_BYTES_MAX as u32);
+        let all = Arc::clone(&self.budget).acquire_many_owned(BACKGROUND_BYTES_MAX as u32);
         if tokio::time::timeout(bound, all).await.is_err() {
             tracing::warn!("stopped with calls to ingesters still under way");
         }
@@ -164,8 +164,8 @@ fn assign(
     view: &RingView,
     tenant: &TenantId,
     batches: &[StreamBatch],
-) -> Result<(Vec<Share>, Vec<Stream>), ReplicateError> {
-    let mut shares: Vec<Share> = Vec::new();
+) -> Result<(Vec<Assignment>, Vec<Stream>), ReplicateError> {
+    let mut assignments: Vec<Assignment> = Vec::new();
     let mut by_id: HashMap<String, usize> = HashMap::new();
     let mut streams = Vec::with_capacity(batches.len());
     for (index, batch) in batches.iter().enumerate() {
@@ -174,23 +174,23 @@ fn assign(
         let (lines, bytes) = (batch.len() as u64, batch.raw_bytes() as u64);
         streams.push(Stream { tracker: replicas.tracker(), lines, bytes, refused: None, failed: None });
         for instance in &replicas.targets {
-            let share = match by_id.get(&instance.id) {
-                Some(&share) => share,
+            let assignment = match by_id.get(&instance.id) {
+                Some(&assignment) => assignment,
                 None => {
-                    by_id.insert(instance.id.clone(), shares.len());
-                    shares.push(Share { instance: Arc::clone(instance), batches: Vec::new() });
-                    shares.len() - 1
+                    by_id.insert(instance.id.clone(), assignments.len());
+                    assignments.push(Assignment { instance: Arc::clone(instance), batches: Vec::new() });
+                    assignments.len() - 1
                 }
             };
-            shares[share].batches.push(index);
+            assignments[assignment].batches.push(index);
         }
     }
-    Ok((shares, streams))
+    Ok((assignments, streams))
 }
 
 /// Counts one ingester's answer; returns how many streams reached their quorum by it.
-fn settle(
-    share: &Share,
+fn count_response(
+    assignment: &Assignment,
     outcome: Result<pb::PushOutcome, RpcError>,
     streams: &mut [Stream],
 ) -> Result<usize, ReplicateError> {
@@ -201,18 +201,19 @@ fn settle(
         Err(_) => &[],
     };
     let mut refused = refused.iter().peekable();
-    for (place, &index) in share.batches.iter().enumerate() {
+    for (position, &index) in assignment.batches.iter().enumerate() {
         let stream = &mut streams[index];
         let decided = stream.tracker.progress() != Progress::Pending;
-        let refusal = refused.next_if(|r| r.batch as usize == place);
-        let progress = match (&outcome, refusal) {
+        let rejection = refused.next_if(|stream_error| stream_error.batch as usize == position);
+        let progress = match (&outcome, rejection) {
             (Ok(_), None) => stream.tracker.success(),
-            (Ok(_), Some(r)) => {
-                stream.refused = Some((r.status as u16, r.reason.clone(), r.message.clone()));
+            (Ok(_), Some(stream_error)) => {
+                stream.refused =
+                    Some((stream_error.status as u16, stream_error.reason.clone(), stream_error.message.clone()));
                 stream.tracker.failure()
             }
             (Err(error), _) => {
-                stream.failed = Some(format!("ingester {}: {error}", share.instance.addr));
+                stream.failed = Some(format!("ingester {}: {error}", assignment.instance.addr));
                 stream.tracker.failure()
             }
         };
@@ -222,11 +223,11 @@ fn settle(
             _ => {}
         }
     }
-    if lost.is_empty() { Ok(reached) } else { Err(loss(&lost, streams)) }
+    if lost.is_empty() { Ok(reached) } else { Err(quorum_error(&lost, streams)) }
 }
 
 /// Why a push fails that has lost the streams at these places; the first of them tells.
-fn loss(lost: &[usize], streams: &[Stream]) -> ReplicateError {
+fn quorum_error(lost: &[usize], streams: &[Stream]) -> ReplicateError {
     let first = &streams[lost[0]];
     // A refusal tells the client more than a lost call does, and a retry would meet it again.
     let Some((status, reason, text)) = first.refused.clone() else {
@@ -234,7 +235,7 @@ fn loss(lost: &[usize], streams: &[Stream]) -> ReplicateError {
     };
     let refused = || lost.iter().map(|&index| &streams[index]).filter(|stream| stream.refused.is_some());
     let (lines, bytes) = (refused().map(|s| s.lines).sum(), refused().map(|s| s.bytes).sum());
-    ReplicateError::Refused { status, reason, text, lines, bytes }
+    ReplicateError::Rejected { status, reason, text, lines, bytes }
 }
 
 #[cfg(test)]

@@ -82,7 +82,7 @@ async fn push_to(distributor: &Arc<Distributor>, path: &str, body: String) -> (u
 }
 
 #[tokio::test]
-async fn answers_and_what_is_stored() {
+async fn responses_and_stored_lines() {
     let burst = Limits { ingestion_burst_size_mb: 5.0 / 1_048_576.0, discover_log_levels: false, ..Limits::default() };
     let streams = Limits {
         shard_streams: ShardStreams { enabled: false },
@@ -116,15 +116,15 @@ async fn answers_and_what_is_stored() {
         (with(streams.clone()), body(&[("a", "1234"), ("a", "12")]), 429, "(limit: 1B/sec, see limits_config.per_", 1),
         (with(streams), body(&[("a", "1234"), ("a", "12"), ("", "3")]), 429, "at least one label pair is required", 1),
         (with(blocked), two(), 260, "ingestion blocked for user 't'", 0),
-        (behaving(Behaviour::Refuse), two(), 429, "too many", 0),
+        (behaving(Behaviour::Reject), two(), 429, "too many", 0),
         (behaving(Behaviour::Fail), two(), 500, "gone", 0),
         (World { busy: INFLIGHT_PUSHES_MAX, ..World::default() }, two(), 503, "too many pushes at once", 0),
     ];
     for (world, body, status, text, lines) in cases {
         let (distributor, stored) = world.distributor();
-        let under_way = distributor.inflight.acquire_many(world.busy as u32).await;
+        let in_flight = distributor.inflight.acquire_many(world.busy as u32).await;
         let got = push(&distributor, body.clone()).await;
-        drop(under_way);
+        drop(in_flight);
         distributor.shutdown().await;
         assert!(got.0 == status && got.1.contains(text), "{body}: {got:?}");
         assert_eq!(got.2, [429, 500, 503].contains(&status), "{body}: agents come back after these");
@@ -135,7 +135,7 @@ async fn answers_and_what_is_stored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_push_for_which_there_is_no_memory_comes_again() {
+async fn a_push_without_memory_is_retryable() {
     let (distributor, _) = World::default().distributor();
     let others = distributor.memory.share(Part::Folds);
     others.note(u64::MAX / 16 * 15);
@@ -149,7 +149,7 @@ async fn a_push_for_which_there_is_no_memory_comes_again() {
 }
 
 #[tokio::test]
-async fn a_tenant_over_its_rate_hears_when_to_come_again() {
+async fn a_rate_limited_tenant_gets_retry_after() {
     for (strategy, text) in [
         (IngestionRateStrategy::Local, "(limit: 1048576 bytes/sec, see limits_config.ingestion_rate_mb)"),
         (IngestionRateStrategy::Global, "(limit: 262144 bytes/sec, see limits_config.ingestion_rate_mb)"),
@@ -163,8 +163,8 @@ async fn a_tenant_over_its_rate_hears_when_to_come_again() {
         };
         let (distributor, _) = World { limits, ..World::default() }.distributor();
         assert_eq!(push(&distributor, body(&[("a", "1234")])).await.0, 204);
-        let (status, answer, retry) = push(&distributor, body(&[("a", "12")])).await;
-        assert!((status, retry) == (429, true) && answer.contains(text), "{status} {answer}");
+        let (status, response, retry) = push(&distributor, body(&[("a", "12")])).await;
+        assert!((status, retry) == (429, true) && response.contains(text), "{status} {response}");
         distributor.shutdown().await;
     }
 }
@@ -185,7 +185,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 #[tokio::test]
-async fn equal_lines_are_as_many_events_and_repeated_pushes_are_copies() {
+async fn equal_lines_stay_distinct_and_retried_pushes_are_duplicates() {
     let (distributor, stored) = World::default().distributor();
     let body = body(&[("a", "x"), ("a", "x"), ("b", "x"), ("a", "y"), ("a", "x")]);
     for _ in 0..2 {
@@ -199,7 +199,7 @@ async fn equal_lines_are_as_many_events_and_repeated_pushes_are_copies() {
 }
 
 #[tokio::test]
-async fn whatever_is_refused_is_counted() {
+async fn every_rejection_is_counted() {
     let limits = Limits { max_line_size: ByteSize(5), ..Limits::default() };
     let mut registry = Registry::default();
     let (distributor, _) = World { limits, ..World::default() }.distributor_in(&mut registry);
@@ -221,7 +221,7 @@ async fn whatever_is_refused_is_counted() {
 }
 
 #[tokio::test]
-async fn who_leaves_half_way_is_neither_refused_nor_under_way() {
+async fn an_aborted_push_is_neither_discarded_nor_in_flight() {
     let mut registry = Registry::default();
     let (distributor, _) = World::default().distributor_in(&mut registry);
     let send = |body| {
@@ -260,7 +260,7 @@ async fn any_length_may_be_announced() {
 }
 
 #[tokio::test]
-async fn opentelemetry_hears_of_a_refused_part() {
+async fn otlp_reports_partial_success() {
     let limits = Limits { max_line_size: ByteSize(5), ..Limits::default() };
     // Lines, the status, a part of the answer, lines stored.
     for (lines, status, text, stored) in [
@@ -281,7 +281,7 @@ async fn opentelemetry_hears_of_a_refused_part() {
 }
 
 #[tokio::test]
-async fn opentelemetry_hears_what_cannot_be_read() {
+async fn otlp_reports_unreadable_records() {
     let good = json!({ "timeUnixNano": NOW.to_string(), "body": { "stringValue": "x" } });
     let records =
         |records: &[&serde_json::Value]| json!({ "resourceLogs": [{ "scopeLogs": [{ "logRecords": records }] }] });
@@ -300,7 +300,7 @@ async fn opentelemetry_hears_what_cannot_be_read() {
 }
 
 #[tokio::test]
-async fn opentelemetry_over_grpc_is_told_where_to_send() {
+async fn otlp_over_grpc_points_to_the_http_endpoint() {
     let (distributor, _) = World::default().distributor();
     let path = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
     let request = Request::post(path).header(header::CONTENT_TYPE, "application/grpc").body(Body::empty());
@@ -311,7 +311,7 @@ async fn opentelemetry_over_grpc_is_told_where_to_send() {
 }
 
 #[tokio::test]
-async fn no_two_pushes_have_one_name() {
+async fn push_ids_are_unique_across_restarts() {
     let mut names = Vec::new();
     // The second life of a distributor whose clock was set back.
     for _ in 0..2 {

@@ -8,7 +8,7 @@ use memchr::memchr2;
 pub(super) fn find<T>(
     line: &[u8],
     depth_max: usize,
-    wanted: impl Fn(&[u8]) -> bool,
+    accepts_key: impl Fn(&[u8]) -> bool,
     read: impl Fn(&[u8]) -> Option<T>,
 ) -> Option<T> {
     let mut depth = 0usize;
@@ -26,7 +26,7 @@ pub(super) fn find<T>(
                 at = end + 1;
                 let colon = skip_blanks(line, at);
                 let is_key = line.get(colon) == Some(&b':') && depth >= 1 && depth <= depth_max + 1 && in_arrays == 0;
-                if is_key && wanted(text) {
+                if is_key && accepts_key(text) {
                     let value = skip_blanks(line, colon + 1);
                     if let Some(found) = read(value_at(line, value)?) {
                         return Some(found);

@@ -16,7 +16,7 @@ const WORDS: [&[u8]; 9] = [b"trace", b"debug", b"info", b"warn", b"warning", b"e
 /// Words that name a level only in capitals, in brackets or before a colon, as loggers write them: the short forms of
 /// .NET, Serilog and zerolog, and syslog's names, which people use as words. Every other spelling counts as the value
 /// of a field only.
-const SET_OFF: [&[u8]; 16] = [
+const MARKED_WORDS: [&[u8]; 16] = [
     b"trce",
     b"dbug",
     b"fail",
@@ -39,23 +39,23 @@ const SET_OFF: [&[u8]; 16] = [
 const HEAD_BYTES: usize = 2 * LANES;
 
 /// The first two letters of [`WORDS`], [`mixed`].
-const PLAIN: [u8; 7] = beginnings(&[&WORDS]);
+const PLAIN: [u8; 7] = prefixes(&[&WORDS]);
 
 /// The first two letters of all words.
-const ALL: [u8; 14] = beginnings(&[&WORDS, &SET_OFF]);
+const ALL: [u8; 14] = prefixes(&[&WORDS, &MARKED_WORDS]);
 
 /// The `N` different beginnings that `words` have.
-const fn beginnings<const N: usize>(words: &[&[&[u8]]]) -> [u8; N] {
+const fn prefixes<const N: usize>(words: &[&[&[u8]]]) -> [u8; N] {
     let (mut all, mut len, mut list) = ([0; N], 0, 0);
     while list < words.len() {
         let mut word = 0;
         while word < words[list].len() {
-            let beginning = mixed(words[list][word][0], words[list][word][1]);
+            let prefix = pair_hash(words[list][word][0], words[list][word][1]);
             let mut at = 0;
-            while at < len && all[at] != beginning {
+            while at < len && all[at] != prefix {
                 at += 1;
             }
-            all[at] = beginning;
+            all[at] = prefix;
             len = if at == len { len + 1 } else { len };
             word += 1;
         }
@@ -66,7 +66,7 @@ const fn beginnings<const N: usize>(words: &[&[&[u8]]]) -> [u8; N] {
 }
 
 /// Two letters as one byte, which few others have in common: one comparison in the place of two.
-const fn mixed(first: u8, second: u8) -> u8 {
+const fn pair_hash(first: u8, second: u8) -> u8 {
     (first | 0x20).wrapping_add((second | 0x20) << 3)
 }
 
@@ -98,13 +98,13 @@ pub(super) fn find(line: &[u8]) -> Option<&'static str> {
     if let Some(level) = word_at::<true>(line, 0) {
         return Some(level);
     }
-    let look = |from: usize, window: &[u8; LANES + 2], is_head: bool| match is_head {
+    let scan = |from: usize, window: &[u8; LANES + 2], is_head: bool| match is_head {
         true => in_window::<true>(line, from, &word_begins(window, ALL, b'm')),
         false => in_window::<false>(line, from, &word_begins(window, PLAIN, 0)),
     };
     let mut at = 1;
     while let Some(window) = line[at - 1..].first_chunk() {
-        let found = look(at, window, at < HEAD_BYTES);
+        let found = scan(at, window, at < HEAD_BYTES);
         if found.is_some() {
             return found;
         }
@@ -112,7 +112,7 @@ pub(super) fn find(line: &[u8]) -> Option<&'static str> {
     }
     // The rest of the line is looked at together with the bytes before it. No word begins at the last byte.
     match line.last_chunk() {
-        Some(window) => look(line.len() - 1 - LANES, window, at < HEAD_BYTES),
+        Some(window) => scan(line.len() - 1 - LANES, window, at < HEAD_BYTES),
         None => (at..line.len()).find_map(|at| word_at::<true>(line, at)),
     }
 }
@@ -120,14 +120,14 @@ pub(super) fn find(line: &[u8]) -> Option<&'static str> {
 /// The level named by the first word that begins where `begins` says, for the places of `line` from `at` on.
 fn in_window<const HEAD: bool>(line: &[u8], at: usize, begins: &[u8; LANES]) -> Option<&'static str> {
     for (word, lanes) in begins.chunks_exact(8).enumerate() {
-        let mut places = u64::from_le_bytes(lanes.try_into().expect("chunks of eight"));
-        while places != 0 {
-            let place = word * 8 + places.trailing_zeros() as usize / 8;
-            if let Some(level) = word_at::<HEAD>(line, at + place) {
+        let mut positions = u64::from_le_bytes(lanes.try_into().expect("chunks of eight"));
+        while positions != 0 {
+            let position = word * 8 + positions.trailing_zeros() as usize / 8;
+            if let Some(level) = word_at::<HEAD>(line, at + position) {
                 return Some(level);
             }
             // One bit stands for each place.
-            places &= places - 1;
+            positions &= positions - 1;
         }
     }
     None
@@ -137,18 +137,18 @@ fn in_window<const HEAD: bool>(line: &[u8], at: usize, begins: &[u8; LANES]) -> 
 /// else 0. Plain loops over arrays, because that is what compilers vectorise whatever they inline. `colour` is a letter
 /// that may stand before a word, in lower case: the code of a colour ends with one.
 #[inline(always)]
-fn word_begins<const N: usize>(window: &[u8; LANES + 2], beginnings: [u8; N], colour: u8) -> [u8; LANES] {
+fn word_begins<const N: usize>(window: &[u8; LANES + 2], prefixes: [u8; N], colour: u8) -> [u8; LANES] {
     let mut found = [0; LANES];
     for i in 0..LANES {
-        let (before, mixed) = (window[i] | 0x20, mixed(window[i + 1], window[i + 2]));
+        let (before, pair_hash) = (window[i] | 0x20, pair_hash(window[i + 1], window[i + 2]));
         let mut begins = 0;
-        for beginning in beginnings {
-            begins |= u8::from(mixed == beginning);
+        for prefix in prefixes {
+            begins |= u8::from(pair_hash == prefix);
         }
         // Other places without a word are sorted out when the whole word is compared.
-        let behind_no_word = u8::from(before.wrapping_sub(b'a') >= 26) & u8::from(before.wrapping_sub(b'0') >= 10);
+        let after_non_word = u8::from(before.wrapping_sub(b'a') >= 26) & u8::from(before.wrapping_sub(b'0') >= 10);
         let is_letter = u8::from(window[i + 1] >= b'A');
-        found[i] = begins & is_letter & (behind_no_word | u8::from(before == colour));
+        found[i] = begins & is_letter & (after_non_word | u8::from(before == colour));
     }
     found
 }
@@ -163,20 +163,20 @@ fn word_at<const HEAD: bool>(line: &[u8], at: usize) -> Option<&'static str> {
     };
     let rest = &line[at..];
     let len = rest.iter().take(WORD_BYTES_MAX + 1).take_while(|b| b.is_ascii_alphabetic()).count();
-    let (word, behind) = rest.split_at(len);
-    let behind = behind.first().copied().unwrap_or(b' ');
+    let (word, after) = rest.split_at(len);
+    let after = after.first().copied().unwrap_or(b' ');
     // An escape may be written as a backslash or a `#` and more.
-    let alone = closes(behind) || (coloured && matches!(behind, b'\\' | b'#'));
+    let alone = closes(after) || (coloured && matches!(after, b'\\' | b'#'));
     if len < 3 || !alone {
         return None;
     }
-    let is = |known: &&[u8]| word.eq_ignore_ascii_case(known);
-    let set_off = || {
+    let is = |candidate: &&[u8]| word.eq_ignore_ascii_case(candidate);
+    let is_marked_word = || {
         let marked =
-            coloured || behind == b':' || (before, behind) == (b'[', b']') || word.iter().all(u8::is_ascii_uppercase);
-        marked && SET_OFF.iter().any(is)
+            coloured || after == b':' || (before, after) == (b'[', b']') || word.iter().all(u8::is_ascii_uppercase);
+        marked && MARKED_WORDS.iter().any(is)
     };
-    if WORDS.iter().any(is) || (HEAD && set_off()) { normalise(word) } else { None }
+    if WORDS.iter().any(is) || (HEAD && is_marked_word()) { normalise(word) } else { None }
 }
 
 #[cfg(test)]
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn every_word_is_found_at_every_place() {
+    fn every_word_is_found_at_every_offset() {
         let words = [
             ("trace", "trace"),
             ("Debug", "debug"),
@@ -235,8 +235,8 @@ mod tests {
     fn short_forms_are_found_near_the_beginning() {
         for (word, level) in [("NOTICE", "info"), ("ALERT", "critical"), ("VRB", "trace"), ("\x1b[31mdbug", "debug")] {
             for before in 0..super::HEAD_BYTES {
-                for behind in [0, 1, 20, 100] {
-                    let line = format!("{} {word}:{}", "-".repeat(before), "-".repeat(behind));
+                for after in [0, 1, 20, 100] {
+                    let line = format!("{} {word}:{}", "-".repeat(before), "-".repeat(after));
                     let is_head = before + word.len() < super::HEAD_BYTES;
                     assert!(!is_head || find(line.as_bytes()) == Some(level), "{line}");
                 }

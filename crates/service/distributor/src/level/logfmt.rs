@@ -10,13 +10,13 @@ const VALUE_BYTES_MAX: usize = 64;
 pub(super) fn find<T>(
     line: &[u8],
     endings: &[bool; 256],
-    wanted: impl Fn(&[u8]) -> bool,
+    accepts_key: impl Fn(&[u8]) -> bool,
     read: impl Fn(&[u8]) -> Option<T>,
 ) -> Option<T> {
-    let mut behind_last = 0;
+    let mut after_previous = 0;
     memchr_iter(b'=', line).find_map(|equals| {
         // No key holds a `=`. Looking back further would cost the square of a line that is full of them.
-        let start = std::mem::replace(&mut behind_last, equals + 1);
+        let start = std::mem::replace(&mut after_previous, equals + 1);
         let before = &line[start..equals];
         if !endings[usize::from(*before.last()?)] {
             return None;
@@ -26,7 +26,7 @@ pub(super) fn find<T>(
             None if start == 0 => before,
             None => return None,
         };
-        if !wanted(key) {
+        if !accepts_key(key) {
             return None;
         }
         let value = &line[equals + 1..];
@@ -73,7 +73,7 @@ mod tests {
         for part in ["k=", "\"k=vv", "k=\"", "\"k=\"v"] {
             let line = part.repeat(100_000);
             let (keys, values) = (std::cell::Cell::new(0), std::cell::Cell::new(0));
-            let wanted = |key: &[u8]| {
+            let accepts_key = |key: &[u8]| {
                 keys.set(keys.get() + key.len());
                 key == b"k"
             };
@@ -81,7 +81,7 @@ mod tests {
                 values.set(values.get() + value.len());
                 None::<()>
             };
-            assert_eq!(find(line.as_bytes(), &endings, wanted, read), None);
+            assert_eq!(find(line.as_bytes(), &endings, accepts_key, read), None);
             assert!(keys.get() <= line.len() && values.get() <= 64 * line.len(), "{part}: {keys:?} {values:?}");
         }
     }

@@ -30,18 +30,18 @@ fn run(behaviours: [Behaviour; 3]) -> (Result<(), ReplicateError>, Vec<Bytes>) {
 
 #[test]
 fn a_quorum_of_each_stream_decides() {
-    use Behaviour::{Fail, Refuse, Silent, Store};
+    use Behaviour::{Fail, Reject, Silent, Store};
     let refused = || {
         let (reason, text) = ("stream_limit".into(), "too many".into());
-        Err(ReplicateError::Refused { status: 429, reason, text, lines: 2, bytes: 8 })
+        Err(ReplicateError::Rejected { status: 429, reason, text, lines: 2, bytes: 8 })
     };
     let cases = [
         ([Store, Store, Store], Ok(()), 6),
         ([Store, Store, Fail], Ok(()), 4),
         ([Store, Silent, Store], Ok(()), 4),
-        ([Refuse, Store, Store], Ok(()), 4),
-        ([Refuse, Refuse, Store], refused(), 2),
-        ([Refuse, Fail, Store], refused(), 2),
+        ([Reject, Store, Store], Ok(()), 4),
+        ([Reject, Reject, Store], refused(), 2),
+        ([Reject, Fail, Store], refused(), 2),
     ];
     for (behaviours, expect, copies) in cases {
         let (outcome, stored) = run(behaviours);

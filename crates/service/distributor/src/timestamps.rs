@@ -22,7 +22,7 @@ use crate::entries::stored_line;
 
 /// The entries of a push that are not stored under the time they came with.
 #[derive(Debug, Default)]
-pub(crate) struct Times {
+pub(crate) struct Timestamps {
     /// Place of the stream, place of the entry in it, and the time; in this order.
     moved: Vec<(u32, u32, Timestamp)>,
 }
@@ -35,27 +35,27 @@ struct Row<'a> {
     pushed: &'a PushEntry<'a>,
 }
 
-impl Times {
+impl Timestamps {
     /// The times of `streams`, whose label sets are `labels`; streams without one are refused and have none.
     pub(crate) fn of<'a>(
         streams: &'a [PushStream<'a>],
         labels: impl Iterator<Item = Option<&'a Labels>>,
         limits: &Limits,
     ) -> Self {
-        let named = labels.enumerate().filter_map(|(place, labels)| Some((labels?.hash64(), place)));
-        let mut places: Vec<(u64, usize)> = named.collect();
+        let named = labels.enumerate().filter_map(|(position, labels)| Some((labels?.hash64(), position)));
+        let mut positions: Vec<(u64, usize)> = named.collect();
         // Some clients send each line as a stream of its own. Those of one label set come together, in their order.
-        places.sort_unstable();
+        positions.sort_unstable();
         let mut moved = Vec::new();
-        for same in places.chunk_by(|a, b| a.0 == b.0) {
-            if let [(_, place)] = same
-                && streams[*place].entries.is_sorted_by(|a, b| a.timestamp < b.timestamp)
+        for same in positions.chunk_by(|a, b| a.0 == b.0) {
+            if let [(_, position)] = same
+                && streams[*position].entries.is_sorted_by(|a, b| a.timestamp < b.timestamp)
             {
                 continue;
             }
             let mut rows = Vec::new();
-            for &(_, place) in same {
-                push_rows(&streams[place], place as u32, limits.increment_duplicate_timestamp, &mut rows);
+            for &(_, position) in same {
+                push_rows(&streams[position], position as u32, limits.increment_duplicate_timestamp, &mut rows);
             }
             rows.sort_by_key(|row| (row.at, row.stream, row.entry));
             separate(&rows, streams, limits, &mut moved);
@@ -65,26 +65,26 @@ impl Times {
     }
 
     /// The times of the entries of the stream at `place`, by their place in it.
-    pub(crate) fn of_stream(&self, place: usize) -> impl Iterator<Item = (usize, Timestamp)> {
-        let start = self.moved.partition_point(|&(stream, ..)| (stream as usize) < place);
-        let own = self.moved[start..].iter().take_while(move |&&(stream, ..)| stream as usize == place);
+    pub(crate) fn of_stream(&self, position: usize) -> impl Iterator<Item = (usize, Timestamp)> {
+        let start = self.moved.partition_point(|&(stream, ..)| (stream as usize) < position);
+        let own = self.moved[start..].iter().take_while(move |&&(stream, ..)| stream as usize == position);
         own.map(|&(_, entry, at)| (entry as usize, at))
     }
 }
 
 /// Appends the entries of `stream`. With `increment`, one with the time of the one before it is 1 ns later.
-fn push_rows<'a>(stream: &'a PushStream<'a>, place: u32, increment: bool, rows: &mut Vec<Row<'a>>) {
+fn push_rows<'a>(stream: &'a PushStream<'a>, position: u32, increment: bool, rows: &mut Vec<Row<'a>>) {
     // The time of the entry before as it came, and as it is stored.
     let mut before = None;
     for (entry, pushed) in stream.entries.iter().enumerate() {
         let at = match before {
-            Some((came, stored)) if increment && (pushed.timestamp == came || pushed.timestamp == stored) => {
+            Some((pushed_at, stored)) if increment && (pushed.timestamp == pushed_at || pushed.timestamp == stored) => {
                 stored.saturating_add(1)
             }
             _ => pushed.timestamp,
         };
         before = Some((pushed.timestamp, at));
-        rows.push(Row { at, stream: place, entry: entry as u32, pushed });
+        rows.push(Row { at, stream: position, entry: entry as u32, pushed });
     }
 }
 
@@ -92,16 +92,16 @@ fn push_rows<'a>(stream: &'a PushStream<'a>, place: u32, increment: bool, rows: 
 /// differ from what was pushed.
 fn separate(rows: &[Row<'_>], streams: &[PushStream<'_>], limits: &Limits, moved: &mut Vec<(u32, u32, Timestamp)>) {
     let mut contents = Contents { streams, limits, hasher: RandomState::new(), shared: HashMap::new() };
-    let mut taken = Taken::default();
+    let mut used = UsedTimestamps::default();
     // The latest time that was given, and the row that has it, as long as `taken` does not know that row.
     let mut latest: Option<(Timestamp, Option<&Row<'_>>)> = None;
     for row in rows {
         let at = match latest {
             Some((time, alone)) if row.at <= time => {
                 if let Some(first) = alone {
-                    taken.next(contents.hash(first), first.at);
+                    used.next(contents.hash(first), first.at);
                 }
-                let at = taken.next(contents.hash(row), row.at);
+                let at = used.next(contents.hash(row), row.at);
                 latest = Some((time.max(at), None));
                 at
             }
@@ -118,12 +118,12 @@ fn separate(rows: &[Row<'_>], streams: &[PushStream<'_>], limits: &Limits, moved
 
 /// The times that lines were given.
 #[derive(Default)]
-struct Taken {
+struct UsedTimestamps {
     /// By line and time that it has: a later time, up to which it has all.
     next: HashMap<(u64, Timestamp), Timestamp>,
 }
 
-impl Taken {
+impl UsedTimestamps {
     /// The first time from `from` on that `content` does not have; it has it afterwards.
     fn next(&mut self, content: u64, from: Timestamp) -> Timestamp {
         let mut free = from;
@@ -200,12 +200,12 @@ mod tests {
     fn stream<'a>(entries: &[Sample<'a>]) -> PushStream<'a> {
         let mut stream = PushStream::default();
         for &(at, line, own, shared) in entries {
-            let mut place = |pairs: &[(&'a str, &'a str)]| {
+            let mut position = |pairs: &[(&'a str, &'a str)]| {
                 let start = stream.metadata.len() as u32;
                 stream.metadata.extend(pairs.iter().map(|&(name, value)| (name.into(), value.into())));
                 start..stream.metadata.len() as u32
             };
-            let (metadata, shared) = (place(own), place(shared));
+            let (metadata, shared) = (position(own), position(shared));
             let line = Cow::Borrowed(line.as_bytes());
             stream.entries.push(PushEntry { timestamp: Timestamp(at), line, metadata, shared });
         }
@@ -216,17 +216,17 @@ mod tests {
     fn stored(streams: &[(&str, &[Sample<'_>])], limits: &Limits) -> Vec<Vec<i64>> {
         let labels: Vec<_> = streams.iter().map(|(app, _)| Labels::from_pairs([("app", app)])).collect();
         let streams: Vec<_> = streams.iter().map(|(_, entries)| stream(entries)).collect();
-        let times = Times::of(&streams, labels.iter().map(Some), limits);
-        let of_stream = |(place, stream): (usize, &PushStream<'_>)| {
+        let timestamps = Timestamps::of(&streams, labels.iter().map(Some), limits);
+        let of_stream = |(position, stream): (usize, &PushStream<'_>)| {
             let mut all: Vec<_> = stream.entries.iter().map(|entry| entry.timestamp.0).collect();
-            times.of_stream(place).for_each(|(entry, at)| all[entry] = at.0);
+            timestamps.of_stream(position).for_each(|(entry, at)| all[entry] = at.0);
             all
         };
         streams.iter().enumerate().map(of_stream).collect()
     }
 
     #[test]
-    fn equal_lines_are_a_nanosecond_apart() {
+    fn equal_lines_differ_by_a_nanosecond() {
         let (limits, end) = (Limits::default(), i64::MAX);
         let cut = Limits { max_line_size: ByteSize(1), max_line_size_truncate: true, ..Limits::default() };
         let (x, y) = (&[("k", "x")][..], &[("k", "y")][..]);
@@ -269,10 +269,10 @@ mod tests {
     }
 
     #[test]
-    fn all_lines_of_one_time_move_on_when_asked() {
+    fn increment_duplicate_timestamp_shifts_all_lines() {
         let limits = Limits { increment_duplicate_timestamp: true, ..Limits::default() };
-        let lines = |times: &[(i64, &'static str)]| {
-            let entries: Vec<Sample<'_>> = times.iter().map(|&(at, line)| (at, line, &[][..], &[][..])).collect();
+        let lines = |timestamps: &[(i64, &'static str)]| {
+            let entries: Vec<Sample<'_>> = timestamps.iter().map(|&(at, line)| (at, line, &[][..], &[][..])).collect();
             stored(&[("a", &entries)], &limits).remove(0)
         };
         assert_eq!(lines(&[(5, "1"), (5, "2"), (5, "3"), (5, "3")]), [5, 6, 7, 8]);
@@ -295,10 +295,10 @@ mod tests {
             // One after the other, in the order of their times, each takes the first time that is free.
             let mut order: Vec<usize> = (0..len).collect();
             order.sort_by_key(|&i| entries[i].0);
-            let (mut expect, mut taken) = (vec![0; len], HashSet::new());
+            let (mut expect, mut used) = (vec![0; len], HashSet::new());
             for i in order {
                 let (at, line, metadata, _) = entries[i];
-                expect[i] = (at..).find(|&at| taken.insert((at, line, metadata))).expect("time is long");
+                expect[i] = (at..).find(|&at| used.insert((at, line, metadata))).expect("time is long");
             }
             assert_eq!(got, expect, "{entries:?}");
         }

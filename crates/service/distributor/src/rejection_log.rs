@@ -32,7 +32,7 @@ const BODY_BYTES_MAX: u64 = 1 << 32;
 
 /// A refusal, and how often it occurred.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Refused {
+pub(crate) struct Summary {
     pub(crate) pushes: u64,
     pub(crate) lines: u64,
     pub(crate) bytes: u64,
@@ -46,21 +46,21 @@ pub(crate) struct Refused {
 type Key = (TenantId, Box<str>);
 
 /// Refusals since the last line about them.
-struct Counted {
+struct Entry {
     written: Instant,
-    since: Option<Refused>,
+    pending: Option<Summary>,
 }
 
 /// Writes the lines.
 #[derive(Clone, Default)]
-pub(crate) struct Refusals(Arc<Mutex<HashMap<Key, Counted>>>);
+pub(crate) struct RejectionLog(Arc<Mutex<HashMap<Key, Entry>>>);
 
-impl Refusals {
+impl RejectionLog {
     /// Takes note of a refusal. Call it within the runtime.
-    pub(crate) fn note(&self, reason: &str, refused: Refused) {
-        let (first, written) = self.add(reason, refused, Instant::now());
-        if let Some(refused) = written {
-            write(reason, &refused);
+    pub(crate) fn note(&self, reason: &str, summary: Summary) {
+        let (first, written) = self.add(reason, summary, Instant::now());
+        if let Some(summary) = written {
+            write(reason, &summary);
         }
         if first {
             let this = self.clone();
@@ -75,60 +75,60 @@ impl Refusals {
 
     /// Writes the lines of all refusals that are counted and not written.
     pub(crate) fn finish(&self) {
-        let counted = std::mem::take(&mut *self.0.lock());
-        for ((_, reason), counted) in counted {
-            counted.since.iter().for_each(|refused| write(&reason, refused));
+        let entry = std::mem::take(&mut *self.0.lock());
+        for ((_, reason), entry) in entry {
+            entry.pending.iter().for_each(|summary| write(&reason, summary));
         }
     }
 
     /// Counts a refusal, or returns it if its line is due. Says also whether nothing was counted before.
-    fn add(&self, reason: &str, refused: Refused, now: Instant) -> (bool, Option<Refused>) {
+    fn add(&self, reason: &str, summary: Summary, now: Instant) -> (bool, Option<Summary>) {
         let mut all = self.0.lock();
         let first = all.is_empty();
-        let key = (refused.sender.tenant.clone(), reason.into());
-        if let Some(counted) = all.get_mut(&key) {
-            match &mut counted.since {
-                Some(since) => {
-                    since.pushes += refused.pushes;
-                    since.lines += refused.lines;
-                    since.bytes += refused.bytes;
+        let key = (summary.sender.tenant.clone(), reason.into());
+        if let Some(entry) = all.get_mut(&key) {
+            match &mut entry.pending {
+                Some(pending) => {
+                    pending.pushes += summary.pushes;
+                    pending.lines += summary.lines;
+                    pending.bytes += summary.bytes;
                 }
-                since => *since = Some(refused),
+                pending => *pending = Some(summary),
             }
             return (first, None);
         }
         if all.len() >= COUNTED_MAX {
             return (first, None);
         }
-        all.insert(key, Counted { written: now, since: None });
-        (first, Some(refused))
+        all.insert(key, Entry { written: now, pending: None });
+        (first, Some(summary))
     }
 
     /// Writes the lines that are due at `now`; false when none is left to wait for.
     fn write_due(&self, now: Instant) -> bool {
         let (due, more) = self.due(now);
-        due.iter().for_each(|((_, reason), refused)| write(reason, refused));
+        due.iter().for_each(|((_, reason), summary)| write(reason, summary));
         more
     }
 
-    fn due(&self, now: Instant) -> (Vec<(Key, Refused)>, bool) {
+    fn due(&self, now: Instant) -> (Vec<(Key, Summary)>, bool) {
         let mut due = Vec::new();
         let mut all = self.0.lock();
-        all.retain(|key, counted| {
-            if now.duration_since(counted.written) < INTERVAL {
+        all.retain(|key, entry| {
+            if now.duration_since(entry.written) < INTERVAL {
                 return true;
             }
-            counted.written = now;
-            let Some(refused) = counted.since.take() else { return false };
-            due.push((key.clone(), refused));
+            entry.written = now;
+            let Some(summary) = entry.pending.take() else { return false };
+            due.push((key.clone(), summary));
             true
         });
         (due, !all.is_empty())
     }
 }
 
-fn write(reason: &str, refused: &Refused) {
-    let Refused { pushes, lines, bytes, sender, error } = refused;
+fn write(reason: &str, summary: &Summary) {
+    let Summary { pushes, lines, bytes, sender, error } = summary;
     let Sender { tenant, client, user_agent } = &**sender;
     tracing::warn!(%tenant, reason, pushes, lines, bytes, client, user_agent, error, "pushes were refused");
 }
@@ -137,18 +137,18 @@ impl Distributor {
     /// Counts lines that are refused, and leaves a trace of them in the log.
     pub(crate) fn discard(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
         self.metrics.discarded(&sender.tenant, reason, lines, bytes);
-        self.trace(sender, reason, lines, bytes, error);
+        self.log_rejection(sender, reason, lines, bytes, error);
     }
 
     /// Leaves a trace of a refusal in the log.
-    pub(crate) fn trace(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
+    pub(crate) fn log_rejection(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
         let (sender, error) = (Arc::clone(sender), error.to_owned());
-        self.refusals.note(reason, Refused { pushes: 1, lines, bytes, sender, error });
+        self.rejection_log.note(reason, Summary { pushes: 1, lines, bytes, sender, error });
     }
 
     /// Counts and logs what is refused as a whole, before its lines are known or although nothing is wrong with them.
     /// `bytes` are those of the body, as far as they came.
-    pub(crate) fn note_failure(&self, sender: &Arc<Sender>, bytes: u64, error: &PushError) {
+    pub(crate) fn record_failure(&self, sender: &Arc<Sender>, bytes: u64, error: &PushError) {
         let bytes = match error {
             PushError::Body(PushBodyError::TooLarge { size, .. }) => *size,
             _ => bytes,
@@ -160,11 +160,11 @@ impl Distributor {
                 self.discard(sender, error.reason(), 1, bytes, &shorten(without_quoted(&error.to_string())));
             }
             // Agents send these again, so no line is lost.
-            PushError::BrokenOff(text) => self.trace(sender, "broken_off", 0, bytes, text),
-            PushError::Busy(text) => self.trace(sender, "busy", 0, bytes, text),
-            PushError::Unavailable(text) => self.trace(sender, "unavailable", 0, bytes, text),
+            PushError::Aborted(text) => self.log_rejection(sender, "broken_off", 0, bytes, text),
+            PushError::Busy(text) => self.log_rejection(sender, "busy", 0, bytes, text),
+            PushError::Unavailable(text) => self.log_rejection(sender, "unavailable", 0, bytes, text),
             // Their lines were counted where they were refused.
-            PushError::Refused(_) | PushError::Limited(_) | PushError::OverBurst(_) | PushError::Blocked(_) => {}
+            PushError::Rejected(_) | PushError::Limited(_) | PushError::OverBurst(_) | PushError::Blocked(_) => {}
         }
     }
 }
@@ -173,24 +173,25 @@ impl Distributor {
 mod tests {
     use super::*;
 
-    fn refused(tenant: &str, error: &str) -> Refused {
+    fn summary(tenant: &str, error: &str) -> Summary {
         let tenant = TenantId::new(tenant).expect("valid");
         let sender = Arc::new(Sender { tenant, client: String::new(), user_agent: String::new() });
-        Refused { pushes: 1, lines: 2, bytes: 30, sender, error: error.to_owned() }
+        Summary { pushes: 1, lines: 2, bytes: 30, sender, error: error.to_owned() }
     }
 
     #[tokio::test]
     async fn one_line_for_each_tenant_reason_and_ten_seconds() {
-        let refusals = Refusals::default();
+        let rejection_log = RejectionLog::default();
         let start = Instant::now();
         let add = |tenant, reason, error: &str, second| {
-            let (first, written) = refusals.add(reason, refused(tenant, error), start + Duration::from_secs(second));
-            (first, written.map(|refused| refused.error))
+            let (first, written) =
+                rejection_log.add(reason, summary(tenant, error), start + Duration::from_secs(second));
+            (first, written.map(|summary| summary.error))
         };
         let due = |second| {
-            let (due, more) = refusals.due(start + Duration::from_secs(second));
-            let shown = |((tenant, _), refused): (Key, Refused)| {
-                format!("{tenant} {} {} {} {}", refused.pushes, refused.lines, refused.bytes, refused.error)
+            let (due, more) = rejection_log.due(start + Duration::from_secs(second));
+            let shown = |((tenant, _), summary): (Key, Summary)| {
+                format!("{tenant} {} {} {} {}", summary.pushes, summary.lines, summary.bytes, summary.error)
             };
             (due.into_iter().map(shown).collect::<Vec<_>>(), more)
         };
