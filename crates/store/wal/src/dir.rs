@@ -65,7 +65,7 @@ pub struct WalDir {
     state: Mutex<State>,
     lock: Mutex<Option<DirLock>>,
     /// True while the reserve is given up. Read-locked by whoever appends.
-    cramped: RwLock<bool>,
+    reserve_released: RwLock<bool>,
 }
 
 struct State {
@@ -131,8 +131,13 @@ impl WalDir {
         });
         let next_file = files.keys().last().map_or(1, |last| last + 1).max(manifest.active_from);
         let state = Mutex::new(State { manifest, files, next_file, salts: entropy });
-        let dir =
-            Self { disk, path: path.to_path_buf(), state, lock: Mutex::new(Some(lock)), cramped: RwLock::new(false) };
+        let dir = Self {
+            disk,
+            path: path.to_path_buf(),
+            state,
+            lock: Mutex::new(Some(lock)),
+            reserve_released: RwLock::new(false),
+        };
         let mut state = dir.state.lock();
         if is_new {
             dir.write_manifest(&state.manifest)?;
@@ -252,7 +257,7 @@ impl WalDir {
         let salt = (state.salts >> 32) as u32;
         state.files.insert(number, (salt, 0));
         drop(state);
-        let _leave = self.leave_to_append().ok_or(io::ErrorKind::StorageFull)?;
+        let _guard = self.append_guard().ok_or(io::ErrorKind::StorageFull)?;
         let mut file = self.disk.create(&self.file_path(number, salt))?;
         file.append(&header(salt))?;
         self.disk.sync_dir(&self.path)?;

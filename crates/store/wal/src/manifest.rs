@@ -91,21 +91,21 @@ impl Manifest {
             self.writer, self.committed, self.active_from
         );
         for (writer, seq) in &self.former {
-            writeln!(out, "former {writer} {seq}").expect("a String takes all");
+            writeln!(out, "former {writer} {seq}").expect("writing to a String cannot fail");
         }
         for FrozenFiles { seq, flush_id, files, part } in &self.frozen {
             match *part {
                 Part::ALL => write!(out, "frozen {seq} {flush_id:032x}"),
                 Part { first, last } => write!(out, "part {seq} {flush_id:032x} {first} {last}"),
             }
-            .expect("a String takes all");
+            .expect("writing to a String cannot fail");
             for file in files {
-                write!(out, " {file}").expect("a String takes all");
+                write!(out, " {file}").expect("writing to a String cannot fail");
             }
             out.push('\n');
         }
         let crc = crc32fast::hash(out.as_bytes());
-        writeln!(out, "crc {crc:08x}").expect("a String takes all");
+        writeln!(out, "crc {crc:08x}").expect("writing to a String cannot fail");
         out
     }
 
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_split_where_both_halves_are_something() {
+    fn parts_split_only_into_nonempty_halves() {
         let part = |first, last| Part { first, last };
         for (whole, at, halves) in [
             (Part::ALL, 7, Some([part(0, 6), part(7, u64::MAX)])),

@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn the_salt_of_another_file_is_refused() {
+    fn the_salt_of_another_file_is_rejected() {
         let bytes = Bytes::from(written(&sample(1, &[b"x"]), SALT));
         assert_eq!(decode(&bytes, 0, SALT + 1), Err(DecodeError::NoFrame));
     }

@@ -56,8 +56,8 @@ impl Scan {
     fn resync(&self) -> Option<usize> {
         let from = self.at + 1;
         let rest = self.bytes.get(from..)?;
-        let mut places = memmem::find_iter(rest, &MARKER).map(|i| from + i);
-        places.find(|&at| record::decode(&self.bytes, at, self.salt).is_ok())
+        let mut offsets = memmem::find_iter(rest, &MARKER).map(|i| from + i);
+        offsets.find(|&at| record::decode(&self.bytes, at, self.salt).is_ok())
     }
 }
 

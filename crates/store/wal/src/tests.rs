@@ -74,8 +74,8 @@ struct Table {
 
 impl Owner for Table {
     fn is_full(&mut self, bytes: usize) -> bool {
-        let held = self.bytes.load(Relaxed);
-        held > 0 && held + bytes > self.limit
+        let filled = self.bytes.load(Relaxed);
+        filled > 0 && filled + bytes > self.limit
     }
 
     fn rotated(&mut self, rotated: Rotated) {
@@ -104,9 +104,9 @@ impl Rig {
 
     /// Appends records that wait together, so that they form one group; says which were acknowledged.
     fn append_group(&self, numbers: &[u64]) -> Vec<bool> {
-        let (release, held) = mpsc::channel::<()>();
+        let (release, released) = mpsc::channel::<()>();
         block_on(async {
-            let mut hold = Box::pin(self.wal.hold(move || _ = held.recv()));
+            let mut hold = Box::pin(self.wal.hold(move || _ = released.recv()));
             poll_once(hold.as_mut()).await;
             let mut appends: Vec<_> = numbers.iter().map(|&n| Box::pin(self.append(n))).collect();
             for append in &mut appends {

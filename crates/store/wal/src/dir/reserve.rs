@@ -21,8 +21,8 @@ impl WalDir {
         match self.replace_manifest(manifest) {
             Err(WalError::Io { source, .. }) if is_full(&source) => {
                 // From here on nobody appends, so the room is there for the manifest.
-                let mut cramped = self.cramped.write();
-                *cramped = true;
+                let mut reserve_released = self.reserve_released.write();
+                *reserve_released = true;
                 let _ = self.disk.remove(&self.path.join(RESERVE));
                 self.replace_manifest(manifest)
             }
@@ -32,22 +32,22 @@ impl WalDir {
 
     /// Leave to append, to be held meanwhile; `None` as long as there is no room for the reserve. The
     /// holder must not take the lock of the state: whoever has it may wait for the end of an append.
-    pub(crate) fn leave_to_append(&self) -> Option<RwLockReadGuard<'_, bool>> {
-        let cramped = self.cramped.read();
-        if !*cramped {
-            return Some(cramped);
+    pub(crate) fn append_guard(&self) -> Option<RwLockReadGuard<'_, bool>> {
+        let reserve_released = self.reserve_released.read();
+        if !*reserve_released {
+            return Some(reserve_released);
         }
-        drop(cramped);
+        drop(reserve_released);
         self.take_reserve();
-        Some(self.cramped.read()).filter(|cramped| !**cramped)
+        Some(self.reserve_released.read()).filter(|reserve_released| !**reserve_released)
     }
 
     /// Holds the reserve back, or notes that there is no room for it.
     pub(super) fn take_reserve(&self) {
-        let mut cramped = self.cramped.write();
+        let mut reserve_released = self.reserve_released.write();
         let path = self.path.join(RESERVE);
         if self.disk.metadata(&path).is_ok_and(|found| found.len == RESERVE_BYTES as u64) {
-            *cramped = false;
+            *reserve_released = false;
             return;
         }
         let write = || {
@@ -66,7 +66,7 @@ impl WalDir {
             let _ = self.disk.remove(&path);
             tracing::warn!(%error, "no room for the reserve of the write-ahead log, it takes no records");
         }
-        *cramped = taken.is_err();
+        *reserve_released = taken.is_err();
     }
 
     fn replace_manifest(&self, manifest: &Manifest) -> Result<(), WalError> {

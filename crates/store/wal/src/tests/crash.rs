@@ -37,7 +37,7 @@ struct Oracle {
 }
 
 /// One life of a process over `disk`, until the disk stops; checks what it finds first.
-fn live(disk: &SimDisk, oracle: &mut Oracle, random: &mut Random, next: &mut u64) -> Result<(), String> {
+fn run_process(disk: &SimDisk, oracle: &mut Oracle, random: &mut Random, next: &mut u64) -> Result<(), String> {
     let recovered = open(disk);
     let mut found = BTreeSet::new();
     for frozen in &recovered.frozen {
@@ -79,9 +79,9 @@ fn live(disk: &SimDisk, oracle: &mut Oracle, random: &mut Random, next: &mut u64
             0..=2 => {
                 let group: Vec<u64> = (0..=random.below(4)).map(|i| *next + i).collect();
                 *next += group.len() as u64;
-                let answers =
+                let results =
                     if group.len() == 1 { vec![block_on(rig.append(group[0]))] } else { rig.append_group(&group) };
-                for (&number, acknowledged) in group.iter().zip(answers) {
+                for (&number, acknowledged) in group.iter().zip(results) {
                     if acknowledged {
                         oracle.acknowledged.insert(number);
                         oracle.active.push(number);
@@ -126,10 +126,10 @@ fn history(seed: u64, set_up: fn(&SimDisk)) -> Result<(), String> {
     let mut random = Random(seed);
     let (mut oracle, mut next) = (Oracle::default(), 1);
     for _ in 0..6 {
-        live(&disk, &mut oracle, &mut random, &mut next)?;
+        run_process(&disk, &mut oracle, &mut random, &mut next)?;
         disk.crash(if random.below(2) == 0 { Loss::Everything } else { Loss::Some });
     }
-    live(&disk, &mut oracle, &mut random, &mut next)
+    run_process(&disk, &mut oracle, &mut random, &mut next)
 }
 
 #[test]

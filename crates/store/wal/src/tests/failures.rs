@@ -37,7 +37,7 @@ fn waiting_appends_share_one_fdatasync() {
 }
 
 #[test]
-fn a_failed_fdatasync_fails_its_pushes_and_a_new_file_goes_on() {
+fn a_failed_fdatasync_fails_its_pushes_and_starts_a_new_file() {
     let disk = SimDisk::new(1);
     let recovered = open(&disk);
     let rig = Rig::start(&recovered, SyncMode::Always);
@@ -56,7 +56,7 @@ fn a_failed_fdatasync_fails_its_pushes_and_a_new_file_goes_on() {
 }
 
 #[test]
-fn a_full_disk_refuses_and_recovers() {
+fn a_full_disk_rejects_appends_and_recovers() {
     let disk = SimDisk::new(1);
     let recovered = open(&disk);
     let rig = Rig::start(&recovered, SyncMode::Always);
@@ -167,7 +167,7 @@ fn a_full_memtable_ends_before_the_record_that_would_overflow_it() {
 }
 
 #[test]
-fn a_closed_log_says_so() {
+fn a_closed_wal_returns_closed() {
     let disk = SimDisk::new(1);
     let rig = Rig::start(&open(&disk), SyncMode::Always);
     block_on(rig.wal.close());
@@ -225,7 +225,7 @@ fn a_lost_manifest_means_a_new_writer_and_all_rows_again() {
 }
 
 #[test]
-fn interval_mode_answers_before_the_sync_and_loses_only_what_came_after_it() {
+fn interval_mode_loses_only_appends_since_the_last_sync() {
     let disk = SimDisk::new(1);
     let recovered = open(&disk);
     let rig = Rig::start(&recovered, SyncMode::Interval);

@@ -20,11 +20,11 @@ pub(super) struct Writer {
     owner: Box<dyn Owner>,
     /// Files of the memtable being filled.
     files: Vec<u64>,
-    current: Option<Open>,
+    current: Option<OpenFile>,
     stats: Arc<WalStats>,
 }
 
-struct Open {
+struct OpenFile {
     file: Box<dyn DiskFile>,
     number: u64,
     salt: u32,
@@ -137,7 +137,7 @@ impl Writer {
             .flat_map(|(append, frame)| std::iter::once(&frame[..]).chain(append.record.pieces()))
             .collect();
         // Nothing below takes the directory's own lock, whose holder may be waiting for this one.
-        let Some(leave) = self.dir.leave_to_append() else {
+        let Some(guard) = self.dir.append_guard() else {
             self.current = Some(open);
             self.stats.disk_full.fetch_add(1, Relaxed);
             return Err(AppendError::DiskFull);
@@ -156,17 +156,17 @@ impl Writer {
             self.stats.sync_failures.fetch_add(1, Relaxed);
             return Err(classify(&error));
         }
-        drop(leave);
+        drop(guard);
         open.len += bytes as u64;
         self.dir.set_len(open.number, open.len);
         self.current = Some(open);
         Ok(())
     }
 
-    fn create(&mut self) -> io::Result<Open> {
+    fn create(&mut self) -> io::Result<OpenFile> {
         let (number, salt, file) = self.dir.create_file()?;
         self.files.push(number);
-        Ok(Open { file, number, salt, len: HEADER_BYTES as u64 })
+        Ok(OpenFile { file, number, salt, len: HEADER_BYTES as u64 })
     }
 
     fn failure(&self, error: &io::Error) -> AppendError {
