@@ -14,7 +14,7 @@ fn file_of(disk: &dyn Disk, path: &Path, bytes: &[u8], sync: bool) -> Box<dyn Di
     file
 }
 
-fn promises(disk: &dyn Disk, root: PathBuf) {
+fn check_contract(disk: &dyn Disk, root: PathBuf) {
     let dir = root.join("a/b");
     disk.create_dir_all(&dir).unwrap();
     disk.create_dir_all(&dir).unwrap();
@@ -56,14 +56,14 @@ fn promises(disk: &dyn Disk, root: PathBuf) {
 }
 
 #[test]
-fn both_disks_keep_the_promises() {
+fn both_disks_keep_the_contract() {
     let dir = tempfile::tempdir().unwrap();
-    promises(&RealDisk, dir.path().to_path_buf());
-    promises(&SimDisk::new(1), PathBuf::from("/sim"));
+    check_contract(&RealDisk, dir.path().to_path_buf());
+    check_contract(&SimDisk::new(1), PathBuf::from("/sim"));
 }
 
 #[test]
-fn a_crash_keeps_exactly_what_was_synced() {
+fn a_crash_keeps_only_synced_state() {
     // (bytes synced, name synced, what is found)
     let table = [(true, true, Some(&b"abc"[..])), (false, true, Some(b"")), (true, false, None), (false, false, None)];
     for (data, name, found) in table {
@@ -133,7 +133,7 @@ fn bytes_of_a_failed_sync_never_become_durable() {
 }
 
 #[test]
-fn a_full_disk_takes_what_fits_and_recovers_by_removal() {
+fn a_full_disk_writes_a_prefix_and_recovers_after_removal() {
     let disk = SimDisk::new(7);
     disk.create_dir_all(Path::new("/d")).unwrap();
     disk.set_capacity(Some(5));

@@ -223,8 +223,8 @@ impl State {
 
     pub(super) fn append(&mut self, number: u64, bytes: &[u8]) -> io::Result<()> {
         self.step()?;
-        let room = self.capacity.map_or(u64::MAX, |c| c.saturating_sub(self.used));
-        let fits = bytes.len().min(usize::try_from(room).unwrap_or(usize::MAX));
+        let free = self.capacity.map_or(u64::MAX, |c| c.saturating_sub(self.used));
+        let fits = bytes.len().min(usize::try_from(free).unwrap_or(usize::MAX));
         self.used += fits as u64;
         let modified_ms = i64::try_from(self.operations).unwrap_or(i64::MAX);
         let inode = self.inode(number);
