@@ -1,7 +1,7 @@
-//! Pushes that were stored lately, so that a repeated call is answered and not stored again.
+//! A window of recently stored pushes, so that a retried push is acknowledged without being stored again.
 //!
-//! Only a convenience: a repetition that comes later than the window remembers brings rows that equal
-//! stored ones, and those are dropped when they are read or flushed.
+//! This is only an optimisation. A retry that arrives after its push has left the window stores duplicate rows, which
+//! reads and flushes deduplicate.
 
 use std::{
     collections::VecDeque,
@@ -12,7 +12,7 @@ use hashbrown::HashSet;
 use parking_lot::Mutex;
 use skald_model::{BatchId, TenantId};
 
-/// Pushes remembered: some ten seconds of five thousand pushes per second, in about two megabytes.
+/// Size of the window: about ten seconds at 5,000 pushes per second, in about 2 MB.
 const PUSHES_MAX: usize = 1 << 16;
 
 type Key = (u64, u64);
@@ -23,7 +23,7 @@ struct Window {
     order: VecDeque<Key>,
 }
 
-/// The window. All methods may be called from any thread.
+/// Ids of recently stored pushes. Thread-safe.
 #[derive(Default)]
 pub(crate) struct RecentPushes {
     window: Mutex<Window>,
@@ -31,13 +31,13 @@ pub(crate) struct RecentPushes {
 }
 
 impl RecentPushes {
-    /// True when the push is known to be stored.
+    /// Returns true if the push is in the window.
     pub(crate) fn contains(&self, tenant: &TenantId, id: &BatchId) -> bool {
         let key = self.key(tenant, id);
         self.window.lock().stored.contains(&key)
     }
 
-    /// Remembers a push all of whose streams are durable.
+    /// Records a push. All of its streams must be durable.
     pub(crate) fn add(&self, tenant: &TenantId, id: &BatchId) {
         let key = self.key(tenant, id);
         let mut window = self.window.lock();

@@ -1,13 +1,15 @@
-//! From frozen memtables to committed objects, in the order of the log.
+//! Flushing: turns frozen memtables into committed objects, in sequence order.
 //!
-//! Two loops work on the list of frozen memtables. The *sealer* (`seal`) takes the oldest that has no
-//! file: gives it its number in the log's manifest (W1), encodes it, syncs the file. The *uploader*
-//! (here) takes the oldest if it has a file: creates the object from it (W2), notes the commit in the
-//! manifest, which removes the log's files (W3), and lets the memtable go (W4). Both try for ever: what
-//! they cannot do now stays in the log. An upload always sends the same bytes, whatever happened to
-//! earlier attempts.
+//! Two loops work on the list of frozen memtables:
 //!
-//! Cancellation falls between steps or into a request whose outcome the next start settles.
+//! - The *encoder* (`encoder`) takes the oldest memtable without a flush file. It assigns a sequence number in the WAL
+//!   manifest (W1), encodes the rows and syncs the file.
+//! - The *uploader* (this module) takes the oldest memtable once it has a flush file. It creates the object (W2),
+//!   records the commit in the manifest, which removes the WAL files (W3), and drops the memtable (W4).
+//!
+//! Both loops retry forever, and the WAL keeps the rows meanwhile. Every attempt of an upload sends the same bytes.
+//!
+//! Cancellation happens between steps or during a request. The next startup resolves the outcome of such a request.
 
 mod encoder;
 
@@ -31,15 +33,15 @@ use crate::{
     tables::{Backing, Frozen, Tables},
 };
 
-/// First pause after a failure; it doubles.
+/// Delay after the first failure. It doubles with each further one.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
-/// Longest pause: a bucket that is back is used again within this.
+/// Longest delay, and so the longest time to notice that the bucket has recovered.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
-/// What both loops share.
+/// State of the encoder and the uploader.
 pub(crate) struct Flusher {
     pub(crate) tables: Arc<Tables>,
     pub(crate) dir: Arc<WalDir>,
-    /// Where encoded memtables are written.
+    /// Disk for flush files.
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) flush_dir: PathBuf,
     pub(crate) object_bytes_max: u64,
@@ -50,14 +52,14 @@ pub(crate) struct Flusher {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
-    /// Held by the sealer while it works on one memtable, and by the uploader while it renumbers all.
+    /// Held by the encoder while it works on a memtable, and by the uploader while it renumbers all memtables.
     pub(crate) numbering: tokio::sync::Mutex<()>,
-    /// The writer id that is known to be registered in the bucket.
+    /// Writer id that has already been registered in the bucket.
     pub(crate) registered: Mutex<Option<Writer>>,
     pub(crate) stop: CancellationToken,
 }
 
-/// A step failed; what is to be done is to wait and try again.
+/// Failure of a flush step. The loop backs off and retries.
 #[derive(Debug, thiserror::Error)]
 enum StepError {
     #[error(transparent)]
@@ -71,7 +73,7 @@ enum StepError {
 }
 
 impl Flusher {
-    /// Uploads encoded memtables, oldest first, until stopped.
+    /// Uploads encoded memtables, oldest first, until shutdown.
     pub(crate) async fn upload_loop(self: Arc<Self>) {
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         loop {
@@ -93,7 +95,7 @@ impl Flusher {
                 Ok(()) => backoff.reset(),
                 Err(error) => {
                     self.metrics.flush_failures.inc();
-                    // The bucket may stay away for long: the file serves readers, the memory is free.
+                    // The bucket may be down for a long time, so free the memory and serve reads from the file.
                     frozen.spill();
                     self.back_off(&error, &mut backoff).await;
                 }
@@ -111,7 +113,7 @@ impl Flusher {
         Ok(self.catalog.commit_flush(writer, *seq, file.flush_id, file.body()).await?)
     }
 
-    /// The object of `file` is durable in the bucket.
+    /// Records that the object of `file` is durable in the bucket, and drops its memtable.
     async fn commit(self: &Arc<Self>, file: Arc<FlushFile>) -> Result<(), StepError> {
         let (dir, seq) = (self.dir.clone(), file.position.seq);
         blocking(move || dir.record_committed(seq)).await.expect("the commit does not panic")?;
@@ -131,8 +133,8 @@ impl Flusher {
         Ok(())
     }
 
-    /// Somebody has sealed the log: it goes on under a new id, and everything that is not committed
-    /// under the old one is numbered and encoded anew.
+    /// Continues under a new writer id after another process has sealed the log. All uncommitted memtables are
+    /// renumbered and encoded again.
     async fn begin_new_log(self: &Arc<Self>, old: &Writer) -> Result<(), StepError> {
         let _numbering = self.numbering.lock().await;
         let writer = new_writer(&self.lifecycler.record().id, &self.entropy);
@@ -182,7 +184,7 @@ fn next_to_upload(tables: &Tables) -> Option<(Arc<Frozen>, Arc<FlushFile>)> {
     Some((oldest, file))
 }
 
-/// A writer id for the log of instance `id`: readable, and unlike any other.
+/// Creates a unique, readable writer id for instance `id`.
 pub(crate) fn new_writer(id: &str, entropy: &Entropy) -> Writer {
     let readable: String = id.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).take(60).collect();
     Writer::new(&format!("{readable}-{:016x}", entropy())).expect("at most 77 allowed characters")

@@ -1,5 +1,7 @@
-//! An encoded memtable: what is uploaded, and what readers may be served from while the bucket takes
-//! nothing. It is a file of the local disk, or memory where the disk has no room for it.
+//! Flush files: memtables encoded in the object format.
+//!
+//! A flush file is the body of an upload, and also serves reads while the bucket is unavailable. It is stored on the
+//! local disk, or in memory if the disk is full.
 
 mod encode;
 
@@ -21,10 +23,10 @@ use skald_segment::{
 
 use encode::{Bounded, DiskWriter, encode};
 
-/// Bytes collected before they are handed to the disk.
+/// Size of the write buffer.
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// Why an encoded memtable cannot be read back.
+/// Failure to read a flush file.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FileError {
     #[error("cannot read an encoded memtable: {0}")]
@@ -33,13 +35,13 @@ pub(crate) enum FileError {
     Damaged(#[from] SegmentError),
 }
 
-/// Why a memtable cannot be encoded.
+/// Failure to encode a memtable.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum EncodeError {
-    /// The disk refused; memory may do.
+    /// The disk failed. Encoding into memory may still work.
     #[error(transparent)]
     Io(io::Error),
-    /// The object would be larger than allowed: the memtable is to be divided.
+    /// The object would exceed the size limit, so the memtable must be split.
     #[error("the object would be too large")]
     TooLarge,
     #[error(transparent)]
@@ -64,7 +66,7 @@ impl From<WriteError> for EncodeError {
     }
 }
 
-/// Which object a memtable becomes, and how large it may be.
+/// Identity and size limit of the object to encode.
 #[derive(Clone, Debug)]
 pub(crate) struct Target {
     pub(crate) position: LogPosition,
@@ -72,7 +74,7 @@ pub(crate) struct Target {
     pub(crate) bytes_max: u64,
 }
 
-/// A memtable as the bytes of its object.
+/// An encoded memtable.
 pub(crate) struct FlushFile {
     pub(crate) position: LogPosition,
     pub(crate) flush_id: u128,
@@ -82,7 +84,7 @@ pub(crate) struct FlushFile {
 }
 
 enum Body {
-    /// A durable file. It stays readable after its name is gone.
+    /// A durable file. The open handle stays readable after the file is unlinked.
     Disk {
         path: PathBuf,
         file: Box<dyn DiskFile>,
@@ -91,10 +93,10 @@ enum Body {
 }
 
 impl FlushFile {
-    /// Encodes `memtable` into a new file of `dir` and makes it durable. Blocks and works.
+    /// Encodes `memtable` into a new file in `dir` and syncs it. Blocking and CPU-bound.
     ///
     /// # Errors
-    /// When the disk refuses; the next attempt begins anew.
+    /// If the disk fails. The next attempt starts from scratch.
     pub(crate) fn write(disk: &dyn Disk, dir: &Path, memtable: &Memtable, target: Target) -> Result<Self, EncodeError> {
         let Target { position, flush_id, bytes_max } = target;
         let path = dir.join(format!("{}-{:020}.log", position.writer, position.seq));
@@ -112,17 +114,17 @@ impl FlushFile {
                 Ok((file, directory))
             });
         let (file, directory) = written.inspect_err(|_| {
-            // Makes room on a full disk; the next attempt would remove it anyway.
+            // Frees space on a full disk. The next attempt would remove the file anyway.
             let _ = disk.remove(&path);
         })?;
         let bytes = file.len()?;
         Ok(Self { position, flush_id, directory, bytes, body: Body::Disk { path, file } })
     }
 
-    /// Encodes `memtable` into memory. Works.
+    /// Encodes `memtable` into memory. CPU-bound.
     ///
     /// # Errors
-    /// When the object would be too large.
+    /// If the object would be too large.
     pub(crate) fn in_memory(memtable: &Memtable, target: Target) -> Result<Self, EncodeError> {
         let Target { position, flush_id, bytes_max } = target;
         let out = Bounded { out: Vec::new(), remaining: bytes_max };
@@ -131,7 +133,7 @@ impl FlushFile {
         Ok(Self { position, flush_id, directory, bytes, body: Body::Memory(out.out.into()) })
     }
 
-    /// What is uploaded.
+    /// Body of the upload.
     pub(crate) fn body(&self) -> FlushBody<'_> {
         match &self.body {
             Body::Disk { path, .. } => FlushBody::File(path),
@@ -139,7 +141,7 @@ impl FlushFile {
         }
     }
 
-    /// Bytes of memory it holds.
+    /// Memory usage in bytes.
     pub(crate) fn memory_bytes(&self) -> u64 {
         match &self.body {
             Body::Disk { .. } => 0,
@@ -147,12 +149,12 @@ impl FlushFile {
         }
     }
 
-    /// Takes it off the disk; readers that have it read on.
+    /// Unlinks the file. Current readers can continue.
     pub(crate) fn remove(&self, disk: &dyn Disk) {
         if let Body::Disk { path, .. } = &self.body
             && let Err(error) = disk.remove(path)
         {
-            // The next start removes what is left.
+            // The next startup removes leftover files.
             tracing::warn!(%error, file = %path.display(), "cannot remove an encoded memtable");
         }
     }
@@ -164,7 +166,7 @@ impl FlushFile {
         Ok(indexes.iter().flat_map(SectionIndex::streams).filter(overlaps).cloned().collect())
     }
 
-    /// The rows of streams that `matches` accepts in `from..to`, one source a section.
+    /// Rows in `from..to` of the streams that `matches` accepts, as one source per section.
     pub(crate) fn rows(
         self: &Arc<Self>,
         tenant: &str,
@@ -217,10 +219,10 @@ impl FlushFile {
     }
 }
 
-/// Rows of one section, page by page.
+/// Rows of one section, read page by page.
 pub(crate) struct Pages {
     file: Arc<FlushFile>,
-    /// No row lies outside of these.
+    /// Time ranges that contain all the rows.
     pub(crate) times: TimeSet,
     pages: vec::IntoIter<PageRead>,
 }

@@ -1,7 +1,7 @@
-//! The index gateways, who like to hear of every commit.
+//! Commit notifications for index gateways.
 //!
-//! Telling them saves them a read of the bucket and nothing depends on it: a lost notice is made up for
-//! by gossip, by probes, or by the query that needs the object.
+//! A notification only saves the gateway a bucket read. If one is lost, the gateway learns of the commit through
+//! gossip, a probe, or a query that needs the object.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,15 +11,15 @@ use skald_model::{CommitVector, LogPosition};
 use skald_segment::Directory;
 use skald_wire::{api::GatewayApi, pb};
 
-/// The gateways of the moment.
+/// Returns the current index gateways.
 pub type Gateways = Arc<dyn Fn() -> Vec<Arc<dyn GatewayApi>> + Send + Sync>;
 
-/// A gateway that takes longer learns of the commit in another way.
+/// Timeout for a request to a gateway. A slower gateway learns of the commit some other way.
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long to wait before asking again whether a gateway has seen the end of the log.
+/// Interval for polling whether a gateway has seen the end of the log.
 const SEEN_POLL: Duration = Duration::from_millis(50);
 
-/// Tells all gateways; failures are not worth more than a line in the debug log.
+/// Notifies all gateways of a commit. Failures are only logged at debug level.
 pub(crate) async fn notify_commit(gateways: Vec<Arc<dyn GatewayApi>>, position: LogPosition, directory: Directory) {
     let position = pb::LogPosition { writer: position.writer.to_string(), seq: position.seq };
     let notice = pb::CommitNotice { position: Some(position), directory: Bytes::from(directory.encode()) };
@@ -33,7 +33,7 @@ pub(crate) async fn notify_commit(gateways: Vec<Arc<dyn GatewayApi>>, position: 
     .await;
 }
 
-/// Returns once a gateway has seen `position`. Dropping the future gives up.
+/// Waits until any gateway has seen `position`. Drop the future to cancel.
 pub(crate) async fn wait_until_seen(gateways: &Gateways, position: &LogPosition) {
     let need: CommitVector = [(position.writer.clone(), position.seq)].into_iter().collect();
     loop {

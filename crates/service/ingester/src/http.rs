@@ -1,4 +1,4 @@
-//! The ingester's public routes: what operators and rollout tools ask for.
+//! The ingester's HTTP routes, for operators and rollout tools.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ impl Ingester {
     }
 }
 
-/// Begins to flush everything; the answer does not wait for it.
+/// Starts a flush of all rows and responds without waiting for it.
 async fn flush(State(ingester): State<Arc<Ingester>>) -> StatusCode {
     tokio::spawn(async move { ingester.freeze().await });
     StatusCode::NO_CONTENT
@@ -50,7 +50,7 @@ async fn shutdown(State(ingester): State<Arc<Ingester>>, Query(params): Query<Sh
         return (StatusCode::SERVICE_UNAVAILABLE, "ingester is not running\n").into_response();
     }
     let options = StopOptions { flush: params.flush, delete_token: params.delete_ring_tokens };
-    // A task of its own: a client that hangs up must not leave the ingester half stopped.
+    // A separate task, so that a client disconnect cannot leave the ingester half stopped.
     let stopping = tokio::spawn(async move {
         ingester.stop(options).await;
         if params.terminate {
@@ -79,7 +79,7 @@ async fn read_only(State(ingester): State<Arc<Ingester>>) -> &'static str {
     if ingester.is_read_only() { "set\n" } else { "unset\n" }
 }
 
-/// New lines go to other ingesters, queries come as before.
+/// Directs new pushes to other ingesters. Queries are unaffected.
 async fn begin_read_only(State(ingester): State<Arc<Ingester>>) -> StatusCode {
     ingester.set_read_only(true);
     StatusCode::NO_CONTENT

@@ -1,17 +1,27 @@
-//! The ingester: makes pushes durable, serves what is not in the bucket yet, brings it there.
+//! The ingester: makes pushes durable, serves unflushed rows, and flushes them to the bucket.
 //!
-//! A push goes through `push` (decode, limits, log, memtable); a full or old memtable is frozen by the
-//! log's thread, encoded and uploaded by `flush`, and leaves memory when its object is committed.
-//! Where to look:
+//! A push is decoded, checked against limits, appended to the WAL and inserted into the active memtable. The WAL thread
+//! freezes the memtable when it is full or old. The frozen memtable is encoded, uploaded, and dropped once its object
+//! is committed.
 //!
-//! - `service`: start (replay included), shutdown, the loops, [`skald_wire::api::IngesterApi`].
-//! - `tables`: the memtables, and what readers must demand of the catalog instead of what has left them.
-//! - `push`, `dedup`, `streams`: the way in. `flush/`: the way down. `read/`, `tail`: the way out.
-//! - `http`: `/flush`, `/ingester/shutdown`, `/ingester/prepare_shutdown`.
+//! Modules, from the top down:
 //!
-//! Invariants: a push is acknowledged only when the log has it; a memtable leaves memory only in the
-//! same step that raises the commit vector; the files of the log outlive every doubt about the object.
-//! Not here: bytes of the log (`wal`), bytes of objects (`segment`), placement (`ring`).
+//! - `http`: `/flush`, `/ingester/shutdown`, `/ingester/prepare_shutdown` and `/ingester/read_only`.
+//! - `service`: [`Ingester`] with its startup, maintenance, shutdown and [`skald_wire::api::IngesterApi`].
+//! - `push`: the write path. `read` and `tail`: the read path. `flush`: encoding and upload. `replay`: recovery from
+//!   the WAL.
+//! - `shared`: the state that these modules share. It depends on none of them.
+//! - `tables`: the memtables and the commit vector. `flush_file`: an encoded memtable.
+//! - `dedup`: recent pushes. `streams`: active streams. `listeners`: queues of live tails. `gateways`: commit
+//!   notifications.
+//!
+//! Invariants:
+//!
+//! - A push is acknowledged only after it is in the WAL.
+//! - A memtable is dropped in the same step that raises the commit vector.
+//! - WAL files are removed only once their object is certain to be in the bucket.
+//!
+//! Other crates define the WAL format (`wal`), the object format (`segment`) and placement (`ring`).
 mod dedup;
 mod flush;
 mod flush_file;

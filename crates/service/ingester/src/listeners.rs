@@ -1,7 +1,7 @@
-//! Live tails: new rows on their way into the memtable are shown to those who listen.
+//! Listeners of live tails, each with a bounded queue of new batches.
 //!
-//! The log's thread hands over handles of batches and never waits: a listener whose queue is full
-//! loses the batch and is told how many rows it lost, and of the first of them which.
+//! The WAL thread enqueues handles of batches and never blocks. If a queue is full, the batch is dropped. The listener
+//! then learns how many rows it lost, and the identity of the first ones.
 
 use std::sync::{
     Arc,
@@ -18,13 +18,13 @@ use tokio::sync::mpsc;
 
 use crate::metrics::Metrics;
 
-/// Batches a listener may lag behind: some seconds of a busy selector.
+/// Capacity of a listener's queue, in batches: a few seconds of a busy selector.
 const BATCHES_MAX: usize = 1024;
-/// Bytes of queued batches beyond which no more are queued: each keeps a part of a push in memory.
+/// Capacity of a listener's queue, in bytes. Each queued batch keeps part of a push in memory.
 const QUEUED_BYTES_MAX: u64 = 4 << 20;
-/// Lost rows of which a listener is told which, in one part: as many as a client's message names.
+/// Maximum number of dropped rows that one part identifies. A message to the client lists no more.
 pub(crate) const DROPPED_ROWS_MAX: usize = 1000;
-/// Bytes of batches that are kept to tell it.
+/// Maximum size of the dropped batches that are kept to identify their rows.
 const DROPPED_BYTES_MAX: usize = 1 << 20;
 
 struct Listener {
@@ -39,17 +39,17 @@ pub(crate) struct Subscription {
     pub(crate) backlog: Arc<Backlog>,
 }
 
-/// The batches that wait for a listener, and those that were lost to it.
+/// Size of a listener's queue, and the batches that were dropped from it.
 pub(crate) struct Backlog {
     queued_bytes: AtomicU64,
-    /// The share of the process's memory that queued batches hold.
+    /// Memory reserved for the queued batches.
     memory: Share,
     pub(crate) dropped: Mutex<Dropped>,
 }
 
 impl Backlog {
-    /// Counts a batch of so many bytes that is to be queued; false when there is no room. An empty queue has always some:
-    /// what was lost is told with the next part, so one has to come.
+    /// Reserves `bytes` for a batch, or returns false if the queue is full. An empty queue always accepts a batch:
+    /// drops are reported with the next part, so there must be one.
     fn try_reserve(&self, bytes: u64) -> bool {
         let queued = self.queued_bytes.load(Relaxed);
         let fits = queued == 0 || queued + bytes <= QUEUED_BYTES_MAX && self.memory.hold(queued + bytes).is_ok();
@@ -59,17 +59,17 @@ impl Backlog {
         fits
     }
 
-    /// Takes a batch of so many bytes off the count of queued ones.
+    /// Releases the reservation for `bytes` of batches.
     pub(crate) fn release(&self, bytes: u64) {
         self.memory.note(self.queued_bytes.fetch_sub(bytes, Relaxed) - bytes);
     }
 }
 
-/// What a listener has lost since its last part.
+/// Rows dropped since a listener's last part.
 #[derive(Default)]
 pub(crate) struct Dropped {
     pub(crate) rows: u64,
-    /// The first lost batches, with [`DROPPED_ROWS_MAX`] rows or more, or [`DROPPED_BYTES_MAX`], where more are lost.
+    /// The first dropped batches, kept until they reach [`DROPPED_ROWS_MAX`] rows or [`DROPPED_BYTES_MAX`].
     pub(crate) batches: Vec<StreamBatch>,
     bytes: usize,
 }
@@ -85,7 +85,7 @@ impl Dropped {
     }
 }
 
-/// Everyone who listens.
+/// The listeners of all tenants.
 pub(crate) struct Listeners {
     listeners: RwLock<Option<HashMap<TenantId, Vec<Listener>>>>,
     memory: Memory,
@@ -97,7 +97,7 @@ impl Listeners {
         Self { listeners: RwLock::new(Some(HashMap::new())), memory, metrics }
     }
 
-    /// Shows a push to the tenant's listeners.
+    /// Enqueues the batches of a push for the tenant's matching listeners.
     pub(crate) fn publish(&self, tenant: &TenantId, batches: &[StreamBatch]) {
         let listeners = self.listeners.read();
         let Some(listeners) = listeners.as_ref().and_then(|l| l.get(tenant)) else { return };
@@ -133,7 +133,7 @@ impl Listeners {
         Ok(Subscription { receiver, backlog })
     }
 
-    /// Forgets listeners that went away.
+    /// Removes disconnected listeners.
     pub(crate) fn sweep(&self) {
         if let Some(listeners) = self.listeners.write().as_mut() {
             listeners.retain(|_, of_tenant| {
@@ -143,7 +143,7 @@ impl Listeners {
         }
     }
 
-    /// Ends all tails, and those to come.
+    /// Ends all live tails and rejects new ones.
     pub(crate) fn close(&self) {
         *self.listeners.write() = None;
     }

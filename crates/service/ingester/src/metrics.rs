@@ -1,4 +1,4 @@
-//! What an ingester tells Prometheus. Names are Loki's where the meaning is.
+//! The ingester's Prometheus metrics. They have Loki's names where they have the same meaning.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ impl From<&str> for TenantLabel {
     }
 }
 
-/// Counters that are raised where things happen.
+/// Metrics that are updated as events happen.
 #[derive(Default)]
 pub(crate) struct Metrics {
     pub(crate) rows: Counter,

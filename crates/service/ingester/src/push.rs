@@ -1,4 +1,4 @@
-//! The way of a push: decode, check, log, and with the log's word for it, memtable and tails.
+//! The write path: decode and check a push, append it to the WAL, then add it to the memtable and to live tails.
 
 use std::sync::Arc;
 
@@ -13,11 +13,10 @@ use skald_wire::{RpcError, pb};
 
 use crate::{shared::Shared, streams::local_limit};
 
-/// Pushes larger than this are decoded on a thread that may work; the detour costs some 20 µs, which
-/// decoding 64 KiB takes as well.
+/// Larger pushes are decoded on the blocking pool. The handoff costs about 20 µs, as much as decoding 64 KiB.
 const INLINE_BYTES_MAX: usize = 64 << 10;
 
-/// Bytes of the largest row: two fit one object of the bucket even if nothing can be compressed.
+/// Maximum size of a row. Two such rows fit in one object even if they are incompressible.
 const ROW_BYTES_MAX: usize = (skald_blob::OBJECT_BYTES_MAX / 2) as usize;
 
 /// A push that has passed all checks.
@@ -29,9 +28,9 @@ struct Prepared {
     refused: Vec<pb::RefusedStream>,
 }
 
-/// Stores a push; what it answers is durable.
+/// Stores a push. The accepted rows are durable when this returns.
 pub(crate) async fn push(shared: &Arc<Shared>, request: pb::PushBatches) -> Result<pb::PushOutcome, RpcError> {
-    // Held to the end: a stop waits for pushes under way.
+    // Held until the push ends, so that shutdown waits for pushes in flight.
     let accepts_pushes = shared.accepts_pushes.read().await;
     if !*accepts_pushes {
         return Err(RpcError::Unavailable("ingester is shutting down".into()));
@@ -112,7 +111,7 @@ fn prepare(shared: &Shared, tenant: TenantId, id: BatchId, encoded: Vec<Bytes>) 
     Ok(Prepared { tenant, id, batches, record: encoded, refused })
 }
 
-/// True when a row could fill an object by itself. Only huge batches are looked into.
+/// Returns true if a row exceeds [`ROW_BYTES_MAX`]. Only batches above that size are decoded.
 fn has_row_too_large(batch: &StreamBatch) -> bool {
     batch.raw_bytes() > ROW_BYTES_MAX && {
         let rows = batch.rows();

@@ -1,8 +1,7 @@
-//! The way out: rows, streams and bounds of what is not in the bucket yet.
+//! The read path: rows, streams and time bounds of unflushed data.
 //!
-//! A reader takes one [`Snapshot`]: memtables and the commit vector that stands for everything they do
-//! not hold. Parsing, decoding, sorting and filtering happen on the threads for queries, a bounded number of
-//! parts ahead of the caller.
+//! A reader takes one [`Snapshot`]: the memtables, and a commit vector that covers all other rows. Parsing, decoding,
+//! sorting and filtering run on the query workers, a bounded number of parts ahead of the caller.
 
 mod labels;
 mod limited;
@@ -29,7 +28,7 @@ use crate::{
     tables::{Backing, Snapshot},
 };
 
-/// Runs the CPU work of a query on the threads for it.
+/// Runs the CPU-bound work of a query on the query workers.
 pub(crate) async fn on_worker<T: Send + 'static>(
     workers: &Workers,
     work: impl FnOnce(&Turn) -> Result<T, RpcError> + Send + 'static,
@@ -37,7 +36,7 @@ pub(crate) async fn on_worker<T: Send + 'static>(
     workers.run(work).await.map_err(|error| RpcError::Internal(error.to_string()))?
 }
 
-/// Which rows somebody wants.
+/// Tenant, streams and time range of a read.
 pub(crate) struct RowSelector {
     pub(crate) tenant: String,
     matchers: Vec<Matcher>,
@@ -57,7 +56,7 @@ impl RowSelector {
         })
     }
 
-    /// Only of streams in `range`, where one is given.
+    /// Restricts the selector to the streams in `range`, if given.
     pub(crate) fn within(self, range: Option<&pb::StreamRange>) -> Result<Self, RpcError> {
         let streams = range.map_or_else(|| Ok(StreamRange::all()), StreamRange::try_from)?;
         Ok(Self { streams, ..self })
@@ -72,7 +71,7 @@ fn parse_matchers(text: &str) -> Result<Vec<Matcher>, RpcError> {
     parse_matchers_allow_empty(text).map_err(|e| RpcError::Invalid(e.to_string()))
 }
 
-/// Rows of the memtables in memory together, or of one section of an encoded one.
+/// A source of sorted rows: all memtables in memory, or one section of a flush file.
 pub(crate) enum Source {
     Memory(Box<SortedBatches>),
     File(Pages),
@@ -89,14 +88,14 @@ impl RowSource for Source {
     }
 }
 
-/// What may hold wanted rows: streams in memory, sections in files.
+/// Data that may contain selected rows: streams in memory and sections of flush files.
 pub(crate) struct Selected {
     streams: Vec<StreamRows>,
     files: Vec<Pages>,
 }
 
 impl Selected {
-    /// Where in time its rows lie: nothing lies outside.
+    /// Time ranges that contain all the rows.
     pub(crate) fn times(&self) -> TimeSet {
         let batches = self.streams.iter().flat_map(|stream| &stream.batches).map(|batch| {
             let (min, max) = batch.time_range();
@@ -105,7 +104,7 @@ impl Selected {
         TimeSet::union(batches.chain(self.files.iter().flat_map(|file| file.times.stretches().iter().copied())))
     }
 
-    /// All wanted rows, sorted, without copies.
+    /// All selected rows, sorted and deduplicated.
     pub(crate) fn sorted(self, selector: &RowSelector) -> Merge<Source> {
         let mut sources: Vec<Source> = self.files.into_iter().map(Source::File).collect();
         sources.push(Source::Memory(Box::new(SortedBatches::new(self.streams, selector.from, selector.to))));
@@ -113,7 +112,7 @@ impl Selected {
     }
 }
 
-/// Finds what may hold wanted rows.
+/// Finds the data that may contain rows of `selector`.
 pub(crate) fn select(snapshot: &Snapshot, selector: &RowSelector) -> Result<Selected, FileError> {
     let matches = |labels: &Labels| selector.matches(labels);
     let (mut selections, mut files) = (Vec::new(), Vec::new());
@@ -127,7 +126,7 @@ pub(crate) fn select(snapshot: &Snapshot, selector: &RowSelector) -> Result<Sele
     Ok(Selected { streams: join(selections), files })
 }
 
-/// Streams with wanted rows, sorted by labels, with sizes. Blocks and works.
+/// Streams that have selected rows, with their sizes, sorted by labels. Blocking and CPU-bound.
 pub(crate) fn streams(snapshot: &Snapshot, selector: &RowSelector) -> Result<Vec<pb::StreamInfo>, FileError> {
     let mut found: BTreeMap<Labels, pb::StreamInfo> = BTreeMap::new();
     let mut add = |labels: &Labels, rows: u64, bytes: u64, min: Timestamp, max: Timestamp| {

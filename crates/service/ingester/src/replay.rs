@@ -1,9 +1,8 @@
-//! What a start finds in the log becomes memtables again.
+//! Replay: rebuilds the memtables from the WAL at startup.
 //!
-//! Frozen memtables come back from exactly their files, under their numbers. The files of the one that
-//! was being filled are read in order; whenever they hold enough for a flush it is frozen there and
-//! then. Between files replay waits while too many rows are in memory, so a long log needs no more
-//! memory than a short one.
+//! Each frozen memtable is rebuilt from exactly its own files and keeps its sequence number. The files of the active
+//! memtable are read in order, and it is frozen whenever it is large enough to flush. Between files, replay waits while
+//! too many rows are in memory, so a long WAL needs no more memory than a short one.
 
 use std::sync::Arc;
 
@@ -17,12 +16,12 @@ use crate::{
     tables::{Frozen, ROWS_BYTES_MAX},
 };
 
-/// What a replay came to.
+/// Statistics of a replay.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ReplayReport {
     pub(crate) files: u64,
     pub(crate) report: FileReport,
-    /// Batches in whole records that are no batches all the same.
+    /// Batches that failed to decode although their record was intact.
     pub(crate) malformed: u64,
 }
 
@@ -37,10 +36,10 @@ impl ReplayReport {
     }
 }
 
-/// Hears of every push before its rows are in a memtable.
+/// Callback for each replayed push, run before its rows are inserted.
 type OnPush<'a> = &'a mut dyn FnMut(&TenantId, &BatchId, &[StreamBatch]);
 
-/// The rows that belong to `place`. Blocks and works.
+/// Rebuilds the frozen memtable of a manifest entry. Blocking and CPU-bound.
 pub(crate) fn memtable(
     dir: &WalDir,
     entry: &FrozenFiles,
@@ -83,14 +82,15 @@ fn replay_file(
     Ok(ReplayReport { files: 1, report, malformed })
 }
 
-/// Brings back everything; returns the files of the memtable that goes on being filled.
+/// Replays the whole WAL and returns the files of the active memtable.
 pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result<(Vec<u64>, ReplayReport), WalError> {
     let mut total = ReplayReport::default();
     for entry in recovered.frozen {
         wait_for_memory(shared).await;
         let (dir, files, job) = (recovered.dir.clone(), entry.clone(), shared.clone());
         let (memtable, replayed) = blocking(move || {
-            // A push found here is not remembered: a repetition of it is stored again, and then equal rows are dropped.
+            // These pushes are not added to the window of recent pushes. A retry is stored again and deduplicated
+            // later.
             memtable(&dir, &files, job.clock.now_ns(), &mut |tenant, _, batches| {
                 job.admit_streams(tenant, batches, 0);
             })
@@ -118,7 +118,7 @@ pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result
         total.add(&replayed);
         pending.push(file);
         let active_bytes = shared.tables.active().stats().bytes;
-        // The next file could bring it beyond what fits one object.
+        // The next file could make the memtable too large for one object.
         let full =
             active_bytes >= shared.settings.memtable_bytes || active_bytes + shared.file_bytes_max() > ROWS_BYTES_MAX;
         if full && let Some(&next) = files.peek() {
@@ -130,7 +130,7 @@ pub(crate) async fn replay(shared: &Arc<Shared>, recovered: Recovered) -> Result
 
 async fn wait_for_memory(shared: &Shared) {
     let max = shared.settings.frozen_bytes_max;
-    // More than frozen memtables keep when they are encoded, so that this comes true without a bucket.
+    // Larger than the memory that encoded memtables keep, so the wait ends even if the bucket is down.
     let frozen_max = shared.tables.memory.limit() / 4;
     let fits = |frozen: u64, active: u64| frozen == 0 || frozen <= frozen_max && frozen + active <= max;
     shared.tables.wait_until(|t| fits(t.frozen_bytes(), t.active().stats().bytes)).await;

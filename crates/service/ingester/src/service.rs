@@ -1,9 +1,9 @@
-//! The ingester as a whole: start, and what it does for others. `shared` is what its parts have in
-//! common, `upkeep` what changes with time, `stop` the way down.
+//! The [`Ingester`] and its lifecycle.
 //!
-//! Start: lock and read the log, register (PENDING), replay, open the log for writing, take the place
-//! in the ring. Stop: refuse pushes and wait for those under way, flush, leave the ring with the end
-//! of the log, close the log. What a stop cannot flush stays in the log for the next start.
+//! - `start`: replays the WAL and joins the ring.
+//! - `api`: the RPC methods. `collector`: metrics read at scrape time.
+//! - `maintenance`: periodic checks.
+//! - `shutdown`: flushes and leaves the ring.
 
 mod api;
 mod collector;
@@ -46,32 +46,32 @@ pub struct Ingester {
 }
 
 impl Ingester {
-    /// Stops as configured: flushes and leaves the ring, or lets the log keep what is not flushed.
-    /// Returns when it has stopped, also when somebody else has begun to stop it.
+    /// Shuts down as configured: either flushes and leaves the ring, or keeps unflushed rows in the WAL. Returns when
+    /// the ingester has stopped, even if another caller started the shutdown.
     pub async fn shutdown(&self) {
         let flush = self.shared.settings.unregister_on_shutdown || self.is_prepared();
         self.stop(StopOptions { flush, delete_token: false }).await;
     }
 
-    /// Freezes the memtable being filled, so that it is flushed as soon as possible.
+    /// Freezes the active memtable, so that it is flushed as soon as possible.
     pub async fn freeze(&self) {
         if let Ok(wal) = self.shared.wal() {
-            // A closed log has nothing to freeze.
+            // Fails only if the WAL is closed, and then there is nothing to freeze.
             let _ = wal.rotate().await;
         }
     }
 
-    /// Freezes what there is and waits until everything is committed.
+    /// Freezes the active memtable and waits until all memtables are committed.
     pub async fn flush(&self) {
         self.freeze().await;
         self.shared.tables.wait_until(|t| t.frozen().is_empty()).await;
     }
 
-    /// Returns when every row that `tenant` has pushed to streams that `matchers` (`{app="x"}`; empty for all)
-    /// accepts is in the bucket. The rows of others that share a memtable with them go along.
+    /// Flushes the rows of `tenant` in the streams that satisfy `matchers` (such as `{app="x"}`, or empty for all) and
+    /// waits until they are in the bucket. Other rows in the same memtables are flushed with them.
     ///
     /// # Errors
-    /// When the matchers cannot be read, or memory cannot be looked into.
+    /// If the matchers are invalid or the memtables cannot be read.
     pub async fn flush_tenant(&self, tenant: &str, matchers: &str) -> Result<(), RpcError> {
         let matchers = if matchers.is_empty() { "{}" } else { matchers };
         let selection = pb::Selection {
@@ -99,7 +99,7 @@ impl Ingester {
         self.prepared.load(Relaxed)
     }
 
-    /// Whether the ring sends new lines to others.
+    /// Returns true if the ring directs new pushes to other ingesters.
     pub(crate) fn is_read_only(&self) -> bool {
         self.lifecycler.record().read_only_since_ms.is_some()
     }

@@ -1,5 +1,4 @@
-//! What an ingester can be told, and what it takes from outside instead of the machine: clock,
-//! randomness, how full the disk is.
+//! The ingester's settings, and its injectable sources of randomness and disk usage.
 
 use std::{
     path::{Path, PathBuf},
@@ -11,62 +10,65 @@ use skald_blob::OBJECT_BYTES_MAX;
 use skald_config::IngesterConfig;
 use skald_wal::SyncMode;
 
-/// Room that is enough for everything frozen ([`FROZEN_BYTES_MAX`], in the log and once more encoded) and for the log's
-/// next seconds, however small a share of a large disk it is.
+/// Free space that is always enough, however large the disk. It covers all frozen memtables ([`FROZEN_BYTES_MAX`], once
+/// in the WAL and once encoded) and the next seconds of the WAL.
 const DISK_FREE_BYTES: u64 = 2 << 30;
 
-/// Four memtables of the usual size, two of the largest: one is uploaded while the next is filled.
+/// Four memtables of the usual size, or two of the largest: one is uploaded while the next is filled.
 const FROZEN_BYTES_MAX: u64 = 256 << 20;
 
-/// Random numbers: writer ids, flush ids, salts of the log's files.
+/// Source of random numbers for writer ids, flush ids and the salts of WAL files.
 pub type Entropy = Arc<dyn Fn() -> u64 + Send + Sync>;
-/// How full the log's file system is; `None` when nobody can tell.
+/// Returns the usage of the WAL's file system, or `None` if it is unknown.
 pub type DiskUsage = Arc<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
 
-/// Room in a file system.
+/// Usage of a file system.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct DiskSpace {
-    /// The share that is taken, 0 to 1.
+    /// Used fraction, from 0 to 1.
     pub used: f64,
-    /// Bytes that are free.
+    /// Free bytes.
     pub free_bytes: u64,
 }
 
-/// How an ingester works.
+/// Settings of an ingester.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Where the log lies; its files `writer` and `LOCK` as well.
+    /// Directory of the WAL, including its `writer` and `LOCK` files.
     pub wal_dir: PathBuf,
-    /// Where frozen memtables are encoded before their upload. Emptied at every start.
+    /// Directory for flush files. Emptied at every startup.
     pub flush_dir: PathBuf,
-    /// The file whose presence makes the next stop flush and leave the ring.
+    /// Marker file. If it exists, the next shutdown flushes and leaves the ring.
     pub marker: PathBuf,
-    /// When a push is acknowledged.
+    /// Durability of an acknowledged push.
     pub sync: SyncMode,
-    /// Bytes at which a memtable is frozen.
+    /// Size at which a memtable is frozen.
     pub memtable_bytes: u64,
-    /// Age at which it is frozen.
+    /// Age at which a memtable is frozen.
     pub memtable_age: Duration,
-    /// Bytes that one object of the bucket may have; a memtable that comes to more becomes several.
+    /// Maximum size of an object. A larger memtable is split into several objects.
     pub object_bytes_max: u64,
-    /// Bytes of memtables in memory beyond which replay and pushes wait for flushes.
+    /// Size of the memtables in memory above which replay and pushes wait for flushes.
     pub frozen_bytes_max: u64,
-    /// Share of the file system beyond which pushes are refused, if less than `disk_free_bytes` is left.
+    /// Used fraction of the file system above which pushes are rejected, unless `disk_free_bytes` are still free.
     pub disk_full_threshold: f64,
-    /// Bytes that are enough, however small a share of the file system they are.
+    /// Free space at which pushes are accepted regardless of `disk_full_threshold`.
     pub disk_free_bytes: u64,
-    /// A stream without rows for so long does not count as active.
+    /// Time without rows after which a stream is no longer active.
     pub stream_idle: Duration,
-    /// How often ages, the disk and idle streams are looked at, and with [`SyncMode::Interval`] the log is synced.
+    /// Interval for checking memtable age, disk usage and idle streams, and for syncing the WAL in
+    /// [`SyncMode::Interval`].
     pub tick: Duration,
-    /// True: a stop flushes everything and leaves the ring. False: the log keeps the rows, the ring the place.
+    /// If true, shutdown flushes all rows and leaves the ring. If false, the rows stay in the WAL and the instance
+    /// stays in the ring.
     pub unregister_on_shutdown: bool,
-    /// How long a stop waits for the last flush and then for the gateways. What is not flushed by then stays in the log.
+    /// Timeout at shutdown for the last flush, and again for the gateways. Rows that are not flushed in time stay in
+    /// the WAL.
     pub shutdown_wait: Duration,
 }
 
 impl Settings {
-    /// From the `ingester` block, with the log in `wal_dir`.
+    /// Builds the settings from the `ingester` configuration block, with the WAL in `wal_dir`.
     pub fn from_config(config: &IngesterConfig, wal_dir: &Path) -> Self {
         let age = config.memtable_age.0;
         let parent = wal_dir.parent().unwrap_or(wal_dir);
@@ -88,13 +90,13 @@ impl Settings {
         }
     }
 
-    /// True when pushes must be refused, so that flushes have room to make more.
+    /// Returns true if pushes must be rejected to keep the remaining space for flushes.
     pub(crate) fn is_full(&self, space: DiskSpace) -> bool {
         space.used >= self.disk_full_threshold && space.free_bytes < self.disk_free_bytes
     }
 }
 
-/// How full the file system of `dir` is, as unprivileged processes see it.
+/// Measures the usage of the file system of `dir`, as seen by unprivileged processes.
 pub fn disk_usage_of(dir: PathBuf) -> DiskUsage {
     Arc::new(move || {
         let stat = rustix::fs::statvfs(&dir).ok()?;

@@ -1,4 +1,4 @@
-//! What the parts of an ingester share, and the room there is for pushes and queries.
+//! State shared by the write path, the read path and replay, with the admission control for pushes and queries.
 
 use std::{
     sync::{
@@ -24,18 +24,18 @@ use crate::{
     dedup::RecentPushes, listeners::Listeners, metrics::Metrics, settings::Settings, streams::Streams, tables::Tables,
 };
 
-/// Bytes at which a new file of the log is begun: replay reads files whole.
+/// Size at which a new WAL file is started. Replay reads each file into memory as a whole.
 const WAL_FILE_BYTES: u64 = 16 << 20;
-/// Encoded bytes of pushes under way; a larger push comes alone. More would only wait for the log.
+/// Limit on the encoded bytes of pushes in flight; more would only queue for the WAL. A larger push runs alone.
 const PUSH_BYTES_MAX: usize = 64 << 20;
-/// How long a push waits for memory before it is refused: shorter than a distributor's patience.
+/// Time that a push waits for memory before it is rejected. Shorter than the distributor's timeout.
 const PUSH_WAIT: Duration = Duration::from_secs(4);
-/// Bytes of rows that are worth an object of their own while others wait for the bucket.
+/// Minimum size of a memtable that is flushed early while other memtables wait for the bucket.
 const EARLY_BYTES_MIN: u64 = 1 << 20;
-/// Queries that work at a time; others wait. Whoever waits for its caller has no place.
+/// Maximum number of running queries. A query that is waiting for its caller does not count.
 const QUERIES_MAX: usize = 32;
 
-/// What the parts of an ingester share.
+/// State shared by the parts of an ingester.
 pub(crate) struct Shared {
     pub(crate) settings: Settings,
     pub(crate) tables: Arc<Tables>,
@@ -47,7 +47,7 @@ pub(crate) struct Shared {
     pub(crate) ring: RingConfig,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) clock: Clock,
-    /// True while pushes are taken. Every push holds a read lock to its end.
+    /// False once shutdown has begun. Every push holds a read lock until it ends.
     pub(crate) accepts_pushes: RwLock<bool>,
     wal: OnceLock<Wal>,
     pub(crate) disk_full: AtomicBool,
@@ -59,7 +59,7 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// The state of an ingester whose `tables` have no rows yet.
+    /// Creates the state. `tables` must be empty.
     pub(crate) fn new(
         settings: Settings,
         dir: Arc<WalDir>,
@@ -90,13 +90,13 @@ impl Shared {
         }
     }
 
-    /// Opens the log for pushes: replay has ended.
+    /// Makes the WAL available to pushes, after replay.
     pub(crate) fn set_wal(&self, wal: Wal) {
-        // Only the start sets it, once.
+        // Cannot fail: only startup calls this, once.
         let _ = self.wal.set(wal);
     }
 
-    /// The log; not there before replay has ended.
+    /// The WAL. Fails until replay has ended.
     pub(crate) fn wal(&self) -> Result<&Wal, RpcError> {
         self.wal.get().ok_or_else(|| RpcError::Unavailable("ingester is starting".into()))
     }
@@ -109,7 +109,7 @@ impl Shared {
         WAL_FILE_BYTES
     }
 
-    /// [`Streams::admit`] for the streams of `batches`, with those that are new in the metrics.
+    /// Calls [`Streams::admit`] for the streams of `batches` and counts the new ones in the metrics.
     pub(crate) fn admit_streams(
         &self,
         tenant: &TenantId,
@@ -126,7 +126,7 @@ impl Shared {
         admitted
     }
 
-    /// Refuses while the disk is nearly full, so that flushes have room to make more.
+    /// Rejects a push while the disk is nearly full. The remaining space is for flushes, which free more.
     pub(crate) fn check_disk(&self) -> Result<(), RpcError> {
         match self.disk_full.load(Relaxed) {
             true => Err(RpcError::Unavailable(
@@ -137,8 +137,8 @@ impl Shared {
         }
     }
 
-    /// Waits until memory has room for a push of `bytes`; gives it back when dropped. Where the process has none, what is
-    /// held is flushed early.
+    /// Waits for memory for a push of `bytes`, and returns a guard that releases it. If the process is out of memory,
+    /// the active memtable is flushed early.
     pub(crate) async fn reserve_push_memory(&self, bytes: usize) -> Result<impl Sized, RpcError> {
         let share = u32::try_from(bytes.clamp(1, PUSH_BYTES_MAX)).expect("PUSH_BYTES_MAX fits");
         let max = self.settings.frozen_bytes_max;
@@ -162,20 +162,20 @@ impl Shared {
         }
     }
 
-    /// Freezes the memtable being filled, unless others are about to free memory. While the bucket is away those that are
-    /// read from their files hold none.
+    /// Freezes the active memtable, unless frozen ones are about to free memory. While the bucket is down, memtables
+    /// that are read from their flush files have no memory to free.
     async fn flush_early(&self) {
         let is_worth_flushing =
             self.tables.active().stats().bytes >= EARLY_BYTES_MIN && self.tables.frozen_bytes() == 0;
         if (is_worth_flushing || self.tables.frozen().is_empty())
             && let Ok(wal) = self.wal()
         {
-            // A closed log has nothing to freeze.
+            // Fails only if the WAL is closed, and then there is nothing to freeze.
             let _ = wal.rotate().await;
         }
     }
 
-    /// Waits for one of the places of queries.
+    /// Waits for a permit to run a query.
     pub(crate) async fn query_permit(&self) -> Result<OwnedSemaphorePermit, RpcError> {
         let permit = self.query_permits.clone().acquire_owned().await;
         permit.map_err(|_| RpcError::Unavailable("ingester is shutting down".into()))

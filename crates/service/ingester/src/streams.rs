@@ -1,7 +1,7 @@
-//! Active streams per tenant: what the stream limit counts, and where label sets are shared.
+//! Active streams per tenant, for enforcing the stream limit and interning label sets.
 //!
-//! A stream is active while it got rows lately, whether or not these are still in a memtable; so the
-//! count does not fall at every flush. Every memtable uses the label sets kept here.
+//! A stream is active if it has received rows recently, even if they have been flushed, so the count does not drop at
+//! every flush. All memtables share the label sets stored here.
 
 use hashbrown::HashMap;
 use parking_lot::Mutex;
@@ -14,8 +14,9 @@ pub(crate) struct Streams {
 }
 
 impl Streams {
-    /// Asks for every stream of a push: the shared label set, or `None` where the tenant has `limit`
-    /// (0: any number) active streams already and this is another one. Says how many are new.
+    /// Admits the streams of a push and returns their interned label sets, with the number of new streams.
+    ///
+    /// A new stream gets `None` if the tenant already has `limit` active streams. A limit of 0 means unlimited.
     pub(crate) fn admit<'a>(
         &self,
         tenant: &TenantId,
@@ -41,7 +42,8 @@ impl Streams {
         (admitted.collect(), created)
     }
 
-    /// Forgets streams whose last rows came before `before_ns`; says how many of each tenant went and stay.
+    /// Removes streams whose last rows arrived before `before_ns`. Returns the numbers of removed and remaining streams
+    /// per tenant.
     pub(crate) fn expire(&self, before_ns: i64) -> Vec<(TenantId, u64, usize)> {
         let mut tenants = self.tenants.lock();
         let mut report = Vec::with_capacity(tenants.len());
@@ -58,8 +60,8 @@ impl Streams {
     }
 }
 
-/// A tenant's limit on this ingester: its share of `global` (0: no limit) by which a stream, which
-/// lives on `replicas` of the `shard` ingesters that take the tenant's rows, is counted.
+/// This ingester's share of a tenant's `global` stream limit (0 means unlimited). Each stream is stored on `replicas`
+/// of the `shard` ingesters that receive the tenant's rows.
 pub(crate) fn local_limit(global: u64, replicas: usize, shard: usize) -> usize {
     if global == 0 {
         return 0;

@@ -1,8 +1,8 @@
-//! The memtables of an ingester: the one being filled, those on their way into the bucket, and the
-//! commit vector that stands for those that are there.
+//! The ingester's memtables: the active one, the frozen ones awaiting their flush, and the commit vector that covers
+//! the flushed ones.
 //!
-//! Readers take all three in one step. A memtable leaves in the same step that raises the vector, so
-//! whoever does not see its rows is told to find them in the catalog.
+//! Readers take all three atomically. A memtable is dropped in the same step that raises the vector, so a reader that
+//! misses its rows is directed to the catalog for them.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -15,35 +15,34 @@ use tokio::sync::Notify;
 
 use crate::flush_file::FlushFile;
 
-/// Bytes of rows beyond which a memtable is frozen early, so that its object is seldom larger than
-/// [`skald_blob::OBJECT_BYTES_MAX`] even if nothing can be compressed; what is larger all the same (a
-/// huge push, rows spread over very many windows) is divided when it is encoded.
+/// Size at which a memtable is frozen early, so that its object rarely exceeds [`skald_blob::OBJECT_BYTES_MAX`] even if
+/// the rows are incompressible. If it still does (a huge push, or rows in very many windows), the encoder splits it.
 pub(crate) const ROWS_BYTES_MAX: u64 = 96 << 20;
 
-/// A memtable that gets no more rows.
+/// A memtable that accepts no more rows.
 pub(crate) struct Frozen {
-    /// Its files in the log.
+    /// Its WAL files.
     pub(crate) rotated: Rotated,
-    /// When its first row came, see [`Memtable::first_insert_ns`].
+    /// Arrival time of its first row, see [`Memtable::first_insert_ns`].
     since_ns: Option<i64>,
     backing: RwLock<Backing>,
     state: Mutex<Progress>,
 }
 
-/// Where the rows of a frozen memtable are read from.
+/// Storage from which the rows of a frozen memtable are read.
 #[derive(Clone)]
 pub(crate) enum Backing {
-    /// Memory.
+    /// The memtable itself.
     Memory(Arc<Memtable>),
-    /// The encoded memtable, because the bucket takes nothing and memory is scarce.
+    /// The flush file, used when the bucket is slow or unavailable and memory is scarce.
     File(Arc<FlushFile>),
 }
 
 #[derive(Default)]
 struct Progress {
-    /// Its sequence number, once the log's manifest has it.
+    /// Its entry in the WAL manifest, with its sequence number, once recorded.
     entry: Option<FrozenFiles>,
-    /// Its encoded form, once there is one.
+    /// Its flush file, once encoded.
     file: Option<Arc<FlushFile>>,
 }
 
@@ -65,7 +64,7 @@ impl Frozen {
         self.state.lock().file.clone()
     }
 
-    /// Gives it its number, or another one.
+    /// Sets or replaces its manifest entry.
     pub(crate) fn set_entry(&self, entry: FrozenFiles) {
         self.state.lock().entry = Some(entry);
     }
@@ -74,13 +73,13 @@ impl Frozen {
         self.state.lock().file = Some(file);
     }
 
-    /// Forgets the encoded file: it is of no use. The rows are `memtable`'s from here on.
+    /// Discards the obsolete flush file and serves the rows from `memtable`.
     pub(crate) fn discard_file(&self, memtable: Arc<Memtable>) {
         *self.backing.write() = Backing::Memory(memtable);
         self.state.lock().file = None;
     }
 
-    /// Serves readers from the encoded file, if there is one, and frees the memory.
+    /// Frees the memtable and serves reads from the flush file, if there is one.
     pub(crate) fn spill(&self) {
         if let Some(file) = self.file() {
             *self.backing.write() = Backing::File(file);
@@ -102,19 +101,19 @@ struct Inner {
     need: CommitVector,
 }
 
-/// See the module.
+/// The active and frozen memtables, and the commit vector.
 pub(crate) struct Tables {
     inner: RwLock<Inner>,
     /// The memory budget of the process.
     pub(crate) memory: Memory,
-    /// Memory that all rows take. Locked while they are counted: an old count that comes after a newer one could keep
-    /// pushes out for good.
+    /// Memory reserved for all rows. The lock is held while the rows are counted: a stale count that overwrote a newer
+    /// one could block pushes forever.
     usage: Mutex<Share>,
-    /// Rung at every change of the list of frozen memtables or of one of them.
+    /// Notified whenever a frozen memtable is added, changed or removed.
     changed: Notify,
 }
 
-/// What a reader reads: all rows that are not covered by `need`.
+/// A reader's consistent view: the memtables have all rows that `need` does not cover.
 pub(crate) struct Snapshot {
     pub(crate) active: Arc<Memtable>,
     pub(crate) frozen: Vec<Arc<Frozen>>,
@@ -122,7 +121,7 @@ pub(crate) struct Snapshot {
 }
 
 impl Tables {
-    /// No rows; `need` is what earlier lives have committed.
+    /// Creates empty tables. `need` covers the commits from before this startup.
     pub(crate) fn new(need: CommitVector, memory: Memory) -> Self {
         let inner = Inner { active: Arc::default(), frozen: VecDeque::new(), need };
         Self { inner: RwLock::new(inner), usage: Mutex::new(memory.share(Part::Rows)), memory, changed: Notify::new() }
@@ -136,8 +135,8 @@ impl Tables {
         self.inner.read().frozen.iter().cloned().collect()
     }
 
-    /// True when several memtables wait to be encoded, more than a large one holds. Pushes then wait, too: the CPU is the
-    /// limit, and a longer queue would only take memory.
+    /// Returns true if several memtables are waiting to be encoded and together exceed [`ROWS_BYTES_MAX`]. Pushes then
+    /// wait too: the CPU is the bottleneck, and a longer queue would only use more memory.
     pub(crate) fn is_encoder_behind(&self) -> bool {
         let waiting = self.frozen().into_iter().filter(|frozen| frozen.file().is_none());
         let (count, bytes) = waiting.fold((0, 0), |(count, bytes), frozen| (count + 1, bytes + frozen.memory_bytes()));
@@ -153,7 +152,7 @@ impl Tables {
         }
     }
 
-    /// Freezes the active memtable and begins the next.
+    /// Freezes the active memtable and starts a new one.
     pub(crate) fn freeze(&self, rotated: Rotated) {
         let mut inner = self.inner.write();
         let memtable = std::mem::take(&mut inner.active);
@@ -162,8 +161,9 @@ impl Tables {
         self.notify_changed();
     }
 
-    /// Puts `halves` in the place of a frozen memtable, and gives them and all after them the numbers in
-    /// `places`. Those before it may be committed meanwhile; it itself cannot be, for it is not encoded.
+    /// Replaces `whole` with `halves`, and assigns `entries` to the halves and all later memtables.
+    ///
+    /// Earlier memtables may be committed concurrently. `whole` cannot be, because it is not encoded.
     pub(crate) fn split(&self, whole: &Arc<Frozen>, halves: [Arc<Memtable>; 2], entries: &[FrozenFiles]) {
         let mut inner = self.inner.write();
         if let Some(i) = inner.frozen.iter().position(|f| Arc::ptr_eq(f, whole)) {
@@ -179,64 +179,65 @@ impl Tables {
         self.notify_changed();
     }
 
-    /// Adds a frozen memtable that a restart found.
+    /// Adds a frozen memtable recovered by replay.
     pub(crate) fn restore(&self, frozen: Frozen) {
         self.inner.write().frozen.push_back(Arc::new(frozen));
         self.notify_changed();
     }
 
-    /// The oldest frozen memtable is object `seq` of `writer` now: it goes, and readers are told so.
+    /// Drops the oldest frozen memtable, which is now object `seq` of `writer`, and raises the commit vector.
     pub(crate) fn committed(&self, writer: &Writer, seq: u64) {
         let mut inner = self.inner.write();
         inner.need.raise(writer, seq);
         let flushed = inner.frozen.pop_front();
         drop(inner);
-        // Freeing many batches takes a while: not under the lock.
+        // Freeing many batches is slow, so it happens outside the lock.
         drop(flushed);
         self.notify_changed();
     }
 
-    /// True when every row is in the bucket.
+    /// Returns true if all rows are in the bucket.
     pub(crate) fn is_empty(&self) -> bool {
         let inner = self.inner.read();
         inner.active.is_empty() && inner.frozen.is_empty()
     }
 
-    /// When the oldest row came that is not in the bucket, in ns since the epoch; `None` when every row is.
+    /// Arrival time of the oldest unflushed row, in ns since the epoch, or `None` if all rows are flushed.
     pub(crate) fn unflushed_since_ns(&self) -> Option<i64> {
         let inner = self.inner.read();
         let frozen = inner.frozen.iter().filter_map(|frozen| frozen.since_ns);
         frozen.chain(inner.active.first_insert_ns()).min()
     }
 
-    /// The end of the log's files that frozen memtables have: those frozen later end behind it.
+    /// Number of the first WAL file after those of the frozen memtables. Memtables frozen later have a larger
+    /// `active_from`.
     pub(crate) fn frozen_up_to(&self) -> u64 {
         self.inner.read().frozen.iter().map(|f| f.rotated.active_from).max().unwrap_or(0)
     }
 
-    /// Bytes of rows in frozen memtables that are in memory.
+    /// Memory used by frozen memtables, in bytes.
     pub(crate) fn frozen_bytes(&self) -> u64 {
         self.inner.read().frozen.iter().map(|f| f.memory_bytes()).sum()
     }
 
-    /// Tells the process how much the rows in memory take; to be called when there are more.
+    /// Reports the size of all rows to the memory budget. Call it after adding rows.
     pub(crate) fn update_memory_usage(&self) {
         let usage = self.usage.lock();
         usage.note(self.frozen_bytes() + self.active().stats().bytes);
     }
 
-    /// Says that something has changed.
+    /// Updates the memory usage and wakes the tasks in [`Self::wait_until`].
     pub(crate) fn notify_changed(&self) {
         self.update_memory_usage();
         self.changed.notify_waiters();
     }
 
-    /// Waits until `done` says so; it is asked again at every change.
+    /// Waits until `done` returns true. It is called again after every change.
     pub(crate) async fn wait_until(&self, done: impl Fn(&Self) -> bool) {
         loop {
             let changed = self.changed.notified();
             tokio::pin!(changed);
-            // Registered before the question, so that no change falls between.
+            // Register before checking, so that no change is missed.
             changed.as_mut().enable();
             if done(self) {
                 return;
@@ -246,11 +247,11 @@ impl Tables {
     }
 }
 
-/// The log's view of the tables.
+/// Lets the WAL thread check and freeze the active memtable.
 pub(crate) struct TableOwner {
     tables: Arc<Tables>,
     memtable_bytes: u64,
-    /// Files that ended without any row in the memtable: the next one that is frozen takes them.
+    /// WAL files that were rotated while the memtable was empty. They go to the next frozen memtable.
     carried: Vec<u64>,
 }
 

@@ -14,13 +14,13 @@ use crate::{
     read::{EncodedParts, on_worker, select_rows},
 };
 
-/// Batches that become one part when they wait together.
+/// Maximum number of queued batches that are combined into one part.
 const BATCHES_PER_PART: usize = 64;
-/// Bytes after which a part is full.
+/// Size at which a part is full.
 const PART_BYTES: usize = 256 << 10;
 
-/// Begins to listen. The stream ends when the ingester stops. `now` is what templates take for the present; batches
-/// go through the query's stages on `workers`.
+/// Starts a live tail, which ends when the ingester shuts down. The query's pipeline runs on `workers`, and its
+/// templates use `now` as the current time.
 pub(crate) fn tail(
     listeners: &Listeners,
     request: &pb::TailRequest,
@@ -38,7 +38,7 @@ pub(crate) fn tail(
 type Parts = Vec<Result<pb::TailPart, RpcError>>;
 type TailState = Option<(mpsc::Receiver<StreamBatch>, Pipeline, Arc<Backlog>, Workers)>;
 
-/// Waits for batches and makes parts of those that wait together: mostly one.
+/// Waits for a batch, then turns it and the batches queued behind it into parts (usually one).
 async fn next_parts(state: TailState) -> Option<(Parts, TailState)> {
     let (mut receiver, mut pipeline, backlog, workers) = state?;
     loop {
@@ -52,7 +52,7 @@ async fn next_parts(state: TailState) -> Option<(Parts, TailState)> {
             batches.push(batch);
         }
         backlog.release(bytes as u64);
-        // Batches are lost only while others are queued, so there is always a part to tell it with.
+        // Batches are dropped only while others are queued, so there is always a part to report them.
         let lost = std::mem::take(&mut *backlog.dropped.lock());
         let result = on_worker(&workers, move |_| parts(&batches, &lost, &mut pipeline).map(|parts| (parts, pipeline)));
         let (parts, returned) = match result.await {
@@ -66,7 +66,7 @@ async fn next_parts(state: TailState) -> Option<(Parts, TailState)> {
     }
 }
 
-/// What passes the pipeline, of new rows and of lost ones.
+/// Filters the new and the dropped rows through the pipeline and encodes them as parts.
 fn parts(batches: &[StreamBatch], lost: &Dropped, pipeline: &mut Pipeline) -> Result<Vec<pb::TailPart>, RpcError> {
     let mut scratch = Vec::new();
     let mut selected = |batches: &[StreamBatch]| {

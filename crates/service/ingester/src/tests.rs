@@ -1,4 +1,4 @@
-//! Whole ingesters over a simulated disk and a bucket in memory: what they acknowledge, serve and flush.
+//! Tests of whole ingesters, on a simulated disk and an in-memory bucket.
 
 mod crash;
 mod disk_full;
@@ -48,7 +48,7 @@ use crate::{
 /// Stream, timestamp, line.
 type Row = (String, i64, String);
 
-/// What survives the lives of an ingester, and how the next one is made.
+/// State that survives restarts, and the settings for the next startup.
 struct World {
     disk: SimDisk,
     temp: tempfile::TempDir,
@@ -105,7 +105,7 @@ impl World {
         let incarnation = self.incarnations.fetch_add(1, Relaxed);
         let settings = Settings {
             wal_dir: PathBuf::from("/data/wal"),
-            // A life that a test cut short may still be writing into its own.
+            // An earlier incarnation that the test aborted may still be writing to its own directory.
             flush_dir: self.temp.path().join(format!("flush-{incarnation}")),
             marker: self.temp.path().join("marker"),
             sync: SyncMode::Always,
@@ -197,7 +197,7 @@ fn pages_of_object(object: &Bytes) -> Vec<Rows> {
     found
 }
 
-/// The lowest and the highest arrival number in an object.
+/// Range of the arrival numbers in an object.
 fn arrivals_of_object(object: &Bytes) -> std::ops::RangeInclusive<u64> {
     let arrivals: Vec<u64> = pages_of_object(object).iter().flat_map(|rows| rows.arrivals.clone()).collect();
     *arrivals.iter().min().unwrap()..=*arrivals.iter().max().unwrap()
@@ -230,7 +230,7 @@ fn push_of(number: u64, batches: Vec<Bytes>) -> pb::PushBatches {
     pb::PushBatches { tenant: "t".to_owned(), distributor: "d".to_owned(), number, batches }
 }
 
-/// Pushes one line to one stream; the line is the number.
+/// Pushes one line that contains `number`.
 async fn push(ingester: &Ingester, number: u64) -> Result<Row, RpcError> {
     let row = (format!("app{}", number % 3), number as i64, format!("line {number}"));
     let batch = batch(&row.0, number, &[(row.1, row.2.clone())]);
@@ -248,7 +248,7 @@ fn all() -> pb::QueryRows {
     pb::QueryRows { selection, lines: true, metadata: true, ..pb::QueryRows::default() }
 }
 
-/// The commit vector and the rows, in their order.
+/// Runs a query and returns the commit vector and the rows, in order.
 async fn query(ingester: &Ingester, request: pb::QueryRows) -> Result<(CommitVector, Vec<Row>), RpcError> {
     let parts: Vec<pb::QueryRowsPart> = ingester.query(request).await?.try_collect().await?;
     let need = parts[0].need.as_ref().expect("the first part carries it");
@@ -257,8 +257,7 @@ async fn query(ingester: &Ingester, request: pb::QueryRows) -> Result<(CommitVec
     Ok((need.try_into()?, rows))
 }
 
-/// What a reader of bucket and memory gets, after dropping copies, which may be in both; fails when
-/// memory or one object holds a row twice.
+/// All rows in memory and in the bucket, deduplicated because a row may be in both. Panics if memory has a row twice.
 async fn read_everything(world: &World, ingester: &Ingester) -> BTreeSet<Row> {
     let (_, memory) = query(ingester, all()).await.unwrap();
     let distinct: BTreeSet<Row> = memory.iter().cloned().collect();

@@ -1,8 +1,8 @@
-//! The sealer: gives frozen memtables their numbers and encodes them, oldest first.
+//! The encoder: assigns sequence numbers to frozen memtables and encodes them, oldest first.
 //!
-//! What does not fit one object is divided, and its parts are sealed one after the other. Where the
-//! disk takes no file the object is made in memory, one at a time and only when its turn to be uploaded
-//! has come: so a full disk drains, in the memory of one object.
+//! A memtable that is too large for one object is split, and the halves are encoded in order. If the disk cannot store
+//! the flush file, the object is built in memory, but only once it is the next to upload. A full disk therefore drains
+//! with the memory of a single object.
 
 use std::sync::Arc;
 
@@ -17,16 +17,16 @@ use crate::{
     tables::{Backing, Frozen, Tables},
 };
 
-/// Encoded memtables that may wait for their upload in memory: with more the bucket is slow, and
-/// readers are served from the files.
+/// Maximum number of encoded memtables that keep their rows in memory while they wait for upload. A longer queue means
+/// that the bucket is slow, and further memtables are read from their flush files.
 const ENCODED_IN_MEMORY_MAX: usize = 2;
 
-/// Of the process's memory frozen memtables keep no more than this part once they are encoded: the bucket may be away,
-/// and pushes need room.
+/// Once encoded, frozen memtables keep at most 1/8 of the process's memory. The bucket may be unavailable, and pushes
+/// need memory too.
 const MEMORY_DIVISOR: u64 = 8;
 
 impl Flusher {
-    /// Numbers and encodes frozen memtables until stopped.
+    /// Numbers and encodes frozen memtables until shutdown.
     pub(crate) async fn encode_loop(self: Arc<Self>) {
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         loop {
@@ -77,7 +77,7 @@ impl Flusher {
         Ok(())
     }
 
-    /// To a file, or if the disk refuses and no other object waits before it, to memory.
+    /// Encodes into a file. Falls back to memory if the disk fails and `frozen` is the next to upload.
     fn write_object(
         &self,
         frozen: &Arc<Frozen>,
@@ -99,7 +99,7 @@ impl Flusher {
         }
     }
 
-    /// Makes two memtables of one whose object would be too large.
+    /// Splits a memtable whose object would be too large into two.
     fn split(&self, frozen: &Arc<Frozen>, memtable: &Memtable, entry: &FrozenFiles) -> Result<(), StepError> {
         let middle = memtable.middle().ok_or(StepError::Indivisible)?;
         let halves = [memtable.part(entry.part.first, middle - 1), memtable.part(middle, entry.part.last)];
@@ -113,7 +113,8 @@ impl Flusher {
         Ok(())
     }
 
-    /// Waits before the next attempt. One that had to wait for others need wait no longer than for them.
+    /// Waits before a retry. If `frozen` was queued behind other memtables, the wait ends as soon as it is the next to
+    /// upload.
     async fn back_off_or_wait_until_next(
         &self,
         error: &StepError,
@@ -139,7 +140,7 @@ fn next_to_encode(tables: &Tables) -> Option<Arc<Frozen>> {
     tables.frozen().into_iter().find(|frozen| frozen.file().is_none())
 }
 
-/// True when `frozen` is the one to be uploaded next.
+/// Returns true if `frozen` is the next to upload.
 fn is_next(tables: &Tables, frozen: &Arc<Frozen>) -> bool {
     tables.frozen().first().is_some_and(|first| Arc::ptr_eq(first, frozen))
 }

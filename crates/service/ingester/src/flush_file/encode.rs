@@ -1,4 +1,4 @@
-//! A memtable as one object: every tenant's sections, cut at windows, in the order of the format.
+//! Encodes a memtable as one object, with one section per tenant and window, in the order that the format requires.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,16 +10,16 @@ use skald_memtable::{Batches, Memtable, SortedBatches, StreamRows};
 use skald_model::{CommitVector, LogPosition, StreamBatch, Timestamp};
 use skald_segment::{CommitInfo, Directory, Level, ObjectWriter, Receipt, SectionKey, WriteError, WriterOptions};
 
-/// Sections never cross a multiple of this (2 h): so later merges of windows never need to cut one.
+/// Length of a window (2 h). Sections never cross a window boundary, so later merges never have to split one.
 const WINDOW_NS: i64 = 2 * 3600 * 1_000_000_000;
 
-/// The one shard of the catalog.
+/// The catalog's only shard.
 const SHARD: u32 = 0;
 
-/// Writes all rows of `memtable` to `out`. The same memtable, position and id give the same bytes.
+/// Writes all rows of `memtable` to `out`. The output depends only on the memtable, the position and the flush id.
 ///
 /// # Errors
-/// When the output refuses bytes.
+/// If writing to `out` fails.
 pub(crate) fn encode<W: Write>(
     out: W,
     memtable: &Memtable,
@@ -49,8 +49,8 @@ pub(crate) fn encode<W: Write>(
     writer.finish(Some(CommitInfo { position: position.clone(), flush_id, row_hash: 0, receipts }))
 }
 
-/// The streams of each window that has rows. Most have all their rows in one and are passed on as they are; a batch
-/// that reaches over a border is with each of its windows.
+/// Groups streams by window. Most streams fit in one window and are passed on unchanged. A batch that crosses a
+/// boundary is added to each of its windows.
 fn by_window(streams: Vec<StreamRows>) -> BTreeMap<i64, Vec<StreamRows>> {
     let mut windows: BTreeMap<i64, Vec<StreamRows>> = BTreeMap::new();
     let window = |at: Timestamp| at.0.div_euclid(WINDOW_NS);
@@ -86,7 +86,7 @@ fn windows_of(batch: &StreamBatch) -> BTreeSet<i64> {
     }
 }
 
-/// An output that takes so many bytes and then says [`io::ErrorKind::FileTooLarge`].
+/// A writer that fails with [`io::ErrorKind::FileTooLarge`] instead of exceeding a size limit.
 pub(crate) struct Bounded<W> {
     pub(crate) out: W,
     pub(crate) remaining: u64,
@@ -107,7 +107,7 @@ impl<W: Write> Write for Bounded<W> {
     }
 }
 
-/// A file of the disk as something to write to.
+/// Adapter from [`DiskFile`] to [`Write`].
 pub(crate) struct DiskWriter(pub(crate) Box<dyn DiskFile>);
 
 impl Write for DiskWriter {

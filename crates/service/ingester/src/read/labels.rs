@@ -1,4 +1,4 @@
-//! Names and values of labels of what is in memory, without listing the streams that have them.
+//! Label names and values of unflushed rows, collected without listing their streams.
 
 use skald_memtable::Memtable;
 use skald_model::{LabelTexts, Labels, Timestamp};
@@ -10,8 +10,8 @@ use crate::{
     tables::{Backing, Snapshot},
 };
 
-/// Labels of streams with wanted rows, and those streams of which only the caller knows whether they may be seen. Blocks
-/// and works.
+/// Returns the label names or values of streams with selected rows from `seen_from_ns` on. Streams with earlier rows
+/// are returned in full, because only the caller knows whether those rows are visible. Blocking and CPU-bound.
 pub(crate) fn labels(
     snapshot: &Snapshot,
     selector: RowSelector,

@@ -1,8 +1,7 @@
-//! The first rows in one direction of time, without sorting all of them.
+//! Queries with a limit: finds the first rows in one direction of time without sorting all rows.
 //!
-//! Batches are taken by how early their best row can be; a heap of the best timestamps says when no
-//! further batch can add one. Of rows with equal timestamps the order (stream, arrival) decides, so
-//! that every ingester cuts at the same place.
+//! Batches are visited in the order of their best timestamp. A heap of the best timestamps so far shows when no further
+//! batch can contribute. Ties are broken by (stream, arrival), so that every ingester cuts off at the same row.
 
 use std::collections::{BinaryHeap, HashSet};
 
@@ -14,11 +13,12 @@ use skald_wire::RpcError;
 use super::{RowSelector, Selected, rows::select_rows};
 use crate::flush_file::FileError;
 
-/// Rows kept beside the limit before those that fell behind are dropped.
+/// Extra rows to buffer before those outside the limit are dropped.
 const SLACK_ROWS: usize = 1 << 16;
 
-/// At most `limit` wanted rows that pass `filter`: the first ones in `direction`. Sorted as all rows are.
-/// Stops between batches once the caller is `gone`; what it returns then is for nobody.
+/// Returns the first `limit` selected rows in `direction` that pass `filter`, in the usual sort order.
+///
+/// Checks `is_cancelled` between batches. After a cancellation the result is incomplete and must be discarded.
 pub(crate) fn limited(
     selected: Selected,
     selector: &RowSelector,
@@ -61,7 +61,7 @@ pub(crate) fn limited(
     Ok(top.finish())
 }
 
-/// Smaller is better.
+/// Sort key of a timestamp. Smaller is better.
 fn rank(direction: Direction, timestamp: i64) -> i64 {
     match direction {
         Direction::Forward => timestamp,
@@ -72,16 +72,16 @@ fn rank(direction: Direction, timestamp: i64) -> i64 {
 struct TopRows {
     limit: usize,
     direction: Direction,
-    /// Ranks of the best distinct rows so far, the worst of them on top.
+    /// Ranks of the best distinct rows so far, with the worst on top.
     ranks: BinaryHeap<i64>,
-    /// Stream, timestamp and content of the rows counted there.
+    /// Stream hash, timestamp and row hash of the rows counted in `ranks`.
     seen: HashSet<(u64, i64, u64)>,
     kept: Vec<Rows>,
     rows: usize,
 }
 
 impl TopRows {
-    /// The rank beyond which no row enters; `None` while there is room.
+    /// Worst rank that can still qualify, or `None` until the limit is reached.
     fn worst(&self) -> Option<i64> {
         (self.ranks.len() >= self.limit).then(|| self.ranks.peek().copied()).flatten()
     }
@@ -98,7 +98,7 @@ impl TopRows {
                 if !self.is_candidate(timestamp) {
                     continue;
                 }
-                // A copy is kept too: of two copies the one that arrived first stays in the end.
+                // Duplicates are kept for now. The final sort keeps the one that arrived first.
                 selection.push(i as u32);
                 if self.seen.insert((labels.hash64(), timestamp, rows.row_hash(i))) {
                     self.ranks.push(rank(self.direction, timestamp));
@@ -118,7 +118,7 @@ impl TopRows {
         }
     }
 
-    /// Drops rows that have fallen behind.
+    /// Drops the rows that can no longer qualify.
     fn compact(&mut self) {
         let kept = std::mem::take(&mut self.kept);
         self.rows = 0;
@@ -141,7 +141,7 @@ impl TopRows {
             return rows;
         }
         let mut order: Vec<u32> = (0..rows.len() as u32).collect();
-        // Places in sorted rows are the order of (stream, timestamp, arrival).
+        // The rows are sorted by (stream, timestamp, arrival), so the index breaks ties.
         order.sort_unstable_by_key(|&i| (rows.timestamps[i as usize], i));
         if self.direction == Direction::Backward {
             order.reverse();

@@ -1,4 +1,4 @@
-//! Rows for a querier, in parts.
+//! Row queries: streams the response to a querier in parts.
 
 use std::sync::Arc;
 
@@ -24,15 +24,16 @@ use super::{
 };
 use crate::{flush_file::FileError, shared::Shared, tables::Snapshot};
 
-/// Parts made ahead of a slow caller: memory of each query that waits, however many do.
+/// Parts buffered ahead of a slow caller. Every stalled query holds this many in memory, and their number is unbounded.
 const PARTS_AHEAD: usize = 2;
-/// Stretches of time that an answer names, and gaps that it fills: enough to tell late rows from new ones.
+/// Maximum number of time ranges in a response, and the largest gap that is merged. This is precise enough to tell late
+/// rows from recent ones.
 const STRETCHES_MAX: usize = 64;
 const GAP_NS: u64 = 60_000_000_000;
 
 type Part = Result<pb::QueryRowsPart, RpcError>;
 
-/// Answers a query; the first part carries the commit vector, where in time the rows lie, and no rows.
+/// Runs a query. The first part has no rows: it carries the commit vector and the time ranges of the rows.
 pub(crate) async fn query(
     shared: &Arc<Shared>,
     workers: &Workers,
@@ -52,15 +53,17 @@ pub(crate) async fn query(
     let (shared, workers) = (shared.clone(), workers.clone());
     tokio::spawn(async move {
         if let Err(error) = produce(&shared, &workers, response, permit, &parts).await {
-            // An error here means that the caller has gone away: nothing is left to do.
+            // Sending fails only if the caller has disconnected.
             let _ = parts.send(Err(error)).await;
         }
     });
     Ok(ReceiverStream::new(receiver).boxed())
 }
 
-/// Makes all parts of an answer. While the caller takes his time it has neither a thread nor a place among the queries:
-/// he may be waiting for another ingester, where somebody who waits for a place here has the last one.
+/// Produces all parts of a response.
+///
+/// While it waits for a slow caller, the query holds neither a worker nor a permit. Holding one could deadlock: the
+/// caller may be waiting for another ingester, whose last permit belongs to a query that is waiting for a permit here.
 async fn produce(
     shared: &Shared,
     workers: &Workers,
@@ -82,35 +85,35 @@ async fn produce(
         if parts.send(Ok(part)).await.is_err() {
             return Ok(());
         }
-        // An ingester that stops takes no new queries, and ends those that have begun.
+        // During shutdown new queries are rejected, but running ones finish without a permit.
         permit = shared.query_permit().await.ok();
     }
 }
 
-/// The way to the caller, for work that goes on while it is there.
+/// Channel to the caller, and the worker's cancellation check.
 struct PartSender<'a> {
     sender: mpsc::Sender<Part>,
     turn: &'a Turn,
 }
 
 impl PartSender<'_> {
-    /// Hands a part over, or gives it back where the caller has enough to read.
+    /// Sends a part, or returns it if the channel is full.
     fn send(&self, part: pb::QueryRowsPart) -> Option<pb::QueryRowsPart> {
         match self.sender.try_send(Ok(part)) {
             Err(TrySendError::Full(Ok(part))) => Some(part),
-            // Whether the caller has gone away is asked before there is more work.
+            // A closed channel is detected by the next cancellation check.
             _ => None,
         }
     }
 
-    /// True when the caller has gone away. Asked between batches, also where none of them has rows to send; other work
-    /// may have its turn then.
+    /// Returns true if the caller has disconnected. Call it between batches, even if they produce no rows: it also lets
+    /// other work run.
     fn is_cancelled(&self) -> bool {
         self.turn.check().is_err() || self.sender.is_closed()
     }
 }
 
-/// An answer, made as far as the caller reads it.
+/// A response that is produced as the caller reads it.
 struct Response {
     selector: RowSelector,
     filter: Option<Pipeline>,
@@ -118,17 +121,18 @@ struct Response {
     remaining: Remaining,
 }
 
-/// What of an answer is still to be made.
+/// The work that remains for a response.
 enum Remaining {
     All(Snapshot),
-    /// The first rows in one direction.
+    /// Finding the first rows in one direction.
     Limited(Selected),
-    /// Every row: those that are ready, and where the others come from.
+    /// Sending all rows: the parts that are ready, and the source of further rows.
     Sorted(EncodedParts, Option<Box<Merge<Source>>>),
 }
 
 impl Response {
-    /// Makes parts until the answer is complete, or until the caller has enough to read: then one is left to send.
+    /// Produces parts until the response is complete or the channel is full. In the latter case, returns the unsent
+    /// part.
     fn advance(&mut self, parts: &PartSender<'_>) -> Result<Option<pb::QueryRowsPart>, RpcError> {
         let internal_error = |e: FileError| RpcError::Internal(e.to_string());
         let mut scratch = Vec::new();
@@ -188,7 +192,7 @@ fn first_part(snapshot: &Snapshot, selector: &RowSelector, selected: &Selected) 
     }
 }
 
-/// The stages that rows must pass; `None` when all do.
+/// Compiles the pipeline of `query`, or returns `None` if the query is empty.
 fn compile_filter(query: &str, now: Timestamp) -> Result<Option<Pipeline>, RpcError> {
     if query.is_empty() {
         return Ok(None);

@@ -5,28 +5,29 @@ use skald_logql::Pipeline;
 use skald_model::Rows;
 use skald_wire::RpcError;
 
-/// Bytes of lines and metadata in one part, as far as rows allow: parts are decoded whole.
+/// Target size of the lines and metadata in one part. The receiver decodes each part as a whole.
 const PART_BYTES: usize = 1 << 20;
-/// Rows in one part.
+/// Maximum number of rows in one part.
 const PART_ROWS: usize = 1 << 16;
 
-/// Those of `rows` that pass the filter.
+/// Returns the rows that pass `filter`.
 pub(crate) fn select_rows(rows: Rows, filter: Option<&mut Pipeline>, scratch: &mut Vec<u32>) -> Result<Rows, RpcError> {
     let Some(filter) = filter else { return Ok(rows) };
     filter.select(&rows, scratch).map_err(|e| RpcError::Invalid(e.to_string()))?;
     Ok(if scratch.len() == rows.len() { rows } else { rows.gather(scratch) })
 }
 
-/// Rows as they travel, in parts that are decoded whole; none without rows.
+/// Iterator that encodes rows for the wire, in parts that can be decoded separately. Yields nothing if there are no
+/// rows.
 #[derive(Default)]
 pub(crate) struct EncodedParts {
     rows: Rows,
-    /// The first row that is not encoded.
+    /// Index of the next row to encode.
     start: usize,
 }
 
 impl EncodedParts {
-    /// The parts of `rows`.
+    /// Creates an iterator over the parts of `rows`.
     pub(crate) fn new(rows: Rows) -> Self {
         Self { rows, start: 0 }
     }

@@ -13,7 +13,7 @@ use prometheus_client::{
 
 use crate::shared::Shared;
 
-/// Sizes that are looked up when somebody asks.
+/// Collects the sizes of the memtables and the statistics of the WAL.
 pub(super) struct SizeCollector(pub(super) Arc<Shared>);
 
 impl fmt::Debug for SizeCollector {

@@ -1,4 +1,4 @@
-//! What changes with time: the age of the memtable, the ring's size, the disk, idle streams.
+//! Periodic maintenance: checks the age of the memtable, the size of the ring, disk usage and idle streams.
 
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
@@ -9,17 +9,17 @@ use tokio::time::MissedTickBehavior;
 
 use super::Ingester;
 
-/// Ticks between two looks for idle streams and tails, which walk over all of them.
+/// Ticks between sweeps for idle streams and closed live tails. A sweep visits all of them.
 const TICKS_PER_SWEEP: u32 = 30;
 
 impl Ingester {
-    /// Looks at everything that changes with time. Cancellation falls between two looks.
+    /// Runs the periodic checks until shutdown. Cancellation happens only between ticks.
     pub(super) async fn maintenance_loop(self: Arc<Self>) {
         let mut ticks = tokio::time::interval(self.shared.settings.tick);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut count = 0u32;
         let started_ns = self.shared.clock.now_ns();
-        // A replayed memtable has the time of the replay: its rows came at any time before.
+        // A replayed memtable carries the time of the replay, but its rows may have arrived at any earlier time.
         let arrived_ms = |first_ns: i64| if first_ns <= started_ns { 0 } else { millis(first_ns) };
         loop {
             tokio::select! {
@@ -48,14 +48,14 @@ impl Ingester {
         }
     }
 
-    /// Whether rows that came since `came_ms` had their second copies on a disk that another ingester has lost. A span
-    /// that is not over yet is waited for, so that one flush is enough.
+    /// Returns true if rows that arrived since `arrived_ms` had their other replica on a disk that another ingester has
+    /// lost. Stays false until the affected period is over, so that one flush is enough.
     fn may_be_last_replica(&self, arrived_ms: u64, now_ms: u64) -> bool {
         let up_to_ms = self.shared.flush_up_to_ms.load(Relaxed);
         up_to_ms > 0 && arrived_ms <= up_to_ms && up_to_ms < now_ms
     }
 
-    /// The ring and the disk.
+    /// Refreshes the cached state of the ring and the disk.
     pub(super) async fn refresh_status(&self) {
         let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
         self.shared.healthy.store(ring.healthy_count(), Relaxed);
@@ -72,7 +72,7 @@ impl Ingester {
         }
     }
 
-    /// Idle streams and listeners that have gone.
+    /// Removes idle streams and disconnected listeners.
     async fn sweep(&self, now_ns: i64) {
         self.shared.tails.sweep();
         let idle = i64::try_from(self.shared.settings.stream_idle.as_nanos()).unwrap_or(i64::MAX);
@@ -89,7 +89,7 @@ impl Ingester {
     }
 }
 
-/// Nanoseconds since the epoch in ms.
+/// Converts nanoseconds since the epoch to milliseconds.
 fn millis(ns: i64) -> u64 {
     u64::try_from(ns / 1_000_000).unwrap_or(0)
 }

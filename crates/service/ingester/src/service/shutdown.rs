@@ -1,4 +1,5 @@
-//! The way down: what a stop brings into the bucket, and in which order the ring hears of it.
+//! Shutdown: reject new pushes and wait for those in flight, flush, leave the ring with the final log position, and
+//! close the WAL. Rows that cannot be flushed stay in the WAL for the next startup.
 
 use std::{io, sync::atomic::Ordering::Relaxed};
 
@@ -10,17 +11,18 @@ use tokio::time::timeout;
 use super::Ingester;
 use crate::gateways;
 
-/// How to stop.
+/// Options of a shutdown.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StopOptions {
-    /// Bring everything into the bucket and leave the ring; else the log keeps it.
+    /// Flush all rows and leave the ring. If false, the rows stay in the WAL.
     pub(crate) flush: bool,
-    /// Take another place in the ring next time.
+    /// Delete the token file, so that the next startup takes a new position in the ring.
     pub(crate) delete_token: bool,
 }
 
 impl Ingester {
-    /// Sets or removes the mark by which the next stop flushes and leaves; it outlives a restart.
+    /// Creates or removes the marker file that makes the next shutdown flush and leave the ring. The marker survives
+    /// restarts.
     pub(crate) async fn set_prepared(&self, prepared: bool) -> io::Result<()> {
         let marker = self.shared.settings.marker.clone();
         blocking(move || match prepared {
@@ -45,7 +47,7 @@ impl Ingester {
         self.shared.tails.close();
         let wait = self.shared.settings.shutdown_wait;
         if self.is_prepared() {
-            // Scaled away: a place kept for its return would miss a replica for ever.
+            // This is a scale-down. A ring entry kept for the instance's return would be a missing replica forever.
             self.lifecycler.unregister_on_leave();
         }
         if options.flush {
@@ -61,7 +63,7 @@ impl Ingester {
         let end = LogPosition { writer: manifest.writer, seq: manifest.committed };
         let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
         if !flushed || ring.has_lost_rows(&self.lifecycler.record().id) {
-            // LEFT would say that the bucket has everything.
+            // The LEFT state would claim that all rows are in the bucket.
             self.lifecycler.keep_place_on_leave();
         }
         if flushed && options.flush {
@@ -78,10 +80,10 @@ impl Ingester {
         self.stop.cancel();
         let tasks = std::mem::take(&mut *self.tasks.lock());
         for task in tasks {
-            // An error means that the task panicked, which the runtime has reported.
+            // An error is a panic of the task, which the runtime has already reported.
             let _ = task.await;
         }
-        // Nothing writes any more; a successor in this process may begin.
+        // All writers have stopped, so another ingester in this process may use the directory.
         self.shared.dir.unlock();
         if options.delete_token
             && let Some(file) = self.tokens_file.clone()
@@ -90,7 +92,7 @@ impl Ingester {
             tracing::warn!(%error, "cannot remove the token file");
         }
         if flushed && self.is_prepared() {
-            // The mark was for this stop.
+            // The marker applied to this shutdown only.
             let _ = self.set_prepared(false).await;
         }
         self.stopped.cancel();

@@ -31,62 +31,62 @@ use crate::{
     tables::{TableOwner, Tables},
 };
 
-/// What an ingester is made of.
+/// Dependencies of an ingester.
 pub struct IngesterParts<'a> {
-    /// How it works.
+    /// Settings.
     pub settings: Settings,
-    /// Where the log lies.
+    /// Disk for the WAL.
     pub disk: Arc<dyn Disk>,
-    /// Where encoded memtables lie; the object store reads them there, so it is the machine's disk
-    /// unless a test injects faults.
+    /// Disk for flush files. The object store reads them from the real disk, so only tests that inject faults pass
+    /// anything else.
     pub flush_disk: Arc<dyn Disk>,
     /// The bucket.
     pub store: Arc<dyn BlobStore>,
     /// Limits per tenant.
     pub limits: LimitsHandle,
-    /// The memory budget of the process, from which rows in memory take theirs.
+    /// Memory budget of the process, which the memtables count against.
     pub memory: Memory,
-    /// The ring's state.
+    /// State of the ring.
     pub gossip: Gossip,
-    /// Its place in the ring; the writer id is filled in.
+    /// Configuration of this instance's ring membership. Startup fills in the writer id.
     pub lifecycler: LifecyclerConfig,
-    /// What makes the ring.
+    /// Configuration of the ring.
     pub ring: RingConfig,
-    /// Who hears of commits.
+    /// Index gateways to notify of commits.
     pub gateways: Gateways,
-    /// Threads that read rows for queries and tails.
+    /// Threads that read rows for queries and live tails.
     pub workers: Workers,
-    /// The time.
+    /// The wall clock.
     pub clock: Clock,
-    /// Randomness.
+    /// Source of random numbers.
     pub entropy: Entropy,
-    /// How full the log's disk is.
+    /// Usage of the WAL's disk.
     pub disk_usage: DiskUsage,
-    /// Cancelled when `/ingester/shutdown` asks for the end of the process.
+    /// Cancelled when `/ingester/shutdown` requests that the process exit.
     pub terminate: CancellationToken,
-    /// Where its metrics go.
+    /// Registry for the ingester's metrics.
     pub registry: &'a mut Registry,
 }
 
-/// Why an ingester does not start.
+/// Failure to start an ingester.
 #[derive(Debug, thiserror::Error)]
 pub enum IngesterError {
-    /// The log cannot be used.
+    /// The WAL cannot be used.
     #[error(transparent)]
     Wal(#[from] WalError),
     /// The ring cannot be joined.
     #[error(transparent)]
     Lifecycler(#[from] LifecyclerError),
-    /// The disk or the system refused something else.
+    /// Any other I/O error.
     #[error("ingester: {0}")]
     Io(#[from] io::Error),
 }
 
 impl Ingester {
-    /// Replays the log and takes the place in the ring.
+    /// Replays the WAL and joins the ring.
     ///
     /// # Errors
-    /// When the data directory is in use, cannot be read or written, or the ring refuses the instance.
+    /// If the data directory is locked or cannot be read or written, or if the ring rejects the instance.
     pub async fn start(parts: IngesterParts<'_>) -> Result<Arc<Self>, IngesterError> {
         let settings = parts.settings;
         let metrics = Metrics::register(parts.registry);

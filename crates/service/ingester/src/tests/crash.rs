@@ -1,12 +1,12 @@
-//! A crash after every operation of the disk, with every kind of answer from the bucket: what was
-//! acknowledged is in the bucket or in memory of the next life, and nothing appears that was not pushed.
+//! Crashes after every disk operation, with every kind of bucket failure. After the restart, all acknowledged rows must
+//! be in the bucket or in memory, and there must be no row that was not pushed.
 
 use skald_blob::FaultPlan;
 use skald_disk::Loss;
 
 use super::*;
 
-/// One life in a runtime of its own, which ends with all its blocking jobs before the next begins.
+/// Runs one incarnation in its own runtime, and waits for its blocking jobs before the next one starts.
 fn incarnation<T>(job: impl AsyncFnOnce() -> T) -> T {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let result = runtime.block_on(job());
@@ -25,7 +25,7 @@ fn check(world: &World, stop_after: u64, loss: Loss) {
             let lost: Vec<_> = acknowledged.difference(&found).collect();
             assert!(lost.is_empty(), "round {round}, stop after {stop_after}: lost {lost:?}");
             assert!(found.is_subset(&pushed), "round {round}, stop after {stop_after}: rows from nowhere");
-            // Served once, served for ever.
+            // A row that was served once must never disappear.
             acknowledged.extend(found);
             if round == 2 {
                 world.store.set_plan(FaultPlan::default());

@@ -1,4 +1,4 @@
-//! A disk without room for anything: pushes fail, nothing acknowledged is lost, and flushes drain it.
+//! Tests with a completely full disk: pushes fail, no acknowledged row is lost, and flushes free space.
 
 use std::{io, path::Path, sync::atomic::AtomicBool};
 
@@ -6,7 +6,7 @@ use skald_disk::{DirEntry, DirLock, DiskFile, Metadata};
 
 use super::*;
 
-/// The machine's disk, which takes no bytes while `full`.
+/// The real disk, except that appends fail while `full` is set.
 #[derive(Clone, Default)]
 struct FullDisk {
     full: Arc<AtomicBool>,
@@ -88,7 +88,7 @@ impl DiskFile for FullFile {
     }
 }
 
-/// Pushes and freezes until `memtables` wait, while the bucket is away, and then fills both disks.
+/// With the bucket down, pushes and freezes until `memtables` are waiting, then fills both disks.
 async fn fill(world: &World, ingester: &Ingester, flushes: &FullDisk, memtables: u64) -> BTreeSet<Row> {
     world.store.refuse_next(u64::MAX);
     flushes.full.store(true, Relaxed);
@@ -99,8 +99,8 @@ async fn fill(world: &World, ingester: &Ingester, flushes: &FullDisk, memtables:
             ingester.freeze().await;
         }
     }
-    // The oldest has failed its first upload and left memory for its encoded form; the second has its
-    // number, and finds no file: nothing is being written now.
+    // The oldest memtable has failed its first upload and is read from its flush file. The second has a sequence number
+    // but cannot write its file. So no write is in progress.
     let settled = |t: &Tables| {
         let frozen = t.frozen();
         matches!(frozen[0].backing(), Backing::File(_)) && frozen[1].entry().is_some()
@@ -130,7 +130,7 @@ async fn a_full_disk_drains_one_object_at_a_time() {
     assert_eq!((stored.len(), stored.into_iter().collect::<BTreeSet<_>>()), (rows.len(), rows));
     assert!(world.metrics().contains("skald_ingester_flushes_from_memory_total 5"));
     assert_eq!(ingester.shared().dir.bytes(), 0);
-    // The room it has made takes pushes again.
+    // Pushes succeed again in the freed space.
     push(&ingester, 2000).await.unwrap();
     flushes.full.store(false, Relaxed);
     ingester.flush().await;

@@ -1,4 +1,4 @@
-//! The way down: objects, the commit vector, and a bucket that does not do as it should.
+//! Tests of flushing: objects, the commit vector and bucket failures.
 
 use skald_blob::{FaultPlan, Operation};
 use skald_catalog::{Catalog, SHARD_ZERO};
@@ -111,12 +111,12 @@ async fn a_sealed_log_continues_under_a_new_id() {
     assert_eq!(world.bucket_rows().await.into_iter().collect::<BTreeSet<_>>(), rows);
     assert_eq!(world.memory.list("writers/", None, 9).await.unwrap().len(), 2);
     ingester.shutdown().await;
-    // The next life still demands both.
+    // After a restart the commit vector still has both writers.
     let (need, _) = query(&*world.start().await, all()).await.unwrap();
     assert_eq!((need.get(&old), need.get(&new)), (1, 2));
 }
 
-/// One push of `rows` lines that nothing compresses, of three streams.
+/// Pushes `rows` incompressible lines to each of three streams.
 async fn push_incompressible(ingester: &Ingester, number: u64, rows: u64) -> BTreeSet<Row> {
     let mut state = number;
     let mut word = || {
@@ -150,7 +150,7 @@ async fn an_oversized_memtable_becomes_several_objects_in_order() {
         let object = world.memory.get(key).await.unwrap();
         assert!(object.len() as u64 <= world.object_bytes_max, "{key} has {} bytes", object.len());
         let Located::Directory(directory) = Directory::locate(&object, object.len() as u64).unwrap() else { panic!() };
-        // Receipts say that everything of a push is there: in the last object, and the logs are dense.
+        // A receipt claims that the whole push is stored, so only the last object has it. Logs have no gaps.
         let receipts = directory.commit.unwrap().receipts.len();
         assert_eq!(receipts, usize::from(i + 1 == keys.len()), "{key}");
         let arrivals = arrivals_of_object(&object);
@@ -180,7 +180,7 @@ async fn a_divided_memtable_survives_a_restart_and_a_sealed_log() {
         let parts = ingester.shared().tables.frozen().len();
         let found = query(&ingester, all()).await.unwrap().1;
         assert_eq!((found.len(), found.into_iter().collect::<BTreeSet<_>>()), (601, rows.clone()));
-        // The first part reaches the bucket; the process ends while the second is on its way.
+        // The first part reaches the bucket. The process ends during the upload of the second.
         let (creates, second) = (Arc::new(AtomicU64::new(0)), Arc::new(tokio::sync::Notify::new()));
         let (count, reached) = (creates.clone(), second.clone());
         world.store.set_hook(move |operation, _| {
@@ -204,7 +204,7 @@ async fn a_divided_memtable_survives_a_restart_and_a_sealed_log() {
         if sealed {
             let writer = restarted.shared().dir.manifest().writer;
             let catalog = Catalog::new(world.memory.clone(), SHARD_ZERO);
-            // Whatever the new life has flushed by now, its next object finds the log closed.
+            // However much the restarted ingester has flushed by now, its next upload finds the log sealed.
             let mut seq = 2;
             while !catalog.seal_log(&LogPosition { writer: writer.clone(), seq }).await.unwrap() {
                 seq += 1;

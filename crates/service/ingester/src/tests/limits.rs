@@ -1,4 +1,4 @@
-//! What is refused and what is only delayed.
+//! Tests of limits: pushes that are rejected, and pushes that are only delayed.
 
 use skald_memory::Part;
 
@@ -23,10 +23,10 @@ async fn streams_beyond_the_limit_are_rejected_by_name() {
          increased, user: 't' (active on this ingester: 2, its share of \
          limits_config.max_global_streams_per_user: 2)"
     );
-    // The same push again is judged again, and stores nothing twice.
+    // A retry of the push is checked again and stores no row twice.
     assert_eq!(ingester.push(push_of(1, batches)).await.unwrap().refused.len(), 1);
     assert_eq!(query(&ingester, all()).await.unwrap().1.len(), 2);
-    // Of another tenant there is none yet.
+    // The limit is per tenant.
     let other = pb::PushBatches { tenant: "u".to_owned(), ..push_of(2, vec![batch("z", 1, &[(1, "x".to_owned())])]) };
     assert!(ingester.push(other).await.unwrap().refused.is_empty());
 }
@@ -37,7 +37,7 @@ async fn streams_in_the_log_count_after_a_restart() {
     world.unregister = false;
     world.limits.max_global_streams_per_user = 2;
     let ingester = world.start().await;
-    // The first stays in a memtable that cannot be flushed, the second in the one being filled.
+    // The first stream stays in a frozen memtable that cannot be flushed, the second in the active one.
     world.store.refuse_next(u64::MAX);
     push(&ingester, 1).await.unwrap();
     ingester.freeze().await;
@@ -99,7 +99,7 @@ async fn a_full_disk_rejects_pushes_and_recovers() {
         }
     };
     refused.await;
-    // As full, on a disk so large that this leaves enough.
+    // The same fraction is used, but the disk is large enough to leave sufficient free bytes.
     *world.disk_space.lock() = DiskSpace { used: 0.95, free_bytes: 1000 };
     while push(&ingester, 5).await.is_err() {
         tokio::task::yield_now().await;
@@ -113,7 +113,7 @@ async fn rows_are_flushed_early_where_the_process_has_no_memory() {
     world.process = Memory::new(8 << 20);
     let ingester = world.start().await;
     let line = |number: u64| batch("a", number, &[(number as i64, "x".repeat(LINE))]);
-    // The pushes are more than fits beside others, while the memtable would take far more.
+    // The pushes exceed the memory available for rows, but are far below the memtable's size limit.
     for number in 1..=8 {
         ingester.push(push_of(number, vec![line(number)])).await.unwrap();
         assert!(world.process.held(Part::Rows) <= 4 << 20, "{number}");
@@ -121,7 +121,7 @@ async fn rows_are_flushed_early_where_the_process_has_no_memory() {
     ingester.shared().tables.wait_until(|t| t.frozen().is_empty()).await;
     assert!(!world.bucket_keys().await.is_empty());
 
-    // Somebody else has all there is: the agent is told why, and to come back.
+    // Another component uses all the memory. The push fails with a retryable error that gives the reason.
     let others = world.process.share(Part::Folds);
     others.note(8 << 20);
     tokio::time::pause();

@@ -1,4 +1,4 @@
-//! Starting, stopping, and what operators ask for.
+//! Tests of startup, shutdown and the operator routes.
 
 use axum::{
     body::Body,
@@ -35,18 +35,18 @@ async fn a_stop_flushes_and_leaves_with_the_end_of_the_log() {
     assert_eq!(record(&world), (State::Left, 1));
     assert_eq!(world.bucket_rows().await, [row]);
     assert!(matches!(push(&ingester, 2).await, Err(RpcError::Unavailable(_))));
-    // Again is harmless.
+    // Shutdown is idempotent.
     ingester.shutdown().await;
     drop(ingester);
     let restarted = world.start().await;
     assert!(query(&restarted, all()).await.unwrap().1.is_empty());
 }
 
-/// An index gateway that sees of the log what the test shows it.
+/// An index gateway whose commit vector is set by the test.
 #[derive(Default)]
 struct SlowGateway {
     seen: Mutex<CommitVector>,
-    /// How often it was asked for that.
+    /// Number of calls to `seen`.
     calls: watch::Sender<u32>,
 }
 
@@ -82,7 +82,7 @@ async fn a_stop_waits_until_a_gateway_has_seen_the_end_of_the_log() {
     tokio::pin!(stop);
     tokio::select! {
         () = &mut stop => panic!("it is gone, and no gateway knows its last object"),
-        // A second question: the first answer was not enough.
+        // A second call shows that the first response did not end the wait.
         _ = calls.wait_for(|calls| *calls >= 2) => {}
     }
     assert_eq!((record(&world), world.bucket_rows().await), ((State::Leaving, 1), vec![row]));
@@ -103,7 +103,7 @@ async fn an_ingester_that_stays_registered_keeps_its_rows_in_the_wal() {
     drop(ingester);
     let restarted = world.start().await;
     assert_eq!(query(&restarted, all()).await.unwrap().1, [row]);
-    // The repetition of a push from before the restart is known.
+    // A retry of a push from before the restart is recognised.
     push(&restarted, 1).await.unwrap();
     assert_eq!(restarted.shared().tables.active().stats().rows, 1);
 
@@ -112,7 +112,7 @@ async fn an_ingester_that_stays_registered_keeps_its_rows_in_the_wal() {
     assert_eq!(call(&restarted, Method::GET, "/ingester/prepare_shutdown").await.1, "set\n");
     restarted.shutdown().await;
     assert_eq!(world.bucket_keys().await.len(), 1);
-    // Prepared, it gives its place up, whatever an ordinary restart does.
+    // After `prepare_shutdown` it leaves the ring, regardless of `unregister_on_shutdown`.
     assert_eq!(record(&world).0, State::Left);
     drop(restarted);
     let third = world.start().await;
@@ -186,7 +186,7 @@ async fn an_ingester_with_unflushed_rows_does_not_become_left() {
         let restarted = world.start().await;
         assert_eq!(query(&restarted, all()).await.unwrap().1, [row]);
     }
-    // Without rows there is nothing to be missed.
+    // An ingester without rows can leave without a flush.
     let world = World::new(1);
     let ingester = world.start().await;
     let uri = "/ingester/shutdown?flush=false&terminate=false";
@@ -209,7 +209,7 @@ async fn a_long_log_is_replayed_in_little_memory() {
     let ingester = world.start().await;
     let line = "x".repeat(200_000);
     let mut total = 0;
-    // More than one file of the log, all of one memtable: its size is only checked by the next life.
+    // One memtable with several WAL files. The smaller size limit applies only after the restart.
     for number in 1..=120u64 {
         let lines = [(number as i64, format!("{number} {line}"))];
         ingester.push(push_of(number, vec![batch("a", number, &lines)])).await.unwrap();

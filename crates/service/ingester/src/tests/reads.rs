@@ -1,4 +1,4 @@
-//! The way out: order, limits, filters, tails.
+//! Tests of the read path: order, limits, filters and live tails.
 
 use futures::StreamExt;
 use skald_model::{Direction, RowsBuilder};
@@ -42,7 +42,7 @@ async fn limited_results_are_the_ends_of_the_full_result() {
             let (_, rows) = query(&ingester, whole.clone()).await.unwrap();
             assert!(rows.iter().all(|r| (from..to).contains(&r.1) && (filter.is_empty() || r.2.starts_with("error"))));
             assert_eq!(rows.iter().collect::<BTreeSet<_>>().len(), rows.len());
-            // The order of the whole answer is (stream, timestamp, arrival).
+            // The full result is sorted by (stream, timestamp, arrival).
             let mut by_time: Vec<(usize, &Row)> = rows.iter().enumerate().collect();
             by_time.sort_by_key(|(i, r)| (r.1, *i));
             for limit in [1, 3, 20, 1000] {
@@ -95,8 +95,8 @@ async fn large_responses_come_in_parts() {
     assert_eq!(query(&ingester, all()).await.unwrap().1.len(), 60);
 }
 
-/// Callers who do not read on may be waiting for other ingesters, where others wait who cannot go on before they are
-/// answered here.
+/// A stalled caller may be waiting for another ingester, where other queries are in turn waiting for this one. It must
+/// not hold a permit.
 #[tokio::test]
 async fn stalled_callers_do_not_block_other_queries() {
     let world = World::new(1);
@@ -126,7 +126,7 @@ async fn stalled_callers_do_not_block_other_queries() {
     }
 }
 
-/// Those who count get stubs: a fraction of the bytes, by which copies are recognised nevertheless.
+/// Counting queries get stubs, which are much smaller than rows but can still be deduplicated.
 #[tokio::test]
 async fn lines_and_metadata_are_sent_only_on_request() {
     let world = World::new(1);
@@ -156,7 +156,7 @@ async fn lines_and_metadata_are_sent_only_on_request() {
     }
 }
 
-/// A caller that leaves while its filter lets nothing through stops the work with the next batch.
+/// Cancellation stops the work at the next batch, even if the filter lets no rows through.
 #[tokio::test]
 async fn cancellation_stops_the_work() {
     use crate::read::{RowSelector, limited, select};
@@ -176,7 +176,7 @@ async fn cancellation_stops_the_work() {
         let rows =
             limited(select(&snapshot, &selector).unwrap(), &selector, None, 1000, Direction::Forward, &is_cancelled)
                 .unwrap();
-        // One row a batch.
+        // Each batch has one row.
         assert_eq!(
             (calls.get(), rows.len()),
             ((checks_allowed + 1).min(200), checks_allowed.min(200)),
@@ -197,7 +197,7 @@ async fn streams_and_bounds_describe_the_rows_in_memory() {
     let response = ingester.streams(selection(r#"{app!="app0"}"#, 2, 8)).await.unwrap();
     let sizes: Vec<_> = response.streams.iter().map(|s| (s.rows, s.bytes, s.min_ns, s.max_ns)).collect();
     assert_eq!(sizes, [(2, 12, 4, 7), (2, 12, 2, 5)]);
-    // Whether rows before a certain instant may be seen is known to the caller alone.
+    // Only the caller knows whether rows before `seen_from_ns` are visible.
     for (name, seen_from_ns, labels, unverified) in
         [("", 0, "app", 0), ("app", 2, "app1 app2", 0), ("app", 6, "app1", 2), ("app", 9, "", 2), ("pod", 0, "", 0)]
     {
@@ -228,13 +228,13 @@ async fn tails_receive_matching_rows_and_count_dropped_ones() {
     let part = tail.next().await.unwrap().unwrap();
     assert_eq!(flatten(&Rows::decode(&part.rows).unwrap()), [("app1".to_owned(), 7, "line 7".to_owned())]);
 
-    // Nobody reads: the queue fills, and the rest is counted.
+    // The client does not read, so the queue fills and the remaining rows are counted as dropped.
     for number in (1..=1100).map(|i| 100 + 3 * i) {
         push(&ingester, number).await.unwrap();
     }
     let part = tail.next().await.unwrap().unwrap();
     assert_eq!(part.dropped, 1100 - 1024);
-    // Those that its filter would have shown are named.
+    // Dropped rows that pass the filter are identified.
     let lost: Vec<_> = part.dropped_rows.iter().map(|row| row.timestamp_ns).collect();
     let expect: Vec<_> = (1025..=1100).map(|i| 100 + 3 * i).filter(|n: &i64| n.to_string().contains('7')).collect();
     assert_eq!(lost, expect);
