@@ -1,5 +1,9 @@
-//! The rules API (`store`), what Grafana shows of rules and alerts (`prometheus`, `filter`), and what rulers ask one
-//! another for it (`peers`). `bound` keeps users with a selector to their own groups.
+//! The ruler's HTTP API.
+//!
+//! - `store`: the rules API, which lists, reads, writes and deletes groups.
+//! - `prometheus`, `filter`, `form`: the state of rules and alerts, as Grafana reads it.
+//! - `peers`: collects that state from the other rulers.
+//! - `bound`: restricts users with a selector to their own groups.
 
 mod bound;
 mod error;

@@ -1,4 +1,4 @@
-//! HTTP clients for others: their TLS and their credentials.
+//! HTTP clients for Alertmanagers and remote write receivers, with their TLS settings and credentials.
 
 use std::{
     path::{Path, PathBuf},
@@ -13,31 +13,31 @@ use skald_limits::{AlertmanagerClientConfig, Authorization, BasicAuth, RemoteWri
 
 use crate::response::{Rejection, check_status, error_chain};
 
-/// Who we are; the specification of remote write wants it.
+/// The remote write specification requires a `User-Agent` header.
 const USER_AGENT: &str = concat!("Skald/", env!("CARGO_PKG_VERSION"));
 
-/// Redirects that are followed for one request.
+/// Maximum number of redirects for one request.
 const REDIRECTS_MAX: usize = 5;
 
-/// Headers that the protocol of remote write reserves: those of a configuration do not replace them.
+/// Headers reserved by the remote write protocol. Configured headers cannot override them.
 const RESERVED: [&str; 5] =
     ["content-encoding", "content-length", "content-type", "user-agent", "x-prometheus-remote-write-version"];
 
-/// Why a request has not done what it should.
+/// Failure of a request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ClientError {
-    /// A file of the settings cannot be read.
+    /// A file named in the settings cannot be read.
     #[error("{path}: {error}")]
     File { path: PathBuf, error: std::io::Error },
-    /// No connection, or files that hold no TLS configuration.
+    /// The connection failed, or the TLS files are invalid.
     #[error("{}", error_chain(.0))]
     Http(#[from] reqwest::Error),
-    /// An answer that is no success.
+    /// A response without a success status.
     #[error("{0}")]
     Rejected(Rejection),
 }
 
-/// Who we are to a server, and whom we believe to be it.
+/// Credentials and TLS settings for one server.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ClientAuth {
     tls: TlsConfig,
@@ -77,7 +77,7 @@ impl ClientAuth {
         }
     }
 
-    /// A client that trusts, and shows, what the TLS settings say.
+    /// Builds a client with the trust roots and the identity of the TLS settings.
     async fn client(&self, timeout: Duration) -> Result<Client, ClientError> {
         let has_secrets = !self.headers.is_empty();
         let redirects = Policy::custom(move |redirect| match may_follow(&redirect, has_secrets) {
@@ -100,7 +100,7 @@ impl ClientAuth {
         Ok(builder.build()?)
     }
 
-    /// `request` with our credentials and headers.
+    /// Adds the credentials and the configured headers to `request`.
     async fn authorize(&self, mut request: RequestBuilder) -> Result<RequestBuilder, ClientError> {
         if let Some(BasicAuth { username, password, password_file }) = &self.basic {
             request = request.basic_auth(username, Some(read_secret(password, password_file).await?.reveal()));
@@ -113,7 +113,7 @@ impl ClientAuth {
     }
 }
 
-/// Requests to one server.
+/// A client for one server.
 pub(crate) struct Connection {
     auth: ClientAuth,
     timeout: Duration,
@@ -121,16 +121,16 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// `timeout`: how long an answer may take.
+    /// Creates a client that waits at most `timeout` for each response.
     pub(crate) fn new(auth: ClientAuth, timeout: Duration) -> Self {
         Self { auth, timeout, client: None }
     }
 
-    /// Sends what `request` makes.
+    /// Sends the request that `request` builds.
     ///
     /// # Errors
-    /// When there is no answer, or none of success. Without an answer the next request begins with new connections, and
-    /// with what is then in the files of the TLS settings: certificates are replaced while a process runs.
+    /// If there is no response, or it has no success status. After a request without a response, the next one opens new
+    /// connections and reloads the TLS files, because certificates are rotated while the process runs.
     pub(crate) async fn send(&mut self, request: impl Fn(&Client) -> RequestBuilder) -> Result<(), ClientError> {
         let client = match self.client.take() {
             Some(client) => client,
@@ -142,9 +142,11 @@ impl Connection {
     }
 }
 
-/// Whether a redirect leaves a request what it was: only 307 and 308 keep its method and body, and a GET in place of a
-/// POST would be answered with success by a server that has taken nothing. What we authenticate with does not leave
-/// TLS, nor, in headers that the client does not know as credentials, the host.
+/// Returns true if a redirect is safe to follow.
+///
+/// Only 307 and 308 preserve the method and body. After other redirects the POST would become a GET, which could
+/// succeed without storing anything. Credentials must never leave TLS. Custom headers, which the client does not
+/// recognise as credentials, must not leave the host either.
 fn may_follow(redirect: &Attempt<'_>, has_secrets: bool) -> bool {
     let keeps_body = matches!(redirect.status(), StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT);
     let Some(from) = redirect.previous().last() else { return false };
@@ -160,7 +162,8 @@ fn is_reserved(header: &str) -> bool {
     RESERVED.iter().any(|name| header.eq_ignore_ascii_case(name))
 }
 
-/// The text of `file` where there is one: others keep it current.
+/// Returns the content of `file` if one is configured, and `text` otherwise. The file is read every time because it may
+/// be rotated.
 async fn read_secret(text: &Secret, file: &Path) -> Result<Secret, ClientError> {
     if file.as_os_str().is_empty() {
         return Ok(text.clone());
@@ -194,7 +197,7 @@ mod tests {
             (target(json!({"basic_auth": {"username": "u", "password": "p"}})), Some("Basic dTpw")),
             (target(json!({"basic_auth": {"username": "u", "password_file": file}})), Some("Basic dTpjdXJyZW50")),
         ] {
-            // Written after the access was made: files are read for every request.
+            // Written after `auth` was created, to show that every request reads the file.
             std::fs::write(&file, "current\n").unwrap();
             let request = auth.authorize(client.post("http://a")).await.unwrap().build().unwrap();
             std::fs::write(&file, "old").unwrap();

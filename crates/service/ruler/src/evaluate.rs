@@ -13,14 +13,14 @@ use crate::{
     shared::Shared,
 };
 
-/// Rules of one group whose queries are asked at the same time. Nothing a rule records can be read by
-/// another, so their order does not matter.
+/// Number of a group's rules that are evaluated concurrently. Their order does not matter, because no rule can read the
+/// samples that another records.
 const RULE_CONCURRENCY: usize = 8;
 
-/// Queries that the templates of one rule may ask in one evaluation.
+/// Maximum number of queries that the templates of one rule may run in one evaluation.
 const TEMPLATE_QUERIES_MAX: usize = 100;
 
-/// What a rule keeps from one evaluation to the next beside its alerts.
+/// State that a rule keeps between evaluations, in addition to its alerts.
 #[derive(Default)]
 pub(crate) struct RuleMemo {
     notices: Notices,
@@ -28,18 +28,18 @@ pub(crate) struct RuleMemo {
     series: BTreeSet<Labels>,
 }
 
-/// What an evaluation leads to.
+/// Output of an evaluation.
 #[derive(Default)]
 pub(crate) struct Outcome {
-    /// What Alertmanagers must hear, each with the query behind it.
+    /// Notifications for the Alertmanagers, each with the query of its rule.
     pub(crate) notices: Vec<(Notice, String)>,
     pub(crate) recorded: Vec<Recorded>,
-    /// More than values changed: the alerts are worth writing down.
+    /// True if the alerts changed in more than their values, so that their state should be saved.
     pub(crate) changed: bool,
 }
 
 impl Group {
-    /// Evaluates every rule for the instant `time`.
+    /// Evaluates every rule at the instant `time`.
     pub(crate) async fn evaluate(&self, shared: &Shared, memos: &mut [RuleMemo], time: i64) -> Outcome {
         let started = Instant::now();
         let limits = shared.limits.for_tenant(&self.key.tenant);
@@ -61,7 +61,7 @@ impl Group {
         all
     }
 
-    /// Evaluates one rule and notes how it went.
+    /// Evaluates one rule and records its status.
     async fn rule(&self, shared: &Shared, memo: &mut RuleMemo, index: usize, time: i64, query_time: i64) -> Outcome {
         let started = Instant::now();
         let outcome = match &self.rules[index] {
@@ -157,7 +157,7 @@ impl Group {
 }
 
 impl RuleMemo {
-    /// The samples to write for `time`: those given, and the end of series that were there before.
+    /// Returns the samples to write at `time`: `samples`, plus a staleness marker for each series that has disappeared.
     fn record(&mut self, samples: Vec<Sample>, time: i64) -> Vec<Recorded> {
         let time_ms = time / 1_000_000;
         let mut ended = std::mem::take(&mut self.series);

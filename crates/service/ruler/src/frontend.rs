@@ -1,5 +1,5 @@
-//! Queries, asked of the query frontends over HTTP: rules see exactly what people see in Grafana, with the
-//! same limits, splitting and caches.
+//! Client of the query frontends. Rules query over HTTP, so they get the same results, limits, splitting and caches as
+//! users of Grafana.
 
 use std::time::Duration;
 
@@ -12,24 +12,24 @@ use skald_runtime::Backoff;
 
 use crate::response::error_chain;
 
-/// How often a query is asked that failed on the frontend's side: it may be restarting.
+/// Attempts for a query that fails because of the frontend, which may be restarting.
 const ATTEMPTS: u32 = 4;
 
-/// Before the second attempt; doubled for every further one.
+/// Delay before the first retry. It doubles for each further one.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
 /// Longest delay between attempts.
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
-/// What a frontend is told to have queries logged and counted as.
+/// Header with the tags under which the frontend logs and counts a query.
 const QUERY_TAGS: &str = "x-query-tags";
 
-/// Why there is no answer.
+/// Failure of a query.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum QueryError {
-    /// The query is at fault, or beyond a limit.
+    /// The query is invalid or exceeds a limit.
     #[error("{0}")]
     Rejected(String),
-    /// The frontend is.
+    /// The frontend failed.
     #[error("the query frontend cannot answer: {0}")]
     Unavailable(String),
 }
@@ -67,12 +67,13 @@ struct Element {
 }
 
 impl Frontend {
-    /// The frontends at `url`, such as `http://query-frontend:3100`.
+    /// Creates a client for the frontends at `url`, such as `http://query-frontend:3100`.
     pub(crate) fn new(client: Client, url: &str, token: http::HeaderValue) -> Self {
         Self { client, url: format!("{}/loki/api/v1/query", url.trim_end_matches('/')), token }
     }
 
-    /// The answer of a metric query at the instant `at` (ns since 1970); `rule` is for the frontend's log.
+    /// Runs a metric query at the instant `at` (ns since the epoch), with retries. `rule` appears in the frontend's
+    /// log.
     pub(crate) async fn instant(
         &self,
         tenant: &TenantId,
@@ -111,7 +112,7 @@ impl Frontend {
         }
         let text = String::from_utf8_lossy(&body).trim().to_owned();
         Err(match status {
-            // The frontend learns of a new ruler's token by gossip.
+            // Retryable: a new ruler's token takes time to reach the frontend by gossip.
             StatusCode::UNAUTHORIZED => QueryError::Unavailable(format!("{status}: {text}")),
             status if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS => QueryError::Rejected(text),
             _ => QueryError::Unavailable(format!("{status}: {text}")),
@@ -119,14 +120,14 @@ impl Frontend {
     }
 }
 
-/// A query and its instant as the body of a form.
+/// Encodes a query and its time as a form body.
 fn form(query: &str, at: i64) -> String {
     let mut url = reqwest::Url::parse("http://form").expect("a URL");
     url.query_pairs_mut().append_pair("query", query).append_pair("time", &at.to_string());
     url.query().unwrap_or_default().to_owned()
 }
 
-/// The name of a rule as the value of a query tag.
+/// Sanitises a rule name for use in a query tag.
 fn tag(rule: &str) -> String {
     rule.chars().map(|c| if c.is_ascii_alphanumeric() || "-.@".contains(c) { c } else { '_' }).collect()
 }

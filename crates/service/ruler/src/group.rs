@@ -1,4 +1,4 @@
-//! One group: its rules, what became of them, and their evaluation for one instant.
+//! A rule group that this ruler evaluates: its compiled rules and their status.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,10 +12,10 @@ use crate::{
     state::GroupState,
 };
 
-/// No group is evaluated more often, whatever it says: a mistyped unit must not keep the frontends busy.
+/// Minimum evaluation interval, so that a mistyped unit cannot overload the frontends.
 const INTERVAL_MIN_NS: i64 = 1_000_000_000;
 
-/// How the last evaluation of a rule went.
+/// Result of a rule's last evaluation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Health {
     #[default]
@@ -24,18 +24,18 @@ pub(crate) enum Health {
     Failed,
 }
 
-/// What people see of a rule.
+/// Status of a rule, as the API shows it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RuleStatus {
     pub(crate) health: Health,
     pub(crate) last_error: String,
-    /// The evaluation time, in ns since 1970; 0 before the first.
+    /// Time of the last evaluation in ns since the epoch, or 0 before the first.
     pub(crate) evaluated: i64,
     pub(crate) duration: Duration,
     pub(crate) alerts: AlertSet,
 }
 
-/// What people see of a group; its rules in their order.
+/// Status of a group and of its rules, in definition order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupStatus {
     pub(crate) evaluated: i64,
@@ -47,7 +47,7 @@ pub(crate) struct GroupStatus {
 pub(crate) struct Group {
     pub(crate) key: GroupKey,
     pub(crate) definition: Arc<RuleGroup>,
-    /// How often it is evaluated.
+    /// Evaluation interval.
     pub(crate) interval_ns: i64,
     pub(crate) status: Mutex<GroupStatus>,
     pub(crate) metrics: GroupMetrics,
@@ -61,8 +61,10 @@ pub(crate) enum Compiled {
 }
 
 impl Group {
+    /// Compiles the rules of `definition`.
+    ///
     /// # Errors
-    /// A template that does not parse; such rules are not let into the store.
+    /// If a template does not parse. The rules API rejects such groups.
     pub(crate) fn new(
         key: GroupKey,
         definition: Arc<RuleGroup>,
@@ -82,19 +84,19 @@ impl Group {
         Ok(Self { key, definition, interval_ns, status: Mutex::new(status), metrics, rules })
     }
 
-    /// The alerts as they are, to be written down or handed on.
+    /// Snapshot of the alerts, to save or to pass to a new definition of the group.
     pub(crate) fn state(&self) -> GroupState {
         let status = self.status.lock();
         GroupState::of(&self.definition, status.evaluated, status.rules.iter().map(|rule| rule.alerts.clone()))
     }
 
-    /// How many rules there are.
+    /// Number of rules.
     pub(crate) fn len(&self) -> usize {
         self.rules.len()
     }
 }
 
-/// How often a group is evaluated.
+/// Evaluation interval of `group`.
 pub(crate) fn interval_ns(group: &RuleGroup, config: &RulerConfig) -> i64 {
     let own = group.interval.filter(|interval| !interval.is_zero());
     own.unwrap_or(config.evaluation_interval).as_nanos().max(INTERVAL_MIN_NS)

@@ -1,18 +1,21 @@
-//! The ruler: evaluates alerting and recording rules, tells Alertmanagers of alerts, writes recorded series to
+//! The ruler: evaluates alerting and recording rules, sends alerts to Alertmanagers, and writes recorded series to
 //! Prometheus.
 //!
-//! Where to look, in the order in which a rule meets them:
+//! Modules, in the order in which a rule passes through them:
 //!
-//! - `api`: the rules API, and what Grafana shows of rules and alerts.
-//! - `rules`: where rules are stored: the bucket, or local files.
-//! - `manager`: which groups are this ruler's; the ring of the rulers says so.
-//! - `worker`, `group`: the evaluations of one group; `frontend` asks its queries.
-//! - `state`: alerts written down for whoever evaluates a group next.
-//! - `notify`, `remote`: the way to Alertmanagers and to receivers of remote write, by tasks of `senders`; `client` asks
-//!   both, `answer` says what they mean.
+//! - `api`: the rules API, and the state of rules and alerts for Grafana.
+//! - `rules`: the rule store, in the bucket or in local files.
+//! - `manager`: starts and stops the groups that the ring assigns to this ruler.
+//! - `worker`: schedules the evaluations of one `group`. `evaluate` runs one, with queries through `frontend`.
+//! - `state`: saves alerts for the ruler that evaluates the group next.
+//! - `notify`, `remote`: deliver to Alertmanagers and remote write receivers. Both run `senders` tasks and use `client`
+//!   and `response` for HTTP.
 //!
-//! What a rule is, when it is due and what becomes of an alert is decided in `skald-rules`, by functions
-//! without a clock; here are the clock, the network and the disk.
+//! `service` starts and stops the ruler. `shared` holds the state common to `api`, `manager`, `worker` and `evaluate`,
+//! and depends on none of them.
+//!
+//! The rule format, the schedule and the alert state machine are pure functions in `skald-rules`. This crate adds the
+//! clock, the network and the disk.
 
 mod api;
 mod client;

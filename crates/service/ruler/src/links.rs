@@ -1,9 +1,9 @@
-//! From an alert to its query in Grafana.
+//! Links from an alert to its query in Grafana.
 
 use reqwest::Url;
 use serde_json::json;
 
-/// Makes links to Grafana's Explore.
+/// Builds links to Grafana Explore.
 #[derive(Clone, Debug)]
 pub(crate) struct Links {
     external_url: String,
@@ -11,7 +11,7 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    /// `external_url` is Grafana's address; links to an empty one lead nowhere, and still show the query.
+    /// `external_url` is the address of Grafana. If it is empty, links cannot be followed but still show the query.
     pub(crate) fn new(external_url: &str, datasource_uid: &str) -> Self {
         let external_url = external_url.trim_end_matches('/').to_owned();
         Self { external_url, datasource_uid: datasource_uid.to_owned() }

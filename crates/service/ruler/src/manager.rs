@@ -1,4 +1,4 @@
-//! Which groups this ruler evaluates: those that the rules store holds and the ring gives it.
+//! The manager: runs the groups that are in the rule store and that the ring assigns to this ruler.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,10 +17,10 @@ use crate::{
     worker,
 };
 
-/// How often the ring is asked whose a group is; a function of its state, without any network.
+/// Interval for checking the ownership of groups. The check reads local ring state and needs no network.
 const RING_PERIOD: Duration = Duration::from_millis(500);
 
-/// Keeps the evaluated groups in line with the store and the ring.
+/// Keeps the running groups in sync with the store and the ring.
 pub(crate) struct Manager {
     shared: Arc<Shared>,
     running: BTreeMap<GroupKey, Running>,
@@ -33,7 +33,7 @@ struct Running {
 }
 
 impl Drop for Running {
-    /// Ends the evaluation where it waits; all it may leave half done is a request.
+    /// Aborts the evaluation at its current await point. At worst this interrupts a request.
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -44,7 +44,7 @@ impl Manager {
         Self { shared, running: BTreeMap::new(), rules: RuleSet::new() }
     }
 
-    /// Runs until cancelled, and then gives every group up.
+    /// Runs until the future is dropped, which stops all groups.
     pub(crate) async fn run(mut self) {
         let mut reloaded_at: Option<Instant> = None;
         loop {
@@ -53,7 +53,7 @@ impl Manager {
                 reloaded_at = Some(Instant::now());
             }
             self.reconcile();
-            // Both branches only wait.
+            // Both branches are cancel-safe.
             tokio::select! {
                 () = sleep(RING_PERIOD) => {}
                 () = self.shared.changed.notified() => reloaded_at = None,
@@ -80,7 +80,7 @@ impl Manager {
         self.rules = loaded.rules;
     }
 
-    /// Gives up groups that are gone or others', and begins with those that are new here.
+    /// Stops the groups that were deleted or belong to another ruler, and starts the new ones.
     fn reconcile(&mut self) {
         let view = (self.shared.ring)();
         let rules = std::mem::take(&mut self.rules);
@@ -97,7 +97,7 @@ impl Manager {
             }
             kept
         });
-        // Whoever is silent was heard of last at that instant, and may have evaluated nothing since.
+        // An unhealthy ruler may have evaluated nothing since its last heartbeat.
         let last_heartbeat = view.unhealthy().map(|member| member.instance.heartbeat_ms).min();
         let since = last_heartbeat.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000));
         for (key, definition) in own {
@@ -106,13 +106,13 @@ impl Manager {
         self.rules = rules;
     }
 
-    /// Begins with a group unless it runs as it is.
+    /// Starts a group unless it is already running with this definition.
     fn ensure_running(&mut self, key: &GroupKey, definition: &Arc<RuleGroup>, since: Option<i64>) {
         let before = self.running.get(key);
         if before.is_some_and(|running| running.group.definition == *definition && !running.task.is_finished()) {
             return;
         }
-        // A group that changed goes on with the alerts of the rules that did not.
+        // A changed group keeps the alerts of its unchanged rules.
         let (state, since) = match before {
             Some(running) if !running.task.is_finished() => (Some(running.group.state()), None),
             _ => (None, since),

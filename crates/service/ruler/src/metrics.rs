@@ -1,4 +1,4 @@
-//! What the ruler counts, under the names Loki's dashboards know.
+//! The ruler's metrics, under the names that Loki's dashboards use.
 
 use std::time::Duration;
 
@@ -32,31 +32,31 @@ pub(crate) struct Metrics {
     interval: PerGroup<Seconds>,
     rules: PerGroup<Gauge>,
     rule_seconds: Histogram,
-    /// Whether the tenant's rules could all be read.
+    /// Whether all of the tenant's rules could be read.
     pub(crate) reload_successful: PerUser<Gauge>,
-    /// Alerts that some Alertmanager took.
+    /// Alerts accepted by an Alertmanager.
     pub(crate) sent: PerUser<Counter>,
-    /// Alerts that an Alertmanager did not get.
+    /// Alerts that were not delivered to an Alertmanager.
     pub(crate) dropped: PerUser<Counter>,
-    /// Requests to Alertmanagers that failed.
+    /// Failed requests to Alertmanagers.
     pub(crate) errors: PerUser<Counter>,
-    /// Alerts that wait to be sent.
+    /// Alerts waiting to be sent.
     pub(crate) queued: PerUser<Gauge>,
-    /// Alertmanagers there are.
+    /// Number of Alertmanagers.
     pub(crate) alertmanagers: PerUser<Gauge>,
-    /// Samples put on disk to be sent.
+    /// Samples queued on disk.
     pub(crate) samples_appended: PerUser<Counter>,
-    /// Samples that receivers took.
+    /// Samples accepted by receivers.
     pub(crate) samples_sent: PerUser<Counter>,
-    /// Samples refused for good, or pushed out of a full queue.
+    /// Samples rejected permanently or dropped from a full queue.
     pub(crate) samples_failed: PerUser<Counter>,
-    /// Requests to receivers that are tried again.
+    /// Retried requests to receivers.
     pub(crate) samples_retried: PerUser<Counter>,
-    /// Bytes on disk that wait to be sent.
+    /// Size of the queues on disk, in bytes.
     pub(crate) disk_size: PerUser<Gauge>,
 }
 
-/// The label under which Loki counts per tenant.
+/// Loki's label for per-tenant metrics.
 pub(crate) fn user(tenant: &TenantId) -> [(&'static str, String); 1] {
     [("user", tenant.to_string())]
 }
@@ -108,7 +108,7 @@ impl Metrics {
         }
     }
 
-    /// The metrics of one group.
+    /// Creates the metrics of one group.
     pub(crate) fn group(&self, key: &GroupKey, rules: usize, interval_ns: i64) -> GroupMetrics {
         let labels = [("rule_group", key.label()), ("user", key.tenant.to_string())];
         self.rules.get_or_create(&labels).set(rules as i64);
@@ -124,7 +124,7 @@ impl Metrics {
         }
     }
 
-    /// Forgets a group that is no longer evaluated here.
+    /// Removes the metrics of a group that this ruler no longer evaluates.
     pub(crate) fn forget(&self, key: &GroupKey) {
         let labels = [("rule_group", key.label()), ("user", key.tenant.to_string())];
         self.evaluations.remove(&labels);
@@ -138,7 +138,7 @@ impl Metrics {
     }
 }
 
-/// What is counted of one group.
+/// Metrics of one group.
 pub(crate) struct GroupMetrics {
     evaluations: Counter,
     evaluation_failures: Counter,
@@ -150,7 +150,7 @@ pub(crate) struct GroupMetrics {
 }
 
 impl GroupMetrics {
-    /// Counts an evaluation of the whole group for the instant `time` (ns).
+    /// Counts an evaluation of the whole group at the instant `time` (ns).
     pub(crate) fn evaluated(&self, time: i64, duration: Duration) {
         self.iterations.inc();
         self.last_evaluation.set(time as f64 / 1e9);

@@ -1,4 +1,4 @@
-//! A server for tests: it answers with what it was given, then with 200, and remembers what it was asked.
+//! An HTTP server for tests. It records requests and sends the configured responses, then 200.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -18,7 +18,7 @@ pub(crate) fn closed_port() -> (tokio::net::TcpSocket, std::net::SocketAddr) {
     (socket, address)
 }
 
-/// One request.
+/// A recorded request.
 pub(crate) struct ReceivedRequest {
     pub(crate) method: Method,
     pub(crate) path: String,
@@ -26,7 +26,7 @@ pub(crate) struct ReceivedRequest {
     pub(crate) body: Bytes,
 }
 
-/// A status, and a header.
+/// A status and an optional header.
 type MockResponse = (u16, Option<(HeaderName, String)>);
 
 #[derive(Default)]
@@ -46,7 +46,7 @@ impl MockServer {
         Self::responding(statuses.iter().map(|status| (*status, None))).await
     }
 
-    /// Sends the first visitor elsewhere.
+    /// Starts a server that redirects the first request.
     pub(crate) async fn redirecting(status: u16, to: &str) -> Self {
         Self::responding([(status, Some((header::LOCATION, to.to_owned())))]).await
     }
@@ -67,7 +67,7 @@ impl MockServer {
         Self { url, state }
     }
 
-    /// What it was asked since the last call.
+    /// Returns the requests received since the last call.
     pub(crate) fn requests(&self) -> Vec<ReceivedRequest> {
         std::mem::take(&mut self.state.requests.lock())
     }

@@ -1,14 +1,15 @@
-//! Any text as a part of an object's key or a file's name, and back.
+//! Escaping of arbitrary text for object keys and file names.
+//!
+//! This is not percent-encoding: stored keys and page tokens use `=` as the escape character.
 
-/// `text` with characters that every store can hold: others, and a dot at the begin, as `=` and two hex digits
-/// for each byte.
+/// Replaces each byte that some store cannot hold, and a leading dot, with `=` and two hex digits.
 pub(crate) fn escape(text: &str) -> String {
     let plain = |i: usize, b: u8| b.is_ascii_alphanumeric() || b"-_".contains(&b) || (b == b'.' && i > 0);
     let part = |(i, b): (usize, u8)| if plain(i, b) { char::from(b).to_string() } else { format!("={b:02x}") };
     text.bytes().enumerate().map(part).collect()
 }
 
-/// What [`escape`] was given; `None` for what it cannot have made.
+/// Reverses [`escape`]. Returns `None` for malformed input.
 pub(crate) fn unescape(text: &str) -> Option<String> {
     let mut parts = text.split('=');
     let mut out = parts.next()?.as_bytes().to_vec();

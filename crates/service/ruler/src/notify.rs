@@ -1,8 +1,8 @@
-//! Alerts on their way to Alertmanagers.
+//! Delivery of alerts to Alertmanagers.
 //!
-//! Every Alertmanager of a tenant has a queue and a task of its own (`outlet`), so that one that hangs keeps
-//! nothing from the others. `discovery` says which there are. Queues are bounded; what is pushed out is
-//! counted, and what still fires comes again with the next round.
+//! Each of a tenant's Alertmanagers has its own queue and task (`queue`), so one that hangs does not delay the others.
+//! `discovery` resolves their addresses. Queues are bounded. Dropped alerts are counted, and those that still fire are
+//! sent again in the next round.
 
 mod discovery;
 mod queue;
@@ -28,13 +28,13 @@ use crate::{
 use discovery::{Discovery, Endpoint};
 use queue::{AlertQueue, AlertQueueParts};
 
-/// How often SRV records are looked up again.
+/// Interval for resolving SRV records again.
 const LOOKUP_PERIOD: Duration = Duration::from_secs(60);
 
-/// Alerts that may wait for one Alertmanager; beyond it the oldest are dropped, and counted.
+/// Maximum number of alerts queued for one Alertmanager. Beyond it the oldest are dropped and counted.
 const QUEUE_MAX: usize = 10_000;
 
-/// An alert as the second version of Alertmanager's interface wants it.
+/// An alert in the format of Alertmanager's API v2.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct WireAlert {
@@ -47,7 +47,7 @@ pub(crate) struct WireAlert {
 }
 
 impl WireAlert {
-    /// `external_labels` are added where the alert has none of that name; `generator_url` leads to its query.
+    /// Builds an alert. Its own labels take precedence over `external_labels`. `generator_url` links to its query.
     pub(crate) fn new(notice: Notice, external_labels: &BTreeMap<String, String>, generator_url: String) -> Self {
         let mut labels = external_labels.clone();
         labels.extend(notice.labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
@@ -61,7 +61,7 @@ impl WireAlert {
     }
 }
 
-/// An instant in ns since 1970 as text.
+/// Formats nanoseconds since the epoch as RFC 3339.
 pub(crate) fn rfc3339(nanos: i64) -> String {
     jiff::Timestamp::from_nanosecond(nanos.into()).unwrap_or_default().to_string()
 }
@@ -85,7 +85,7 @@ struct Tenant {
 }
 
 impl Notifier {
-    /// `defaults` hold for tenants without Alertmanagers of their own.
+    /// Creates a notifier. `defaults` applies to tenants without their own Alertmanagers.
     pub(crate) fn new(defaults: AlertmanagerConfig, limits: LimitsHandle, metrics: Metrics) -> Self {
         Self {
             defaults,
@@ -108,7 +108,7 @@ impl Notifier {
             |mut alert: WireAlert| config.alert_relabel_configs.apply(&mut alert.labels).then(|| Arc::new(alert));
         let alerts: Vec<Arc<WireAlert>> = alerts.into_iter().filter_map(relabeled).collect();
         if state.queues.is_empty() && !config.alertmanager_url.is_empty() {
-            // Names that stand for nobody: nobody hears of these.
+            // The configured names resolve to no Alertmanager, so these alerts are lost.
             self.metrics.dropped.get_or_create(&user(tenant)).inc_by(alerts.len() as u64);
         }
         for queue in state.queues.values() {
@@ -116,18 +116,18 @@ impl Notifier {
         }
     }
 
-    /// Brings the outlets in line with the configuration and with what names stand for now.
+    /// Updates the queues to match the configuration and the current DNS records.
     async fn refresh(&self, tenant: &TenantId, state: &mut Tenant, config: &AlertmanagerConfig) {
         let same = state.config.as_ref() == Some(config);
         if same && state.looked_up.is_some_and(|at| at.elapsed() < LOOKUP_PERIOD) {
             return;
         }
         if !same {
-            // Credentials may have changed: everybody is met anew.
+            // The credentials may have changed, so all clients are recreated.
             state.queues.clear();
         }
         let found = self.discovery.endpoints(config).await;
-        // Names that stand for nothing at the moment are a name server that does not answer.
+        // An empty result probably means that the name server is down, so the old endpoints are kept.
         if !found.is_empty() || !same {
             state.queues.retain(|endpoint, _| found.contains(endpoint));
         }
@@ -145,7 +145,7 @@ impl Notifier {
                 AlertQueue::start(parts, &self.senders)
             });
         }
-        // Counters exist before the first failure, so that its increase can be seen.
+        // Create the counters before the first failure, so that `increase()` can see it.
         for counter in [&self.metrics.sent, &self.metrics.dropped, &self.metrics.errors] {
             drop(counter.get_or_create(&user(tenant)));
         }
@@ -153,7 +153,7 @@ impl Notifier {
         (state.config, state.looked_up) = (Some(config.clone()), Some(Instant::now()));
     }
 
-    /// Sends what waits, within bounds, and ends.
+    /// Drains the queues, with a timeout, and stops the senders.
     pub(crate) async fn shutdown(&self) {
         self.senders.shutdown().await;
     }

@@ -1,7 +1,7 @@
-//! Recorded samples on their way to receivers of Prometheus' remote write.
+//! Delivery of recorded samples to Prometheus remote write receivers.
 //!
-//! What one evaluation records becomes one request for each receiver, relabelled as that one wants it, and waits
-//! on disk (`queue`) until it was taken (`sender`): across restarts, and in order.
+//! The samples of one evaluation become one request per receiver, relabelled with that receiver's rules. Requests wait
+//! on disk (`queue`) until the receiver accepts them (`sender`). They survive restarts and are sent in order.
 
 mod queue;
 mod sender;
@@ -29,10 +29,11 @@ use crate::{
 use queue::Queue;
 use sender::Sender;
 
-/// The value that ends a series (Prometheus' staleness marker), as the bits of a float.
+/// Bits of Prometheus' staleness marker, the float value that ends a series.
 pub(crate) const STALE: u64 = 0x7ff0_0000_0000_0002;
 
-/// Bytes that may wait for one receiver of a tenant, weeks of a hundred series a minute; beyond it the oldest are lost.
+/// Maximum size of the queue for one receiver of a tenant: weeks of a hundred series per minute. Beyond it the oldest
+/// requests are dropped.
 const QUEUE_BYTES_MAX: u64 = 256 << 20;
 
 /// A sample to write.
@@ -40,7 +41,7 @@ const QUEUE_BYTES_MAX: u64 = 256 << 20;
 pub(crate) struct Recorded {
     pub(crate) labels: Labels,
     pub(crate) value: f64,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the epoch.
     pub(crate) time_ms: i64,
 }
 
@@ -77,8 +78,10 @@ mod wire {
     }
 }
 
-/// What a receiver gets of `samples`. Where several series become one, a value is worth more than the end of a
-/// series, and otherwise the first counts: receivers refuse a request with two samples for one instant.
+/// Applies a receiver's relabelling to `samples`.
+///
+/// Receivers reject a request with two samples of a series at the same instant. So if several series become one, a
+/// value wins over a staleness marker, and otherwise the first sample wins.
 fn relabel<'s>(samples: &'s [Recorded], steps: &Relabeling) -> Cow<'s, [Recorded]> {
     if steps.is_empty() {
         return Cow::Borrowed(samples);
@@ -96,7 +99,7 @@ fn relabel<'s>(samples: &'s [Recorded], steps: &Relabeling) -> Cow<'s, [Recorded
     Cow::Owned(kept.into_values().collect())
 }
 
-/// The body of a request.
+/// Encodes the body of a request.
 fn encode(samples: &[Recorded]) -> Vec<u8> {
     let series = |sample: &Recorded| wire::TimeSeries {
         labels: sample
@@ -110,7 +113,7 @@ fn encode(samples: &[Recorded]) -> Vec<u8> {
     snap::raw::Encoder::new().compress_vec(&body).expect("a request is far below snappy's four gigabytes")
 }
 
-/// Where the samples of tenants go.
+/// Configuration of the receivers of all tenants.
 #[derive(Clone)]
 pub(crate) struct Targets {
     pub(crate) config: Arc<RulerConfig>,
@@ -139,10 +142,10 @@ pub(crate) struct RemoteWriter {
 }
 
 impl RemoteWriter {
-    /// Goes on with what was not sent before and waits in `folder`.
+    /// Starts the writer, and resumes sending the requests that are queued in `folder`.
     ///
     /// # Errors
-    /// When the folder cannot be read.
+    /// If the folder cannot be read.
     pub(crate) async fn start(folder: PathBuf, targets: Targets, metrics: Metrics) -> io::Result<Self> {
         let writer = Self { folder, targets, metrics, queues: Mutex::default(), senders: Senders::default() };
         let folder = writer.folder.clone();
@@ -152,7 +155,7 @@ impl RemoteWriter {
         Ok(writer)
     }
 
-    /// Puts the samples of one evaluation on disk for every receiver of `tenant`.
+    /// Queues the samples of one evaluation on disk, for every receiver of `tenant`.
     pub(crate) async fn write(&self, tenant: &TenantId, samples: &[Recorded]) {
         for (target, config) in self.targets.of(tenant) {
             let samples = relabel(samples, &config.write_relabel_configs);
@@ -183,13 +186,13 @@ impl RemoteWriter {
         }
     }
 
-    /// The queue of a receiver; the first call starts its sender.
+    /// Returns the queue of a receiver. The first call starts its sender.
     async fn queue(&self, tenant: &TenantId, target: &str) -> io::Result<Arc<Queue>> {
         let key = (tenant.clone(), target.to_owned());
         if let Some(queue) = self.queues.lock().get(&key) {
             return Ok(Arc::clone(queue));
         }
-        // Counters exist before the first failure, so that its increase can be seen.
+        // Create the counters before the first failure, so that `increase()` can see it.
         for counter in [&self.metrics.samples_sent, &self.metrics.samples_failed, &self.metrics.samples_retried] {
             drop(counter.get_or_create(&user(tenant)));
         }
@@ -197,7 +200,7 @@ impl RemoteWriter {
         let gauge = self.metrics.disk_size.get_or_create_owned(&user(tenant));
         let opened = Arc::new(blocking(move || Queue::open(folder, QUEUE_BYTES_MAX, gauge)).await??);
         let mut queues = self.queues.lock();
-        // Two groups may have come at the same time: the first one's queue is everybody's.
+        // Two groups may have opened the queue concurrently. The first one's is used.
         let queue = queues.entry(key).or_insert_with(|| {
             let sender = Sender {
                 tenant: tenant.clone(),
@@ -213,13 +216,13 @@ impl RemoteWriter {
         Ok(Arc::clone(queue))
     }
 
-    /// Sends what waits, within bounds, and ends.
+    /// Drains the queues, with a timeout, and stops the senders.
     pub(crate) async fn shutdown(&self) {
         self.senders.shutdown().await;
     }
 }
 
-/// The tenants and receivers that have folders.
+/// Lists the tenants and receivers that have a queue folder.
 fn existing_queues(folder: &Path) -> io::Result<Vec<(TenantId, String)>> {
     let mut found = Vec::new();
     for (tenant, folder) in folders(folder)? {
@@ -260,7 +263,7 @@ mod tests {
         };
         let end = f64::from_bits(STALE);
         let samples = [of("old", end), of("new", 2.0), of("other", 3.0)];
-        // (steps, what is sent: pod and value; `-`: the end of a series)
+        // (relabelling steps, sent samples as pod=value, where `-` is a staleness marker)
         for (steps, expect) in [
             (json!([]), "old=- new=2 other=3"),
             (json!([{"action": "keep", "source_labels": ["pod"], "regex": "o.*"}]), "old=- other=3"),

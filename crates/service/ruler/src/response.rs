@@ -1,4 +1,4 @@
-//! What Alertmanagers and receivers of remote write answer: success, or what was wrong and when to come again.
+//! Responses of Alertmanagers and remote write receivers: success, or a rejection with its reason and retry delay.
 
 use std::{fmt, time::Duration};
 
@@ -6,17 +6,17 @@ use jiff::{Timestamp, fmt::rfc2822};
 use reqwest::{Response, StatusCode, header};
 use skald_limits::mask_urls;
 
-/// Of the text of a refusal so much is kept for the log.
+/// Maximum number of bytes of an error response that are kept for the log.
 const TEXT_BYTES_MAX: usize = 1024;
 
-/// A server that asks for more patience than this is asked again nevertheless: it may be mistaken.
+/// Upper bound on `Retry-After`. A server that asks for a longer delay may be mistaken.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
 
-/// An answer that is no success.
+/// The response has no success status.
 #[derive(Debug)]
 pub(crate) struct Rejection {
     pub(crate) status: StatusCode,
-    /// How long to wait before the next request, if the server says so.
+    /// Delay requested by the `Retry-After` header, if any.
     pub(crate) retry_after: Option<Duration>,
     text: String,
 }
@@ -27,7 +27,7 @@ impl fmt::Display for Rejection {
     }
 }
 
-/// Whether the server has taken a request.
+/// Returns the rejection if `response` is not a success.
 pub(crate) async fn check_status(mut response: Response) -> Result<(), Rejection> {
     let status = response.status();
     if status.is_success() {
@@ -48,7 +48,7 @@ pub(crate) async fn check_status(mut response: Response) -> Result<(), Rejection
     Err(Rejection { status, retry_after, text: String::from_utf8_lossy(&text).trim().to_owned() })
 }
 
-/// The value of `Retry-After`: seconds, or a date (RFC 9110, 10.2.3).
+/// Parses `Retry-After`, which is a number of seconds or a date (RFC 9110, 10.2.3).
 fn parse_retry_after(value: &str, now: Timestamp) -> Option<Duration> {
     let delay = match value.trim().parse() {
         Ok(seconds) => Duration::from_secs(seconds),
@@ -60,7 +60,8 @@ fn parse_retry_after(value: &str, now: Timestamp) -> Option<Duration> {
     Some(delay.min(RETRY_AFTER_MAX))
 }
 
-/// An error with its causes: those of HTTP clients say little by themselves, and may quote a URL with its password.
+/// Formats an error with its causes and masks URLs. Errors of HTTP clients say little without their causes, and may
+/// quote a URL with a password.
 pub(crate) fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

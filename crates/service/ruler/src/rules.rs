@@ -1,4 +1,4 @@
-//! Where rules are: in the bucket, or in local files.
+//! The rule store, in the bucket or in local files.
 
 mod bucket;
 mod local;
@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub(crate) use bucket::{BucketRules, key_of};
 pub(crate) use local::LocalRules;
 
-/// The name of a group in the whole cluster.
+/// Cluster-wide identity of a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct GroupKey {
     pub(crate) tenant: TenantId,
@@ -22,12 +22,12 @@ pub(crate) struct GroupKey {
 }
 
 impl GroupKey {
-    /// Where the group stands in the ring.
+    /// Token of the group in the ring.
     pub(crate) fn token(&self) -> u32 {
         xxh3_64(self.to_string().as_bytes()) as u32
     }
 
-    /// The value of the label `rule_group` of metrics.
+    /// Value of the `rule_group` metric label.
     pub(crate) fn label(&self) -> String {
         format!("{};{}", self.namespace, self.group)
     }
@@ -42,15 +42,15 @@ impl fmt::Display for GroupKey {
 /// All groups, by tenant, namespace and name.
 pub(crate) type RuleSet = BTreeMap<GroupKey, Arc<RuleGroup>>;
 
-/// What a look into the store brought.
+/// Result of loading the store.
 #[derive(Debug, Default)]
 pub(crate) struct Loaded {
     pub(crate) rules: RuleSet,
-    /// Tenants with rules that cannot be read; what was last read of those still holds.
+    /// Tenants with unreadable rules. The last valid version of those rules stays in effect.
     pub(crate) broken: std::collections::BTreeSet<TenantId>,
 }
 
-/// Why the store did not do what it was asked.
+/// Failure of the rule store.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RuleStoreError {
     #[error(transparent)]
@@ -61,14 +61,14 @@ pub(crate) enum RuleStoreError {
     Files(#[from] std::io::Error),
 }
 
-/// The rules' home.
+/// Storage of rule groups.
 pub(crate) enum RuleStore {
     Bucket(BucketRules),
     Local(LocalRules),
 }
 
 impl RuleStore {
-    /// The groups of one tenant, or of all.
+    /// Loads the groups of one tenant, or of all tenants.
     pub(crate) async fn load(&self, tenant: Option<&TenantId>) -> Result<Loaded, RuleStoreError> {
         match self {
             Self::Bucket(rules) => rules.load(tenant).await,
@@ -76,7 +76,7 @@ impl RuleStore {
         }
     }
 
-    /// Creates a group or puts another in its place.
+    /// Creates or replaces a group.
     pub(crate) async fn put(&self, key: &GroupKey, group: &RuleGroup) -> Result<(), RuleStoreError> {
         match self {
             Self::Bucket(rules) => rules.put(key, group).await,

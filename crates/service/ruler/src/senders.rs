@@ -1,29 +1,29 @@
-//! Tasks that send what waits in queues, and how they end with the ruler.
+//! Background tasks that send queued data, and their shutdown.
 
 use std::time::Duration;
 
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-/// How long a stopping ruler goes on sending what waits. Samples that are left follow after the restart.
+/// Time that shutdown allows for draining the queues. Remaining samples are sent after the restart.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A group of such tasks.
+/// A set of sender tasks.
 #[derive(Default)]
 pub(crate) struct Senders {
     tasks: TaskTracker,
-    /// Senders end when their queues are empty.
+    /// Makes the senders exit when their queues are empty.
     drain: CancellationToken,
-    /// Senders end.
+    /// Makes the senders exit immediately.
     stop: CancellationToken,
 }
 
 impl Senders {
-    /// Cancelled when a sender is to end as soon as its queue is empty.
+    /// Token that is cancelled when a sender should exit as soon as its queue is empty.
     pub(crate) fn drain(&self) -> CancellationToken {
         self.drain.clone()
     }
 
-    /// Runs a sender; cancelling what is returned ends it, wherever it is.
+    /// Spawns a sender. Cancelling the returned token stops it immediately.
     pub(crate) fn spawn(&self, sender: impl Future<Output = ()> + Send + 'static) -> CancellationToken {
         let stop = self.stop.child_token();
         let stopped = stop.clone();
@@ -31,7 +31,7 @@ impl Senders {
         stop
     }
 
-    /// Sends what waits, within bounds, and ends.
+    /// Drains the queues for at most [`DRAIN_TIMEOUT`], then stops the senders.
     pub(crate) async fn shutdown(&self) {
         self.tasks.close();
         self.drain.cancel();

@@ -1,4 +1,4 @@
-//! The ruler as a whole: what its parts share, its start and its end.
+//! The [`Ruler`], with its startup and shutdown.
 
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
@@ -27,52 +27,52 @@ use crate::{
     state::StateStore,
 };
 
-/// Queries of rules under way at once: a ruler shares the frontends with people.
+/// Maximum number of concurrent rule queries. Rulers share the frontends with interactive users.
 const QUERIES_MAX: usize = 32;
 
-/// What a ruler is made of.
+/// Dependencies of a ruler.
 pub struct RulerParts<'r> {
-    /// Its name in the ring.
+    /// Instance id in the ring.
     pub id: String,
-    /// The `ruler` block.
+    /// The `ruler` configuration block.
     pub config: RulerConfig,
     /// The URL of the query frontends, such as `http://query-frontend:3100`.
     pub frontend_url: String,
-    /// Its login at the frontends and at other rulers, see [`skald_server::RulerToken`].
+    /// Credential for the frontends and the other rulers, see [`skald_server::RulerToken`].
     pub token: http::HeaderValue,
-    /// The way to them, and to other rulers.
+    /// Connection settings for the frontends and the other rulers.
     pub dialer: skald_server::Dialer,
-    /// How often changed rules are looked for, and alerts that go on firing are sent again. Alertmanagers believe an
-    /// alert four times as long, which must outlast the time until the groups of a dead ruler have another.
+    /// Interval for reloading rules and resending firing alerts. Alertmanagers keep an alert for four intervals, which
+    /// must be longer than the failover of a dead ruler's groups.
     pub renewal: Duration,
-    /// Where recorded samples wait until their receiver has them.
+    /// Directory in which recorded samples are queued for their receivers.
     pub wal_dir: PathBuf,
-    /// Put before the paths of the rulers' own HTTP port.
+    /// Prefix of the paths on the rulers' own HTTP port.
     pub path_prefix: String,
     /// The bucket.
     pub store: Arc<dyn BlobStore>,
     /// Limits per tenant.
     pub limits: LimitsHandle,
-    /// The ring of the rulers as it is now; its replication factor is 1.
+    /// Returns the current ring of rulers. Its replication factor is 1.
     pub ring: Arc<dyn Fn() -> RingView + Send + Sync>,
-    /// The time.
+    /// The wall clock.
     pub clock: Clock,
-    /// Where to register metrics.
+    /// Registry for the ruler's metrics.
     pub registry: &'r mut Registry,
 }
 
-/// Why a ruler cannot start.
+/// Failure to start a ruler.
 #[derive(Debug, thiserror::Error)]
 pub enum RulerError {
-    /// The folder for samples that wait cannot be used.
+    /// The folder for queued samples cannot be used.
     #[error("the folder for recorded samples, {path}: {error}")]
     Wal {
         /// The folder.
         path: String,
-        /// Why.
+        /// The cause.
         error: io::Error,
     },
-    /// No HTTP client can be made.
+    /// The HTTP client cannot be built.
     #[error("HTTP client: {0}")]
     Client(#[from] reqwest::Error),
 }
@@ -85,10 +85,10 @@ pub struct Ruler {
 }
 
 impl Ruler {
-    /// Begins to evaluate what the ring gives this ruler.
+    /// Starts evaluating the groups that the ring assigns to this ruler.
     ///
     /// # Errors
-    /// When its folder cannot be used.
+    /// If the folder for queued samples cannot be used.
     pub async fn start(parts: RulerParts<'_>) -> Result<Self, RulerError> {
         let config = Arc::new(parts.config);
         let metrics = Metrics::new(parts.registry);
@@ -132,17 +132,17 @@ impl Ruler {
         Ok(Self { shared, manager: Mutex::new(Some(task)), stop })
     }
 
-    /// The rules API, and what rulers ask one another.
+    /// Routes of the rules API and of requests between rulers.
     pub fn router(&self) -> axum::Router {
         api::router(&self.shared)
     }
 
-    /// Stops evaluating, and then sends what waits, within bounds. Call it when others have taken the groups over.
+    /// Stops evaluating, then drains the queues with a timeout. Call it after other rulers have taken over the groups.
     pub async fn shutdown(&self) {
         self.stop.cancel();
         let manager = self.manager.lock().take();
         if let Some(manager) = manager {
-            // It ends by itself, or has panicked, which was logged.
+            // An error is a panic of the task, which has already been logged.
             let _ = manager.await;
         }
         tokio::join!(self.shared.notifier.shutdown(), self.shared.remote.shutdown());

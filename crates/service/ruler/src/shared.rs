@@ -19,7 +19,7 @@ use crate::{
     state::StateStore,
 };
 
-/// What the parts of a ruler share.
+/// State shared by the parts of a ruler.
 pub(crate) struct Shared {
     pub(crate) id: String,
     pub(crate) config: Arc<RulerConfig>,
@@ -31,19 +31,19 @@ pub(crate) struct Shared {
     pub(crate) rules: RuleStore,
     pub(crate) states: StateStore,
     pub(crate) frontend: Frontend,
-    /// To the other rulers.
+    /// Client for the other rulers.
     pub(crate) client: reqwest::Client,
     pub(crate) token: http::HeaderValue,
-    /// The scheme of their URLs.
+    /// URL scheme of the other rulers.
     pub(crate) scheme: &'static str,
-    /// One permit for each query under way.
+    /// One permit per query in flight.
     pub(crate) queries: Semaphore,
     pub(crate) links: Links,
     pub(crate) notifier: Notifier,
     pub(crate) remote: RemoteWriter,
     pub(crate) metrics: Metrics,
-    /// The groups that are evaluated here.
+    /// The groups that this ruler evaluates.
     pub(crate) running: Mutex<BTreeMap<GroupKey, Arc<Group>>>,
-    /// The rules were changed by this process.
+    /// Notified when this process changes the rules.
     pub(crate) changed: Notify,
 }

@@ -1,9 +1,8 @@
-//! The alerts of groups in the bucket, for whoever evaluates a group next: after a restart, a failure or a
-//! change of the ring.
+//! Alert state in the bucket, for the ruler that evaluates a group after a restart, a failure or a ring change.
 //!
-//! `rules-state/<tenant>/<namespace>/<group>` is written when an alert begins, fires or ends, and now and then
-//! while any is active, so that its age says how long there was no ruler. Losing it loses nothing but the time
-//! an alert has been pending.
+//! `rules-state/<tenant>/<namespace>/<group>` is written when an alert becomes pending, fires or resolves. It is also
+//! written periodically while any alert is active, so that its age shows how long the group had no ruler. Losing the
+//! object loses only the time for which alerts have been pending.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,36 +15,36 @@ use crate::rules::{GroupKey, key_of};
 
 const ROOT: &str = "rules-state";
 
-/// What is written down of a group.
+/// Saved state of a group.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct GroupState {
-    /// The evaluation time after which it was written, in ns since 1970.
+    /// Time of the last evaluation before the save, in ns since the epoch.
     pub(crate) evaluated: i64,
-    /// The alerts of each alerting rule, by the rule's identity: a rule that changed begins anew.
+    /// Alerts of each alerting rule, keyed by the rule's identity. A changed rule starts without alerts.
     pub(crate) alerts: BTreeMap<String, AlertSet>,
 }
 
-/// Where states are kept.
+/// Storage of group states.
 pub(crate) struct StateStore {
     pub(crate) store: Arc<dyn BlobStore>,
 }
 
 impl GroupState {
-    /// What to write of the rules of `group`, whose alerts stand in `alerts` in the same order.
+    /// Builds the state of `group`. `alerts` has one set per rule, in definition order.
     pub(crate) fn of(group: &RuleGroup, evaluated: i64, alerts: impl Iterator<Item = AlertSet>) -> Self {
         let named = identities(group).zip(alerts).filter_map(|(identity, alerts)| Some((identity?, alerts)));
         Self { evaluated, alerts: named.filter(|(_, alerts)| alerts.iter().next().is_some()).collect() }
     }
 
-    /// The alerts of each rule of `group` in their order.
+    /// Returns one set of alerts per rule of `group`, in definition order.
     pub(crate) fn into_alerts(mut self, group: &RuleGroup) -> Vec<AlertSet> {
         let own = |identity: Option<String>| identity.and_then(|identity| self.alerts.remove(&identity));
         identities(group).map(own).map(Option::unwrap_or_default).collect()
     }
 }
 
-/// What tells the rules of a group apart; `None` for recording rules. Another query, name or label makes
-/// another rule; two equal ones share what there is, and the first takes it.
+/// Identity of each rule in a group, or `None` for recording rules. It consists of the name, the query and the labels.
+/// If two rules have the same identity, the first gets the saved alerts.
 fn identities(group: &RuleGroup) -> impl Iterator<Item = Option<String>> {
     group.rules.iter().map(|rule| {
         let labels = group.labels_of(rule);
@@ -54,7 +53,7 @@ fn identities(group: &RuleGroup) -> impl Iterator<Item = Option<String>> {
 }
 
 impl StateStore {
-    /// What was last written of a group; nothing where there is none or it cannot be read.
+    /// Reads the saved state of a group. Returns an empty state if it is missing or unreadable.
     pub(crate) async fn read(&self, key: &GroupKey) -> GroupState {
         let body = match self.store.get(&key_of(ROOT, key)).await {
             Ok(body) => body,
@@ -70,9 +69,9 @@ impl StateStore {
         })
     }
 
-    /// Writes a group's state; true when it is safe.
+    /// Saves the state of a group. Returns true on success.
     pub(crate) async fn write(&self, key: &GroupKey, state: &GroupState) -> bool {
-        let body = serde_json::to_vec(state).expect("a state holds nothing JSON cannot express");
+        let body = serde_json::to_vec(state).expect("a state is always valid JSON");
         let written = self.store.put(&key_of(ROOT, key), Bytes::from(body)).await;
         if let Err(error) = &written {
             tracing::warn!(group = %key, %error, "the state of alerts cannot be written");
@@ -80,7 +79,7 @@ impl StateStore {
         written.is_ok()
     }
 
-    /// Removes what was written of groups that are no more.
+    /// Deletes the state of deleted groups.
     pub(crate) async fn forget(&self, keys: &[GroupKey]) {
         let objects: Vec<String> = keys.iter().map(|key| key_of(ROOT, key)).collect();
         if let Err(error) = self.store.delete(&objects).await {

@@ -1,5 +1,5 @@
-//! A whole ruler between stand-ins: a frontend that answers what a test says, an Alertmanager and a receiver
-//! of remote write that remember what they are told. The real ones are met in `tests/cluster`.
+//! Tests of a whole ruler against mocks: a frontend with scripted results, and an Alertmanager and a remote write
+//! receiver that record their requests. `tests/cluster` uses the real ones.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -23,23 +23,23 @@ use tower::ServiceExt;
 
 use crate::{Ruler, RulerParts, mock_server::closed_port};
 
-/// Bound on everything that is waited for: seconds, unless something is broken.
+/// Timeout for every wait. Waits take seconds unless something is broken.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// What the stand-ins answer and were told.
+/// Scripted results and recorded requests of the mocks.
 #[derive(Default)]
 struct World {
-    /// The value of every query's one sample; `None`: no sample.
+    /// Value of the single sample that every query returns, or `None` for an empty result.
     value: Mutex<Option<f64>>,
     alerts: Mutex<Vec<Value>>,
-    /// What another Alertmanager was told.
+    /// Alerts received by the second Alertmanager.
     second: Mutex<Vec<Value>>,
     /// Headers and bodies, uncompressed.
     writes: Mutex<Vec<(HeaderMap, Vec<u8>)>>,
 }
 
 impl World {
-    /// Serves the stand-ins; their address.
+    /// Starts the mocks and returns their URL.
     async fn serve(self: &Arc<Self>) -> String {
         let query = |State(world): State<Arc<Self>>| async move {
             let element = |value: &f64| json!({"metric": {"app": "shop"}, "value": [0, value.to_string()]});
@@ -74,7 +74,7 @@ fn relabeling(steps: Value) -> Relabeling {
     serde_json::from_value(steps).unwrap()
 }
 
-/// A ruler's settings with the stand-ins at `url`.
+/// Configuration of a ruler that uses the mocks at `url`.
 fn config(url: &str) -> RulerConfig {
     let mut config = RulerConfig::default();
     config.alertmanager.alertmanager_url = format!("{url}, {url}/second");
@@ -95,7 +95,7 @@ fn config(url: &str) -> RulerConfig {
     config
 }
 
-/// A ruler that is alone in its ring and asks its queries at `url`; `folder` keeps what waits to be sent.
+/// Starts a ruler that is alone in its ring, queries `url`, and queues samples in `folder`.
 async fn ruler(
     url: &str,
     config: RulerConfig,
@@ -129,7 +129,7 @@ async fn ruler(
     Ruler::start(parts).await.unwrap()
 }
 
-/// Status and text of a request for the tenant `t`.
+/// Sends a request as tenant `t` and returns the status and body.
 async fn call(ruler: &Ruler, method: Method, path: &str, body: &str) -> (u16, String) {
     let request = Request::builder().method(method).uri(path).header("x-scope-orgid", "t");
     let response = ruler.router().oneshot(request.body(Body::from(body.to_owned())).unwrap()).await.unwrap();
@@ -205,7 +205,7 @@ async fn rules_in_files_are_read_only() {
     ruler.shutdown().await;
 }
 
-/// Waits until `look` finds something.
+/// Waits until `probe` returns a value.
 async fn wait_for<T>(description: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     let found = async {
         loop {
@@ -248,16 +248,16 @@ rules:
     let shown: Value = serde_json::from_str(&shown).unwrap();
     let shown = &shown["data"]["alerts"][0];
     assert_eq!((&shown["state"], &shown["value"]), (&json!("firing"), &json!("7e+00")));
-    // The last step of an evaluation.
+    // Saving the state is the last step of an evaluation.
     let written = async {
         while store.list("rules-state/", None, 1).await.unwrap().is_empty() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(TIMEOUT, written).await.expect("the state is written down");
+    tokio::time::timeout(TIMEOUT, written).await.expect("the state is saved");
     first.shutdown().await;
 
-    // Its successor knows since when the alert is active, and says when it is over.
+    // The next ruler keeps the alert's start time and reports when it resolves.
     let second = ruler(&url, config(&url), &folder, store, Limits::default()).await;
     let again = async {
         loop {

@@ -1,4 +1,4 @@
-//! The evaluations of one group, one after the other, until it is given up.
+//! The task of one group: evaluates it on schedule, sends the output and saves the alert state.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,21 +13,24 @@ use crate::{
     state::GroupState,
 };
 
-/// Evaluation times that a new owner makes up for. More would be an outage, after which the newest matters.
+/// Maximum number of missed evaluations that a new owner catches up on. A longer gap is an outage, after which recent
+/// results matter most.
 const CATCH_UP_MAX: i64 = 60;
 
-/// After a longer time without any ruler (ns) alerts begin anew: what was true then says little about now.
+/// Maximum age of a saved state that is restored. An older one says little about the present, so alerts start over.
 const OUTAGE_MAX_NS: i64 = 3600 * 1_000_000_000;
 
-/// While any alert is active its state is written at least so often: well within [`OUTAGE_MAX_NS`].
+/// Interval for saving the state while any alert is active. Well below [`OUTAGE_MAX_NS`].
 const STATE_AGE_MAX_NS: i64 = OUTAGE_MAX_NS / 4;
 
-/// Groups begin up to so much after their evaluation time, each always by the same part of it, so that the queries
-/// of a thousand groups do not come at once.
+/// Maximum delay of an evaluation after its scheduled time. Each group has a fixed share of it, so that the queries of
+/// a thousand groups do not arrive at once.
 const JITTER_MAX: Duration = Duration::from_secs(10);
 
-/// Evaluates `group` until its future is dropped. `state`: the alerts as they were here before; without it
-/// they are read from the bucket. `since`: nobody may have evaluated it after that instant (ns).
+/// Evaluates `group` until the future is dropped.
+///
+/// `state` has the alerts of the group's previous definition on this ruler. Without it they are read from the bucket.
+/// `since` is the time (ns) after which evaluations may have been missed.
 pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, state: Option<GroupState>, since: Option<i64>) {
     let period = Duration::from_nanos(group.interval_ns.unsigned_abs());
     let schedule = Schedule::new(period, JITTER_MAX, &group.key.to_string());
@@ -37,7 +40,7 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, state: Option<Gr
     let mut memos: Vec<RuleMemo> = Vec::new();
     memos.resize_with(group.len(), RuleMemo::default);
 
-    // The present one at once: who took a group over cannot know whether it was evaluated, and twice is the same.
+    // Evaluate the current time at once. A new owner cannot know whether it was evaluated, and a repeat is harmless.
     let present = schedule.last_due(shared.clock.now_ns());
     let oldest = present - (CATCH_UP_MAX - 1) * interval;
     let mut next = since.map_or(present, |since| schedule.after(schedule.last_due(since)).clamp(oldest, present));
@@ -63,7 +66,7 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, state: Option<Gr
         next = schedule.after(next);
         let last = schedule.last_due(shared.clock.now_ns());
         if next > present && last > next {
-            // The evaluation took longer than the interval: the newest answer is the one that matters.
+            // The evaluation took longer than the interval. Skip ahead, since the newest result matters most.
             let missed = (last - next) / interval;
             tracing::warn!(group = %group.key, missed, "evaluations are left out, the rules take too long");
             group.metrics.missed.inc_by(missed.unsigned_abs());
@@ -72,7 +75,7 @@ pub(crate) async fn run(group: Arc<Group>, shared: Arc<Shared>, state: Option<Gr
     }
 }
 
-/// Puts the alerts in place that were there before; the evaluation time of the last state that is in the bucket.
+/// Restores the group's previous alerts. Returns the evaluation time of the restored state, or 0 if it is too old.
 async fn restore(group: &Group, shared: &Shared, state: Option<GroupState>) -> i64 {
     let state = match state {
         Some(state) => state,

@@ -1,7 +1,7 @@
-//! Rules of users with a selector.
+//! Access control for users that are restricted by a selector.
 //!
-//! The selector is written into the queries of a group before it is stored, so rulers evaluate it like any other, whatever
-//! their version. Such a user sees, replaces and removes only groups whose queries stay within the selector.
+//! The selector is added to a group's queries before the group is stored, so rulers of any version evaluate it like any
+//! other group. Such a user can see, replace and delete only groups whose queries stay within the selector.
 
 use axum::http::StatusCode;
 use skald_access::Bound;
@@ -28,11 +28,11 @@ pub(super) async fn visible(shared: &Shared, tenant: &TenantId, bound: &Bound) -
         groups.retain(|_, group| check(group, &bound).is_ok());
         groups
     };
-    // It fails only while the process ends; no groups are the safe answer then.
+    // This fails only during shutdown, and then an empty set is the safe result.
     Ok(blocking(retain).await.unwrap_or_default())
 }
 
-/// `group` as it may be stored at `key` for a user with `bound`.
+/// Restricts `group` to `bound`, and checks that the user may store it at `key`.
 pub(super) async fn confine(
     shared: &Shared,
     key: &GroupKey,
@@ -55,7 +55,7 @@ pub(super) async fn confine(
     confined.map_err(|reason| ApiError::push(StatusCode::FORBIDDEN, reason))
 }
 
-/// Queries that are within the bound already keep their text.
+/// Adds `bound` to the group's queries. Queries that are already within it keep their text.
 fn bounded(mut group: RuleGroup, bound: &Bound) -> Result<RuleGroup, String> {
     for rule in group.rules.iter_mut().filter(|rule| !covers(bound, &rule.expr).0) {
         rule.expr = bound.query(&rule.expr).map_err(|error| error.to_string())?;
@@ -63,7 +63,7 @@ fn bounded(mut group: RuleGroup, bound: &Bound) -> Result<RuleGroup, String> {
     check(&group, bound).map(|()| group)
 }
 
-/// The reason why `group` is not within `bound`.
+/// Checks that `group` is within `bound`. The error is the reason why it is not.
 fn check(group: &RuleGroup, bound: &Bound) -> Result<(), String> {
     let mut selectors = 0;
     for rule in &group.rules {
@@ -71,7 +71,7 @@ fn check(group: &RuleGroup, bound: &Bound) -> Result<(), String> {
         if !is_covered {
             return Err(format!("the rule {:?} asks for streams outside of the user's selector {bound}", rule.name()));
         }
-        // Templates put their queries together while they run.
+        // Templates build their queries at run time, so those cannot be checked.
         let mut templates = [&group.labels, &rule.labels, &rule.annotations].into_iter().flat_map(|map| map.values());
         if templates.any(|text| AlertTemplate::asks_queries(text)) {
             return Err(format!(
@@ -81,11 +81,11 @@ fn check(group: &RuleGroup, bound: &Bound) -> Result<(), String> {
         }
         selectors += count;
     }
-    // A group without streams, such as a heartbeat, would be open to every user's changes.
+    // A group that reads no streams, such as a heartbeat, would be within every user's bound.
     if selectors == 0 { Err(format!("the group reads no streams of the user's selector {bound}")) } else { Ok(()) }
 }
 
-/// The verdict on `query`, and the number of its selectors.
+/// Returns whether `query` is within `bound`, and its number of selectors.
 fn covers(bound: &Bound, query: &str) -> (bool, usize) {
     skald_logql::parse_allow_empty(query).map_or((false, 0), |expr| (bound.covers(&expr), expr.selectors().len()))
 }

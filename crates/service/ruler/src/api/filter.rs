@@ -1,11 +1,11 @@
-//! Which rules a request asks for, and in pages of how many groups.
+//! Filtering and pagination of the rule listing.
 
 use skald_rules::RuleSelector;
 
 use super::form::GroupForm;
 use crate::names::{escape, unescape};
 
-/// The parameters of `/prometheus/api/v1/rules`. An empty list asks for all.
+/// The parameters of `/prometheus/api/v1/rules`. An empty list matches everything.
 #[derive(Debug, Default)]
 pub(super) struct Filter {
     kind: Option<&'static str>,
@@ -13,19 +13,19 @@ pub(super) struct Filter {
     groups: Vec<String>,
     files: Vec<String>,
     labels: RuleSelector,
-    /// Rules are shown without their alerts.
+    /// Omit the alerts of each rule.
     exclude_alerts: bool,
-    /// The most groups of one answer.
+    /// Maximum number of groups in one response.
     group_limit: Option<usize>,
-    /// Namespace and name of the first group.
+    /// Namespace and name of the first group of the page.
     from: Option<(String, String)>,
 }
 
 impl Filter {
-    /// Names may carry the brackets with which some clients mark lists; what is empty says nothing.
+    /// Parses the query parameters. A name may end in `[]`, as some clients send for lists. Empty values are ignored.
     ///
     /// # Errors
-    /// Which parameter cannot be understood.
+    /// A message that names the invalid parameter.
     pub(super) fn parse(params: Vec<(String, String)>) -> Result<Self, String> {
         let mut filter = Self::default();
         for (name, value) in params.into_iter().filter(|(_, value)| !value.is_empty()) {
@@ -62,8 +62,8 @@ impl Filter {
         Ok(filter)
     }
 
-    /// Leaves what is asked for of `groups`, which are in the order of their namespaces and names. The token with
-    /// which the next page is asked for, where there is one.
+    /// Filters and paginates `groups`, which must be sorted by namespace and name. Returns the token of the next page,
+    /// if there is one.
     pub(super) fn apply(&self, groups: &mut Vec<GroupForm>) -> Option<String> {
         let is_listed = |list: &[String], value: &String| list.is_empty() || list.contains(value);
         let before = |group: &GroupForm| {
@@ -92,7 +92,8 @@ impl Filter {
     }
 }
 
-/// Names the group itself, so that pages go on rightly when groups come and go meanwhile.
+/// Creates a page token. It names a group, so pagination stays correct when groups are added or removed between
+/// requests.
 fn encode_token(group: &GroupForm) -> String {
     format!("{}.{}", escape(&group.file).replace('.', "=2e"), escape(&group.name))
 }

@@ -1,5 +1,4 @@
-//! Groups, rules and alerts in the form in which Prometheus' API shows them; rulers send it to one another
-//! as well.
+//! Groups, rules and alerts in the JSON format of the Prometheus API. Rulers also use it between themselves.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +11,10 @@ use crate::{
     rules::GroupKey,
 };
 
-/// When something happened that never did: Go's zero time.
+/// Go's zero time, shown for events that have not happened.
 const NEVER: &str = "0001-01-01T00:00:00Z";
 
-/// A group and how its last evaluation went.
+/// A group and the result of its last evaluation.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct GroupForm {
@@ -23,15 +22,15 @@ pub(super) struct GroupForm {
     /// The namespace.
     pub(super) file: String,
     pub(super) rules: Vec<RuleForm>,
-    /// Seconds.
+    /// In seconds.
     interval: f64,
     limit: usize,
     pub(super) last_evaluation: String,
-    /// Seconds.
+    /// In seconds.
     evaluation_time: f64,
 }
 
-/// A rule. The fields of alerts are absent from recording rules.
+/// A rule. Recording rules omit the fields that concern alerts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct RuleForm {
@@ -69,7 +68,7 @@ pub(super) struct AlertForm {
 }
 
 impl GroupForm {
-    /// True when this shows the queries and annotations of `group`.
+    /// Returns true if this has the queries and annotations of `group`.
     pub(super) fn is_of(&self, group: &RuleGroup) -> bool {
         let is_same = |(form, rule): (&RuleForm, &skald_rules::Rule)| {
             form.query == rule.expr && form.annotations.as_ref().is_none_or(|shown| *shown == rule.annotations)
@@ -77,7 +76,7 @@ impl GroupForm {
         self.rules.len() == group.rules.len() && self.rules.iter().zip(&group.rules).all(is_same)
     }
 
-    /// `status`: how it went where it is evaluated; the default where that is not known.
+    /// Describes `group`. `status` comes from the ruler that evaluates it, or is the default if unknown.
     pub(super) fn new(key: &GroupKey, group: &RuleGroup, interval_ns: i64, status: &GroupStatus) -> Self {
         let unknown = RuleStatus::default();
         let rule = |(i, rule): (usize, &skald_rules::Rule)| {
@@ -143,7 +142,7 @@ fn active(alerts: &AlertSet) -> Vec<AlertForm> {
     alerts.active().map(form).collect()
 }
 
-/// A number as Go's format `e` has it: `1.5e+00`.
+/// Formats a number like Go's `e` format: `1.5e+00`.
 fn scientific(value: f64) -> String {
     if !value.is_finite() {
         return if value.is_nan() {

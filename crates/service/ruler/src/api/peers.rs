@@ -1,4 +1,5 @@
-//! Each ruler knows the state of its own groups; whoever is asked asks the others.
+//! Collects the state of groups from all rulers. Each ruler has only the state of its own groups, so the one that
+//! receives a request queries the others.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -11,13 +12,13 @@ use skald_server::Tenant;
 use super::{bound, form::GroupForm};
 use crate::{group::interval_ns, response::error_chain, rules::RuleStoreError, shared::Shared};
 
-/// Where a ruler shows the groups it evaluates itself.
+/// Path at which a ruler lists the groups that it evaluates.
 pub(super) const PATH: &str = "/ruler/groups";
 
-/// How long another ruler may take; its groups are shown without state then.
+/// Timeout for another ruler's response. After it, that ruler's groups are listed without state.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The groups that are evaluated here.
+/// Lists the groups that this ruler evaluates.
 pub(super) async fn own_groups(State(shared): State<Arc<Shared>>, Tenant(tenant): Tenant) -> Json<Vec<GroupForm>> {
     Json(own(&shared, &tenant))
 }
@@ -28,10 +29,10 @@ fn own(shared: &Shared, tenant: &TenantId) -> Vec<GroupForm> {
     groups.map(|group| GroupForm::new(&group.key, &group.definition, group.interval_ns, &group.status.lock())).collect()
 }
 
-/// Every group of `tenant` within `bound`, by namespace and name, with what the ruler says that evaluates it.
+/// All groups of `tenant` within `bound`, sorted by namespace and name, each with the state reported by its ruler.
 ///
 /// # Errors
-/// When the rules themselves cannot be read.
+/// If the rule store cannot be read.
 pub(super) async fn all_groups(
     shared: &Shared,
     tenant: &TenantId,
@@ -44,21 +45,21 @@ pub(super) async fn all_groups(
     let mut latest: BTreeMap<(String, String), GroupForm> = BTreeMap::new();
     for group in responses.into_iter().flatten().chain(own(shared, tenant)) {
         let key = (group.file.clone(), group.name.clone());
-        // During a hand-over two rulers have a group: the one that evaluated it last knows more.
+        // During a handover two rulers have the group. The later evaluation wins.
         if latest.get(&key).is_none_or(|other| other.last_evaluation <= group.last_evaluation) {
             latest.insert(key, group);
         }
     }
     let all = loaded?.into_iter().map(|(key, group)| {
         let found = latest.remove(&(key.namespace.clone(), key.group.clone()));
-        // A ruler may still evaluate the group's earlier definition, which need not be within the bound.
+        // A ruler may still be evaluating an earlier definition, which may be outside the bound.
         let found = found.filter(|form| bound.is_open() || form.is_of(&group));
         found.unwrap_or_else(|| GroupForm::new(&key, &group, interval_ns(&group, &shared.config), &Default::default()))
     });
     Ok(all.collect())
 }
 
-/// The groups of another ruler; none when it does not answer.
+/// Fetches the groups of another ruler. Returns none if the request fails.
 async fn fetch_groups(shared: &Shared, tenant: &TenantId, address: String) -> Vec<GroupForm> {
     let url = format!("{}://{address}{}{PATH}", shared.scheme, shared.path_prefix);
     let request = shared.client.get(url).header(skald_server::ORG_ID, tenant.as_str()).timeout(TIMEOUT);

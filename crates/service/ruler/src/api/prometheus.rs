@@ -1,4 +1,4 @@
-//! `/prometheus/api/v1/rules` and `/alerts`: what Grafana Alerting reads. Errors are JSON here, too.
+//! `/prometheus/api/v1/rules` and `/alerts`, which Grafana Alerting reads. Errors are JSON too.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use skald_server::{ApiError, Bounded};
 use super::{filter::Filter, form::GroupForm, peers::all_groups};
 use crate::shared::Shared;
 
-/// The envelope of every answer; nothing of it is ever left out.
+/// The envelope of every response. All fields are always present.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Envelope {
@@ -33,7 +33,7 @@ impl Envelope {
     }
 
     fn error(status: StatusCode, error: String) -> Response {
-        // As with every error: what fails inside may quote a setting.
+        // Internal errors may quote a setting, so URLs are masked as in all other error responses.
         let (error_type, error) = match status.is_client_error() {
             true => ("bad_data", error),
             false => ("server_error", mask_urls(&error).into_owned()),

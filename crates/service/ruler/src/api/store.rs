@@ -1,5 +1,5 @@
-//! The rules API: groups are listed, read, written and removed. What is written holds at the next look of each
-//! ruler at the store, which is why it is answered with 202.
+//! The rules API: lists, reads, writes and deletes groups. A write returns 202, because it takes effect only when each
+//! ruler next reloads the store.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -30,10 +30,10 @@ use crate::{
 
 type App = State<Arc<Shared>>;
 
-/// What a part of an object's key can hold, and so an escaped name.
+/// Maximum length of one segment of an object key, and therefore of an escaped name.
 const NAME_BYTES_MAX: usize = 255;
 
-/// Both places where Loki has the API.
+/// The two paths at which Loki serves this API.
 const ROOTS: [&str; 2] = ["/loki/api/v1/rules", "/api/prom/rules"];
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
@@ -53,8 +53,8 @@ fn accepted() -> Response {
     (StatusCode::ACCEPTED, Json(Envelope::success(Value::Null))).into_response()
 }
 
-/// Loki keeps rules in folders and refuses names that lead out of them. So are such names refused here: rules
-/// can be copied there and back.
+/// Validates a name. Loki stores rules in directories and rejects names that escape them. The same names are rejected
+/// here, so that rules can be copied in both directions.
 fn check_name(kind: &str, name: &str) -> Result<(), ApiError> {
     let escapes_directory = name.starts_with('/') || name.split('/').any(|part| part == "..");
     let reason = if escapes_directory || name.is_empty() {
@@ -85,7 +85,7 @@ async fn list_namespace(
     listing(&shared, &tenant, &bound, Some(&namespace), "").await
 }
 
-/// Groups by namespace; `labels` as `name:value,name:value` leaves only rules that have them.
+/// Lists groups by namespace. If `labels` is given as `name:value,name:value`, only rules with those labels are listed.
 async fn listing(
     shared: &Shared,
     tenant: &TenantId,
@@ -128,7 +128,7 @@ async fn read(
     match (found, &shared.rules) {
         (Some(group), _) => Ok(yaml(group.to_yaml())),
         (None, RuleStore::Bucket(_)) => Err(api_error(StatusCode::NOT_FOUND, "group does not exist")),
-        // Grafana asks for some group, and by Loki's words knows that rules can only be shown.
+        // Grafana requests an arbitrary group, and concludes from this text of Loki's that rules are read-only.
         (None, RuleStore::Local(_)) => {
             Err(api_error(StatusCode::BAD_REQUEST, "GetRuleGroup unsupported in rule local store"))
         }
@@ -146,7 +146,7 @@ async fn put(
         let text = format!("cannot read the group, which may have {FORM_BYTES_MAX} bytes: {}", error.body_text());
         api_error(error.status(), text)
     })?;
-    // Thousands of rules take a while.
+    // Parsing thousands of rules is slow.
     let parsed = blocking(move || RuleGroup::parse(&body)).await;
     let parsed = parsed.map_err(|error| api_error(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
     let group = parsed.map_err(|error| {
@@ -165,7 +165,7 @@ async fn put(
     Ok(accepted())
 }
 
-/// The limits of a tenant; how many groups there are is only asked where that is limited.
+/// Enforces the tenant's limits. The existing groups are loaded only if their number is limited.
 async fn check_limits(shared: &Shared, key: &GroupKey, group: &RuleGroup) -> Result<(), ApiError> {
     let limits = shared.limits.for_tenant(&key.tenant);
     let check = |kind: &str, setting: &str, limit: u32, actual: usize| match limit > 0 && actual > limit as usize {
@@ -207,7 +207,7 @@ async fn delete_namespace(
     if removed { Ok(accepted()) } else { Err(api_error(StatusCode::NOT_FOUND, "group namespace does not exist")) }
 }
 
-/// Removes the groups that `which` names, with what is written down of their alerts; false when there are none.
+/// Deletes the groups that match `predicate`, with their saved alert state. Returns false if there are none.
 async fn remove(
     shared: &Shared,
     tenant: &TenantId,

@@ -1,4 +1,4 @@
-//! Which Alertmanagers there are: those that are named, or what the names stand for.
+//! Discovery of Alertmanagers, from plain URLs or from SRV records.
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
@@ -7,15 +7,15 @@ use reqwest::Url;
 use skald_limits::AlertmanagerConfig;
 use tokio::{sync::OnceCell, time::timeout};
 
-/// How long a name server may take; the evaluation of a group waits for it.
+/// Timeout for a DNS lookup. The evaluation of a group waits for the lookup.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One Alertmanager, by its URL.
+/// Base URL of one Alertmanager.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Endpoint(String);
 
 impl Endpoint {
-    /// Where it takes alerts.
+    /// URL to which alerts are posted.
     pub(super) fn alerts_url(&self) -> String {
         format!("{}/api/v2/alerts", self.0.trim_end_matches('/'))
     }
@@ -27,15 +27,15 @@ impl fmt::Display for Endpoint {
     }
 }
 
-/// Looks names up.
+/// Resolves the configured URLs to endpoints.
 #[derive(Default)]
 pub(super) struct Discovery {
-    /// For SRV records, which the system's own look-up does not know; made when first needed.
+    /// Resolver for SRV records, which the system resolver does not support. Created on first use.
     resolver: OnceCell<TokioResolver>,
 }
 
 impl Discovery {
-    /// The Alertmanagers of a configuration. Names that cannot be looked up are left out, and logged.
+    /// Returns the Alertmanagers of a configuration. Names that fail to resolve are logged and skipped.
     pub(super) async fn endpoints(&self, config: &AlertmanagerConfig) -> BTreeSet<Endpoint> {
         let mut found = BTreeSet::new();
         for url in config.alertmanager_url.split(',').map(str::trim).filter(|url| !url.is_empty()) {
@@ -53,7 +53,7 @@ impl Discovery {
         found
     }
 
-    /// The targets of the SRV records that the host of `service` names.
+    /// Resolves the host of `service` to the targets of its SRV records.
     async fn resolve(&self, service: &Url) -> Result<Vec<Endpoint>, String> {
         let host = service.host_str().ok_or("the URL has no host")?;
         let resolver = self.resolver.get_or_try_init(|| async {
@@ -73,7 +73,7 @@ impl Discovery {
     }
 }
 
-/// Whether a name asks for SRV records: `_web._tcp.alertmanager`.
+/// Returns true for an SRV name such as `_web._tcp.alertmanager`.
 fn is_service_name(host: &str) -> bool {
     let mut parts = host.split('.');
     let mut marked = || parts.next().is_some_and(|part| part.starts_with('_'));
@@ -97,7 +97,7 @@ mod tests {
 
     use super::*;
 
-    /// A name server that knows one service with two pods.
+    /// Starts a name server with one service that has two pods.
     async fn name_server() -> SocketAddr {
         let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let address = socket.local_addr().unwrap();
@@ -127,7 +127,7 @@ mod tests {
     async fn service_names_resolve_to_all_pods() {
         let server = name_server().await;
         let servers = NameServerConfigGroup::from_ips_clear(&[server.ip()], server.port(), true);
-        // As in a pod: names are completed with the domains of the cluster.
+        // As in a pod, short names are completed with the cluster's search domains.
         let search = ["logs.svc.cluster.local.", "svc.cluster.local.", "cluster.local."];
         let search = search.map(|domain| Name::from_str(domain).unwrap());
         let config = ResolverConfig::from_parts(None, search.to_vec(), servers);

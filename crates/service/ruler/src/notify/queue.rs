@@ -1,4 +1,4 @@
-//! One Alertmanager: a bounded queue, and a task that empties it.
+//! A bounded queue of alerts for one Alertmanager, and the task that sends them.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -15,34 +15,34 @@ use crate::{
     senders::Senders,
 };
 
-/// Alerts of one request: enough that a storm is few requests, small enough to be repeated.
+/// Maximum number of alerts per request: large enough to send a storm in a few requests, small enough to retry.
 const BATCH: usize = 256;
 
-/// How often a batch is sent that an Alertmanager does not take: it may be restarting.
+/// Attempts for one batch. The Alertmanager may be restarting.
 const ATTEMPTS: u32 = 5;
 
-/// How long an Alertmanager may take to answer.
+/// Timeout for an Alertmanager's response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Before the second attempt; doubled for every further one.
+/// Delay before the first retry. It doubles for each further one.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
 
-/// The longest pause, also where an Alertmanager asks for more: firing alerts are sent anew every minute.
+/// Longest delay, even if `Retry-After` asks for more. Firing alerts are resent every minute anyway.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct AlertQueueParts {
     pub(super) auth: ClientAuth,
     pub(super) url: String,
-    /// Alerts that may wait.
+    /// Maximum number of queued alerts.
     pub(super) capacity: usize,
     /// Labels of its metrics.
     pub(super) labels: [(&'static str, String); 1],
     pub(super) metrics: Metrics,
-    /// When cancelled, the task ends with an empty queue.
+    /// Once cancelled, the task exits when the queue is empty.
     pub(super) drain: CancellationToken,
 }
 
-/// Its handle; dropping it ends the task.
+/// Handle of the queue. Dropping it stops the task.
 pub(super) struct AlertQueue {
     shared: Arc<Shared>,
     stop: CancellationToken,
@@ -58,12 +58,12 @@ impl AlertQueue {
     pub(super) fn start(parts: AlertQueueParts, senders: &Senders) -> Self {
         let shared = Arc::new(Shared { parts, queue: Mutex::default(), filled: Notify::new() });
         let task = Arc::clone(&shared);
-        // Cancelled between or within requests: what waits is lost, which is why shutdown drains first.
+        // Cancellation loses the queued alerts, which is why shutdown drains first.
         let stop = senders.spawn(async move { task.run().await });
         Self { shared, stop }
     }
 
-    /// Queues alerts; the oldest make room.
+    /// Queues alerts, and drops the oldest if the queue is full.
     pub(super) fn push(&self, alerts: &[Arc<WireAlert>]) {
         let parts = &self.shared.parts;
         let mut queue = self.shared.queue.lock();
@@ -90,8 +90,7 @@ impl Drop for AlertQueue {
     }
 }
 
-/// Alerts that left the queue: dropped, and counted as such, unless an Alertmanager takes them; also when the task that
-/// sends them is cancelled.
+/// Guard for a batch in flight. On drop it counts the alerts as sent or dropped, even if the task is cancelled.
 struct InFlight<'a> {
     parts: &'a AlertQueueParts,
     alerts: u64,
@@ -118,7 +117,7 @@ impl Shared {
             };
             if batch.is_empty() {
                 let drained = drain.run_until_cancelled(self.filled.notified()).await.is_none();
-                // What came at the same moment is still sent.
+                // Alerts queued just before the drain are still sent.
                 if drained && self.queue.lock().is_empty() {
                     return;
                 }
@@ -134,7 +133,7 @@ impl Shared {
         }
     }
 
-    /// Sends a batch, several times if need be.
+    /// Sends a batch, with retries.
     async fn deliver(&self, connection: &mut Connection, batch: &[Arc<WireAlert>]) -> Result<(), ClientError> {
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         let mut attempt = 1;
@@ -153,8 +152,8 @@ impl Shared {
     }
 }
 
-/// Whether the same request may be taken later. Alertmanager refuses alerts for good with 400 and fails with 500
-/// (`api/v2/openapi.yaml`); proxies before it answer with the other statuses.
+/// Returns true if a retry may succeed. Alertmanager rejects alerts permanently with 400 and fails with 500
+/// (`api/v2/openapi.yaml`). The other statuses come from proxies in front of it.
 fn is_retryable(error: &ClientError) -> bool {
     match error {
         ClientError::Rejected(rejection) => {
@@ -178,7 +177,7 @@ mod tests {
     async fn retries_and_drops() {
         let notice = Notice { labels: Labels::empty(), annotations: Default::default(), starts_at: 1, ends_at: 2 };
         let alert = Arc::new(WireAlert::new(notice, &Default::default(), String::new()));
-        // (the server's first answers, alerts, sizes of the requests, sent, dropped, failed requests)
+        // (first response statuses, alerts, request sizes, sent, dropped, failed requests)
         for (statuses, alerts, requests, sent, dropped, errors) in [
             (&[][..], 600, &[256, 244][..], 500, 100, 0),
             (&[500, 503], 3, &[3, 3, 3], 3, 0, 2),
@@ -198,7 +197,7 @@ mod tests {
                 drain: senders.drain(),
             };
             let queue = AlertQueue::start(parts, &senders);
-            // The task waits already when the alerts come, and is told to end right after them.
+            // The task is already waiting when the alerts arrive, and shutdown follows immediately.
             tokio::task::yield_now().await;
             queue.push(&vec![Arc::clone(&alert); alerts]);
             senders.shutdown().await;
@@ -211,8 +210,8 @@ mod tests {
         }
     }
 
-    /// A proxy that sends everybody to another address, which has the alerts only when they arrive there by POST:
-    /// Alertmanager answers a GET of the same path with its list, and 200 (`api/v2/openapi.yaml`).
+    /// A proxy redirects every request. Alerts are delivered only if they arrive by POST: Alertmanager responds to a
+    /// GET of the same path with 200 and its list of alerts (`api/v2/openapi.yaml`).
     #[tokio::test]
     async fn redirects_keep_the_alerts_or_are_errors() {
         let notice = Notice { labels: Labels::empty(), annotations: Default::default(), starts_at: 1, ends_at: 2 };

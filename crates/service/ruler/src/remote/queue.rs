@@ -1,5 +1,5 @@
-//! Requests that wait for one receiver, each a file `<number>-<samples>`: written whole, read whole, removed
-//! when it was taken.
+//! On-disk queue of requests for one receiver. Each request is a file named `<number>-<samples>`, which is written and
+//! read as a whole and removed once delivered.
 
 use std::{
     collections::VecDeque,
@@ -15,9 +15,9 @@ use tokio::sync::Notify;
 /// A folder of requests, oldest first.
 pub(super) struct Queue {
     folder: PathBuf,
-    /// Beyond this the oldest make room.
+    /// Size above which the oldest requests are dropped.
     bytes_max: u64,
-    /// Bytes of all queues of the tenant.
+    /// Total size of the tenant's queues.
     bytes: Gauge,
     state: Mutex<State>,
     filled: Notify,
@@ -34,7 +34,7 @@ struct State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Request {
     number: u64,
-    /// How many samples it holds.
+    /// Number of samples.
     pub(super) samples: u64,
     bytes: u64,
 }
@@ -46,7 +46,7 @@ impl Request {
 }
 
 impl Queue {
-    /// Finds what waits in `folder`, which is made if it is not there. Blocks.
+    /// Opens the queue in `folder`, creating the folder if needed. Blocking.
     pub(super) fn open(folder: PathBuf, bytes_max: u64, bytes: Gauge) -> io::Result<Self> {
         fs::create_dir_all(&folder)?;
         let mut waiting = Vec::new();
@@ -61,7 +61,7 @@ impl Queue {
                 Some((number, samples)) => {
                     waiting.push(Request { number, samples, bytes: entry.metadata()?.len() });
                 }
-                // Half written when the process ended.
+                // A partial write from a previous process.
                 None => fs::remove_file(entry.path())?,
             }
         }
@@ -73,7 +73,7 @@ impl Queue {
         Ok(Self { folder, bytes_max, bytes, state, filled: Notify::new() })
     }
 
-    /// Adds a request of `samples` samples; how many were lost to make room for it. Blocks.
+    /// Appends a request of `samples` samples. Returns the number of older samples dropped to make space. Blocking.
     pub(super) fn append(&self, body: &[u8], samples: u64) -> io::Result<u64> {
         let number = {
             let mut state = self.state.lock();
@@ -89,7 +89,7 @@ impl Queue {
         let mut dropped = Vec::new();
         {
             let mut state = self.state.lock();
-            // Groups write at the same time: a later number may be there already.
+            // Groups append concurrently, so a later number may already be queued.
             let at = state.waiting.partition_point(|other| other.number < number);
             state.waiting.insert(at, request);
             state.bytes += request.bytes;
@@ -108,20 +108,20 @@ impl Queue {
         Ok(dropped.iter().map(|request| request.samples).sum())
     }
 
-    /// The oldest request, and what it holds; `None` when nothing waits. Blocks.
+    /// Returns the oldest request and its body, or `None` if the queue is empty. Blocking.
     pub(super) fn first(&self) -> io::Result<Option<(Request, Vec<u8>)>> {
         loop {
             let Some(request) = self.state.lock().waiting.front().copied() else { return Ok(None) };
             match fs::read(self.folder.join(request.name())) {
                 Ok(body) => return Ok(Some((request, body))),
-                // Made room for others meanwhile.
+                // A concurrent append dropped the request to make space.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => self.forget(request),
                 Err(error) => return Err(error),
             }
         }
     }
 
-    /// Removes a request that was taken, or never will be. Blocks.
+    /// Removes a request that was delivered or permanently rejected. Blocking.
     pub(super) fn remove(&self, request: Request) -> io::Result<()> {
         self.forget(request);
         remove(self.folder.join(request.name()))
@@ -136,12 +136,12 @@ impl Queue {
         }
     }
 
-    /// Whether nothing waits.
+    /// Returns true if no request is queued.
     pub(super) fn is_empty(&self) -> bool {
         self.state.lock().waiting.is_empty()
     }
 
-    /// Waits until something was added since the last call.
+    /// Waits until a request has been appended since the last call.
     pub(super) async fn filled(&self) {
         self.filled.notified().await;
     }
@@ -194,7 +194,7 @@ mod tests {
         assert_eq!(queue.append(b"67890", 5).unwrap(), 0);
         assert_eq!(queue.append(b"abcdef", 6).unwrap(), 10);
         assert_eq!((queue.first().unwrap().unwrap().1.as_slice(), gauge.get()), (b"abcdef".as_slice(), 6));
-        // One that is larger than everything still has its chance.
+        // A request that exceeds the whole capacity is still queued.
         assert_eq!(queue.append(&[b'x'; 20], 1).unwrap(), 6);
         assert_eq!(queue.first().unwrap().unwrap().1.len(), 20);
     }

@@ -1,4 +1,4 @@
-//! Sends the requests of one queue to their receiver, one after the other.
+//! Sends the requests of one queue to its receiver, one at a time.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,33 +16,33 @@ use crate::{
     metrics::{Metrics, user},
 };
 
-/// Before the second attempt; doubled for every further one up to [`PAUSE_MAX`].
+/// Delay before the first retry. It doubles for each further one, up to [`BACKOFF_MAX`].
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct Sender {
     pub(super) tenant: TenantId,
-    /// Under which the receiver is configured.
+    /// Name of the receiver in the configuration.
     pub(super) name: String,
     pub(super) queue: Arc<Queue>,
     pub(super) targets: Targets,
     pub(super) metrics: Metrics,
-    /// When cancelled, the task ends with an empty queue.
+    /// Once cancelled, the task exits when the queue is empty.
     pub(super) drain: CancellationToken,
 }
 
-/// What came of a request.
+/// Outcome of a request.
 enum SendOutcome {
     Accepted,
-    /// It never will be.
+    /// A permanent failure.
     Rejected(String),
     Retry(Delay),
 }
 
-/// Why nothing can be sent at the moment.
+/// A retryable failure.
 struct Delay {
     reason: String,
-    /// How long the receiver wants to be left alone.
+    /// Delay requested by the receiver.
     retry_after: Duration,
 }
 
@@ -59,7 +59,8 @@ impl From<String> for Delay {
 }
 
 impl Sender {
-    /// Runs until cancelled; between two requests nothing is held, and one that was cut off is sent again.
+    /// Runs until drained or cancelled. It keeps no state between requests, and an interrupted request is sent again
+    /// later.
     pub(super) async fn run(self) {
         let mut connection: Option<(RemoteWriteTarget, Connection)> = None;
         let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
@@ -74,7 +75,7 @@ impl Sender {
                 }
                 Ok(false) => {
                     let drained = self.drain.run_until_cancelled(self.queue.filled()).await.is_none();
-                    // What came at the same moment is still sent.
+                    // Requests queued just before the drain are still sent.
                     if drained && self.queue.is_empty() {
                         return;
                     }
@@ -92,12 +93,12 @@ impl Sender {
         }
     }
 
-    /// Sends the oldest request; false when there is none.
+    /// Sends the oldest request. Returns false if the queue is empty.
     async fn step(&self, connection: &mut Option<(RemoteWriteTarget, Connection)>) -> Result<bool, Delay> {
         let queue = Arc::clone(&self.queue);
         let first = blocking(move || queue.first()).await.map_err(Delay::from_error)?.map_err(Delay::from_error)?;
         let Some((request, body)) = first else { return Ok(false) };
-        // Asked every time: a tenant's receivers change while the process runs.
+        // Looked up every time, because a tenant's receivers can change at run time.
         let target = self.targets.of(&self.tenant).remove(&self.name);
         let target = target.ok_or_else(|| "the receiver is not configured".to_owned())?;
         let (target, connection) = match connection {
@@ -122,8 +123,8 @@ impl Sender {
         Ok(true)
     }
 
-    /// The statuses are those of the specification of remote write 1.0, "Retries & Backoff": 5xx is tried again, 429 may
-    /// be, other 4xx never.
+    /// Sends one request. Follows "Retries & Backoff" of the remote write 1.0 specification: 5xx is retried, 429 may be
+    /// retried, and other 4xx are not.
     async fn send(&self, connection: &mut Connection, target: &RemoteWriteTarget, body: Bytes) -> SendOutcome {
         let names_tenant = target.headers.keys().any(|name| name.eq_ignore_ascii_case(skald_server::ORG_ID));
         let response = connection.send(|client| {
@@ -146,7 +147,7 @@ impl Sender {
         let ClientError::Rejected(rejection) = error else { return SendOutcome::Retry(reason.into()) };
         let should_retry = match rejection.status {
             StatusCode::TOO_MANY_REQUESTS => target.queue_config.unwrap_or_default().retry_on_http_429,
-            // The URL is wrong, not the samples.
+            // A redirect means that the URL is wrong, not the samples.
             status => status.is_server_error() || status.is_redirection(),
         };
         match should_retry {
@@ -171,7 +172,7 @@ mod tests {
         remote::{Recorded, RemoteWriter},
     };
 
-    /// One receiver for everybody, and another that the tenant `t` has for itself.
+    /// One receiver for all tenants, and another for tenant `t` only.
     fn targets(url: &str) -> Targets {
         let target =
             |path: &str, headers| RemoteWriteTarget { url: format!("{url}{path}"), headers, ..Default::default() };
@@ -185,12 +186,12 @@ mod tests {
         Targets { config: Arc::new(config), limits: LimitsHandle::new(table) }
     }
 
-    /// Answers as the specification of remote write 1.0 has them ("Retries & Backoff"), each for one sample.
+    /// Sends one sample for each kind of response in "Retries & Backoff" of the remote write 1.0 specification.
     #[tokio::test]
     async fn status_decides_between_retry_and_drop() {
         let after = |status, value: &str| (status, Some((header::RETRY_AFTER, value.to_owned())));
         let elsewhere = |status| (status, Some((header::LOCATION, "/other".to_owned())));
-        // (the first answer, whether samples wait when there are too many, requests, taken, lost)
+        // (first response, retry on 429, requests, accepted, lost)
         for (response, should_retry, requests, accepted, lost) in [
             ((200, None), true, 1, 1, 0),
             ((204, None), true, 1, 1, 0),
@@ -199,7 +200,7 @@ mod tests {
             ((429, None), true, 2, 1, 0),
             ((429, None), false, 1, 0, 1),
             (after(503, "1"), true, 2, 1, 0),
-            // Followed with its body, or tried again until the URL is mended.
+            // A redirect is followed with the body, or retried until the URL is fixed.
             (elsewhere(308), true, 2, 1, 0),
             (elsewhere(302), true, 2, 1, 0),
         ] {

@@ -1,5 +1,5 @@
-//! Rules in the bucket: `rules/<tenant>/<namespace>/<group>`, each object one group as YAML, as the API
-//! takes it. People can read the keys, copy the objects, and put them there by other means.
+//! Rules in the bucket. Each object `rules/<tenant>/<namespace>/<group>` is one group, in the YAML format of the API.
+//! Keys are readable, and operators may copy or upload objects with other tools.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -16,17 +16,17 @@ use crate::names::{escape, unescape};
 
 const ROOT: &str = "rules";
 
-/// Objects of one listing.
+/// Page size for listing objects.
 const PAGE: usize = 1000;
 
-/// Objects read at the same time.
+/// Maximum number of concurrent reads.
 const READS_MAX: usize = 16;
 
-/// An object read sooner after it was written is read again: stores keep time in seconds, so that a second
-/// write in the same one cannot be told from the first. Covers clocks that differ by as much.
+/// An object that was read less than this long after its write is read again. Stores have timestamps in whole seconds,
+/// which cannot distinguish two writes in the same second. The margin also covers clock skew.
 const SETTLED_AFTER_MS: i64 = 10_000;
 
-/// The rules of all tenants, each object read once for each time it changes.
+/// The rules of all tenants, with a cache so that an object is read only when it has changed.
 pub(crate) struct BucketRules {
     store: Arc<dyn BlobStore>,
     clock: Clock,
@@ -37,7 +37,7 @@ pub(crate) struct BucketRules {
 struct CachedGroup {
     meta: BlobMeta,
     read_ms: i64,
-    /// The last version that could be read.
+    /// The last valid version.
     group: Option<Arc<RuleGroup>>,
     broken: bool,
 }
@@ -80,7 +80,8 @@ impl BucketRules {
         Ok(loaded)
     }
 
-    /// One group, from memory where it has not changed; `None` for an object that is no group or has gone.
+    /// Reads one group, from the cache if it is unchanged. Returns `None` if the object was deleted or its key is not
+    /// that of a group.
     async fn read(&self, meta: BlobMeta) -> Result<Option<(GroupKey, CachedGroup)>, RuleStoreError> {
         let Some(key) = group_of(&meta.key) else {
             tracing::warn!(key = meta.key, "an object among the rules is none");
@@ -99,13 +100,13 @@ impl BucketRules {
             Err(BlobError::NotFound { .. }) => return Ok(None),
             Err(error) => return Err(error.into()),
         };
-        // Thousands of rules take a while.
+        // Parsing thousands of rules is slow.
         let parsed = blocking(move || {
             let text = std::str::from_utf8(&body).map_err(|error| error.to_string())?;
             RuleGroup::parse(text).map_err(|error| error.to_string())
         });
         let parsed = parsed.await.unwrap_or_else(|error| Err(error.to_string()));
-        // The key says the name, whatever the text does: it may be a copy.
+        // The key determines the name, because the object may be a copy of another group.
         let parsed = parsed.map(|group| RuleGroup { name: key.group.clone(), ..group });
         let cached = match parsed {
             Ok(group) => CachedGroup { meta, read_ms, group: Some(Arc::new(group)), broken: false },
@@ -131,7 +132,7 @@ impl BucketRules {
     }
 }
 
-/// The object of a group below `root`.
+/// Object key of a group under `root`.
 pub(crate) fn key_of(root: &str, key: &GroupKey) -> String {
     format!("{root}/{}/{}/{}", escape(key.tenant.as_str()), escape(&key.namespace), escape(&key.group))
 }
@@ -177,7 +178,7 @@ mod tests {
             rules.put(key, &group("1m")).await.unwrap();
         }
         assert_eq!(rules.load(None).await.unwrap().rules.len(), 2);
-        // Behind the back of the API, within the same second.
+        // A write that bypasses the API, within the same second.
         store.put(&key_of(ROOT, &a), Bytes::from(group("2m").to_yaml())).await.unwrap();
         let loaded = rules.load(Some(&a.tenant)).await.unwrap();
         assert_eq!(*loaded.rules[&a], group("2m"));

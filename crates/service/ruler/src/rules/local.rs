@@ -1,5 +1,5 @@
-//! Rules in files: `<directory>/<tenant>/<namespace>`, each a rule file of Prometheus. Read anew at every
-//! look, so that a ConfigMap that changes takes effect.
+//! Rules in local files. Each `<directory>/<tenant>/<namespace>` is a Prometheus rule file. Every load reads the files
+//! again, so that changes to a ConfigMap take effect.
 
 use std::{
     collections::HashMap,
@@ -15,14 +15,14 @@ use skald_runtime::blocking;
 
 use super::{GroupKey, Loaded, RuleStoreError};
 
-/// The rule files below one directory.
+/// The rule files under one directory.
 pub(crate) struct LocalRules {
     shared: Arc<Shared>,
 }
 
 struct Shared {
     directory: PathBuf,
-    /// The last good content of each file.
+    /// The last valid content of each file.
     cached: Mutex<HashMap<PathBuf, Vec<Arc<RuleGroup>>>>,
 }
 
@@ -64,7 +64,7 @@ impl Shared {
         Ok(loaded)
     }
 
-    /// The groups of a file, and whether they are only the last good ones.
+    /// Reads the groups of a file. If that fails, returns the last valid groups and true.
     fn read(&self, file: &Path) -> (Vec<Arc<RuleGroup>>, bool) {
         let parsed = fs::read_to_string(file)
             .map_err(|error| error.to_string())
@@ -83,8 +83,8 @@ impl Shared {
     }
 }
 
-/// Names and paths in a folder. What begins with a dot is not meant: Kubernetes keeps the versions of a
-/// mounted ConfigMap in such folders.
+/// Lists the names and paths in a folder. Names that start with a dot are skipped, because Kubernetes keeps the
+/// versions of a mounted ConfigMap in such folders.
 fn entries(folder: &Path) -> io::Result<Vec<(String, PathBuf)>> {
     let mut out = Vec::new();
     for entry in fs::read_dir(folder)? {
