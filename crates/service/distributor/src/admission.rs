@@ -1,7 +1,8 @@
-//! From a parsed push to encoded batches: what is taken, what is refused, and why.
+//! Admission: validates a parsed push, encodes the accepted entries as batches, and records why the others were
+//! rejected.
 //!
-//! Pure but for the rates it is handed: bodies, limits and the time come in as arguments. The steps
-//! and their order are Loki's, because they decide which error a client sees.
+//! The only state is the stream rates; the body, the limits and the time are arguments. The checks and their order are
+//! Loki's, because they determine which error a client sees.
 
 use skald_http_formats::push::{PushBody, PushStream, Unread};
 use skald_limits::Limits;
@@ -18,24 +19,24 @@ use crate::{
     timestamps::Timestamps,
 };
 
-/// A push after admission.
+/// Result of admitting a push.
 #[derive(Debug, Default)]
 pub(crate) struct Admitted {
     accepted: BatchEncoder,
-    /// Entries taken.
+    /// Number of accepted entries.
     pub(crate) lines: u64,
-    /// Bytes of lines and metadata taken, as limits count them.
+    /// Accepted bytes of lines and metadata, as the limits count them.
     pub(crate) bytes: u64,
-    /// Of these, bytes of metadata.
+    /// The part of `bytes` that is metadata.
     pub(crate) metadata_bytes: u64,
-    /// What was refused.
+    /// The rejected entries.
     pub(crate) rejections: Rejections,
 }
 
-/// About how many bytes an entry takes beside its line: timestamp, lengths, level.
+/// Estimated encoded size of an entry without its line: timestamp, lengths and level.
 const ENTRY_BYTES: usize = 14;
 
-/// About how many bytes a stream takes beside its entries: mostly its labels.
+/// Estimated encoded size of a stream without its entries, mostly labels.
 const STREAM_BYTES: usize = 192;
 
 /// Checks every stream and entry of `body`.
@@ -50,7 +51,7 @@ pub(crate) fn admit(
     let bytes = entries.map(|entry| entry.line.len() + ENTRY_BYTES).sum::<usize>() + body.streams.len() * STREAM_BYTES;
     let mut out = Admitted { accepted: BatchEncoder::with_capacity(bytes), ..Admitted::default() };
     if !body.unread.is_empty() {
-        // Entries that could not be read belong to no stream.
+        // Unreadable entries belong to no stream.
         let Unread { entries, bytes, .. } = body.unread;
         out.rejections.add(usize::MAX, Reason::Unreadable, entries, bytes, || body.unread.to_string());
     }
@@ -77,7 +78,7 @@ pub(crate) fn admit(
     admission.out
 }
 
-/// What all streams of a push are checked with, and where they go.
+/// Context and output shared by all streams of a push.
 struct Admission<'p> {
     tenant: &'p TenantId,
     limits: &'p Limits,
@@ -87,10 +88,10 @@ struct Admission<'p> {
     out: Admitted,
 }
 
-/// Memory that is used for stream after stream.
+/// Buffers that are reused from stream to stream.
 #[derive(Default)]
 struct Buffers<'a> {
-    /// One for each part of the stream in hand.
+    /// One builder per shard of the current stream.
     parts: Vec<StreamBatchBuilder>,
     metadata: Metadata<'a>,
 }
@@ -135,8 +136,8 @@ impl Admission<'_> {
             let level = checked.level.as_deref().map(|level| (DETECTED_LEVEL, level));
             let metadata = buffers.metadata.iter().map(|(n, v)| (&**n, *v)).chain(level);
             let metadata_bytes = metadata.clone().map(|(n, v)| (n.len() + v.len()) as u64).sum::<u64>();
-            // More than fits into the tenant's burst is refused as a whole, so the rest is only counted:
-            // metadata that entries share would make much of a small body.
+            // A push above the tenant's burst is rejected as a whole, so the remaining entries are only counted.
+            // Encoding them could turn a small body into a lot of memory, because entries share metadata.
             if self.out.bytes as f64 <= limits.ingestion_burst_bytes() {
                 let shard = accepted % shards;
                 let rows = &mut buffers.parts[shard];
@@ -155,7 +156,7 @@ impl Admission<'_> {
         }
     }
 
-    /// Encodes rows of part `shard` of a stream.
+    /// Encodes the rows of one shard of a stream.
     fn add(&mut self, labels: &Labels, shards: usize, shard: usize, rows: &mut StreamBatchBuilder) {
         match shards {
             1 => self.out.accepted.add(labels, rows),
@@ -164,7 +165,7 @@ impl Admission<'_> {
     }
 }
 
-/// The text for the client whose stream sends too much.
+/// Error text for a stream that exceeds its rate limit.
 fn stream_limit_text(reason: Reason, labels: &Labels, line_bytes: u64, limits: &Limits) -> String {
     let stream = excerpt::labels(labels);
     let (limit, burst) = (limits.per_stream_rate_limit, limits.per_stream_rate_limit_burst);
@@ -178,19 +179,19 @@ fn stream_limit_text(reason: Reason, labels: &Labels, line_bytes: u64, limits: &
     }
 }
 
-/// The stream that part `shard` of a split stream goes to.
+/// Labels of shard `shard` of a stream.
 fn with_shard(labels: &Labels, shard: usize) -> Labels {
     let number = shard.to_string();
     Labels::from_pairs(labels.iter().chain([(STREAM_SHARD_LABEL, number.as_str())]))
 }
 
 impl Admitted {
-    /// True when nothing was taken.
+    /// Returns true if no entry was accepted.
     pub(crate) fn is_empty(&self) -> bool {
         self.accepted.is_empty()
     }
 
-    /// The batches of what was taken, with their rows numbered; the number names the push.
+    /// Assigns arrival numbers to the accepted rows. Returns the number of the push and its batches.
     pub(crate) fn encode(self, numbering: &Numbering, now: Timestamp) -> (u64, Vec<StreamBatch>) {
         let number = numbering.number(now, self.lines);
         (number, self.accepted.finish(number))

@@ -1,4 +1,4 @@
-//! One entry of a push: checked against the tenant's limits and given its metadata.
+//! Validation of one entry against the tenant's limits, and assembly of its structured metadata.
 
 use std::borrow::Cow;
 
@@ -12,31 +12,31 @@ use crate::{
     rejection::Reason,
 };
 
-/// What all entries of one stream are checked with.
+/// Checks for the entries of one stream.
 pub(crate) struct EntryRules<'l> {
     limits: &'l Limits,
     oldest: Timestamp,
     newest: Timestamp,
     levels: Option<&'l LevelDetector<'l>>,
-    /// The level that the stream's own labels name; then no line is looked at.
+    /// Level from the stream's labels. If set, lines are not inspected.
     stream_level: Option<&'l str>,
     labels: &'l Labels,
 }
 
-/// The metadata that came with the entry in hand; reused from entry to entry.
+/// Structured metadata of the current entry. The buffer is reused.
 pub(crate) type Metadata<'a> = Vec<(Cow<'a, str>, &'a str)>;
 
-/// What is stored of an entry beside its metadata.
+/// The line and level of an accepted entry.
 pub(crate) struct Checked<'a, 'r> {
-    /// The line, shorter than the entry's where the limits say that long lines are cut.
+    /// The line, truncated if it is too long and the limits allow truncation.
     pub(crate) line: &'a [u8],
-    /// Its level, for [`DETECTED_LEVEL`]; `None` where levels are off or the entry names one itself.
+    /// Value for [`DETECTED_LEVEL`]. `None` if level detection is off or the entry already has that key.
     pub(crate) level: Option<Cow<'r, str>>,
 }
 
 impl<'l> EntryRules<'l> {
-    /// Rules for entries of the stream `labels` that arrive at `now`; `levels` finds their levels, if
-    /// the tenant wants that.
+    /// Creates the checks for entries of the stream `labels` that arrive at `now`. `levels` is `None` if the tenant has
+    /// level detection off.
     pub(crate) fn new(
         limits: &'l Limits,
         levels: Option<&'l LevelDetector<'l>>,
@@ -55,7 +55,7 @@ impl<'l> EntryRules<'l> {
     /// Checks `entry` and fills `metadata` with its pairs.
     ///
     /// # Errors
-    /// The first rule that the entry breaks; [`EntryRules::describe`] says it to the client.
+    /// The first check that fails. [`EntryRules::describe`] formats it for the client.
     pub(crate) fn admit<'a>(
         &self,
         stream: &'a PushStream<'a>,
@@ -83,7 +83,7 @@ impl<'l> EntryRules<'l> {
     }
 
     fn check_metadata(&self, stream: &PushStream<'_>, entry: &PushEntry<'_>) -> Result<(), Fault> {
-        // The number first: it is known without a look at what may be shared by a million entries.
+        // Check the count first: it needs no scan of metadata that a million entries may share.
         let (count, count_max) = (entry.metadata_len(), self.limits.max_structured_metadata_entries_count as usize);
         if count_max > 0 && count > count_max {
             return Err(Fault::MetadataTooMany(count));
@@ -96,7 +96,7 @@ impl<'l> EntryRules<'l> {
         Ok(())
     }
 
-    /// The text for the client whose entry has this fault: the value, the limit and its setting.
+    /// Error text for the client, with the value, the limit and the name of its setting.
     pub(crate) fn describe(&self, entry: &PushEntry<'_>, fault: Fault) -> String {
         let (stream, limits) = (excerpt::labels(self.labels), self.limits);
         let at = rfc3339(entry.timestamp);
@@ -104,7 +104,7 @@ impl<'l> EntryRules<'l> {
             Fault::TooOld | Fault::OtherUnit(_) => {
                 let oldest = rfc3339(self.oldest);
                 let why = match fault {
-                    // The setting is not named: a change of it would not help.
+                    // The setting is not mentioned, because changing it would not help.
                     Fault::OtherUnit(unit) => format!("it seems to be in {unit}, and must be in nanoseconds"),
                     _ if entry.timestamp < YEAR_1971 => "nanoseconds since 1970 are expected".to_owned(),
                     _ => format!("see limits_config.reject_old_samples_max_age: {}", limits.reject_old_samples_max_age),
@@ -141,20 +141,20 @@ impl<'l> EntryRules<'l> {
     }
 }
 
-/// The earliest time that a log can have: an earlier one is a mistake in the number.
+/// Earliest plausible timestamp. An earlier one is a mistake in the number.
 const YEAR_1971: Timestamp = Timestamp(365 * 24 * 3600 * 1_000_000_000);
 
-/// The rule that an entry breaks. Small, because there may be a million of them.
+/// The check that an entry failed. Kept small, because a push may have a million of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     TooOld,
-    /// Too old, because the time is in this unit and not in nanoseconds.
+    /// Too old, because the timestamp is in this unit instead of nanoseconds.
     OtherUnit(&'static str),
     TooNew,
     LineTooLong,
-    /// The entry has so many pairs of metadata.
+    /// Too many metadata pairs, with their number.
     MetadataTooMany(usize),
-    /// The metadata of the entry have so many bytes.
+    /// Metadata too large, with its size in bytes.
     MetadataTooLarge(usize),
 }
 
@@ -171,8 +171,7 @@ impl Fault {
     }
 }
 
-/// The part of `line` that is stored: all of it, or its beginning where the limits say that long lines are cut; `None`
-/// where they are refused.
+/// Returns `line` as it will be stored, truncated if necessary. Returns `None` if it is too long and truncation is off.
 pub(crate) fn stored_line<'a>(line: &'a [u8], limits: &Limits) -> Option<&'a [u8]> {
     let max = limits.max_line_size.as_usize();
     match max == 0 || line.len() <= max {
@@ -192,7 +191,7 @@ fn level_of<'a>(detector: &LevelDetector<'_>, metadata: &Metadata<'_>, line: &[u
     Cow::Borrowed(severity.map_or_else(|| detector.of_line(line), |(_, number)| of_severity_number(number)))
 }
 
-/// The first `max` bytes of `line`, less where that would cut a UTF-8 character in two.
+/// Truncates `line` to at most `max` bytes, at a UTF-8 character boundary.
 fn cut_at_character(line: &[u8], max: usize) -> &[u8] {
     let mut end = max;
     while end > 0 && max - end < 3 && line[end] & 0xc0 == 0x80 {
@@ -201,7 +200,7 @@ fn cut_at_character(line: &[u8], max: usize) -> &[u8] {
     &line[..end]
 }
 
-/// The unit in which a timestamp of the year 1970 would be about as late as `now`.
+/// Guesses the intended unit of a timestamp in 1970: the one in which it would be close to `now`.
 fn other_unit(timestamp: Timestamp, now: Timestamp) -> Option<&'static str> {
     let units = [("seconds", 1_000_000_000), ("milliseconds", 1_000_000), ("microseconds", 1_000)];
     let (now, given) = (now.as_nanos(), timestamp.as_nanos());
@@ -209,7 +208,7 @@ fn other_unit(timestamp: Timestamp, now: Timestamp) -> Option<&'static str> {
     units.into_iter().find(|&(_, factor)| given.checked_mul(factor).is_some_and(fits)).map(|(unit, _)| unit)
 }
 
-/// RFC 3339 in UTC, to the second.
+/// Formats a timestamp as RFC 3339 in UTC, in whole seconds.
 fn rfc3339(timestamp: Timestamp) -> String {
     let seconds = timestamp.as_nanos().div_euclid(1_000_000_000);
     jiff::Timestamp::from_second(seconds).map_or_else(|_| timestamp.to_string(), |at| at.to_string())

@@ -1,28 +1,28 @@
-//! Excerpts of what was sent, for texts that people read: enough to recognise it, never all of it.
+//! Excerpts of client input for error texts and logs: long enough to recognise, but bounded.
 
 use std::fmt::{self, Write};
 
-/// Bytes quoted of a name, a value or a header.
+/// Maximum quoted length of a name, a value or a header.
 const WORD_BYTES_MAX: usize = 200;
 
-/// Bytes quoted of a stream's labels.
+/// Maximum quoted length of a stream's labels.
 const LABELS_BYTES_MAX: usize = 1000;
 
-/// Bytes of an error of another library, from its beginning and from its end, where the place stands.
+/// Bytes kept from the start and from the end of another library's error. The end usually gives the position.
 const TEXT_BYTES_MAX: (usize, usize) = (800, 200);
 
-/// Shows the beginning of what it holds.
+/// Displays at most the first `max` bytes of a value.
 pub(crate) struct Excerpt<T> {
     of: T,
     max: usize,
 }
 
-/// A name or a value.
+/// Excerpt of a name or a value.
 pub(crate) fn word(of: &str) -> Excerpt<&str> {
     Excerpt { of, max: WORD_BYTES_MAX }
 }
 
-/// A label set.
+/// Excerpt of a label set.
 pub(crate) fn labels<T: fmt::Display>(of: T) -> Excerpt<T> {
     Excerpt { of, max: LABELS_BYTES_MAX }
 }
@@ -31,14 +31,14 @@ impl<T: fmt::Display> fmt::Display for Excerpt<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut out = Bounded { out: f, left: self.max, full: false };
         match write!(out, "{}", self.of) {
-            // The writer ends the formatting with an error once it is full.
+            // The writer aborts formatting with an error once it is full.
             Err(_) if out.full => Ok(()),
             result => result,
         }
     }
 }
 
-/// Passes on so many bytes and no more.
+/// A writer that stops after a number of bytes.
 struct Bounded<'f, 'g> {
     out: &'f mut fmt::Formatter<'g>,
     left: usize,
@@ -58,7 +58,7 @@ impl Write for Bounded<'_, '_> {
     }
 }
 
-/// `text` without its middle if it is long.
+/// Removes the middle of `text` if it is long.
 pub(crate) fn shorten(text: String) -> String {
     let (start, end) = TEXT_BYTES_MAX;
     if text.len() <= start + end {
@@ -68,7 +68,7 @@ pub(crate) fn shorten(text: String) -> String {
     format!("{} … {}", &text[..start], &text[end..])
 }
 
-/// `text` without what stands in quotes: errors of parsers quote what they could not read, with escapes.
+/// Removes the quoted parts of `text`. Parser errors quote the input that they could not read, with escapes.
 pub(crate) fn without_quoted(text: &str) -> String {
     let (mut out, mut rest) = (String::new(), text);
     while let Some(start) = rest.find(['"', '`']) {
@@ -82,7 +82,7 @@ pub(crate) fn without_quoted(text: &str) -> String {
             ends
         });
         out.push('…');
-        // A quote without an end goes on to the end of the text.
+        // An unterminated quote extends to the end of the text.
         rest = end.map_or("", |end| &quoted[end..]);
         out.push_str(&rest[..rest.len().min(1)]);
         rest = rest.get(1..).unwrap_or_default();

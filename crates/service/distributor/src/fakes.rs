@@ -1,4 +1,4 @@
-//! Ingesters that answer, refuse, fail or stay silent, and a ring of them.
+//! Fake ingesters that accept, reject, fail or hang, and a ring of them.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,7 +11,7 @@ use skald_wire::{
     pb,
 };
 
-/// How an ingester answers a push.
+/// A fake ingester's reaction to a push.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) enum Behaviour {
     #[default]
@@ -21,7 +21,7 @@ pub(crate) enum Behaviour {
     Silent,
 }
 
-/// What ingesters stored, one entry a call.
+/// Requests that the ingesters stored.
 pub(crate) type Stored = Arc<Mutex<Vec<pb::PushBatches>>>;
 
 struct Fake {
@@ -68,7 +68,7 @@ impl IngesterApi for Fake {
     }
 }
 
-/// Clients of three ingesters, and what these store.
+/// Creates three ingesters. Returns their clients and the stored requests.
 pub(crate) fn ingesters(behaviours: [Behaviour; 3]) -> (ClientFactory<dyn IngesterApi>, Stored) {
     let stored = Stored::default();
     let fake = |behaviour| Arc::new(Fake { behaviour, stored: Arc::clone(&stored) });
@@ -76,7 +76,7 @@ pub(crate) fn ingesters(behaviours: [Behaviour; 3]) -> (ClientFactory<dyn Ingest
     (Arc::new(move |addr: &str| fakes[addr].clone() as Arc<dyn IngesterApi>), stored)
 }
 
-/// A ring of the first `count` of them.
+/// A ring of the first `count` ingesters.
 pub(crate) fn ring(count: usize) -> RingView {
     let mut rings = Rings::new();
     for i in 0..count {

@@ -1,4 +1,4 @@
-//! The push endpoints: from an HTTP request to a push, and from its outcome to a status.
+//! The push endpoints: read an HTTP request, and map the outcome of the push to a status.
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,14 +24,14 @@ use crate::{
     sender::Sender,
 };
 
-/// When an agent should come back: long enough for a bucket of tokens to fill or a replica to return,
-/// short enough that its queue does not overflow.
+/// Value of `Retry-After`: long enough for a token bucket to refill or a replica to return, short enough that the
+/// agent's queue does not overflow.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// How long a push waits for memory: shorter than an agent's patience, long enough for a query to end or a flush.
+/// Time that a push waits for memory: shorter than an agent's timeout, long enough for a query or a flush to finish.
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// How the user agent of Fluent Bit's output to Loki begins.
+/// User agent prefix of Fluent Bit's Loki output.
 const FLUENT_BIT: &str = "Fluent-Bit";
 
 pub(crate) fn router(distributor: Arc<Distributor>) -> Router {
@@ -40,7 +40,7 @@ pub(crate) fn router(distributor: Arc<Distributor>) -> Router {
         .route("/api/prom/push", post(push_legacy))
         .route("/otlp/v1/logs", post(push_otlp))
         .route_service(&format!("/{}/{{method}}", OtlpOverGrpc::NAME), OtlpOverGrpc)
-        // The bound is the tenant-facing setting, with an error of its own.
+        // `read_body` enforces the configured limit, with its own error text.
         .layer(DefaultBodyLimit::disable())
         .with_state(distributor)
 }
@@ -63,7 +63,7 @@ async fn push_legacy(
     respond(state.0, PushApi::Legacy, sender, &headers, body).await
 }
 
-/// Takes one push and answers as Loki does, in a way that its sender takes as it is meant.
+/// Handles a push with Loki's statuses, adjusted for clients that would misinterpret them.
 async fn respond(
     distributor: Arc<Distributor>,
     api: PushApi,
@@ -79,8 +79,8 @@ async fn respond(
     }
 }
 
-/// Fluent Bit gives a batch up after 400 only. Other refusals for good are the same to it as those that pass: the batch
-/// comes again, and where retries have no limit it does so for ever.
+/// Maps every permanent error to 400. Fluent Bit drops a batch only after a 400. It retries after any other error, and
+/// does so forever if its retries are unlimited.
 fn for_fluent_bit(error: ApiError) -> ApiError {
     let is_retryable = error.status() == StatusCode::TOO_MANY_REQUESTS || error.status().is_server_error();
     if is_retryable { error } else { ApiError::push(StatusCode::BAD_REQUEST, error.message().to_owned()) }
@@ -91,12 +91,12 @@ async fn push_otlp(state: State<Arc<Distributor>>, sender: Sender, headers: Head
     otlp_response(push(state.0, PushApi::Otlp, sender, &headers, body).await, encoding)
 }
 
-/// The outcome as the specification of OTLP has it. Loki answers 204 without a body, which some exporters take
-/// for a failure, and refuses an export with 400 of which it has stored a part.
+/// Builds the response that the OTLP specification requires. Loki differs: it sends 204 without a body, which some
+/// exporters treat as a failure, and 400 for an export that it has partly stored.
 fn otlp_response(outcome: Result<(), PushError>, encoding: OtlpEncoding) -> Response {
     let (mut response, body) = match outcome {
         Ok(()) => (StatusCode::OK.into_response(), encoding.success()),
-        // To a blocked tenant's agents, too, the lines are to be dropped and nothing else is wrong.
+        // For a blocked tenant too, the agent should drop the lines and carry on.
         Err(PushError::Rejected(rejection @ RejectedLines { partial: true, .. }) | PushError::Blocked(rejection)) => {
             (StatusCode::OK.into_response(), encoding.partial_success(rejection.lines, &rejection.text))
         }
@@ -105,9 +105,9 @@ fn otlp_response(outcome: Result<(), PushError>, encoding: OtlpEncoding) -> Resp
             let body = encoding.failure(error.message());
             let mut response = error.into_response();
             *response.status_mut() = match response.status() {
-                // Exporters try again after 503 but not after 500.
+                // Exporters retry after 503 but not after 500.
                 StatusCode::INTERNAL_SERVER_ERROR => StatusCode::SERVICE_UNAVAILABLE,
-                // All bodies that cannot be decoded have one status here.
+                // OTLP has a single status for all undecodable bodies.
                 StatusCode::UNPROCESSABLE_ENTITY => StatusCode::BAD_REQUEST,
                 status => status,
             };
@@ -120,7 +120,7 @@ fn otlp_response(outcome: Result<(), PushError>, encoding: OtlpEncoding) -> Resp
     response
 }
 
-/// Takes one push.
+/// Reads the body and runs the push. Failures are counted and logged.
 async fn push(
     distributor: Arc<Distributor>,
     api: PushApi,
@@ -152,7 +152,7 @@ async fn push(
     outcome
 }
 
-/// A push in the gauge, also when its client leaves half way and the future is dropped.
+/// Guard that counts a push in the gauge. It also decrements if the client disconnects and the future is dropped.
 struct InFlight<'a>(&'a Gauge);
 
 impl<'a> InFlight<'a> {
@@ -168,22 +168,22 @@ impl Drop for InFlight<'_> {
     }
 }
 
-/// A header, or nothing.
+/// Value of a header, or the empty string.
 fn text(headers: &HeaderMap, name: HeaderName) -> String {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
 }
 
-/// The length of the body, if the client says it.
+/// Value of `Content-Length`, if present.
 fn content_length(headers: &HeaderMap) -> Option<u64> {
     text(headers, header::CONTENT_LENGTH).parse().ok()
 }
 
-/// The whole body, unless it is larger than `max`. It counts in `memory` as it comes; while there is no room for more,
-/// nothing more is read.
+/// Reads the whole body, up to `max` bytes. Reserves `memory` as data arrives, and stops reading while none is
+/// available.
 async fn read_body(body: Body, headers: &HeaderMap, max: usize, memory: &Share) -> Result<Bytes, PushError> {
     let content_length = content_length(headers);
     let too_large = || {
-        // Without an announcement the size is only known to be more than the bound.
+        // Without `Content-Length` the size is only known to exceed the limit.
         let size = content_length.unwrap_or(max as u64 + 1);
         PushError::Body(PushBodyError::TooLarge { what: "", size, max: max as u64 })
     };
@@ -206,7 +206,7 @@ async fn read_body(body: Body, headers: &HeaderMap, max: usize, memory: &Share) 
     Ok(if parts.len() == 1 { parts.remove(0) } else { parts.concat().into() })
 }
 
-/// Waits until there is room for a body of `len` bytes and as much again, for what is made of it.
+/// Reserves memory for a body of `len` bytes and the same again for its encoded rows. Waits if none is available.
 async fn reserve_memory(memory: &Share, len: usize) -> Result<(), PushError> {
     let bytes = 2 * len as u64;
     let Err(shortage) = memory.hold(bytes) else { return Ok(()) };
@@ -241,7 +241,7 @@ impl From<PushError> for ApiError {
 mod tests {
     use super::*;
 
-    /// What agents do after each status is in `docs/outside-systems.md`.
+    /// `docs/outside-systems.md` lists how agents react to each status.
     #[test]
     fn permanent_errors_are_400_for_fluent_bit() {
         let text = || "why".to_owned();

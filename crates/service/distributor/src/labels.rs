@@ -1,4 +1,4 @@
-//! The label set of a pushed stream: `service_name` added, canonical, checked against the limits.
+//! The labels of a pushed stream: checked against the limits, canonicalised, and completed with `service_name`.
 
 use std::borrow::Cow;
 
@@ -11,16 +11,16 @@ use crate::{
     rejection::{Reason, Rejection},
 };
 
-/// The service of streams that name none.
+/// Value of `service_name` for streams that have no service label.
 const UNKNOWN_SERVICE: &str = "unknown_service";
 
-/// The label that tells apart the streams a hot stream was split into.
+/// Label that distinguishes the shards of a hot stream.
 pub(crate) const STREAM_SHARD_LABEL: &str = "__stream_shard__";
 
-/// Makes the canonical label set of `pairs`. `builder` is room to work in.
+/// Builds the canonical label set of `pairs`. `builder` is a scratch buffer.
 ///
 /// # Errors
-/// When a limit of the tenant is broken; all entries of the stream go with it.
+/// If the labels violate a limit of the tenant. All entries of the stream are then rejected.
 pub(crate) fn admit(
     pairs: &[(Cow<'_, str>, Cow<'_, str>)],
     limits: &Limits,
@@ -45,7 +45,7 @@ pub(crate) fn admit(
     Ok(builder.build())
 }
 
-/// Checks `pairs`, which `builder` holds. Label sets are made only where an error shows them.
+/// Checks `pairs`, which are also in `builder`. A label set is built only when an error text may need it.
 fn check(
     pairs: &[(Cow<'_, str>, Cow<'_, str>)],
     builder: &mut LabelsBuilder,
@@ -117,14 +117,14 @@ fn check(
     Ok(())
 }
 
-/// Whether `count` is beyond `limit`, of which 0 is none.
+/// Returns true if `count` exceeds `limit`. A limit of 0 means unlimited.
 fn exceeds(count: usize, limit: u32) -> bool {
     limit > 0 && count > limit as usize
 }
 
-/// A name that occurs twice.
+/// Finds a name that occurs twice.
 fn repeated<'n>(names: &[&'n str]) -> Option<&'n str> {
-    /// Number of names up to which comparing each with each is the quickest way.
+    /// Up to this many names, comparing all pairs is fastest.
     const FEW: usize = 16;
     if names.len() <= FEW {
         return names.iter().enumerate().find(|&(at, name)| names[..at].contains(name)).map(|(_, name)| *name);

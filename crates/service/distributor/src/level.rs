@@ -1,8 +1,8 @@
-//! The level of a log line: `detected_level`.
+//! Detection of a log line's level, stored as `detected_level`.
 //!
-//! Sources in order: a label or metadata pair named as a level, OpenTelemetry's severity, a JSON field, a logfmt field, the
-//! first level word in the text. The last three read the line once and stop at the first find, because
-//! this runs for every line that is pushed.
+//! The sources, in order, are: a label or metadata pair with a level name, OpenTelemetry's severity number, a JSON
+//! field, a logfmt field, and the first level word in the text. This runs for every pushed line, so the last three scan
+//! the line once and stop at the first match.
 
 mod json;
 mod keyword;
@@ -14,31 +14,31 @@ use skald_limits::Limits;
 /// The metadata key that carries the level.
 pub(crate) const DETECTED_LEVEL: &str = "detected_level";
 
-/// The level of lines that name none.
+/// Level of lines in which none is found.
 const UNKNOWN: &str = "unknown";
 
-/// The longest spelling of a level.
+/// Length of the longest spelling of a level.
 const SPELLING_BYTES_MAX: usize = "informational".len();
 
-/// Fields that hold the level beside those of the tenant, in the letters of their writers alone: .NET's JSON console and
-/// the journal of systemd.
+/// Built-in level fields of .NET's JSON console and the systemd journal. Unlike the tenant's, they are case-sensitive.
 const FIELDS: [&str; 2] = ["LogLevel", "PRIORITY"];
 
-/// Nesting of JSON objects that is looked into (Loki's `log_level_from_json_max_depth`).
+/// Maximum depth of nested JSON objects to search (Loki's `log_level_from_json_max_depth`).
 const JSON_DEPTH_MAX: usize = 2;
 
-/// Finds levels by the field names of one tenant.
+/// Detects levels with one tenant's field names.
 #[derive(Debug)]
 pub(crate) struct LevelDetector<'n> {
     names: &'n [String],
-    /// Bit `n` is set when a name has `n` (below 64) bytes: most keys of a line are told apart by that alone.
+    /// Bit `n` is set if some name has `n` bytes (`n` < 64). This alone rules out most keys of a line.
     lengths: u64,
-    /// The bytes with which a name ends, in either case.
+    /// The last byte of each name, in upper and lower case.
     endings: [bool; 256],
 }
 
 impl<'n> LevelDetector<'n> {
-    /// `names`: label, metadata and field names that may hold the level, best first.
+    /// Creates a detector. `names` are the label, metadata and field names that may hold the level, in order of
+    /// preference.
     pub(crate) fn new(names: &'n [String]) -> Self {
         let all = names.iter().map(String::as_str).chain(FIELDS);
         let lengths = all.fold(0, |mask, name| mask | 1u64.checked_shl(name.len() as u32).unwrap_or(0));
@@ -50,14 +50,14 @@ impl<'n> LevelDetector<'n> {
         Self { names, lengths, endings }
     }
 
-    /// The detector of a tenant with these limits, if levels are wanted.
+    /// Creates the detector for a tenant, or returns `None` if level detection is off.
     pub(crate) fn of_tenant(limits: &'n Limits) -> Option<Self> {
         limits.discover_log_levels.then(|| Self::new(&limits.log_level_fields))
     }
 
-    /// The level that pairs name, by the best name among them. Text that is no known level stays as it is.
+    /// Returns the level from the pair with the most preferred name. An unrecognised value is returned unchanged.
     pub(crate) fn of_pairs<'p>(&self, pairs: impl Iterator<Item = (&'p str, &'p str)>) -> Option<&'p str> {
-        // One look at each pair: most are told apart by the length of their names.
+        // A single pass, in which the length of the name rules out most pairs.
         let possible = pairs.filter(|(name, value)| self.has_length(name.len()) && !value.is_empty());
         let rank = |name: &str| self.names.iter().position(|candidate| candidate == name);
         let ranked = possible.filter_map(|(name, value)| Some((rank(name)?, value)));
@@ -65,7 +65,7 @@ impl<'n> LevelDetector<'n> {
         Some(of_value(value.as_bytes()).unwrap_or(value))
     }
 
-    /// The level of a line by its content; `unknown` when it names none.
+    /// Detects the level from the content of a line. Returns `unknown` if there is none.
     pub(crate) fn of_line(&self, line: &[u8]) -> &'static str {
         let first = line.iter().find(|b| !b.is_ascii_whitespace());
         let is_level = |key: &[u8]| self.is_level_name(key);
@@ -78,20 +78,20 @@ impl<'n> LevelDetector<'n> {
         field.or_else(|| keyword::find(line)).unwrap_or(UNKNOWN)
     }
 
-    /// False when no quoted level name stands before a colon: most JSON lines without a level are
-    /// known by that, and need not be walked.
+    /// Returns false if no quoted level name precedes a colon. This rules out most JSON lines without a level, with no
+    /// need to walk their structure.
     fn may_have_key(&self, line: &[u8]) -> bool {
         memchr_iter(b':', line).any(|colon| {
             let key = line[..colon].trim_ascii_end();
             let Some(key) = key.strip_suffix(b"\"") else { return false };
             let Some(&last) = key.last() else { return false };
-            // The key begins behind the quote before it.
+            // The key starts after the previous quote.
             let whole = |key: &[u8]| key.iter().rposition(|&byte| byte == b'"').map(|at| at + 1);
             self.endings[usize::from(last)] && whole(key).is_some_and(|start| self.is_level_name(&key[start..]))
         })
     }
 
-    /// False when no name has so many bytes.
+    /// Returns false if no name has `len` bytes.
     fn has_length(&self, len: usize) -> bool {
         len >= 64 || self.lengths & (1 << len) != 0
     }
@@ -103,7 +103,7 @@ impl<'n> LevelDetector<'n> {
     }
 }
 
-/// The level of OpenTelemetry's severity numbers, four to each level.
+/// Level of an OpenTelemetry severity number. Each level spans four numbers.
 pub(crate) fn of_severity_number(text: &str) -> &'static str {
     match text.parse::<u8>() {
         Ok(1..=4) => "trace",
@@ -116,12 +116,12 @@ pub(crate) fn of_severity_number(text: &str) -> &'static str {
     }
 }
 
-/// The level that the value of a field names: a word, a number, or a word in colours.
+/// Level of a field value, which may be a word, a number, or a word with colour codes.
 fn of_value(text: &[u8]) -> Option<&'static str> {
     normalise(text).or_else(|| of_number(text)).or_else(|| keyword::find(text))
 }
 
-/// The level of the numbers that pino and bunyan write, from 10 on, and of syslog's below.
+/// Level of a number: syslog's severities below 10, and pino's and bunyan's levels from 10.
 fn of_number(text: &[u8]) -> Option<&'static str> {
     Some(match text {
         [b'0'..=b'2'] => "critical",
@@ -139,7 +139,7 @@ fn of_number(text: &[u8]) -> Option<&'static str> {
     })
 }
 
-/// The level of a message of syslog, which begins with `<`, eight times the facility plus the severity, and `>`.
+/// Level of a syslog message. It starts with `<N>`, where `N` is eight times the facility plus the severity.
 fn of_priority(line: &[u8]) -> Option<&'static str> {
     let number = line.trim_ascii_start().strip_prefix(b"<")?;
     let len = number.iter().take(4).take_while(|byte| byte.is_ascii_digit()).count();
@@ -147,7 +147,7 @@ fn of_priority(line: &[u8]) -> Option<&'static str> {
     (number.get(len) == Some(&b'>') && priority < 192).then(|| of_number(&[b'0' + priority % 8]))?
 }
 
-/// The level of an event in Serilog's compact format, which leaves out the usual one.
+/// Level of an event in Serilog's compact format, which omits the level `info`.
 fn compact_serilog(line: &[u8]) -> Option<&'static str> {
     if !line.starts_with(b"{\"@t\":") {
         return None;
@@ -207,7 +207,7 @@ mod tests {
         }
     }
 
-    /// What loggers write beside plain words.
+    /// Level formats other than plain words.
     #[test]
     fn dialects() {
         let names = names();
@@ -218,7 +218,7 @@ mod tests {
             (r#"{"name":"api","pid":7,"level":60,"msg":"x"}"#, "fatal"),
             (r#"{"level":"20","msg":"x"}"#, "debug"),
             (r#"{"level":1700,"msg":"x","severity":"info"}"#, "info"),
-            // syslog: numbers of fields and of messages, names
+            // syslog: numeric fields, priorities and names
             (r#"{"version":"1.1","short_message":"x","level":3}"#, "error"),
             (r#"{"PRIORITY":"4","MESSAGE":"x"}"#, "warn"),
             (r#"{"priority":1,"message":"x"}"#, "unknown"),
@@ -242,7 +242,7 @@ mod tests {
             ("[13:00:00 WRN] error rate", "warn"),
             ("2026-12-22 13:00:00 [FTL] x", "fatal"),
             ("it goes to inf or +Inf", "unknown"),
-            // colours, with the escape as it is and as agents write it
+            // colours, with the raw escape character and as agents encode it
             ("\u{1b}[1;31mFATAL\u{1b}[0m: error", "fatal"),
             ("13:00 \u{1b}[35mdebug\u{1b}[0m an error", "debug"),
             ("\u{1b}[90m13:00\u{1b}[0m \u{1b}[32mINF\u{1b}[0m an error", "info"),

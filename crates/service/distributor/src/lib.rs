@@ -1,11 +1,17 @@
-//! The distributor: takes pushes of every format, checks them, limits them, encodes each stream once
-//! and sends the same bytes to all replicas; answers when every stream has its quorum.
+//! The distributor: accepts pushes in every format, validates and rate-limits them, encodes each stream once, and sends
+//! the same bytes to all replicas. It responds when every stream has reached its quorum.
 //!
-//! The way of a push, in this crate: [`http`] (request to push, error to status) → [`push`] (the
-//! steps) → [`admission`] ([`labels`], [`times`], [`rates`], [`entries`], [`level`]) → [`replicate`].
-//! Bodies are decoded by `skald_http_formats::push`; who holds which stream is `skald_ring`'s to say.
+//! Modules, in the order in which a push passes through them:
 //!
-//! It keeps no data: what it knows of rates is lost when it stops, and nothing else.
+//! - `http`: the endpoints, and the statuses of errors. `sender`: the tenant and the client.
+//! - `push`: the steps of a push.
+//! - `admission`: validation and encoding, with `labels`, `timestamps`, `rates`, `entries`, `level` and `numbering`.
+//! - `replicate`: requests to ingesters, and quorums.
+//! - `rejection`, `rejection_log`, `excerpt`: reasons for rejected lines, for the client and for the log.
+//!
+//! `skald_http_formats::push` decodes bodies, and `skald_ring` places streams on ingesters.
+//!
+//! The distributor stores no data. A restart loses only its rate measurements.
 
 mod admission;
 mod entries;
@@ -47,32 +53,32 @@ use crate::{
     replicate::Replicator,
 };
 
-/// How long a stopping distributor waits for calls that outlived their push.
+/// Timeout at shutdown for ingester requests that have outlived their push.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a distributor is made of.
+/// Dependencies of a distributor.
 pub struct DistributorParts<'r> {
-    /// Its instance id, a part of the name of its pushes.
+    /// Instance id, which becomes part of the id of each push.
     pub id: String,
     /// Limits of all tenants.
     pub limits: LimitsHandle,
-    /// The ingester ring as it is now.
+    /// Returns the current ingester ring.
     pub ingester_ring: Arc<dyn Fn() -> Arc<RingView> + Send + Sync>,
-    /// How many distributors share a global rate limit now.
+    /// Returns the number of distributors that currently share a global rate limit.
     pub healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
     /// Clients of ingesters by address.
     pub ingesters: ClientFactory<dyn IngesterApi>,
-    /// How long one ingester may take.
+    /// Timeout for a request to an ingester.
     pub remote_timeout: Duration,
-    /// The largest body, before and after decompression (`distributor.max_recv_msg_size`).
+    /// Maximum size of a body, before and after decompression (`distributor.max_recv_msg_size`).
     pub body_bytes_max: usize,
-    /// Copies of every stream, for the metric of that name.
+    /// Replication factor, used only for the metric of that name.
     pub replication_factor: usize,
-    /// The memory budget of the process, from which pushes take theirs.
+    /// Memory budget of the process, which pushes count against.
     pub memory: Memory,
-    /// The time.
+    /// The wall clock.
     pub clock: Clock,
-    /// Where its metrics go.
+    /// Registry for the distributor's metrics.
     pub registry: &'r mut prometheus_client::registry::Registry,
 }
 
@@ -94,11 +100,11 @@ pub struct Distributor {
 }
 
 impl Distributor {
-    /// A distributor that takes pushes at once.
+    /// Creates a distributor, which is ready immediately.
     pub fn new(parts: DistributorParts<'_>) -> Arc<Self> {
         let metrics = Arc::new(Metrics::register(parts.registry, parts.replication_factor));
-        // Ingesters drop a push whose name they know. Numbers follow the clock, so after it was set back, or with
-        // another distributor of the same id, only this keeps two pushes from having one name.
+        // Ingesters skip a push whose id they have seen. Push numbers follow the clock, so only this random suffix
+        // keeps ids unique if the clock is set back or two distributors have the same instance id.
         let name = format!("{}-{:016x}", parts.id, rand::random::<u64>());
         Arc::new(Self {
             limits: parts.limits,
@@ -117,18 +123,18 @@ impl Distributor {
         })
     }
 
-    /// Its public routes.
+    /// The public HTTP routes.
     pub fn router(self: &Arc<Self>) -> axum::Router {
         http::router(Arc::clone(self))
     }
 
-    /// Waits for calls to ingesters that are still under way. Call it when no new pushes can come.
+    /// Waits for the ingester requests in flight. Call it after the server has stopped accepting pushes.
     pub async fn shutdown(&self) {
         self.replicator.drain(DRAIN_TIMEOUT).await;
         self.rejection_log.finish();
     }
 
-    /// The part of the ingester ring that holds the tenant's streams.
+    /// The tenant's shard of the ingester ring.
     fn ingesters(&self, tenant: &TenantId, limits: &Limits) -> Arc<RingView> {
         let view = (self.ingester_ring)();
         let size = limits.ingestion_tenant_shard_size as usize;

@@ -1,4 +1,4 @@
-//! What the distributor counts. Names and labels are Loki's where the meaning is.
+//! The distributor's metrics. They have Loki's names and labels where they have the same meaning.
 
 use prometheus_client::{
     encoding::EncodeLabelSet,
@@ -38,7 +38,7 @@ pub(crate) struct Metrics {
     appends: Family<IngesterLabels, Counter>,
     append_failures: Family<IngesterLabels, Counter>,
     append_timeouts: Family<IngesterLabels, Counter>,
-    /// Pushes being worked on.
+    /// Pushes in flight.
     pub(crate) inflight: Gauge,
 }
 
@@ -62,7 +62,7 @@ impl Metrics {
         }
     }
 
-    /// Counts what admission took.
+    /// Counts the accepted part of a push.
     pub(crate) fn admitted(&self, tenant: &TenantId, admitted: &Admitted) {
         let labels = TenantLabels { tenant: tenant.to_string() };
         self.bytes.get_or_create(&labels).inc_by(admitted.bytes);
@@ -70,14 +70,14 @@ impl Metrics {
         self.lines.get_or_create(&labels).inc_by(admitted.lines);
     }
 
-    /// Counts lines refused for `reason`.
+    /// Counts lines rejected for `reason`.
     pub(crate) fn discarded(&self, tenant: &TenantId, reason: &str, entries: u64, bytes: u64) {
         let labels = DiscardedLabels { reason: reason.to_owned(), tenant: tenant.to_string() };
         self.discarded_samples.get_or_create(&labels).inc_by(entries);
         self.discarded_bytes.get_or_create(&labels).inc_by(bytes);
     }
 
-    /// Counts a call to the ingester at `addr`.
+    /// Counts a request to the ingester at `addr`.
     pub(crate) fn append(&self, addr: &str, error: Option<&RpcError>) {
         let labels = IngesterLabels { ingester: addr.to_owned() };
         self.appends.get_or_create(&labels).inc();

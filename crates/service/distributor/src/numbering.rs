@@ -4,20 +4,20 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use skald_model::Timestamp;
 
-/// Hands out numbers that grow, leave room for one arrival per row, and follow the clock where it
-/// runs forward, so that rows of different distributors sort about as they arrived.
+/// Allocates increasing push numbers, with one arrival number per row. Numbers follow the clock while it moves forward,
+/// so that rows from different distributors sort roughly in arrival order.
 #[derive(Debug, Default)]
 pub(crate) struct Numbering {
     next: AtomicU64,
 }
 
 impl Numbering {
-    /// A number for a push of `rows` rows; rows `0..rows` arrive as `number + row`.
+    /// Returns the number of a push with `rows` rows. Row `i` gets the arrival number `number + i`.
     pub(crate) fn number(&self, now: Timestamp, rows: u64) -> u64 {
         let clock = u64::try_from(now.as_nanos()).unwrap_or(0).max(1);
         let update = |next: u64| Some(next.max(clock) + rows);
         let before = self.next.fetch_update(Ordering::Relaxed, Ordering::Relaxed, update);
-        before.expect("the update never declines").max(clock)
+        before.expect("the closure always returns Some").max(clock)
     }
 }
 

@@ -1,9 +1,9 @@
-//! The path of one push, as a list of steps.
+//! The steps of a push.
 //!
-//! 1. open and parse the body, check every entry, encode (off the async threads)
-//! 2. blocked tenants, tenant rate limit: all or nothing
-//! 3. replicas from the ring, calls, quorum
-//! 4. the answer: success, or the text that says what was refused
+//! 1. Decompress and parse the body, check every entry, and encode, all on the blocking pool.
+//! 2. Check for a blocked tenant and the tenant's rate limit. Both apply to the whole push.
+//! 3. Find the replicas in the ring, send the requests and wait for the quorum.
+//! 4. Return success, or a text that describes the rejected lines.
 
 use std::sync::Arc;
 
@@ -23,68 +23,68 @@ use crate::{
     sender::Sender,
 };
 
-/// Pushes worked on at once. One holds its body and its encoded rows, so this bounds memory together
-/// with the size of a body; agents are told to come back.
+/// Maximum number of pushes in flight; further ones get a retryable error. Each holds its body and its encoded rows, so
+/// this and the body size limit bound the memory.
 pub(crate) const INFLIGHT_PUSHES_MAX: usize = 1024;
 
-/// The status for blocked tenants, Loki's: a success of no known kind, after which most agents forget the lines.
+/// Loki's status for blocked tenants. It is a non-standard 2xx code, after which most agents drop the lines.
 pub(crate) const BLOCKED: u16 = 260;
 
-/// A push as it came.
+/// A push as received.
 pub(crate) struct PushRequest {
     pub(crate) sender: Arc<Sender>,
     pub(crate) api: PushApi,
     pub(crate) content_type: String,
     pub(crate) content_encoding: String,
     pub(crate) body: Bytes,
-    /// The share of the process's memory that the push holds, already with its body.
+    /// Memory reservation of the push, which already covers the body.
     pub(crate) memory: Share,
 }
 
-/// Why a push was not taken as a whole.
+/// Reason why a push was not fully accepted.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum PushError {
     /// 413, 422 or 400.
     Body(PushBodyError),
-    /// 400, if anybody is left to hear it: the body did not arrive.
+    /// 400, if the client is still connected: the body was not received completely.
     Aborted(String),
-    /// 413: more than the tenant may send at once, which no repetition changes.
+    /// 413: the push exceeds the tenant's burst, so a retry cannot succeed.
     OverBurst(String),
-    /// 400: some lines were refused for good, the others are stored.
+    /// 400: some lines were rejected permanently, and the others are stored.
     Rejected(RejectedLines),
-    /// 429: a rate or a number of streams is exceeded, and what it refused may come again. The rest may be stored.
+    /// 429: a rate or stream limit is exceeded. The rejected lines can be retried, and the others may be stored.
     Limited(String),
     /// The tenant is blocked: [`BLOCKED`].
     Blocked(RejectedLines),
-    /// 503: no room for another push; retry.
+    /// 503: the distributor is at capacity. Retryable.
     Busy(String),
-    /// 500: fewer than a quorum of replicas; retry.
+    /// 500: a stream did not reach its quorum. Retryable.
     Unavailable(String),
 }
 
-/// Lines that are not taken and need not come again.
+/// Lines that were rejected and should not be retried.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct RejectedLines {
     /// Whether other lines of the push are stored.
     pub(crate) partial: bool,
-    /// How many are refused.
+    /// Number of rejected lines.
     pub(crate) lines: u64,
-    /// Why.
+    /// Explanation for the client.
     pub(crate) text: String,
 }
 
-/// What leaves the blocking part of a push.
+/// Output of the blocking part of a push.
 struct Prepared {
     number: u64,
     batches: Vec<StreamBatch>,
-    /// The share of the process's memory for these rows; ingesters of this process hold theirs beside it.
+    /// Memory reservation for these rows. An ingester in the same process makes its own.
     memory: Share,
-    /// When something was refused: whether some of it may come again, and what to say.
+    /// If lines were rejected: whether some of them can be retried, and the details.
     rejected: Option<(bool, RejectedLines)>,
 }
 
 impl Distributor {
-    /// Takes one push.
+    /// Runs one push.
     pub(crate) async fn push(self: &Arc<Self>, request: PushRequest) -> Result<(), PushError> {
         let limits = self.limits.for_tenant(&request.sender.tenant);
         let view = self.ingesters(&request.sender.tenant, &limits);
@@ -106,14 +106,14 @@ impl Distributor {
         }
     }
 
-    /// Everything before the network: decoding, checks, limits, encoding.
+    /// All steps before replication: decoding, validation, limits and encoding.
     fn prepare(&self, request: PushRequest, limits: &Limits) -> Result<Prepared, PushError> {
         let PushRequest { sender, api, content_type, content_encoding, body, memory } = request;
         let body_len = body.len() as u64;
         let now = Timestamp(self.clock.now_ns());
         let bounds = PayloadLimits { body_bytes_max: self.body_bytes_max, decompressed_bytes_max: self.body_bytes_max };
         let payload = Payload::open(api, &content_type, &content_encoding, body, bounds).map_err(PushError::Body)?;
-        // The size of a compressed body is known only here.
+        // The decompressed size is not known until here.
         let bytes = 2 * body_len.max(payload.len() as u64);
         memory.hold(bytes).map_err(|shortage| PushError::Busy(shortage.to_string()))?;
         let body = payload.parse(limits, now).map_err(PushError::Body)?;
@@ -122,7 +122,7 @@ impl Distributor {
         self.check_rate(&sender, limits, now, &admitted)?;
         self.metrics.admitted(&sender.tenant, &admitted);
         for Count { reason, entries, bytes, example } in admitted.rejections.counts() {
-            // Errors of parsers quote what they could not read, which may be a line.
+            // Parser errors quote their input, which may be a log line.
             let example = match reason {
                 Reason::Unreadable => format!("cannot parse {}", shorten(without_quoted(example))),
                 _ => example.clone(),
@@ -131,7 +131,7 @@ impl Distributor {
             self.log_rejection(&sender, reason.log_label(), *entries, *bytes, &example);
         }
         let rejected = (!admitted.rejections.is_empty()).then(|| {
-            // What a rate refused must come again; agents drop it with the rest after a 400.
+            // Rate-limited lines must be retried. After a 400 agents would drop them with the rest.
             let limited = admitted.rejections.counts().iter().any(|count| count.reason == Reason::PerStreamRateLimit);
             let (lines, text) = (admitted.rejections.lines(), admitted.rejections.text());
             (limited, RejectedLines { partial: !admitted.is_empty(), lines, text })
@@ -202,7 +202,7 @@ impl Distributor {
                 self.discard(sender, &reason, lines, bytes, &text);
                 match status {
                     429 => PushError::Limited(text),
-                    // Of the other streams nothing is known yet.
+                    // The outcome of the other streams is still unknown.
                     _ => PushError::Rejected(RejectedLines { partial: false, lines, text }),
                 }
             }

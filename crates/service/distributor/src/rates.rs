@@ -1,4 +1,4 @@
-//! Rate limits per tenant and per stream, and the measured rates by which hot streams are split.
+//! Rate limits per tenant and per stream, and the rate measurements that drive the sharding of hot streams.
 
 use std::{
     collections::HashMap,
@@ -9,21 +9,21 @@ use parking_lot::Mutex;
 use skald_limits::{Limits, RateLimiter};
 use skald_model::{Labels, TenantId, Timestamp};
 
-/// Streams whose rate is remembered. Beyond it the idle ones are forgotten, and if all are busy a new
-/// stream counts as slow: it is not split, nothing else changes.
+/// Maximum number of tracked streams. When the table is full, idle streams are evicted. If none is idle, a new stream
+/// is treated as slow and is not sharded.
 const STREAMS_MAX: usize = 200_000;
 
-/// A stream that was silent this long is forgotten when room is needed, and starts with an empty average.
+/// Idle time after which a stream may be evicted. It then restarts with an average of zero.
 const IDLE_NS: i64 = 60 * 1_000_000_000;
 
-/// Idle streams are looked for at most this often: it is a look at all of them.
+/// Minimum interval between evictions, each of which scans all streams.
 const SWEEP_NS: i64 = 1_000_000_000;
 
-/// The span over which a stream's rate is averaged.
+/// Time constant of a stream's moving average.
 const AVERAGE_NS: f64 = 10.0 * 1e9;
 
-/// A stream that brings more bytes per second is divided into parts of this rate, Loki's `desired_rate`: on its
-/// own it would fill one ingester's memtables while the others idle.
+/// Maximum rate of one shard, in bytes per second (Loki's `desired_rate`). A faster stream is sharded, because it would
+/// fill one ingester's memtables while the others are idle.
 const PART_RATE_MAX: u64 = 1536 << 10;
 
 /// Token buckets of all tenants.
@@ -31,8 +31,8 @@ const PART_RATE_MAX: u64 = 1536 << 10;
 pub(crate) struct TenantRates(Mutex<HashMap<TenantId, RateLimiter>>);
 
 impl TenantRates {
-    /// Takes `bytes` from the tenant's bucket, all or nothing. `rate` and `burst` are bytes per second
-    /// and bytes; they may change between calls.
+    /// Takes `bytes` from the tenant's token bucket, all or nothing. `rate` (bytes per second) and `burst` (bytes) may
+    /// change between calls.
     pub(crate) fn allow(&self, tenant: &TenantId, rate: f64, burst: f64, now: Timestamp, bytes: u64) -> bool {
         let mut tenants = self.0.lock();
         let limiter = tenants.entry(tenant.clone()).or_insert_with(|| RateLimiter::new(rate, burst, now));
@@ -43,18 +43,18 @@ impl TenantRates {
     }
 }
 
-/// What is decided for one stream of one push.
+/// Decision for one stream of one push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StreamVerdict {
-    /// Over its rate limit: refuse, it may come again.
+    /// Rejected by the rate limit. Retryable.
     Limited,
-    /// More at once than the burst, which no repetition changes.
+    /// Rejected because it exceeds the burst, so a retry cannot succeed.
     OverBurst,
-    /// Take it, dealt to this many streams (1: as it is).
+    /// Accepted, and spread over this many shards (1 means unsharded).
     Shards(u32),
 }
 
-/// Measured rates of streams, as this distributor sees them.
+/// Rates of streams, as measured by this distributor.
 #[derive(Debug, Default)]
 pub(crate) struct StreamRates {
     table: Mutex<StreamTable>,
@@ -63,13 +63,13 @@ pub(crate) struct StreamRates {
 
 #[derive(Debug, Default)]
 struct StreamTable {
-    /// By a hash of tenant and stream. Two streams with one hash would share a rate, which of a
-    /// million streams happens to one pair in thirty million tries.
+    /// Keyed by a hash of tenant and stream. Colliding streams would share a rate. Among a million streams, the chance
+    /// of any collision is one in thirty million.
     streams: HashMap<u64, StreamRate, BuildHasherDefault<IdentityHasher>>,
     swept: Option<Timestamp>,
 }
 
-/// The keys are hashes already.
+/// Hasher for keys that are already hashes.
 #[derive(Debug, Default)]
 struct IdentityHasher(u64);
 
@@ -88,7 +88,7 @@ impl Hasher for IdentityHasher {
 }
 
 impl StreamTable {
-    /// The rate of a stream that is known, or for which there is room.
+    /// Returns the entry of a stream, or `None` if the stream is new and the table is full.
     fn stream(&mut self, key: u64, now: Timestamp, new: impl FnOnce() -> StreamRate) -> Option<&mut StreamRate> {
         if self.streams.len() >= STREAMS_MAX && !self.streams.contains_key(&key) {
             let since = |at: Timestamp| now.as_nanos().saturating_sub(at.as_nanos());
@@ -113,7 +113,7 @@ struct StreamRate {
 }
 
 impl StreamRates {
-    /// Counts `bytes` of `labels` and decides.
+    /// Adds `bytes` to the rate of the stream `labels` and returns the decision.
     pub(crate) fn admit(
         &self,
         tenant: &TenantId,
@@ -138,7 +138,7 @@ impl StreamRates {
         if stream.limiter.rate() != rate_max || stream.limiter.burst() != burst {
             stream.limiter.set(rate_max, burst, now);
         }
-        // Each part of a split stream has the limit of a stream.
+        // The limit applies to each shard separately.
         let share = bytes.div_ceil(u64::from(shards));
         match rate_max == 0.0 || burst == 0.0 || stream.limiter.allow(now, share) {
             true => StreamVerdict::Shards(shards),
@@ -148,8 +148,7 @@ impl StreamRates {
     }
 }
 
-/// The rate of each part of a divided stream: half of what a stream may have, so that it is divided before it is
-/// refused.
+/// Target rate of one shard: at most half the stream limit, so that a stream is sharded before it is rejected.
 fn part_rate(limits: &Limits) -> f64 {
     match limits.per_stream_rate_limit.0 {
         0 => PART_RATE_MAX as f64,

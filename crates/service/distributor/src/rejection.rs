@@ -1,4 +1,4 @@
-//! What a push is refused for: the reason label of the metrics and the text for the client.
+//! Reasons for rejecting lines: the metric label and the text for the client.
 
 use std::fmt::Write;
 
@@ -16,21 +16,21 @@ pub(crate) enum Reason {
     MissingEnforcedLabels,
     LineTooLong,
     TooOld,
-    /// Too old, because the number is in seconds, milliseconds or microseconds.
+    /// Too old, because the timestamp is in seconds, milliseconds or microseconds.
     OtherUnit,
     TooFarInFuture,
     MetadataTooLarge,
     MetadataTooMany,
     RateLimited,
     PerStreamRateLimit,
-    /// Larger than a stream may send at once: no repetition passes.
+    /// Exceeds the stream's burst, so a retry cannot succeed.
     StreamBurst,
     Blocked,
     Unreadable,
 }
 
 impl Reason {
-    /// Loki's text for the label.
+    /// Loki's value for the label.
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::MissingLabels => "missing_labels",
@@ -52,13 +52,13 @@ impl Reason {
         }
     }
 
-    /// The reason in the log of the process: a finer one where the label hides a mistake of another kind.
+    /// The reason as logged. It is more specific where the metric label covers different mistakes.
     pub(crate) fn log_label(self) -> &'static str {
         if self == Self::OtherUnit { "wrong_unit_of_time" } else { self.label() }
     }
 }
 
-/// Why a stream was refused.
+/// Rejection of a stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Rejection {
     pub(crate) reason: Reason,
@@ -72,44 +72,43 @@ impl Rejection {
     }
 }
 
-/// Texts that an answer lists; the rest is counted.
+/// Number of error texts in a response, after which further errors are only counted.
 const TEXTS_MAX: usize = 10;
 
-/// Everything that was refused in one push.
+/// All rejections of one push.
 ///
-/// Texts are made of the first refusals only: a million tiny lines that are refused must not cost more than if they
-/// were taken.
+/// Only the first rejections get a text. Rejecting a million tiny lines must not cost more than accepting them.
 #[derive(Debug, Default)]
 pub(crate) struct Rejections {
     texts: Vec<Text>,
     counts: Vec<Count>,
-    /// Refusals that no text stands for.
+    /// Number of rejections without a text.
     more: usize,
 }
 
-/// A text that stands for refusals that are alike.
+/// One text for all rejections with the same stream and reason.
 #[derive(Debug)]
 struct Text {
-    /// The place of the stream in the push.
+    /// Position of the stream in the push.
     stream: usize,
     reason: Reason,
     text: String,
     count: usize,
 }
 
-/// How much was refused for one reason.
+/// Totals for one reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Count {
     pub(crate) reason: Reason,
     pub(crate) entries: u64,
     pub(crate) bytes: u64,
-    /// The first of the texts.
+    /// Text of the first rejection.
     pub(crate) example: String,
 }
 
 impl Rejections {
-    /// Notes that `entries` with `bytes` of the stream at place `stream` were refused for `reason`. `text` says it to
-    /// the client, and is asked for the first one of each stream and reason.
+    /// Records that `entries` entries with `bytes` bytes were rejected for `reason` in the stream at position `stream`.
+    /// `text` builds the message for the client, and is called only for the first rejection of a stream and reason.
     pub(crate) fn add(
         &mut self,
         stream: usize,
@@ -144,17 +143,17 @@ impl Rejections {
         self.counts.is_empty()
     }
 
-    /// How much was refused for each reason.
+    /// Totals per reason.
     pub(crate) fn counts(&self) -> &[Count] {
         &self.counts
     }
 
-    /// How many entries were refused.
+    /// Number of rejected entries.
     pub(crate) fn lines(&self) -> u64 {
         self.counts.iter().map(|count| count.entries).sum()
     }
 
-    /// One text for the client.
+    /// The combined text for the client.
     pub(crate) fn text(&self) -> String {
         let mut out = String::new();
         let mut texts: Vec<(&str, usize)> = Vec::new();

@@ -1,8 +1,7 @@
-//! Traces of refused pushes: in the metrics, and in the log of the process, where people look because many agents hide
-//! the answer.
+//! Metrics and log lines for rejected pushes. Operators need the log because many agents hide the response.
 //!
-//! One line for each tenant, reason and ten seconds: the first refusal is written at once, what follows is counted and
-//! written together. Lines say who sent the push and what is wrong with it, and nothing of what it holds.
+//! There is at most one line per tenant and reason every ten seconds. The first rejection is logged immediately, and
+//! later ones are summarised. A line gives the sender and the error, but no log content.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -18,25 +17,25 @@ use crate::{
     sender::Sender,
 };
 
-/// The time between two lines of one tenant and reason.
+/// Minimum interval between lines for one tenant and reason.
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// How often is looked for lines that are due.
+/// Interval for checking whether lines are due.
 const TICK: Duration = Duration::from_secs(1);
 
-/// Tenants and reasons counted at once. Refusals of others are only in the metrics meanwhile.
+/// Maximum number of tracked pairs of tenant and reason. Further rejections appear only in the metrics.
 const COUNTED_MAX: usize = 1000;
 
-/// The most that one refused body counts for. Its length is what the client says, which may be any number.
+/// Maximum size counted for one rejected body. Its length comes from the client and can be any number.
 const BODY_BYTES_MAX: u64 = 1 << 32;
 
-/// A refusal, and how often it occurred.
+/// Totals of the rejections that one log line reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Summary {
     pub(crate) pushes: u64,
     pub(crate) lines: u64,
     pub(crate) bytes: u64,
-    /// The sender of one of the refused pushes.
+    /// Sender of one of the rejected pushes.
     pub(crate) sender: Arc<Sender>,
     /// The error of that push.
     pub(crate) error: String,
@@ -45,18 +44,18 @@ pub(crate) struct Summary {
 /// Tenant and reason.
 type Key = (TenantId, Box<str>);
 
-/// Refusals since the last line about them.
+/// Time of the last line for a key, and the rejections since then.
 struct Entry {
     written: Instant,
     pending: Option<Summary>,
 }
 
-/// Writes the lines.
+/// Rate-limited log of rejections.
 #[derive(Clone, Default)]
 pub(crate) struct RejectionLog(Arc<Mutex<HashMap<Key, Entry>>>);
 
 impl RejectionLog {
-    /// Takes note of a refusal. Call it within the runtime.
+    /// Records a rejection. Must be called within the runtime.
     pub(crate) fn note(&self, reason: &str, summary: Summary) {
         let (first, written) = self.add(reason, summary, Instant::now());
         if let Some(summary) = written {
@@ -65,7 +64,7 @@ impl RejectionLog {
         if first {
             let this = self.clone();
             tokio::spawn(async move {
-                // Ends when nothing was refused for a while.
+                // Exits after a period without rejections.
                 while this.write_due(Instant::now()) {
                     tokio::time::sleep(TICK).await;
                 }
@@ -73,7 +72,7 @@ impl RejectionLog {
         }
     }
 
-    /// Writes the lines of all refusals that are counted and not written.
+    /// Logs all pending summaries.
     pub(crate) fn finish(&self) {
         let entry = std::mem::take(&mut *self.0.lock());
         for ((_, reason), entry) in entry {
@@ -81,7 +80,7 @@ impl RejectionLog {
         }
     }
 
-    /// Counts a refusal, or returns it if its line is due. Says also whether nothing was counted before.
+    /// Adds a rejection. Returns whether the table was empty, and the rejection if it should be logged now.
     fn add(&self, reason: &str, summary: Summary, now: Instant) -> (bool, Option<Summary>) {
         let mut all = self.0.lock();
         let first = all.is_empty();
@@ -104,7 +103,7 @@ impl RejectionLog {
         (first, Some(summary))
     }
 
-    /// Writes the lines that are due at `now`; false when none is left to wait for.
+    /// Logs the lines that are due at `now`. Returns false if the table is then empty.
     fn write_due(&self, now: Instant) -> bool {
         let (due, more) = self.due(now);
         due.iter().for_each(|((_, reason), summary)| write(reason, summary));
@@ -134,20 +133,20 @@ fn write(reason: &str, summary: &Summary) {
 }
 
 impl Distributor {
-    /// Counts lines that are refused, and leaves a trace of them in the log.
+    /// Counts rejected lines in the metrics and logs them.
     pub(crate) fn discard(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
         self.metrics.discarded(&sender.tenant, reason, lines, bytes);
         self.log_rejection(sender, reason, lines, bytes, error);
     }
 
-    /// Leaves a trace of a refusal in the log.
+    /// Logs a rejection.
     pub(crate) fn log_rejection(&self, sender: &Arc<Sender>, reason: &str, lines: u64, bytes: u64, error: &str) {
         let (sender, error) = (Arc::clone(sender), error.to_owned());
         self.rejection_log.note(reason, Summary { pushes: 1, lines, bytes, sender, error });
     }
 
-    /// Counts and logs what is refused as a whole, before its lines are known or although nothing is wrong with them.
-    /// `bytes` are those of the body, as far as they came.
+    /// Counts and logs a push that failed as a whole, either before parsing or through no fault of its lines. `bytes`
+    /// is the size of the body, as far as it is known.
     pub(crate) fn record_failure(&self, sender: &Arc<Sender>, bytes: u64, error: &PushError) {
         let bytes = match error {
             PushError::Body(PushBodyError::TooLarge { size, .. }) => *size,
@@ -156,14 +155,14 @@ impl Distributor {
         let bytes = bytes.min(BODY_BYTES_MAX);
         match error {
             PushError::Body(error) => {
-                // The error quotes what cannot be read, which may be a line.
+                // The error quotes the unreadable input, which may be a log line.
                 self.discard(sender, error.reason(), 1, bytes, &shorten(without_quoted(&error.to_string())));
             }
-            // Agents send these again, so no line is lost.
+            // Agents retry these, so no line is discarded.
             PushError::Aborted(text) => self.log_rejection(sender, "broken_off", 0, bytes, text),
             PushError::Busy(text) => self.log_rejection(sender, "busy", 0, bytes, text),
             PushError::Unavailable(text) => self.log_rejection(sender, "unavailable", 0, bytes, text),
-            // Their lines were counted where they were refused.
+            // These were counted where their lines were rejected.
             PushError::Rejected(_) | PushError::Limited(_) | PushError::OverBurst(_) | PushError::Blocked(_) => {}
         }
     }

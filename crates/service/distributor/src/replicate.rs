@@ -1,10 +1,11 @@
-//! Sending a push to the replicas of its streams and waiting for the quorum of each.
+//! Replication: sends a push to the replicas of its streams and waits for each stream's quorum.
 //!
-//! Every ingester gets one call with all batches that it replicates: the same bytes for all of them.
-//! The answer is known as soon as each stream has its quorum or has lost it; calls still under way
-//! then go on in the background, at most [`BACKGROUND_BYTES_MAX`] of them and none longer than the
-//! call's timeout. When the client goes away nothing is taken back: a push may be stored although
-//! nobody was told, and its retry is recognised as copies of the same rows.
+//! Each ingester gets one request with all the batches that it replicates, and all replicas get the same bytes. The
+//! push ends as soon as every stream has reached its quorum, or one has lost it. The remaining requests continue in the
+//! background, limited by [`BACKGROUND_BYTES_MAX`] and by their timeout.
+//!
+//! Nothing is rolled back if the client disconnects. The push may be stored without an acknowledgement, and the rows of
+//! its retry are then duplicates.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -20,23 +21,23 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use crate::metrics::Metrics;
 
-/// Bytes of batches that may be on their way to ingesters at once, copies counted each. A slow replica
-/// holds its share until its call times out; beyond the bound pushes wait, and then fail with 503.
+/// Limit on the bytes in flight to ingesters, counted once per replica. A slow replica holds its share until its
+/// request times out. At the limit, pushes wait and then fail with 503.
 const BACKGROUND_BYTES_MAX: usize = 512 << 20;
 
-/// How long a push waits for room in that budget.
+/// Time that a push waits for its share of [`BACKGROUND_BYTES_MAX`].
 const RESERVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Why a push was not stored, or not whole.
+/// Reason why a push was not fully stored.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ReplicateError {
-    /// The ring names too few replicas.
+    /// The ring has too few replicas.
     Ring(RingError),
-    /// Streams were refused by their ingesters: status and text for the client, and what was in them.
+    /// Ingesters rejected streams. Has the status and text for the client, and the size of those streams.
     Rejected { status: u16, reason: String, text: String, lines: u64, bytes: u64 },
     /// A stream lost its quorum.
     Quorum(String),
-    /// Too much is on its way already.
+    /// Too many bytes are already in flight.
     Busy,
 }
 
@@ -49,14 +50,14 @@ pub(crate) struct Replicator {
     metrics: Arc<Metrics>,
 }
 
-/// What one ingester gets.
+/// The batches for one ingester.
 struct Assignment {
     instance: Arc<Instance>,
     /// Indexes into the push's batches.
     batches: Vec<usize>,
 }
 
-/// What one ingester answered.
+/// Response of one ingester.
 struct Response {
     assignment: usize,
     outcome: Result<pb::PushOutcome, RpcError>,
@@ -72,10 +73,10 @@ impl Replicator {
         Self { clients, timeout, distributor, budget: Arc::new(Semaphore::new(BACKGROUND_BYTES_MAX)), metrics }
     }
 
-    /// Stores `batches` on the replicas that `view` names.
+    /// Stores `batches` on their replicas in `view`.
     ///
     /// # Errors
-    /// When a stream has no quorum; other streams of the push may have been stored.
+    /// If a stream does not reach its quorum. Other streams of the push may have been stored.
     pub(crate) async fn replicate(
         &self,
         view: &RingView,
@@ -116,7 +117,7 @@ impl Replicator {
         }
     }
 
-    /// Starts one call. It owns everything it needs, so that it outlives the push.
+    /// Spawns one request. The task owns its data, so it can outlive the push.
     fn send(
         &self,
         index: usize,
@@ -135,13 +136,13 @@ impl Replicator {
                 }
             };
             metrics.append(&instance.addr, outcome.as_ref().err());
-            // Nobody listens any more once every stream is decided.
+            // The receiver is dropped once the outcome of the push is decided.
             let _ = responses.send(Response { assignment: index, outcome }).await;
             drop(permit);
         }));
     }
 
-    /// Waits until no call is under way, at most `bound`.
+    /// Waits at most `bound` for all requests in flight to end.
     pub(crate) async fn drain(&self, bound: Duration) {
         let all = Arc::clone(&self.budget).acquire_many_owned(BACKGROUND_BYTES_MAX as u32);
         if tokio::time::timeout(bound, all).await.is_err() {
@@ -150,7 +151,7 @@ impl Replicator {
     }
 }
 
-/// The count of one stream, what is in it, and the refusal to report if it fails.
+/// Quorum state and size of one stream, and the error to report if it fails.
 struct Stream {
     tracker: QuorumTracker,
     lines: u64,
@@ -188,7 +189,7 @@ fn assign(
     Ok((assignments, streams))
 }
 
-/// Counts one ingester's answer; returns how many streams reached their quorum by it.
+/// Counts one ingester's response. Returns the number of streams that it brought to their quorum.
 fn count_response(
     assignment: &Assignment,
     outcome: Result<pb::PushOutcome, RpcError>,
@@ -226,10 +227,10 @@ fn count_response(
     if lost.is_empty() { Ok(reached) } else { Err(quorum_error(&lost, streams)) }
 }
 
-/// Why a push fails that has lost the streams at these places; the first of them tells.
+/// Builds the error for streams that lost their quorum. The first of them determines the reason.
 fn quorum_error(lost: &[usize], streams: &[Stream]) -> ReplicateError {
     let first = &streams[lost[0]];
-    // A refusal tells the client more than a lost call does, and a retry would meet it again.
+    // A rejection is more informative than a failed request, and a retry would hit it again.
     let Some((status, reason, text)) = first.refused.clone() else {
         return ReplicateError::Quorum(first.failed.clone().unwrap_or_default());
     };

@@ -1,4 +1,4 @@
-//! Who sent a push: the tenant, and for the log, where people look for the agent that does something wrong, the client.
+//! The sender of a push: its tenant, and its client, which the log names so that operators can find a faulty agent.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -11,16 +11,16 @@ use skald_server::{ApiError, Tenant};
 
 use crate::{Distributor, excerpt};
 
-/// Set by proxies; the first address in it is the client's.
+/// Header set by proxies. Its first address is the client's.
 const FORWARDED_FOR: &str = "x-forwarded-for";
 
-/// The sender of a push, as far as it can be told.
+/// The sender of a push, as far as it is known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Sender {
     pub(crate) tenant: TenantId,
-    /// The client's address, and that of the proxy between.
+    /// Address of the client, and of the proxy if there is one.
     pub(crate) client: String,
-    /// The program, in its own words.
+    /// The `User-Agent` header.
     pub(crate) user_agent: String,
 }
 

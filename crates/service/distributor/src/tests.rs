@@ -1,4 +1,4 @@
-//! Whole pushes: over the router to three ingesters, and what the agent is told.
+//! Tests of whole pushes, from the router to three ingesters, and of the responses.
 
 use std::{sync::Arc, time::Duration};
 
@@ -25,12 +25,12 @@ use crate::{
 
 const NOW: i64 = 1_700_000_000_000_000_000;
 
-/// What a push meets.
+/// Conditions of a test.
 #[derive(Default)]
 struct World {
     limits: Limits,
     ingesters: Behaviour,
-    /// Pushes that are under way already.
+    /// Number of pushes already in flight.
     busy: usize,
 }
 
@@ -59,13 +59,13 @@ impl World {
     }
 }
 
-/// A body of one entry for each stream and line.
+/// Builds a body with one entry for each pair of stream and line.
 fn body(entries: &[(&str, &str)]) -> String {
     let stream = |(app, line): &(&str, &str)| json!({ "stream": { "app": app }, "values": [[NOW.to_string(), line]] });
     json!({ "streams": entries.iter().map(stream).collect::<Vec<_>>() }).to_string()
 }
 
-/// Status, text and whether the agent is told when to come back.
+/// Sends a push. Returns the status, the text, and whether `Retry-After` is set.
 async fn push(distributor: &Arc<Distributor>, body: String) -> (u16, String, bool) {
     push_to(distributor, "/loki/api/v1/push", body).await
 }
@@ -94,7 +94,7 @@ async fn responses_and_stored_lines() {
     let with = |limits| World { limits, ..World::default() };
     let behaving = |ingesters| World { ingesters, ..World::default() };
     let two = || body(&[("a", "1"), ("b", "2")]);
-    // What is met, what is pushed, the status, a part of the text, lines stored.
+    // (conditions, body, status, part of the text, lines stored)
     let cases = [
         (World::default(), two(), 204, "", 2),
         (World::default(), "{".into(), 400, "EOF while parsing", 0),
@@ -169,7 +169,7 @@ async fn a_rate_limited_tenant_gets_retry_after() {
     }
 }
 
-/// The rows of each call to an ingester, by label set and time.
+/// Rows of each request to an ingester, as (labels, time, line).
 fn rows(stored: &Stored) -> Vec<Vec<(String, i64, String)>> {
     let rows = |batch: &bytes::Bytes| {
         let batch = StreamBatch::decode(batch.clone()).expect("whole");
@@ -262,7 +262,7 @@ async fn any_length_may_be_announced() {
 #[tokio::test]
 async fn otlp_reports_partial_success() {
     let limits = Limits { max_line_size: ByteSize(5), ..Limits::default() };
-    // Lines, the status, a part of the answer, lines stored.
+    // (lines, status, part of the response, lines stored)
     for (lines, status, text, stored) in [
         (&["ok"][..], 200, "{}", 1),
         (&["ok", "too long", "too long"], 200, r#""rejectedLogRecords":"2""#, 1),
@@ -313,7 +313,7 @@ async fn otlp_over_grpc_points_to_the_http_endpoint() {
 #[tokio::test]
 async fn push_ids_are_unique_across_restarts() {
     let mut names = Vec::new();
-    // The second life of a distributor whose clock was set back.
+    // Two starts with the same time, as after the clock was set back.
     for _ in 0..2 {
         let (distributor, stored) = World::default().distributor();
         push(&distributor, body(&[("a", "1")])).await;

@@ -1,12 +1,12 @@
-//! The times under which the lines of a push are stored.
+//! Timestamps under which the lines of a push are stored.
 //!
-//! Rows of a stream with equal time, line and metadata are copies of one event everywhere in the system: replicas and
-//! repeated pushes make them. Within one push they are as many events, as in logs with times to the second. So all but
-//! the first move on by nanoseconds, to the next time at which the stream has no such line. Where they go depends on
-//! the push alone: the same body gives the same rows, whoever takes it.
+//! Everywhere in the system, rows of a stream with equal timestamp, line and metadata are duplicates of one event,
+//! caused by replication or retries. Within one push, however, they are distinct events, as in logs with timestamps in
+//! whole seconds. So each one after the first is shifted to the next nanosecond at which the stream has no such line.
+//! The shift depends only on the push, so the same body yields the same rows on any distributor.
 //!
-//! Agents mostly send lines with times of their own, and for these one comparison is all it costs. Content is hashed
-//! only where times meet.
+//! Most agents send distinct timestamps, which cost one comparison per line. Content is hashed only if timestamps
+//! collide.
 
 use std::{
     collections::HashMap,
@@ -20,14 +20,14 @@ use skald_model::{Labels, Timestamp};
 
 use crate::entries::stored_line;
 
-/// The entries of a push that are not stored under the time they came with.
+/// The entries of a push whose timestamps are shifted.
 #[derive(Debug, Default)]
 pub(crate) struct Timestamps {
-    /// Place of the stream, place of the entry in it, and the time; in this order.
+    /// (position of the stream, position of the entry, new timestamp), sorted.
     moved: Vec<(u32, u32, Timestamp)>,
 }
 
-/// An entry while times are given out.
+/// An entry with its candidate timestamp.
 struct Row<'a> {
     at: Timestamp,
     stream: u32,
@@ -36,7 +36,8 @@ struct Row<'a> {
 }
 
 impl Timestamps {
-    /// The times of `streams`, whose label sets are `labels`; streams without one are refused and have none.
+    /// Computes the timestamps of `streams`, whose label sets are `labels`. Streams without labels were rejected and
+    /// are skipped.
     pub(crate) fn of<'a>(
         streams: &'a [PushStream<'a>],
         labels: impl Iterator<Item = Option<&'a Labels>>,
@@ -44,7 +45,7 @@ impl Timestamps {
     ) -> Self {
         let named = labels.enumerate().filter_map(|(position, labels)| Some((labels?.hash64(), position)));
         let mut positions: Vec<(u64, usize)> = named.collect();
-        // Some clients send each line as a stream of its own. Those of one label set come together, in their order.
+        // Some clients send each line as a separate stream. Sorting groups equal label sets and keeps their order.
         positions.sort_unstable();
         let mut moved = Vec::new();
         for same in positions.chunk_by(|a, b| a.0 == b.0) {
@@ -64,7 +65,7 @@ impl Timestamps {
         Self { moved }
     }
 
-    /// The times of the entries of the stream at `place`, by their place in it.
+    /// Shifted entries of the stream at `position`, as (position of the entry, timestamp).
     pub(crate) fn of_stream(&self, position: usize) -> impl Iterator<Item = (usize, Timestamp)> {
         let start = self.moved.partition_point(|&(stream, ..)| (stream as usize) < position);
         let own = self.moved[start..].iter().take_while(move |&&(stream, ..)| stream as usize == position);
@@ -72,9 +73,10 @@ impl Timestamps {
     }
 }
 
-/// Appends the entries of `stream`. With `increment`, one with the time of the one before it is 1 ns later.
+/// Appends the entries of `stream`. With `increment`, an entry with the same timestamp as its predecessor is shifted to
+/// 1 ns after it.
 fn push_rows<'a>(stream: &'a PushStream<'a>, position: u32, increment: bool, rows: &mut Vec<Row<'a>>) {
-    // The time of the entry before as it came, and as it is stored.
+    // Timestamp of the previous entry, as pushed and as stored.
     let mut before = None;
     for (entry, pushed) in stream.entries.iter().enumerate() {
         let at = match before {
@@ -88,12 +90,11 @@ fn push_rows<'a>(stream: &'a PushStream<'a>, position: u32, increment: bool, row
     }
 }
 
-/// Gives each of `rows`, which come in the order of their times, a time that no equal one has, and notes those that
-/// differ from what was pushed.
+/// Gives equal rows distinct timestamps, and adds the shifted ones to `moved`. `rows` must be sorted by timestamp.
 fn separate(rows: &[Row<'_>], streams: &[PushStream<'_>], limits: &Limits, moved: &mut Vec<(u32, u32, Timestamp)>) {
     let mut contents = Contents { streams, limits, hasher: RandomState::new(), shared: HashMap::new() };
     let mut used = UsedTimestamps::default();
-    // The latest time that was given, and the row that has it, as long as `taken` does not know that row.
+    // The latest timestamp assigned, and its row if that is not yet in `used`.
     let mut latest: Option<(Timestamp, Option<&Row<'_>>)> = None;
     for row in rows {
         let at = match latest {
@@ -116,24 +117,24 @@ fn separate(rows: &[Row<'_>], streams: &[PushStream<'_>], limits: &Limits, moved
     }
 }
 
-/// The times that lines were given.
+/// The timestamps assigned to each content hash.
 #[derive(Default)]
 struct UsedTimestamps {
-    /// By line and time that it has: a later time, up to which it has all.
+    /// Maps a content hash and a used timestamp to a later one. All timestamps in between are used too.
     next: HashMap<(u64, Timestamp), Timestamp>,
 }
 
 impl UsedTimestamps {
-    /// The first time from `from` on that `content` does not have; it has it afterwards.
+    /// Allocates the first timestamp at or after `from` that is unused for `content`.
     fn next(&mut self, content: u64, from: Timestamp) -> Timestamp {
         let mut free = from;
-        // At the end of time there is no later one.
+        // The filter ends the loop at `Timestamp::MAX`, which has no successor.
         while let Some(&next) = self.next.get(&(content, free)).filter(|&&next| next > free) {
             free = next;
         }
         let after = free.saturating_add(1);
         self.next.insert((content, free), after);
-        // All steps on the way lead to the end from here on: a million equal lines cost a million steps.
+        // Path compression, so that a million equal lines cost a million steps.
         let mut step = from;
         while step < free {
             step = self.next.insert((content, step), after).unwrap_or(free);
@@ -142,16 +143,16 @@ impl UsedTimestamps {
     }
 }
 
-/// Hashes what is stored of entries beside their time. Two that are unlike with one hash would only be a nanosecond apart.
+/// Hashes the stored line and metadata of entries. A collision only shifts an entry by a nanosecond.
 struct Contents<'s> {
     streams: &'s [PushStream<'s>],
     limits: &'s Limits,
     hasher: RandomState,
-    /// The metadata that many entries share, by stream and place in it.
+    /// Cache for metadata that many entries share, keyed by stream and range.
     shared: HashMap<(u32, u32, u32), Pairs>,
 }
 
-/// Hashes of metadata pairs, as they are stored: each once, in any order.
+/// Hashes of metadata pairs as they are stored: deduplicated, and independent of order.
 struct Pairs {
     sorted: Vec<u64>,
     sum: u64,
@@ -212,7 +213,7 @@ mod tests {
         stream
     }
 
-    /// The times of all entries of streams with these names, as they are stored.
+    /// Stored timestamps of all entries, for streams given by name.
     fn stored(streams: &[(&str, &[Sample<'_>])], limits: &Limits) -> Vec<Vec<i64>> {
         let labels: Vec<_> = streams.iter().map(|(app, _)| Labels::from_pairs([("app", app)])).collect();
         let streams: Vec<_> = streams.iter().map(|(_, entries)| stream(entries)).collect();
@@ -234,12 +235,12 @@ mod tests {
         let cases: &[Case<'_>] = &[
             (&limits, &[("a", &[(5, "l", &[], &[]), (6, "l", &[], &[])])], &[&[5, 6]]),
             (&limits, &[("a", &[(5, "l", &[], &[]), (5, "l", &[], &[]), (5, "l", &[], &[])])], &[&[5, 6, 7]]),
-            // The second may not take the place of the third.
+            // The second entry must not end up with the timestamp of the third.
             (&limits, &[("a", &[(5, "l", &[], &[]), (5, "l", &[], &[]), (6, "l", &[], &[])])], &[&[5, 6, 7]]),
             (&limits, &[("a", &[(6, "l", &[], &[]), (5, "l", &[], &[]), (5, "l", &[], &[])])], &[&[7, 5, 6]]),
             (&limits, &[("a", &[(5, "l", &[], &[]), (5, "m", &[], &[]), (5, "l", &[], &[])])], &[&[5, 5, 6]]),
             (&limits, &[("a", &[(5, "l", x, &[]), (5, "l", y, &[]), (5, "l", &[], x)])], &[&[5, 5, 6]]),
-            // Of equal pairs one is stored, wherever they come from.
+            // Equal pairs are stored once, whether they are the entry's own or shared.
             (
                 &limits,
                 &[("a", &[(5, "l", x, x), (5, "l", x, &[]), (5, "l", &[], x), (5, "l", y, x)])],
@@ -250,7 +251,7 @@ mod tests {
                 &[("a", &[(5, "l", &[("k.", "x"), ("k_", "x")], &[]), (5, "l", &[("k_", "x")], &[])])],
                 &[&[5, 6]],
             ),
-            // A stream may come in pieces; others are not concerned.
+            // A stream may appear several times in a push. Other streams are unaffected.
             (
                 &limits,
                 &[("a", &[(5, "l", &[], &[])]), ("b", &[(5, "l", &[], &[])]), ("a", &[(5, "l", &[], &[])])],
@@ -292,13 +293,13 @@ mod tests {
             }
             let (one, two) = entries.split_at(random.random_range(0..=len));
             let got = stored(&[("a", one), ("a", two)], &Limits::default()).concat();
-            // One after the other, in the order of their times, each takes the first time that is free.
+            // Reference model: in timestamp order, each entry takes the first free timestamp.
             let mut order: Vec<usize> = (0..len).collect();
             order.sort_by_key(|&i| entries[i].0);
             let (mut expect, mut used) = (vec![0; len], HashSet::new());
             for i in order {
                 let (at, line, metadata, _) = entries[i];
-                expect[i] = (at..).find(|&at| used.insert((at, line, metadata))).expect("time is long");
+                expect[i] = (at..).find(|&at| used.insert((at, line, metadata))).expect("some timestamp is free");
             }
             assert_eq!(got, expect, "{entries:?}");
         }

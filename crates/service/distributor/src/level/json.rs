@@ -1,10 +1,11 @@
-//! A field of a JSON line by its key, without parsing the rest: strings are skipped, braces counted.
+//! Lookup of a field in a JSON line without parsing it: strings are skipped and braces are counted.
 
 use memchr::memchr2;
 
-/// What `read` makes of the first value that it can read among those whose key `wanted` accepts, at most `depth_max`
-/// objects deep. It gets the text of strings, as it stands in the line, and the digits of whole numbers. Works on
-/// malformed JSON as far as it goes; arrays are passed over.
+/// Returns the first result of `read` for a value whose key passes `accepts_key`, at most `depth_max` objects deep.
+///
+/// `read` gets the raw text of a string or the digits of an integer. Arrays are skipped. Malformed JSON is searched as
+/// far as possible.
 pub(super) fn find<T>(
     line: &[u8],
     depth_max: usize,
@@ -42,7 +43,7 @@ pub(super) fn find<T>(
     None
 }
 
-/// The string or the digits that begin at `at`; empty where something else does, `None` for a string without end.
+/// The string or integer that starts at `at`. Empty for any other value, and `None` for an unterminated string.
 fn value_at(line: &[u8], at: usize) -> Option<&[u8]> {
     if line.get(at) == Some(&b'"') {
         return Some(&line[at + 1..string_end(line, at + 1)?]);
@@ -53,7 +54,7 @@ fn value_at(line: &[u8], at: usize) -> Option<&[u8]> {
     Some(if is_whole { &rest[..len] } else { &[] })
 }
 
-/// Where the string that began before `from` ends: the index of its closing quote.
+/// Index of the closing quote of a string that was opened before `from`.
 fn string_end(line: &[u8], mut from: usize) -> Option<usize> {
     loop {
         let at = from + memchr2(b'"', b'\\', line.get(from..)?)?;

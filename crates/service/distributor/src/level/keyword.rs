@@ -1,21 +1,21 @@
-//! The first level word in a text, standing alone.
+//! Search for the first standalone level word in a line.
 //!
-//! This runs over whole lines, most of which name no level, so it goes in two steps: wide steps that
-//! compilers turn into vector instructions look where a word may begin, and only there is one compared.
+//! This scans whole lines, most of which have no level, so it works in two steps. A vectorisable pass finds the offsets
+//! where a word may start, and only those are compared with the words.
 //!
-//! Colours of consoles are `ESC[31m` before a word, or the same with the escape as some agent wrote it.
+//! A word may follow a terminal colour code: `ESC[31m`, or the same with the escape character encoded by an agent.
 
 use super::normalise;
 
-/// Places looked at in one step.
+/// Number of offsets checked in one step.
 const LANES: usize = 32;
 
-/// Words that name a level wherever they stand alone, in lower case.
+/// Words that are a level wherever they stand alone, in lower case.
 const WORDS: [&[u8]; 9] = [b"trace", b"debug", b"info", b"warn", b"warning", b"error", b"err", b"critical", b"fatal"];
 
-/// Words that name a level only in capitals, in brackets or before a colon, as loggers write them: the short forms of
-/// .NET, Serilog and zerolog, and syslog's names, which people use as words. Every other spelling counts as the value
-/// of a field only.
+/// Words that are a level only in capitals, in brackets, in colour or before a colon, as loggers write them. These are
+/// the abbreviations of .NET, Serilog and zerolog, and syslog's names, which are also ordinary words. All other
+/// spellings are recognised only as field values.
 const MARKED_WORDS: [&[u8]; 16] = [
     b"trce",
     b"dbug",
@@ -35,16 +35,17 @@ const MARKED_WORDS: [&[u8]; 16] = [
     b"informational",
 ];
 
-/// Bytes at the beginning of a line in which loggers write the level, and where [`SET_OFF`] and colours are looked for.
+/// Length of the start of a line, where loggers write the level. [`MARKED_WORDS`] and colours are recognised only
+/// there.
 const HEAD_BYTES: usize = 2 * LANES;
 
-/// The first two letters of [`WORDS`], [`mixed`].
+/// [`pair_hash`] of the first two letters of each of [`WORDS`].
 const PLAIN: [u8; 7] = prefixes(&[&WORDS]);
 
-/// The first two letters of all words.
+/// [`pair_hash`] of the first two letters of each of [`WORDS`] and [`MARKED_WORDS`].
 const ALL: [u8; 14] = prefixes(&[&WORDS, &MARKED_WORDS]);
 
-/// The `N` different beginnings that `words` have.
+/// The `N` distinct prefix hashes of `words`.
 const fn prefixes<const N: usize>(words: &[&[&[u8]]]) -> [u8; N] {
     let (mut all, mut len, mut list) = ([0; N], 0, 0);
     while list < words.len() {
@@ -65,7 +66,7 @@ const fn prefixes<const N: usize>(words: &[&[&[u8]]]) -> [u8; N] {
     all
 }
 
-/// Two letters as one byte, which few others have in common: one comparison in the place of two.
+/// Hashes two letters into one byte with few collisions, so that one comparison replaces two.
 const fn pair_hash(first: u8, second: u8) -> u8 {
     (first | 0x20).wrapping_add((second | 0x20) << 3)
 }
@@ -73,24 +74,24 @@ const fn pair_hash(first: u8, second: u8) -> u8 {
 /// The length of the longest word.
 const WORD_BYTES_MAX: usize = "informational".len();
 
-/// What may stand before a word. No colon: `misc:error` names something else.
+/// Returns true if `byte` may precede a word. A colon may not: `misc:error` is not a level.
 const fn opens(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\n' | b'[' | b'(' | b'{' | b'"' | b'\'' | b'=' | b'|')
 }
 
-/// What may stand behind a word: neither `trace_id` nor `error.go` names a level.
+/// Returns true if `byte` may follow a word. Neither `trace_id` nor `error.go` is a level.
 const fn closes(byte: u8) -> bool {
     opens(byte) || matches!(byte, b']' | b')' | b'}' | b':' | b',' | b'!' | b'\x1b')
 }
 
-/// True when `before` ends with the code of a colour: `[`, numbers, `m`.
+/// Returns true if `before` ends with a colour code: `[`, numbers, `m`.
 fn ends_with_colour(before: &[u8]) -> bool {
     let Some(code) = before.strip_suffix(b"m") else { return false };
     let numbers = code.iter().rev().take_while(|byte| matches!(byte, b'0'..=b'9' | b';')).count();
     code[..code.len() - numbers].ends_with(b"[")
 }
 
-/// The level named by the earliest word that stands alone, as in Loki.
+/// Returns the level of the first standalone level word, as Loki does.
 pub(super) fn find(line: &[u8]) -> Option<&'static str> {
     if line.is_empty() {
         return None;
@@ -110,14 +111,14 @@ pub(super) fn find(line: &[u8]) -> Option<&'static str> {
         }
         at += LANES;
     }
-    // The rest of the line is looked at together with the bytes before it. No word begins at the last byte.
+    // The last window overlaps the previous one. No word can start at the last byte.
     match line.last_chunk() {
         Some(window) => scan(line.len() - 1 - LANES, window, at < HEAD_BYTES),
         None => (at..line.len()).find_map(|at| word_at::<true>(line, at)),
     }
 }
 
-/// The level named by the first word that begins where `begins` says, for the places of `line` from `at` on.
+/// Checks the candidate offsets in `begins`, which are relative to `at`, and returns the first level found.
 fn in_window<const HEAD: bool>(line: &[u8], at: usize, begins: &[u8; LANES]) -> Option<&'static str> {
     for (word, lanes) in begins.chunks_exact(8).enumerate() {
         let mut positions = u64::from_le_bytes(lanes.try_into().expect("chunks of eight"));
@@ -126,16 +127,17 @@ fn in_window<const HEAD: bool>(line: &[u8], at: usize, begins: &[u8; LANES]) -> 
             if let Some(level) = word_at::<HEAD>(line, at + position) {
                 return Some(level);
             }
-            // One bit stands for each place.
+            // Each candidate is a single set bit.
             positions &= positions - 1;
         }
     }
     None
 }
 
-/// For each byte of `window` but the first and the last one: 1 where a word with one of these `beginnings` may begin,
-/// else 0. Plain loops over arrays, because that is what compilers vectorise whatever they inline. `colour` is a letter
-/// that may stand before a word, in lower case: the code of a colour ends with one.
+/// For each byte of `window` except the first and the last: 1 if a word with one of `prefixes` may start there, else 0.
+///
+/// `colour` is the lower-case letter that ends a colour code and may therefore precede a word. The code uses plain
+/// loops over arrays, because compilers vectorise those regardless of inlining.
 #[inline(always)]
 fn word_begins<const N: usize>(window: &[u8; LANES + 2], prefixes: [u8; N], colour: u8) -> [u8; LANES] {
     let mut found = [0; LANES];
@@ -145,7 +147,7 @@ fn word_begins<const N: usize>(window: &[u8; LANES + 2], prefixes: [u8; N], colo
         for prefix in prefixes {
             begins |= u8::from(pair_hash == prefix);
         }
-        // Other places without a word are sorted out when the whole word is compared.
+        // The remaining false positives are ruled out when the whole word is compared.
         let after_non_word = u8::from(before.wrapping_sub(b'a') >= 26) & u8::from(before.wrapping_sub(b'0') >= 10);
         let is_letter = u8::from(window[i + 1] >= b'A');
         found[i] = begins & is_letter & (after_non_word | u8::from(before == colour));
@@ -153,7 +155,7 @@ fn word_begins<const N: usize>(window: &[u8; LANES + 2], prefixes: [u8; N], colo
     found
 }
 
-/// The level named by the word that begins at `at`, if one does; `HEAD`: near the beginning of the line.
+/// Level of the word that starts at `at`, if any. `HEAD` is true near the start of the line.
 fn word_at<const HEAD: bool>(line: &[u8], at: usize) -> Option<&'static str> {
     let (before, coloured) = match line[..at].last() {
         None => (b' ', false),
@@ -165,7 +167,7 @@ fn word_at<const HEAD: bool>(line: &[u8], at: usize) -> Option<&'static str> {
     let len = rest.iter().take(WORD_BYTES_MAX + 1).take_while(|b| b.is_ascii_alphabetic()).count();
     let (word, after) = rest.split_at(len);
     let after = after.first().copied().unwrap_or(b' ');
-    // An escape may be written as a backslash or a `#` and more.
+    // An encoded escape character starts with a backslash or `#`.
     let alone = closes(after) || (coloured && matches!(after, b'\\' | b'#'));
     if len < 3 || !alone {
         return None;

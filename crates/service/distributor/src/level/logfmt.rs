@@ -1,12 +1,12 @@
-//! A field of a logfmt line by its key: looks at what stands before each `=`.
+//! Lookup of a field in a logfmt line, by checking the key before each `=`.
 
 use memchr::{memchr, memchr_iter};
 
-/// The longest value without quotes that is read: a level in colours has some twenty bytes.
+/// Maximum length of an unquoted value. A level with colour codes has about twenty bytes.
 const VALUE_BYTES_MAX: usize = 64;
 
-/// What `read` makes of the first value that it can read among those whose key `wanted` accepts. Keys are looked at
-/// only if `endings` has their last byte: most are known by that.
+/// Returns the first result of `read` for a value whose key passes `accepts_key`. A key is checked only if its last
+/// byte is set in `endings`, which rules out most keys.
 pub(super) fn find<T>(
     line: &[u8],
     endings: &[bool; 256],
@@ -15,7 +15,7 @@ pub(super) fn find<T>(
 ) -> Option<T> {
     let mut after_previous = 0;
     memchr_iter(b'=', line).find_map(|equals| {
-        // No key holds a `=`. Looking back further would cost the square of a line that is full of them.
+        // A key cannot contain `=`. Searching further back would be quadratic on a line full of them.
         let start = std::mem::replace(&mut after_previous, equals + 1);
         let before = &line[start..equals];
         if !endings[usize::from(*before.last()?)] {
@@ -66,7 +66,7 @@ mod tests {
             assert_eq!(got.as_deref(), *expect, "{line}");
         }
     }
-    /// Each byte is looked at a bounded number of times, whatever the line is made of.
+    /// The work is linear in the length of the line, for any content.
     #[test]
     fn lines_full_of_pairs() {
         let endings = [true; 256];

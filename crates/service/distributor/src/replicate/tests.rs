@@ -1,4 +1,4 @@
-//! Quorums against ingesters that answer, refuse, fail or stay silent.
+//! Tests of quorums, with ingesters that accept, reject, fail or hang.
 
 use prometheus_client::registry::Registry;
 use skald_model::{Labels, StreamBatchBuilder, Timestamp};
@@ -12,7 +12,7 @@ fn batch(app: &str) -> StreamBatch {
     builder.finish(&Labels::from_pairs([("app", app)]), 1).expect("has a row")
 }
 
-/// Outcome of a push of two streams to three ingesters, and the copies of batches that were stored.
+/// Pushes two streams to three ingesters. Returns the outcome and the batches stored by all replicas.
 fn run(behaviours: [Behaviour; 3]) -> (Result<(), ReplicateError>, Vec<Bytes>) {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().expect("a runtime");
