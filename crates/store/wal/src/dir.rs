@@ -1,11 +1,10 @@
-//! The directory of a log: its lock, its manifest, its files, and what a restart finds in it.
+//! The WAL directory: its lock, its manifest, its files, and recovery after a restart.
 //!
-//! Everything here blocks on the disk. The order of steps is what durability rests on: the manifest
-//! names the files of a frozen memtable before anything is uploaded under its number, and forgets
-//! them before they are removed. A file that neither the manifest nor the memtable being filled
-//! needs is left over from between those two steps and is removed by the next start.
+//! Everything here blocks on the disk. Durability depends on the order of steps. The manifest lists the files of a
+//! frozen memtable before anything is uploaded under its sequence number, and drops them before they are removed. A
+//! crash between dropping and removing leaves unreferenced files, which the next startup removes.
 //!
-//! A full disk must not keep a flush from making room: see `reserve`. `replay` reads files again.
+//! `reserve` lets a flush free space even on a full disk. `replay` reads the files back.
 
 mod replay;
 mod reserve;
@@ -31,20 +30,20 @@ pub(crate) use reserve::is_full;
 
 /// Name of the manifest in the directory.
 const MANIFEST: &str = "writer";
-/// Ending of the names of WAL files.
+/// Suffix of WAL file names.
 const SUFFIX: &str = ".wal";
 
-/// Why the directory cannot be used.
+/// Failure of an operation on the WAL directory.
 #[derive(Debug, thiserror::Error)]
 pub enum WalError {
-    /// The disk refused.
+    /// A disk operation failed.
     #[error("{what} {}: {source}", path.display())]
     Io {
-        /// What was tried.
+        /// The operation.
         what: &'static str,
-        /// On which file.
+        /// The file or directory.
         path: PathBuf,
-        /// Why not.
+        /// The cause.
         source: io::Error,
     },
     /// Another process uses the directory.
@@ -58,43 +57,44 @@ impl WalError {
     }
 }
 
-/// A locked log directory. All methods may be called from any thread.
+/// A locked WAL directory. Thread-safe.
 pub struct WalDir {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     state: Mutex<State>,
     lock: Mutex<Option<DirLock>>,
-    /// True while the reserve is given up. Read-locked by whoever appends.
+    /// True while the reserve file is missing. Appends hold the read lock.
     reserve_released: RwLock<bool>,
 }
 
 struct State {
     manifest: Manifest,
-    /// By number: the salt and the length.
+    /// Salt and length of each file, by number.
     files: BTreeMap<u64, (u32, u64)>,
     next_file: u64,
     salts: u64,
 }
 
-/// What a start finds.
+/// State of the WAL at startup.
 pub struct Recovered {
-    /// The directory, locked.
+    /// The locked directory.
     pub dir: Arc<WalDir>,
-    /// Frozen memtables whose objects are not known to be in the bucket, in the order of their numbers.
+    /// Frozen memtables that are not known to be committed, in sequence order.
     pub frozen: Vec<FrozenFiles>,
-    /// Files of the memtable that was being filled, ascending.
+    /// Files of the active memtable, ascending.
     pub active: Vec<u64>,
-    /// True when there were files but no readable manifest: the log continues under a new writer id
-    /// and everything in the files is flushed again.
+    /// True if there were files but no readable manifest. The log then continues under a new writer id, and all rows in
+    /// the files are flushed again.
     pub manifest_lost: bool,
 }
 
 impl WalDir {
-    /// Locks `path`, creating it if needed, and reads or begins its manifest. `new_writer` is asked
-    /// only for a directory that has no readable manifest; `entropy` salts the files to come.
+    /// Creates `path` if needed, locks it, and reads or creates its manifest.
+    ///
+    /// `new_writer` is called only if there is no readable manifest. `entropy` seeds the salts of new files.
     ///
     /// # Errors
-    /// [`WalError::Locked`], or what the disk says.
+    /// [`WalError::Locked`], or a failure of the disk.
     pub fn open(
         disk: Arc<dyn Disk>,
         path: &Path,
@@ -106,7 +106,7 @@ impl WalDir {
             io::ErrorKind::WouldBlock => WalError::Locked(path.to_path_buf()),
             _ => WalError::io("lock", path)(e),
         })?;
-        // Names that an earlier process created or removed and did not sync must not change again.
+        // A previous process may have left unsynced directory entries. They must not change after they are read.
         disk.sync_dir(path).map_err(WalError::io("sync", path))?;
         let mut files = BTreeMap::new();
         for entry in disk.list(path).map_err(WalError::io("list", path))? {
@@ -151,27 +151,27 @@ impl WalDir {
         Ok(Recovered { dir: Arc::new(dir), frozen, active, manifest_lost })
     }
 
-    /// Lets another process (or another owner in this one) have the directory. Nothing may be written
-    /// through this value any more, whoever still holds it.
+    /// Releases the directory to another process, or to another owner in this one. No holder of this value may write
+    /// through it afterwards.
     pub fn unlock(&self) {
         *self.lock.lock() = None;
     }
 
-    /// The manifest as it stands.
+    /// The current manifest.
     pub fn manifest(&self) -> Manifest {
         self.state.lock().manifest.clone()
     }
 
-    /// Bytes of all WAL files.
+    /// Total size of the WAL files.
     pub fn bytes(&self) -> u64 {
         self.state.lock().files.values().map(|&(_, len)| len).sum()
     }
 
-    /// Gives the memtable whose rows are in `files` the next sequence number, durably. `active_from`
-    /// is the first file of the memtable after it.
+    /// Durably assigns the next sequence number to the memtable in `files`. `active_from` is the first file of the next
+    /// memtable.
     ///
     /// # Errors
-    /// When the disk refuses: nothing has changed, the call may be repeated.
+    /// If the disk fails. Nothing has changed then, and the call can be retried.
     pub fn record_frozen(&self, files: Vec<u64>, active_from: u64, flush_id: u128) -> Result<FrozenFiles, WalError> {
         let mut state = self.state.lock();
         let mut manifest = state.manifest.clone();
@@ -183,11 +183,11 @@ impl WalDir {
         Ok(frozen)
     }
 
-    /// Remembers that the object of `seq` is durable in the bucket, then removes its files.
+    /// Records that the object of `seq` is durable in the bucket, then removes its files.
     ///
     /// # Errors
-    /// When the disk refuses to remember: nothing has changed, the call may be repeated. That a file
-    /// cannot be removed is no error; the next start tries again.
+    /// If the manifest cannot be written. Nothing has changed then, and the call can be retried. A failure to remove a
+    /// file is not an error; the next startup tries again.
     pub fn record_committed(&self, seq: u64) -> Result<(), WalError> {
         let mut state = self.state.lock();
         let mut manifest = state.manifest.clone();
@@ -200,12 +200,14 @@ impl WalDir {
         Ok(())
     }
 
-    /// Divides the frozen memtable `seq`, of which nothing has been uploaded: its rows before arrival
-    /// number `at` keep its number, the others get the next, and all later memtables one more than they
-    /// had. Returns the two parts and all later ones: an earlier one may be committed at any time.
+    /// Splits the frozen memtable `seq`, which must not have been uploaded yet.
+    ///
+    /// Rows before arrival number `at` keep the sequence number, and the others get the next one. The numbers of all
+    /// later memtables increase by one. Returns the two parts and all later memtables. Earlier ones are left out,
+    /// because they may be committed at any time.
     ///
     /// # Errors
-    /// When the disk refuses: nothing has changed, the call may be repeated.
+    /// If the disk fails. Nothing has changed then, and the call can be retried.
     pub fn split_frozen(&self, seq: u64, at: u64, flush_ids: [u128; 2]) -> Result<Vec<FrozenFiles>, WalError> {
         let mut state = self.state.lock();
         let mut manifest = state.manifest.clone();
@@ -223,11 +225,11 @@ impl WalDir {
         Ok(state.manifest.frozen[i..].to_vec())
     }
 
-    /// Gives the log a new writer id because the old one's log was sealed. Frozen memtables get new
-    /// sequence numbers from 1 on, and the flush ids that `flush_id` returns.
+    /// Switches to a new writer id after the old log was sealed. Frozen memtables are renumbered from 1 and get new ids
+    /// from `flush_id`.
     ///
     /// # Errors
-    /// When the disk refuses: nothing has changed.
+    /// If the disk fails. Nothing has changed then.
     pub fn change_writer(
         &self,
         writer: Writer,
@@ -247,11 +249,11 @@ impl WalDir {
         Ok(state.manifest.frozen.clone())
     }
 
-    /// Creates the next file with its header and makes its name durable: `(number, salt, file)`.
+    /// Creates the next file with its header and syncs the directory. Returns `(number, salt, file)`.
     pub(crate) fn create_file(&self) -> Result<(u64, u32, Box<dyn DiskFile>), io::Error> {
         let mut state = self.state.lock();
         let number = state.next_file;
-        // A number is used once even if creating fails half way: its name may be there.
+        // The number is consumed even if creation fails, because the file may exist anyway.
         state.next_file += 1;
         state.salts = splitmix(state.salts);
         let salt = (state.salts >> 32) as u32;
@@ -264,12 +266,12 @@ impl WalDir {
         Ok((number, salt, file))
     }
 
-    /// The number that the next new file will have.
+    /// Number of the next file to be created.
     pub(crate) fn next_file(&self) -> u64 {
         self.state.lock().next_file
     }
 
-    /// Notes how long a file has become.
+    /// Records the new length of a file.
     pub(crate) fn set_len(&self, number: u64, len: u64) {
         if let Some(file) = self.state.lock().files.get_mut(&number) {
             file.1 = len;
@@ -309,7 +311,7 @@ fn parse_name(name: &str) -> Option<(u64, u32)> {
     (file_name(parsed.0, parsed.1) == name).then_some(parsed)
 }
 
-/// The next number of a SplitMix64 sequence: salts need to be unknown to clients, not secret.
+/// One step of SplitMix64. Salts only need to be unknown to clients, not cryptographically secret.
 fn splitmix(state: u64) -> u64 {
     let z = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
     let z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);

@@ -1,14 +1,15 @@
-//! The write-ahead log: what an ingester has acknowledged and not yet put into the bucket.
+//! The write-ahead log (WAL): the pushes that an ingester has acknowledged but not yet flushed to the bucket.
 //!
-//! This crate is a boundary. It never interprets labels or rows: a record is a tenant, the name of
-//! a push and its batches as they came. The life of a file: the records of one memtable go to files
-//! of its own; when the memtable is frozen the manifest names them together with the sequence
-//! number the memtable will have in the bucket; when its object is committed they are removed.
+//! This crate is a boundary. It never interprets labels or rows: a record is a tenant, a push id, and the batches as
+//! received.
 //!
-//! - [`record`] and [`scan`]: the bytes (`docs/format/wal.md`), without any I/O.
-//! - [`manifest`]: the small file `writer` that says which files belong to which sequence number.
-//! - [`WalDir`]: a locked directory with its manifest; replay.
-//! - [`Wal`]: the writing side: one thread, group commit, fdatasync before the answer.
+//! Each memtable has its own files. When the memtable is frozen, the manifest lists them with the sequence number that
+//! its object will have in the bucket. When the object is committed, they are removed.
+//!
+//! - [`record`] and [`scan`]: the file format (`docs/format/wal.md`), without I/O.
+//! - [`manifest`]: the small file `writer`, which maps sequence numbers to files.
+//! - [`WalDir`]: a locked directory with its manifest, and replay.
+//! - [`Wal`]: the writer thread, with group commit and an fdatasync before each acknowledgement.
 mod dir;
 pub mod manifest;
 pub mod record;

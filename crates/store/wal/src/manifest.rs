@@ -1,6 +1,7 @@
-//! The manifest: a small text file that says whose log this directory is and which files hold the
-//! rows of which sequence number, so that a restart finds exactly the same rows for a number that may
-//! have been uploaded already. Written whole to a new file and renamed, so it is old or new, never half.
+//! The manifest: a small text file with the directory's writer id and the files of each sequence number.
+//!
+//! It lets a restart rebuild exactly the same rows for a number that may already have been uploaded. It is replaced
+//! atomically, by writing a new file and renaming it.
 //!
 //! ```text
 //! skald-wal 1
@@ -17,20 +18,19 @@ use std::fmt::Write;
 
 use skald_model::Writer;
 
-/// What the manifest says.
+/// Content of the manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Manifest {
-    /// Whose log.
+    /// The current writer id.
     pub writer: Writer,
-    /// The last sequence number whose object is known to be in the bucket; 0 for none.
+    /// Last sequence number whose object is known to be in the bucket, or 0 for none.
     pub committed: u64,
-    /// Files with this number or a higher one belong to the memtable that is being filled. Files below
-    /// it that no frozen memtable names are left over and may be removed.
+    /// Number of the first file of the active memtable. Earlier files that no frozen memtable lists are leftovers and
+    /// may be removed.
     pub active_from: u64,
-    /// Earlier writer ids of this directory, given up because their log was sealed, with the last
-    /// sequence number committed under each.
+    /// Previous writer ids of this directory, whose logs were sealed, each with its last committed sequence number.
     pub former: Vec<(Writer, u64)>,
-    /// Frozen memtables that are not committed, in the order of their sequence numbers.
+    /// Uncommitted frozen memtables, in sequence order.
     pub frozen: Vec<FrozenFiles>,
 }
 
@@ -39,29 +39,28 @@ pub struct Manifest {
 pub struct FrozenFiles {
     /// Its sequence number in the writer's log.
     pub seq: u64,
-    /// Recognises the object of this flush if an upload's outcome is unknown.
+    /// Identifies the object of this flush if the outcome of an upload is unknown.
     pub flush_id: u128,
     /// Numbers of its WAL files, ascending.
     pub files: Vec<u64>,
-    /// Which of the rows in them.
+    /// The rows in those files that belong to this memtable.
     pub part: Part,
 }
 
-/// The rows of files that belong to one object, where all of them were too many for one: those with an
-/// arrival number from `first` to `last`, both included.
+/// Inclusive range of arrival numbers. It selects the rows of one object after an oversized memtable was split.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// The first number.
+    /// First arrival number.
     pub first: u64,
-    /// The last one.
+    /// Last arrival number.
     pub last: u64,
 }
 
 impl Part {
-    /// Every row.
+    /// All rows.
     pub const ALL: Self = Self { first: 0, last: u64::MAX };
 
-    /// The rows before `at`, and those from there on; `None` when one of the two would be nothing.
+    /// Splits the range into the numbers before `at` and those from `at` on. Returns `None` if either would be empty.
     pub fn split(self, at: u64) -> Option<[Self; 2]> {
         let inside = self.first < at && at <= self.last;
         inside.then(|| [Self { last: at - 1, ..self }, Self { first: at, ..self }])
@@ -74,17 +73,17 @@ impl Manifest {
         Self { writer, committed: 0, active_from: 1, former: Vec::new(), frozen: Vec::new() }
     }
 
-    /// The sequence number after all that were given out.
+    /// The next unassigned sequence number.
     pub fn next_seq(&self) -> u64 {
         self.frozen.last().map_or(self.committed, |f| f.seq) + 1
     }
 
-    /// True when a memtable names this file or it is one of the memtable being filled.
+    /// Returns true if `file` belongs to a frozen memtable or to the active one.
     pub fn needs(&self, file: u64) -> bool {
         file >= self.active_from || self.frozen.iter().any(|f| f.files.contains(&file))
     }
 
-    /// The text.
+    /// Encodes the manifest as text.
     pub fn encode(&self) -> String {
         let mut out = format!(
             "skald-wal 1\nwriter {}\ncommitted {}\nactive-from {}\n",
@@ -109,7 +108,7 @@ impl Manifest {
         out
     }
 
-    /// Reads what [`Manifest::encode`] wrote; `None` for anything else.
+    /// Parses the output of [`Manifest::encode`]. Returns `None` for anything else.
     pub fn decode(text: &[u8]) -> Option<Self> {
         let text = std::str::from_utf8(text).ok()?;
         let crc_at = text.strip_suffix('\n')?.rfind('\n')? + 1;

@@ -1,9 +1,9 @@
-//! One record: a push as the ingester received it, framed so that damage is recognised and the next
-//! record is found behind it. Layout and sample bytes: `docs/format/wal.md`.
+//! Records. Each is one push as the ingester received it, framed so that a reader can detect damage and find the next
+//! record. See `docs/format/wal.md` for the layout and sample bytes.
 //!
-//! A record is encoded without copying its batches: [`EncodedRecord`] keeps them as they came and
-//! adds a frame and a prefix. The checksum of the frame includes the salt of the file, which nobody
-//! outside knows: bytes of a log line that look like a record are never taken for one.
+//! Encoding does not copy the batches: [`EncodedRecord`] shares them and adds a frame and a prefix. The frame's
+//! checksum includes the salt of the file, which clients do not know, so a log line that looks like a record is never
+//! mistaken for one.
 
 use bytes::Bytes;
 use skald_model::{
@@ -11,27 +11,27 @@ use skald_model::{
     varint::{self, Reader},
 };
 
-/// The first bytes of every record: what a reader looks for behind damage.
+/// First bytes of every record. A reader searches for them to resume after damage.
 pub const MARKER: [u8; 4] = [0xa5, b'S', b'K', 0x5a];
-/// The version of the frame and of the body that this code writes.
+/// Version of the frame and body format that this code writes.
 pub const VERSION: u8 = 1;
-/// Bytes of a record before its body.
+/// Size of the frame that precedes the body.
 pub const FRAME_BYTES: usize = 20;
-/// The longest body: the largest internal message (128 MiB) with room for names. A longer length in
-/// a file is damage.
+/// Maximum size of a body: the largest internal message (128 MiB) plus space for names. A larger length in a file is
+/// damage.
 pub const BODY_BYTES_MAX: usize = 160 << 20;
 
-/// The type byte of a push; there is no other type yet.
+/// Type byte of a push, which is the only record type.
 const TYPE_PUSH: u8 = 1;
 
-/// A push: whose, which, and what.
+/// One push.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// Who owns the rows.
+    /// Tenant of the rows.
     pub tenant: TenantId,
-    /// Which push of which distributor.
+    /// Id of the push.
     pub id: BatchId,
-    /// `skald_model::StreamBatch`es in their encoded form. Not interpreted here.
+    /// Encoded `skald_model::StreamBatch`es, which this crate does not interpret.
     pub batches: Vec<Bytes>,
 }
 
@@ -44,24 +44,24 @@ pub struct EncodedRecord {
     body_crc: u32,
 }
 
-/// A record whose body is longer than [`BODY_BYTES_MAX`].
+/// Error for a record whose body exceeds [`BODY_BYTES_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a push of {0} bytes does not fit into a record of the write-ahead log")]
 pub struct TooLong(pub usize);
 
-/// Why there is no record at a place.
+/// Reason why there is no valid record at an offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// No marker, or the checksum of the frame is wrong: not the beginning of a record of this file.
+    /// The marker is missing or the frame's checksum is wrong, so no record of this file starts here.
     #[error("no record")]
     NoFrame,
-    /// The frame is right, the bytes end before the body does.
+    /// The frame is valid, but the body is truncated.
     #[error("record is cut")]
     Cut,
-    /// The frame is right, the checksum of the body is wrong.
+    /// The frame is valid, but the body's checksum is wrong.
     #[error("checksum of a record is wrong")]
     BadBody,
-    /// Whole, but of a version or type this code does not know.
+    /// The record is intact, but has an unknown version or type.
     #[error("record of version {version} and type {kind} is not known")]
     Unknown {
         /// Version byte.
@@ -69,16 +69,16 @@ pub enum DecodeError {
         /// Type byte.
         kind: u8,
     },
-    /// Whole, but its content contradicts itself.
+    /// The checksums are valid, but the body does not parse.
     #[error("malformed record")]
     Malformed,
 }
 
 impl Record {
-    /// The written form. Computes the checksum over all batches, so it is for a thread that may work.
+    /// Encodes the record. CPU-bound, because it computes the checksum of all batches.
     ///
     /// # Errors
-    /// When the body would be too long.
+    /// If the body would be too long.
     pub fn encode(&self) -> Result<EncodedRecord, TooLong> {
         let mut prefix = Vec::with_capacity(48 + 4 * self.batches.len());
         varint::put_bytes(&mut prefix, self.tenant.as_str().as_bytes());
@@ -103,14 +103,14 @@ impl Record {
         })
     }
 
-    /// Bytes of all batches.
+    /// Total size of the batches.
     pub fn batch_bytes(&self) -> usize {
         self.batches.iter().map(Bytes::len).sum()
     }
 }
 
 impl EncodedRecord {
-    /// The frame for a file with `salt`; it stands before [`EncodedRecord::pieces`].
+    /// The frame for a file with `salt`, to be written before [`EncodedRecord::pieces`].
     pub fn frame(&self, salt: u32) -> [u8; FRAME_BYTES] {
         let mut frame = [0; FRAME_BYTES];
         frame[..4].copy_from_slice(&MARKER);
@@ -123,22 +123,22 @@ impl EncodedRecord {
         frame
     }
 
-    /// The body in pieces, to be written one after the other.
+    /// The body, as slices to write in order.
     pub fn pieces(&self) -> impl Iterator<Item = &[u8]> {
         std::iter::once(&self.prefix[..]).chain(self.batches.iter().map(|b| &b[..]))
     }
 
-    /// Bytes that frame and body take in a file.
+    /// Size of the frame and the body.
     pub fn written_len(&self) -> usize {
         FRAME_BYTES + self.body_len as usize
     }
 }
 
-/// The record that begins at `at` in the content of a file with `salt`, and where it ends. Its
-/// batches share `bytes`.
+/// Decodes the record at offset `at` of a file with `salt`. Returns the record, whose batches share `bytes`, and its
+/// end offset.
 ///
 /// # Errors
-/// When there is none, see [`DecodeError`].
+/// If there is no valid record, see [`DecodeError`].
 pub fn decode(bytes: &Bytes, at: usize, salt: u32) -> Result<(Record, usize), DecodeError> {
     let frame: &[u8; FRAME_BYTES] =
         bytes.get(at..at.saturating_add(FRAME_BYTES)).and_then(|f| f.try_into().ok()).ok_or(DecodeError::NoFrame)?;
@@ -159,7 +159,7 @@ pub fn decode(bytes: &Bytes, at: usize, salt: u32) -> Result<(Record, usize), De
     Ok((record, end))
 }
 
-/// For a fuzzer: decodes `data` as a body and as a file; must neither panic nor allocate without bound.
+/// Fuzz target: decodes `data` as a record and as a body. Must neither panic nor allocate without bound.
 pub fn fuzz(data: &[u8]) {
     let bytes = Bytes::copy_from_slice(data);
     let _ = decode(&bytes, 0, 0);

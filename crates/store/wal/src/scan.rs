@@ -1,8 +1,8 @@
-//! Reading a whole file: record after record, over damage, up to a torn tail.
+//! Scanning of a whole file, which yields records, damaged regions and a torn tail.
 //!
-//! A crash leaves at most an incomplete last write: bytes at the end that are no record are cut. Bytes
-//! that are no record with a valid one behind them are damage (a bad sector, a bug): they are skipped
-//! and counted, and what follows is kept.
+//! A crash can leave only the last write incomplete, so invalid bytes at the end of the file are a torn tail and are
+//! truncated. Invalid bytes before a valid record are damage, such as a bad sector or a bug. They are skipped and
+//! counted, and the following records are kept.
 
 use std::ops::Range;
 
@@ -13,7 +13,7 @@ use crate::record::{self, MARKER, Record};
 
 /// The first bytes of a file.
 pub const MAGIC: [u8; 8] = *b"SKALDWAL";
-/// Bytes of a file before its first record.
+/// Size of the header that precedes the first record.
 pub const HEADER_BYTES: usize = 16;
 
 /// The header of a file with `salt`.
@@ -25,18 +25,18 @@ pub fn header(salt: u32) -> [u8; HEADER_BYTES] {
     header
 }
 
-/// What a file holds, in its order.
+/// An item of a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// A whole record.
+    /// An intact record.
     Record(Record),
-    /// Bytes that are no record, with a valid record behind them: damage.
+    /// Damage: invalid bytes that are followed by a valid record.
     Skipped(Range<usize>),
-    /// Bytes at the end that are no record: a write that a crash interrupted.
+    /// Invalid bytes at the end, from a write that a crash interrupted.
     TornTail(Range<usize>),
 }
 
-/// Walks over the content of one file.
+/// Iterator over the content of one file.
 #[derive(Debug)]
 pub struct Scan {
     bytes: Bytes,
@@ -45,14 +45,14 @@ pub struct Scan {
 }
 
 impl Scan {
-    /// Over all of `bytes`, the content of a file with `salt` (its name carries it, so that a damaged
-    /// header loses nothing).
+    /// Scans `bytes`, the content of a file with `salt`. The salt comes from the file name, so a damaged header loses
+    /// no records.
     pub fn new(bytes: Bytes, salt: u32) -> Self {
         let whole = bytes.get(..HEADER_BYTES) == Some(&header(salt)[..]);
         Self { bytes, salt, at: if whole { HEADER_BYTES } else { 0 } }
     }
 
-    /// The next place behind `self.at` where a record begins that is whole.
+    /// Offset of the next intact record after `self.at`.
     fn resync(&self) -> Option<usize> {
         let from = self.at + 1;
         let rest = self.bytes.get(from..)?;
@@ -99,12 +99,12 @@ mod tests {
 
     const SALT: u32 = 9;
 
-    /// Scans header + records 1, 2, 3 after `damage`; says which records came and what else.
+    /// Builds a file with records 1, 2 and 3, applies `damage`, and compares the scan with `expect`.
     fn check(damage: impl FnOnce(&mut Vec<u8>, [usize; 4]), expect: &str) {
         let mut file = header(SALT).to_vec();
         let mut ends = [file.len(), 0, 0, 0];
         for number in 1..=3u64 {
-            // The content of another record as a batch: resynchronising must not find it.
+            // One batch contains a record with another salt, which resynchronisation must not find.
             let inner = written(&sample(99, &[b"never"]), SALT + 1);
             let record = Record { batches: vec![inner.into(), Bytes::from_static(b"rest")], ..sample(number, &[]) };
             file.extend(written(&record, SALT));

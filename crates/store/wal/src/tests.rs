@@ -1,4 +1,4 @@
-//! The log over disks: what an acknowledgement is worth when the power goes.
+//! Tests of the WAL on real and simulated disks: acknowledged records must survive a power cut.
 
 mod crash;
 mod failures;
@@ -24,7 +24,7 @@ fn open(disk: &impl AsDisk) -> Recovered {
     WalDir::open(disk.arc(), Path::new(DIR), new_writer, 7).unwrap()
 }
 
-/// Disks are cheap to clone; the log wants them behind an `Arc`.
+/// Converts a disk to the `Arc` that the WAL needs. Disks are cheap to clone.
 trait AsDisk {
     fn arc(&self) -> Arc<dyn Disk>;
 }
@@ -57,7 +57,7 @@ fn numbers(dir: &WalDir, files: &[u64]) -> (Vec<u64>, FileReport) {
     (found, sum)
 }
 
-/// A log whose applied records are seen.
+/// A WAL that records its applied appends and its rotations.
 struct Rig {
     wal: Wal,
     applied: Arc<Mutex<Vec<u64>>>,
@@ -65,7 +65,7 @@ struct Rig {
     bytes: Arc<AtomicUsize>,
 }
 
-/// Full from `limit` bytes on; remembers what ended.
+/// A fake memtable that is full at `limit` bytes and records its rotations.
 struct Table {
     bytes: Arc<AtomicUsize>,
     limit: usize,
@@ -102,7 +102,7 @@ impl Rig {
         Ok(self.rotated.lock().unwrap().pop().unwrap())
     }
 
-    /// Appends records that wait together, so that they form one group; says which were acknowledged.
+    /// Queues records together, so that they form one group. Returns which were acknowledged.
     fn append_group(&self, numbers: &[u64]) -> Vec<bool> {
         let (release, released) = mpsc::channel::<()>();
         block_on(async {
@@ -134,7 +134,7 @@ impl Rig {
     }
 }
 
-/// Lets a future run to its first wait.
+/// Polls a future once and asserts that it is pending.
 async fn poll_once<F: Future + ?Sized>(mut future: std::pin::Pin<&mut F>) {
     std::future::poll_fn(|cx| {
         assert!(future.as_mut().poll(cx).is_pending());

@@ -1,14 +1,13 @@
-//! The writing side: one thread that owns the open file, so that the order of appends, file changes
-//! and memtable changes is one order and needs no lock.
+//! The write side of the WAL. One thread owns the open file, so appends, file changes and memtable changes have a
+//! single order without locks.
 //!
-//! Appends that wait together are written together: one write, one fdatasync, then every one of
-//! them is applied (its rows enter the memtable) and answered. A rotation stands in the same queue:
-//! rows applied before it are in the files it returns, rows after it are not. That is what makes
-//! "exactly these files hold this memtable" true.
+//! Appends that are queued together form a group, with one write and one fdatasync. Each is then applied (its rows
+//! enter the memtable) and acknowledged. Rotations use the same queue, so the files of a rotation contain exactly the
+//! rows applied before it.
 //!
-//! Failures: a failed write is cut off again and the file goes on; a failed fdatasync is never
-//! repeated on its file, whose later bytes the kernel may have dropped: its pushes fail and a new
-//! file is begun. Nothing is applied that was not made durable.
+//! After a failed write, the file is truncated and stays in use. A failed fdatasync is never retried, because the
+//! kernel may have dropped the dirty pages: the group fails and a new file is started. A record is applied only after
+//! it is durable.
 
 mod thread;
 
@@ -22,42 +21,42 @@ use tokio::sync::{mpsc, oneshot};
 use crate::{WalDir, record::EncodedRecord};
 use thread::Writer;
 
-/// Appends that may wait in the queue: a group is rarely longer than the pushes that arrive during
-/// one fdatasync; beyond it callers wait in turn.
+/// Capacity of the queue; callers wait when it is full. A group is rarely longer than the pushes that arrive during one
+/// fdatasync.
 const QUEUE_RECORDS_MAX: usize = 1024;
-/// When an append is answered.
+/// Point at which an append is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncMode {
     /// After fdatasync: an acknowledged push survives a power cut.
     Always,
-    /// After the write; fdatasync happens at [`Wal::sync`]. A power cut loses what came since.
+    /// After the write. [`Wal::sync`] calls fdatasync, and a power cut loses the appends since the last one.
     Interval,
 }
 
-/// How the log is written.
+/// Options of the writer.
 #[derive(Clone, Copy, Debug)]
 pub struct WalOptions {
-    /// When an append is answered.
+    /// Point at which an append is acknowledged.
     pub sync: SyncMode,
-    /// A new file is begun once one has this many bytes: replay reads files whole.
+    /// Size at which a new file is started. Replay reads each file into memory as a whole.
     pub file_bytes_max: u64,
 }
 
-/// Why an append was not acknowledged. Its rows may come back at a restart all the same.
+/// Failure of an append. Its rows may still reappear after a restart.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
-    /// No room; later appends work as soon as there is.
+    /// The disk is full. Appends succeed again as soon as there is space.
     #[error("no space left for the write-ahead log")]
     DiskFull,
     /// The disk failed.
     #[error("cannot write the write-ahead log: {0}")]
     Failed(String),
-    /// The log is closed.
+    /// The WAL is closed.
     #[error("the write-ahead log is closed")]
     Closed,
 }
 
-/// What a rotation found: the files of the memtable that ended, and the first one of the next.
+/// Result of a rotation: the files of the finished memtable, and the first file of the next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rotated {
     /// File numbers, ascending.
@@ -66,24 +65,24 @@ pub struct Rotated {
     pub active_from: u64,
 }
 
-/// Counters since the start.
+/// Counters since startup.
 #[derive(Debug, Default)]
 pub struct WalStats {
     /// Records acknowledged.
     pub records: AtomicU64,
-    /// Their bytes with frames.
+    /// Size of those records, including frames.
     pub bytes: AtomicU64,
     /// Groups written.
     pub groups: AtomicU64,
-    /// Failures of fdatasync or of syncing the directory.
+    /// Failed syncs of a file or of the directory.
     pub sync_failures: AtomicU64,
     /// Groups that failed because the disk was full.
     pub disk_full: AtomicU64,
-    /// Groups that failed in a write for another reason.
+    /// Groups whose write failed for another reason.
     pub write_failures: AtomicU64,
 }
 
-/// A handle of the writing thread; cheap to clone.
+/// Handle of the writer thread. Cheap to clone.
 #[derive(Clone)]
 pub struct Wal {
     commands: mpsc::Sender<Command>,
@@ -92,12 +91,12 @@ pub struct Wal {
 
 type Applied = Box<dyn FnOnce() + Send>;
 
-/// The memtable's side of the log. Called on the writing thread, so in one order with the records
-/// that are applied.
+/// Callbacks to the owner of the memtable. They run on the writer thread, in order with the applied records.
 pub trait Owner: Send {
-    /// True when the memtable should end before records of `bytes` (0: none) enter it.
+    /// Returns true if the memtable should be frozen before `bytes` more are added. `bytes` is 0 for the check after a
+    /// group.
     fn is_full(&mut self, bytes: usize) -> bool;
-    /// The memtable has ended: everything applied so far is in these files, and nothing else is.
+    /// Freezes the memtable. The files contain exactly the records applied since the previous rotation.
     fn rotated(&mut self, rotated: Rotated);
 }
 
@@ -117,11 +116,11 @@ enum Command {
 }
 
 impl Wal {
-    /// Starts the writing thread. `active` are the files that already belong to the memtable being
-    /// filled (see [`crate::Recovered::active`]); new records go to new files.
+    /// Starts the writer thread. `active` lists the existing files of the active memtable (see
+    /// [`crate::Recovered::active`]). New records go to new files.
     ///
     /// # Errors
-    /// When the system gives no thread.
+    /// If the thread cannot be spawned.
     pub fn start(dir: Arc<WalDir>, active: Vec<u64>, options: WalOptions, owner: Box<dyn Owner>) -> io::Result<Self> {
         let (commands, receiver) = mpsc::channel(QUEUE_RECORDS_MAX);
         let stats = Arc::new(WalStats::default());
@@ -130,11 +129,11 @@ impl Wal {
         Ok(Self { commands, stats })
     }
 
-    /// Makes a record durable, then runs `applied` on the writing thread, then returns. A caller that
-    /// goes away does not stop either.
+    /// Makes a record durable, then runs `applied` on the writer thread. Once the record is queued, dropping the future
+    /// cancels neither step.
     ///
     /// # Errors
-    /// See [`AppendError`]; `applied` has not been run then.
+    /// See [`AppendError`]. `applied` has not run in that case.
     pub async fn append(
         &self,
         record: EncodedRecord,
@@ -146,8 +145,8 @@ impl Wal {
         done.await.unwrap_or(Err(AppendError::Closed))
     }
 
-    /// Ends the current memtable: [`Owner::rotated`] has been called when this returns. Appends before
-    /// this call belong to it, appends after it to the next.
+    /// Ends the active memtable and returns after [`Owner::rotated`] has run. Earlier appends belong to that memtable,
+    /// and later ones to the next.
     ///
     /// # Errors
     /// [`AppendError::Closed`].
@@ -157,16 +156,16 @@ impl Wal {
         done.await.map_err(|_| AppendError::Closed)
     }
 
-    /// Makes everything written so far durable; for [`SyncMode::Interval`].
+    /// Makes all writes so far durable. Needed only in [`SyncMode::Interval`].
     pub async fn sync(&self) {
         let (reply, done) = oneshot::channel();
         if self.commands.send(Command::Sync(reply)).await.is_ok() {
-            // The thread answers or has ended; either way there is nothing left to wait for.
+            // An error means that the thread has exited, so there is nothing to wait for.
             let _ = done.await;
         }
     }
 
-    /// Ends the thread after everything queued before; later calls fail with [`AppendError::Closed`].
+    /// Stops the thread after the queued commands. Later calls fail with [`AppendError::Closed`].
     pub async fn close(&self) {
         let (reply, done) = oneshot::channel();
         if self.commands.send(Command::Close(reply)).await.is_ok() {
@@ -174,7 +173,7 @@ impl Wal {
         }
     }
 
-    /// Holds the writing thread in `hold`, so that a test can queue appends which then form a group.
+    /// Blocks the writer thread in `hold`, so that a test can queue appends that form one group.
     #[cfg(test)]
     pub(crate) async fn hold(&self, hold: impl FnOnce() + Send + 'static) {
         let (reply, done) = oneshot::channel();
@@ -183,7 +182,7 @@ impl Wal {
         }
     }
 
-    /// Counters.
+    /// Counters since startup.
     pub fn stats(&self) -> &WalStats {
         &self.stats
     }

@@ -1,4 +1,4 @@
-//! Reading again what an earlier process wrote.
+//! Replay of the files that a previous process wrote.
 
 use bytes::Bytes;
 
@@ -8,26 +8,26 @@ use crate::{
     scan::{Found, Scan},
 };
 
-/// What replaying one file found.
+/// Statistics of replaying one file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FileReport {
-    /// Whole records.
+    /// Intact records.
     pub records: u64,
-    /// Damaged places that were skipped.
+    /// Damaged regions that were skipped.
     pub skipped: u64,
-    /// Bytes in them.
+    /// Total size of those regions.
     pub skipped_bytes: u64,
-    /// Bytes of an interrupted last write that were cut.
+    /// Size of the torn tail that was truncated.
     pub torn_bytes: u64,
 }
 
 impl WalDir {
-    /// Hands the records of a file that an earlier process wrote to `each`, in their order, after
-    /// making durable that they are there: a repeated push may be answered because of them.
+    /// Passes the records of a file to `each`, in order. The file is synced first, because a retried push may be
+    /// acknowledged on the strength of these records.
     ///
     /// # Errors
-    /// When the disk refuses. Damage in the content is no error, see [`FileReport`]. A file that is
-    /// gone counts as empty.
+    /// If the disk fails. Damaged content is not an error, see [`FileReport`]. An unknown file number counts as an
+    /// empty file.
     pub fn replay(&self, number: u64, each: &mut dyn FnMut(Record)) -> Result<FileReport, WalError> {
         let mut report = FileReport::default();
         let Some((salt, _)) = self.state.lock().files.get(&number).copied() else { return Ok(report) };

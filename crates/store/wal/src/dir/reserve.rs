@@ -1,5 +1,6 @@
-//! Replacing the manifest, be the disk full: for that a reserve is held back, and where it is used up nothing
-//! is appended.
+//! Replacement of the manifest, which must work even on a full disk.
+//!
+//! A reserve file holds space for that. While the reserve is released, appends are rejected.
 
 use std::io;
 
@@ -8,19 +9,19 @@ use parking_lot::RwLockReadGuard;
 use super::{MANIFEST, WalDir, WalError};
 use crate::manifest::Manifest;
 
-/// Name under which a new manifest is written before it is renamed.
+/// Temporary name of a new manifest, before it is renamed.
 const MANIFEST_NEW: &str = "writer.new";
-/// Name of a file without meaning: where the disk is full it goes, and the manifest has its room.
+/// Name of the reserve file. On a full disk it is removed to make space for the manifest.
 const RESERVE: &str = "reserve";
-/// Its size. A manifest has a line of some 100 bytes for each memtable on its way into the bucket.
+/// Size of the reserve file. A manifest has a line of about 100 bytes for each uncommitted memtable.
 const RESERVE_BYTES: usize = 64 << 10;
 
 impl WalDir {
-    /// Puts `manifest` durably in the place of the one before.
+    /// Replaces the manifest durably.
     pub(super) fn write_manifest(&self, manifest: &Manifest) -> Result<(), WalError> {
         match self.replace_manifest(manifest) {
             Err(WalError::Io { source, .. }) if is_full(&source) => {
-                // From here on nobody appends, so the room is there for the manifest.
+                // Block appends first, so that the freed space goes to the manifest.
                 let mut reserve_released = self.reserve_released.write();
                 *reserve_released = true;
                 let _ = self.disk.remove(&self.path.join(RESERVE));
@@ -30,8 +31,10 @@ impl WalDir {
         }
     }
 
-    /// Leave to append, to be held meanwhile; `None` as long as there is no room for the reserve. The
-    /// holder must not take the lock of the state: whoever has it may wait for the end of an append.
+    /// Returns a guard to hold during an append, or `None` while there is no space for the reserve.
+    ///
+    /// The holder must not lock `state`. That could deadlock with a thread that holds `state` and waits for the append
+    /// to end.
     pub(crate) fn append_guard(&self) -> Option<RwLockReadGuard<'_, bool>> {
         let reserve_released = self.reserve_released.read();
         if !*reserve_released {
@@ -42,7 +45,7 @@ impl WalDir {
         Some(self.reserve_released.read()).filter(|reserve_released| !**reserve_released)
     }
 
-    /// Holds the reserve back, or notes that there is no room for it.
+    /// Creates the reserve file if necessary, or records that there is no space for it.
     pub(super) fn take_reserve(&self) {
         let mut reserve_released = self.reserve_released.write();
         let path = self.path.join(RESERVE);
@@ -56,13 +59,13 @@ impl WalDir {
                 _ => {}
             }
             let mut file = self.disk.create(&path)?;
-            // Zeros could be a hole, which takes no room.
+            // Zeros could be stored as a hole, which reserves no space.
             file.append(&[0x5a; RESERVE_BYTES])?;
             file.sync_data()
         };
         let taken = write();
         if let Err(error) = &taken {
-            // A part of it would only be in the way.
+            // A partial reserve would only waste space.
             let _ = self.disk.remove(&path);
             tracing::warn!(%error, "no room for the reserve of the write-ahead log, it takes no records");
         }
@@ -86,7 +89,7 @@ impl WalDir {
     }
 }
 
-/// True when an error says that there is no room.
+/// Returns true if `error` means that the disk or the quota is full.
 pub(crate) fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }

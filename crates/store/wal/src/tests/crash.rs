@@ -1,7 +1,7 @@
-//! Seeded histories of appends, freezes and commits, each cut by a crash at a random operation of
-//! the disk. The checker holds the acknowledged pushes against what a restart finds. That it would
-//! notice a missing fdatasync or a missing sync of the directory is shown with disks that only
-//! pretend to do them.
+//! Seeded histories of appends, freezes and commits, each ended by a crash at a random disk operation.
+//!
+//! The checker compares the acknowledged pushes with the recovered ones. Disks that only pretend to sync prove that it
+//! would catch a missing fdatasync or directory sync.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,28 +22,28 @@ impl Random {
     }
 }
 
-/// What must be true of the next restart.
+/// Expected state after the next restart.
 #[derive(Default)]
 struct Oracle {
     /// Acknowledged pushes whose rows are not in the bucket.
     acknowledged: BTreeSet<u64>,
-    /// Pushes whose answer was an error, or that were never answered.
+    /// Pushes that failed or got no response.
     uncertain: BTreeSet<u64>,
-    /// Rows of frozen memtables by sequence number, as memory had them.
+    /// Rows that each frozen memtable had in memory, by sequence number.
     frozen: BTreeMap<u64, Vec<u64>>,
-    /// Pushes in the memtable being filled.
+    /// Pushes in the active memtable.
     active: Vec<u64>,
     committed: u64,
 }
 
-/// One life of a process over `disk`, until the disk stops; checks what it finds first.
+/// Recovers from `disk`, checks the result against the oracle, then runs until the disk stops.
 fn run_process(disk: &SimDisk, oracle: &mut Oracle, random: &mut Random, next: &mut u64) -> Result<(), String> {
     let recovered = open(disk);
     let mut found = BTreeSet::new();
     for frozen in &recovered.frozen {
         let (rows, _) = numbers(&recovered.dir, &frozen.files);
         if let Some(expect) = oracle.frozen.get(&frozen.seq) {
-            // Rows of unanswered pushes may appear in addition, those that memory had may not vanish.
+            // Rows of unacknowledged pushes may appear, but rows that were in memory must not vanish.
             let missing = expect.iter().any(|n| !rows.contains(n));
             let extra = rows.iter().any(|n| !expect.contains(n) && !oracle.uncertain.contains(n));
             if missing || extra {
@@ -65,7 +65,7 @@ fn run_process(disk: &SimDisk, oracle: &mut Oracle, random: &mut Random, next: &
     if report.skipped > 0 {
         return Err("a crash is no damage".to_owned());
     }
-    // A restart serves what it found: from now on those rows may not vanish either.
+    // Recovered rows are served to readers, so from now on they must not vanish either.
     oracle.acknowledged.extend(&found);
     oracle.uncertain.clear();
     oracle.frozen = recovered.frozen.iter().map(|f| (f.seq, numbers(&recovered.dir, &f.files).0)).collect();
@@ -98,13 +98,13 @@ fn run_process(disk: &SimDisk, oracle: &mut Oracle, random: &mut Random, next: &
                         oracle.frozen.insert(frozen.seq, rows);
                         flushed.push(frozen.seq);
                     }
-                    // The files stay; whether they are frozen or active is open.
+                    // The files remain, but may be recovered as either frozen or active.
                     Err(_) => break,
                 }
             }
             _ => {
                 let Some(&seq) = flushed.first() else { continue };
-                // The object is in the bucket from here on, whatever the manifest will say.
+                // The object is now in the bucket, even if the manifest fails to record it.
                 let rows = oracle.frozen.get(&seq).cloned().unwrap_or_default();
                 rows.iter().for_each(|n| _ = oracle.acknowledged.remove(n));
                 if recovered.dir.record_committed(seq).is_err() {

@@ -1,4 +1,4 @@
-//! One failure at a time: full disk, failing fdatasync, damage, a second process.
+//! Tests of single failures: a full disk, a failing fdatasync, damage, a second process.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -61,7 +61,7 @@ fn a_full_disk_rejects_appends_and_recovers() {
     let recovered = open(&disk);
     let rig = Rig::start(&recovered, SyncMode::Always);
     assert!(block_on(rig.append(1)));
-    // Room for a part of the next record: the rest must be cut off again.
+    // Only part of the next record fits, and that part must be truncated.
     disk.set_capacity(Some(disk.used_bytes() + 30));
     assert!(!block_on(rig.append(2)));
     assert_eq!(rig.wal.stats().disk_full.load(Relaxed), 1);
@@ -88,19 +88,19 @@ fn on_a_full_disk_the_manifest_has_the_room_of_the_reserve() {
     assert!(!block_on(rig.append(2)));
     recovered.dir.record_frozen(rotated.files, rotated.active_from, 1).unwrap();
     assert_eq!(reserved(), 0);
-    // What is left of it is for the manifest, not for pushes.
+    // The freed space is for the manifest, not for pushes.
     assert!(!block_on(rig.append(3)));
     recovered.dir.record_committed(1).unwrap();
-    // The files that went have made room for the next reserve.
+    // Removing the committed files made space for a new reserve.
     assert_eq!((recovered.dir.manifest().committed, reserved()), (1, 64 << 10));
-    // Without one nothing can be recorded, and nothing is lost by that.
+    // Without a reserve the manifest cannot be updated, but nothing is lost.
     disk.remove(&Path::new(DIR).join("reserve")).unwrap();
     disk.set_capacity(Some(disk.used_bytes()));
     let before = recovered.dir.manifest();
     assert!(recovered.dir.record_frozen(vec![], 9, 2).is_err());
     assert_eq!(recovered.dir.manifest(), before);
     assert!(!block_on(rig.append(4)));
-    // With room for everything the next push takes the reserve back first.
+    // Once there is space, the next push first restores the reserve.
     disk.set_capacity(None);
     assert!(block_on(rig.append(5)));
     assert_eq!(reserved(), 64 << 10);
@@ -122,7 +122,7 @@ fn a_divided_memtable_is_found_divided_by_the_next_start() {
     };
     let expect = [part(1, 11, &[1], 0, 499), part(2, 12, &[1], 500, u64::MAX), part(3, 10, &[2], 0, u64::MAX)];
     assert_eq!(dir.split_frozen(1, 500, [11, 12]).unwrap(), expect);
-    // A number without rows before it, and a memtable that is not there, change nothing.
+    // A split with an empty half and a split of an unknown memtable change nothing.
     assert_eq!(dir.split_frozen(2, 500, [13, 14]).unwrap(), expect[1..]);
     assert_eq!(dir.split_frozen(9, 500, [13, 14]).unwrap(), []);
     dir.record_committed(1).unwrap();

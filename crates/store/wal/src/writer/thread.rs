@@ -11,14 +11,14 @@ use tokio::sync::mpsc;
 use super::{Append, AppendError, Command, Owner, Rotated, SyncMode, WalOptions, WalStats};
 use crate::{WalDir, dir::is_full, scan::HEADER_BYTES};
 
-/// A group ends at this size, so that the first append of a group is not held up by the last.
+/// Size at which a group is closed, so that its last append does not delay its first for too long.
 const GROUP_BYTES_MAX: usize = 16 << 20;
 
 pub(super) struct Writer {
     dir: Arc<WalDir>,
     options: WalOptions,
     owner: Box<dyn Owner>,
-    /// Files of the memtable being filled.
+    /// Files of the active memtable.
     files: Vec<u64>,
     current: Option<OpenFile>,
     stats: Arc<WalStats>,
@@ -28,7 +28,7 @@ struct OpenFile {
     file: Box<dyn DiskFile>,
     number: u64,
     salt: u32,
-    /// Bytes that belong to acknowledged groups.
+    /// Length of the file up to the last acknowledged group.
     len: u64,
 }
 
@@ -136,7 +136,7 @@ impl Writer {
             .zip(&frames)
             .flat_map(|(append, frame)| std::iter::once(&frame[..]).chain(append.record.pieces()))
             .collect();
-        // Nothing below takes the directory's own lock, whose holder may be waiting for this one.
+        // The directory's state must not be locked while this guard is held: its holder may be waiting for the guard.
         let Some(guard) = self.dir.append_guard() else {
             self.current = Some(open);
             self.stats.disk_full.fetch_add(1, Relaxed);
@@ -151,7 +151,7 @@ impl Writer {
         if self.options.sync == SyncMode::Always
             && let Err(error) = open.file.sync_data()
         {
-            // Best effort: whether or not the cut succeeds, these pushes were not acknowledged.
+            // Best effort. These pushes are not acknowledged, whether or not the truncation succeeds.
             let _ = open.file.truncate(open.len);
             self.stats.sync_failures.fetch_add(1, Relaxed);
             return Err(classify(&error));
@@ -185,13 +185,13 @@ impl Writer {
         self.owner.rotated(rotated);
     }
 
-    /// The current file gets no more records.
+    /// Closes the current file.
     fn end_file(&mut self) {
         self.sync_current();
         self.current = None;
     }
 
-    /// In [`SyncMode::Always`] everything is synced already.
+    /// Syncs the current file, unless [`SyncMode::Always`] has already done so.
     fn sync_current(&mut self) {
         if self.options.sync == SyncMode::Always {
             return;
