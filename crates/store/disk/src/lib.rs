@@ -1,12 +1,11 @@
-//! The local disk, reduced to the operations whose order durability depends on.
+//! The local disk, reduced to the operations whose order matters for durability.
 //!
-//! The WAL and the filesystem object store write through [`Disk`], so that the code that ships also
-//! runs over [`SimDisk`], which on a crash forgets every write and directory entry that was not
-//! synced. [`RealDisk`] is the operating system. Calls block: async code wraps them in
-//! `spawn_blocking` or owns a thread.
+//! The WAL and the filesystem object store write through [`Disk`]. [`RealDisk`] is the operating system. [`SimDisk`]
+//! runs the same production code in tests, and on a crash loses every write and directory entry that was not synced.
+//! All calls block, so async code uses the blocking pool or its own thread.
 //!
-//! What the trait promises is what POSIX promises and no more: syncing a file makes its bytes
-//! durable, not its name; syncing a directory makes the names in it durable, not their bytes.
+//! The trait guarantees no more than POSIX. Syncing a file makes its bytes durable, but not its name. Syncing a
+//! directory makes the names in it durable, but not their bytes.
 mod real;
 mod sim;
 
@@ -17,84 +16,82 @@ use std::path::Path;
 pub use real::RealDisk;
 pub use sim::{Loss, SimDisk};
 
-/// The operations on a file system. All paths are handed to the operating system as they are.
+/// File system operations. Paths are passed to the operating system unchanged.
 ///
-/// Errors are [`io::Error`]s with the kinds of `std::fs`: `NotFound`, `AlreadyExists`,
-/// `StorageFull` and so on. A failed operation may have happened in part; what is on disk then is
-/// unknown until read.
+/// Errors are [`io::Error`]s with the kinds of `std::fs`: `NotFound`, `AlreadyExists`, `StorageFull` and so on. A
+/// failed operation may have had a partial effect, so the state on disk is unknown until it is read.
 pub trait Disk: Send + Sync + 'static {
-    /// Creates `dir` and every missing parent. On return all of them exist durably: the parents of
-    /// the created ones have been synced, and that of `dir` even if nothing was missing.
+    /// Creates `dir` and any missing parents, durably. It syncs the parent of each new directory, and the parent of
+    /// `dir` even if nothing was missing.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
 
-    /// Creates a new, empty file, open for appending and reading; `AlreadyExists` if the name is
-    /// taken. The name is durable only after [`Disk::sync_dir`] on its directory.
+    /// Creates an empty file and opens it for appending and reading. Fails with `AlreadyExists` if the name is taken.
+    /// The name is durable only after [`Disk::sync_dir`] on its directory.
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
     /// Opens an existing file for appending and reading.
     fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
-    /// The whole content of a file.
+    /// Reads a whole file.
     fn read(&self, path: &Path) -> io::Result<Vec<u8>>;
 
-    /// Size and age of a file or directory.
+    /// Returns the size and modification time of a file or directory.
     fn metadata(&self, path: &Path) -> io::Result<Metadata>;
 
-    /// The entries of a directory, sorted by the bytes of their names. Names that are not UTF-8
-    /// are left out: nothing here creates such.
+    /// Lists a directory, sorted bytewise by name. Names that are not UTF-8 are skipped; Skald never creates them.
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>>;
 
-    /// Moves a file, atomically replacing what was at `to`. Durable after both directories are synced.
+    /// Moves a file, atomically replacing any file at `to`. Durable after both directories are synced.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Gives a file a second name; `AlreadyExists` if `to` is taken. Atomic, hence the way to
-    /// publish a file under a name that must never be overwritten.
+    /// Gives a file a second name. Fails with `AlreadyExists` if `to` is taken. It is atomic, so it can publish a file
+    /// under a name that must never be overwritten.
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Removes one name of a file. Durable after [`Disk::sync_dir`]; until then the name may come back.
+    /// Removes one name of a file. A crash may bring the name back until [`Disk::sync_dir`] is called.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
     /// Makes the names in `dir` durable: creations, renames, links and removals.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 
-    /// Takes the exclusive lock of a directory, held until the returned value is dropped or the
-    /// process ends; `WouldBlock` if another process (or another holder in this one) has it.
+    /// Locks a directory exclusively, until the guard is dropped or the process exits. Fails with `WouldBlock` if
+    /// another process, or another holder in this one, has the lock.
     fn lock_dir(&self, dir: &Path) -> io::Result<DirLock>;
 }
 
-/// An open file: bytes are only ever added at the end or cut off there.
-// There is no `is_empty`: `len` asks the disk and may fail.
+/// An open file, which can only be appended to or truncated.
+// There is no `is_empty`, because `len` does I/O and may fail.
 #[allow(clippy::len_without_is_empty)]
 pub trait DiskFile: Send + Sync {
-    /// Writes all of `bytes` at the end. After an error any prefix of them may have been written:
-    /// the caller truncates to the length it knows, or gives the file up.
+    /// Appends all of `bytes`. After an error any prefix of them may have been written, so the caller must truncate to
+    /// a known length or abandon the file.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
-    /// Writes all of `pieces`, one after the other, at the end; after an error as [`DiskFile::append`].
+    /// Appends all of `pieces`, in order. Errors are as for [`DiskFile::append`].
     fn append_vectored(&mut self, pieces: &[&[u8]]) -> io::Result<()> {
         pieces.iter().try_for_each(|piece| self.append(piece))
     }
 
-    /// Makes everything appended so far durable. After an error the bytes since the last success
-    /// may be lost even if a later call succeeds: never retry on the same file, write a new one.
+    /// Makes all appended bytes durable. After an error, the bytes since the last successful sync may be lost even if a
+    /// later call succeeds. Never retry on the same file; write a new one.
     fn sync_data(&mut self) -> io::Result<()>;
 
-    /// Fills `buf` from byte `offset` on; `UnexpectedEof` if the file ends before.
+    /// Fills `buf` from `offset`. Fails with `UnexpectedEof` if the file is too short.
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()>;
 
     /// Length in bytes.
     fn len(&self) -> io::Result<u64>;
 
-    /// Cuts the file to `len` bytes. Durable after [`DiskFile::sync_data`].
+    /// Truncates the file to `len` bytes. Durable after [`DiskFile::sync_data`].
     fn truncate(&mut self, len: u64) -> io::Result<()>;
 }
 
-/// What [`Disk::metadata`] tells.
+/// Result of [`Disk::metadata`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Metadata {
-    /// Length in bytes; for a directory without meaning.
+    /// Length in bytes. Meaningless for a directory.
     pub len: u64,
-    /// Last modification, in milliseconds since 1970 by the clock of the file system.
+    /// Time of the last modification by the file system's clock, in milliseconds since the epoch.
     pub modified_ms: i64,
     /// Whether it is a directory.
     pub is_dir: bool,
@@ -109,7 +106,7 @@ pub struct DirEntry {
     pub is_dir: bool,
 }
 
-/// The exclusive lock of a directory; dropping it lets go.
+/// Exclusive lock of a directory, released on drop.
 #[must_use = "dropping the lock releases the directory"]
 pub struct DirLock {
     _guard: Box<dyn Any + Send + Sync>,
@@ -127,7 +124,7 @@ impl std::fmt::Debug for DirLock {
     }
 }
 
-/// Name of the file that carries the lock of a data directory.
+/// Name of the lock file in a data directory.
 pub const LOCK_FILE: &str = "LOCK";
 
 #[cfg(test)]

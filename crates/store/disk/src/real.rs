@@ -1,7 +1,7 @@
 //! The operating system's file system.
 //!
-//! Thin on purpose: every call is one or two system calls, and nothing is buffered between the
-//! caller and the kernel, so that what [`crate::SimDisk`] shows about an order of calls holds here.
+//! Deliberately thin: each call is one or two system calls, and nothing is buffered. Results that [`crate::SimDisk`]
+//! shows for an order of calls therefore hold here too.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, IoSlice, Write};
@@ -11,7 +11,7 @@ use std::time::UNIX_EPOCH;
 
 use crate::{DirEntry, DirLock, Disk, DiskFile, LOCK_FILE, Metadata};
 
-/// Pieces per system call: what Linux takes at most (`IOV_MAX`).
+/// Maximum number of slices per system call on Linux (`IOV_MAX`).
 const SLICES_MAX: usize = 1024;
 
 /// The disk of this machine.
@@ -20,8 +20,8 @@ pub struct RealDisk;
 
 impl Disk for RealDisk {
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
-        // The entry of an existing directory may not be durable either (another thread may be
-        // between its mkdir and its sync), so the chain is synced from the first existing parent.
+        // The entry of an existing directory may not be durable either, because another thread may be between its mkdir
+        // and its sync. So the chain is synced from the first existing parent.
         let mut created: Vec<PathBuf> = Vec::new();
         let mut missing = Vec::new();
         let mut at = Some(dir);
@@ -66,7 +66,7 @@ impl Disk for RealDisk {
 
     fn metadata(&self, path: &Path) -> io::Result<Metadata> {
         let meta = std::fs::metadata(path)?;
-        // A file system without times, or a time before 1970, counts as 1970: old.
+        // A missing time, or one before 1970, counts as 1970 and therefore as old.
         let age = meta.modified().ok().and_then(|t| t.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
         let modified_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
         Ok(Metadata { len: meta.len(), modified_ms, is_dir: meta.is_dir() })
@@ -111,7 +111,7 @@ impl Disk for RealDisk {
             }
             Err(TryLockError::Error(e)) => return Err(e),
         }
-        // For people only: the lock is the kernel's, the number says who holds it.
+        // The process id only tells operators which process holds the lock. The kernel enforces it.
         file.set_len(0)?;
         writeln!(file, "{}", std::process::id())?;
         Ok(DirLock::new(file))

@@ -1,13 +1,16 @@
-//! A disk in memory that forgets, on a crash, what was not synced.
+//! An in-memory disk that loses unsynced state on a crash.
 //!
-//! Every file has two contents and every directory two lists of names: what the running program
-//! sees, and what would be found after a power cut. Syncing copies the first to the second.
-//! [`SimDisk::crash`] goes back to the second, or, with [`Loss::Some`], to a seeded state between
-//! the two, since a kernel may have written any part of what it was not asked to write yet.
+//! Every file and directory has two versions: the current one, which the program sees, and the durable one, which
+//! survives a power cut. A sync copies the current version to the durable one. [`SimDisk::crash`] reverts to the
+//! durable version. With [`Loss::Some`] it picks a seeded state between the two, because a kernel may write back data
+//! before it is synced.
 //!
-//! Faults: a full disk, a failing sync (whose bytes are then lost for good, as on Linux, although
-//! the next sync succeeds), a stop after so many operations (to try every crash point), and a disk
-//! that lies about syncing, by which a test proves that it would notice a missing sync.
+//! The injectable faults are:
+//!
+//! - a full disk;
+//! - a failing sync, whose bytes are lost permanently although the next sync succeeds, as on Linux;
+//! - a stop after a number of operations, to try every crash point;
+//! - syncs without effect, to prove that a test would notice a missing sync.
 
 mod state;
 
@@ -20,45 +23,45 @@ use parking_lot::Mutex;
 use crate::{DirEntry, DirLock, Disk, DiskFile, Metadata};
 use state::State;
 
-/// What a crash takes.
+/// Data lost in a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// Everything that was not synced.
+    /// All unsynced data.
     Everything,
-    /// A seeded part of it: of each file a prefix of the unsynced bytes survives (so the last write
-    /// may be torn), of each directory a prefix of the unsynced changes.
+    /// A seeded part of the unsynced data. Each file keeps a prefix of its unsynced bytes, so the last write may be
+    /// torn. Each directory keeps a prefix of its unsynced changes.
     Some,
 }
 
-/// The simulated disk. Clones share it, as processes share a machine.
+/// The simulated disk. Clones share it, like processes on one machine.
 #[derive(Clone)]
 pub struct SimDisk {
     state: Arc<Mutex<State>>,
 }
 
 impl SimDisk {
-    /// An empty disk; `seed` decides what [`Loss::Some`] spares.
+    /// Creates an empty disk. `seed` determines which data survives [`Loss::Some`].
     pub fn new(seed: u64) -> SimDisk {
         SimDisk { state: Arc::new(Mutex::new(State::new(seed))) }
     }
 
-    /// Power cut and restart: unsynced state is lost, open files and locks are void (their use
-    /// fails), a pending [`SimDisk::stop_after`] is over. Faults set on the disk stay.
+    /// Simulates a power cut and a restart. Unsynced state is lost, open files and locks become invalid, and
+    /// [`SimDisk::stop_after`] is reset. Other faults stay set.
     pub fn crash(&self, loss: Loss) {
         self.state.lock().crash(loss);
     }
 
-    /// From now on every operation after the next `operations` fails, until [`SimDisk::crash`].
+    /// Allows `operations` more operations, then fails all of them until [`SimDisk::crash`].
     pub fn stop_after(&self, operations: u64) {
         self.state.lock().operations_left = Some(operations);
     }
 
-    /// Whether a [`SimDisk::stop_after`] has struck.
+    /// Returns true once the limit of [`SimDisk::stop_after`] is reached.
     pub fn is_stopped(&self) -> bool {
         self.state.lock().operations_left == Some(0)
     }
 
-    /// Operations performed so far that may change the disk, syncs included.
+    /// Number of mutating operations so far, including syncs.
     pub fn operations(&self) -> u64 {
         self.state.lock().operations
     }
@@ -68,33 +71,33 @@ impl SimDisk {
         self.state.lock().data_syncs
     }
 
-    /// Limits the bytes that all files together may hold (`None`: no limit). An append beyond it
-    /// writes what fits and fails with `StorageFull`; removing and truncating make room.
+    /// Limits the total size of all files, or removes the limit. An append beyond it writes as much as fits and fails
+    /// with `StorageFull`. Removing and truncating files frees space.
     pub fn set_capacity(&self, bytes: Option<u64>) {
         self.state.lock().capacity = bytes;
     }
 
-    /// Bytes held by all files.
+    /// Total size of all files.
     pub fn used_bytes(&self) -> u64 {
         self.state.lock().used
     }
 
-    /// The next sync of a file fails, and the bytes it should have made durable never become so.
+    /// Makes the next file sync fail. The bytes that it covered never become durable.
     pub fn fail_next_sync(&self) {
         self.state.lock().fail_next_sync = true;
     }
 
-    /// Whether syncs of files are acknowledged without effect.
+    /// Sets whether file syncs succeed without effect.
     pub fn lie_about_data_sync(&self, lie: bool) {
         self.state.lock().lie_data = lie;
     }
 
-    /// Whether syncs of directories are acknowledged without effect.
+    /// Sets whether directory syncs succeed without effect.
     pub fn lie_about_dir_sync(&self, lie: bool) {
         self.state.lock().lie_dir = lie;
     }
 
-    /// Flips one bit of a file, in what the program sees and in what a crash leaves.
+    /// Flips one bit of a file, in both its current and its durable content.
     pub fn flip_bit(&self, path: &Path, bit: u64) -> io::Result<()> {
         self.state.lock().flip_bit(path, bit)
     }
@@ -166,7 +169,7 @@ struct SimLock {
 impl Drop for SimLock {
     fn drop(&mut self) {
         let mut state = self.disk.state.lock();
-        // A crash has already let go, and the lock may be another's by now.
+        // A crash has already released the lock, and it may have a new holder.
         if state.epoch == self.epoch {
             state.locks.remove(&self.dir);
         }

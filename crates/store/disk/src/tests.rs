@@ -1,4 +1,4 @@
-//! The same promises on both disks, and what only the simulated one can show.
+//! Tests of the contract on both disks, and of crashes on the simulated one.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -64,7 +64,7 @@ fn both_disks_keep_the_contract() {
 
 #[test]
 fn a_crash_keeps_only_synced_state() {
-    // (bytes synced, name synced, what is found)
+    // (bytes synced, name synced, content after the crash)
     let table = [(true, true, Some(&b"abc"[..])), (false, true, Some(b"")), (true, false, None), (false, false, None)];
     for (data, name, found) in table {
         let disk = SimDisk::new(7);

@@ -1,4 +1,4 @@
-//! Inodes and directories of the simulated disk, each as the program sees it and as a crash leaves it.
+//! Inodes and directories of the simulated disk, each with a current and a durable version.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
@@ -13,7 +13,7 @@ pub(super) struct State {
     pub(super) locks: BTreeSet<PathBuf>,
     next_inode: u64,
     random: u64,
-    /// Counts crashes; a handle of an earlier epoch is void.
+    /// Number of crashes. Handles from an earlier epoch are invalid.
     pub(super) epoch: u64,
     pub(super) operations: u64,
     pub(super) operations_left: Option<u64>,
@@ -29,20 +29,20 @@ pub(super) struct State {
 struct Inode {
     data: Vec<u8>,
     stable: Vec<u8>,
-    /// Up to here `stable` has been offered what `data` holds; a failed sync moves it without copying.
+    /// Length of the prefix of `data` that is no longer dirty. A failed sync advances it without copying to `stable`.
     clean_len: usize,
     links: u32,
     modified_ms: i64,
 }
 
-/// One change of a directory: the name now means this file, or nothing.
+/// A directory change: a name and its new inode, or `None` if it was removed.
 type Change = (String, Option<u64>);
 
 #[derive(Default)]
 struct Dir {
     files: BTreeMap<String, u64>,
     stable: BTreeMap<String, u64>,
-    /// What happened to `files` since `stable` was written, in order.
+    /// Changes to `files` since the last sync, in order.
     unsynced: Vec<Change>,
 }
 
@@ -66,7 +66,7 @@ impl State {
         }
     }
 
-    /// Counts a changing operation, or refuses it on a stopped disk.
+    /// Counts a mutating operation, or fails if the disk has stopped.
     fn step(&mut self) -> io::Result<()> {
         match &mut self.operations_left {
             Some(0) => return Err(io::Error::other("the disk has stopped")),
@@ -77,7 +77,7 @@ impl State {
         Ok(())
     }
 
-    /// SplitMix64, below `bound` inclusive.
+    /// Returns a random number in `0..=bound`, from SplitMix64.
     fn pick(&mut self, bound: usize) -> usize {
         self.random = self.random.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut z = self.random;
@@ -106,7 +106,7 @@ impl State {
             *links.entry(*inode).or_default() += 1;
         }
         self.inodes.retain(|inode, _| links.contains_key(inode));
-        // In order of number: the seed alone decides.
+        // Sorted, so that the outcome depends only on the seed.
         let mut inodes: Vec<u64> = self.inodes.keys().copied().collect();
         inodes.sort_unstable();
         for number in inodes {
@@ -240,7 +240,7 @@ impl State {
         let lie = self.lie_data;
         let inode = self.inode(number);
         if fail {
-            // The kernel marks the pages clean and forgets them: a later sync has nothing to write.
+            // The kernel marks the pages clean without writing them, so a later sync skips them.
             inode.clean_len = inode.data.len();
             return Err(io::Error::other("simulated failure of a sync"));
         }
@@ -284,7 +284,7 @@ impl State {
     }
 
     fn inode(&mut self, number: u64) -> &mut Inode {
-        // An open file that was removed lives on, as on a real disk, until the next crash.
+        // As on a real disk, a removed file stays usable through open handles, until the next crash.
         self.inodes.entry(number).or_default()
     }
 
@@ -300,15 +300,14 @@ impl State {
         let inode = self.inode(number);
         inode.links = inode.links.saturating_sub(1);
         if inode.links == 0 {
-            // The bytes stay for open handles and for a crash that brings the name back.
+            // The bytes are kept for open handles, and for a crash that restores the name.
             self.used = self.used.saturating_sub(self.inodes[&number].data.len() as u64);
         }
     }
 }
 
 impl Inode {
-    /// Makes the content up to `len` what a crash leaves, except bytes that a failed sync gave up:
-    /// those are zeros.
+    /// Makes the first `len` bytes durable. Bytes lost by a failed sync become zeros.
     fn write_back(&mut self, len: usize) {
         self.stable.resize(self.clean_len.min(len), 0);
         self.stable.extend_from_slice(&self.data[self.clean_len.min(len)..len]);
