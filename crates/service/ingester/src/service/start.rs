@@ -17,7 +17,7 @@ use skald_model::CommitVector;
 use skald_ring::RingConfig;
 use skald_runtime::{Clock, blocking};
 use skald_server::Workers;
-use skald_wal::{Wal, WalDir, WalError, WalOptions};
+use skald_wal::{Recovered, Wal, WalDir, WalError, WalOptions};
 use tokio_util::sync::CancellationToken;
 
 use super::{Ingester, collector::SizeCollector};
@@ -164,28 +164,8 @@ impl Ingester {
             prepared: AtomicBool::new(prepared),
         });
 
-        let started_ns = shared.clock.now_ns();
-        metrics.replay_active.set(1);
-        let replayed = replay(&shared, recovered).await;
-        metrics.replay_active.set(0);
-        let (active, replayed) = replayed.inspect_err(|_| ingester.stop.cancel())?;
-        let millis = (shared.clock.now_ns() - started_ns) / 1_000_000;
-        metrics.replay_millis.set(millis);
-        metrics.replayed_records.inc_by(replayed.report.records);
-        metrics.corruptions.inc_by(replayed.report.skipped + replayed.malformed);
-        if replayed.files > 0 {
-            let report = replayed.report;
-            tracing::info!(
-                files = replayed.files,
-                records = report.records,
-                damaged_places = report.skipped,
-                damaged_bytes = report.skipped_bytes,
-                malformed_batches = replayed.malformed,
-                torn_bytes = report.torn_bytes,
-                millis,
-                "replayed the write-ahead log"
-            );
-        }
+        let active = replay_and_report(&shared, recovered).await.inspect_err(|_| ingester.stop.cancel())?;
+
         let options = WalOptions { sync: shared.settings.sync, file_bytes_max: shared.file_bytes_max() };
         let owner = TableOwner::new(shared.tables.clone(), shared.settings.memtable_bytes);
         let wal = Wal::start(shared.dir.clone(), active, options, Box::new(owner))?;
@@ -195,4 +175,32 @@ impl Ingester {
         ingester.lifecycler.activate();
         Ok(ingester)
     }
+}
+
+/// Replays the WAL, updates the metrics and logs a summary. Returns the files of the active memtable.
+async fn replay_and_report(shared: &Arc<Shared>, recovered: Recovered) -> Result<Vec<u64>, WalError> {
+    let metrics = &shared.metrics;
+    let started_ns = shared.clock.now_ns();
+    metrics.replay_active.set(1);
+    let replayed = replay(shared, recovered).await;
+    metrics.replay_active.set(0);
+    let (active, replayed) = replayed?;
+    let millis = (shared.clock.now_ns() - started_ns) / 1_000_000;
+    metrics.replay_millis.set(millis);
+    metrics.replayed_records.inc_by(replayed.report.records);
+    metrics.corruptions.inc_by(replayed.report.skipped + replayed.malformed);
+    if replayed.files > 0 {
+        let report = replayed.report;
+        tracing::info!(
+            files = replayed.files,
+            records = report.records,
+            damaged_places = report.skipped,
+            damaged_bytes = report.skipped_bytes,
+            malformed_batches = replayed.malformed,
+            torn_bytes = report.torn_bytes,
+            millis,
+            "replayed the write-ahead log"
+        );
+    }
+    Ok(active)
 }
