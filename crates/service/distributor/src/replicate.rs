@@ -156,7 +156,7 @@ struct Stream {
     tracker: QuorumTracker,
     lines: u64,
     bytes: u64,
-    refused: Option<(u16, String, String)>,
+    rejection: Option<(u16, String, String)>,
     failed: Option<String>,
 }
 
@@ -173,7 +173,7 @@ fn assign(
         let token = batch.labels().ring_token(tenant.as_str());
         let replicas = view.replicas_for_write(token).map_err(ReplicateError::Ring)?;
         let (lines, bytes) = (batch.len() as u64, batch.raw_bytes() as u64);
-        streams.push(Stream { tracker: replicas.tracker(), lines, bytes, refused: None, failed: None });
+        streams.push(Stream { tracker: replicas.tracker(), lines, bytes, rejection: None, failed: None });
         for instance in &replicas.targets {
             let assignment = match by_id.get(&instance.id) {
                 Some(&assignment) => assignment,
@@ -197,20 +197,19 @@ fn count_response(
 ) -> Result<usize, ReplicateError> {
     let mut reached = 0;
     let mut lost = Vec::new();
-    let refused = match &outcome {
+    let rejections = match &outcome {
         Ok(outcome) => &outcome.refused[..],
         Err(_) => &[],
     };
-    let mut refused = refused.iter().peekable();
+    let mut rejections = rejections.iter().peekable();
     for (position, &index) in assignment.batches.iter().enumerate() {
         let stream = &mut streams[index];
         let decided = stream.tracker.progress() != Progress::Pending;
-        let rejection = refused.next_if(|stream_error| stream_error.batch as usize == position);
+        let rejection = rejections.next_if(|rejection| rejection.batch as usize == position);
         let progress = match (&outcome, rejection) {
             (Ok(_), None) => stream.tracker.success(),
-            (Ok(_), Some(stream_error)) => {
-                stream.refused =
-                    Some((stream_error.status as u16, stream_error.reason.clone(), stream_error.message.clone()));
+            (Ok(_), Some(rejection)) => {
+                stream.rejection = Some((rejection.status as u16, rejection.reason.clone(), rejection.message.clone()));
                 stream.tracker.failure()
             }
             (Err(error), _) => {
@@ -231,11 +230,11 @@ fn count_response(
 fn quorum_error(lost: &[usize], streams: &[Stream]) -> ReplicateError {
     let first = &streams[lost[0]];
     // A rejection is more informative than a failed request, and a retry would hit it again.
-    let Some((status, reason, text)) = first.refused.clone() else {
+    let Some((status, reason, text)) = first.rejection.clone() else {
         return ReplicateError::Quorum(first.failed.clone().unwrap_or_default());
     };
-    let refused = || lost.iter().map(|&index| &streams[index]).filter(|stream| stream.refused.is_some());
-    let (lines, bytes) = (refused().map(|s| s.lines).sum(), refused().map(|s| s.bytes).sum());
+    let rejected = || lost.iter().map(|&index| &streams[index]).filter(|stream| stream.rejection.is_some());
+    let (lines, bytes) = (rejected().map(|s| s.lines).sum(), rejected().map(|s| s.bytes).sum());
     ReplicateError::Rejected { status, reason, text, lines, bytes }
 }
 

@@ -31,7 +31,7 @@ fn run(behaviours: [Behaviour; 3]) -> (Result<(), ReplicateError>, Vec<Bytes>) {
 #[test]
 fn a_quorum_of_each_stream_decides() {
     use Behaviour::{Fail, Reject, Silent, Store};
-    let refused = || {
+    let rejected = || {
         let (reason, text) = ("stream_limit".into(), "too many".into());
         Err(ReplicateError::Rejected { status: 429, reason, text, lines: 2, bytes: 8 })
     };
@@ -40,8 +40,8 @@ fn a_quorum_of_each_stream_decides() {
         ([Store, Store, Fail], Ok(()), 4),
         ([Store, Silent, Store], Ok(()), 4),
         ([Reject, Store, Store], Ok(()), 4),
-        ([Reject, Reject, Store], refused(), 2),
-        ([Reject, Fail, Store], refused(), 2),
+        ([Reject, Reject, Store], rejected(), 2),
+        ([Reject, Fail, Store], rejected(), 2),
     ];
     for (behaviours, expect, copies) in cases {
         let (outcome, stored) = run(behaviours);
