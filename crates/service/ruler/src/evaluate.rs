@@ -116,8 +116,8 @@ impl Group {
                     return Err(format!("templates ask more than {TEMPLATE_QUERIES_MAX} queries"));
                 }
                 Err(query) => {
-                    let answer = self.query(shared, index, &query, query_time).await.map_err(|error| error.to_string());
-                    answers.insert(query, answer);
+                    let result = self.query(shared, index, &query, query_time).await.map_err(|error| error.to_string());
+                    answers.insert(query, result);
                 }
             }
         };

@@ -57,7 +57,7 @@ enum Answer {
 #[derive(Deserialize)]
 struct Data {
     #[serde(flatten)]
-    answer: Answer,
+    result: Answer,
 }
 
 #[derive(Deserialize)]
@@ -138,7 +138,7 @@ fn parse_response(body: &[u8]) -> Result<Vec<Sample>, String> {
         let value = value.parse().map_err(|_| format!("'{value}' is not a number"))?;
         Ok(Sample { labels, value })
     };
-    match body.data.answer {
+    match body.data.result {
         Answer::Scalar((_, value)) => Ok(vec![sample(Labels::empty(), &value)?]),
         Answer::Vector(elements) => {
             elements.into_iter().map(|element| sample(Labels::from_pairs(element.metric), &element.value.1)).collect()
