@@ -7,7 +7,7 @@
 //!
 //! After a failed write, the file is truncated and stays in use. A failed fdatasync is never retried, because the
 //! kernel may have dropped the dirty pages: the group fails and a new file is started. A record is applied only after
-//! it is durable.
+//! it is written and, in [`SyncMode::Always`], synced.
 
 mod thread;
 
