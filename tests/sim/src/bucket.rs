@@ -1,4 +1,4 @@
-//! The bucket of a history: memory that checkers watch, and the ways in which it is reached.
+//! The simulated bucket: an in-memory store that the checkers observe, and each process's access to it.
 
 use std::{
     ops::Range,
@@ -18,7 +18,7 @@ use skald_catalog::{is_seal, keys};
 
 use crate::{checkers::Watch, variant::Variant};
 
-/// A bucket in memory that shows each change to the checkers.
+/// An in-memory bucket that reports each change to the checkers.
 pub(crate) struct Watched {
     pub(crate) memory: MemoryStore,
     pub(crate) watch: Arc<Mutex<Watch>>,
@@ -73,23 +73,23 @@ impl BlobStore for Watched {
     }
 }
 
-/// What keeps a process from the bucket.
+/// Faults of one process's connection to the bucket.
 #[derive(Default)]
 pub(crate) struct Link {
-    /// Nothing reaches it.
+    /// The connection is down, and every request fails.
     pub(crate) cut: AtomicBool,
-    /// The process stands still: whatever it was about to send goes out once it is awake.
+    /// The process is stalled. Its pending requests go out when it resumes.
     pub(crate) halted: AtomicBool,
 }
 
-/// How often a request of a process that stands still looks whether it is awake.
+/// Interval at which a request checks whether its stalled process has resumed.
 const AWAKE_LOOK: Duration = Duration::from_millis(50);
 
-/// How one process reaches the bucket.
+/// One process's access to the bucket.
 pub(crate) struct Access {
     pub(crate) bucket: Arc<dyn BlobStore>,
     pub(crate) link: Arc<Link>,
-    /// A bucket that keeps less than it promises, in variants that are to be caught.
+    /// Some broken variants make the bucket violate its contract.
     pub(crate) variant: Variant,
 }
 
@@ -105,7 +105,7 @@ impl Access {
         Ok(&self.bucket)
     }
 
-    /// The SEALs that stand right behind `keys` of logs.
+    /// Keys of the SEALs that directly follow the log objects among `keys`.
     async fn seals_behind(&self, keys: &[String]) -> Vec<String> {
         let mut seals = Vec::new();
         for key in keys {

@@ -1,5 +1,5 @@
-//! A collector that works as the compactor's does, but for one step: it deletes without committing a root
-//! first, so that a compactor whose commit was prepared before does not lose. For the variant that does so.
+//! Broken garbage collection for the variant `DeleteBeforeCommit`. It works like the compactor's but skips the fence
+//! root, so a commit that was prepared earlier does not lose.
 
 use std::{rc::Rc, sync::Arc};
 
@@ -11,11 +11,11 @@ use crate::{
     world::{GRACE, World},
 };
 
-/// Deletes garbage for the whole history.
+/// Deletes garbage throughout the history.
 pub(crate) async fn collector(world: Rc<World>) {
     while !world.over.get() {
         tokio::time::sleep(COLLECT_INTERVAL).await;
-        // What the bucket refuses is left for the next round.
+        // After a bucket error, the rest is left for the next round.
         let _ = round(&world).await;
     }
 }

@@ -1,4 +1,4 @@
-//! What goes wrong: crashes, lost disks, departures, false suspicion, restarts, requests that land late.
+//! Fault injection: crashes, lost disks, departures, false failure detection, restarts and delayed requests.
 
 use std::{rc::Rc, time::Duration};
 
@@ -10,7 +10,7 @@ use crate::{
     world::{COMPACTORS, GATEWAYS, HEARTBEAT, INGESTERS, World},
 };
 
-/// One ingester after the other gets into trouble, and out of it again.
+/// Makes one ingester after another fail and recover.
 pub(crate) async fn ingester_troubles(world: Rc<World>) {
     while !world.over.get() {
         world.idle(300..3_000).await;
@@ -23,7 +23,7 @@ pub(crate) async fn ingester_troubles(world: Rc<World>) {
                 world.ingesters[i].borrow_mut().crash();
                 world.tell(|| format!("{} dies", member::id(i)));
                 lose_disk(&world, i);
-                // Some stay away for long enough to be forgotten and, where anybody ever is, until nobody misses them.
+                // Some stay down long enough to be forgotten and, with replicas, until they no longer count as missing.
                 let forgets = world.ring.tolerated_failures() > 0;
                 let away = match world.dice(10) {
                     0 if forgets => 12_000..20_000,
@@ -36,13 +36,14 @@ pub(crate) async fn ingester_troubles(world: Rc<World>) {
             4..8 => {
                 let left = member::leave(&world, i).await;
                 world.idle(100..7_000).await;
-                // Whoever has flushed everything may come back with an empty disk.
+                // An ingester that has flushed everything may return with an empty disk.
                 if left && world.chance(30) {
                     world.ingesters[i].borrow_mut().replace_disk();
                 }
                 member::start(&world, i).await;
             }
-            // Somebody takes it for dead; it registers again with its next heartbeat, if it lives to see it.
+            // Another instance considers it dead. It registers again with its next heartbeat, if it survives until
+            // then.
             _ => {
                 world.ingesters[i].borrow_mut().steady = true;
                 world.news.gossip.forget(INGESTER_RING, &member::id(i));
@@ -54,7 +55,7 @@ pub(crate) async fn ingester_troubles(world: Rc<World>) {
     }
 }
 
-/// Once in some histories a disk is lost with everything on it; replicas make up for one.
+/// Loses at most one disk per history, and only if replicas can make up for it.
 fn lose_disk(world: &World, i: usize) {
     if world.ring.tolerated_failures() > world.disks_lost.get() && world.chance(5) {
         world.disks_lost.set(1);
@@ -63,7 +64,7 @@ fn lose_disk(world: &World, i: usize) {
     }
 }
 
-/// Restarts gateways now and then, and cuts them off: some for so long that their view is too old to be followed.
+/// Restarts and disconnects gateways. Some stay disconnected until their view is too old for stepping.
 pub(crate) async fn gateway_troubles(world: Rc<World>) {
     while !world.over.get() {
         world.idle(1_000..5_000).await;
@@ -78,8 +79,8 @@ pub(crate) async fn gateway_troubles(world: Rc<World>) {
     }
 }
 
-/// Stops compactors in the middle of whatever they do: some go on later, perhaps when what they were about to commit
-/// is long out of date; the others are killed and started again.
+/// Interrupts compactors at random points. Some stall and resume, perhaps with a long outdated commit. The others are
+/// killed and restarted.
 pub(crate) async fn compactor_troubles(world: Rc<World>) {
     while !world.over.get() {
         world.idle(500..6_000).await;
@@ -98,7 +99,7 @@ pub(crate) async fn compactor_troubles(world: Rc<World>) {
     }
 }
 
-/// Lets requests land that nobody waits for any more.
+/// Applies delayed requests whose callers have already given up.
 pub(crate) async fn late_landings(world: Rc<World>) {
     while !world.over.get() {
         world.idle(1_000..9_000).await;

@@ -1,8 +1,7 @@
-//! What must be true whatever happens: one file per invariant or family of them, by the names of
-//! `docs/format/catalog.md`.
+//! The invariants, one file per invariant or family, named as in `docs/format/catalog.md`.
 //!
-//! `logs`, `roots`, `swap`, `live` and `fence` see every change of the bucket as it takes effect ([`Watch`]);
-//! `reads` and `covers` see every answer; `quiet` and `forgotten` look at what is left when nothing happens any more.
+//! `logs`, `roots`, `swap`, `live` and `fence` see every change of the bucket as it takes effect ([`Watch`]). `reads`
+//! and `covers` see every response. `quiet` and `cleanup` check the final state.
 
 mod covers;
 mod fence;
@@ -23,7 +22,7 @@ pub(crate) use watch::Watch;
 
 use self::{covers::Covers, quiet::Quiet, reads::Reads};
 
-/// What is watched from outside of the bucket.
+/// The checkers that observe from outside the bucket.
 #[derive(Default)]
 pub(crate) struct Checks {
     pub(crate) reads: Reads,
@@ -39,12 +38,12 @@ impl Checks {
     }
 }
 
-/// The invariants that a history broke, of each what was seen first.
+/// The invariants that a history violated, each with its first violation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Violations(BTreeMap<&'static str, String>);
 
 impl Violations {
-    /// Notes that `invariant` does not hold.
+    /// Records a violation of `invariant`.
     pub(crate) fn add(&mut self, invariant: &'static str, detail: impl FnOnce() -> String) {
         self.0.entry(invariant).or_insert_with(detail);
     }
@@ -55,12 +54,12 @@ impl Violations {
         }
     }
 
-    /// True when all invariants hold.
+    /// Whether all invariants hold.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The names of the broken invariants, each with what was seen.
+    /// The names of the violated invariants, each with its details.
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.0.iter().map(|(&invariant, detail)| (invariant, detail.as_str()))
     }

@@ -1,4 +1,4 @@
-//! Clients and distributors: each row goes to the replicas that the ring names, and again if no quorum took it.
+//! Clients and distributors: push each row to its replicas in the ring, and may retry if it missed the quorum.
 
 use std::rc::Rc;
 
@@ -11,13 +11,13 @@ use crate::{
     world::{Told, World},
 };
 
-/// Pushes rows for the whole history.
+/// Pushes rows throughout the history.
 pub(crate) async fn pusher(world: Rc<World>) {
     let mut id = 0;
     while !world.over.get() {
         world.idle(20..250).await;
         id += 1;
-        // Most rows are of now, some are hours late and some weeks; equal timestamps are common.
+        // Most rows are current, and some are hours or weeks late. Equal timestamps are common.
         let hours = match world.dice(100) {
             0..10 => 1 + world.dice(5),
             10..14 => 24 * [2, 9, 20][world.dice(3) as usize] + 2 * world.dice(3),
@@ -42,7 +42,7 @@ pub(crate) async fn pusher(world: Rc<World>) {
     }
 }
 
-/// One push of a row; says whether a quorum took it.
+/// Pushes a row once, and returns whether a quorum accepted it.
 fn push(world: &Rc<World>, row: Row) -> bool {
     let rings = world.news.heard_by(Listener::Distributor);
     let view = RingView::new(&rings, INGESTER_RING, world.time.now_ms(), &world.ring);
@@ -53,12 +53,12 @@ fn push(world: &Rc<World>, row: Row) -> bool {
         let answered = match world.dice(100) {
             // The request is lost.
             0..4 => false,
-            // The answer is lost.
+            // The response is lost.
             4..8 => {
                 world.ingesters[i].borrow_mut().take(row);
                 false
             }
-            // The request is late: nobody waits for the answer.
+            // The request is delayed until after the client has given up.
             8..11 => {
                 let world = world.clone();
                 tokio::task::spawn_local(async move {

@@ -1,4 +1,4 @@
-//! Clients of the delete API: they ask for rows to be deleted, and take some of that back.
+//! Clients of the delete API, which make delete requests and cancel some of them.
 
 use std::{fmt::Write as _, rc::Rc, sync::Arc};
 
@@ -12,7 +12,7 @@ use crate::{
     world::{COMPACTORS, World},
 };
 
-/// Has rows deleted for the whole history.
+/// Makes delete requests throughout the history.
 pub(crate) async fn eraser(world: Rc<World>) {
     while !world.over.get() {
         world.idle(1_500..10_000).await;
@@ -31,7 +31,7 @@ async fn erase(world: &World, compactor: &Arc<Compactor>) {
     let victims = Victims { stream: world.dice(STREAMS.into()) as u8, digit };
     let tenant = world.dice(TENANTS.len() as u64) as usize;
     let asked = world.time.now_ns();
-    // Everything there is, or what came within the last hours.
+    // All time, or only the last few hours.
     let from_s = if world.chance(50) { 1_500_000_000 } else { asked / 1_000_000_000 - 9_000 };
     let number = {
         let mut erasures = world.erasures.borrow_mut();
@@ -68,7 +68,7 @@ async fn take_back(world: &World, number: usize, id: &str) {
     world.tell(|| format!("delete request {number} is taken back: {done}"));
 }
 
-/// A call of the delete API: the named request where it succeeds, empty where none is named.
+/// Calls the delete API. On success, returns the request id of the response, or an empty string if it has none.
 async fn call(compactor: &Arc<Compactor>, method: &str, tenant: usize, query: &str) -> Option<String> {
     let request = Request::builder().method(method).header("X-Scope-OrgID", TENANTS[tenant]);
     let request = request.uri(format!("/loki/api/v1/delete?{query}")).body(Body::empty()).expect("a right request");

@@ -1,5 +1,5 @@
-//! What may be forgotten in a history: how long each stream is kept, and which rows clients want deleted. Told
-//! twice, as limits and queries for the code that ships, and as tables for the checkers.
+//! The model of retention and delete requests. Each is expressed twice: as limits and queries for the production code,
+//! and as plain tables for the checkers.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,20 +7,20 @@ use skald_limits::{Limits, Period, StreamRetention};
 
 use crate::rows::Row;
 
-/// Rows come whole hours late, and are kept for some seconds more than whole hours: so many expire in the middle
-/// of a history.
+/// Rows arrive whole hours late, and are kept a few seconds longer than whole hours. So many of them expire during a
+/// history.
 const HOUR_S: u64 = 3600;
 
-/// How long a delete request can be taken back.
+/// Period in which a delete request can be cancelled.
 pub(crate) const CANCEL_PERIOD: Duration = Duration::from_secs(2);
 
-/// How old a delete request is at least when it is done with. Some ingesters stand still for longer.
+/// Minimum age at which a delete request finishes. Some ingesters stall for longer.
 pub(crate) const DELETE_SETTLE: Duration = Duration::from_secs(6);
 
-/// When everything has expired that will, after the last row was pushed.
+/// Time after the last push by which every row that expires during a history has done so.
 pub(crate) const EXPIRY_MAX: Duration = Duration::from_secs(11);
 
-/// For how many seconds rows of a stream are kept; `None`: for ever.
+/// Retention period of a stream in seconds. `None` means forever.
 fn kept_s(tenant: usize, stream: u8) -> Option<u64> {
     match (tenant, stream) {
         (0, 3) => Some(5 * HOUR_S + 6),
@@ -30,7 +30,7 @@ fn kept_s(tenant: usize, stream: u8) -> Option<u64> {
     }
 }
 
-/// The same as the tenant's limits, shorter by `less_s`.
+/// The periods of [`kept_s`] as a tenant's limits, shortened by `less_s`.
 pub(crate) fn limits(tenant: usize, less_s: u64) -> Arc<Limits> {
     let period = |stream| kept_s(tenant, stream).map_or(Period::ZERO, |seconds| Period::secs(seconds - less_s));
     let rule =
@@ -39,18 +39,18 @@ pub(crate) fn limits(tenant: usize, less_s: u64) -> Arc<Limits> {
     Arc::new(Limits { retention_period: period(0), retention_stream, ..Limits::default() })
 }
 
-/// Whether `row` is too old to be seen at `now_ns`.
+/// Whether `row` has expired at `now_ns`.
 pub(crate) fn is_expired(row: &Row, now_ns: i64) -> bool {
     let kept = kept_s(row.tenant, row.stream).map(|seconds| seconds as i64 * 1_000_000_000);
     kept.is_some_and(|kept| now_ns - row.timestamp > kept)
 }
 
-/// Which rows expire together.
+/// The retention class of `row`.
 pub(crate) fn class(row: &Row) -> Option<u64> {
     kept_s(row.tenant, row.stream)
 }
 
-/// What a delete request means: the rows of a stream, or those whose number ends with a digit.
+/// The rows that a delete request matches: those of one stream, optionally only with ids that end in `digit`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Victims {
     pub(crate) stream: u8,
@@ -58,7 +58,7 @@ pub(crate) struct Victims {
 }
 
 impl Victims {
-    /// As a query.
+    /// Formats the filter as a LogQL query.
     pub(crate) fn query(self) -> String {
         let selector = format!("{{app=\"{}\"}}", self.stream);
         match self.digit {
@@ -67,7 +67,7 @@ impl Victims {
         }
     }
 
-    /// Reads what [`Victims::query`] wrote.
+    /// Parses the output of [`DeleteFilter::query`].
     pub(crate) fn of(query: &str) -> Self {
         let mut digits = query.bytes().filter(u8::is_ascii_digit).map(|digit| digit - b'0');
         Self { stream: digits.next().expect("a stream has a number"), digit: digits.next() }
@@ -78,22 +78,22 @@ impl Victims {
     }
 }
 
-/// A delete request as its client knows it; times in ns since the epoch.
+/// A delete request as its client sees it. Times are in ns since the epoch.
 #[derive(Clone, Debug)]
 pub(crate) struct Erasure {
     pub(crate) tenant: usize,
     pub(crate) victims: Victims,
-    /// The earliest row that is meant.
+    /// Start of its time range.
     pub(crate) from: i64,
-    /// Nobody had heard of it before.
+    /// Time at which the request was sent. It cannot have had an effect earlier.
     pub(crate) asked: i64,
-    /// Its name; `None` while there is no answer.
+    /// The request id. `None` until a response arrives.
     pub(crate) id: Option<String>,
-    /// From here on it was taken in; `None` while that is unknown, and for ever where no answer came.
+    /// Time at which acceptance was confirmed. Stays `None` if no response arrives.
     pub(crate) taken: Option<i64>,
-    /// Nobody had heard before that it was taken back.
+    /// Time at which a cancellation was sent. It cannot have had an effect earlier.
     pub(crate) recalled: Option<i64>,
-    /// From here on it was taken back for certain, and in time.
+    /// Time at which a cancellation was confirmed within the cancel period.
     pub(crate) void: Option<i64>,
 }
 
@@ -102,12 +102,12 @@ impl Erasure {
         row.tenant == self.tenant && row.timestamp >= self.from && self.victims.means(row)
     }
 
-    /// Whether somebody who looks during `from..to` may miss `row` for it. `lag`: how old views may be.
+    /// Whether the request may hide `row` from a query that runs during `from..to`. Views may be up to `lag` old.
     pub(crate) fn may_hide(&self, row: &Row, from: i64, to: i64, lag: i64) -> bool {
         self.means(row) && self.asked <= to && self.void.is_none_or(|void| void + lag > from)
     }
 
-    /// Whether nobody who begins to look at `now` may see `row`. Rows that were pushed later are not meant.
+    /// Whether the request must hide `row` from a query that starts at `now`. It need not hide rows pushed later.
     pub(crate) fn must_hide(&self, row: &Row, now: i64, lag: i64) -> bool {
         let holds = self.taken.is_some_and(|taken| taken + lag <= now) && self.recalled.is_none();
         holds && self.means(row) && row.arrival as i64 <= self.asked

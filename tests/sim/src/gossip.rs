@@ -1,7 +1,7 @@
-//! Gossip: one state of the rings, of which each listener hears a moment later than it changes.
+//! Simulated gossip: one shared state of the rings, whose changes reach each listener with a delay.
 //!
-//! Each listener has a channel of its own: one channel wakes several listeners in no particular order,
-//! which would make a seed more than one history.
+//! Each listener has its own channel. A shared channel would wake them in an unspecified order, which would break
+//! determinism.
 
 use std::{rc::Rc, sync::Arc};
 
@@ -11,10 +11,10 @@ use tokio::sync::watch;
 
 use crate::world::{COMPACTORS, GATEWAYS, World};
 
-/// Nobody hears of a change later than this, in ms.
+/// Maximum delay of a change, in ms.
 pub(crate) const LAG_MAX_MS: u64 = 500;
 
-/// Who listens.
+/// A receiver of gossip.
 #[derive(Clone, Copy)]
 pub(crate) enum Listener {
     Gateway(usize),
@@ -36,7 +36,7 @@ impl Listener {
     }
 }
 
-/// The state and those who hear of it.
+/// The gossip state and its listeners.
 pub(crate) struct News {
     pub(crate) gossip: Gossip,
     listeners: Vec<watch::Sender<Arc<Rings>>>,
@@ -52,7 +52,7 @@ impl News {
         self.listeners[listener.number()].subscribe()
     }
 
-    /// The rings as `listener` knows them.
+    /// The rings as `listener` last saw them.
     pub(crate) fn heard_by(&self, listener: Listener) -> Arc<Rings> {
         self.listeners[listener.number()].borrow().clone()
     }
@@ -67,13 +67,13 @@ impl News {
         });
     }
 
-    /// Brings everybody up to date.
+    /// Brings all listeners up to date.
     pub(crate) fn deliver_all(&self) {
         (0..self.listeners.len()).for_each(|number| self.deliver(number));
     }
 }
 
-/// Tells each listener of the news again and again.
+/// Spawns one task per listener that delivers the state at random intervals.
 pub(crate) fn spread(world: &Rc<World>) -> Vec<tokio::task::JoinHandle<()>> {
     let listener = |number| {
         let world = world.clone();

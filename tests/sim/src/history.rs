@@ -1,4 +1,4 @@
-//! One history from its seed to its verdict.
+//! Runs one history, from its seed to its verdict.
 
 use std::{rc::Rc, time::Duration};
 
@@ -22,40 +22,39 @@ use crate::{
     world::{COMPACTORS, GATEWAYS, GRACE, INGESTERS, World},
 };
 
-/// How long things go wrong, in virtual time; then everybody recovers.
+/// Duration of the fault phase, in virtual time. Recovery follows.
 const TROUBLE: Duration = Duration::from_secs(30);
 
-/// Nobody needs longer to recover, in virtual time.
+/// Timeout for the recovery, in virtual time.
 const RECOVERY_MAX: Duration = Duration::from_secs(600);
 
-/// How long pushes and rumours may be under way.
+/// Maximum time that pushes and gossip are in flight.
 const UNDER_WAY_MAX: Duration = Duration::from_secs(3);
 
-/// Rounds of flushing after the trouble; each ingester needs two: an old object, then the rest.
+/// Flush rounds after the fault phase. Each ingester needs two: one for a frozen object, one for the rest.
 const RECOVERY_ROUNDS: usize = 4;
 
-/// Runs of a compactor after which a quiet shard has nothing left to fold or merge: its rows, and the SEALs of late
-/// verdicts.
+/// Compactor runs after which an idle shard has nothing left to fold or merge, including SEALs that were decided late.
 const FOLDS_MAX: usize = 5;
 
-/// Rounds of collection, a grace apart, after which all garbage is gone: the first one deletes what the last roots
-/// gave up, the next one the roots.
+/// Garbage collections, a grace period apart, that delete all garbage. The first deletes the objects that the last
+/// roots dropped, the second the roots.
 const COLLECTIONS: usize = 2;
 
-/// What happened in a history, to see that it was worth running.
+/// Event counts of a history, which show that it exercised the protocol.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     /// Rows acknowledged.
     pub acknowledged: usize,
-    /// Queries that were answered and checked.
+    /// Queries that returned a result and were checked.
     pub reads: usize,
     /// Root generations committed.
     pub generations: u64,
-    /// Pages of entries that the last root names.
+    /// Pages of entries that the last root references.
     pub pages: usize,
     /// Flushes that found their log sealed.
     pub fenced: usize,
-    /// Forgotten ingesters whose logs were sealed while they were gone.
+    /// Forgotten ingesters whose logs were sealed during their absence.
     pub written_off: usize,
     /// Flushed objects deleted.
     pub collected: u64,
@@ -65,8 +64,8 @@ pub struct Summary {
     pub requests: u64,
 }
 
-/// Runs the history of `seed`: what happened, and which invariants it broke. `aloud`: tells it on standard output
-/// while it happens.
+/// Runs the history of `seed`, and returns its event counts and the invariants that it violated. `verbose` prints each
+/// event to standard output.
 pub fn run(seed: u64, variant: Variant, aloud: bool) -> (Summary, Violations) {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = runtime.expect("a runtime without I/O needs nothing from the system");
@@ -119,7 +118,7 @@ async fn history(seed: u64, variant: Variant, aloud: bool) -> (Summary, Violatio
     verdict(&world)
 }
 
-/// Everybody is up, the bucket works, all is flushed and folded; then queries of everything.
+/// Ends all faults, restarts the ingesters, flushes and folds everything, and queries all rows after each step.
 async fn recover(world: &Rc<World>) {
     world.faults.set_plan(FaultPlan::default());
     world.faults.land_late().await;
@@ -145,7 +144,7 @@ async fn recover(world: &Rc<World>) {
     query_everything(world).await;
 }
 
-/// Has a compactor fold and merge until nothing is left to do.
+/// Runs a compactor until it has nothing left to do.
 async fn fold_everything(world: &World) {
     for _ in 0..FOLDS_MAX {
         let Some(compactor) = world.services.compactor(0) else { break };
@@ -156,9 +155,9 @@ async fn fold_everything(world: &World) {
     }
 }
 
-/// Waits until everything may be forgotten that will be, and then looks for what is left of it.
+/// Waits for expiry and garbage collection to finish, then checks for leftovers.
 async fn forget(world: &Rc<World>) {
-    // One is enough for a quiet shard.
+    // One compactor is enough for an idle shard.
     for i in 1..COMPACTORS {
         world.services.kill_compactor(i).await;
     }

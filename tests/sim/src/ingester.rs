@@ -1,7 +1,7 @@
-//! A modelled ingester: what it holds, and the steps W1 to W4 of the protocol.
+//! A model of an ingester: its rows, and steps W1 to W4 of the protocol.
 //!
-//! Its memory and what it froze survive a crash, as the real one's write-ahead log does; a future that
-//! was under way does not. Its place in the ring is kept by the real lifecycler (`member`).
+//! Its memory and frozen memtable survive a crash, as they do through the real ingester's WAL. Futures in progress do
+//! not. The real lifecycler maintains its ring record (see `member`).
 
 use std::rc::Rc;
 
@@ -18,16 +18,16 @@ use crate::{
     world::{GATEWAYS, World},
 };
 
-/// What an ingester does for others.
+/// Lifecycle phase of an ingester.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Phase {
-    /// Nothing: it is down, or stopped in the middle of something.
+    /// Down or stalled.
     Silent,
-    /// Nothing yet: it reads its log.
+    /// Replaying its WAL, not yet serving.
     Starting,
-    /// Takes pushes and answers reads.
+    /// Serves pushes and reads.
     Serving,
-    /// Answers reads until everything is flushed.
+    /// Serves reads until everything is flushed.
     Leaving,
 }
 
@@ -42,14 +42,14 @@ pub(crate) struct Ingester {
     need: CommitVector,
     flushing: bool,
     pub(crate) phase: Phase,
-    /// Nothing happens to it for a while.
+    /// Temporarily exempt from faults.
     pub(crate) steady: bool,
     pub(crate) lifecycler: Option<Rc<Lifecycler>>,
-    /// Counts crashes: what was under way before one must not go on after it.
+    /// Number of crashes. Work that began before a crash must not continue after it.
     pub(crate) life: u32,
 }
 
-/// A frozen memtable: the same bytes are sent until it is known what became of them.
+/// A frozen memtable. The same bytes are retried until the outcome is known.
 #[derive(Clone)]
 struct Frozen {
     position: LogPosition,
@@ -78,12 +78,12 @@ impl Ingester {
         }
     }
 
-    /// Whether it may get into trouble.
+    /// Whether a fault may be injected.
     pub(crate) fn may_fail(&self) -> bool {
         self.phase == Phase::Serving && !self.steady
     }
 
-    /// Takes a pushed row, if it takes any.
+    /// Accepts a pushed row if it is serving, and returns whether it did.
     pub(crate) fn take(&mut self, row: Row) -> bool {
         let takes = self.phase == Phase::Serving;
         if takes {
@@ -92,7 +92,7 @@ impl Ingester {
         takes
     }
 
-    /// What a query gets: rows and positions of one moment; `None` when it does not answer.
+    /// A consistent snapshot of rows and log positions for a query, or `None` if it does not respond.
     pub(crate) fn answer(&self) -> Option<(Vec<Row>, CommitVector)> {
         matches!(self.phase, Phase::Serving | Phase::Leaving).then(|| {
             let frozen = self.frozen.iter().flat_map(|frozen| &frozen.rows);
@@ -104,7 +104,7 @@ impl Ingester {
         self.memory.is_empty() && self.frozen.is_none()
     }
 
-    /// Has its next heartbeat say since when it holds rows.
+    /// Sets the arrival time of its oldest unflushed row for the next heartbeat.
     fn tell_flushed(&self, now_ms: u64) {
         let held = self.memory.iter().chain(self.frozen.iter().flat_map(|frozen| &frozen.rows));
         let oldest_ms = held.map(|row| row.arrival / 1_000_000).min();
@@ -113,12 +113,12 @@ impl Ingester {
         }
     }
 
-    /// The newest object of its log.
+    /// Sequence number of the newest object in its log.
     pub(crate) fn committed(&self) -> u64 {
         self.next_seq - 1
     }
 
-    /// Stops it wherever it is. To the others that is silence.
+    /// Stops it immediately. Other instances notice only its silence.
     pub(crate) fn crash(&mut self) {
         self.phase = Phase::Silent;
         self.lifecycler = None;
@@ -126,7 +126,7 @@ impl Ingester {
         self.life += 1;
     }
 
-    /// Begins with an empty disk: without unflushed rows, and under another writer id.
+    /// Switches to an empty disk: loses the unflushed rows and takes a new writer id.
     pub(crate) fn replace_disk(&mut self) {
         self.memory.clear();
         self.frozen = None;
@@ -141,7 +141,7 @@ impl Ingester {
         self.next_seq = 1;
     }
 
-    /// W1: memory becomes a frozen memtable with its final place and bytes.
+    /// W1: freezes the memtable, which fixes its log position and bytes.
     fn freeze(&mut self, flush_id: u128) {
         if self.frozen.is_none() && !self.memory.is_empty() {
             let rows = std::mem::take(&mut self.memory);
@@ -155,7 +155,7 @@ impl Ingester {
         Frozen { position, flush_id, rows, body, directory }
     }
 
-    /// W4: the object is committed; from here on the rows are the catalog's.
+    /// W4: drops the frozen memtable, whose rows are now committed to the catalog.
     fn commit(&mut self) -> Option<Frozen> {
         let frozen = self.frozen.take()?;
         self.need.raise(&frozen.position.writer, frozen.position.seq);
@@ -166,7 +166,7 @@ impl Ingester {
         Some(frozen)
     }
 
-    /// The log was sealed by others: the same rows go to a new one.
+    /// Moves the frozen rows to a new log, because the old one was sealed.
     fn fenced(&mut self, flush_id: u128) {
         self.begin_log();
         let rows = self.frozen.take().map(|frozen| frozen.rows).unwrap_or_default();
@@ -177,7 +177,7 @@ impl Ingester {
     }
 }
 
-/// Flushes ingester `i` now and then for the whole history.
+/// Flushes ingester `i` at random intervals throughout the history.
 pub(crate) async fn flusher(world: Rc<World>, i: usize) {
     while !world.over.get() {
         world.idle(200..2500).await;
@@ -186,7 +186,7 @@ pub(crate) async fn flusher(world: Rc<World>, i: usize) {
     }
 }
 
-/// One attempt to flush what ingester `i` holds.
+/// Makes one attempt to flush ingester `i`.
 pub(crate) async fn flush(world: &Rc<World>, i: usize) {
     let life = {
         let mut ingester = world.ingesters[i].borrow_mut();
@@ -229,7 +229,7 @@ async fn upload(world: &Rc<World>, i: usize, life: u32) {
         return;
     }
     match outcome {
-        // Unknown or refused: the same bytes again at the next attempt.
+        // Failed or unknown: the next attempt sends the same bytes.
         Err(_) => {}
         Ok(FlushOutcome::Committed) => {
             let done = world.ingesters[i].borrow_mut().commit();
@@ -250,7 +250,7 @@ fn ids(rows: &[Row]) -> Vec<u64> {
     rows.iter().map(|row| row.id).collect()
 }
 
-/// W3: the directory to the gateways, the head to gossip; a push may be lost, gossip is late.
+/// W3: pushes the directory to the gateways and gossips the head. Pushes may be lost, and gossip is delayed.
 fn announce(world: &Rc<World>, frozen: Frozen) {
     let position = frozen.position.clone();
     let rumour = world.clone();
@@ -267,7 +267,7 @@ fn announce(world: &Rc<World>, frozen: Frozen) {
         tokio::task::spawn_local(async move {
             world.idle(1..800).await;
             if let Some(gateway) = world.services.reachable_gateway(i) {
-                // A push that fails is a lost push.
+                // A failed push counts as lost.
                 let _ = gateway.committed(notice).await;
             }
         });

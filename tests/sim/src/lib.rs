@@ -1,16 +1,16 @@
-//! Seeded histories of the storage protocol: the code that ships, in a world that goes wrong.
+//! Seeded simulation of the storage protocol: production code under injected faults.
 //!
-//! A history runs the real catalog, index gateways and compactors over a bucket in memory that delays,
-//! refuses, loses and repeats requests, beside modelled ingesters that push, flush, crash, sleep, leave, are
-//! forgotten and are sealed by mistake, and readers that query all the while. Rows come hours and weeks late, expire,
-//! and are deleted by request; compactors stand still and have wrong clocks. The ring is the real one, with one copy of
-//! each row or three. Everything random comes from the seed and time is virtual, so a seed is a
-//! history. Where to look:
+//! A *history* is one run. It uses the real catalog, index gateways, compactors and ring, with a replication factor of
+//! one or three. The in-memory bucket delays, rejects, loses and repeats requests. Modelled ingesters accept rows,
+//! flush, crash, stall, leave, are forgotten and are sealed by mistake, while readers query throughout. Rows arrive
+//! hours or weeks late, expire, and are deleted by request. Compactors stall and have skewed clocks. All randomness
+//! comes from the seed and time is virtual, so the seed determines the history.
 //!
-//! - [`run`]: one history; [`Variant`]: the protocol as it is, or deliberately broken.
-//! - `world` (what there is), `client`, `eraser`, `ingester`, `member`, `reader`, `services`, `chaos` (who does what),
-//!   `bucket` and `gossip` (what lies between them), `rows` (what is written), `forgetting` (what may go).
-//! - `checkers`: one file per invariant, by the names of `docs/format/catalog.md`.
+//! - [`run`]: runs one history. [`Variant`]: the real protocol, or a deliberately broken one.
+//! - `world`: the shared state. `bucket`, `gossip`: the simulated infrastructure.
+//! - `client`, `deleter`, `ingester`, `member`, `reader`, `services`, `chaos`: the actors.
+//! - `rows`: the test data. `removal`: the model of retention and delete requests.
+//! - `checkers`: one file per invariant, named as in `docs/format/catalog.md`.
 //!
 //! Not here: real processes and networks (`tests/cluster`), the WAL (its own crate).
 

@@ -1,5 +1,5 @@
-//! How ingesters come and go: join, leave, fall silent, are forgotten and return. The ring's side of it is the
-//! real lifecycler.
+//! Ring membership of the ingesters: they join, leave, go silent, are forgotten and return. The ring side is the real
+//! lifecycler.
 
 use std::{rc::Rc, time::Duration};
 
@@ -14,23 +14,23 @@ use crate::{
     world::{GATEWAYS, HEARTBEAT, World},
 };
 
-/// An ingester that is silent for longer is forgotten by the others, if they can do without it.
+/// Silence after which the other ingesters forget one, if they can do without it.
 const FORGET_AFTER: Duration = Duration::from_secs(8);
 
-/// How long a leaving ingester tries to flush, and then waits for a gateway that has seen the end of its log.
+/// Timeout for a leaving ingester's flush, and again for a gateway to see the end of its log.
 const LEAVE_WAIT: Duration = Duration::from_secs(2);
 
-/// The name of ingester `i` in the ring.
+/// The ring id of ingester `i`.
 pub(crate) fn id(i: usize) -> String {
     format!("ingester-{i}")
 }
 
-/// Which ingester has this name.
+/// The number of the ingester with this ring id.
 pub(crate) fn number(id: &str) -> usize {
     id.strip_prefix("ingester-").and_then(|digits| digits.parse().ok()).expect("only ingesters are in this ring")
 }
 
-/// Ingester `i` registers, reads its log and takes its place.
+/// Starts ingester `i`: it registers, replays its WAL and becomes active.
 pub(crate) async fn start(world: &Rc<World>, i: usize) {
     let life = {
         let mut ingester = world.ingesters[i].borrow_mut();
@@ -39,7 +39,7 @@ pub(crate) async fn start(world: &Rc<World>, i: usize) {
         ingester.life
     };
     register(world, i).await;
-    // By the time it takes pushes, readers know of it.
+    // Readers must know of it by the time it accepts pushes.
     world.idle(LAG_MAX_MS..LAG_MAX_MS + 400).await;
     serve(world, i, life);
 }
@@ -76,8 +76,8 @@ fn serve(world: &World, i: usize, life: u32) {
     }
 }
 
-/// Ingester `i` stops in the middle of what it does, for long enough to be taken for dead and sealed, and goes on
-/// where it was. False when it died meanwhile.
+/// Stalls ingester `i`, possibly long enough for its log to be sealed, and then resumes it. Returns `false` if it
+/// crashed in the meantime.
 pub(crate) async fn stop_for_long(world: &Rc<World>, i: usize, life: u32) -> bool {
     {
         let mut ingester = world.ingesters[i].borrow_mut();
@@ -94,8 +94,8 @@ pub(crate) async fn stop_for_long(world: &Rc<World>, i: usize, life: u32) -> boo
     world.ingesters[i].borrow().life == life
 }
 
-/// Ingester `i` leaves the ring as an orderly stop does: no more pushes, everything into the bucket, a gateway that
-/// has seen the end of the log, and then LEFT. False when it could not.
+/// Shuts ingester `i` down gracefully: rejects pushes, flushes everything, waits for a gateway to see the end of the
+/// log, and then becomes LEFT. Returns `false` if that failed.
 pub(crate) async fn leave(world: &Rc<World>, i: usize) -> bool {
     let (life, lifecycler) = {
         let mut ingester = world.ingesters[i].borrow_mut();
@@ -124,7 +124,7 @@ pub(crate) async fn leave(world: &Rc<World>, i: usize) -> bool {
     if flushed {
         lifecycler.leaving(end);
         let need: CommitVector = [(writer, end)].into_iter().collect();
-        // One that gives up has done what it could.
+        // On a timeout it leaves anyway.
         let _ = tokio::time::timeout(LEAVE_WAIT, until_seen(world, &need)).await;
     }
     let ring = world.news.gossip.view(INGESTER_RING, &world.ring);

@@ -1,4 +1,4 @@
-//! A reader: the querier's steps in their order, ingesters first, with the real ring's answer to whom to ask.
+//! A model of a querier: its steps in their order, ingesters first. The real ring selects the ingesters.
 
 use std::{collections::HashSet, rc::Rc, time::Duration};
 
@@ -18,11 +18,11 @@ use crate::{
     world::{GATEWAYS, World},
 };
 
-/// A query that finds no answer in so many attempts never will: a fault of the bucket lasts one request, and
-/// at most one gateway is cut off.
+/// Attempts after which a query counts as starved. A bucket fault lasts one request, and at most one gateway is
+/// disconnected.
 const ATTEMPTS_MAX: usize = 100;
 
-/// Queries for the whole history.
+/// Runs queries throughout the history.
 pub(crate) async fn querier(world: Rc<World>) {
     while !world.over.get() {
         world.idle(100..900).await;
@@ -33,7 +33,7 @@ pub(crate) async fn querier(world: Rc<World>) {
     }
 }
 
-/// One query, checked; it prefers gateway `first`.
+/// Runs and checks one query, starting with gateway `first`.
 pub(crate) async fn query(world: &Rc<World>, first: usize, selector: Selector) {
     let due: Vec<Row> = {
         let ledger = world.ledger.borrow();
@@ -46,7 +46,7 @@ pub(crate) async fn query(world: &Rc<World>, first: usize, selector: Selector) {
         Variant::CatalogFirst => stored(world, first, selector, &nothing).await,
         _ => None,
     };
-    // A query with more silent ingesters than it may tolerate fails.
+    // The query fails if more ingesters are silent than it can tolerate.
     let Some((memory, need)) = ask_ingesters(world, selector).await else { return };
     world.tell(|| {
         let due: Vec<u64> = due.iter().map(|row| row.id).collect();
@@ -70,7 +70,7 @@ pub(crate) async fn query(world: &Rc<World>, first: usize, selector: Selector) {
     world.checks.borrow_mut().reads.answered(&due, &answer, &world.ledger.borrow(), &world.erasures.borrow());
 }
 
-/// What of a tenant's rows may be seen at `now`.
+/// The filter for the rows of a tenant that are visible at `now`.
 fn visible(world: &World, tenant: usize, now: i64, deletions: &[pb::Deletion]) -> Visible {
     let deletion = |d: &pb::Deletion| Deletion::new(&d.query, Timestamp(d.from_ns), Timestamp(d.through_ns));
     let deletions = match world.variant {
@@ -84,7 +84,8 @@ fn visible(world: &World, tenant: usize, now: i64, deletions: &[pb::Deletion]) -
     Visible::new(retention, Timestamp(now), deletions)
 }
 
-/// What the ingesters hold in memory, and what must be read from the bucket; `None` when too many are silent.
+/// Returns the rows in the ingesters' memory and the log positions that the view must cover, or `None` if too many
+/// ingesters are silent.
 async fn ask_ingesters(world: &World, selector: Selector) -> Option<(Vec<Row>, CommitVector)> {
     let rings = world.news.heard_by(Listener::Querier);
     let view = RingView::new(&rings, INGESTER_RING, world.time.now_ms(), &world.ring);
@@ -133,16 +134,16 @@ async fn ask_ingesters(world: &World, selector: Selector) -> Option<(Vec<Row>, C
     (tracker.progress() == Progress::Reached).then_some((memory, need))
 }
 
-/// What a view has shown.
+/// The data read through one view.
 struct Stored {
     parts: Vec<Rows>,
-    /// The rows of folded sections.
+    /// Ids of the rows of folded sections.
     folded: HashSet<u64>,
-    /// What is to be hidden.
+    /// Pending delete requests, whose rows must be hidden.
     deletions: Vec<pb::Deletion>,
 }
 
-/// Everything stored that is selected, in a view that covers `need`; `None` when no attempt succeeded.
+/// Reads all selected stored rows through a view that covers `need`. Returns `None` if every attempt fails.
 async fn stored(world: &Rc<World>, first: usize, selector: Selector, need: &CommitVector) -> Option<Stored> {
     for attempt in 0..ATTEMPTS_MAX {
         let at = (first + attempt) % GATEWAYS;
@@ -154,8 +155,8 @@ async fn stored(world: &Rc<World>, first: usize, selector: Selector, need: &Comm
     None
 }
 
-/// The same from one gateway's view. `None`: the bucket refused, or something in the view is gone; then it takes a
-/// new view, and all of it again.
+/// One attempt of [`stored`], with gateway `at`. Returns `None` if the bucket fails or an object of the view is
+/// missing. The caller then starts over with a new view.
 async fn stored_at(world: &World, at: usize, selector: Selector, need: &CommitVector) -> Option<Stored> {
     let gateway = world.services.gateway(at)?;
     let sought = selector.stream.map(|stream| rows::labels(selector.tenant, stream));

@@ -1,4 +1,4 @@
-//! What is written: rows that can be told apart, as columns, as flushed objects, and back.
+//! Test data: distinguishable rows, and their conversion to and from columns and flushed objects.
 
 use std::{collections::BTreeMap, ops::Range, sync::LazyLock};
 
@@ -9,18 +9,18 @@ use skald_segment::{
     SegmentError, WriterOptions, plan_read, sort_rows,
 };
 
-/// Sections are cut at two hours, as everywhere.
+/// Window length: two hours, as in production.
 const WINDOW_NS: i64 = 2 * 3600 * 1_000_000_000;
 
 /// The tenants of a history.
 pub(crate) const TENANTS: [&str; 2] = ["a", "b"];
 
-/// Which tenant has this name.
+/// The number of the tenant with this id.
 pub(crate) fn tenant(id: &str) -> usize {
     TENANTS.iter().position(|&known| known == id).expect("a tenant of the simulation")
 }
 
-/// How many streams each tenant has.
+/// Streams per tenant.
 pub(crate) const STREAMS: u8 = 4;
 
 /// One row. The line holds `id`, so that rows of equal time and stream differ.
@@ -30,18 +30,18 @@ pub(crate) struct Row {
     pub(crate) tenant: usize,
     pub(crate) stream: u8,
     pub(crate) timestamp: i64,
-    /// A retry of a client has a new arrival and is the same row.
+    /// A client's retry is the same row with a new arrival time.
     pub(crate) arrival: u64,
 }
 
 impl Row {
-    /// Its place in the ring.
+    /// The ring token of its stream.
     pub(crate) fn ring_token(&self) -> u32 {
         labels(self.tenant, self.stream).ring_token(TENANTS[self.tenant])
     }
 }
 
-/// Which rows somebody asks for: all of a tenant, or those of one of its streams.
+/// The rows that a query selects: all of a tenant, or those of one of its streams.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Selector {
     pub(crate) tenant: usize,
@@ -53,14 +53,14 @@ impl Selector {
         row.tenant == self.tenant && self.stream.is_none_or(|stream| row.stream == stream)
     }
 
-    /// The streams that it names.
+    /// The selected streams.
     pub(crate) fn streams(&self) -> Range<u8> {
         self.stream.map_or(0..STREAMS, |stream| stream..stream + 1)
     }
 }
 
-/// The labels of a stream. Those of one tenant are long, so that the entries of its sections fill a root and move
-/// into pages: merging leaves few entries.
+/// The labels of a stream. Merging leaves few entries, so one tenant has long labels that make the root spill into
+/// pages.
 pub(crate) fn labels(tenant: usize, stream: u8) -> Labels {
     static ALL: LazyLock<Vec<Vec<Labels>>> = LazyLock::new(|| {
         let one = |filler: &str, stream: u8| Labels::from_pairs([("app", &*stream.to_string()), ("filler", filler)]);
@@ -74,7 +74,7 @@ pub(crate) fn labels(tenant: usize, stream: u8) -> Labels {
 pub(crate) fn columns<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Rows {
     let mut builder = RowsBuilder::new();
     for row in rows {
-        // The end is for delete requests to find.
+        // Delete requests match the end of the line.
         let line = format!("line {}, ends with {}", row.id, row.id % 10);
         builder.push(&labels(row.tenant, row.stream), Timestamp(row.timestamp), row.arrival, line.as_bytes(), []);
     }
@@ -129,7 +129,7 @@ pub(crate) fn of_section(object: &Bytes, entry: &SectionEntry) -> Result<Section
     Ok(Section { columns, rows })
 }
 
-/// What `rows` of `tenant` were written as, in their order.
+/// Converts the columns `rows` of `tenant` back into [`Row`]s, in order.
 pub(crate) fn written<'a>(tenant: &str, rows: &'a Rows) -> impl Iterator<Item = Row> + 'a {
     let tenant = self::tenant(tenant);
     let id = |line: &[u8]| std::str::from_utf8(line).ok()?.strip_prefix("line ")?.split(',').next()?.parse().ok();

@@ -1,4 +1,4 @@
-//! The services that run as they ship, index gateways and compactors: how they are started, cut off and killed.
+//! The real services, index gateways and compactors: starting, disconnecting and killing them.
 
 use std::{
     cell::{Cell, RefCell},
@@ -29,26 +29,26 @@ use crate::{
     world::{COMPACTORS, GATEWAYS, GRACE, World},
 };
 
-/// How often a compactor looks for garbage.
+/// Interval between garbage collections.
 pub(crate) const COLLECT_INTERVAL: Duration = Duration::from_secs(4);
 
-/// For how long a writer must be gone before its log is sealed.
+/// Absence after which a writer's log is sealed.
 pub(crate) const SEAL_AFTER: Duration = Duration::from_secs(3);
 
-/// By how many seconds the clock of a compactor may be wrong.
+/// Possible skews of a compactor's clock, in seconds.
 const SKEWS_S: [i64; 6] = [0, 0, 0, -8 * 3600, -90, 8 * 3600];
 
-/// A gateway as others reach it.
+/// A gateway and its connection.
 #[derive(Clone, Default)]
 struct Place {
     /// `None` while it starts.
     gateway: Option<Arc<IndexGateway>>,
-    /// Where it is cut no push reaches it either; its readers do.
+    /// While this is cut, pushes fail too. Readers still reach the gateway.
     link: Arc<Link>,
     shutdown: CancellationToken,
 }
 
-/// A compactor, and what keeps it from the bucket.
+/// A compactor and its connection to the bucket.
 type Folder = (Arc<Compactor>, Arc<Link>);
 
 /// All gateways and compactors.
@@ -56,7 +56,7 @@ pub(crate) struct Services {
     gateways: Arc<Mutex<Vec<Place>>>,
     compactors: RefCell<Vec<Option<Folder>>>,
     seeds: Cell<u64>,
-    /// Gateways and compactors started: each may list twice.
+    /// Number of gateway and compactor starts. Each may LIST twice.
     pub(crate) starts: Cell<u64>,
 }
 
@@ -75,7 +75,7 @@ impl Services {
         self.gateways.lock()[i].gateway.clone()
     }
 
-    /// The same for whoever pushes to it.
+    /// Gateway `i`, if pushes can reach it.
     pub(crate) fn reachable_gateway(&self, i: usize) -> Option<Arc<IndexGateway>> {
         reachable(&self.gateways.lock()[i])
     }
@@ -90,14 +90,14 @@ impl Services {
         self.compactors.borrow()[i].as_ref().map(|(compactor, _)| compactor.clone())
     }
 
-    /// Stops compactor `i` in the middle of whatever it does, or lets it go on.
+    /// Stalls compactor `i` at its next request to the bucket, or resumes it.
     pub(crate) fn halt_compactor(&self, i: usize, halted: bool) {
         if let Some((_, link)) = &self.compactors.borrow()[i] {
             link.halted.store(halted, Relaxed);
         }
     }
 
-    /// Kills compactor `i`, wherever it is.
+    /// Kills compactor `i` immediately.
     pub(crate) async fn kill_compactor(&self, i: usize) {
         let killed = self.compactors.borrow_mut()[i].take();
         if let Some((compactor, _)) = killed {
@@ -116,7 +116,7 @@ fn reachable(place: &Place) -> Option<Arc<IndexGateway>> {
 }
 
 impl World {
-    /// Starts gateway `i` anew, with nothing in memory.
+    /// Restarts gateway `i` with empty memory.
     pub(crate) async fn start_gateway(&self, i: usize) {
         let place = Place::default();
         let before = std::mem::replace(&mut self.services.gateways.lock()[i], place.clone());
@@ -127,7 +127,7 @@ impl World {
         self.news.gossip.update(INDEX_GATEWAY_RING, instance).expect("a small record");
         let access = Access { bucket: self.faults.clone(), link: place.link.clone(), variant: Variant::Protocol };
         let store = Arc::new(MeteredStore::new(Arc::new(access)));
-        // By a longer grace than the others' it takes every view for young.
+        // With a longer grace period than the compactors', it considers every view fresh.
         let grace = if self.variant == Variant::StepFromOldView { GRACE * 1000 } else { GRACE };
         let parts = GatewayParts {
             config: GatewayConfig {
@@ -143,7 +143,7 @@ impl World {
         };
         let gateway = IndexGateway::start(parts, &mut Registry::default());
         gateway.opened().await;
-        // It begins anew where the bucket refuses a request, and each time that is a start.
+        // It retries its startup after a bucket error, and each attempt counts as a start.
         let lists = store.stats().of(Operation::List).requests;
         self.services.starts.set(self.services.starts.get() + lists.div_ceil(2));
         self.services.gateways.lock()[i].gateway = Some(gateway);
@@ -186,7 +186,7 @@ impl World {
         self.services.compactors.borrow_mut()[i] = Some((compactor, link));
     }
 
-    /// How a compactor tells the ring whose log was sealed, seen by the checkers where it takes effect.
+    /// The compactors' callback for marking an ingester as sealed. Reports each effective mark to the checkers.
     fn watched_marks(&self) -> MarkSealed {
         let (gossip, watch) = (self.news.gossip.clone(), self.watch.clone());
         Arc::new(move |id, stamp| {
@@ -200,9 +200,9 @@ impl World {
         })
     }
 
-    /// Everything takes seconds that takes hours otherwise, and runs of a few rows are told apart as large and small.
+    /// Scaled-down settings: hours become seconds, and runs of a few rows already count as large or small.
     fn compactor_config(&self) -> CompactorConfig {
-        // Another collector does its work, and does it wrong.
+        // The broken garbage collector of this variant replaces the real one.
         let idle = self.variant == Variant::DeleteBeforeCommit;
         CompactorConfig {
             policy: FoldPolicy { fold_age: Duration::from_millis(600), job_objects_max: 5, ..FoldPolicy::default() },

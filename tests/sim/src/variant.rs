@@ -1,16 +1,16 @@
-//! The protocol as it ships, and ways to break it that the checkers must notice.
+//! The real protocol, and broken variants that the checkers must catch.
 //!
-//! No code that ships knows of them: what is broken is a reader's policy, a setting or a store that is
-//! passed in, or a collector that works beside the real one.
+//! Production code knows nothing of the variants. Each breaks a reader's policy, a setting or an injected store, or
+//! adds a faulty garbage collector.
 
-/// What runs in a history.
+/// The protocol variant that a history runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Variant {
-    /// The protocol.
+    /// The real protocol.
     Protocol,
-    /// Readers ask the catalog before the ingesters.
+    /// Readers query the catalog before the ingesters.
     CatalogFirst,
-    /// Readers do not say what the view must cover.
+    /// Readers do not state the positions that the view must cover.
     NoCommitVector,
     /// SEALs are deleted together with the log that they end.
     CollectSeals,
@@ -18,23 +18,23 @@ pub enum Variant {
     DeleteBeforeCommit,
     /// Gateways step from root to root however old their view is.
     StepFromOldView,
-    /// The bucket lets a root be written over another one.
+    /// The bucket lets one root overwrite another.
     TwoRootsPerGeneration,
-    /// Readers ask those ingesters only that a write would go to now.
+    /// Readers query only the ingesters that would receive a write now.
     AskReplicaSetOnly,
-    /// Readers ignore what ingesters that have left say of the ends of their logs. Rows have one copy, for
-    /// another one would say the same.
+    /// Readers ignore the final log positions of ingesters that have left. Runs with a replication factor of one,
+    /// because a replica would mask the fault.
     DropLeaversHead,
     /// Compactors keep rows for a few seconds less than readers show them.
     ExpireEarly,
-    /// Readers show what has expired and is still there.
+    /// Readers show expired rows that are still stored.
     ShowExpired,
-    /// Readers show what was deleted by request and is still there.
+    /// Readers show deleted rows that are still stored.
     ShowDeleted,
 }
 
 impl Variant {
-    /// All that must be caught.
+    /// All variants that must be caught.
     pub const BROKEN: [Self; 11] = [
         Self::CatalogFirst,
         Self::NoCommitVector,

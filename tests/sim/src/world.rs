@@ -1,5 +1,4 @@
-//! What there is in a history: a bucket, ingesters, gateways, compactors, gossip, and a ledger of what
-//! clients were told.
+//! The state of a history: the bucket, ingesters, gateways, compactors, gossip, and a ledger of the clients' pushes.
 
 use std::{
     cell::{Cell, RefCell},
@@ -31,22 +30,22 @@ use crate::{
     variant::Variant,
 };
 
-/// How many ingesters, gateways and compactors there are.
+/// Numbers of ingesters, gateways and compactors.
 pub(crate) const INGESTERS: usize = 6;
 pub(crate) const GATEWAYS: usize = 2;
 pub(crate) const COMPACTORS: usize = 2;
 
-/// How long superseded roots are kept: a few rounds of folding, so that a history sees many of them go.
+/// Grace period for superseded roots: a few folds long, so that a history deletes many of them.
 pub(crate) const GRACE: Duration = Duration::from_secs(6);
 
-/// How often an ingester says that it lives, and after which silence it takes no writes.
+/// Heartbeat interval of an ingester, and the silence after which it receives no writes.
 pub(crate) const HEARTBEAT: Duration = Duration::from_secs(1);
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// Virtual wall time at the start of a history, in ns: a few seconds before a window ends.
 const EPOCH_NS: i64 = 1_800_007_190 * 1_000_000_000;
 
-/// What clients were told of a row.
+/// A pushed row, and whether its client got an acknowledgement.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Told {
     pub(crate) row: Row,
@@ -55,29 +54,29 @@ pub(crate) struct Told {
 
 pub(crate) struct World {
     pub(crate) variant: Variant,
-    /// Whether the history is told while it happens.
+    /// Whether events are printed.
     aloud: bool,
     pub(crate) ring: RingConfig,
     pub(crate) time: Time,
     rng: RefCell<SmallRng>,
-    /// What the checkers know of the bucket.
+    /// The checkers' view of the bucket.
     pub(crate) watch: Arc<Mutex<Watch>>,
     pub(crate) metered: Arc<MeteredStore>,
     pub(crate) faults: Arc<FaultStore>,
-    /// The ingesters' way to the bucket.
+    /// The ingesters' access to the bucket.
     pub(crate) catalog: Catalog,
     pub(crate) news: News,
     pub(crate) ingesters: Vec<RefCell<Ingester>>,
     pub(crate) disks_lost: Cell<usize>,
     pub(crate) services: Services,
     pub(crate) ledger: RefCell<BTreeMap<u64, Told>>,
-    /// What clients wanted deleted.
+    /// The clients' delete requests.
     pub(crate) erasures: RefCell<Vec<Erasure>>,
-    /// The limits of each tenant as compactors know them, and how long its rows are kept for readers.
+    /// Per tenant, the limits that compactors use and the retention rules that readers use.
     pub(crate) limits: Vec<Arc<Limits>>,
     pub(crate) retention: Vec<Retention>,
     pub(crate) checks: RefCell<Checks>,
-    /// True once nothing goes wrong any more.
+    /// Set when the fault phase has ended.
     pub(crate) over: Cell<bool>,
 }
 
@@ -102,7 +101,7 @@ impl World {
             };
             Box::pin(tokio::time::sleep(Duration::from_millis(millis)))
         });
-        // One copy of a row shows what three would hide, and three survive what one cannot.
+        // A single replica exposes faults that three would hide, and three survive faults that one cannot.
         let alone = seed.is_multiple_of(3) || variant == Variant::DropLeaversHead;
         let replication_factor = if alone { 1 } else { 3 };
         let hurry_s = if variant == Variant::ExpireEarly { 5 } else { 0 };
@@ -131,14 +130,14 @@ impl World {
         })
     }
 
-    /// Tells what happens, if anybody listens.
+    /// Prints an event if the run is verbose.
     pub(crate) fn tell(&self, event: impl FnOnce() -> String) {
         if self.aloud {
             println!("{:>8.3}  {}", self.time.elapsed().as_secs_f64(), event());
         }
     }
 
-    /// A number below `bound`.
+    /// A random number below `bound`.
     pub(crate) fn dice(&self, bound: u64) -> u64 {
         self.rng.borrow_mut().random_range(0..bound)
     }
@@ -155,7 +154,7 @@ impl World {
     }
 }
 
-/// The one clock of a history; it is virtual, and stands still while anybody works.
+/// The clock of a history. It is virtual, and advances only while all tasks are idle.
 #[derive(Clone, Copy)]
 pub(crate) struct Time(Instant);
 

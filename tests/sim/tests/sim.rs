@@ -1,11 +1,11 @@
-//! Histories by the thousand. A failure prints its seed: `SKALD_SIM_SEED=<seed>` runs that one alone and tells
-//! what happens in it.
+//! Runs thousands of histories. A failure prints its seed, and `SKALD_SIM_SEED=<seed>` reruns that history alone with a
+//! trace of its events.
 
 use std::{collections::BTreeMap, thread};
 
 use skald_sim::{Summary, Variant, Violations, run};
 
-/// Histories of the protocol as it is: so many in every run, and this many times what a longer run asks for.
+/// Histories of the real protocol: the minimum for every run, and the base that a longer run multiplies.
 const HISTORIES: u64 = 2_000;
 const HISTORIES_LONG: u64 = 1_000;
 
@@ -13,7 +13,7 @@ const HISTORIES_LONG: u64 = 1_000;
 const BROKEN_HISTORIES: u64 = 48;
 const CAUGHT_MIN: usize = 3;
 
-/// Whether one history is to be run alone; it is then told while it happens.
+/// The seed of a single history to run with a trace, if one is set.
 fn seed_given() -> Option<u64> {
     std::env::var("SKALD_SIM_SEED").ok().and_then(|seed| seed.parse().ok())
 }
@@ -71,8 +71,8 @@ fn a_seed_is_a_history() {
 #[test]
 fn broken_variants_are_caught() {
     for variant in Variant::BROKEN {
-        // A leaver's last rows are missed in one history of sixteen, deleted ones shown in one of ten, and everything else
-        // is noticed in one of four.
+        // A leaver's last rows are missed in one history of sixteen, and deleted rows are shown in one of ten. Every
+        // other variant is caught in one of four.
         let rarity = match variant {
             Variant::DropLeaversHead => 4,
             Variant::ShowDeleted => 2,

@@ -1,5 +1,6 @@
-//! The HTTP side: `POST /compactor/run`, `GET /compactor/retention`, and what they share with the delete API
-//! in `deletes`.
+//! The HTTP API: `POST /compactor/run`, the retention preview (`preview`) and Loki's delete API (`deletes`).
+//!
+//! The last two reach the catalog through `requests`, independently of the worker.
 
 mod common;
 mod deletes;
@@ -19,8 +20,10 @@ use axum::{
 pub(crate) use self::{common::Api, requests::RequestStore};
 use crate::{error::CompactError, worker::WorkerHandle};
 
-/// `POST /compactor/run`: does everything now and waits; 200 with what was done, 204 when there was
-/// nothing to do. `GET /compactor/retention?at=`: what retention would remove. And Loki's delete API.
+/// Builds all routes.
+///
+/// `POST /compactor/run` forces a round and waits for it. It returns 200 with the summary, or 204 if there was nothing
+/// to do.
 pub(crate) fn router(worker: WorkerHandle, api: Arc<Api>) -> Router {
     let run = Router::new().route("/compactor/run", post(run)).with_state(worker);
     let routes = Router::new()

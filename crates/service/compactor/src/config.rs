@@ -4,40 +4,40 @@ use std::{path::PathBuf, time::Duration};
 
 use skald_catalog::{FoldPolicy, GRACE, MergePolicy};
 
-/// How a compactor works.
+/// Settings of a compactor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompactorConfig {
     /// When and how much to fold.
     pub policy: FoldPolicy,
-    /// When and how much to merge what is folded.
+    /// When and how much to merge folded sections.
     pub merge: MergePolicy,
-    /// Whether rows expire by their tenants' limits, and can be deleted by request.
+    /// Enables retention by the tenants' limits, and delete requests.
     pub retention_enabled: bool,
     /// Whether structured lines are stored as columns of their fields, which older versions cannot read.
     pub field_columns: bool,
-    /// The directory in which objects are written before their upload. `None`, or where the disk refuses: memory holds
-    /// them, up to some 60 MB.
+    /// Directory for packs until their upload. If `None`, or if the disk fails, they are buffered in memory, up to
+    /// about 60 MB.
     pub directory: Option<PathBuf>,
-    /// How often it looks for what has expired or was deleted by request. Shorter frees space sooner; queries show nothing expired
-    /// in any case.
+    /// Interval between checks for expired and deleted rows. A shorter one frees space sooner. Queries hide expired
+    /// rows regardless.
     pub retention_interval: Duration,
-    /// For how long a delete request can be taken back: only then its rows are removed.
+    /// Period in which a delete request can be cancelled. Its rows are removed only afterwards.
     pub delete_cancel_period: Duration,
-    /// How old a delete request is at least when it is done with: rows that were pushed before it may come
-    /// out of an ingester's memory for so long.
+    /// Minimum age at which a delete request finishes. Rows pushed before it may stay in an ingester's memory this
+    /// long.
     pub delete_settle: Duration,
-    /// How often it looks at the root and past the end of each log (one GET per writer each time).
-    /// Should be a fraction of the policy's fold age.
+    /// Interval between polls of the root and the end of each log (one GET per writer). Should be a fraction of the
+    /// policy's fold age.
     pub interval: Duration,
-    /// How often it lists the registered writers, to find those that gossip never told of.
+    /// Interval between listings of the registered writers, which find writers that gossip missed.
     pub writers_probe: Duration,
-    /// How long superseded roots and what only they name are kept. Must be equal everywhere.
+    /// Grace period for superseded roots and the objects that only they reference. Must be equal in all processes.
     pub grace: Duration,
-    /// How often it looks for what only expired roots name and deletes it. Longer keeps the copies of
-    /// folded rows for longer; shorter costs a few LISTs each time.
+    /// Interval between garbage collections. A longer one keeps the duplicates of folded rows longer. Each collection
+    /// costs a few LISTs.
     pub collect_interval: Duration,
-    /// The log of a writer that has been out of the ring and silent for this long is sealed. Too short
-    /// costs a writer that returns a new log; too long makes every compactor ask for its next object.
+    /// Time after which the log of a silent writer outside the ring is sealed. If too short, a returning writer must
+    /// start a new log. If too long, every compactor keeps polling for its next object.
     pub seal_after: Duration,
 }
 

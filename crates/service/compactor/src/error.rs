@@ -1,44 +1,44 @@
-//! Why a fold failed. Nothing was changed, except where the outcome of a commit stays unknown.
+//! Errors of the compactor. A failed job changes nothing, unless the outcome of its commit is unknown.
 
 use skald_blob::BlobError;
 use skald_catalog::CatalogError;
 use skald_runtime::BlockingError;
 use skald_segment::{SegmentError, WriteError};
 
-/// The failure of a fold.
+/// Failure of a compactor job.
 #[derive(Debug, thiserror::Error)]
 pub enum CompactError {
     /// The catalog could not be read or changed.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
-    /// Rows could not be read, or the result not written.
+    /// Reading the inputs or uploading the output failed.
     #[error(transparent)]
     Blob(#[from] BlobError),
-    /// An object is damaged, see `damage`, or of a newer release: then nothing is folded that comes after it, and
-    /// queries go on reading it as it is.
+    /// An object is damaged (see `rewrite::damage`) or was written by a newer release. In the second case nothing after
+    /// it is folded, and queries keep reading it unfolded.
     #[error("{object}: {source}")]
     Segment {
         /// Key of the object.
         object: String,
-        /// What is wrong with it.
+        /// The decoding error.
         source: SegmentError,
     },
-    /// The result could not be encoded.
+    /// The output could not be encoded.
     #[error(transparent)]
     Write(#[from] WriteError),
-    /// What is to be forgotten could not be told from the rest.
+    /// Evaluating which rows to drop failed.
     #[error("deciding which rows to keep: {0}")]
     Query(#[from] skald_logql::QueryError),
-    /// A delete request could not be understood.
+    /// The query of a delete request is invalid.
     #[error("delete request: {0}")]
     Deletion(#[from] skald_retention::DeletionError),
-    /// The process is stopping.
+    /// The process is shutting down.
     #[error("compactor is stopping")]
     Stopping,
 }
 
 impl CompactError {
-    /// For `map_err`: what is wrong was found in `object`.
+    /// Returns a `map_err` adapter that attaches the key of `object`.
     pub(crate) fn damaged(object: &str) -> impl FnOnce(SegmentError) -> Self {
         move |source| Self::Segment { object: object.to_owned(), source }
     }

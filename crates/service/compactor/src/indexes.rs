@@ -1,4 +1,4 @@
-//! Asks the indexes of sections, where the catalog alone does not tell what is to become of them.
+//! Reads section indexes, for decisions that need more than the catalog entries.
 
 use std::sync::Arc;
 
@@ -9,14 +9,14 @@ use skald_segment::{Fault, SectionIndex};
 
 use crate::error::CompactError;
 
-/// Indexes read in one round of retention or deletes; the next round reads on.
+/// Indexes read per round of retention or deletes. The next round continues with the rest.
 pub(crate) const INDEXES_MAX: usize = 1000;
 
-/// Indexes read at once: hides the latency of a bucket.
+/// Concurrent index reads. Hides the bucket's latency.
 pub(crate) const INDEX_READS_MAX: usize = 16;
 
-/// What `tell` makes of the index of each section and of what comes with the section, in their order; `None` where the
-/// index is damaged.
+/// Reads the index of each section and calls `map` with the entry, its extra value and the index. Returns the results
+/// in order, with `None` for a damaged index.
 pub(crate) async fn map_indexes<'a, C, T>(
     store: &Arc<dyn BlobStore>,
     sections: &'a [(&'a Entry, C)],

@@ -1,4 +1,4 @@
-//! What a compactor counts.
+//! Metrics of the compactor.
 
 use prometheus_client::{
     metrics::{counter::Counter, gauge::Gauge},
@@ -56,7 +56,7 @@ impl CompactorMetrics {
         }
     }
 
-    /// Adds what a job has done; of one that is lost, only that.
+    /// Adds the counts of a job. A lost job counts only as lost.
     pub(crate) fn count(&self, job: &FoldSummary) {
         self.lost.inc_by(job.lost);
         if job.is_committed() {

@@ -1,4 +1,4 @@
-//! What a compactor takes from gossip: who should fold, who writes, who wants to know of new roots.
+//! A compactor's input from gossip: shard ownership, the ingesters' writers, and the gateways to notify.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -15,20 +15,20 @@ pub(crate) struct Neighbours {
 }
 
 impl Neighbours {
-    /// Whether this compactor ought to fold `shard`. A hint: two that both think so waste work only.
+    /// Whether this compactor should fold `shard`. Only a hint: two owners merely waste work.
     pub(crate) fn owns(&self, shard: u32, now_ms: u64) -> bool {
         let ring = RingView::new(&self.rings.borrow(), COMPACTOR_RING, now_ms, &self.config);
         ring.owners(shard, 1).is_empty() || ring.is_owner(shard, 1, &self.instance_id)
     }
 
-    /// Where the living index gateways answer.
+    /// Addresses of the healthy index gateways.
     pub(crate) fn gateways(&self, now_ms: u64) -> Vec<String> {
         let ring = RingView::new(&self.rings.borrow(), INDEX_GATEWAY_RING, now_ms, &self.config);
         ring.members().iter().filter(|member| member.healthy).map(|member| member.instance.addr.clone()).collect()
     }
 
-    /// Writers whose ingesters are in the ring, dead or alive; `None` while no ingester is known, which
-    /// says more about this process than about them.
+    /// Writers whose ingesters are in the ring, healthy or not. Returns `None` if the ring has no ingester records,
+    /// since that more likely means that this process is isolated.
     pub(crate) fn writers(&self) -> Option<BTreeSet<Writer>> {
         let rings = self.rings.borrow();
         let mut registered = rings.records(INGESTER_RING).map(|record| &record.instance).peekable();
@@ -37,12 +37,12 @@ impl Neighbours {
         Some(present.filter_map(|instance| instance.writer.clone()).collect())
     }
 
-    /// Every writer that gossip has heard of.
+    /// The log head of every writer seen in gossip.
     pub(crate) fn heads(&self) -> CommitVector {
         self.rings.borrow().heads().clone()
     }
 
-    /// Forgotten ingesters whose logs count as open: name and log, and the stamp of the record that says so.
+    /// Forgotten ingesters whose logs count as open: id and writer, and the stamp of the ring record.
     pub(crate) fn missed(&self) -> Vec<((String, Writer), u64)> {
         let rings = self.rings.borrow();
         let missed = rings.records(INGESTER_RING).map(|record| &record.instance).filter(|i| i.is_missed());

@@ -1,4 +1,4 @@
-//! C4: telling others of a new root. What is lost here heals by itself.
+//! C4: announces new roots. A lost notification only causes a delay.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,14 +13,14 @@ use tokio::time::timeout;
 
 use crate::neighbours::Neighbours;
 
-/// A gateway that does not answer a push within this finds the root by gossip or by itself.
+/// Timeout for notifying a gateway. One that misses the notice finds the root by gossip or by its probe.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Records in the ring that the log of a forgotten ingester was sealed during its absence. Takes the ingester's id and
 /// the stamp of its ring record.
 pub type MarkSealed = Arc<dyn Fn(&str, u64) + Send + Sync>;
 
-/// Whoever wants to know of new roots.
+/// Sends notifications to gossip and the index gateways.
 #[derive(Clone)]
 pub(crate) struct Notifier {
     pub(crate) neighbours: Neighbours,
@@ -31,7 +31,7 @@ pub(crate) struct Notifier {
 }
 
 impl Notifier {
-    /// Tells gossip and all gateways of `generation`, and waits for these.
+    /// Announces `generation` to gossip and all gateways, and waits for the gateways' responses.
     pub(crate) async fn notify(&self, shard: Shard, generation: u64) {
         (self.announce)(shard, generation);
         let notice = pb::RootNotice { shard: shard.to_string(), generation };

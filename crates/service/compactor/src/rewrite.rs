@@ -1,7 +1,13 @@
-//! Sections in, pack objects out: what folds and merges have in common. Sees no roots and commits nothing.
+//! Rewrites sections into packs, for all jobs. Reads no roots and commits nothing.
 //!
-//! Memory: the compressed pages of one slice, one decoded page per input, what is read ahead, and, where
-//! there is no disk for it, one pack. Late rows are decoded whole, a slice at a time.
+//! - `group`: the input that a job selects.
+//! - `slices`: cuts a group into slices that fit in memory.
+//! - `reader`, `pages`, `damage`: read the inputs, with read-ahead and handling of checksum errors.
+//! - `rows`, `late`: merge and deduplicate the rows of a slice.
+//! - `pack`, `spool`: encode, buffer and upload the output.
+//!
+//! A job holds in memory the compressed pages of one slice, one decoded page per input and the read-ahead buffers.
+//! Without a disk it also holds one pack. Late rows are decoded in full, one slice at a time.
 
 mod damage;
 mod group;
@@ -43,7 +49,7 @@ use crate::{
     rules::{LimitsOf, Removed, Rules, class},
 };
 
-/// Lines and metadata that are merged at once, all copies counted: a few dozen pages.
+/// Bytes of lines and metadata merged at once, duplicates included: a few dozen pages.
 const SLICE_RAW_BYTES: u64 = 64 << 20;
 
 /// Approximate memory of a job: the lines of one slice plus read-ahead.
@@ -55,14 +61,14 @@ const JOB_MEMORY_DIVISOR: u64 = 8;
 /// Timeout for reserving a job's memory.
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What became of a job's groups.
+/// Output of a rewrite.
 pub(crate) struct Rewritten {
-    /// The sections made.
+    /// Entries of the new sections.
     pub(crate) entries: Vec<Entry>,
-    /// Bytes of the objects that hold them.
+    /// Total size of the new packs.
     pub(crate) bytes: u64,
     pub(crate) rows: RowCounts,
-    /// What delete requests removed.
+    /// Rows removed by delete requests.
     pub(crate) removed: Removed,
 }
 
@@ -142,7 +148,7 @@ impl Rewriter {
         }
         let (mut entries, bytes) = packs.finish().await?;
         for entry in &mut entries {
-            // All streams of a section are kept for one time, so the first one speaks for them.
+            // All streams of a section share one retention period, so the first stream represents them.
             let retention = retentions.get(entry.tenant());
             entry.keep = retention.map(|retention| class(retention, retention.of(&entry.section.first)));
             entry.deletes = rules.applied(entry.tenant());
@@ -162,7 +168,7 @@ async fn rewrite_group(
     let (inputs, indexes) = read_indexes(reader, &group.inputs).await?;
     let mut sources = CommitVector::new();
     group.inputs.iter().for_each(|input| sources.merge(&input.section.sources));
-    // Its own even where a job makes several runs of one window: these may hold copies of one another.
+    // Each group gets its own run id, even within one window, because groups may duplicate each other's rows.
     let run_id = group.target_run.map_or_else(|| packs.new_run(), |run| run.run_id);
     let classes = by_class(retention, slices::sizes(&indexes));
     for streams in &classes {
@@ -173,7 +179,7 @@ async fn rewrite_group(
             sources: sources.clone(),
         };
         packs.begin(section).await?;
-        // The streams of other classes lie between these.
+        // A slice's range of streams can include streams of other classes, which must be skipped.
         let only = (classes.len() > 1).then_some(&streams[..]);
         for slice in slices::cut(streams, SLICE_RAW_BYTES) {
             let parts = inputs.iter().zip(&indexes);
@@ -206,7 +212,7 @@ fn time_range_of(inputs: &[Input]) -> (Timestamp, Timestamp) {
     (from, inputs.iter().map(|input| input.section.tmax).max().unwrap_or_default())
 }
 
-/// The streams, apart by how long they are kept.
+/// Partitions the streams by retention period.
 fn by_class(retention: &Retention, streams: Vec<StreamSize>) -> Vec<Vec<StreamSize>> {
     if retention.uniform().is_some() {
         return vec![streams];

@@ -1,4 +1,4 @@
-//! What may be forgotten while rows are written anew.
+//! Retention rules and delete requests: decides which rows a job may drop.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -9,31 +9,31 @@ use skald_retention::{Deletion, Keep, Retention, Visible};
 
 use crate::{config::CompactorConfig, error::CompactError};
 
-/// The limits of a tenant as they are now.
+/// Looks up a tenant's current limits.
 pub type LimitsOf = Arc<dyn Fn(&TenantId) -> Arc<Limits> + Send + Sync>;
 
-/// How long the rows of a tenant are kept.
+/// The retention rules of a tenant.
 pub(crate) fn retention(limits: &LimitsOf, enabled: bool, tenant: &TenantId) -> Retention {
     if !enabled {
         return Retention::forever();
     }
     Retention::new(&limits(tenant)).unwrap_or_else(|error| {
-        // Limits are checked when they are read; where that failed, nothing is deleted.
+        // Limits are validated when they are loaded. If these are invalid anyway, delete nothing.
         tracing::error!(%tenant, %error, "retention rules cannot be used");
         Retention::forever()
     })
 }
 
-/// What is to become of a section.
+/// Effect of retention on a section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
     Kept,
     Expired,
-    /// Only its streams can tell.
+    /// Depends on the section's streams.
     Unclear,
 }
 
-/// Whether a section has expired at `now`.
+/// Decides from the catalog entry alone whether a section has expired at `now`.
 pub(crate) fn fate(entry: &Entry, retention: &Retention, now: Timestamp) -> Fate {
     let newest = entry.section.tmax;
     if newest >= retention.shortest().since(now) {
@@ -51,20 +51,20 @@ pub(crate) fn fate(entry: &Entry, retention: &Retention, now: Timestamp) -> Fate
     }
 }
 
-/// The rules by which one job forgets.
+/// Snapshot of the retention rules and delete requests for one job.
 #[derive(Clone)]
 pub(crate) struct Rules {
     limits: LimitsOf,
     enabled: bool,
-    /// The bucket's time, or one before it: a clock that runs ahead must not make rows expire.
+    /// The bucket's time, or an earlier one. A fast local clock must not expire rows.
     now: Timestamp,
     /// Requests whose rows may be removed.
     due: Vec<DeleteRequest>,
-    /// Requests that must wait.
+    /// Pending requests whose rows may not be removed yet.
     waiting: Vec<DeleteRequest>,
-    /// Requests that are done: an ingester that stood still may bring back what they meant.
+    /// Finished requests. A stalled ingester may still flush rows that match them.
     done: Vec<DeleteRequest>,
-    /// The root that the job stands on: requests of later ones are not known.
+    /// Generation of the job's root. Requests of later roots are not included.
     generation: u64,
 }
 
@@ -95,10 +95,10 @@ impl Rules {
         retention(&self.limits, self.enabled, tenant)
     }
 
-    /// What of a tenant's rows of `from..=through` is to be kept, and the numbers of the requests in it.
+    /// Returns the filter for a tenant's rows in `from..=through`, and the numbers of the requests that it applies.
     ///
     /// # Errors
-    /// When a request cannot be understood: its rows stay hidden, and nothing may claim that they are gone.
+    /// If a request is invalid. Its rows then stay hidden and must not be reported as removed.
     pub(crate) fn visible(
         &self,
         tenant: &TenantId,
@@ -112,21 +112,21 @@ impl Rules {
             let deletion = Deletion::new(&request.query, request.from, request.through)?;
             deletions.push(match request.is_pending() {
                 true => deletion,
-                // What is pushed again after a request is done is new.
+                // Rows pushed after a finished request are new and must be kept.
                 false => deletion.arrived_by(u64::try_from(request.created_at.0).unwrap_or(0)),
             });
         }
         Ok((Visible::new(retention.clone(), self.now, deletions), numbers))
     }
 
-    /// Up to which request all are applied to rows of the tenant that a job writes.
+    /// Number up to which all of the tenant's requests are applied to the job's output.
     pub(crate) fn applied(&self, tenant: &TenantId) -> u64 {
         let first = self.waiting.iter().filter(|request| request.tenant == *tenant).map(|request| request.number).min();
         first.map_or(self.generation, |number| number - 1)
     }
 }
 
-/// What was removed for delete requests: sections written anew or dropped, and rows, by request.
+/// Per delete request, the sections rewritten or dropped and the rows removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Removed(BTreeMap<u64, (u64, u64)>);
 
@@ -138,12 +138,12 @@ impl Removed {
         }
     }
 
-    /// Rows of all requests.
+    /// Total of the rows removed.
     pub(crate) fn rows(&self) -> u64 {
         self.0.values().map(|(_, rows)| rows).sum()
     }
 
-    /// As changes of the catalog.
+    /// Converts the counts into changes of the catalog.
     pub(crate) fn changes(&self) -> Vec<DeleteChange> {
         let change =
             |(&number, &(sections, rows)): (&u64, &(u64, u64))| DeleteChange::Removed { number, sections, rows };
@@ -151,7 +151,7 @@ impl Removed {
     }
 }
 
-/// The class of rows that are kept for `keep` by `retention`.
+/// The class of rows to which `retention` gives the period `keep`.
 pub(crate) fn class(retention: &Retention, keep: Keep) -> KeepClass {
     let seconds = match keep {
         Keep::For(period) => period.as_secs().max(1),

@@ -31,35 +31,35 @@ use crate::{
     worker::{Worker, WorkerHandle},
 };
 
-/// What a compactor is made of.
+/// Dependencies and settings of a [`Compactor`].
 pub struct CompactorParts {
-    /// Its settings.
+    /// Settings.
     pub config: CompactorConfig,
-    /// Its name in the compactor ring.
+    /// Instance id in the compactor ring.
     pub instance_id: String,
     /// The bucket.
     pub store: Arc<dyn BlobStore>,
-    /// The wall clock, in nanoseconds since the epoch. Names objects; decides nothing.
+    /// The wall clock. Dates objects and roots; expiry and garbage collection use the bucket's time instead.
     pub wall_clock: Clock,
-    /// A clock that is never set back and goes on while the machine is suspended.
+    /// A monotonic clock that keeps running while the machine is suspended.
     pub clock: MonotonicClock,
     /// Random numbers, see [`random_ids`](crate::random_ids).
     pub ids: RandomIds,
-    /// The cluster's gossip.
+    /// The rings, as updated by gossip.
     pub rings: watch::Receiver<Arc<Rings>>,
-    /// How to read the rings.
+    /// Settings for reading the rings.
     pub ring_config: RingConfig,
-    /// The tenants' limits: how long rows are kept, and whether they may be deleted by request.
+    /// Per-tenant limits, including retention periods and the deletion mode.
     pub limits: LimitsOf,
-    /// Tells gossip of a new root generation.
+    /// Announces a new root generation through gossip.
     pub announce: Arc<dyn Fn(Shard, u64) + Send + Sync>,
-    /// Tells the ring which forgotten ingesters need not be missed.
+    /// Marks a forgotten ingester as sealed in the ring, so that it no longer counts as missing.
     pub mark_sealed: MarkSealed,
     /// Clients of the index gateways, by address.
     pub gateways: ClientFactory<dyn GatewayApi>,
-    /// The memory budget of the process, from which folds take theirs.
+    /// Memory budget of the process. Jobs reserve from it.
     pub memory: Memory,
-    /// Ends the work; a fold under way is dropped.
+    /// Stops the worker. A job in progress is dropped.
     pub shutdown: CancellationToken,
 }
 
@@ -72,7 +72,7 @@ pub struct Compactor {
 }
 
 impl Compactor {
-    /// Begins to work. Reads nothing before it returns.
+    /// Starts the worker task. Returns without reading the bucket.
     pub fn start(parts: CompactorParts, registry: &mut Registry) -> Arc<Self> {
         let metrics = CompactorMetrics::register(registry);
         let catalog = Catalog::new(parts.store, SHARD_ZERO);
@@ -108,27 +108,26 @@ impl Compactor {
         let (worker, handle) = Worker::new(context, notifier);
         let shutdown = parts.shutdown.clone();
         let task = tokio::spawn(async move {
-            // Dropping a fold in the middle leaves objects that no root names, as a crash would.
+            // A dropped job leaves unreferenced objects, just as a crash would.
             shutdown.run_until_cancelled(worker.run()).await;
         });
         Arc::new(Self { worker: handle, api, shutdown: parts.shutdown, task: Mutex::new(Some(task)) })
     }
 
-    /// Folds and merges everything that is in the bucket by now, takes out what has expired, and waits for
-    /// all of it, whoever owns the shard.
+    /// Runs all jobs on everything now in the bucket and waits for them, even if another compactor owns the shard.
     ///
     /// # Errors
-    /// When the fold failed or the compactor is stopping.
+    /// If a job fails or the compactor is shutting down.
     pub async fn run_now(&self) -> Result<FoldSummary, CompactError> {
         self.worker.run_now().await
     }
 
-    /// Its routes, see `http`.
+    /// The HTTP routes: `/compactor/run`, `/compactor/retention` and Loki's delete API.
     pub fn router(&self) -> Router {
         api::router(self.worker.clone(), self.api.clone())
     }
 
-    /// Ends the work and waits for that.
+    /// Stops the worker and waits for it.
     pub async fn shutdown(&self) {
         self.shutdown.cancel();
         let task = self.task.lock().take();

@@ -1,25 +1,25 @@
-//! What a compactor has done, for whoever asked and for its metrics.
+//! Summary of a compactor's work, for callers and metrics.
 
-/// What a compactor has done, summed up.
+/// Counts of one job, or of all jobs of a round.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct FoldSummary {
     /// Folds committed.
     pub folds: u64,
     /// Merges committed.
     pub merges: u64,
-    /// Commits by which something expired.
+    /// Commits that removed expired rows.
     pub expirations: u64,
     /// Commits for delete requests.
     pub purges: u64,
-    /// Jobs thrown away because another compactor committed first.
+    /// Jobs discarded because another compactor committed first.
     pub lost: u64,
     /// Flushed objects consumed.
     pub objects: u64,
-    /// Sections made.
+    /// Sections written.
     pub sections: u64,
     /// Rows read.
     pub rows: u64,
-    /// Rows dropped as copies.
+    /// Rows dropped as duplicates.
     pub duplicates: u64,
     /// Rows dropped because they had expired.
     pub expired_rows: u64,
@@ -27,22 +27,22 @@ pub struct FoldSummary {
     pub deleted_rows: u64,
     /// Bytes of pack objects written.
     pub written_bytes: u64,
-    /// The newest root generation known at the end.
+    /// The newest root generation seen at the end.
     pub generation: u64,
 }
 
 impl FoldSummary {
-    /// Whether a job is in the catalog, and not lost.
+    /// Whether the job was committed rather than lost.
     pub(crate) fn is_committed(&self) -> bool {
         self.lost == 0
     }
 
-    /// The commits of a job: one, or none when it is lost.
+    /// Number of commits of a single job: one, or zero if it was lost.
     pub(crate) fn commits(&self) -> u64 {
         u64::from(self.is_committed())
     }
 
-    /// Whether there was anything to do.
+    /// Whether there was nothing to do.
     pub(crate) fn is_idle(&self) -> bool {
         self.folds + self.merges + self.expirations + self.purges + self.lost == 0
     }

@@ -15,7 +15,7 @@ use tower::ServiceExt;
 
 use cluster::{Cluster, Line};
 
-/// Digits that do not compress, others for each `seed`.
+/// Incompressible digits that differ for each `seed`.
 fn digits(seed: u64) -> String {
     (1..20).map(|k| format!("{:016x}", seed.wrapping_mul(0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(k)))).collect()
 }
@@ -103,9 +103,9 @@ async fn ingesters_sealed_during_their_absence_are_marked_in_the_ring() {
     ["here", "gone", "idle"].into_iter().for_each(|id| cluster.join(id));
     cluster.forget("gone");
     cluster.forget("idle");
-    // The first one sees nothing of what happens until the end.
+    // The first compactor does not run again until near the end.
     first.run_now().await.unwrap();
-    // seconds, whom the ring misses by then
+    // Runs the second compactor at `at` seconds, and returns the ingesters that the ring counts as missing.
     let missed = async |at: u64| {
         cluster.seconds.store(at, Ordering::Relaxed);
         second.run_now().await.unwrap();
@@ -114,7 +114,7 @@ async fn ingesters_sealed_during_their_absence_are_marked_in_the_ring() {
     assert_eq!(missed(10).await, ["gone", "idle"]);
     assert_eq!(missed(3609).await, ["gone", "idle"]);
     assert_eq!(missed(3610).await, ["idle"], "of its empty log nobody knew");
-    // Back under its sealed log it may have taken rows: what was known before says nothing of its new absence.
+    // After returning with a sealed log, it may have accepted rows. Its earlier absence must not count.
     cluster.join("gone");
     cluster.forget("gone");
     first.run_now().await.unwrap();
@@ -141,11 +141,11 @@ async fn the_run_route_returns_a_summary() {
 #[tokio::test]
 async fn runs_of_a_window_become_one_and_late_rows_join_it() {
     let cluster = Cluster::new();
-    // So that a few rows are small beside many.
+    // Incompressible lines, so that a few rows are much smaller than many.
     let line = |i: u64| ("t", "x", 10 + i as i64, i, digits(i + 1));
     let lines = |range: std::ops::Range<u64>| range.map(line).collect::<Vec<Line>>();
     let compactor = cluster.compactor();
-    // first and last line, and how many are new: a client's retries come in another flush
+    // range of lines, and how many are new: a client's retries arrive in another flush
     for (seq, (range, new)) in
         [(0..200, 200), (150..400, 200), (399..401, 1), (0..1, 0), (400..403, 2)].into_iter().enumerate()
     {
@@ -237,7 +237,7 @@ async fn a_backfilled_year_becomes_one_section_per_day() {
     let row = |i: i64| ("t", "x", i * 6 * HOUR, i as u64, format!("line {i}"));
     let year: Vec<Line> = (0..4 * 365).map(row).collect();
     cluster.flush("a", 1, &year).await;
-    // The client was not answered, and sends half of it again.
+    // The client got no response and sends half of the rows again.
     cluster.flush("b", 1, &year[..730]).await;
     let compactor = cluster.compactor();
     let summary = compactor.run_now().await.unwrap();

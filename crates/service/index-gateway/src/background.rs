@@ -1,4 +1,4 @@
-//! What a gateway does unasked: follow gossip, and probe in case pushes and gossip were lost.
+//! The gateway's background task: follows gossip, and probes the bucket in case pushes and gossip were lost.
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,8 +23,7 @@ pub(crate) struct Background {
 }
 
 impl Background {
-    /// Runs until shutdown. Each branch only catches up, so dropping it in the middle loses nothing:
-    /// the next one finds the same gap.
+    /// Runs until shutdown. Cancel-safe: each branch only catches up, and the next one finds the same gap.
     pub(crate) async fn run(mut self) {
         let mut root_probe = ticks(self.config.root_probe);
         let mut log_probe = ticks(self.config.log_probe);
@@ -33,7 +32,7 @@ impl Background {
         let shutdown = self.shutdown.clone();
         let work = async {
             loop {
-                // In this order, so that simulations repeat; a change of the rings is rare and soon done.
+                // Biased, so that simulations are deterministic. Ring changes are rare and quickly handled.
                 tokio::select! {
                     biased;
                     changed = self.rings.changed(), if gossip_alive => match changed {
@@ -48,8 +47,8 @@ impl Background {
         shutdown.run_until_cancelled(work).await;
     }
 
-    /// Catches up with the newest numbers. `followed` are the heads of the last success: most changes
-    /// of the rings are heartbeats.
+    /// Catches up with the gossiped generation and heads. `followed` holds the heads of the last success, to skip the
+    /// many ring changes that are only heartbeats.
     async fn follow_gossip(&mut self, followed: &mut CommitVector) {
         let (heads, generation) = {
             let rings = self.rings.borrow_and_update();

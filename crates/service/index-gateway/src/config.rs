@@ -4,29 +4,30 @@ use std::time::Duration;
 
 use skald_catalog::GRACE;
 
-/// How an index gateway follows its shard.
+/// Settings of an index gateway.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GatewayConfig {
-    /// How often it looks for a newer root by itself. Pushes and gossip are faster; this heals a lost
-    /// push, at one GET each time.
+    /// Interval between probes for a newer root, at one GET each. Pushes and gossip are faster; the probe makes up for
+    /// a lost push.
     pub root_probe: Duration,
-    /// How often it looks past the end of every log by itself. Heals a lost push of an ingester that is
-    /// gone, at one GET per writer each time.
+    /// Interval between probes past the end of every log, at one GET per writer. Makes up for a lost push from an
+    /// ingester that has since stopped.
     pub log_probe: Duration,
-    /// How long superseded roots and what only they name are kept. Must be equal everywhere.
+    /// Grace period for superseded roots and the objects that only they reference. Must be equal in all processes.
     pub grace: Duration,
-    /// Bytes of memory for the entries of a root's pages. Those of the oldest days beyond it are read from the
-    /// bucket when a query wants them.
+    /// Memory limit in bytes for the entries of a root's pages. Beyond it, the oldest days are read from the bucket on
+    /// demand.
     pub entry_bytes_max: u64,
-    /// Bytes of memory for the directories of flushed objects that are not folded yet. Those with the oldest rows
-    /// beyond it are read from the bucket when a query wants their time.
+    /// Memory limit in bytes for the directories of unfolded objects. Beyond it, those with the oldest rows are read
+    /// from the bucket on demand.
     pub tail_bytes_max: u64,
 }
 
-/// Two thirds of a year at 1 TB a day.
+/// Enough for two thirds of a year at 1 TB a day.
 const ENTRY_BYTES_MAX: u64 = 64 << 20;
 
-/// What six ingesters flush for a thousand tenants each in two hours: compactors are seconds behind when they run.
+/// Enough for two hours of flushes by six ingesters with a thousand tenants each. Running compactors are seconds
+/// behind.
 const TAIL_BYTES_MAX: u64 = 64 << 20;
 
 impl Default for GatewayConfig {

@@ -1,24 +1,33 @@
-//! The index gateway: answers which sections may hold rows of a tenant, in a view that misses nothing.
+//! The index gateway: tells queriers which sections may hold a tenant's rows, from a view that misses nothing.
 //!
-//! It holds one shard's view in memory: the newest root it knows and the directories of all flushed
-//! objects above it. Ingesters and compactors push what they commit, gossip carries the newest numbers,
-//! slow probes heal what was lost; but an answer is never older than its caller needs, because the
-//! caller says which log positions it must cover, and what is missing is fetched before answering.
-//! Where to look: [`IndexGateway`] (the service), `shard` (the view and how it catches up), `background`
-//! (gossip and probes), [`GatewayConfig`].
+//! It keeps one shard's view in memory: the newest root seen and the directories of all flushed objects above it.
+//! Ingesters and compactors push their commits, gossip carries the newest positions, and slow probes make up for lost
+//! messages. Each request states the log positions that the view must cover, and the gateway fetches any missing ones
+//! before it responds. So a response is never older than the caller needs.
 //!
-//! Each folded section comes with a small filter of its streams' labels, so that a query for one pod among thousands
-//! is told of the sections only in which the pod ran.
+//! - `service`: [`IndexGateway`], its startup and its API.
+//! - `response`: selects the sections for a view request.
+//! - `shard`: the view and its catch-up.
+//! - `background`: gossip and probes.
+//! - `config`: [`GatewayConfig`].
 //!
-//! Memory: 300 to 1300 bytes for each section that the root names (50 MB for a hundred days at 1 TB a day), at most
-//! [`GatewayConfig::entry_bytes_max`]: those of older days are read when a query wants them. And 400 for each
-//! flushed section above the root, at most [`GatewayConfig::tail_bytes_max`]: while compactors stand still these
-//! become more and more, and those with the oldest rows are read when a query wants them.
+//! Each folded section has a small filter of its streams' labels, so a query for one pod among thousands gets only the
+//! sections in which that pod ran.
 //!
-//! It starts whatever the bucket does, and is ready once it has read the catalog.
-//! Invariants: no LIST after the start, except after a sleep of half the grace; a view never goes
-//! backwards; nothing is answered that belongs to another tenant.
-//! Not here: reading sections (queriers do), placement of shards (`ring`).
+//! Memory: each section of the root takes 300 to 1300 bytes (50 MB for a hundred days at 1 TB a day), up to
+//! [`GatewayConfig::entry_bytes_max`]. Beyond that, older days are read on demand. Each flushed section above the root
+//! takes 400 bytes, up to [`GatewayConfig::tail_bytes_max`]. These pile up while compactors are stalled, and those with
+//! the oldest rows are then read on demand.
+//!
+//! The gateway starts even if the bucket is down, and is ready once it has read the catalog.
+//!
+//! Invariants:
+//!
+//! - No LIST after startup, except after a pause of half the grace period.
+//! - A view never goes backwards.
+//! - A response never includes another tenant's data.
+//!
+//! Not here: reading sections (queriers), placement of shards (`ring`).
 mod background;
 mod config;
 mod metrics;

@@ -1,4 +1,4 @@
-//! What an index gateway counts.
+//! Metrics of the index gateway.
 
 use prometheus_client::{
     metrics::{counter::Counter, gauge::Gauge},
@@ -21,7 +21,7 @@ pub(crate) struct GatewayMetrics {
 }
 
 impl GatewayMetrics {
-    /// Registers all of them under `skald_index_gateway_`.
+    /// Registers the metrics with the prefix `skald_index_gateway_`.
     pub(crate) fn register(registry: &mut Registry) -> Self {
         let m = Self::default();
         let registry = registry.sub_registry_with_prefix("skald_index_gateway");

@@ -1,7 +1,7 @@
-//! The service: its start, its contract, its end.
+//! The service: startup, API and shutdown.
 //!
-//! A gateway starts whatever the bucket does. Until it has read the catalog once it is not ready and every
-//! answer says so, which callers take as they take a gateway that is down: they ask another one.
+//! A gateway starts even if the bucket is down. Until it has read the catalog once, it responds that it is not ready.
+//! Callers treat that like a gateway that is down, and try another one.
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
@@ -24,29 +24,29 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{background::Background, config::GatewayConfig, metrics::GatewayMetrics, shard::ShardReader};
 
-/// What an index gateway is made of.
+/// Dependencies and settings of an [`IndexGateway`].
 pub struct GatewayParts {
-    /// Its settings.
+    /// Settings.
     pub config: GatewayConfig,
     /// The bucket.
     pub store: Arc<dyn BlobStore>,
-    /// A clock that is never set back and goes on while the machine is suspended.
+    /// A monotonic clock that keeps running while the machine is suspended.
     pub clock: MonotonicClock,
     /// The cluster's gossip: log heads and root generations.
     pub rings: watch::Receiver<Arc<Rings>>,
-    /// Ends the background work.
+    /// Stops the background task.
     pub shutdown: CancellationToken,
 }
 
-/// Between the first two attempts to read the catalog at the start; each further pause is twice as long.
+/// Delay before the first retry of reading the catalog at startup. Each further delay doubles.
 const OPEN_PAUSE_MIN: Duration = Duration::from_millis(250);
 
-/// The longest such pause: a bucket that is back is noticed within it.
+/// Maximum delay between these retries, and so until a recovered bucket is noticed.
 const OPEN_PAUSE_MAX: Duration = Duration::from_secs(8);
 
-/// How far the start has come.
+/// Progress of the startup.
 enum Opened {
-    /// The catalog was not read yet; why.
+    /// The catalog has not been read yet, for this reason.
     Not(String),
     Yes(Arc<ShardReader>),
 }
@@ -60,8 +60,8 @@ pub struct IndexGateway {
 }
 
 impl IndexGateway {
-    /// Begins to read the catalog (one LIST of roots, one of writers), again and again until the bucket
-    /// answers, and then to follow it.
+    /// Starts a task that reads the catalog (one LIST of roots, one of writers), retries until that succeeds, and then
+    /// follows it.
     pub fn start(parts: GatewayParts, registry: &mut Registry) -> Arc<Self> {
         let metrics = GatewayMetrics::register(registry);
         let (opening, opened) = watch::channel(Opened::Not("reading the catalog".to_owned()));
@@ -78,10 +78,10 @@ impl IndexGateway {
         Arc::new(Self { opened, metrics, shutdown, background })
     }
 
-    /// Whether it has a view to answer from.
+    /// Checks that the gateway has a view to serve.
     ///
     /// # Errors
-    /// The sentence for `/ready`.
+    /// The message for `/ready`.
     pub fn ready(&self) -> Result<(), String> {
         match &*self.opened.borrow() {
             Opened::Not(reason) => Err(format!("Index gateway not ready: {reason}")),
@@ -89,9 +89,9 @@ impl IndexGateway {
         }
     }
 
-    /// Waits until it has a view to answer from, or is shut down.
+    /// Waits until the gateway has a view to serve, or is shut down.
     pub async fn opened(&self) {
-        // The sender goes when the background work ends.
+        // The sender is dropped when the background task ends.
         let _ = self.opened.clone().wait_for(|opened| matches!(opened, Opened::Yes(_))).await;
     }
 
@@ -102,7 +102,7 @@ impl IndexGateway {
         }
     }
 
-    /// Ends the background work and waits for it. The service goes on answering from its view.
+    /// Stops the background task and waits for it. The service keeps serving its view.
     pub async fn shutdown(&self) {
         self.shutdown.cancel();
         let background = self.background.lock().take();
@@ -159,7 +159,7 @@ impl GatewayApi for IndexGateway {
         }
         let shard = self.shard()?;
         shard.insert(&position, LogObject::Flushed(Arc::new(directory)));
-        // An earlier push was lost, or is late: the object exists, so those before it do.
+        // An earlier push may be lost or late. This object exists, so all before it do too.
         let need = [(position.writer, position.seq)].into_iter().collect();
         shard.cover(&need).await.map_err(rpc_error)
     }
@@ -186,7 +186,7 @@ impl UsageApi for IndexGateway {
     }
 }
 
-/// Reads the catalog as often as it takes.
+/// Reads the catalog, retrying with backoff until it succeeds.
 async fn open(parts: &GatewayParts, metrics: &GatewayMetrics, opening: &watch::Sender<Opened>) -> Arc<ShardReader> {
     let mut pause = OPEN_PAUSE_MIN;
     loop {
@@ -203,11 +203,11 @@ async fn open(parts: &GatewayParts, metrics: &GatewayMetrics, opening: &watch::S
     }
 }
 
-/// Values of labels up to which a view is put together in place. Each is looked for in every section, and queries may
-/// name thousands, which takes too long for the runtime's threads.
+/// Number of label values up to which a response is built inline. Each value is looked up in every section, and a query
+/// may have thousands, which would block a runtime thread for too long.
 const VALUES_IN_PLACE: usize = 64;
 
-/// What `view` says of streams with the `wanted` labels, with the sections `left_out` of its memory.
+/// Builds the response for streams with the given `labels`, from `view` and the sections that it has `left_out`.
 fn answer(
     view: &View,
     tenant: &TenantId,
@@ -229,7 +229,7 @@ fn answer(
         entry: section.encode_without_labels().into(),
         unfolded,
     };
-    // All of the tenant, whatever the range: a caller must know them before it asks for rows.
+    // All pending requests of the tenant, regardless of the range: the caller needs them before it requests rows.
     let deletions = requests().filter(|request| request.is_pending()).map(|request| pb::Deletion {
         number: request.number,
         query: request.query.clone(),
@@ -246,12 +246,12 @@ fn answer(
     }
 }
 
-/// Whether a section may have a stream with all `wanted` labels.
+/// Whether a section may have a stream with all the `labels`.
 fn may_hold(section: &SectionEntry, wanted: &[pb::LabelValues]) -> bool {
     wanted.iter().all(|label| label.values.iter().any(|value| section.labels.may_have(&label.name, value)))
 }
 
-/// The caller may try again whatever went wrong with the bucket; damage is final.
+/// Maps transient bucket errors to a retryable status, and damage to a final one.
 fn rpc_error(error: CatalogError) -> RpcError {
     if error.is_transient() { RpcError::Unavailable(error.to_string()) } else { RpcError::Internal(error.to_string()) }
 }

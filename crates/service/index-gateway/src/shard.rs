@@ -1,8 +1,7 @@
-//! One shard's view and how it catches up with what callers need.
+//! One shard's view, and its catch-up with the positions that callers need.
 //!
-//! Reading the view takes a short lock and no I/O. What is missing is fetched by one catch-up at a
-//! time: whoever waited for its turn looks again first, so that a burst of queries with the same need
-//! costs each footer once.
+//! Reading the view takes a short lock and no I/O. Only one catch-up runs at a time, and each re-checks the view after
+//! it gets the lock. A burst of queries with the same need thus fetches each footer once.
 
 use std::{
     collections::BTreeMap,
@@ -21,11 +20,11 @@ use tokio::sync::Mutex;
 
 use crate::{config::GatewayConfig, metrics::GatewayMetrics};
 
-/// Footers fetched at once: hides the latency of a bucket, and is far below its limits.
+/// Concurrent footer reads. Hides the bucket's latency and stays far below its limits.
 const FOOTER_READS_MAX: usize = 16;
 
-/// How often a catch-up that met a missing object refreshes its root before it gives up. Once is
-/// enough unless folds and collections run under its hands.
+/// Root refreshes after a missing object before a catch-up gives up. One is enough unless folds and garbage collection
+/// run concurrently.
 const REFRESHES_MAX: usize = 3;
 
 /// The view of one shard, shared by all requests.
@@ -39,7 +38,7 @@ pub(crate) struct ShardReader {
     cursor: Mutex<RootCursor>,
     catching_up: Mutex<()>,
     summing: Mutex<()>,
-    /// When the root was last proved to be the newest, in ms of the clock.
+    /// Time at which the root was last confirmed to be the newest, in milliseconds of `clock`.
     confirmed_ms: AtomicU64,
     metrics: GatewayMetrics,
 }
@@ -73,12 +72,12 @@ impl ShardReader {
         Ok(reader)
     }
 
-    /// Runs `f` on the view as it is.
+    /// Runs `f` on the current view.
     pub(crate) fn with_view<T>(&self, f: impl FnOnce(&View) -> T) -> T {
         f(&self.view.read())
     }
 
-    /// The sections of `tenant` that may hold rows of `range` and are not in memory, and the view that they belong to.
+    /// Reads the left-out sections of `tenant` that may hold rows of `range`. Returns them with their view.
     pub(crate) async fn read_left_out(
         &self,
         tenant: &TenantId,
@@ -91,7 +90,7 @@ impl ShardReader {
             self.metrics.left_out_reads.inc_by(objects as u64);
             match self.catalog.find_left_out(&view, tenant, range.clone()).await {
                 Ok(entries) => return Ok((view, entries)),
-                // What a newer root does without may be gone.
+                // An object that a newer root no longer needs may have been deleted.
                 Err(CatalogError::Blob(BlobError::NotFound { .. }) | CatalogError::Missing { .. })
                     if refreshes < REFRESHES_MAX =>
                 {
@@ -103,14 +102,14 @@ impl ShardReader {
         }
     }
 
-    /// Each tenant's part of the bucket. One sum at a time, since it walks the whole catalog and queries come first.
+    /// Storage usage per tenant. Calls run one at a time, because each walks the whole catalog and queries come first.
     pub(crate) async fn usage(&self) -> Result<BTreeMap<TenantId, Stored>, CatalogError> {
         let _turn = self.summing.lock().await;
         self.ensure_young().await?;
         self.catalog.usage(&self.with_view(View::clone)).await
     }
 
-    /// Takes in a pushed object.
+    /// Adds a log object to the view.
     pub(crate) fn insert(&self, position: &LogPosition, object: LogObject) {
         let mut view = self.view.write();
         view.insert(&position.writer, position.seq, object);
@@ -118,10 +117,10 @@ impl ShardReader {
         self.metrics.tail(view.tail_size());
     }
 
-    /// Makes the view cover `need` and stand on a root whose objects cannot have been collected.
+    /// Advances the view until it covers `need` and its root's objects cannot have been garbage-collected.
     ///
     /// # Errors
-    /// When the bucket fails, or an object at or below `need` does not exist though the newest root has not consumed it.
+    /// If the bucket fails, or an object at or below `need` neither exists nor is consumed by the newest root.
     pub(crate) async fn cover(&self, need: &CommitVector) -> Result<(), CatalogError> {
         self.ensure_young().await?;
         let mut refreshes = 0;
@@ -129,7 +128,7 @@ impl ShardReader {
             let _turn = self.catching_up.lock().await;
             let (gaps, generation) = self.with_view(|view| (view.gaps(need), view.root().generation));
             let Some(missing) = self.fetch(gaps).await? else { continue };
-            // Whoever needs the object has seen it, so a newer root has consumed it, or it is being written this moment.
+            // The caller has seen the object, so either a newer root has consumed it or it is being written right now.
             if refreshes == REFRESHES_MAX {
                 return Err(CatalogError::Missing { key: keys::log_key(&missing.writer, missing.seq) });
             }
@@ -139,7 +138,7 @@ impl ShardReader {
         Ok(())
     }
 
-    /// Looks for a root newer than `generation`; nothing to do when somebody else has found one meanwhile.
+    /// Looks for a root newer than `generation`, unless another task has found one in the meantime.
     pub(crate) async fn refresh_root(&self, generation: u64) -> Result<(), CatalogError> {
         let mut cursor = self.cursor.lock().await;
         if self.with_view(|view| view.root().generation) > generation {
@@ -148,12 +147,12 @@ impl ShardReader {
         self.refresh(&mut cursor).await
     }
 
-    /// Looks for a newer root whatever is known.
+    /// Looks for a newer root unconditionally.
     pub(crate) async fn probe_root(&self) -> Result<(), CatalogError> {
         self.refresh(&mut *self.cursor.lock().await).await
     }
 
-    /// Looks past the heads of the logs of `writers` and of all writers known.
+    /// Reads past the log heads of `writers` and of all writers in the view.
     pub(crate) async fn probe_logs(&self, mut writers: Vec<Writer>) -> Result<(), CatalogError> {
         let _turn = self.catching_up.lock().await;
         writers.extend(self.with_view(View::writers));
@@ -174,7 +173,7 @@ impl ShardReader {
         Ok(())
     }
 
-    /// Fetches what is not known of `gaps`; the position that does not exist, if one does not.
+    /// Fetches the positions in `gaps` that the view lacks. Returns the first one found not to exist, if any.
     async fn fetch(
         &self,
         gaps: Vec<(Writer, std::ops::RangeInclusive<u64>)>,
@@ -198,7 +197,7 @@ impl ShardReader {
         Ok(None)
     }
 
-    /// A root that was not confirmed for half the grace may name collected objects: confirm it before answering.
+    /// Refreshes a root that was last confirmed half the grace period ago, as it may reference deleted objects.
     async fn ensure_young(&self) -> Result<(), CatalogError> {
         if self.is_young() {
             return Ok(());

@@ -51,7 +51,7 @@ impl Cluster {
         IndexGateway::start(parts, &mut Registry::default())
     }
 
-    /// One row of each tenant of `tenants` as flushed object `seq` of `id`.
+    /// Flushes one row per tenant as object `seq` of the writer `id`.
     async fn flush(&self, id: &str, seq: u64, tenants: &[&str]) -> Directory {
         let position = LogPosition { writer: Writer::new(id).unwrap(), seq };
         let mut object = ObjectWriter::new(Vec::new(), WriterOptions::default()).unwrap();
@@ -76,7 +76,7 @@ impl Cluster {
         directory
     }
 
-    /// Commits a root after `base` that consumed `upto` and names the sections of `folded`.
+    /// Commits a root after `base` that consumes `upto` and references the sections of `folded`.
     async fn root(&self, base: &Content, upto: &[(&str, u64)], folded: &Directory) -> Arc<Content> {
         let entry = |section: &skald_segment::SectionEntry| Entry::new("seg/0/x".into(), section.clone());
         let added = folded.sections.iter().map(entry).collect();
@@ -128,7 +128,7 @@ async fn a_cold_start_sees_roots_and_logs() {
     gateway.shutdown().await;
 }
 
-/// A gateway that starts while the bucket is down says so, and serves once the bucket is back.
+/// A gateway that starts while the bucket is down reports that, and serves once the bucket is back.
 #[tokio::test]
 async fn a_start_outlasts_the_bucket() {
     let cluster = Cluster::new();
@@ -153,7 +153,7 @@ async fn a_start_outlasts_the_bucket() {
     assert_eq!(objects(&gateway, "t", &[]).await.unwrap(), [log("a", 1)]);
     gateway.shutdown().await;
 
-    // One that never saw the bucket can be stopped.
+    // A gateway that never reached the bucket can be shut down.
     bucket.refuse_next(u64::MAX);
     let gateway = cluster.starting(bucket.clone());
     gateway.shutdown().await;
@@ -199,7 +199,7 @@ async fn pushes_save_the_fetch_and_heal_lost_ones() {
     }
 }
 
-/// An object below the need that does not exist has been consumed by a newer root.
+/// A needed object that does not exist has been consumed by a newer root.
 #[tokio::test]
 async fn a_missing_object_means_a_newer_root() {
     let cluster = Cluster::new();
@@ -241,7 +241,7 @@ async fn new_roots_come_by_push_and_by_gossip_without_listing() {
     }
 }
 
-/// Entries that memory has no room for are read when a query wants them, and the latest days stay.
+/// Entries beyond the memory limit are read on demand, and the latest days stay in memory.
 #[tokio::test]
 async fn old_entries_are_read_when_they_are_wanted() {
     const DAY: i64 = 86_400_000_000_000;
@@ -308,10 +308,10 @@ async fn folded_sections_without_the_wanted_streams_are_left_out() {
     }
     let (_, folded) = object.finish(None).unwrap();
     cluster.root(&Content::genesis(0), &[("a", 1)], &folded).await;
-    // Not folded, so nothing is known of its labels.
+    // Not folded, so it has no label filter.
     cluster.flush("a", 2, &["t"]).await;
     let gateway = cluster.gateway().await;
-    // what streams must have → the windows of the sections that are left, -1 for the flushed one
+    // required labels → windows of the returned sections, -1 for the flushed one
     let cases: [(&str, &[i64]); 7] = [
         ("", &[0, 100, 200, -1]),
         ("app=x", &[0, 100, 200, -1]),
@@ -339,7 +339,7 @@ async fn folded_sections_without_the_wanted_streams_are_left_out() {
     gateway.shutdown().await;
 }
 
-/// Compactors stand still: what is flushed meanwhile does not fill the memory, and is found all the same.
+/// While compactors are stalled, flushed objects do not fill the memory and are still found.
 #[tokio::test]
 async fn directories_that_memory_has_no_room_for_are_read_when_they_are_wanted() {
     let cluster = Cluster::new();
@@ -358,7 +358,7 @@ async fn directories_that_memory_has_no_room_for_are_read_when_they_are_wanted()
         assert_eq!(sections.into_iter().map(|section| section.object).collect::<Vec<_>>(), expect);
         assert_eq!(cluster.footer_reads() - before, 4);
     }
-    // A fold that the gateway has not heard of, and what it consumed is gone.
+    // A fold that the gateway has not seen, whose input is already deleted.
     cluster.root(&Content::genesis(0), &[("a", 1)], &folded).await;
     cluster.store.delete(&[log("a", 1)]).await.unwrap();
     assert_eq!(objects(&gateway, "t", &[]).await.unwrap(), [log("a", 2), log("b", 2), "seg/0/x".to_owned()]);

@@ -1,23 +1,25 @@
-//! Who has been gone for so long that their logs should be sealed, and that it shows in the ring. Pure.
+//! Tracks absent writers, to decide when to seal their logs and when to mark that in the ring. No I/O.
 
 use std::{collections::BTreeMap, time::Duration};
 
-/// Remembers since when somebody is missing while a number of theirs stands still, which they alone would move.
+/// Tracks how long each key has been absent without progress.
+///
+/// Progress is a change of a counter that only the absent party advances, such as its log head.
 #[derive(Debug)]
 pub struct Absence<K> {
     missing: BTreeMap<K, (Duration, u64)>,
 }
 
 impl<K> Default for Absence<K> {
-    /// Nobody is missing yet.
+    /// An empty tracker.
     fn default() -> Self {
         Self { missing: BTreeMap::new() }
     }
 }
 
 impl<K: Ord + Clone> Absence<K> {
-    /// Those of `missing`, each with their number at `now` (monotonic), who have been missing at every look for
-    /// `patience` while that number stood still.
+    /// Records the currently `missing` keys with their counters. Returns those that have been missing in every call for
+    /// `timeout`, with an unchanged counter. `now` is monotonic.
     pub fn due(
         &mut self,
         now: Duration,

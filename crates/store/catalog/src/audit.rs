@@ -1,8 +1,8 @@
-//! A bucket compared with what its catalog says: what is missing, what is left over, what is not merged yet.
+//! Audits a bucket against its catalog: finds missing objects, orphans and unmerged windows.
 //!
-//! Right also while the bucket is in use: the roots are read before the objects are listed, so whatever the
-//! newest root names was there before, and stays for the grace. Reading the objects themselves is up to the
-//! caller, who knows how much of that is wanted ([`Stock::live`], [`check_object`]).
+//! This also works while the bucket is in use. Roots are read before objects are listed, so every object of the newest
+//! root already exists and stays for the grace period. The caller chooses which objects to read in full
+//! ([`Stock::live`], [`check_object`]).
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -20,20 +20,20 @@ use crate::{
     view::LogObject,
 };
 
-/// What an object is to the newest root.
+/// Role of an object with respect to the newest root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// Folded, and named by it.
+    /// Folded and referenced by the newest root.
     Folded,
-    /// Flushed and not folded yet: other flushed objects hold copies of its rows.
+    /// Flushed and not yet folded. Other flushed objects hold duplicates of its rows.
     Flushed,
-    /// Named by older roots only, or consumed: deleted once these have expired.
+    /// Consumed, or referenced only by older roots. Deleted once those roots have expired.
     Superseded,
-    /// Named by no root: the output of a fold or merge that is under way, or that did not commit.
+    /// Referenced by no root: the output of a job that is running or did not commit.
     Unnamed,
     /// Roots, pages, SEALs and registrations.
     Catalog,
-    /// Not of the catalog.
+    /// Not part of the catalog.
     Foreign,
 }
 
@@ -44,38 +44,38 @@ pub struct LiveObject {
     pub key: String,
     /// Its size in bytes.
     pub size: u64,
-    /// What the root names of it; none for a flushed object, whose directory is its own.
+    /// The sections that the root references. Empty for a flushed object, which has only its own directory.
     pub sections: Vec<SectionEntry>,
 }
 
-/// Something that is not as the catalog says. All of it loses rows for readers.
+/// A discrepancy between bucket and catalog. Each one costs readers rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
-    /// The object.
+    /// Key of the object.
     pub key: String,
-    /// What is wrong, and why that matters.
+    /// The problem and its consequence.
     pub reason: String,
 }
 
-/// Sections of one tenant and window in which a reader has to look for copies. Those of one run have none.
+/// Sections of one tenant and window that a reader must deduplicate. Sections of one run never need that.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overlap {
     /// The tenant and the window.
     pub key: SectionKey,
-    /// How many sections share time and streams with one of another run.
+    /// Number of sections that overlap a section of another run in time and streams.
     pub sections: usize,
 }
 
-/// What a bucket holds.
+/// Result of a bucket audit.
 #[derive(Clone, Debug, Default)]
 pub struct Stock {
-    /// The newest root that can be read; `None` in a bucket without any.
+    /// The newest readable root, if there is one.
     pub root: Option<Arc<Root>>,
-    /// Objects and their bytes by role.
+    /// Number of objects and their bytes, by role.
     pub roles: BTreeMap<Role, (u64, u64)>,
-    /// Objects that are needed and not there, and roots and pages that cannot be read.
+    /// Missing objects, and unreadable roots and pages.
     pub losses: Vec<Loss>,
-    /// Unnamed objects older than the grace, which should have been collected.
+    /// Unreferenced objects older than the grace period, which garbage collection should have deleted.
     pub orphans: Vec<BlobMeta>,
     /// Windows in which folded sections overlap.
     pub overlaps: Vec<Overlap>,
@@ -84,10 +84,10 @@ pub struct Stock {
 }
 
 impl Catalog {
-    /// Reads all roots and lists the whole bucket. `grace` is how long superseded roots are kept.
+    /// Reads all roots and lists the whole bucket. Superseded roots are kept for `grace`.
     ///
     /// # Errors
-    /// When the bucket fails. What is missing or damaged is no error but in the answer.
+    /// If the bucket fails. Missing and damaged objects are reported in the result instead.
     pub async fn take_stock(&self, grace: Duration) -> Result<Stock, CatalogError> {
         let mut losses = Vec::new();
         let mut ages = self.roots().await?;
@@ -99,24 +99,24 @@ impl Catalog {
                     let content = self.readable_content(root, roots.last(), &mut losses).await?;
                     roots.push(content);
                 }
-                // Collected a moment ago.
+                // Garbage-collected since the listing.
                 Ok(None) => {}
                 Err(CatalogError::Format { key, source }) => losses.push(Loss { key, reason: source.to_string() }),
                 Err(error) => return Err(error),
             }
         }
         let listed = self.list_all("").await?;
-        // The newest object tells the store's time well enough, and without writing anything.
+        // The newest object approximates the bucket's time, and needs no write.
         let now_ms = listed.iter().map(|meta| meta.modified_ms).max().unwrap_or_default();
         let before_ms = now_ms.saturating_sub(i64::try_from(grace.as_millis()).unwrap_or(i64::MAX));
         Ok(compare(&roots, &listed, before_ms, losses))
     }
 
-    /// Reads the end of the object `live` and compares its directory with what the root names; `None` when the object
-    /// is not there. The rows are those that the directory counts.
+    /// Reads the footer of `live` and compares its directory with the root's entries. The row count comes from the
+    /// directory. Returns `None` if the object does not exist.
     ///
     /// # Errors
-    /// When the bucket fails.
+    /// If the bucket fails.
     pub async fn check_end(&self, live: &LiveObject) -> Result<Option<Checked>, CatalogError> {
         let fault = match self.end_of(&live.key).await {
             Ok(None) => return Ok(None),
@@ -132,7 +132,7 @@ impl Catalog {
         Ok(Some(Checked { rows: 0, faults: vec![fault] }))
     }
 
-    /// The content of `root` with empty pages in place of those that are gone or damaged.
+    /// Loads the content of `root`, with empty pages in place of missing or damaged ones.
     async fn readable_content(
         &self,
         root: Root,
@@ -162,8 +162,8 @@ impl Catalog {
     }
 }
 
-/// Compares `roots`, ascending, with the objects `listed` after them. `before_ms`: what is unnamed and older has
-/// been left behind.
+/// Compares the ascending `roots` with the objects `listed` afterwards. Unreferenced objects up to `before_ms` are
+/// orphans.
 fn compare(roots: &[Content], listed: &[BlobMeta], before_ms: i64, losses: Vec<Loss>) -> Stock {
     let genesis = Content::genesis(keys::SHARD_ZERO);
     let newest = roots.last().unwrap_or(&genesis);
@@ -224,7 +224,7 @@ fn role_of(meta: &BlobMeta, newest: &Root, named: &BTreeMap<&str, Vec<SectionEnt
     }
 }
 
-/// Gaps in the logs above what `newest` has consumed, and SEALs and registrations that are gone.
+/// Finds gaps in the logs above the positions that `newest` has consumed, and missing SEALs and registrations.
 fn log_losses(newest: &Root, sizes: &HashMap<&str, u64>) -> Vec<Loss> {
     let mut heads: BTreeMap<Writer, BTreeSet<u64>> = BTreeMap::new();
     for (writer, seq) in sizes.keys().filter_map(|key| keys::parse_log_key(key)) {
@@ -253,8 +253,7 @@ fn log_losses(newest: &Root, sizes: &HashMap<&str, u64>) -> Vec<Loss> {
     losses
 }
 
-/// Windows of `content` in which sections of several runs share time and streams, so that copies of a row may lie in
-/// several.
+/// Finds the windows in which sections of different runs overlap in time and streams, and so may share duplicates.
 fn overlaps(content: &Content) -> Vec<Overlap> {
     let mut windows: BTreeMap<&SectionKey, Vec<&Entry>> = BTreeMap::new();
     content.entries().for_each(|entry| windows.entry(&entry.section.key).or_default().push(entry));
@@ -279,17 +278,17 @@ fn overlaps(content: &Content) -> Vec<Overlap> {
     overlaps
 }
 
-/// What a whole object was found to be.
+/// Result of checking one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checked {
     /// Rows that can be read.
     pub rows: u64,
-    /// Everything that is wrong with it.
+    /// All faults found.
     pub faults: Vec<String>,
 }
 
-/// Reads all of the object `live`, whose bytes are `body`: every checksum, every page, and whether it holds what the
-/// root names. Works for as long as decoding takes.
+/// Verifies `body`, the bytes of `live`: every checksum, every page, and the presence of the sections that the root
+/// references. Blocks while it decodes.
 pub fn check_object(live: &LiveObject, body: &Bytes) -> Checked {
     if seal::is_seal(body) {
         let faults = seal::decode_seal(body).err().map(|error| error.to_string());
@@ -303,7 +302,7 @@ pub fn check_object(live: &LiveObject, body: &Bytes) -> Checked {
     Checked { rows: found.rows, faults }
 }
 
-/// What the root names and the object's own directory does not.
+/// Reports the sections that the root references but the object's directory lacks.
 fn strange_sections(live: &LiveObject, directory: &Directory) -> Vec<String> {
     let strange = live.sections.iter().filter(|section| !directory.sections.contains(section));
     strange.map(|section| format!("the root names section {}, which it does not hold", section.key)).collect()

@@ -1,4 +1,4 @@
-//! Reading the catalog of one shard from the bucket.
+//! Reads the catalog of one shard from the bucket.
 
 use std::{ops::Range, sync::Arc};
 
@@ -21,21 +21,21 @@ use crate::{
     view::{LogObject, TailObject, View},
 };
 
-/// Pages and directories read at once: a cold start reads all pages, and a bucket serves this many side by side.
+/// Concurrent reads of pages and directories. A cold start reads all pages, and a bucket serves this many in parallel.
 pub(crate) const READS_MAX: usize = 8;
 
-/// Keys per LIST of the writers' registrations: what S3 gives in one answer.
+/// Keys per LIST: the maximum of one S3 response.
 const LIST_KEYS: usize = 1000;
 
-/// How often the newest root is looked up again when it is collected between LIST and GET.
+/// Attempts to read the newest root, which may be deleted between LIST and GET.
 const ROOT_READS_MAX: usize = 4;
 
-/// One shard's catalog in a bucket. Cheap to clone. Keeps no state: what is read is handed out.
+/// Client for one shard's catalog. Stateless and cheap to clone.
 #[derive(Clone)]
 pub struct Catalog {
     store: Arc<dyn BlobStore>,
     shard: Shard,
-    /// Bytes of memory that the pages of a content may take.
+    /// Memory limit in bytes for the pages of a [`Content`].
     pages_max: u64,
 }
 
@@ -45,14 +45,14 @@ impl Catalog {
         Self { store, shard, pages_max: u64::MAX }
     }
 
-    /// The same for a reader that keeps at most about `bytes` of pages in memory: its contents leave out the oldest
-    /// ones beyond that ([`Content::left_out`]).
+    /// Limits the pages that a reader keeps in memory to about `bytes`. The oldest pages beyond that are left out (see
+    /// [`Content::left_out`]).
     #[must_use]
     pub fn within(self, bytes: u64) -> Self {
         Self { pages_max: bytes, ..self }
     }
 
-    /// Which shard.
+    /// The shard.
     pub fn shard(&self) -> Shard {
         self.shard
     }
@@ -62,19 +62,19 @@ impl Catalog {
         &self.store
     }
 
-    /// Every registered writer. One LIST per thousand of them: for cold starts only.
+    /// Lists all registered writers. Costs one LIST per thousand, so it is meant for cold starts.
     ///
     /// # Errors
-    /// When the bucket cannot be listed.
+    /// If the bucket cannot be listed.
     pub async fn writers(&self) -> Result<Vec<Writer>, CatalogError> {
         let listed = self.list_all(keys::WRITERS_PREFIX).await?;
         Ok(listed.iter().filter_map(|meta| keys::parse_writer_key(&meta.key)).collect())
     }
 
-    /// The newest root, by LIST; `None` for a shard without commits.
+    /// Finds the newest root with a LIST. Returns `None` for a shard without commits.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// If the root cannot be read.
     pub async fn newest_root(&self) -> Result<Option<Root>, CatalogError> {
         for _ in 0..ROOT_READS_MAX {
             let newest = self.store.list(&keys::roots_prefix(self.shard), None, 1).await?;
@@ -88,10 +88,10 @@ impl Catalog {
         Err(CatalogError::Moving { shard: self.shard })
     }
 
-    /// Every root there is, newest first. One LIST per thousand: for collecting only.
+    /// Lists all roots, newest first. Costs one LIST per thousand, so it is meant for garbage collection.
     ///
     /// # Errors
-    /// When the bucket cannot be listed.
+    /// If the bucket cannot be listed.
     pub async fn roots(&self) -> Result<Vec<RootAge>, CatalogError> {
         let listed = self.list_all(&keys::roots_prefix(self.shard)).await?;
         let age = |meta: BlobMeta| {
@@ -101,10 +101,10 @@ impl Catalog {
         Ok(listed.into_iter().filter_map(age).collect())
     }
 
-    /// Every object under `prefix`. One LIST per thousand of them.
+    /// Lists all objects under `prefix`, with one LIST per thousand.
     ///
     /// # Errors
-    /// When the bucket cannot be listed.
+    /// If the bucket cannot be listed.
     pub async fn list_all(&self, prefix: &str) -> Result<Vec<BlobMeta>, CatalogError> {
         let mut all: Vec<BlobMeta> = Vec::new();
         loop {
@@ -118,19 +118,20 @@ impl Catalog {
         }
     }
 
-    /// The store's time in milliseconds since 1970: ages of objects are by its clock, not by ours.
+    /// Reads the bucket's time in milliseconds since the epoch. Object ages are measured by this clock, not the local
+    /// one.
     ///
     /// # Errors
-    /// When the bucket fails.
+    /// If the bucket fails.
     pub async fn store_time_ms(&self) -> Result<i64, CatalogError> {
         self.store.put(keys::CLOCK_KEY, Bytes::from_static(b"skald clock\n")).await?;
         Ok(self.store.head(keys::CLOCK_KEY).await?.modified_ms)
     }
 
-    /// The root `generation`, `None` when it does not exist.
+    /// Reads the root `generation`. Returns `None` if it does not exist.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// If the root cannot be read.
     pub async fn root(&self, generation: u64) -> Result<Option<Root>, CatalogError> {
         let key = keys::root_key(self.shard, generation);
         let bytes = match self.store.get(&key).await {
@@ -141,10 +142,10 @@ impl Catalog {
         Root::decode(&bytes).map(Some).map_err(|source| CatalogError::Format { key, source })
     }
 
-    /// The content of `root`. Pages that `known` holds are shared, the others are read.
+    /// Loads the content of `root`. Pages that `cached` holds are shared, and the others are read.
     ///
     /// # Errors
-    /// When a page cannot be read; `NotFound` means that the root has been collected.
+    /// If a page cannot be read. `NotFound` means that the root has been garbage-collected.
     pub async fn content(&self, root: Arc<Root>, known: Option<&Content>) -> Result<Content, CatalogError> {
         let read = |(page, fits): (PageRef, bool)| async move {
             match known.and_then(|content| content.page_by_hash(page.hash)) {
@@ -158,7 +159,7 @@ impl Catalog {
         Ok(Content::without_some(root, pages))
     }
 
-    /// For each page of `root` whether it is kept in memory: the last ones are, which hold the latest days.
+    /// Decides for each page of `root` whether it stays in memory. The last pages, with the latest days, come first.
     fn fitting(&self, root: &Root) -> Vec<bool> {
         let mut left = Some(self.pages_max);
         let mut fits = |page: &PageRef| {
@@ -170,11 +171,11 @@ impl Catalog {
         fitting
     }
 
-    /// The sections of `tenant` that may hold rows of `range`, from the pages and directories that `view` leaves out.
-    /// These are read a few at a time, and only what is found is kept.
+    /// Finds the sections of `tenant` that may hold rows of `range` in the pages and directories that `view` leaves
+    /// out. Reads a few at a time and keeps only the matches.
     ///
     /// # Errors
-    /// When one cannot be read; `NotFound` and `Missing` mean that there is a newer root, which does without it.
+    /// If a read fails. `NotFound` and `Missing` mean that a newer root no longer needs the object.
     pub async fn find_left_out(
         &self,
         view: &View,
@@ -221,18 +222,18 @@ impl Catalog {
         page::decode_page(page, &bytes).map_err(|source| CatalogError::Format { key, source })
     }
 
-    /// What stands at a position of a log, `None` when there is nothing. Reads the end of the object only.
+    /// Reads the footer of the object at a log position. Returns `None` if there is no object.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// If the object cannot be read.
     pub async fn log_object(&self, writer: &Writer, seq: u64) -> Result<Option<LogObject>, CatalogError> {
         self.end_of(&keys::log_key(writer, seq)).await
     }
 
-    /// The directory of an object of sections, `None` when it does not exist or is a SEAL. Reads its end only.
+    /// Reads the directory from an object's footer. Returns `None` if the object does not exist or is a SEAL.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// If the object cannot be read.
     pub async fn directory(&self, key: &str) -> Result<Option<Arc<Directory>>, CatalogError> {
         Ok(match self.end_of(key).await? {
             Some(LogObject::Flushed(directory)) => Some(directory),
@@ -240,7 +241,7 @@ impl Catalog {
         })
     }
 
-    /// What stands under the key of any object of sections.
+    /// Reads the footer of a flushed object, pack or SEAL.
     pub(crate) async fn end_of(&self, key: &str) -> Result<Option<LogObject>, CatalogError> {
         let (suffix, size) = match self.store.get_suffix(key, SUFFIX_BYTES).await {
             Ok(found) => found,

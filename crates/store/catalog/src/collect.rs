@@ -1,11 +1,14 @@
-//! What nobody can need any more.
+//! Finds garbage: objects that no reader can need any more. No I/O.
 //!
-//! A root is kept while it is the newest or has been superseded for less than the grace: readers hold
-//! views of it. Whatever only older roots name is garbage, and so are the flushed objects that the
-//! oldest kept root has consumed. Nothing that left the roots ever comes back, because every fold draws
-//! fresh names and every page carries the generation that wrote it; so what an expired root names and
-//! the oldest kept one does not is garbage for good. Ages are the store's: it stamps all objects with
-//! one clock. Pure; who deletes commits a root first (`docs/format/catalog.md`, G1 to G3).
+//! A root is kept while it is the newest or was superseded less than the grace period ago, because readers may hold
+//! views of it. Objects that only older roots reference are garbage, and so are the flushed objects that the oldest
+//! kept root has consumed.
+//!
+//! An object never returns to the roots: every fold draws fresh keys, and every page carries the generation that wrote
+//! it. So an object that an expired root references and the oldest kept root does not is garbage for good.
+//!
+//! Ages are measured by the bucket's clock, which stamps all objects. The caller must commit a root before deleting
+//! (`docs/format/catalog.md`, G1 to G3).
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -17,40 +20,42 @@ use skald_model::{CommitVector, Writer};
 
 use crate::{Shard, content::Content, keys};
 
-/// How long superseded roots and what only they name are kept: much longer than a query runs on a view of one. No
-/// setting, since a reader that counted on more than the compactor keeps would find objects gone.
+/// Grace period for superseded roots and the objects that only they reference. Much longer than a query runs.
+///
+/// It is not configurable: a reader that assumed a longer period than the compactor would find objects missing.
 pub const GRACE: Duration = Duration::from_secs(2 * 3600);
 
-/// A root in the bucket, unread.
+/// A root as listed in the bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RootAge {
-    /// Its number.
+    /// The root's generation.
     pub generation: u64,
-    /// When it was written, in milliseconds by the store's clock.
+    /// Time of writing, in milliseconds by the bucket's clock.
     pub modified_ms: i64,
 }
 
-/// The generation of the oldest root that must be kept: the newest one that is older than `grace`.
-/// `None` while there is none, and then nothing is garbage: views of an empty bucket may be in use.
+/// Returns the generation of the oldest root that must be kept: the newest one older than `grace`.
+///
+/// Returns `None` if there is none. Nothing is garbage then, because views of the empty bucket may be in use.
 pub fn oldest_kept(roots: &[RootAge], now_ms: i64, grace: Duration) -> Option<u64> {
     let before = now_ms.saturating_sub(i64::try_from(grace.as_millis()).unwrap_or(i64::MAX));
     roots.iter().filter(|root| root.modified_ms <= before).map(|root| root.generation).max()
 }
 
-/// Keys that may be deleted, after a root was committed that no compactor at work can have known.
+/// Keys that may be deleted once a fence root, which no running job can have seen, is committed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Garbage {
     /// Folded objects.
     pub segments: BTreeSet<String>,
-    /// Flushed objects: per writer the sequence numbers, SEALs left out.
+    /// Flushed objects, as sequence numbers per writer. Excludes SEALs.
     pub logs: Vec<(Writer, RangeInclusive<u64>)>,
     /// Pages of entries.
     pub pages: BTreeSet<String>,
 }
 
 impl Garbage {
-    /// What the `expired` roots name and `kept`, the oldest root that is kept, does not; and the flushed
-    /// objects above `collected` that `kept` has consumed.
+    /// Finds the objects that the `expired` roots reference and `kept`, the oldest kept root, does not. Adds the
+    /// flushed objects above `collected` that `kept` has consumed.
     pub fn find(shard: Shard, expired: &[Content], kept: &Content, collected: &CommitVector) -> Self {
         let mut garbage = Self::default();
         let (segments, pages) = (segments(kept), pages(kept));
@@ -61,7 +66,7 @@ impl Garbage {
             garbage.pages.extend(gone.map(|page| keys::page_key(shard, page.hash)));
         }
         for (writer, consumed) in kept.root().consumed.iter() {
-            // A SEAL is for ever: it is what tells a writer that comes back that its log has ended.
+            // A SEAL is never deleted: it tells a returning writer that its log has ended.
             let last = if kept.root().ended.contains(writer) { consumed.saturating_sub(1) } else { consumed };
             let span = collected.get(writer) + 1..=last;
             if !span.is_empty() {
@@ -71,8 +76,8 @@ impl Garbage {
         garbage
     }
 
-    /// Adds the `listed` objects that no root of `kept` names: outputs of folds that did not commit.
-    /// They must have been listed before the root is committed, and be older than the grace.
+    /// Adds the `listed` objects that no root of `kept` references: the output of jobs that did not commit. They must
+    /// be older than the grace period, and listed before the fence root is committed.
     pub fn add_orphans(&mut self, kept: &[Content], listed: impl IntoIterator<Item = String>, shard: Shard) {
         let mut named: HashSet<String> = HashSet::new();
         for content in kept {
@@ -88,18 +93,18 @@ impl Garbage {
         }
     }
 
-    /// True when there is nothing to delete.
+    /// Whether there is nothing to delete.
     pub fn is_empty(&self) -> bool {
         self.segments.is_empty() && self.logs.is_empty() && self.pages.is_empty()
     }
 
-    /// All keys in the order in which they are deleted: what is named goes before what names it.
+    /// All keys in the order of deletion: an object goes before the objects that reference it.
     pub fn keys(&self) -> impl Iterator<Item = String> {
         let logs = self.logs.iter().flat_map(|(writer, span)| span.clone().map(|seq| keys::log_key(writer, seq)));
         self.segments.iter().cloned().chain(logs).chain(self.pages.iter().cloned())
     }
 
-    /// Up to where each log is gone once all keys are deleted.
+    /// Position up to which each log is deleted once all keys are.
     pub fn collected(&self) -> CommitVector {
         self.logs.iter().map(|(writer, span)| (writer.clone(), *span.end())).collect()
     }

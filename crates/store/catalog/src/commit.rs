@@ -1,7 +1,7 @@
-//! Changing the bucket: registration, flushed objects, seals, roots.
+//! Writes to the bucket: registrations, flushed objects, SEALs and roots.
 //!
-//! Every change is one create that can succeed only once. An answer by which the outcome cannot be
-//! known is settled by reading the key: each object carries the name of the attempt that made it.
+//! Every change is one create that can succeed only once. An unknown outcome is settled by reading the key, since each
+//! object carries the id of the attempt that created it.
 
 use std::{path::Path, sync::Arc};
 
@@ -20,20 +20,20 @@ use crate::{
     view::LogObject,
 };
 
-/// How often a create is sent again, with the same bytes, when its outcome was unknown and the key is
-/// still free. More would only hide a bucket that is down from the caller, who knows how to wait.
+/// Attempts to create an object, with the same bytes, while the outcome is unknown and the key is still free. More
+/// would only hide an outage from the caller, which has its own backoff.
 const CREATE_ATTEMPTS: usize = 3;
 
-/// Who won a root generation.
+/// Outcome of a root commit.
 #[derive(Clone, Debug)]
 pub enum RootOutcome {
-    /// The commit took effect; this is the shard's content after it.
+    /// The commit took effect. Holds the shard's new content.
     Committed(Arc<Content>),
-    /// Another commit has the generation. Nothing changed; what was prepared is garbage.
+    /// Another commit won the generation. Nothing changed, and the objects prepared for this one are garbage.
     Lost,
 }
 
-/// Where a flushed object's bytes are.
+/// Source of a flushed object's bytes.
 #[derive(Clone, Debug)]
 pub enum FlushBody<'a> {
     /// In a local file, from which the upload is streamed.
@@ -42,17 +42,17 @@ pub enum FlushBody<'a> {
     Bytes(Bytes),
 }
 
-/// What became of a flushed object.
+/// Outcome of committing a flushed object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FlushOutcome {
-    /// It stands in the log: its rows are committed.
+    /// The object is in the log, and its rows are committed.
     Committed,
-    /// The position is taken by a SEAL or by somebody else's object: this log has ended. The same rows
-    /// must be flushed again under a new writer id.
+    /// A SEAL or a foreign object occupies the position, so this log has ended. The rows must be flushed again under a
+    /// new writer id.
     Fenced,
 }
 
-/// Whose object stands at a key after a create.
+/// Owner of the object found at a key after a create.
 enum Settled {
     Own,
     Other,
@@ -60,19 +60,19 @@ enum Settled {
 }
 
 impl Catalog {
-    /// Registers `writer`; must be done before its first flushed object. Registering again is harmless.
+    /// Registers `writer`. Must precede its first flushed object. Idempotent.
     ///
     /// # Errors
-    /// When the bucket fails.
+    /// If the bucket fails.
     pub async fn register_writer(&self, writer: &Writer) -> Result<(), CatalogError> {
-        // Content and meaning are the same whoever writes it, so an unconditional write is safe.
+        // Every caller writes the same bytes, so an unconditional write is safe.
         Ok(self.store().put(&keys::writer_key(writer), Bytes::from_static(b"skald writer\n")).await?)
     }
 
     /// Creates object `seq` of the log of `writer` from `body`, whose footer carries `flush_id`.
     ///
     /// # Errors
-    /// When the bucket fails or the outcome stays unknown; then the caller tries again later with the same bytes.
+    /// If the bucket fails or the outcome stays unknown. The caller must retry later with the same bytes.
     pub async fn commit_flush(
         &self,
         writer: &Writer,
@@ -111,10 +111,11 @@ impl Catalog {
         })
     }
 
-    /// Ends a log with a SEAL at `position`, one past its head. `false`: an object stands there, the writer lives.
+    /// Ends a log with a SEAL at `position`, one past its head. Returns `false` if a flushed object is there, which
+    /// means that the writer is alive.
     ///
     /// # Errors
-    /// When the bucket fails or the outcome stays unknown.
+    /// If the bucket fails or the outcome stays unknown.
     pub async fn seal_log(&self, position: &LogPosition) -> Result<bool, CatalogError> {
         let key = keys::log_key(&position.writer, position.seq);
         for _ in 0..CREATE_ATTEMPTS {
@@ -123,7 +124,7 @@ impl Catalog {
                 Err(BlobError::AlreadyExists { .. } | BlobError::Ambiguous { .. }) => {}
                 Err(error) => return Err(error.into()),
             }
-            // All SEALs of a position are equal, so it does not matter whose it is.
+            // All SEALs of a position are equal, so their author does not matter.
             match self.log_object(&position.writer, position.seq).await? {
                 Some(LogObject::Seal) => return Ok(true),
                 Some(LogObject::Flushed(_)) => return Ok(false),
@@ -136,7 +137,7 @@ impl Catalog {
     /// Commits `change` as the generation after `base`: pages first, then the root that makes them visible.
     ///
     /// # Errors
-    /// When the bucket fails or the outcome stays unknown: the commit may then still take effect.
+    /// If the bucket fails or the outcome stays unknown. The commit may then still take effect.
     pub async fn commit(
         &self,
         base: &Content,
@@ -159,7 +160,7 @@ impl Catalog {
         Ok(RootOutcome::Committed(Arc::new(self.content(Arc::new(root), Some(base)).await?)))
     }
 
-    /// Whether `root` is the one that stands under its generation.
+    /// Creates `root`. Returns whether it won its generation.
     async fn create_root(&self, root: &Root) -> Result<bool, CatalogError> {
         let key = keys::root_key(self.shard(), root.generation);
         let bytes = root.encode();
@@ -172,7 +173,7 @@ impl Catalog {
             };
             match self.root(root.generation).await? {
                 Some(found) => return Ok(found.commit == root.commit),
-                // It was taken and is gone: collected, so this commit is far behind.
+                // The key existed and was garbage-collected since, so this commit is far behind.
                 None if taken => return Ok(false),
                 None => {}
             }

@@ -1,4 +1,4 @@
-//! What one root holds, in memory: its pages and its inline delta as one searchable set of entries.
+//! A root's content in memory: its pages and its inline delta as one searchable set of entries.
 
 use std::{collections::HashSet, ops::Range, sync::Arc};
 
@@ -11,22 +11,22 @@ use crate::{
     root::Root,
 };
 
-/// About how much more memory an entry takes than bytes in its page. Together these are 300 for a small tenant and 1300
-/// for sections of a thousand streams, or 50 MB for the 80 000 entries of a hundred days at 1 TB a day.
+/// Approximate memory of an entry beyond its encoded size. The total is 300 bytes for a small tenant and 1300 for a
+/// section of a thousand streams, or 50 MB for the 80 000 entries of a hundred days at 1 TB a day.
 const ENTRY_BYTES: u64 = 200;
 
-/// About how much memory the entries of `page` take.
+/// Approximate memory of the entries of `page`.
 pub(crate) fn memory_of(page: &PageRef) -> u64 {
     page.entries * ENTRY_BYTES + page.bytes
 }
 
-/// Why a page is there.
+/// Panic message for access to a page that was left out.
 const WHOLE: &str = "only readers leave pages out, and they ask `find` and `left_out`";
 
 /// A root with its pages. Immutable; pages are shared between the contents of successive roots.
 ///
-/// A reader with little memory leaves old pages out ([`crate::Catalog::within`]) and reads them when it is asked for
-/// them: [`Content::left_out`] says which, [`Content::find_in`] looks into one. Whoever plans or commits has all pages.
+/// A reader with little memory leaves old pages out ([`crate::Catalog::with_memory_limit`]) and reads them on demand.
+/// [`Content::left_out`] lists them and [`Content::find_in`] searches one. Planning and committing need all pages.
 #[derive(Clone, Debug)]
 pub struct Content {
     root: Arc<Root>,
@@ -36,12 +36,12 @@ pub struct Content {
 }
 
 impl Content {
-    /// What `root` holds; `pages` are its pages in order.
+    /// Creates the content of `root` from all its `pages`, in order.
     pub fn new(root: Arc<Root>, pages: Vec<Arc<EntryTable>>) -> Self {
         Self::without_some(root, pages.into_iter().map(Some).collect())
     }
 
-    /// What `root` holds, without the pages that are `None`.
+    /// Creates the content of `root`, leaving out the pages that are `None`.
     pub(crate) fn without_some(root: Arc<Root>, pages: Vec<Option<Arc<EntryTable>>>) -> Self {
         assert_eq!(root.pages.len(), pages.len(), "the caller names every page of the root");
         let added = EntryTable::new(root.added.clone());
@@ -49,7 +49,7 @@ impl Content {
         Self { root, pages, added, removed }
     }
 
-    /// What an empty shard holds.
+    /// The content of an empty shard.
     pub fn genesis(shard: Shard) -> Self {
         Self::new(Arc::new(Root::genesis(shard)), Vec::new())
     }
@@ -76,7 +76,7 @@ impl Content {
         paged.filter(|entry| self.exists(entry)).chain(self.added.entries())
     }
 
-    /// The entries of `tenant` that may hold rows of `range`, but for those of pages that were left out.
+    /// The entries of `tenant` that may hold rows of `range`, except those in left-out pages.
     pub fn find<'a>(&'a self, tenant: &'a TenantId, range: Range<Timestamp>) -> impl Iterator<Item = &'a Entry> {
         let refs = self.root.pages.iter().zip(&self.pages);
         let of_range = range.clone();
@@ -104,7 +104,7 @@ impl Content {
         table.find(tenant, range).filter(|entry| self.exists(entry))
     }
 
-    /// Whether there is an entry of this name.
+    /// Whether an entry with this key exists.
     pub fn contains(&self, key: &EntryKey) -> bool {
         let page = self.root.pages.partition_point(|page| page.first <= *key).checked_sub(1);
         let paged = page.is_some_and(|page| self.page(page).contains(key)) && !self.removed.contains(key);

@@ -1,10 +1,9 @@
-//! Following the newest root of a shard: by one GET per new generation, never by LIST, as long as that is safe.
+//! Follows the newest root of a shard with one GET per new generation, and without LIST as long as that is safe.
 //!
-//! Stepping means asking for generation `g + 1` and concluding from its absence that `g` is the newest.
-//! That is wrong for somebody who slept: the roots after `g` may have been collected meanwhile, and a
-//! create that landed late may even have made a new object under an old generation. So a cursor steps
-//! only while its last proof of being up to date is younger than half the grace after which roots are
-//! collected, by a monotonic clock that counts suspension; otherwise it lists, newest first.
+//! Stepping reads generation `g + 1` and concludes from its absence that `g` is the newest. That is wrong after a long
+//! pause: the roots after `g` may have been garbage-collected, and a delayed create may even have reused an old
+//! generation. So a cursor steps only if it confirmed the newest root less than half the grace period ago, by a
+//! monotonic clock that includes suspension. Otherwise it lists the roots, newest first.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,38 +12,38 @@ use skald_runtime::MonotonicClock;
 
 use crate::{client::Catalog, content::Content, error::CatalogError, keys, root::Root};
 
-/// How often a cursor starts over when what it was about to read was collected under its hands.
+/// Attempts of a refresh whose root is garbage-collected while it is being read.
 const RESTARTS_MAX: usize = 4;
 
-/// The newest root that its owner knows, and how well it knows it.
+/// The newest root seen, and the time at which that was last confirmed.
 pub struct RootCursor {
     catalog: Catalog,
     clock: MonotonicClock,
     grace: Duration,
     content: Arc<Content>,
-    /// Before this moment `content` was certainly the newest.
+    /// Time at which `content` was last confirmed to be the newest.
     confirmed_at: Option<Duration>,
 }
 
 impl RootCursor {
-    /// A cursor that knows nothing yet. `grace` is how long superseded roots are kept.
+    /// Creates a cursor at the genesis. Superseded roots are kept for `grace`.
     pub fn new(catalog: Catalog, clock: MonotonicClock, grace: Duration) -> Self {
         let content = Arc::new(Content::genesis(catalog.shard()));
         Self { catalog, clock, grace, content, confirmed_at: None }
     }
 
-    /// The newest content known.
+    /// The newest content seen.
     pub fn content(&self) -> &Arc<Content> {
         &self.content
     }
 
-    /// Whether it was proved up to date so recently that what it names cannot have been collected yet.
+    /// Whether the root was confirmed so recently that its objects cannot have been garbage-collected.
     pub fn is_young(&self) -> bool {
         self.confirmed_at.is_some_and(|at| self.clock.now().saturating_sub(at) < self.grace / 2)
     }
 
-    /// Takes over what its owner has just committed. That proves nothing about being up to date: a
-    /// create can succeed under a generation that was collected long ago.
+    /// Advances to content that the owner has just committed. This confirms nothing, because a create can succeed for a
+    /// generation that was garbage-collected long ago.
     pub fn committed(&mut self, content: Arc<Content>) {
         if content.root().generation > self.content.root().generation {
             self.content = content;
@@ -54,7 +53,8 @@ impl RootCursor {
     /// Brings the cursor up to date. It never goes back to an older generation.
     ///
     /// # Errors
-    /// When the bucket cannot be read or has lost or replaced what it must keep; the cursor stays where it was.
+    /// If the bucket cannot be read, or has lost or replaced an object that it must keep. The cursor does not move
+    /// then.
     pub async fn refresh(&mut self) -> Result<&Arc<Content>, CatalogError> {
         let mut incomplete = None;
         for _ in 0..RESTARTS_MAX {
@@ -68,11 +68,11 @@ impl RootCursor {
                     let commit = root.commit;
                     match self.catalog.content(Arc::new(root), Some(&self.content)).await {
                         Ok(content) => Arc::new(content),
-                        // Still the newest after one of its pages was gone: nobody may have deleted that.
+                        // The root is still the newest although a page is missing, so that page was wrongly deleted.
                         Err(CatalogError::Blob(BlobError::NotFound { key })) if incomplete == Some(commit) => {
                             return Err(CatalogError::Missing { key });
                         }
-                        // One of its pages is gone: so is the root, there are newer ones.
+                        // A missing page means that the root was garbage-collected and newer ones exist.
                         Err(CatalogError::Blob(BlobError::NotFound { .. })) => {
                             self.confirmed_at = None;
                             incomplete = Some(commit);
@@ -89,14 +89,14 @@ impl RootCursor {
         Err(CatalogError::Moving { shard: self.catalog.shard() })
     }
 
-    /// The newest root by stepping and since when it is known to be that; no root when the cursor has
-    /// it already. `None` when stepping is not safe.
+    /// Finds the newest root by stepping, and returns it with the time of confirmation. The root is `None` if the
+    /// cursor already has it. Returns `None` if stepping is not safe.
     async fn step(&self) -> Result<Option<(Option<Root>, Duration)>, CatalogError> {
         let mut newest: Option<Root> = None;
         loop {
             let now = self.clock.now();
-            // Roots found on the way prove nothing new: each may have been superseded right after the
-            // last proof. Only the absence of a successor does.
+            // Finding a root confirms nothing, as it may have been superseded right after the last confirmation. Only
+            // the absence of a successor does.
             if self.confirmed_at.is_none_or(|at| now.saturating_sub(at) >= self.grace / 2) {
                 return Ok(None);
             }
@@ -109,12 +109,12 @@ impl RootCursor {
         }
     }
 
-    /// The same by listing.
+    /// Finds the newest root by listing. Returns it in the same form as [`Self::step`].
     async fn list(&self) -> Result<(Option<Root>, Duration), CatalogError> {
         let now = self.clock.now();
         let newest = self.catalog.newest_root().await?;
         let known = self.content.root();
-        // A late create may bring another root under a number that was collected, but never under the newest one.
+        // A delayed create may reuse a garbage-collected generation, but never the newest one.
         if let Some(root) = &newest
             && root.generation == known.generation
             && root.commit != known.commit

@@ -1,4 +1,4 @@
-//! Delete requests as roots keep them: what is to be hidden at once and removed later.
+//! Delete requests as stored in roots. Their rows are hidden at once and removed later.
 
 use skald_model::{
     TenantId, Timestamp,
@@ -8,58 +8,58 @@ use skald_model::{
 /// One request to delete rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteRequest {
-    /// Its name: the generation of the root that took it in, so later requests have higher numbers.
+    /// The request's id: the generation of the root that added it, so later requests have higher numbers.
     pub number: u64,
-    /// Whose rows.
+    /// Owner of the rows.
     pub tenant: TenantId,
-    /// Which ones: a selector and perhaps filters, in LogQL.
+    /// LogQL selector and optional filters that match the rows.
     pub query: String,
-    /// First instant of the rows that are meant.
+    /// Start of the time range, inclusive.
     pub from: Timestamp,
-    /// Last instant of the rows that are meant.
+    /// End of the time range, inclusive.
     pub through: Timestamp,
-    /// When it was made, by the bucket's clock.
+    /// Creation time by the bucket's clock.
     pub created_at: Timestamp,
-    /// Sections that were written anew or dropped for it.
+    /// Sections rewritten or dropped for this request.
     pub sections: u64,
     /// Rows that were removed.
     pub rows: u64,
-    /// When the last row was gone from the catalog, by the bucket's clock; `None` until then.
+    /// Time by the bucket's clock at which the last row had left the catalog. `None` while pending.
     pub finished_at: Option<Timestamp>,
 }
 
-/// What a commit changes in the list of requests.
+/// A change to the list of delete requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeleteChange {
-    /// A new request; its number is given by the commit.
+    /// Adds a request. The commit assigns its number.
     Add(DeleteRequest),
-    /// More rows were removed for a request.
+    /// Counts rows removed for a request.
     Removed {
-        /// Which request.
+        /// Number of the request.
         number: u64,
-        /// Sections that were written anew or dropped.
+        /// Sections rewritten or dropped.
         sections: u64,
-        /// Rows.
+        /// Rows removed.
         rows: u64,
     },
-    /// Nothing is left of what a request means.
+    /// Finishes a request that has no rows left.
     Finish {
-        /// Which request.
+        /// Number of the request.
         number: u64,
-        /// When.
+        /// Finish time.
         at: Timestamp,
     },
-    /// The request is forgotten.
+    /// Removes the request with this number from the list.
     Forget(u64),
 }
 
 impl DeleteRequest {
-    /// True when it hides rows.
+    /// Whether the request is unfinished and still hides rows.
     pub fn is_pending(&self) -> bool {
         self.finished_at.is_none()
     }
 
-    /// True when rows of `from..=through` may be meant.
+    /// Whether its time range overlaps `from..=through`.
     pub fn overlaps(&self, from: Timestamp, through: Timestamp) -> bool {
         self.from <= through && self.through >= from
     }
@@ -95,7 +95,7 @@ impl DeleteRequest {
     }
 }
 
-/// `requests` after `changes`, which root `generation` makes. Changes of requests that are gone have no effect.
+/// Applies the `changes` of root `generation` to `requests`. Changes to requests that no longer exist are ignored.
 pub(crate) fn apply(requests: &mut Vec<DeleteRequest>, changes: Vec<DeleteChange>, generation: u64) {
     for change in changes {
         let number = match change {

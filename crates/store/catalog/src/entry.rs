@@ -1,6 +1,7 @@
-//! Entries: the sections that a root names.
+//! Entries: the sections that a root references.
 //!
-//! An entry is a section as the segment format describes it, and the object it lies in. Each is encoded with its length in front, so that later releases can add to it.
+//! An entry is a section's metadata from the segment format plus the key of its object. Each is encoded with a length
+//! prefix, so that later releases can append fields.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -13,57 +14,57 @@ use skald_segment::SectionEntry;
 /// Nanoseconds in a day, the coarsest part of the order of entries.
 const DAY_NS: i64 = 86_400 * 1_000_000_000;
 
-/// A section that a root names.
+/// A section that a root references.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Key of the object it lies in. Sections of one object share it.
+    /// Key of its object, shared by all sections of that object.
     pub object: Arc<str>,
-    /// Where it lies and what it holds.
+    /// Location and metadata of the section.
     pub section: SectionEntry,
-    /// For how long all its rows are kept, where that was one time when they were written.
+    /// Retention period of its rows, if they all had the same one when they were written.
     pub keep: Option<KeepClass>,
     /// Delete requests up to this number have been applied to its rows.
     pub deletes: u64,
 }
 
-/// Rows that expire together: sections are divided by it, so that whole ones expire.
+/// A retention class. Sections are split by class, so that each expires as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeepClass {
-    /// How long they are kept in seconds; 0 for ever.
+    /// Retention period in seconds. 0 means forever.
     pub seconds: u64,
-    /// Fingerprint of the rules that said so. By others the class says nothing.
+    /// Fingerprint of the rules that gave this period. The class is meaningless under other rules.
     pub rules: u32,
 }
 
-/// The place of an entry in the order of a catalog, and its name: no two entries share one.
+/// Unique key and sort order of an entry.
 ///
 /// The day comes first, so that commits of today touch the last pages only and old pages never change.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EntryKey {
-    /// Days since the epoch, of the window's first instant.
+    /// Day of the window's start, in days since the epoch.
     pub day: i64,
-    /// Whose rows.
+    /// Owner of the rows.
     pub tenant: TenantId,
-    /// First instant of the window.
+    /// Start of the window.
     pub window_start: Timestamp,
     /// Key of the object.
     pub object: Arc<str>,
-    /// Where the section begins in it, in bytes.
+    /// Byte offset of the section in the object.
     pub offset: u64,
 }
 
 impl Entry {
-    /// An entry of a section of which nothing else is known.
+    /// Creates an entry without a retention class or applied delete requests.
     pub fn new(object: Arc<str>, section: SectionEntry) -> Self {
         Self { object, section, keep: None, deletes: 0 }
     }
 
-    /// Whose rows.
+    /// Owner of the rows.
     pub fn tenant(&self) -> &TenantId {
         &self.section.key.tenant
     }
 
-    /// Its place in the order of entries.
+    /// The entry's key.
     pub fn key(&self) -> EntryKey {
         let key = &self.section.key;
         EntryKey {
@@ -125,7 +126,7 @@ pub(crate) fn encode_entries(out: &mut Vec<u8>, entries: &[Entry]) {
     }
 }
 
-/// Reads what [`encode_entries`] wrote; `None` when it is anything else.
+/// Decodes the output of [`encode_entries`]. Returns `None` if it is malformed.
 pub(crate) fn decode_entries(r: &mut Reader<'_>) -> Option<Vec<Entry>> {
     let objects: Vec<Arc<str>> = (0..r.count()?).map(|_| r.str().map(Arc::from)).collect::<Option<_>>()?;
     (0..r.count()?)

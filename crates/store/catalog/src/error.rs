@@ -1,4 +1,4 @@
-//! Why the catalog could not be read or changed.
+//! Errors of reading or changing the catalog.
 
 use skald_blob::BlobError;
 use skald_segment::SegmentError;
@@ -11,52 +11,51 @@ pub enum CatalogError {
     /// The bucket failed.
     #[error(transparent)]
     Blob(#[from] BlobError),
-    /// An object of the catalog is damaged or of a newer release.
+    /// A catalog object is damaged or was written by a newer release.
     #[error("{key}: {source}")]
     Format {
-        /// The object.
+        /// Key of the object.
         key: String,
-        /// What is wrong with it.
+        /// The decoding error.
         source: FormatError,
     },
-    /// A flushed object is damaged or of a newer release.
+    /// A flushed object is damaged or was written by a newer release.
     #[error("{key}: {source}")]
     Segment {
-        /// The object.
+        /// Key of the object.
         key: String,
-        /// What is wrong with it.
+        /// The decoding error.
         source: SegmentError,
     },
-    /// The bucket gave no answer by which the outcome of a create could be known, several times: it may
-    /// have happened or may still happen.
+    /// The outcome of a create stayed unknown after several attempts. It may have succeeded, or may still succeed.
     #[error("unknown whether {key} was created")]
     Unsettled {
-        /// The object.
+        /// Key of the object.
         key: String,
     },
-    /// Roots went away faster than they could be read, several times.
+    /// Roots were deleted faster than they could be read, several times in a row.
     #[error("roots of shard {shard} change faster than they can be read")]
     Moving {
         /// The shard.
         shard: u32,
     },
-    /// A needed object does not exist: one of a log that the newest root has not consumed, or a page of that root.
+    /// A required object does not exist: a log object that the newest root has not consumed, or a page of that root.
     #[error("{key} is needed but does not exist")]
     Missing {
-        /// The object.
+        /// Key of the object.
         key: String,
     },
-    /// The newest root is another one than was read or committed under its number before: the bucket lets objects
-    /// be written over by a create, or was restored under a running cluster. Commits are lost.
+    /// The newest root differs from the one seen earlier for the same generation. Either the bucket lets a create
+    /// overwrite objects, or it was restored under a running cluster. Commits have been lost.
     #[error("{key} was replaced by another root: the bucket does not keep what was created once")]
     Replaced {
-        /// The root.
+        /// Key of the root.
         key: String,
     },
 }
 
 impl CatalogError {
-    /// True when the same call may succeed later.
+    /// Whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         match self {
             Self::Blob(error) => error.is_transient() || matches!(error, BlobError::Ambiguous { .. }),

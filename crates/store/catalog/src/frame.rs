@@ -1,4 +1,4 @@
-//! The frame around every catalog object: a magic that says what it is, a version, and a checksum.
+//! The frame around every catalog object: a magic for its kind, a version and a checksum.
 //!
 //! ```text
 //! 8 bytes magic | u8 version | body | u32 crc32 of all before, little-endian
@@ -6,40 +6,40 @@
 
 use skald_model::varint::Reader;
 
-/// Why bytes are not the catalog object they should be.
+/// Failure to decode a catalog object.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
     /// Too short, or another kind of object.
     #[error("not a {what}")]
     Kind {
-        /// What was expected.
+        /// The expected kind of object.
         what: &'static str,
     },
-    /// The checksum does not fit the bytes.
+    /// The checksum does not match.
     #[error("{what} is damaged: checksum mismatch")]
     Damaged {
-        /// What was read.
+        /// The kind of object.
         what: &'static str,
     },
-    /// Written by a version whose meaning this code does not know.
+    /// Written by a newer release, with an unknown version or mandatory field.
     #[error("{what} has unknown version or field {number}: written by a newer release")]
     Newer {
-        /// What was read.
+        /// The kind of object.
         what: &'static str,
         /// The version or the field's tag.
         number: u64,
     },
-    /// The checksum fits, the content contradicts the format.
+    /// The checksum matches, but the content violates the format.
     #[error("malformed {what}: {part}")]
     Malformed {
-        /// What was read.
+        /// The kind of object.
         what: &'static str,
-        /// Where the contradiction is.
+        /// The malformed part.
         part: &'static str,
     },
 }
 
-/// One kind of object.
+/// The frame of one kind of object.
 pub(crate) struct Frame {
     pub(crate) what: &'static str,
     pub(crate) magic: &'static [u8; 8],
@@ -49,7 +49,7 @@ pub(crate) struct Frame {
 const CRC_BYTES: usize = 4;
 
 impl Frame {
-    /// The object around the body that `write` appends.
+    /// Frames the body that `write` appends.
     pub(crate) fn seal(&self, write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
         let mut out = Vec::with_capacity(1024);
         out.extend_from_slice(self.magic);
@@ -60,10 +60,10 @@ impl Frame {
         out
     }
 
-    /// The body of `bytes`.
+    /// Verifies the frame of `bytes` and returns a reader of the body.
     ///
     /// # Errors
-    /// When the frame does not fit.
+    /// If the magic, checksum or version does not match.
     pub(crate) fn open<'a>(&self, bytes: &'a [u8]) -> Result<Reader<'a>, FormatError> {
         let kind = FormatError::Kind { what: self.what };
         let rest = bytes.strip_prefix(self.magic.as_slice()).ok_or(kind.clone())?;
@@ -79,7 +79,7 @@ impl Frame {
         Ok(Reader::new(body))
     }
 
-    /// The error for a body that ends early or contradicts itself in `part`.
+    /// The error for a body that is truncated or inconsistent in `part`.
     pub(crate) fn malformed(&self, part: &'static str) -> FormatError {
         FormatError::Malformed { what: self.what, part }
     }

@@ -1,4 +1,4 @@
-//! Where things stand in the bucket: every key of the catalog is made and read here.
+//! Object keys. Every key of the catalog is built and parsed here.
 //!
 //! ```text
 //! writers/<writer>                      an ingester's log exists; created before its first object
@@ -11,94 +11,93 @@
 
 use skald_model::{Timestamp, Writer};
 
-/// Part of the catalog with a root of its own. Sections name their shard; one shard exists so far.
+/// A part of the catalog with its own root. Every section records its shard. Only one shard exists so far.
 pub type Shard = u32;
 
 /// The only shard of a cluster whose tenants are not divided.
 pub const SHARD_ZERO: Shard = 0;
 
-/// Under which all writers are registered.
+/// Prefix of the writers' registrations.
 pub const WRITERS_PREFIX: &str = "writers/";
 
-/// The registration of `writer`.
+/// Key of the registration of `writer`.
 pub fn writer_key(writer: &Writer) -> String {
     format!("{WRITERS_PREFIX}{writer}")
 }
 
-/// The writer registered under `key`; `None` when it is no such key.
+/// Parses a registration key. Returns `None` for any other key.
 pub fn parse_writer_key(key: &str) -> Option<Writer> {
     Writer::new(key.strip_prefix(WRITERS_PREFIX)?)
 }
 
-/// Object `seq` of the log of `writer`.
+/// Key of object `seq` in the log of `writer`.
 pub fn log_key(writer: &Writer, seq: u64) -> String {
     format!("{LOGS_PREFIX}{writer}/{seq:020}")
 }
 
-/// Under which the logs of all writers stand.
+/// Prefix of all logs.
 pub const LOGS_PREFIX: &str = "log/";
 
-/// The writer and the position named by the key of a log's object; `None` when it is no such key.
+/// Parses a log key into writer and sequence number. Returns `None` for any other key.
 pub fn parse_log_key(key: &str) -> Option<(Writer, u64)> {
     let (writer, digits) = key.strip_prefix(LOGS_PREFIX)?.split_once('/')?;
     let plain = digits.len() == 20 && digits.bytes().all(|b| b.is_ascii_digit());
     Writer::new(writer).zip(plain.then(|| digits.parse().ok())?)
 }
 
-/// Under which the roots of `shard` stand.
+/// Prefix of the roots of `shard`.
 pub fn roots_prefix(shard: Shard) -> String {
     format!("cat/{shard}/r/")
 }
 
-/// The root `generation` of `shard`. Listing the prefix in order gives the newest first.
+/// Key of the root `generation` of `shard`. The newest root sorts first.
 pub fn root_key(shard: Shard, generation: u64) -> String {
     format!("cat/{shard}/r/{:016x}", !generation)
 }
 
-/// The generation named by a root's key; `None` when it is no such key of `shard`.
+/// Parses a root key of `shard` into its generation. Returns `None` for any other key.
 pub fn parse_root_key(shard: Shard, key: &str) -> Option<u64> {
     let digits = key.strip_prefix(&roots_prefix(shard))?;
     let plain = digits.len() == 16 && digits.bytes().all(|b| b.is_ascii_hexdigit() && !b.is_ascii_uppercase());
     plain.then(|| u64::from_str_radix(digits, 16).ok().map(|complement| !complement))?
 }
 
-/// Under which the pages of `shard` stand.
+/// Prefix of the pages of `shard`.
 pub fn pages_prefix(shard: Shard) -> String {
     format!("cat/{shard}/p/")
 }
 
-/// The page with the content hash `hash`.
+/// Key of the page with the content hash `hash`.
 pub fn page_key(shard: Shard, hash: u128) -> String {
     format!("{}{hash:032x}", pages_prefix(shard))
 }
 
-/// Under which all folded objects of `shard` stand.
+/// Prefix of all folded objects of `shard`.
 pub fn all_segments_prefix(shard: Shard) -> String {
     format!("seg/{shard}/")
 }
 
-/// Under which those stand that were created on the UTC day of `at`.
+/// Prefix of the folded objects created on the UTC day of `at`.
 pub fn segments_prefix(shard: Shard, at: Timestamp) -> String {
     format!("{}{}/", all_segments_prefix(shard), day(at))
 }
 
-/// Written again and again, always the same, to read the store's clock from its age.
+/// Key of an object that is overwritten with the same bytes to read the bucket's clock from its modification time.
 pub const CLOCK_KEY: &str = "cluster/clock";
 
-/// A new folded object, created at `now`, told apart from all others by `random`.
+/// Key of a new folded object created at `now`.
 ///
-/// Its name sorts by the time of creation and has 80 random bits, so that two compactors never
-/// write the same key.
+/// Keys sort by creation time and include 80 bits of `random`, so that two compactors never write the same key.
 pub fn segment_key(shard: Shard, now: Timestamp, random: u128) -> String {
     let millis = now.as_millis().max(0) as u128;
     let id = (millis << 80) | (random & ((1 << 80) - 1));
     format!("{}{}", segments_prefix(shard, now), base32(id))
 }
 
-/// When a folded object was created, by its key; `None` when it is no such key.
+/// Parses the creation time from the key of a folded object. Returns `None` for any other key.
 pub fn created_at(key: &str) -> Option<Timestamp> {
     let id = key.strip_prefix("seg/")?.rsplit('/').next().filter(|id| id.len() == 26)?;
-    // 130 bits, the highest two always 0; the time is above 80 random ones.
+    // The id has 130 bits: two zero bits, the time, and 80 random bits.
     let millis = id.bytes().take(10).try_fold(0i64, |millis, digit| {
         let value = ALPHABET.iter().position(|&known| known == digit)?;
         Some((millis << 5) | value as i64)

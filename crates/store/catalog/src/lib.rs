@@ -1,19 +1,20 @@
-//! Which sections exist: the catalog of a shard in the bucket, and the protocol by which it changes.
+//! The catalog: records in the bucket which sections of a shard exist, and defines the protocol for changing that.
 //!
-//! A flushed object is its own commit (`log/<writer>/<seq>`); a root names what has been folded and up
-//! to where each log is consumed; a [`View`] is both together. No database, no compare-and-swap: every
-//! change is the creation of an object that can be created only once. `docs/format/catalog.md` has the
-//! layouts, the protocol and what a crash after each step leaves behind. Where to look:
+//! A flushed object is its own commit (`log/<writer>/<seq>`). A root lists the folded sections and the position up to
+//! which each log is consumed. A [`View`] combines both. There is no database and no compare-and-swap: every change
+//! creates an object that can be created only once. `docs/format/catalog.md` describes the layouts, the protocol and
+//! the effect of a crash after each step.
 //!
-//! - [`keys`]: where things stand in the bucket.
-//! - [`Root`], [`Entry`], [`PageRef`], [`DeleteRequest`]: what a commit consists of. [`Content`]: a root in memory.
-//! - [`View`]: what a reader may see, what it covers, and what it must still fetch.
-//! - [`plan`], [`plan_merges`], [`plan_moves`], [`Absence`], [`Garbage`]: what to fold, to merge and to move, which logs
-//!   to seal and what to delete, as pure functions.
-//! - [`Catalog`]: reading and committing over a bucket. [`RootCursor`]: following the newest root.
-//! - [`Stock`]: a whole bucket compared with what its catalog says.
+//! - [`keys`]: object keys in the bucket.
+//! - [`Root`], [`Entry`], [`PageRef`], [`DeleteRequest`]: the stored state. [`Change`]: the input of a commit.
+//! - [`Content`]: a root with its pages in memory.
+//! - [`View`]: the sections visible to a reader, and the log positions that they cover.
+//! - [`plan_fold`], [`plan_merges`], [`plan_moves`], [`Absence`], [`Garbage`]: pure planning of folds, merges, moves,
+//!   seals and garbage collection.
+//! - [`Catalog`]: reads and commits over a bucket. [`RootCursor`]: follows the newest root.
+//! - [`Stock`]: an audit of the whole bucket against its catalog.
 //!
-//! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting (`compactor`).
+//! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting objects (`compactor`).
 mod absence;
 mod audit;
 mod client;

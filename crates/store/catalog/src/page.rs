@@ -1,9 +1,8 @@
 //! Pages: entries that roots share.
 //!
-//! A page is immutable and named by the hash of its bytes, so that a root keeps the pages it does not
-//! change by naming them again. It carries the generation that wrote it, so that a page that was
-//! collected never comes back under its name.
-//! In memory a page is an [`EntryTable`]: its entries with an index by tenant.
+//! A page is immutable and keyed by the hash of its bytes, so a root keeps an unchanged page by referencing it again. A
+//! page includes the generation that wrote it, so the key of a garbage-collected page is never reused. In memory a page
+//! is an [`EntryTable`].
 
 use std::{collections::HashMap, ops::Range};
 
@@ -21,14 +20,14 @@ use crate::{
 
 const FRAME: Frame = Frame { what: "catalog page", magic: b"SKALDPAG", version: 1 };
 
-/// A page as its root names it.
+/// A root's reference to a page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PageRef {
-    /// Hash of the page's bytes, which is its name.
+    /// Hash of the page's bytes, which is its key.
     pub hash: u128,
     /// Its size in bytes.
     pub bytes: u64,
-    /// How many entries it holds.
+    /// Number of entries.
     pub entries: u64,
     /// Its first key.
     pub first: EntryKey,
@@ -43,7 +42,7 @@ pub struct PageRef {
 impl PageRef {
     /// Whether it may have entries of `tenant` with rows of `range`.
     pub(crate) fn may_hold(&self, tenant: &TenantId, range: &Range<Timestamp>) -> bool {
-        // Tenants are in order within a day.
+        // Entries are sorted by tenant only within a day.
         let of_tenant = self.first.day != self.last.day || (&self.first.tenant..=&self.last.tenant).contains(&tenant);
         of_tenant && self.min <= range.end && self.max >= range.start
     }
@@ -72,7 +71,7 @@ impl PageRef {
     }
 }
 
-/// The page of `entries`, which are in the order of their keys and not none, for root `generation`.
+/// Encodes `entries` as a page for root `generation`. They must be sorted by key and not empty.
 pub fn encode_page(generation: u64, entries: &[Entry]) -> (PageRef, Bytes) {
     let (first, last) = entries.first().zip(entries.last()).expect("a page has entries");
     let bytes = FRAME.seal(|out| {
@@ -92,10 +91,10 @@ pub fn encode_page(generation: u64, entries: &[Entry]) -> (PageRef, Bytes) {
     (page, bytes)
 }
 
-/// Reads the page `expected` from its object.
+/// Verifies and decodes the page `expected`.
 ///
 /// # Errors
-/// When the bytes are not that page.
+/// If the bytes are not that page.
 pub fn decode_page(expected: &PageRef, bytes: &[u8]) -> Result<EntryTable, FormatError> {
     if xxh3_128(bytes) != expected.hash {
         return Err(FormatError::Damaged { what: FRAME.what });
@@ -103,10 +102,10 @@ pub fn decode_page(expected: &PageRef, bytes: &[u8]) -> Result<EntryTable, Forma
     read_page(bytes).map(|(_, entries)| EntryTable::new(entries))
 }
 
-/// Reads any page: the generation that wrote it, and its entries in their order.
+/// Decodes a page without checking its hash. Returns the generation that wrote it, and its sorted entries.
 ///
 /// # Errors
-/// When the bytes are no page.
+/// If the bytes are not a valid page.
 pub fn read_page(bytes: &[u8]) -> Result<(u64, Vec<Entry>), FormatError> {
     let mut reader = FRAME.open(bytes)?;
     let generation = reader.u64().ok_or_else(|| FRAME.malformed("generation"))?;
@@ -118,7 +117,7 @@ pub fn read_page(bytes: &[u8]) -> Result<(u64, Vec<Entry>), FormatError> {
     Ok((generation, entries))
 }
 
-/// Entries in memory, found by tenant and time.
+/// Entries in memory, indexed by tenant.
 #[derive(Clone, Debug, Default)]
 pub struct EntryTable {
     entries: Vec<Entry>,
@@ -145,7 +144,7 @@ impl EntryTable {
         &self.entries
     }
 
-    /// Whether there is an entry of this name.
+    /// Whether an entry with this key exists.
     pub fn contains(&self, key: &EntryKey) -> bool {
         self.entries.binary_search_by(|entry| entry.key().cmp(key)).is_ok()
     }

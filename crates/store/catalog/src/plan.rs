@@ -1,8 +1,9 @@
-//! What to do next, as pure functions of what there is: no I/O, no clock.
+//! Compaction planning as pure functions, without I/O or clocks.
 //!
-//! [`plan`] says what of the tail to fold, [`plan_merges`] which folded sections to merge further, and [`plan_moves`]
-//! which to take out of objects that would otherwise stay for their sake. [`plan_days`] says which days a fold
-//! writes as one window.
+//! - [`plan_fold`]: which part of the tail to fold.
+//! - [`plan_days`]: which days a fold writes as one window.
+//! - [`plan_merges`]: which folded sections to merge further.
+//! - [`plan_moves`]: which sections to move out of mostly dead objects.
 
 mod days;
 mod fold;

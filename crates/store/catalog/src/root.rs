@@ -1,10 +1,8 @@
-//! The root of a shard: what a commit of the catalog is made of.
+//! The root: the state of a shard after one commit.
 //!
-//! Each root is one object under a generation number that can be created only once, so whoever
-//! creates generation `g + 1` has committed, and whoever fails has changed nothing. A root names
-//! everything: pages of entries, the entries not in pages yet, and how far each log is consumed.
-//! Layout: `docs/format/catalog.md`. Fields are tagged: an unknown tag below [`OPTIONAL_TAGS`] is
-//! refused, because ignoring it would change what the root means; one above is carried along.
+//! Each root is one object, and the key of a generation can be created only once. Creating generation `g + 1` is
+//! therefore the commit, and failing to create it changes nothing. A root references everything: pages of entries, the
+//! entries not yet in pages, and the consumed position of each log.
 
 use bytes::Bytes;
 use skald_model::{
@@ -24,14 +22,14 @@ use crate::{
 
 const FRAME: Frame = Frame { what: "catalog root", magic: b"SKALDROO", version: 1 };
 
-/// From this tag on, fields may be skipped by readers that do not know them.
+/// First tag of the fields that a reader may skip if it does not know them.
 const OPTIONAL_TAGS: u64 = 64;
 
-/// The name of one attempt to commit: tells an own root from another's after an ambiguous answer.
+/// Id of one commit attempt. Identifies the committer's own root after an ambiguous response.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CommitId(pub u128);
 
-/// Up to where windows of one length are closed: rows that arrive for them later are late.
+/// The time through which windows of one length are closed. Rows that arrive for them afterwards are late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Closed {
     /// Length of the windows in nanoseconds.
@@ -40,20 +38,20 @@ pub struct Closed {
     pub through: Timestamp,
 }
 
-/// One generation of a shard's content. [`Root::genesis`] is the content of an empty bucket; it is never stored.
+/// One generation of a shard's state. [`Root::genesis`] describes an empty bucket and is never stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Root {
-    /// Which shard.
+    /// The shard.
     pub shard: Shard,
-    /// Its number: 0 for the genesis, then one more with each commit.
+    /// 0 for the genesis, incremented by each commit.
     pub generation: u64,
-    /// The commit id of the generation before.
+    /// Commit id of the previous generation.
     pub parent: CommitId,
-    /// The commit id of this one.
+    /// Commit id of this generation.
     pub commit: CommitId,
-    /// When the committer made it, by its own clock: for people, nothing is decided by it.
+    /// Creation time by the committer's clock. Informational only.
     pub created_at: Timestamp,
-    /// Per writer, up to where the log has been folded into entries. Never falls.
+    /// Per writer, the position up to which the log is folded. Never decreases.
     pub consumed: CommitVector,
     /// Writers whose SEAL is consumed: their logs have ended.
     pub ended: BTreeSet<Writer>,
@@ -61,52 +59,53 @@ pub struct Root {
     pub pages: Vec<PageRef>,
     /// Entries that are in no page yet, in the order of their keys.
     pub added: Vec<Entry>,
-    /// Entries of pages that exist no more, in order.
+    /// Sorted keys of the entries that are still in pages but have been removed.
     pub removed: Vec<EntryKey>,
-    /// Unreferenced objects created before this may be collected; commits prepared before it have lost.
+    /// Unreferenced objects created before this may be deleted. Commits prepared before it was raised lose.
     pub orphan_floor: Timestamp,
-    /// Which version of the retention rules has been applied.
+    /// Version of the retention rules that has been applied.
     pub retention_version: u64,
-    /// Per window length, up to where windows are closed.
+    /// Per window length, the time through which windows are closed.
     pub closed_through: Vec<Closed>,
-    /// Per writer, up to where the log's objects are known to be deleted. Never falls.
+    /// Per writer, the position up to which garbage collection has deleted the log. Never decreases.
     pub collected: CommitVector,
-    /// Requests to delete rows, in the order of their numbers; finished ones for a while.
+    /// Delete requests, ordered by number. Finished ones stay for a while.
     pub deletes: Vec<DeleteRequest>,
-    /// Optional fields of newer releases, carried along unread: tag and content.
+    /// Tag and content of optional fields from newer releases, preserved unparsed.
     pub unknown: Vec<(u64, Bytes)>,
 }
 
-/// What a commit changes.
+/// The changes that one commit makes.
 #[derive(Clone, Debug, Default)]
 pub struct Change {
-    /// Logs are consumed up to here; writers not named stay where they are.
+    /// New consumed positions. Other writers keep theirs.
     pub consumed: CommitVector,
     /// Writers whose SEAL lies within `consumed`.
     pub ended: Vec<Writer>,
-    /// Entries that come into being.
+    /// Entries to add.
     pub added: Vec<Entry>,
-    /// Entries that cease to be.
+    /// Entries to remove.
     pub removed: Vec<EntryKey>,
-    /// Raises the orphan floor: what is unreferenced and older is about to be deleted.
+    /// New orphan floor. Older unreferenced objects are about to be deleted.
     pub orphan_floor: Option<Timestamp>,
-    /// Logs are known to be deleted up to here.
+    /// Positions up to which the logs have been deleted.
     pub collected: CommitVector,
-    /// What becomes of delete requests, in this order.
+    /// Changes to the delete requests, applied in order.
     pub deletes: Vec<DeleteChange>,
 }
 
 impl Change {
-    /// Whether it may be committed on `newest` although it was prepared on `prepared`: others have
-    /// committed in between, but taken nothing that it takes, taken back no delete request that it has
-    /// followed, and deleted no garbage, which its own unnamed objects may be part of.
+    /// Whether this change, prepared on `prepared`, may be committed on `newest`.
+    ///
+    /// It may if the commits in between took none of its inputs, cancelled no delete request that it applied, and ran
+    /// no garbage collection, which could have deleted its unreferenced output.
     pub fn still_fits(&self, prepared: &Root, newest: &Content) -> bool {
         let root = newest.root();
-        // Once a request is done, it means less.
+        // A finished request matches fewer rows than a pending one, so the state must be unchanged.
         let state = |root: &Root, number| root.deletes.iter().find(|r| r.number == number).map(|r| r.is_pending());
         let holds = |change: &DeleteChange| match change {
             DeleteChange::Removed { number, .. } => state(root, *number) == state(prepared, *number),
-            // That nothing is left was true of the sections of one root.
+            // The check that no rows are left held only for the sections of `prepared`.
             DeleteChange::Finish { .. } => false,
             DeleteChange::Add(_) | DeleteChange::Forget(_) => true,
         };
@@ -118,7 +117,7 @@ impl Change {
 }
 
 impl Root {
-    /// Generation 0: what a shard holds before its first commit.
+    /// Generation 0: the state of a shard before its first commit.
     pub fn genesis(shard: Shard) -> Self {
         Self {
             shard,
@@ -140,7 +139,7 @@ impl Root {
         }
     }
 
-    /// The next generation: this one after `change`.
+    /// Applies `change` and returns the next generation.
     pub fn successor(&self, commit: CommitId, created_at: Timestamp, change: Change) -> Self {
         let mut next = self.clone();
         next.generation += 1;
@@ -150,7 +149,7 @@ impl Root {
         next.consumed.merge(&change.consumed);
         next.ended.extend(change.ended);
         if let Some(floor) = change.orphan_floor {
-            // It rises even when the committer's clock was set back: whoever prepared a commit before must see it.
+            // Raise it even if the clock went back, because commits prepared earlier must see a change.
             next.orphan_floor = floor.max(next.orphan_floor.saturating_add(1));
         }
         next.collected.merge(&change.collected);
@@ -169,7 +168,7 @@ impl Root {
         next
     }
 
-    /// The object.
+    /// Encodes the root object.
     pub fn encode(&self) -> Bytes {
         let sealed = FRAME.seal(|out| {
             let mut field = |tag: u64, write: &dyn Fn(&mut Vec<u8>)| {
@@ -213,7 +212,7 @@ impl Root {
                 }
             });
             field(tag::COLLECTED, &|o| put_vector(o, &self.collected));
-            // Left out where there are none, so that roots without deletes can be read by releases before them.
+            // Omitted when empty, so that releases without delete requests can read the root.
             if !self.deletes.is_empty() {
                 field(tag::DELETES, &|o| {
                     varint::put_u64(o, self.deletes.len() as u64);
@@ -227,10 +226,10 @@ impl Root {
         sealed.into()
     }
 
-    /// Reads what [`Root::encode`] wrote.
+    /// Decodes the output of [`Root::encode`].
     ///
     /// # Errors
-    /// When the bytes are anything else, or carry fields of a newer release that must not be ignored.
+    /// If the bytes are not a valid root, or have mandatory fields of a newer release.
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
         let mut reader = FRAME.open(bytes)?;
         let mut root = Self::genesis(0);
@@ -262,7 +261,7 @@ impl Root {
         Ok(root)
     }
 
-    /// Takes the content of one field; `None` when the tag is unknown or the content does not fit.
+    /// Decodes one field into `self`. Returns `None` if the tag is unknown or the content is malformed.
     fn read_field(&mut self, tag: u64, r: &mut Reader<'_>) -> Option<()> {
         match tag {
             tag::SHARD => self.shard = r.u32()?,

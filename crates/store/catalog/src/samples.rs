@@ -1,4 +1,4 @@
-//! Entries, directories and contents for tests, from a few words each.
+//! Short constructors of entries, directories and contents for tests.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use skald_segment::{CommitInfo, Directory, LabelFilter, Level, SectionEntry, Sec
 
 use crate::{Content, Entry, Root};
 
-/// Length of the windows of samples.
+/// Window length of the samples.
 pub(crate) const WINDOW_NS: i64 = 1000;
 
 pub(crate) fn writer(id: &str) -> Writer {
@@ -18,7 +18,7 @@ pub(crate) fn tenant(id: &str) -> TenantId {
     TenantId::new(id).unwrap()
 }
 
-/// `w1 w2` style vector: each word is a writer id of one letter and its number.
+/// Parses a vector such as `a1 b2`. Each word is a one-letter writer id and a sequence number.
 pub(crate) fn vector(text: &str) -> CommitVector {
     text.split_whitespace().map(|word| (writer(&word[..1]), word[1..].parse().unwrap())).collect()
 }

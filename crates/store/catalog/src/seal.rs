@@ -1,8 +1,8 @@
 //! The SEAL: the object that ends the log of a dead writer.
 //!
-//! It is created where the writer's next object would go. If the writer is alive after all, its next
-//! create fails and it starts a new log with a new id. SEALs are kept for ever: without one, a PUT of
-//! the dead writer that lands late would extend a log that everybody believes to have ended.
+//! It is created at the position of the writer's next object. If the writer is alive after all, its next create fails
+//! and it starts a new log under a new id. SEALs are kept forever. Without one, a delayed PUT of the dead writer could
+//! extend a log that all readers consider ended.
 
 use bytes::Bytes;
 use skald_model::{LogPosition, Writer, varint};
@@ -11,7 +11,7 @@ use crate::frame::{FormatError, Frame};
 
 const FRAME: Frame = Frame { what: "log seal", magic: b"SKALDEND", version: 1 };
 
-/// The SEAL object for a position.
+/// Encodes the SEAL for a position.
 pub fn encode_seal(position: &LogPosition) -> Bytes {
     FRAME
         .seal(|out| {
@@ -21,15 +21,15 @@ pub fn encode_seal(position: &LogPosition) -> Bytes {
         .into()
 }
 
-/// Whether an object that begins like this is a SEAL (and not a flushed object).
+/// Whether `bytes` are the start of a SEAL rather than of a flushed object.
 pub fn is_seal(bytes: &[u8]) -> bool {
     bytes.starts_with(FRAME.magic)
 }
 
-/// Reads what [`encode_seal`] wrote.
+/// Decodes the output of [`encode_seal`].
 ///
 /// # Errors
-/// When the bytes are anything else.
+/// If the bytes are not a valid SEAL.
 pub fn decode_seal(bytes: &[u8]) -> Result<LogPosition, FormatError> {
     let mut reader = FRAME.open(bytes)?;
     let writer = reader.str().and_then(Writer::new);

@@ -1,8 +1,8 @@
 //! Moves entries from a root's inline delta into pages once the delta is too large.
 //!
-//! Pages divide the order of entries among them: page `i` holds the keys from its first one up to the
-//! first one of page `i + 1`. A spill rewrites the pages that the delta touches and names all others
-//! again. Pure: the caller reads the touched pages before and writes the new ones after.
+//! Pages partition the key space: page `i` holds the keys from its first key up to the first key of page `i + 1`. A
+//! spill rewrites the pages that the delta touches and keeps the others. It does no I/O: the caller reads the touched
+//! pages beforehand and writes the new ones afterwards.
 
 use std::{collections::BTreeSet, ops::Range};
 
@@ -14,11 +14,11 @@ use crate::{
     root::Root,
 };
 
-/// The inline delta of a root may grow to this: a root is read and written by every commit, so it
-/// must stay one small request, and a delta that is too small rewrites pages too often.
+/// Size limit of a root's inline delta. Every commit reads and writes a root, so it must stay one small request. A
+/// lower limit would rewrite pages too often.
 pub const DELTA_BYTES_MAX: usize = 64 << 10;
 
-/// Pages are split above this: one page is rewritten per spill and touched day.
+/// Size above which a page is split. Each spill rewrites one page per touched day.
 pub const PAGE_BYTES_MAX: usize = 1 << 20;
 
 /// Whether the inline delta of `root` should move into pages.
@@ -29,7 +29,7 @@ pub fn needs_spill(root: &Root) -> bool {
     bytes.len() > DELTA_BYTES_MAX
 }
 
-/// The pages of `root` that its delta touches, by index: [`spill`] needs their entries.
+/// Indexes of the pages that the delta of `root` touches. [`spill`] needs their entries.
 pub fn touched_pages(root: &Root) -> Vec<usize> {
     if root.pages.is_empty() {
         return Vec::new();
@@ -38,9 +38,9 @@ pub fn touched_pages(root: &Root) -> Vec<usize> {
     keys.map(|key| page_of(&root.pages, &key)).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// The same content with an empty delta, and the pages that must be written before it is committed.
+/// Returns an equivalent root with an empty delta, and the pages that must be written before it is committed.
 ///
-/// `touched` holds the entries of the pages that [`touched_pages`] named, in that order.
+/// `touched` holds the entries of the pages that [`touched_pages`] returned, in that order.
 pub fn spill(root: &Root, touched: &[&EntryTable]) -> (Root, Vec<(PageRef, Bytes)>) {
     let indexes = touched_pages(root);
     assert_eq!(indexes.len(), touched.len(), "the caller loads what touched_pages names");
@@ -69,18 +69,18 @@ pub fn spill(root: &Root, touched: &[&EntryTable]) -> (Root, Vec<(PageRef, Bytes
     (next, written)
 }
 
-/// The page that `key` belongs to.
+/// Index of the page that `key` belongs to.
 fn page_of(pages: &[PageRef], key: &EntryKey) -> usize {
     pages.partition_point(|page| page.first <= *key).saturating_sub(1)
 }
 
-/// Which added entries belong to page `i`.
+/// Range of the added entries that belong to page `i`.
 fn added_of(root: &Root, i: usize) -> Range<usize> {
     let begin = |page: usize| root.added.partition_point(|entry| page_of(&root.pages, &entry.key()) < page);
     begin(i)..begin(i + 1)
 }
 
-/// Entries as pages of at most [`PAGE_BYTES_MAX`]; none for no entries.
+/// Encodes `entries` as zero or more pages of at most [`PAGE_BYTES_MAX`].
 fn split(generation: u64, entries: &[Entry]) -> Vec<(PageRef, Bytes)> {
     if entries.is_empty() {
         return Vec::new();

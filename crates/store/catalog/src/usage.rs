@@ -1,4 +1,4 @@
-//! Each tenant's part of the bucket, summed from the catalog without a look at any row.
+//! Storage usage per tenant, summed from the catalog without reading any rows.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -8,7 +8,7 @@ use skald_segment::SectionEntry;
 
 use crate::{Catalog, CatalogError, PageRef, View, client::READS_MAX, keys};
 
-/// The sections of one tenant together. Copies made by replication count until they are folded.
+/// Totals of one tenant's sections. Duplicates count until they are folded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stored {
     /// Rows.
@@ -18,10 +18,10 @@ pub struct Stored {
 }
 
 impl Catalog {
-    /// The sums of all sections of `view`. Pages and directories that it left out are read, a few at a time.
+    /// Sums all sections of `view` by tenant. Reads left-out pages and directories, a few at a time.
     ///
     /// # Errors
-    /// When the bucket fails, or one of those is gone or damaged.
+    /// If the bucket fails, or a left-out object is missing or damaged.
     pub async fn usage(&self, view: &View) -> Result<BTreeMap<TenantId, Stored>, CatalogError> {
         let mut tenants = BTreeMap::<TenantId, Stored>::new();
         let mut add = |section: &SectionEntry| {

@@ -1,13 +1,12 @@
-//! A view of a shard: the content of a root, and the directories of all flushed objects above what
-//! that root has consumed.
+//! A view of a shard: a root's content plus the directories of all flushed objects that it has not consumed.
 //!
-//! A view grows by root ([`View::adopt`]) and by directory ([`View::insert`]) and never goes
-//! backwards: an older root is refused, a directory goes only when a root has consumed it. What it
-//! covers is the longest run of each log without a gap, because a writer creates object `n + 1` only
-//! after object `n`, so a gap means something unseen. Pure: whoever holds it does the fetching.
+//! A view advances by root ([`View::adopt`]) and by directory ([`View::insert`]), and never goes backwards. It rejects
+//! older roots, and drops a directory only when a root has consumed it. It covers each log up to the first gap: a
+//! writer creates object `n + 1` only after object `n`, so a gap is an unseen object. A view does no I/O; its owner
+//! fetches.
 //!
-//! A reader with little memory leaves out the directories of objects with the oldest rows ([`View::leave_out`]), and
-//! [`crate::Catalog::find_left_out`] reads them when they are wanted. Whoever folds has all of them.
+//! A reader with little memory leaves out the directories with the oldest rows ([`View::leave_out`]), and
+//! [`crate::Catalog::find_left_out`] reads them on demand. Folding needs all directories.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -20,23 +19,23 @@ use skald_segment::{Directory, SectionEntry};
 
 use crate::{content::Content, keys, root::Root};
 
-/// About how much memory a section of a flushed object takes.
+/// Approximate memory of one section of a flushed object.
 const SECTION_BYTES: u64 = 400;
 
-/// Why a directory is there.
+/// Panic message for access to a directory that was left out.
 const WHOLE: &str = "only readers leave directories out, and they ask `sections` and `left_out`";
 
 /// One flushed object above `consumed`.
 #[derive(Clone, Debug)]
 pub struct TailObject {
-    /// Its key.
+    /// Key of the object.
     pub object: Arc<str>,
-    /// What it holds.
+    /// Its sections.
     pub directory: Arc<Directory>,
     by_tenant: HashMap<TenantId, Vec<u32>>,
 }
 
-/// What stands at a position of a log.
+/// The object at a log position.
 #[derive(Clone, Debug)]
 pub enum LogObject {
     /// A flushed object.
@@ -48,23 +47,23 @@ pub enum LogObject {
 #[derive(Clone, Debug)]
 enum Slot {
     Flushed(Arc<TailObject>),
-    /// A flushed object whose directory is not in memory: the times of its first and last row.
+    /// A flushed object whose directory is not in memory, with the timestamps of its first and last row.
     LeftOut(Timestamp, Timestamp),
     Seal,
 }
 
-/// A section that a view names.
+/// A section of a view.
 #[derive(Clone, Debug)]
 pub struct ViewSection<'a> {
-    /// Key of the object it lies in.
+    /// Key of its object.
     pub object: &'a Arc<str>,
-    /// Where it lies and what it holds.
+    /// Location and metadata of the section.
     pub section: &'a SectionEntry,
-    /// True: a flushed object, whose rows may have copies in other sections of the view.
+    /// Whether it is in a flushed object, whose rows may have duplicates in other sections of the view.
     pub unfolded: bool,
 }
 
-/// See the module's documentation.
+/// A root's content and the log objects above it.
 #[derive(Clone, Debug)]
 pub struct View {
     content: Arc<Content>,
@@ -72,22 +71,22 @@ pub struct View {
 }
 
 impl View {
-    /// The view of `content` with nothing above it.
+    /// Creates a view of `content` with an empty tail.
     pub fn new(content: Arc<Content>) -> Self {
         Self { content, logs: BTreeMap::new() }
     }
 
-    /// The content of the root it stands on.
+    /// The content of the view's root.
     pub fn content(&self) -> &Arc<Content> {
         &self.content
     }
 
-    /// The root it stands on.
+    /// The view's root.
     pub fn root(&self) -> &Arc<Root> {
         self.content.root()
     }
 
-    /// Stands on `content` from now on, unless its generation is not newer. Says whether it did.
+    /// Switches to `content` if its generation is newer, and returns whether it did.
     pub fn adopt(&mut self, content: Arc<Content>) -> bool {
         let root = content.root();
         if root.generation <= self.root().generation {
@@ -102,7 +101,7 @@ impl View {
         true
     }
 
-    /// Takes in what stands at a position of a log; what the root has consumed already is ignored.
+    /// Adds the object at a log position, unless the root has already consumed it.
     pub fn insert(&mut self, writer: &Writer, seq: u64, object: LogObject) {
         if seq <= self.root().consumed.get(writer) {
             return;
@@ -114,7 +113,7 @@ impl View {
         self.logs.entry(writer.clone()).or_default().insert(seq, slot);
     }
 
-    /// Up to where it knows the log of `writer` without a gap.
+    /// Position up to which the view has the log of `writer` without a gap.
     pub fn head(&self, writer: &Writer) -> u64 {
         let mut head = self.root().consumed.get(writer);
         for &seq in self.logs.get(writer).into_iter().flat_map(BTreeMap::keys) {
@@ -126,13 +125,13 @@ impl View {
         head
     }
 
-    /// Whether the log of `writer` is known to have ended.
+    /// Whether the view has seen the SEAL of `writer`.
     pub fn ended(&self, writer: &Writer) -> bool {
         let last = self.logs.get(writer).and_then(|log| log.values().next_back());
         matches!(last, Some(Slot::Seal)) || self.root().ended.contains(writer)
     }
 
-    /// Up to where it knows each log without a gap.
+    /// Positions up to which the view has each log without a gap.
     pub fn covers(&self) -> CommitVector {
         let mut covers = self.root().consumed.clone();
         for writer in self.logs.keys() {
@@ -141,19 +140,19 @@ impl View {
         covers
     }
 
-    /// Which positions it must still take in to cover `need`: per writer the span from its head to
-    /// what is needed. Some positions within a span may be known.
+    /// Per writer, the range from its head to the position in `need`. The view may already have some positions in a
+    /// range.
     pub fn gaps(&self, need: &CommitVector) -> Vec<(Writer, RangeInclusive<u64>)> {
         let span = |(writer, seq): (&Writer, u64)| (writer.clone(), self.head(writer) + 1..=seq);
         need.iter().map(span).filter(|(_, span)| !span.is_empty()).collect()
     }
 
-    /// Whether it has taken in this position, or stands on a root that consumed it.
+    /// Whether the view has this position, or its root has consumed it.
     pub fn knows(&self, writer: &Writer, seq: u64) -> bool {
         seq <= self.root().consumed.get(writer) || self.logs.get(writer).is_some_and(|log| log.contains_key(&seq))
     }
 
-    /// The writers whose logs it knows anything of, ended ones left out.
+    /// The view's writers, except those whose logs have ended.
     pub fn writers(&self) -> Vec<Writer> {
         let consumed = self.root().consumed.iter().map(|(writer, _)| writer);
         let mut writers: Vec<Writer> = consumed.chain(self.logs.keys()).cloned().collect();
@@ -163,7 +162,7 @@ impl View {
         writers
     }
 
-    /// The flushed objects above `consumed` that have no gap below them, in the order of their logs.
+    /// The objects above `consumed` up to each log's first gap, in log order. A SEAL appears as `None`.
     pub fn tail(&self) -> impl Iterator<Item = (&Writer, u64, Option<&Arc<TailObject>>)> {
         self.logs.iter().flat_map(|(writer, log)| {
             let head = self.head(writer);
@@ -179,7 +178,7 @@ impl View {
         })
     }
 
-    /// Every section of `tenant` that may hold rows of `range`, but for those that were left out.
+    /// All sections of `tenant` that may hold rows of `range`, except those left out.
     pub fn sections<'a>(&'a self, tenant: &'a TenantId, range: Range<Timestamp>) -> Vec<ViewSection<'a>> {
         let folded = self.content.find(tenant, range.clone()).map(|entry| ViewSection {
             object: &entry.object,
@@ -194,8 +193,8 @@ impl View {
         sections
     }
 
-    /// Leaves out the directories of flushed objects, those with the oldest rows first, until the others take no more
-    /// than about `bytes`. It covers what it covered.
+    /// Leaves out directories, oldest rows first, until the rest take about `bytes` at most. The covered positions do
+    /// not change.
     pub fn leave_out(&mut self, bytes: u64) {
         let mut surplus = (self.tail_size().1 as u64).saturating_sub(bytes / SECTION_BYTES);
         if surplus == 0 {
@@ -222,7 +221,7 @@ impl View {
         left_out.map(|(writer, seq, _)| LogPosition { writer: writer.clone(), seq }).collect()
     }
 
-    /// How many flushed objects and sections it holds above `consumed`.
+    /// Numbers of flushed objects and sections in memory above `consumed`.
     pub fn tail_size(&self) -> (usize, usize) {
         self.flushed().fold((0, 0), |(objects, sections), o| (objects + 1, sections + o.directory.sections.len()))
     }
@@ -236,7 +235,7 @@ impl View {
 }
 
 impl Slot {
-    /// Of a directory in memory that has sections: the times of its first and last row, and how many sections.
+    /// First and last timestamp and number of sections, if the directory is in memory and not empty.
     fn held(&self) -> Option<(Timestamp, Timestamp, u64)> {
         let Self::Flushed(object) = self else { return None };
         let sections = &object.directory.sections;

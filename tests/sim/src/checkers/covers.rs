@@ -1,5 +1,5 @@
-//! VectorCovers, and views that never go backwards: each answer of a gateway covers what was asked for,
-//! and stands on no older root and covers no less than its answer before.
+//! VectorCovers and ViewIsMonotone: each response of a gateway covers the requested positions, and neither its
+//! generation nor its covered positions are lower than in the previous response.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -8,21 +8,21 @@ use skald_model::CommitVector;
 
 use super::Violations;
 
-/// The last answer of each gateway.
+/// The last response of each gateway.
 #[derive(Default)]
 pub(crate) struct Covers {
-    /// By number: which instance answered, its generation and what it covered.
+    /// Per gateway number: the instance, its generation and the positions it covered.
     last: HashMap<usize, (Arc<IndexGateway>, u64, CommitVector)>,
     pub(super) violations: Violations,
 }
 
 impl Covers {
-    /// Gateway `i` begins with nothing in memory.
+    /// Records that gateway `i` restarted with empty memory.
     pub(crate) fn restarted(&mut self, i: usize) {
         self.last.remove(&i);
     }
 
-    /// Gateway `i` answered. Answers of one gateway arrive here in the order in which they were made.
+    /// Checks a response of gateway `i`. A gateway's responses arrive here in the order in which it made them.
     pub(crate) fn answered(
         &mut self,
         i: usize,

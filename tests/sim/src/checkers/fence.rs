@@ -1,5 +1,5 @@
-//! FenceBeforeDelete: folded objects and pages go only after a root was committed that says so, by which
-//! every compactor loses that had prepared its commit before.
+//! FenceBeforeDelete: folded objects and pages are deleted only after a root has raised the orphan floor above them,
+//! which makes every commit prepared earlier lose.
 
 use std::collections::HashMap;
 
@@ -7,7 +7,7 @@ use skald_catalog::{Root, keys};
 
 use super::Violations;
 
-/// When each folded object and page was written first.
+/// Time at which each folded object and page was first written.
 #[derive(Default)]
 pub(super) struct Fence(HashMap<String, i64>);
 

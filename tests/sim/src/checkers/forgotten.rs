@@ -1,12 +1,12 @@
-//! ExpiredIsGone, DeletedIsGone, DeletesComplete and GarbageIsGone: once everything has expired that will, and the
-//! grace is over, the bucket holds what the newest root names, and no row that was to be forgotten.
+//! ExpiredIsGone, DeletedIsGone, DeletesComplete and GarbageIsGone: after all expiry and the grace period, the bucket
+//! holds only objects that the newest root references, and no expired or deleted rows.
 
 use skald_catalog::{Entry, Stock};
 
 use super::{Violations, watch::Watch};
 use crate::forgetting::{self, Erasure};
 
-/// Looks at a bucket in which nothing has happened for longer than the grace, and at its `stock`.
+/// Checks a bucket that has been idle for longer than the grace period, and its audit `stock`.
 pub(crate) fn forgotten(watch: &mut Watch, stock: &Stock, erasures: &[Erasure], now_ns: i64) {
     let mut violations = Violations::default();
     if let Some(key) = watch.garbage().next() {
@@ -33,7 +33,7 @@ pub(crate) fn forgotten(watch: &mut Watch, stock: &Stock, erasures: &[Erasure], 
         violations.add("DeletedIsGone", || format!("{object} holds {row:?}"));
     }
     let newest = watch.newest().clone();
-    // Sections go as a whole.
+    // Sections expire only as a whole.
     let mut expired = |entry: &Entry| {
         let rows = watch.rows(&entry.object, &entry.section);
         rows.is_some_and(|section| section.rows.iter().all(|row| forgetting::is_expired(row, now_ns)))

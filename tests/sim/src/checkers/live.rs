@@ -1,4 +1,4 @@
-//! LiveIsPresent: what a root names exists when the root takes effect, and for as long as readers may hold it.
+//! LiveIsPresent: a root's objects exist when it takes effect, and for as long as readers may hold it.
 
 use std::collections::HashMap;
 
@@ -6,12 +6,12 @@ use skald_catalog::{Content, keys};
 
 use super::{Violations, roots::Roots, watch::Objects};
 
-/// Which root was the last to name each object.
+/// The last generation that referenced each object.
 #[derive(Default)]
 pub(super) struct Live(HashMap<String, u64>);
 
 impl Live {
-    /// A root takes effect.
+    /// Checks a root as it takes effect.
     pub(super) fn rooted(&mut self, content: &Content, objects: &Objects, violations: &mut Violations) {
         let generation = content.root().generation;
         let pages = content.root().pages.iter().map(|page| keys::page_key(0, page.hash));

@@ -1,7 +1,8 @@
-//! OneObjectPerSeq (and with it FrozenIsStable), LogIsDense, SealFences, SealIsForever and
-//! RegisteredBeforeFirstCommit: a position of a log only ever holds one object, has one below it and no
-//! SEAL, and its writer is registered. MissedUntilSealed: an ingester stops being missed when its log has
-//! ended, and it has been silent for as long as that takes.
+//! OneObjectPerSeq (and with it FrozenIsStable), LogIsDense, SealFences, SealIsForever and RegisteredBeforeFirstCommit:
+//! a log position only ever holds one object, which follows another object and no SEAL, and whose writer is registered.
+//!
+//! MissedUntilSealed: an ingester stops counting as missing only when its log has ended and it has been silent for the
+//! sealing timeout.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -18,10 +19,10 @@ use crate::services::SEAL_AFTER;
 /// All logs since the beginning.
 #[derive(Default)]
 pub(super) struct Logs {
-    /// What stood at each position first. It may be collected, and land there again.
+    /// The first object at each position. It may be garbage-collected and then recreated by a delayed request.
     first: HashMap<Writer, BTreeMap<u64, Bytes>>,
     ended: HashMap<Writer, u64>,
-    /// How many ingesters were written off.
+    /// Number of ingesters marked as sealed.
     pub(super) written_off: usize,
 }
 
@@ -37,7 +38,7 @@ impl Logs {
     ) {
         let log = self.first.entry(writer.clone()).or_default();
         if let Some(before) = log.get(&seq) {
-            // Where the object was folded and collected, a SEAL may land that was decided on before, and nobody looks.
+            // A delayed SEAL may land where an object was folded and deleted. No reader looks there.
             if before != body && seq > consumed {
                 violations.add("OneObjectPerSeq", || format!("{writer}/{seq} holds another object than before"));
             }
@@ -58,7 +59,7 @@ impl Logs {
         log.insert(seq, body.clone());
     }
 
-    /// An ingester with this log, silent for so long, is not missed any more.
+    /// Checks an ingester that is marked as sealed after being `silent` for this long.
     pub(super) fn written_off(&mut self, writer: &Writer, silent: Duration, violations: &mut Violations) {
         self.written_off += 1;
         if !self.ended.contains_key(writer) || silent < SEAL_AFTER {

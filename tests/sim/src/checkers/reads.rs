@@ -1,5 +1,5 @@
-//! NoAckedLoss, ExactlyOnceRead, RetentionIsExact and DeletedIsHidden: every answered query returns each row that
-//! was acknowledged before it began, no row twice, and no row that is not asked for, has expired or was deleted.
+//! NoAckedLoss, ExactlyOnceRead, RetentionIsExact and DeletedIsHidden: a successful query returns every row
+//! acknowledged before it began, no row twice, and no row that is unselected, expired or deleted.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -10,30 +10,30 @@ use crate::{
     world::{GRACE, Told},
 };
 
-/// Nobody answers from a view that is older. In a real cluster that is an hour, and what keeps views young are
-/// pushes and gossip, which arrive within seconds.
+/// Maximum age of a view that is served. In a real cluster it is an hour, but pushes and gossip refresh views within
+/// seconds.
 const VIEW_AGE_MAX_NS: i64 = GRACE.as_nanos() as i64 / 2;
 
-/// Answers seen so far.
+/// Checker of query results.
 #[derive(Default)]
 pub(crate) struct Reads {
     answered: usize,
     pub(super) violations: Violations,
 }
 
-/// What a query has returned.
+/// The result of a query.
 pub(crate) struct Answer<'a> {
-    /// When it began and ended, in ns since the epoch.
+    /// Start and end of the query, in ns since the epoch.
     pub(crate) begun: i64,
     pub(crate) ended: i64,
-    /// As often as each came.
+    /// The rows as returned, including any duplicates.
     pub(crate) rows: &'a [Row],
-    /// Those that a folded section held.
+    /// Ids of the rows that came from folded sections.
     pub(crate) folded: &'a HashSet<u64>,
 }
 
 impl Reads {
-    /// A query that must find the rows `due`, unless they may be forgotten, has got `answer`.
+    /// Checks the `result` of a query that must return the rows `due`, unless they expired or were deleted.
     pub(crate) fn answered(
         &mut self,
         due: &[Row],
@@ -63,7 +63,7 @@ impl Reads {
                 self.violations
                     .add("RetentionIsExact", || format!("query {query} returns row {id}, which has expired"));
             }
-            // An ingester that stood still for long may bring rows back: the next fold drops them.
+            // A long-stalled ingester may still flush deleted rows. The next fold drops them.
             let settle = DELETE_SETTLE.as_nanos() as i64;
             let hides = |e: &Erasure| answer.folded.contains(&id) || begun - e.asked < settle;
             if erasures.iter().any(|e| e.must_hide(&row, begun, VIEW_AGE_MAX_NS) && hides(e)) {
@@ -72,7 +72,7 @@ impl Reads {
         }
     }
 
-    /// A query found no answer however often it tried.
+    /// Records a query that failed in every attempt.
     pub(crate) fn starved(&mut self) {
         let query = self.answered + 1;
         self.violations.add("ReadTerminates", || format!("query {query} finds no answer"));

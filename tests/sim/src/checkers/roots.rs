@@ -1,5 +1,5 @@
-//! OneRootPerGen, ConsumedIsMonotone and StepOnlyWhenYoung: the roots are one chain without gaps, each made
-//! from the one before; what they have consumed never falls; nobody answers from a root that may be collected.
+//! OneRootPerGen, ConsumedIsMonotone and StepOnlyWhenYoung: the roots form one chain without gaps, their consumed
+//! positions never decrease, and no gateway serves a root that may be garbage-collected.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use skald_model::Writer;
 use super::Violations;
 use crate::world::GRACE;
 
-/// Every root that took effect, with the time at which it did; the genesis first.
+/// Every root that took effect, with the time at which it did, starting with the genesis.
 pub(super) struct Roots(Vec<(Arc<Content>, i64)>);
 
 impl Default for Roots {
@@ -23,7 +23,7 @@ impl Roots {
         self.0.last().map(|(content, _)| content).expect("the genesis is never taken away")
     }
 
-    /// Whether `root` is the next of the chain. `replaced`: another one stood under its number.
+    /// Checks whether `root` is the next in the chain. `replaced` means that it overwrote another root.
     pub(super) fn follows(&self, root: &Root, replaced: bool, violations: &mut Violations) -> bool {
         let newest = self.newest().root();
         let generation = root.generation;
@@ -32,7 +32,7 @@ impl Roots {
             return false;
         }
         if generation <= newest.generation {
-            // A create that landed late, under a number that was collected: nobody may follow it.
+            // A delayed create that reused a garbage-collected generation. No reader may follow it.
             return false;
         }
         if generation != newest.generation + 1 || root.parent != newest.commit {
@@ -50,7 +50,7 @@ impl Roots {
         self.0.push((content, now_ms));
     }
 
-    /// Since when a root has a successor; `None` while it is the newest.
+    /// Time at which a root got its successor, or `None` while it is the newest.
     pub(super) fn superseded_at(&self, generation: u64) -> Option<i64> {
         self.0.get(generation as usize + 1).map(|&(_, at)| at)
     }

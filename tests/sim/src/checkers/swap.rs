@@ -1,6 +1,7 @@
-//! SwapIsAtomic, RunIsDisjointInside, WindowNeverCrossed, ClassIsUniform and DeletesAreRecorded: a commit changes where rows lie, not
-//! which rows there are, but for those that may be forgotten; no two sections of a run hold the same row, so that
-//! they can be counted; none holds rows from outside of its window, or rows that are kept for different times.
+//! SwapIsAtomic, RunIsDisjointInside, WindowNeverCrossed, ClassIsUniform and DeletesAreRecorded.
+//!
+//! A commit moves rows but neither adds nor loses any, except expired and deleted ones. No two sections of a run share
+//! a row, so they can be counted. No section has rows outside its window, or rows with different retention periods.
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
@@ -16,7 +17,7 @@ use crate::{
     rows::{self, Row, Section},
 };
 
-/// Compares what `next` has taken in and given up with what it has brought into being since `base`.
+/// Compares the rows that `next` consumed or removed since `base` with the rows that it added.
 pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_ms: i64, violations: &mut Violations) {
     let generation = next.root().generation;
     let place = |entry: &Entry| (entry.object.clone(), entry.section.data.start);
@@ -57,7 +58,7 @@ pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_m
     }
     gone.retain(|id, _| !new.contains(id));
     if !gone.is_empty() {
-        // Copies of rows that other sections hold may go.
+        // Duplicates of rows in other sections may be dropped.
         for entry in next.entries() {
             section(objects, entry).rows.iter().for_each(|row| _ = gone.remove(&row.id));
         }
@@ -65,8 +66,8 @@ pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_m
     }
 }
 
-/// Looks at the rows that are in `base` and not in `next`: each must have expired or been deleted by request, and
-/// requests say how many they have removed.
+/// Checks the rows that are in `base` but not in `next`. Each must have expired or been deleted, and the delete
+/// requests must count the deleted ones.
 fn forgotten(
     next: &Content,
     base: &Content,
@@ -92,7 +93,7 @@ fn forgotten(
     }
 }
 
-/// Looks for rows that sections of one of the `runs` share.
+/// Checks that the sections of each of the `runs` share no row.
 fn disjoint(next: &Content, runs: &HashSet<u128>, objects: &mut Objects, violations: &mut Violations) {
     let mut held: HashSet<(u128, u64)> = HashSet::new();
     for entry in next.entries().filter(|entry| runs.contains(&entry.section.run_id)) {
@@ -105,8 +106,8 @@ fn disjoint(next: &Content, runs: &HashSet<u128>, objects: &mut Objects, violati
     }
 }
 
-/// Whether a compactor may remove `row` for `request`: nobody can take it back any more, and once it is done the row
-/// was there before it, and comes late.
+/// Whether a compactor may remove `row` for `request`. The cancel period must be over. If the request has finished, the
+/// row must also have arrived before it.
 fn is_deleted(row: &Row, request: &DeleteRequest, now_ms: i64) -> bool {
     let cancel_ms = CANCEL_PERIOD.as_millis() as i64;
     let due = request.created_at.as_millis() + cancel_ms <= now_ms;
@@ -116,7 +117,7 @@ fn is_deleted(row: &Row, request: &DeleteRequest, now_ms: i64) -> bool {
     due && within && of_tenant && holds && Victims::of(&request.query).means(row)
 }
 
-/// The sections of a flushed object, none for a SEAL; `None` when it is not there.
+/// The sections of a flushed object: empty for a SEAL, `None` if the object does not exist.
 fn flushed(objects: &Objects, key: &str) -> Option<Vec<Entry>> {
     let body = objects.get(key)?;
     let Ok(Located::Directory(directory)) = Directory::locate(body, body.len() as u64) else { return Some(Vec::new()) };
@@ -124,7 +125,7 @@ fn flushed(objects: &Objects, key: &str) -> Option<Vec<Entry>> {
     Some(directory.sections.into_iter().map(entry).collect())
 }
 
-/// The rows of a section; none where its object is gone, which another checker reports.
+/// The rows of a section. Empty if its object is missing, which another checker reports.
 fn section(objects: &mut Objects, entry: &Entry) -> Arc<Section> {
     objects.rows(&entry.object, &entry.section).unwrap_or_default()
 }

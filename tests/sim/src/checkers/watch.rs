@@ -1,4 +1,4 @@
-//! Every change of the bucket, shown to the checkers as it takes effect.
+//! Passes every change of the bucket to the checkers as it takes effect.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -25,17 +25,17 @@ pub(crate) struct Watch {
     pub(crate) violations: Violations,
 }
 
-/// Everything that stands in the bucket, and the rows of the sections that were looked at.
+/// All objects in the bucket, and a cache of decoded sections.
 #[derive(Default)]
 pub(super) struct Objects {
     bodies: HashMap<String, Bytes>,
     read: HashMap<(Arc<str>, u64), Arc<Section>>,
-    /// Keys that were deleted. What comes back under one landed late, and nobody looks there again.
+    /// Deleted keys. An object that reappears under one comes from a delayed request, and no reader looks there.
     gone: HashSet<String>,
 }
 
 impl Watch {
-    /// `body` stands under `key` from now on.
+    /// Records that `body` was written to `key`.
     pub(crate) fn written(&mut self, key: &str, body: &Bytes, now_ms: i64) {
         let before = self.objects.bodies.insert(key.to_owned(), body.clone());
         self.fence.written(key, now_ms);
@@ -47,7 +47,7 @@ impl Watch {
         }
     }
 
-    /// `key` is about to be deleted.
+    /// Records that `key` is about to be deleted.
     pub(crate) fn deleted(&mut self, key: &str, now_ms: i64) {
         let Some(body) = self.objects.bodies.remove(key) else { return };
         self.objects.gone.insert(key.to_owned());
@@ -66,22 +66,22 @@ impl Watch {
         }
     }
 
-    /// The ring is told that nobody misses an ingester with this log any more, which has been silent for so long.
+    /// Records that the ingester of `writer` was marked as sealed in the ring, after being `silent` for this long.
     pub(crate) fn written_off(&mut self, writer: &Writer, silent: Duration) {
         self.logs.written_off(writer, silent, &mut self.violations);
     }
 
-    /// How often that was said.
+    /// Number of ingesters marked as sealed.
     pub(crate) fn times_written_off(&self) -> usize {
         self.logs.written_off
     }
 
-    /// A gateway has answered from this root.
+    /// Records that a gateway served this root.
     pub(crate) fn answered_from(&mut self, generation: u64, now_ms: i64) {
         self.roots.answered_from(generation, now_ms, &mut self.violations);
     }
 
-    /// The rows of a section; `None` when its object is not there.
+    /// The rows of a section, or `None` if its object does not exist.
     pub(crate) fn rows(&mut self, object: &str, entry: &SectionEntry) -> Option<Arc<Section>> {
         self.objects.rows(object, entry)
     }
@@ -91,7 +91,7 @@ impl Watch {
         self.roots.newest()
     }
 
-    /// Objects that the newest root does not name, and that nobody will ever read.
+    /// Objects that the newest root does not reference and that will never be read.
     pub(super) fn garbage(&self) -> impl Iterator<Item = &str> {
         let newest = self.newest();
         let pages = newest.root().pages.iter().map(|page| keys::page_key(0, page.hash));
@@ -108,8 +108,8 @@ impl Watch {
         garbage.map(|(key, _)| key.as_str())
     }
 
-    /// Every row that stands anywhere in the bucket, with its object; but for objects that landed after they were
-    /// collected, which real buckets refuse to take that late.
+    /// Every row in the bucket, with its object. Skips objects recreated after their deletion, because real buckets
+    /// reject requests that are so late.
     pub(super) fn all_rows(&mut self) -> Vec<(Arc<str>, Row)> {
         let mut found = Vec::new();
         let once = self.objects.bodies.keys().filter(|key| !self.objects.gone.contains(*key));
@@ -141,7 +141,7 @@ impl Watch {
         self.roots.push(Arc::new(content), now_ms);
     }
 
-    /// `root` with its pages, of which `base` has most.
+    /// Loads the content of `root`, sharing most pages with `base`.
     fn content(&mut self, root: Root, base: &Content) -> Option<Content> {
         let mut pages = Vec::with_capacity(root.pages.len());
         for page in &root.pages {

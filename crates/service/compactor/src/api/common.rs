@@ -10,7 +10,7 @@ use skald_server::ApiError;
 use super::requests::RequestStore;
 use crate::{error::CompactError, rules::LimitsOf};
 
-/// What the routes work with.
+/// State of the routes.
 pub(crate) struct Api {
     pub(crate) requests: RequestStore,
     pub(crate) limits: LimitsOf,
@@ -20,19 +20,19 @@ pub(crate) struct Api {
     pub(crate) cancel_period: Duration,
 }
 
-/// 400: the request is wrong.
+/// A 400 response.
 pub(super) fn bad_request(text: impl Into<String>) -> ApiError {
     ApiError::push(StatusCode::BAD_REQUEST, text.into())
 }
 
-/// 500: the catalog could not be asked or changed.
+/// Logs a failure to read or change the catalog, and returns a 500 response.
 pub(super) fn catalog_error(error: CompactError) -> ApiError {
     tracing::warn!(%error, "the catalog could not be asked or changed");
     ApiError::push(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
 }
 
-/// An instant as seconds since the epoch, to the millisecond. Whole ones are integers, as in Loki's answers: `logcli`
-/// reads nothing else.
+/// A timestamp serialized as seconds since the epoch, with millisecond precision. Whole seconds are integers, as in
+/// Loki's responses, because `logcli` accepts nothing else.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Seconds(pub(super) Timestamp);
 
@@ -45,12 +45,12 @@ impl Serialize for Seconds {
     }
 }
 
-/// What is said where [`instant`] finds none in the parameter `which`.
+/// Error message for a parameter `which` that [`parse_time`] rejects.
 pub(super) fn bad_time(which: &str) -> String {
     format!("invalid {which} time: require unix seconds or RFC3339 format")
 }
 
-/// Ten digits of seconds, or RFC 3339.
+/// Parses ten digits of seconds, or RFC 3339.
 pub(super) fn parse_time(text: &str) -> Option<Timestamp> {
     if text.len() == 10 && text.bytes().all(|b| b.is_ascii_digit()) {
         return text.parse().ok().map(Timestamp::from_secs);

@@ -1,9 +1,9 @@
-//! Loki's delete API with its texts and statuses.
+//! Loki's delete API, with its messages and status codes.
 //!
-//! Parameters are read from the URL alone, as Loki does. What Loki would cut a request into by `max_interval`
-//! stays one request here; the parameter is only checked.
+//! Parameters are read only from the URL, as in Loki. Loki splits a request by `max_interval`; here the parameter is
+//! only validated.
 //!
-//! A user's selector becomes part of the stored query, and the user sees only requests that stay within it.
+//! A user's selector becomes part of the stored query, and the user sees only requests within that selector.
 
 use std::{str::FromStr, sync::Arc, time::Duration};
 
@@ -26,16 +26,16 @@ use skald_server::{ApiError, Bounded};
 
 use super::common::{Api, Seconds, bad_request, bad_time, catalog_error, parse_time};
 
-/// The answer's header that names a new request.
+/// Response header with the id of a new request.
 const REQUEST_ID: &str = "x-delete-request-id";
 
 /// The longest `max_interval`, Loki's default of `delete_max_interval`.
 const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// The answer while retention is not enabled. Loki has no such route then, and says only that.
+/// Error message while retention is disabled. Loki has no such route in that case and returns a bare 404.
 const DISABLED: &str = "deletes are not enabled: set compactor.retention_enabled to true";
 
-/// What `/loki/api/v1/delete` answers.
+/// The handlers of `/loki/api/v1/delete`.
 pub(super) fn route(enabled: bool) -> MethodRouter<Arc<Api>> {
     if enabled { get(list).post(add).put(add).delete(cancel) } else { any(disabled) }
 }
@@ -85,7 +85,7 @@ fn covers(bound: &Bound, query: &str) -> bool {
     skald_logql::parse_allow_empty(query).is_ok_and(|expr| bound.covers(&expr))
 }
 
-/// `query` as it is stored for a user with `bound`.
+/// Restricts `query` to the user's selector `bound`.
 async fn restrict_query(query: String, bound: Bound) -> Result<String, ApiError> {
     if bound.is_open() {
         return Ok(query);
@@ -171,13 +171,13 @@ async fn cancel(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The name of a request for clients.
+/// Formats a request's number as its id in the API.
 fn id(number: u64) -> String {
     format!("{number:08x}")
 }
 
 impl Params {
-    /// First and last instant of a new request; the text of Loki for what is wrong with it.
+    /// Validates a new request. Returns its first and last timestamp, or Loki's error message.
     fn check(&self, now: Timestamp) -> Result<(Timestamp, Timestamp), String> {
         if self.query.is_empty() {
             return Err("query not set".into());
@@ -210,7 +210,7 @@ impl Params {
                 return Err(format!("max_interval can't be greater than the interval to be deleted ({whole})"));
             }
         }
-        // What parses may still hold a pattern or template that is none.
+        // A query that parses may still contain an invalid pattern or template.
         Deletion::new(&self.query, from, through).map_err(|_| invalid(()))?;
         Ok((from, through))
     }
@@ -226,7 +226,7 @@ struct RequestInfo {
     status: &'static str,
     created_at: Seconds,
     user_id: &'static str,
-    /// What became of a processed request; not a field of Loki's.
+    /// Outcome of a processed request. Loki has no such field.
     #[serde(skip_serializing_if = "Option::is_none")]
     completion: Option<Completion>,
 }
@@ -265,7 +265,7 @@ mod tests {
     #[test]
     fn parameters_are_rejected_with_lokis_messages() {
         let now = Timestamp::from_secs(1_700_000_000);
-        // query, start, end, max_interval → what is wrong
+        // query, start, end, max_interval → error message
         let good = r#"{app="x"} |= "y""#;
         let cases = [
             ("", "", "", "", "query not set"),

@@ -1,4 +1,4 @@
-//! What retention would remove: the rules of all tenants applied to the catalog, changing nothing.
+//! Retention preview: applies the rules of all tenants to the catalog without changing it.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,14 +19,14 @@ use crate::{
     rules::{self, Fate, LimitsOf, fate},
 };
 
-/// The instant to look at; the bucket's time where it is empty.
+/// Query parameters. `at` is the time to evaluate; if empty, the bucket's time is used.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Params {
     at: String,
 }
 
-/// What retention removes, or would remove while it is not enabled.
+/// The rows that retention removes, or would remove if it were enabled.
 #[derive(Debug, Serialize)]
 pub(super) struct Preview {
     enabled: bool,
@@ -56,7 +56,7 @@ struct Amount {
     stored_bytes: u64,
 }
 
-/// What becomes of one tenant's lines.
+/// One tenant's lines that retention removes (`goes`) and keeps (`stays`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct TenantPreview {
     tenant: String,
@@ -64,9 +64,9 @@ struct TenantPreview {
     stays: Amount,
 }
 
-/// What `content` would lose at `now` if the tenants' periods held, whether or not retention is enabled.
+/// Computes the effect of the tenants' retention periods on `content` at `now`, even if retention is disabled.
 ///
-/// Sections that hold streams of several periods count stream by stream; their bytes by lines.
+/// Sections with streams of several periods are counted per stream, and their bytes in proportion to the lines.
 async fn preview(
     catalog: &Catalog,
     content: &Content,

@@ -1,4 +1,4 @@
-//! Taking in, showing and cancelling delete requests: a root commit each, from any compactor.
+//! Adds, lists and cancels delete requests. Each change is one root commit, and any compactor can make it.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use tokio::sync::Mutex;
 
 use crate::{error::CompactError, ids::RandomIds, notify::Notifier};
 
-/// Commits tried while others commit: each of them takes a moment.
+/// Commit attempts when others commit concurrently. Each attempt is quick.
 const COMMITS_MAX: usize = 20;
 
-/// The door to the requests in the catalog.
+/// Access to the delete requests in the catalog.
 pub(crate) struct RequestStore {
     catalog: Catalog,
     cursor: Mutex<RootCursor>,
@@ -31,7 +31,7 @@ impl RequestStore {
         Ok(Timestamp::from_millis(self.catalog.store_time_ms().await?))
     }
 
-    /// The bucket.
+    /// The shard's catalog.
     pub(crate) fn catalog(&self) -> &Catalog {
         &self.catalog
     }
@@ -47,7 +47,7 @@ impl RequestStore {
         Ok(content.root().deletes.iter().filter(|request| request.tenant == *tenant).cloned().collect())
     }
 
-    /// Takes in a request; its number. Queries that begin afterwards show nothing of what it means.
+    /// Adds a request and returns its number. Queries that start afterwards hide its rows.
     pub(crate) async fn add(&self, request: DeleteRequest) -> Result<u64, CompactError> {
         let identity = |stored: &DeleteRequest| {
             (stored.tenant.clone(), stored.query.clone(), stored.from, stored.through, stored.created_at)
@@ -59,8 +59,8 @@ impl RequestStore {
         Ok(number(newest.root()).expect("the commit has taken it in"))
     }
 
-    /// Forgets a request, and what was not removed yet is seen again. `false`: rows were removed for it, and it is not
-    /// `forced`. Once it is forgotten none will be.
+    /// Cancels a request: no more rows are removed for it, and the remaining ones become visible again. Returns `false`
+    /// if rows were already removed and `forced` is not set.
     pub(crate) async fn cancel(&self, number: u64, forced: bool) -> Result<bool, CompactError> {
         let exists = |root: &Root| root.deletes.iter().any(|request| request.number == number);
         let may_cancel =
@@ -68,7 +68,7 @@ impl RequestStore {
         Ok(!exists(self.commit(DeleteChange::Forget(number), may_cancel).await?.root()))
     }
 
-    /// Commits `change` for as long as the newest root is one that it `concerns`; the newest root after that.
+    /// Commits `change` until `is_needed` is false for the newest root, and returns that root's content.
     async fn commit(
         &self,
         change: DeleteChange,
@@ -76,8 +76,8 @@ impl RequestStore {
     ) -> Result<Arc<Content>, CompactError> {
         let mut cursor = self.cursor.lock().await;
         for _ in 0..COMMITS_MAX {
-            // Also after a commit: whoever stood still for long may have made it under a number that was collected
-            // meanwhile, where nobody looks.
+            // Refresh after a commit too. After a long pause, it may have reused a garbage-collected generation that no
+            // reader follows.
             let base = cursor.refresh().await?.clone();
             if !is_needed(base.root()) {
                 return Ok(base);

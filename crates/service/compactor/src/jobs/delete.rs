@@ -1,9 +1,8 @@
-//! Delete requests: what they mean leaves the catalog once their cancel period is over.
+//! Applies delete requests: removes the matching rows from the catalog once the cancel period is over.
 //!
-//! Queries hide these rows from the moment on at which the request was made, folds and merges drop them
-//! in passing; this step takes care of sections that nothing else would touch. A section's streams say
-//! whether it can hold such rows at all. Those that do are written anew, or dropped where a request means
-//! every row.
+//! Queries hide these rows as soon as the request is made, and folds and merges drop them in passing. This job handles
+//! the sections that nothing else would rewrite. A section's streams show whether it can hold matching rows. If so it
+//! is rewritten, or dropped if a request matches every row.
 
 mod dead_sections;
 
@@ -26,32 +25,32 @@ use crate::{
     summary::FoldSummary,
 };
 
-/// Finished requests are shown this long, and at most so many.
+/// Finished requests stay listed for this long, and at most [`RECORDS_MAX`] of them.
 const RECORD_AGE: Duration = Duration::from_secs(30 * 86_400);
 const RECORDS_MAX: usize = 200;
 
-/// What a compactor remembers of delete requests between rounds.
+/// Applies delete requests.
 pub(crate) struct DeleteJob {
     schedule: Schedule,
-    /// Sections that hold nothing of requests up to this number, though they were written before these.
+    /// Per section, the request number up to which it holds no matching rows, although it predates those requests.
     clean: HashMap<EntryKey, u64>,
     dead_sections: DeadSections,
-    /// Up to which request nothing is left in any section.
+    /// Number of the last request that has been applied to every section.
     applied_through: u64,
 }
 
-/// What is to become of a section.
+/// Effect of the delete requests on a section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verdict {
-    /// No request means any of its streams.
+    /// No request matches any of its streams.
     Clean,
-    /// This request means all its rows.
+    /// This request matches all its rows.
     All(u64),
-    /// Some rows may be meant.
+    /// Some rows may match.
     Some,
 }
 
-/// What the streams of a section say of the requests that may concern it.
+/// Matches `requests` against the streams of a section.
 fn verdict(entry: &Entry, index: &SectionIndex, requests: &[DeleteRequest]) -> Result<Verdict, CompactError> {
     let mut verdict = Verdict::Clean;
     for request in requests {
@@ -77,15 +76,14 @@ impl DeleteJob {
         }
     }
 
-    /// Removes what due requests mean, one job at a time, if a round is due or `now`; `None` when nothing is
-    /// left to do.
+    /// Runs one job for the due requests, if a round is due or `forced`. Returns `None` if nothing is left to do.
     pub(crate) async fn run(
         &mut self,
         context: &mut Context,
         forced: bool,
     ) -> Result<Option<FoldSummary>, CompactError> {
         let started = context.clock.now();
-        // As soon as a request is due: merges would leave what it means in objects that stay.
+        // Run as soon as a request is due. Otherwise merges would leave its rows behind in dead sections.
         let newly_due = context.rules().due().iter().any(|request| request.number > self.applied_through);
         let due = forced || newly_due || self.schedule.is_due(context.clock.now());
         let base = context.state.content();
@@ -108,7 +106,7 @@ impl DeleteJob {
             map_indexes(context.state.catalog().store(), &affected, |entry, due, index| verdict(entry, index, due))
                 .await?;
         for ((entry, _), verdict) in affected.into_iter().zip(verdicts) {
-            // Writing a damaged section anew settles what becomes of it.
+            // The index is damaged. The rewrite decides how to handle the section.
             match verdict.unwrap_or(Verdict::Some) {
                 Verdict::Clean => {
                     self.clean.insert(entry.key(), rules.applied(entry.tenant()));
@@ -163,9 +161,10 @@ impl DeleteJob {
         affected
     }
 
-    /// Finishes requests of which nothing is left, and forgets old ones. Rows that were pushed before a
-    /// request may still come out of an ingester or wait for a fold: until they cannot any more it goes on
-    /// hiding them.
+    /// Finishes the requests that have no rows left, and drops old finished ones.
+    ///
+    /// Rows pushed before a request may still be in an ingester or wait for a fold. The request stays pending, and
+    /// keeps hiding them, until that is no longer possible.
     async fn finish_requests(
         &mut self,
         context: &mut Context,

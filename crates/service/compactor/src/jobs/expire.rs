@@ -1,9 +1,9 @@
-//! Retention: what has expired leaves the catalog, and garbage collection deletes it later.
+//! Retention: removes expired sections from the catalog. Garbage collection deletes their objects later.
 //!
-//! Sections hold rows that are kept equally long, so almost always a whole one expires and nothing has
-//! to be read. Where rules have changed since a section was written, its index says when at least half
-//! of it will have expired; then the rest is written anew. Time is the bucket's: a compactor whose clock
-//! runs ahead must not delete early.
+//! All rows of a section have the same retention period, so a section almost always expires as a whole, without being
+//! read. If the rules have changed since it was written, its index tells when at least half of it will have expired. At
+//! that point the rest is rewritten. Expiry uses the bucket's time, so that a compactor with a fast clock cannot delete
+//! early.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -23,15 +23,15 @@ use crate::{
     summary::FoldSummary,
 };
 
-/// What a compactor remembers of retention between rounds.
+/// Applies retention.
 pub(crate) struct ExpireJob {
     schedule: Schedule,
-    /// Sections of which the rules that hold now say nothing: when half of each will have expired, and by
-    /// which rules.
+    /// Cache for sections without a class under the current rules: the fingerprint of the rules, and the time at which
+    /// half of the section will have expired.
     half_expiries: HashMap<EntryKey, (u64, Timestamp)>,
 }
 
-/// When at least half of the bytes of `streams` will have expired.
+/// Time at which at least half of the bytes of `streams` will have expired.
 fn half_expiry(streams: &[StreamMeta], retention: &Retention) -> Timestamp {
     let mut ends: BTreeMap<Timestamp, u64> = BTreeMap::new();
     for stream in streams {
@@ -55,7 +55,7 @@ impl ExpireJob {
         Self { schedule: Schedule::every(config.retention_interval), half_expiries: HashMap::new() }
     }
 
-    /// Takes what has expired out of the catalog, if a round is due or `now`; `None` when nothing had.
+    /// Removes expired rows from the catalog if a round is due or `forced`. Returns `None` if there are none.
     pub(crate) async fn run(
         &mut self,
         context: &mut Context,
@@ -123,7 +123,7 @@ impl ExpireJob {
         selected
     }
 
-    /// Reads when half of each of these sections will have expired, where that is not known.
+    /// Brings the cache up to date for the `unclear` sections, reading the indexes of the uncached ones.
     async fn update_half_expiries(
         &mut self,
         catalog: &Catalog,
@@ -164,7 +164,7 @@ mod tests {
 
     const DAY: i64 = 86_400;
 
-    /// Thirty days, `{app="short"}` two, `{app="long"}` a year.
+    /// Retention of thirty days, but two for `{app="short"}` and a year for `{app="long"}`.
     fn rules() -> Retention {
         let stream = |app: &str, days| StreamRetention {
             selector: format!("{{app=\"{app}\"}}"),

@@ -1,4 +1,4 @@
-//! Folding: what ingesters flushed becomes sections where every row is stored once.
+//! Folding: turns flushed objects into sections that store every row once.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ impl FoldJob {
         Self { policy: config.policy.clone() }
     }
 
-    /// C2 and C3 once, if there is something to fold: what was done. With `now` nothing is waited for.
+    /// Runs one fold (C2 and C3), or returns `None` if none is due. `forced` ignores the thresholds of age and size.
     pub(crate) async fn run(&self, context: &mut Context, forced: bool) -> Result<Option<FoldSummary>, CompactError> {
         let Some(upto) = plan(&context.state.tail_items(), forced, &self.policy) else { return Ok(None) };
         let now = Timestamp(context.wall_clock.now_ns());
@@ -48,17 +48,17 @@ impl FoldJob {
     }
 }
 
-/// What one fold takes from the tail.
+/// The part of the tail that one fold consumes.
 struct FoldInput {
-    /// By tenant and window, or day.
+    /// One group per tenant and window, or per tenant and day.
     groups: Vec<Group>,
     objects: u64,
-    /// Writers whose logs end in it.
+    /// Writers whose SEAL the fold consumes.
     ended: Vec<Writer>,
 }
 
 impl FoldInput {
-    /// The tail of `view` up to `upto`.
+    /// Groups the sections in the tail of `view` up to the positions `upto`.
     fn select(view: &View, upto: &CommitVector, now: Timestamp, policy: &MergePolicy) -> Self {
         let flushed = view.tail().filter(|(writer, seq, _)| *seq <= upto.get(writer)).filter_map(|item| item.2);
         let flushed = flushed.flat_map(|object| &object.directory.sections);

@@ -1,9 +1,8 @@
-//! Deletes what nobody can need any more: steps G1 to G3 of the protocol.
+//! Garbage collection: steps G1 to G3 of the protocol.
 //!
-//! G2 comes before the first delete: the root that it commits makes every compactor lose that began its
-//! work before, so whatever was listed before and is named by no kept root stays unnamed for ever.
-//! Everything here may be repeated: a crash anywhere leaves garbage for the next round, never a root
-//! that names what is gone.
+//! G2 commits a root before the first delete. That makes every job that began earlier lose its commit, so an object
+//! that was listed earlier and that no kept root references stays unreferenced forever. Every step is idempotent. A
+//! crash leaves garbage for the next round, but never a root that references a deleted object.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,27 +13,27 @@ use skald_model::{CommitVector, Timestamp};
 use super::context::Context;
 use crate::{config::CompactorConfig, error::CompactError, schedule::Schedule, state::CatalogState};
 
-/// Expired roots read in one round; the next one takes those that are left. Their contents are in
-/// memory together, though they share most pages.
+/// Expired roots read per round; the next round takes the rest. Their contents are in memory together, though they
+/// share most pages.
 const ROOTS_MAX: usize = 64;
 
-/// Keys in one delete: what S3 takes in one request.
+/// Keys per delete request: the limit of S3.
 const KEYS_PER_DELETE: usize = 1000;
 
-/// Only expired roots, at least this many, are reason enough for a round: there is one more of them
-/// after each, which must not keep a quiet shard busy.
+/// Minimum number of expired roots for a round without other garbage. Each round adds a root, which must not keep an
+/// idle shard busy.
 const EXPIRED_ROOTS_MIN: usize = 8;
 
-/// Days of creation that are searched for outputs of folds that did not commit.
+/// Number of creation days searched for the output of jobs that did not commit.
 const ORPHAN_DAYS: i64 = 3;
 
 const DAY_MS: i64 = 86_400_000;
 
-/// What a collector remembers between rounds.
+/// Deletes garbage.
 pub(crate) struct GcJob {
     schedule: Schedule,
     grace: Duration,
-    /// Up to where this process has deleted each log: told to others by the next root.
+    /// Position up to which this process has deleted each log. Its next fence root publishes this.
     deleted: CommitVector,
 }
 
@@ -43,7 +42,7 @@ impl GcJob {
         Self { schedule: Schedule::every(config.collect_interval), grace: config.grace, deleted: CommitVector::new() }
     }
 
-    /// Deletes garbage if a round is due or `forced`; how many objects went.
+    /// Deletes garbage if a round is due or `forced`. Returns the number of objects deleted.
     pub(crate) async fn run(&mut self, context: &mut Context, forced: bool) -> Result<u64, CompactError> {
         if !forced && !self.schedule.is_due(context.clock.now()) {
             return Ok(0);
@@ -58,7 +57,7 @@ impl GcJob {
         if !garbage.is_empty() && !self.fence(&mut context.state, Timestamp::from_millis(now_ms)).await? {
             return Ok(0);
         }
-        // Roots go last and in ascending order: what is left of a broken round is still named.
+        // Roots go last, oldest first, so that the leftovers of an interrupted round can still be found.
         let roots = roots.into_iter().map(|generation| keys::root_key(catalog.shard(), generation));
         let garbage_keys: Vec<String> = garbage.keys().chain(roots).collect();
         for batch in garbage_keys.chunks(KEYS_PER_DELETE) {
@@ -75,8 +74,8 @@ impl GcJob {
         Ok(garbage_keys.len() as u64)
     }
 
-    /// G1: what is garbage now, and the expired roots in ascending order. `None` while no root is older
-    /// than the grace.
+    /// G1: returns the garbage and the expired generations in ascending order, or `None` if no root is older than the
+    /// grace period.
     async fn find_garbage(&self, catalog: &Catalog, now_ms: i64) -> Result<Option<(Garbage, Vec<u64>)>, CompactError> {
         let shard = catalog.shard();
         let roots = catalog.roots().await?;
@@ -88,7 +87,7 @@ impl GcJob {
         kept_generations.sort_unstable();
         let listed = self.orphan_candidates(catalog, now_ms).await?;
         let kept = read_contents(catalog, &kept_generations).await?;
-        // A kept root that is gone was collected by somebody else: leave the round to them.
+        // If a kept root is missing, another compactor has deleted it. Leave the round to that one.
         let Some(base) = kept.first().filter(|_| kept.len() == kept_generations.len()) else { return Ok(None) };
         let expired_contents = read_contents(catalog, &expired).await?;
         let mut collected = base.root().collected.clone();
@@ -98,7 +97,7 @@ impl GcJob {
         Ok(Some((garbage, expired)))
     }
 
-    /// Objects older than the grace that may be outputs of lost or broken folds.
+    /// Lists the objects older than the grace period, which may be the output of lost or failed jobs.
     async fn orphan_candidates(&self, catalog: &Catalog, now_ms: i64) -> Result<Vec<String>, CatalogError> {
         let before = now_ms.saturating_sub(i64::try_from(self.grace.as_millis()).unwrap_or(i64::MAX));
         let shard = catalog.shard();
@@ -113,8 +112,8 @@ impl GcJob {
         Ok(found)
     }
 
-    /// G2: a root that nobody at work can have known, and that nothing listed is younger than. `false` when somebody else
-    /// committed first.
+    /// G2: commits a root that raises the orphan floor above every listed object. No running job can have seen this
+    /// root. Returns `false` if another commit won.
     async fn fence(&self, state: &mut CatalogState, floor: Timestamp) -> Result<bool, CompactError> {
         let change = Change { orphan_floor: Some(floor), collected: self.deleted.clone(), ..Change::default() };
         let base = state.content();
@@ -131,7 +130,7 @@ fn generations(roots: &[RootAge]) -> impl Iterator<Item = u64> {
     roots.iter().map(|root| root.generation)
 }
 
-/// The contents of these roots, ascending; those left out whose root or pages are gone.
+/// Reads the contents of the ascending `generations`, skipping those whose root or pages were deleted.
 async fn read_contents(catalog: &Catalog, generations: &[u64]) -> Result<Vec<Content>, CatalogError> {
     let mut contents: Vec<Content> = Vec::new();
     for &generation in generations {

@@ -1,4 +1,4 @@
-//! Merging what is folded, and moving what would keep other things: one job of the plan at a time.
+//! Merges folded sections, and moves live sections out of mostly dead objects. Runs one planned job at a time.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use crate::{
     summary::FoldSummary,
 };
 
-/// While no root is committed, time alone may make something due: it is looked for this often.
+/// Interval between plans while the root is unchanged. Time alone can make a merge due.
 const REPLAN_INTERVAL: Duration = Duration::from_secs(300);
 
-/// The root after which nothing was left to merge, and when that was.
+/// The last generation for which the plan was empty, and the time of that plan.
 #[derive(Clone, Copy, Debug)]
 struct Idle {
     generation: u64,
@@ -29,8 +29,8 @@ pub(crate) struct MergeJob {
 }
 
 impl MergeJob {
-    /// C2 and C3 of the most urgent merge; `None` when there is nothing to merge. With `now` nothing is
-    /// waited for.
+    /// Runs the most urgent merge (C2 and C3), or returns `None` if there is none. `forced` plans eagerly, without
+    /// waiting for windows to close.
     pub(crate) async fn run(
         &mut self,
         context: &mut Context,

@@ -1,9 +1,9 @@
-//! Stored bytes that are not those that were written.
+//! Handling of objects with checksum errors.
 //!
-//! A job that meets them fails, changes nothing, and is tried again: it may have been the way. If it was not, one
-//! damaged page must not keep everything else from being folded for ever. So after some attempts what cannot be read
-//! of an object is left out. Replicas may hold the rows; nobody can read these any more in any case. An object that was
-//! restored has as many attempts as any other.
+//! A job that reads damaged bytes fails without changing anything and is retried, because the damage may have happened
+//! in transit. But one damaged page must not block all folding forever, so after several attempts the unreadable parts
+//! of the object are skipped. Replicas may hold the same rows, and this object's are lost in any case. Restoring the
+//! object resets its count of attempts.
 
 use std::{collections::HashMap, ops::Range, sync::Arc};
 
@@ -12,24 +12,24 @@ use skald_segment::{Fault, SegmentError};
 
 use crate::error::CompactError;
 
-/// Jobs that fail by one object before its damaged parts are left out: minutes, in which somebody can restore it.
+/// Failed jobs per object before its damaged parts are skipped. This gives an operator minutes to restore it.
 const ATTEMPTS: u32 = 10;
 
-/// The damaged objects by which jobs have failed. All clones are one.
+/// The damaged objects that made jobs fail. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Damage(Arc<Mutex<HashMap<String, Failures>>>);
 
-/// What is known of a damaged object.
+/// Failures caused by one object.
 #[derive(Debug, Default)]
 struct Failures {
-    /// Jobs that have failed by it.
+    /// Number of failed jobs.
     jobs: u32,
-    /// Where the last of them met the damage, in bytes from the start of the object.
+    /// Byte offset in the object at which the last job found damage.
     offset: u64,
 }
 
 impl Damage {
-    /// Remembers why a job has failed.
+    /// Records the error of a failed job, if it is a checksum error.
     pub(super) fn record(&self, error: &CompactError) {
         if let CompactError::Segment { object, source: SegmentError { fault: Fault::Checksum, place } } = error {
             let mut damaged = self.0.lock();
@@ -39,11 +39,11 @@ impl Damage {
         }
     }
 
-    /// A part of `object` as it was decoded from the bytes at `ranges`; `None` when it is damaged and to be left out.
-    /// Parts that only a later release can read are never left out.
+    /// Checks the result of decoding `ranges` of `object`. Returns `None` if the part is damaged and should be skipped.
+    /// Parts that only a newer release can read are never skipped.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The decoding error, unless the part is skipped.
     pub(super) fn part<T>(
         &self,
         object: &str,
@@ -85,7 +85,7 @@ mod tests {
             fail(&damage, 50);
         }
         assert!(!is_left_out());
-        // Another part of it says nothing of the damage.
+        // Reading another part does not reset the count.
         read(60, Ok(())).unwrap();
         fail(&damage, 50);
         assert!(is_left_out());

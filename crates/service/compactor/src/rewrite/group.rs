@@ -10,7 +10,7 @@ use skald_segment::{Level, SectionEntry, SectionKey};
 pub(crate) struct Input {
     /// Key of its object.
     pub(crate) object: Arc<str>,
-    /// What it holds.
+    /// Location and metadata of the section.
     pub(crate) section: SectionEntry,
 }
 
@@ -23,12 +23,12 @@ impl From<Entry> for Input {
 /// Sections of one tenant that become part of one run of one window.
 #[derive(Clone, Debug)]
 pub(crate) struct Group {
-    /// Whose, and the window of the result.
+    /// Tenant and window of the output.
     pub(crate) key: SectionKey,
     pub(crate) inputs: Vec<Input>,
-    /// The run that the result becomes part of; `None`: one of its own.
+    /// The existing run that the output joins. `None` starts a new run.
     pub(crate) target_run: Option<TargetRun>,
-    /// Sections of that run whose rows the inputs may repeat: such rows are dropped.
+    /// Sections of the target run. Input rows that they already hold are dropped.
     pub(crate) existing: Vec<Input>,
 }
 
@@ -41,10 +41,10 @@ impl Group {
     }
 }
 
-/// A run that others join.
+/// An existing run that new sections join.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TargetRun {
     pub(crate) run_id: u128,
-    /// The rows came after the run was made.
+    /// Whether the rows arrived after the run was written.
     pub(crate) late: bool,
 }

@@ -1,8 +1,8 @@
-//! Which late rows the run of their window holds already.
+//! Deduplicates late rows against the existing run of their window.
 //!
-//! Copies share stream and timestamp, and late rows seldom meet another row of their stream at the same
-//! nanosecond. So the timestamps of the run's pages are read first, a small part of their bytes, and
-//! whole rows only of the pages where one is met.
+//! Duplicates share stream and timestamp, and a late row seldom has the same nanosecond as another row of its stream.
+//! So only the timestamps of the run's pages are read at first, a small part of their bytes. Full rows are read only
+//! from pages with a colliding timestamp.
 
 use std::collections::HashSet;
 
@@ -13,18 +13,18 @@ use skald_segment::{Columns, LinesWanted, MetadataWanted, PageRead, SegmentError
 use super::{group::Input, pack::PackWriter, pages::read_indexes, reader::Reader, rows::RowCounts};
 use crate::error::CompactError;
 
-/// Nothing but timestamps.
+/// Selects only the timestamp column.
 const TIMESTAMPS: Columns = Columns { lines: LinesWanted::None, metadata: MetadataWanted::None, arrivals: false };
 
-/// Pages decoded at once: their bytes are in memory together.
+/// Pages decoded per batch. Their bytes are in memory together.
 const PAGES_PER_BATCH: usize = 64;
 
-/// Rows that are held, by the hash of their stream, their timestamp and the hash of their content.
+/// Rows of the existing run, as stream hash, timestamp and content hash.
 #[derive(Debug, Default)]
 pub(super) struct ExistingRows(HashSet<(u64, i64, u64)>);
 
 impl ExistingRows {
-    /// The rows that are not held, in their order.
+    /// Returns `rows` without the existing ones, in the same order.
     pub(super) fn without(&self, rows: Rows) -> Rows {
         if self.0.is_empty() {
             return rows;
@@ -39,7 +39,7 @@ impl ExistingRows {
     }
 }
 
-/// The rows of `held` that may equal one of `late`.
+/// Finds the rows of `existing` that may equal a row of `late`.
 pub(super) async fn find_existing(
     reader: &Reader,
     existing: &[Input],
@@ -76,7 +76,7 @@ pub(super) async fn find_existing(
         }
         let whole = plan_read(&index, &is_selected, from, to, &Columns::ALL).pages;
         let whole: Vec<PageRead> = whole.into_iter().filter(|page| colliding.contains(&page.page)).collect();
-        // One at a time: these are whole pages, and there are few.
+        // One page at a time, because full pages are large and few.
         for page in &whole {
             for rows in read(reader, input, std::slice::from_ref(page)).await? {
                 for (labels, range) in rows.streams() {
@@ -90,7 +90,7 @@ pub(super) async fn find_existing(
     Ok(found)
 }
 
-/// Writes the rows of `late` that are not `held`.
+/// Writes the rows of `late` that are not in `existing`.
 pub(super) fn write_new(
     late: Vec<Rows>,
     existing: &ExistingRows,

@@ -1,4 +1,4 @@
-//! Pack objects: sections of many tenants side by side, so that small tenants cost no requests of their own.
+//! Writes packs: objects that hold sections of many tenants, so that small tenants cost no requests of their own.
 
 use std::{path::Path, sync::Arc};
 
@@ -12,17 +12,19 @@ use skald_segment::{Arrivals, Codec, Level, ObjectWriter, SectionKey, TextFilter
 use super::spool::Spool;
 use crate::{error::CompactError, ids::RandomIds, rules::LimitsOf};
 
-/// A pack is closed once its pages take this much: with the slice that closed it, it stays below what
-/// one PUT may carry, and it bounds what a fold takes of the disk, or of memory where there is none.
+/// Size of its pages at which a pack is closed. Including the last slice, the pack stays below the limit of one PUT.
+/// This also bounds a job's use of the disk, or of memory if there is no disk.
 const PACK_BYTES: u64 = 48 << 20;
 
-/// A pack also ends when its pages have so many columns: thousands come from a pack of ordinary pages, but a column for
-/// each row from lines that each have a metadata key of their own. Readers hold some 64 bytes for each.
+/// Number of column chunks at which a pack is closed. Ordinary packs have thousands, but lines that each have a
+/// metadata key of their own yield one per row. Readers hold about 64 bytes per chunk.
 const PACK_CHUNKS: usize = 1 << 18;
 
-/// Arrival numbers are all kept: rows of one timestamp may be spread over several folds, and only
-/// these numbers put them in order when they meet. Text filters and histograms are built here and not when
-/// flushing: what is folded stays for long, and only here copies are merged, so that counts are true.
+/// Writer options for packs.
+///
+/// All arrival numbers are kept, because rows with one timestamp may be spread over several folds and nothing else
+/// orders them when they are merged. Text filters and histograms are built here rather than at flush: folded sections
+/// live long, and counts are exact only after deduplication.
 const OPTIONS: fn() -> WriterOptions = || WriterOptions {
     keep_arrivals: Arrivals::All,
     text_filters: TextFilters::Full,
@@ -30,10 +32,10 @@ const OPTIONS: fn() -> WriterOptions = || WriterOptions {
     ..WriterOptions::default()
 };
 
-/// The writer of a pack under way, and the section that is open in it.
+/// Writer of the open pack and its open section.
 pub(super) type PackWriter = ObjectWriter<Spool>;
 
-/// What the next rows become part of.
+/// Identity of an output section.
 #[derive(Clone)]
 pub(super) struct Section {
     pub(super) key: SectionKey,
@@ -73,16 +75,16 @@ impl Packs {
         Self { settings, created, open: None, section: None, entries: Vec::new(), bytes: 0 }
     }
 
-    /// The name of a new run.
+    /// Draws the id of a new run.
     pub(super) fn new_run(&self) -> u128 {
         (self.settings.ids)()
     }
 
-    /// Begins a section; ends the one before.
+    /// Ends the open section, if any, and begins a new one.
     pub(super) async fn begin(&mut self, section: Section) -> Result<(), CompactError> {
         if let Some(mut writer) = self.open.take() {
             let (next, codec) = (section.clone(), self.codec(&section));
-            // The section before gets its last page, filters and index.
+            // Ending a section encodes its last page, filters and index, which is CPU-bound.
             let begin = move || begin_in(&mut writer, next, codec).map(|()| writer);
             self.open = Some(blocking(begin).await.map_err(CompactError::from_blocking)??);
         }
@@ -90,7 +92,7 @@ impl Packs {
         Ok(())
     }
 
-    /// The writer to push the next rows of the open section to; give it back with [`Packs::put_back`].
+    /// Takes the writer of the open section, starting a pack if needed. Return it with [`Packs::put_back`].
     pub(super) fn take(&mut self) -> Result<PackWriter, CompactError> {
         if let Some(writer) = self.open.take() {
             return Ok(writer);
@@ -106,7 +108,7 @@ impl Packs {
         Ok(writer)
     }
 
-    /// Goes on with `writer`, or closes its pack when it is large enough.
+    /// Keeps `writer` open, or uploads its pack if that is full.
     pub(super) async fn put_back(&mut self, writer: PackWriter) -> Result<(), CompactError> {
         if writer.bytes_written() < PACK_BYTES && writer.chunks_written() < PACK_CHUNKS {
             self.open = Some(writer);
@@ -115,7 +117,7 @@ impl Packs {
         self.close(writer).await
     }
 
-    /// Writes what is open. The entries of all sections, and the bytes of all packs.
+    /// Uploads the open pack. Returns the entries of all sections and the total size of all packs.
     pub(super) async fn finish(mut self) -> Result<(Vec<Entry>, u64), CompactError> {
         if let Some(writer) = self.open.take() {
             self.close(writer).await?;

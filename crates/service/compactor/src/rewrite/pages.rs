@@ -18,7 +18,7 @@ use crate::error::CompactError;
 /// Concurrent reads of inputs. Hides the bucket's latency.
 pub(super) const INPUT_READS_MAX: usize = 8;
 
-/// Those of `inputs` whose indexes can be read, and these.
+/// Reads the indexes of `inputs`. Returns the inputs whose index is readable, and those indexes.
 pub(super) async fn read_indexes<'a>(
     reader: &Reader,
     inputs: &'a [Input],
@@ -37,7 +37,7 @@ pub(super) async fn read_indexes<'a>(
     Ok(inputs.iter().zip(indexes).filter_map(|(input, index)| Some((input, index?))).unzip())
 }
 
-/// The rows of `slice` in one input; with `only`, of these streams.
+/// Fetches the pages of `slice` from one input. `only` restricts them to the given streams.
 pub(super) async fn read_pages(
     reader: &Reader,
     input: &Input,

@@ -1,8 +1,8 @@
-//! Reads input objects front to back: what lies beside a section is wanted next.
+//! Reads input objects with read-ahead.
 //!
-//! An object holds the sections of many tenants in the order in which a job takes them, all pages first
-//! and all index regions after them. So a job reads each object in two places that only move forward,
-//! and a request for a few kilobytes fetches what follows as well.
+//! An object holds the sections of many tenants in the order in which a job processes them: all pages first, then all
+//! indexes. A job thus reads two regions of each object sequentially, and a request for a few kilobytes also fetches
+//! the bytes that follow.
 
 use std::{collections::HashMap, ops::Range, sync::Arc};
 
@@ -12,13 +12,13 @@ use skald_blob::{BlobError, BlobStore};
 
 use super::damage::Damage;
 
-/// Bytes that all inputs of a job together may read ahead: part of a job's memory.
+/// Read-ahead budget for all inputs of a job. Part of the job's memory.
 const READ_AHEAD_BYTES: u64 = 32 << 20;
 
-/// The most that one request reads ahead: beyond it bandwidth costs more time than a request.
+/// Maximum read-ahead per request. Beyond it, the transfer takes longer than another request.
 const READ_AHEAD_BYTES_MAX: u64 = 4 << 20;
 
-/// The inputs of one job.
+/// Reader for the inputs of one job.
 pub(super) struct Reader {
     store: Arc<dyn BlobStore>,
     pub(super) damage: Damage,
@@ -26,7 +26,7 @@ pub(super) struct Reader {
     read_ahead: u64,
 }
 
-/// What a job wants of one object, and the last bytes read in each of the two places.
+/// The two regions of an object, each with the range that the job needs and the bytes last read.
 struct Object {
     data: Region,
     index: Region,
@@ -44,7 +44,7 @@ impl Region {
 }
 
 impl Reader {
-    /// For sections that lie at these places: object, pages, index region.
+    /// Creates a reader for sections given as object key, range of the pages and range of the index.
     pub(super) fn new<'a>(
         store: Arc<dyn BlobStore>,
         damage: Damage,
@@ -68,17 +68,17 @@ impl Reader {
         Self { store, damage, objects, read_ahead }
     }
 
-    /// An index region.
+    /// Reads the index at `range`.
     pub(super) async fn index(&self, object: &Arc<str>, range: &Range<u64>) -> Result<Bytes, BlobError> {
         self.get(object, &self.objects[object].index, range).await
     }
 
-    /// Parts of a section's pages, in ascending order.
+    /// Reads ascending `ranges` of a section's pages.
     pub(super) async fn pages(&self, object: &Arc<str>, ranges: &[Range<u64>]) -> Result<Vec<Bytes>, BlobError> {
         let Some((first, last)) = ranges.first().zip(ranges.last()) else { return Ok(Vec::new()) };
         let requested: u64 = ranges.iter().map(|range| range.end - range.start).sum();
         let span = first.start..last.end;
-        // Much that is not wanted, or more than is read ahead: only what is asked for.
+        // The span exceeds the read-ahead or is mostly gaps, so fetch only the requested ranges.
         if span.end - span.start > self.read_ahead || requested * 2 < span.end - span.start {
             return self.store.get_ranges(object, ranges).await;
         }

@@ -12,15 +12,15 @@ use crate::error::CompactError;
 /// Counts of rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RowCounts {
-    /// Read.
+    /// Rows read.
     pub(crate) read: u64,
-    /// Dropped as copies.
+    /// Rows dropped as duplicates.
     pub(crate) duplicates: u64,
-    /// Dropped because they had expired or were deleted by request.
+    /// Rows dropped because they had expired or were deleted by request.
     pub(crate) dropped: u64,
 }
 
-/// Merges `sources` and gives what is kept to `each`.
+/// Merges `sources` and passes the rows that remain visible to `each`.
 fn merge_kept(
     sources: Vec<PagesSource>,
     visible: &mut Visible,

@@ -1,15 +1,15 @@
-//! Cuts the rows of one window into slices that fit in memory. Pure.
+//! Cuts the rows of one window into slices that fit in memory. No I/O.
 //!
-//! Rows lie in the order (stream, time), so a slice is a span of streams, or of time within one large
-//! stream. Merging slice after slice gives the same rows as merging everything at once: copies of a
-//! row share stream and timestamp, so they lie in one slice.
+//! Rows are sorted by stream and time, so a slice is a range of streams, or a time range of one large stream. Merging
+//! slice by slice gives the same result as merging everything at once: duplicates share stream and timestamp, so they
+//! fall into the same slice.
 
 use std::ops::Range;
 
 use skald_model::{Labels, Timestamp};
 use skald_segment::{SectionIndex, StreamMeta};
 
-/// Rows of the streams `first..=last` in `from..to`; a `to` of [`Timestamp::MAX`] is no bound.
+/// Rows of the streams `first..=last` in `from..to`. A `to` of [`Timestamp::MAX`] means unbounded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Slice {
     pub(super) first: Labels,
@@ -19,14 +19,14 @@ pub(super) struct Slice {
 }
 
 impl Slice {
-    /// Which of `sorted` streams are the slice's: neighbours.
+    /// Index range of the slice's streams in `sorted`.
     pub(super) fn range_in<T>(&self, sorted: &[T], labels: impl Fn(&T) -> &Labels) -> Range<usize> {
         let start = sorted.partition_point(|stream| *labels(stream) < self.first);
         start..start + sorted[start..].partition_point(|stream| *labels(stream) <= self.last)
     }
 }
 
-/// All copies of one stream together.
+/// Size and time range of one stream over all inputs.
 #[derive(Clone, Debug)]
 pub(super) struct StreamSize {
     pub(super) labels: Labels,
@@ -35,7 +35,7 @@ pub(super) struct StreamSize {
     pub(super) tmax: Timestamp,
 }
 
-/// The streams of several sections with their sizes, in the order of streams. What pages take in tables counts too.
+/// The sorted streams of several sections with their sizes, including their share of the page tables.
 pub(super) fn sizes(indexes: &[SectionIndex]) -> Vec<StreamSize> {
     let size = |stream: &StreamMeta, table_bytes: u64| StreamSize {
         labels: stream.labels.clone(),
@@ -49,7 +49,7 @@ pub(super) fn sizes(indexes: &[SectionIndex]) -> Vec<StreamSize> {
         index.streams().iter().map(|stream| size(stream, table_bytes)).collect::<Vec<_>>()
     };
     let mut sizes: Vec<StreamSize> = indexes.iter().flat_map(of_index).collect();
-    // Each section's are sorted: a stable sort finds these runs and merges them.
+    // Each section's streams are already sorted, and the stable sort merges such runs quickly.
     sizes.sort_by(|a, b| a.labels.cmp(&b.labels));
     sizes.dedup_by(|copy, kept| {
         let same = copy.labels == kept.labels;
@@ -63,7 +63,7 @@ pub(super) fn sizes(indexes: &[SectionIndex]) -> Vec<StreamSize> {
     sizes
 }
 
-/// Slices of about `raw_bytes_max` each, in the order of rows.
+/// Cuts `streams` into slices of about `raw_bytes_max` each, in row order.
 pub(super) fn cut(streams: &[StreamSize], raw_bytes_max: u64) -> Vec<Slice> {
     let mut slices: Vec<Slice> = Vec::new();
     let mut taken = u64::MAX;
@@ -92,11 +92,11 @@ pub(super) fn cut(streams: &[StreamSize], raw_bytes_max: u64) -> Vec<Slice> {
     slices
 }
 
-/// Equal spans of time of one stream: its rows are taken to be spread evenly.
+/// Cuts one stream into equal time ranges, assuming that its rows are spread evenly.
 fn cut_stream(size: &StreamSize, raw_bytes_max: u64) -> Vec<Slice> {
     let parts = size.raw_bytes.div_ceil(raw_bytes_max.max(1));
     let span = size.tmax.0.saturating_sub(size.tmin.0) as u64;
-    // Fewer instants than parts: one slice an instant.
+    // With fewer nanoseconds than parts, each nanosecond gets one slice.
     let step = (span / parts).max(1);
     let parts = parts.min(span / step + 1);
     let bound = |part: u64| match part {

@@ -1,5 +1,7 @@
-//! The bytes of a pack under way. They lie in a local file, so that a fold does not need the memory of a pack beside
-//! that of an ingester in the same process, and in memory where there is no file or the disk refuses.
+//! Buffers a pack until its upload.
+//!
+//! The bytes go to a local file, so that a fold does not hold a whole pack in memory beside an ingester in the same
+//! process. Without a directory, or if the disk fails, they stay in memory.
 
 use std::{
     fs::{self, Permissions},
@@ -13,17 +15,18 @@ use bytes::Bytes;
 use skald_blob::{BlobError, BlobStore};
 use tempfile::{Builder, NamedTempFile, TempPath};
 
-/// Bytes collected before they go to the file. A smaller pack never sees the disk.
+/// Bytes buffered before a write to the file. Smaller packs never touch the disk.
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// Uploads of one file whose outcome may stay unknown before the job is given up.
+/// Upload attempts with an unknown outcome before the job fails.
 const UPLOADS_MAX: usize = 3;
 
-/// How the names of packs under way begin.
+/// Prefix of the names of spool files.
 const FILE_PREFIX: &str = "pack-";
 
-/// The directory for packs under way, `None` where there can be none. Packs that a crash left in it go, and nothing
-/// else: it may be a directory that Loki's compactor worked in.
+/// Creates the spool directory and removes spool files left by a crash. Returns `None` if it is unusable.
+///
+/// Other files stay, because Loki's compactor may have used the same directory.
 pub(super) fn prepare(directory: &Path) -> Option<Arc<Path>> {
     let remove_packs = || {
         fs::create_dir_all(directory)?;
@@ -44,19 +47,19 @@ pub(super) fn prepare(directory: &Path) -> Option<Arc<Path>> {
     }
 }
 
-/// See the module. Writing to it never fails.
+/// Buffer for one pack. Writing to it never fails.
 #[derive(Debug, Default)]
 pub(super) struct Spool {
-    /// `None`: what comes stays in memory.
+    /// `None` keeps further bytes in memory.
     directory: Option<Arc<Path>>,
     file: Option<NamedTempFile>,
-    /// Bytes at the beginning of the file that are certainly there.
+    /// Bytes successfully written to the file.
     in_file: usize,
-    /// What follows them.
+    /// The bytes that follow them.
     buffer: Vec<u8>,
 }
 
-/// All bytes of a pack.
+/// A complete pack.
 #[derive(Debug)]
 pub(super) enum Body {
     File { path: TempPath, bytes: usize },
@@ -64,15 +67,15 @@ pub(super) enum Body {
 }
 
 impl Spool {
-    /// Nothing yet; what comes goes to a file in `directory`.
+    /// Creates an empty spool that spills to a file in `directory`.
     pub(super) fn new(directory: Option<Arc<Path>>) -> Self {
         Self { directory, ..Self::default() }
     }
 
-    /// All that was written. Blocks.
+    /// Returns all bytes written. Blocks on file I/O.
     ///
     /// # Errors
-    /// When the disk took a part and neither takes the rest nor gives back what it has.
+    /// If a write to the file failed, and the part already in it cannot be read back.
     pub(super) fn finish(mut self) -> io::Result<Body> {
         if self.file.is_some() {
             self.spill();
@@ -105,7 +108,7 @@ impl Spool {
 fn append(file: &mut Option<NamedTempFile>, directory: &Path, bytes: &[u8]) -> io::Result<()> {
     let file = match file {
         Some(file) => file,
-        // A bucket in a directory may keep the file itself, for others to read.
+        // A filesystem bucket may keep this very file as the object, so others must be able to read it.
         None => {
             let permissions = Permissions::from_mode(0o666);
             file.insert(Builder::new().prefix(FILE_PREFIX).permissions(permissions).tempfile_in(directory)?)
@@ -129,7 +132,7 @@ impl Write for Spool {
 }
 
 impl Body {
-    /// How many they are.
+    /// Size in bytes.
     pub(super) fn len(&self) -> usize {
         match self {
             Self::File { bytes, .. } => *bytes,
@@ -137,7 +140,7 @@ impl Body {
         }
     }
 
-    /// Makes them the object `key`, which nobody else can draw: whatever stands there is this body.
+    /// Uploads the pack as `key`. The key is random, so an existing object can only be from an earlier attempt.
     pub(super) async fn upload(self, store: &dyn BlobStore, key: &str) -> Result<(), BlobError> {
         let path = match self {
             Self::Memory(bytes) => return store.put(key, bytes).await,
@@ -160,7 +163,7 @@ mod tests {
 
     use super::*;
 
-    /// Writes `parts` of half a buffer: whether they lay in a file, and whether the object has them all.
+    /// Uploads `parts` half-buffers. Returns whether they were spooled to a file, and whether the object is complete.
     async fn stored(directory: Option<Arc<Path>>, parts: u8) -> (bool, bool) {
         let mut spool = Spool::new(directory);
         let mut expected = Vec::new();
@@ -202,7 +205,7 @@ mod tests {
         let bytes = vec![7; BUFFER_BYTES];
         spool.write_all(&bytes).unwrap();
         assert_eq!((spool.in_file, spool.buffer.len()), (BUFFER_BYTES, 0));
-        // From here on the file takes nothing.
+        // Make further writes to the file fail.
         let (file, path) = spool.file.take().unwrap().into_parts();
         let read_only = fs::File::open(&path).unwrap();
         drop(file);

@@ -1,4 +1,4 @@
-//! A bucket in memory, what ingesters flush into it, and compactors over it.
+//! Test fixture: an in-memory bucket, flushed objects and compactors.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,19 +30,19 @@ use crate::{Compactor, CompactorConfig, CompactorParts};
 /// tenant, stream, timestamp, arrival, line
 pub(super) type Line = (&'static str, &'static str, i64, u64, String);
 
-/// What the wall clocks of the compactors show.
+/// Reading of the compactors' wall clocks.
 const NOW_MS: u64 = 1_800_000_000_000;
 
 pub(super) struct Cluster {
     store: Arc<dyn BlobStore>,
     pub(super) catalog: Catalog,
     pub(super) rings: watch::Sender<Arc<Rings>>,
-    /// What the clocks of the compactors show.
+    /// Reading of the compactors' monotonic clocks.
     pub(super) seconds: Arc<AtomicU64>,
     pub(super) limits: Arc<Mutex<Limits>>,
     /// The tenant whose delete requests only hide rows.
     pub(super) filter_only: Arc<Mutex<Option<&'static str>>>,
-    /// The windows of flushed sections.
+    /// Window length of flushed sections.
     pub(super) window_ns: i64,
     /// Whether compactors store fields as columns.
     pub(super) field_columns: bool,
@@ -54,7 +54,7 @@ impl Cluster {
     pub(super) fn new() -> Self {
         let store: Arc<dyn BlobStore> = Arc::new(MemoryStore::new());
         let catalog = Catalog::new(store.clone(), 0);
-        // The shard is somebody else's, so compactors do nothing of their own accord.
+        // Another instance owns the shard, so the compactors run only on request.
         let mut rings = Rings::new();
         let owner = Instance { state: State::Active, ..Instance::new(COMPACTOR_RING, "owner", "o:1") };
         rings.update(COMPACTOR_RING, owner, NOW_MS).expect("a new instance");
@@ -71,7 +71,7 @@ impl Cluster {
         }
     }
 
-    /// A compactor that folds when asked only, with retention.
+    /// Starts a compactor with retention enabled. It runs only on request.
     pub(super) fn compactor(&self) -> Arc<Compactor> {
         self.compactor_with(true)
     }
@@ -142,7 +142,7 @@ impl Cluster {
         assert_eq!(outcome.unwrap(), FlushOutcome::Committed);
     }
 
-    /// The ingester `id` is in the ring, and writes the log of that name.
+    /// Adds the ingester `id` to the ring, with a writer of the same name.
     pub(super) fn join(&self, id: &str) {
         let mut instance = Instance::new(INGESTER_RING, id, "i:1");
         instance.state = State::Active;
@@ -150,7 +150,7 @@ impl Cluster {
         self.rings.send_modify(|rings| _ = Arc::make_mut(rings).update(INGESTER_RING, instance, 1).unwrap());
     }
 
-    /// The others forget the ingester `id`.
+    /// Marks the ingester `id` as forgotten in the ring.
     pub(super) fn forget(&self, id: &str) {
         self.rings.send_modify(|rings| _ = Arc::make_mut(rings).forget(INGESTER_RING, id, 1));
     }
@@ -177,12 +177,12 @@ impl Cluster {
         cursor.refresh().await.unwrap().clone()
     }
 
-    /// The objects that the newest root names.
+    /// The objects that the newest root references.
     pub(super) async fn objects(&self) -> BTreeSet<Arc<str>> {
         self.content().await.entries().map(|entry| entry.object.clone()).collect()
     }
 
-    /// How the lines of each folded section are encoded and compressed, in the order of time.
+    /// Encoding and compression of the lines of each folded section, in time order.
     pub(super) async fn line_encodings(&self) -> Vec<String> {
         let mut encodings = Vec::new();
         for entry in self.content().await.entries() {

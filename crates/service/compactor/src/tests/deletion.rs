@@ -1,4 +1,4 @@
-//! Retention and deletes by request.
+//! Retention and delete requests.
 
 use std::sync::Arc;
 
@@ -43,7 +43,7 @@ async fn expired_rows_go_section_by_section_and_when_rules_change() {
     }
 }
 
-/// An answer of the delete API to `t`: status, named request, body.
+/// Calls the delete API as tenant `t`. Returns the status, the request id and the body.
 async fn delete_api(compactor: &Arc<Compactor>, method: &str, query: &str) -> (u16, Option<String>, String) {
     delete_api_of("t", compactor, method, query).await
 }
@@ -126,7 +126,7 @@ async fn live_sections_move_out_of_objects_with_deleted_rows() {
     let cluster = Cluster::new();
     let at = 1_600_000_000_000_000_000;
     let line = |tenant, i: i64, text: &str| (tenant, "x", at + i, i as u64, text.to_owned());
-    // Large enough to stay where it is while the smaller part of its object is merged into another one.
+    // Large enough to stay in its object when the smaller section is merged into another one.
     let large = line("u", 1, &digits(400));
     cluster.flush("a", 1, &[line("t", 1, "secret"), large.clone()]).await;
     let compactor = cluster.compactor();

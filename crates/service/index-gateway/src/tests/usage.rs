@@ -8,7 +8,7 @@ async fn every_section_counts_once_wherever_the_catalog_names_it() {
     let section = cluster.flush("a", 1, &["t"]).await.sections.remove(0);
     let entry = |number: u32| Entry::new(format!("seg/0/{number:04}").into(), section.clone());
     let mut content = Arc::new(Content::genesis(0));
-    // Enough for pages; then one entry in the root takes the place of two of them.
+    // Enough entries to spill into pages. Then one inline entry replaces two of them.
     for (added, removed) in [(0..9000, 0..0), (9000..9001, 0..2)] {
         let (added, removed) = (added.map(entry).collect(), removed.map(|number| entry(number).key()).collect());
         let change = Change { consumed: vector(&[("a", 1)]), added, removed, ..Change::default() };

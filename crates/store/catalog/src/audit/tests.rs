@@ -10,8 +10,8 @@ use crate::{
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// A bucket at hour 3: root 1 made at hour 0, root 2 at hour 2. Log `a` is folded up to 2 and goes on to 4; `b`
-/// has ended at 2.
+/// Audits a bucket at hour 3, with root 1 from hour 0 and root 2 from hour 2. Log `a` is folded up to 2 and continues
+/// to 4. Log `b` ended at 2.
 async fn bucket(without: &[&str], with: &[&str]) -> Stock {
     let hour = std::sync::Arc::new(std::sync::atomic::AtomicI64::new(0));
     let clock = hour.clone();
@@ -41,7 +41,7 @@ async fn bucket(without: &[&str], with: &[&str]) -> Stock {
         entry("seg/0/20261118/x", SectionEntry { run_id: 8, ..section("t", 0, 500, 0, "a2") }),
         entry("seg/0/20261118/y", section("t", 400, 900, 0, "b1")),
         entry("seg/0/20261118/y", section("t", 1400, 1900, 200, "b1")),
-        // Of the same run, so without copies.
+        // Same run, so no duplicates.
         entry("seg/0/20261118/y", section("t", 1500, 1900, 400, "b1")),
     ];
     let change = Change {
@@ -64,7 +64,7 @@ async fn every_object_has_its_role() {
     let stock = bucket(&[], &["seg/0/20261118/lost"]).await;
     assert_eq!(stock.root.as_ref().unwrap().generation, 2);
     let counts: Vec<_> = stock.roles.iter().map(|(role, (count, _))| (*role, *count)).collect();
-    // The catalog's: two registrations, two roots, a SEAL, the clock.
+    // Catalog objects: two registrations, two roots, a SEAL and the clock.
     let expect = [
         (Role::Folded, 2),
         (Role::Flushed, 2),
@@ -86,7 +86,7 @@ async fn every_object_has_its_role() {
 
 #[tokio::test]
 async fn what_is_missing_is_named() {
-    // what is taken away | what is said of it
+    // deleted key | expected reason
     let cases = [
         ("seg/0/20261118/x", "names 10 rows in it"),
         ("log/a/00000000000000000003", "a/4 is"),
@@ -98,6 +98,6 @@ async fn what_is_missing_is_named() {
         assert_eq!(losses.len(), 1, "{key}: {losses:?}");
         assert!(losses[0].key == key && losses[0].reason.contains(reason), "{losses:?}");
     }
-    // What only older roots need may go at any time.
+    // Objects that only older roots need may be deleted at any time.
     assert_eq!(bucket(&["seg/0/20261118/old", "log/a/00000000000000000002"], &[]).await.losses, []);
 }

@@ -60,7 +60,7 @@ async fn steps_without_listing_while_young_and_lists_after() {
     }
 }
 
-/// A create that lands late under a collected generation must not lead a cursor astray.
+/// A delayed create that reuses a garbage-collected generation must not mislead a cursor.
 #[tokio::test]
 async fn an_old_cursor_does_not_walk_into_a_re_created_generation() {
     let mut setup = Setup::new();
@@ -87,7 +87,7 @@ async fn only_one_commit_wins_a_generation() {
     assert!(matches!(commit(1).await.unwrap(), RootOutcome::Committed(_)), "the same attempt again is no loss");
 }
 
-/// Damage is named at once, instead of looking for a newer root again and again.
+/// Damage is reported at once, without repeated searches for a newer root.
 #[tokio::test]
 async fn a_newest_root_that_was_replaced_or_lacks_a_page_is_reported() {
     let mut setup = Setup::new();

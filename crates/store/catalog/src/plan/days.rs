@@ -1,5 +1,5 @@
-//! Days whose windows are so small that they become one: by a merge once the day is over, and by the fold itself
-//! where all of a day's rows come together.
+//! Promotion of a day's small windows to one window. A merge does this once the day is over. A fold does it directly if
+//! it receives all of the day's rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use skald_segment::{SectionEntry, SectionKey};
 
 use crate::{entry::Entry, plan::MergePolicy};
 
-/// The longest window: what is small there is not merged further.
+/// Length of the longest window. Small sections of such a window are not merged further.
 pub(super) const DAY_NS: i64 = 86_400 * 1_000_000_000;
 
 /// The UTC day of a window, as a window.
@@ -17,16 +17,16 @@ pub fn day_of(key: &SectionKey) -> SectionKey {
     SectionKey { window_start: start, window_len: DAY_NS as u64, ..key.clone() }
 }
 
-/// Whether so many windows of a day, with so many stored bytes, become one at `now`.
+/// Whether a day with this many windows and stored bytes is promoted to one window at `now`.
 pub(super) fn becomes_one(day: Timestamp, windows: usize, bytes: u64, now: Timestamp, policy: &MergePolicy) -> bool {
     let over = day.saturating_add(DAY_NS).later_by(policy.promote_grace) <= now;
     let small = bytes < policy.promote_bytes_max.saturating_mul(windows as u64);
     over && small && windows > 1 && bytes <= policy.job_bytes_max
 }
 
-/// The days that a fold of `flushed` sections writes as one window each, because what it wrote otherwise would be
-/// merged to that at once: days that are over, of which nothing is folded yet, as lines that are imported have them.
-/// `entries` are all of a root.
+/// Returns the days that a fold of the `flushed` sections writes as one window each, to save the merge that would
+/// follow at once. These are past days without folded sections, as imports produce. `entries` are all entries of a
+/// root.
 pub fn plan_days<'a>(
     flushed: impl IntoIterator<Item = &'a SectionEntry>,
     entries: impl IntoIterator<Item = &'a Entry>,
@@ -64,7 +64,7 @@ mod tests {
             };
             SectionEntry { key, stored_bytes, ..section("t", hour * HOUR, hour * HOUR + 9, 0, "a1") }
         };
-        // hours and stored bytes of what is flushed | hours of what is folded | the hour it is | days
+        // hour and stored bytes of flushed sections | hours of folded sections | current hour | expected days
         type Case<'a> = (&'a [(i64, u64)], &'a [i64], i64, &'a [i64]);
         let cases: [Case<'_>; 9] = [
             (&[(0, 1), (2, 1)], &[], 26, &[0]),

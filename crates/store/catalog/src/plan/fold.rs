@@ -1,25 +1,23 @@
-//! What to fold next: a pure function of the tail.
+//! Plans the next fold as a pure function of the tail.
 //!
-//! Folding waits until the tail is old or large enough, and then takes the oldest objects first,
-//! whoever wrote them: copies of a row reach the bucket at about the same time, so that they meet in
-//! one fold and become one row there.
+//! Folding waits until the tail is old or large enough, then takes the oldest objects of all writers first. The
+//! duplicates of a row reach the bucket at about the same time, so they end up in one fold, which deduplicates them.
 
 use std::{collections::HashMap, time::Duration};
 
 use skald_model::{CommitVector, Writer};
 
-/// When a fold begins, and how much it takes.
+/// Thresholds and limits of a fold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoldPolicy {
-    /// Fold once the oldest object of the tail has been known this long. Shorter: copies go sooner and
-    /// queries read fewer objects; longer: fewer, larger segments.
+    /// Age of the tail's oldest object at which a fold begins. A shorter one removes duplicates sooner, and queries
+    /// read fewer objects. A longer one yields fewer, larger segments.
     pub fold_age: Duration,
-    /// Fold at once when the tail holds more stored bytes than this.
+    /// Stored bytes in the tail at which a fold begins regardless of age.
     pub fold_bytes: u64,
-    /// One fold takes objects of at most this many stored bytes (at least one object): it bounds the
-    /// memory of the job.
+    /// Limit on the stored bytes of one fold, which takes at least one object. Bounds the job's memory.
     pub job_bytes_max: u64,
-    /// One fold takes at most this many objects: it bounds how many inputs are merged at once.
+    /// Limit on the objects of one fold. Bounds the number of inputs merged at once.
     pub job_objects_max: usize,
 }
 
@@ -32,20 +30,20 @@ impl Default for FoldPolicy {
 /// One object of a tail without gaps, or the SEAL at its end (0 bytes).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TailItem {
-    /// Whose log.
+    /// Writer of the log.
     pub writer: Writer,
-    /// Its place there.
+    /// Position in the log.
     pub seq: u64,
     /// Stored bytes.
     pub bytes: u64,
-    /// How long the planner's owner has known it.
+    /// Time since the compactor first saw the object.
     pub age: Duration,
 }
 
-/// Up to where the next fold takes each log, or `None` when there is nothing to do yet.
+/// Returns the position up to which the next fold consumes each log, or `None` if no fold is due.
 ///
-/// `tail` holds each log's objects above `consumed`, ascending and without gaps. With `now` the
-/// policy's age and size are not waited for.
+/// `tail` holds each log's objects above `consumed`, ascending and without gaps. `forced` ignores the policy's
+/// thresholds of age and size.
 pub fn plan(tail: &[TailItem], now: bool, policy: &FoldPolicy) -> Option<CommitVector> {
     let oldest = tail.iter().map(|item| item.age).max()?;
     let bytes: u64 = tail.iter().map(|item| item.bytes).sum();
@@ -53,7 +51,7 @@ pub fn plan(tail: &[TailItem], now: bool, policy: &FoldPolicy) -> Option<CommitV
         return None;
     }
     let mut order = by_age(tail);
-    // The sequence number decides within a log, so that a prefix of the order takes a prefix of each log.
+    // Ties are broken by sequence number, so that a prefix of this order is a prefix of each log.
     order.sort_by(|(a_age, a), (b_age, b)| b_age.cmp(a_age).then_with(|| (a.seq, &a.writer).cmp(&(b.seq, &b.writer))));
     let mut upto = CommitVector::new();
     let mut taken = 0;
@@ -68,8 +66,8 @@ pub fn plan(tail: &[TailItem], now: bool, policy: &FoldPolicy) -> Option<CommitV
     Some(upto)
 }
 
-/// The items with ages that never rise within a log: an object is at least as old as those after it,
-/// even when it was heard of later.
+/// Pairs the items with ages that never increase within a log. An object counts as at least as old as its successors,
+/// even if it was seen later.
 fn by_age(tail: &[TailItem]) -> Vec<(Duration, &TailItem)> {
     let mut oldest_after: HashMap<&Writer, Duration> = HashMap::new();
     let aged = tail.iter().rev().map(|item| {

@@ -1,12 +1,13 @@
-//! Which folded sections to merge: a pure function of the entries of a root.
+//! Plans merges of folded sections as a pure function of a root's entries.
 //!
-//! Each fold leaves a run of its own in every window that it has rows of. While a window is open only
-//! its small runs are merged, when there are many. Once it is closed all its runs become one, and the
-//! windows of a day become one where they are small: that takes each row through at most three
-//! writes. What comes later than that is late: its rows, without those that the window's run holds
-//! already, stand beside that run and belong to it, so that old windows are not written again for a
-//! few lines. Nothing of all that is remembered: sizes and ages of runs decide, so that plans are the
-//! same for whoever makes them.
+//! Each fold adds a run to every window for which it has rows. While a window is open, only its small runs are merged,
+//! and only if there are many. Once it is closed, all its runs are merged into one. Finally, a day's windows are merged
+//! into one if they are small. Each row is thus written at most three times.
+//!
+//! Rows that arrive after that are late. They are deduplicated against the window's run and join it as additional
+//! sections, so that a few lines do not cause an old window to be rewritten.
+//!
+//! The planner has no state. Only the sizes and ages of runs decide, so every compactor computes the same plan.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -19,36 +20,35 @@ use crate::{
     plan::days::{DAY_NS, becomes_one, day_of},
 };
 
-/// When sections are merged, and how much at once.
+/// Thresholds and limits of merges.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergePolicy {
-    /// A window is closed this long after its end: catches most stragglers, so that they are written
-    /// once. Until then its latest rows lie in several runs.
+    /// Time after its end at which a window is closed. Most stragglers arrive by then and are written only once. Until
+    /// then, the window's latest rows are spread over several runs.
     pub close_grace: Duration,
-    /// A day is merged into one window this long after its end.
+    /// Time after its end at which a day is merged into one window.
     pub promote_grace: Duration,
-    /// Only while the day's windows hold fewer stored bytes than this on average: each level costs one
-    /// more write of every byte, and large windows gain nothing by it.
+    /// A day is merged only if its windows average fewer stored bytes than this. Each level writes every byte once
+    /// more, and large windows gain nothing from it.
     pub promote_bytes_max: u64,
-    /// An open window's small runs are merged when there are so many: queries for the present open them all.
+    /// Number of small runs at which those of an open window are merged. Queries for recent rows open them all.
     pub open_runs_max: usize,
-    /// Runs below so many stored bytes are small.
+    /// Stored bytes below which a run is small.
     pub open_run_bytes_max: u64,
-    /// Late runs wait for others at most about this long: each late job reads parts of the window's run.
-    /// Until then counts over the window read rows.
+    /// Approximate maximum time that late runs wait to be batched, since each late job reads parts of the window's run.
+    /// Until then, counting over the window reads rows.
     pub late_age: Duration,
-    /// So many pieces of late rows in one window are merged with one another.
+    /// Number of late pieces in one window at which they are merged with each other.
     pub late_pieces_max: usize,
-    /// Runs are late, and do not cause the window's run to be written again, while they are smaller than
-    /// that run by this factor.
+    /// Runs smaller than the window's run by this factor count as late, and do not cause it to be rewritten.
     pub late_factor: u64,
-    /// Sections stay for so long in an object that holds more of others, which are not named any more: the object's
-    /// day is merged by then, and most of them are gone by that.
+    /// Age of a mostly dead object at which its live sections are moved. By then its day has been merged, which removes
+    /// most of them anyway.
     pub move_age: Duration,
-    /// One job takes at most this many stored bytes, and no run becomes larger by merging: it bounds what is
-    /// lost with a job, and for how long folds wait (ten GB of lines are a minute and a half).
+    /// Limit on the stored bytes of one job, and on the size of a merged run. Bounds the work lost with a job and the
+    /// time that folds wait (ten GB of lines take a minute and a half).
     pub job_bytes_max: u64,
-    /// One job takes at most this many sections.
+    /// Limit on the sections of one job.
     pub job_sections_max: usize,
 }
 
@@ -70,7 +70,7 @@ impl Default for MergePolicy {
     }
 }
 
-/// Why sections are merged. In the order of urgency: copies and many runs cost queries most.
+/// Reason for a merge, most urgent first. Duplicates and many runs cost queries the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MergeReason {
     /// All runs of a closed window become one.
@@ -81,36 +81,36 @@ pub enum MergeReason {
     Late,
     /// The small windows of a day become one.
     Promote,
-    /// Sections leave objects that hold more of others, which are not named any more, so that these can go. Each
-    /// group is one section that stays what it is. See [`plan_moves`](crate::plan_moves).
+    /// Live sections move out of mostly dead objects, so that these can be deleted. Each group is one section, which
+    /// keeps its run and level. See [`plan_moves`](crate::plan_moves).
     Move,
 }
 
 /// Sections of one tenant that become one run of one window.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergeGroup {
-    /// Whose, and the window that they become part of.
+    /// Tenant and window of the output.
     pub key: SectionKey,
-    /// What is merged, and gone afterwards.
+    /// The sections that the merge replaces.
     pub inputs: Vec<Entry>,
-    /// The run that late inputs join: rows that it holds are dropped from them. Otherwise empty, and
-    /// the inputs become a run of their own.
+    /// The run that late inputs join. Rows that it already holds are dropped from the inputs. If empty, the inputs form
+    /// a new run.
     pub held: Vec<Entry>,
 }
 
 /// Groups that are merged together, so that their results share objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergeJob {
-    /// Why.
+    /// Reason for the merge.
     pub reason: MergeReason,
-    /// What. No section is in two groups, nor in groups of two jobs of one plan.
+    /// The groups. Within one plan, no section is in more than one group.
     pub groups: Vec<MergeGroup>,
 }
 
-/// What to merge of `entries` at `now`, most urgent jobs first; nothing for a shard that is at rest.
+/// Plans the merges of `entries` at `now`, most urgent first. The plan is empty for a fully merged shard.
 ///
-/// Tenants and UTC days are independent of one another: `entries` may be all of a root or all of some
-/// days. With `eager` no grace is waited for, and windows count as closed whatever the time.
+/// Tenants and UTC days are independent, so `entries` may be a whole root or only some whole days. With `eager`, every
+/// window counts as closed and late runs do not wait.
 pub fn plan_merges<'a>(
     entries: impl IntoIterator<Item = &'a Entry>,
     now: Timestamp,
@@ -124,7 +124,7 @@ pub fn plan_merges<'a>(
     }
     let planner = Planner { now, eager, policy };
     let mut groups: Vec<(MergeReason, MergeGroup)> = Vec::new();
-    // A day with one section has nothing to merge, and most are like that.
+    // Most days have a single section, and so nothing to merge.
     for ((day, _), sections) in days.iter().filter(|(_, sections)| sections.len() > 1) {
         planner.day(Timestamp(day * DAY_NS), sections, &mut groups);
     }
@@ -140,19 +140,19 @@ struct Planner<'a> {
 /// The sections of one run within a window.
 struct Run<'a> {
     id: u128,
-    /// Its earliest row.
+    /// Timestamp of its earliest row.
     from: Timestamp,
     bytes: u64,
     sections: Vec<&'a Entry>,
 }
 
 impl Planner<'_> {
-    /// The groups of one tenant's day.
+    /// Plans the groups of one tenant's day.
     fn day(&self, start: Timestamp, sections: &[&Entry], groups: &mut Vec<(MergeReason, MergeGroup)>) {
         let promoted = sections.iter().any(|entry| entry.section.key.window_len == DAY_NS as u64);
         let mut windows: BTreeMap<(Timestamp, u64), Vec<&Entry>> = BTreeMap::new();
         for &entry in sections {
-            // Once the day is one window, what comes later belongs to it, too.
+            // Once the day is one window, later sections belong to that window too.
             let key = if promoted { day_of(&entry.section.key) } else { key(entry) };
             windows.entry((key.window_start, key.window_len)).or_default().push(entry);
         }
@@ -167,7 +167,7 @@ impl Planner<'_> {
         }
     }
 
-    /// The groups of one window.
+    /// Plans the groups of one window.
     fn window(&self, key: SectionKey, sections: Vec<&Entry>, groups: &mut Vec<(MergeReason, MergeGroup)>) {
         let mut runs: BTreeMap<u128, Run<'_>> = BTreeMap::new();
         for entry in sections {
@@ -204,8 +204,8 @@ impl Planner<'_> {
             groups.push(merged(&runs));
             return;
         }
-        // Too much for one run. Runs that follow one another in time become one, so that queries for a part
-        // of the window open few, and few of them may hold copies of one another.
+        // Too large for one run. Merge runs that are adjacent in time, so that a query for part of the window opens few
+        // runs, and few of them can share duplicates.
         runs.sort_by_key(|run| (run.from, run.id));
         let stretches: Vec<_> =
             stretches(&runs, self.policy.job_bytes_max).filter(|runs| self.gains(runs)).map(merged).collect();
@@ -213,7 +213,7 @@ impl Planner<'_> {
             groups.extend(stretches);
             return;
         }
-        // What is left beside full runs are late rows. They are merged with one another when there are many.
+        // Any small runs left beside full ones hold late rows. Merge them with each other once there are many.
         runs.sort_by_key(|run| (run.bytes, run.id));
         let mut small = &runs[..first_stretch(&runs, self.policy.job_bytes_max)];
         while !small.is_empty() && !self.gains(small) {
@@ -224,18 +224,18 @@ impl Planner<'_> {
         }
     }
 
-    /// Whether merging these runs is worth it: not where one is much larger than all others together.
+    /// Whether merging these runs pays off. It does not if one is much larger than all the others together.
     fn gains(&self, runs: &[Run<'_>]) -> bool {
         let bytes: u64 = runs.iter().map(|run| run.bytes).sum();
         let largest = runs.iter().map(|run| run.bytes).max().unwrap_or_default();
         runs.len() > 1 && (bytes - largest).saturating_mul(self.policy.late_factor) >= largest
     }
 
-    /// Late runs join the window's run, together with all that came in the same hour.
+    /// Plans joining the `late` runs to the window's run, batched with all that arrived in the same hour.
     fn late(&self, key: SectionKey, late: &[Run<'_>], run: &Run<'_>) -> Option<(MergeReason, MergeGroup)> {
         let slot = i64::try_from(self.policy.late_age.as_nanos()).unwrap_or(i64::MAX).max(1);
         let sections = late.iter().flat_map(|run| &run.sections);
-        // By slots and not by age, so that late runs of many tenants become one job.
+        // Use fixed time slots rather than age, so that the late runs of many tenants become one job.
         let old = sections.clone().any(|entry| {
             let created = keys::created_at(&entry.object).unwrap_or(Timestamp::MIN);
             created.0.div_euclid(slot) < self.now.0.div_euclid(slot)
@@ -247,11 +247,11 @@ impl Planner<'_> {
         Some((MergeReason::Late, group(key, &inputs, &run.sections)))
     }
 
-    /// Pieces of late rows of one run are merged with one another when there are many.
+    /// Plans merging the late pieces of one run with each other, once there are many.
     fn pieces(&self, key: SectionKey, run: &Run<'_>) -> Option<(MergeReason, MergeGroup)> {
         let (late, held): (Vec<&Entry>, Vec<&Entry>) =
             run.sections.iter().partition(|entry| entry.section.level == Level::LATE);
-        // Without anything held the pieces would lose the run that they belong to.
+        // Without an existing section to join, the merged pieces would get a new run id.
         let many = late.len() > self.policy.late_pieces_max && !held.is_empty();
         many.then(|| (MergeReason::Late, group(key, &late, &held)))
     }
@@ -260,7 +260,7 @@ impl Planner<'_> {
         end.later_by(grace) <= self.now
     }
 
-    /// Groups of one reason side by side, in jobs that are not too large.
+    /// Batches groups with the same reason into jobs within the size limits.
     fn jobs(&self, mut groups: Vec<(MergeReason, MergeGroup)>) -> Vec<MergeJob> {
         groups.sort_by_key(|(reason, _)| *reason);
         let mut jobs: Vec<MergeJob> = Vec::new();
@@ -286,7 +286,7 @@ fn key(entry: &Entry) -> SectionKey {
     entry.section.key.clone()
 }
 
-/// Runs one after the other, cut before they hold more than `bytes_max` together.
+/// Splits `runs` into consecutive stretches of at most `bytes_max`, with at least one run each.
 fn stretches<'a, 'b>(runs: &'a [Run<'b>], bytes_max: u64) -> impl Iterator<Item = &'a [Run<'b>]> {
     let mut rest = runs;
     std::iter::from_fn(move || {
@@ -296,7 +296,7 @@ fn stretches<'a, 'b>(runs: &'a [Run<'b>], bytes_max: u64) -> impl Iterator<Item 
     })
 }
 
-/// How many of the first runs hold at most `bytes_max` together.
+/// Number of leading runs that fit into `bytes_max`.
 fn first_stretch(runs: &[Run<'_>], bytes_max: u64) -> usize {
     let mut bytes = 0;
     let fits = |run: &&Run<'_>| {

@@ -1,7 +1,7 @@
-//! Objects that several sections share: what of them no root names any more.
+//! Plans moves out of packs that consist mostly of dead sections, which the root no longer references.
 //!
-//! A job writes sections of many tenants side by side. Merging takes them out one by one, and an object stays for
-//! as long as one is left in it.
+//! A job writes sections of many tenants into one pack. Merges take them out one by one, and the pack stays as long as
+//! one live section is left.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,25 +16,26 @@ use crate::{
 /// Bytes before the first section of an object.
 const HEADER_BYTES: u64 = 8;
 
-/// All entries of a root by the object that they lie in.
+/// Groups entries by their object.
 pub fn by_object<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> BTreeMap<Arc<str>, Vec<&'a Entry>> {
     let mut objects: BTreeMap<Arc<str>, Vec<&Entry>> = BTreeMap::new();
     entries.into_iter().for_each(|entry| objects.entry(entry.object.clone()).or_default().push(entry));
     objects
 }
 
-/// Bytes of an object that belong to other sections than `named`, which are all that the root names of it. Sections
-/// lie side by side, first their pages and then their indexes; only an index at the very end is not seen.
+/// Bytes of an object's dead sections, given all its `live` entries.
+///
+/// Sections are contiguous, all pages before all indexes, so only dead indexes at the very end go uncounted.
 pub fn unnamed_bytes(named: &[&Entry]) -> u64 {
     let end = named.iter().map(|entry| entry.section.index.end).max().unwrap_or_default();
     let bytes: u64 = named.iter().map(|entry| entry.section.stored_bytes).sum();
     end.saturating_sub(HEADER_BYTES + bytes)
 }
 
-/// Moves sections out of objects that hold more of others than of them, so that these objects can go: each moved byte
-/// frees at least another one. Objects are left alone until their day is merged, unless `eager`.
+/// Plans moving the live sections out of objects with more dead bytes than live ones, so that each moved byte frees at
+/// least one more. Unless `eager`, objects are left alone until their day has been merged.
 ///
-/// `entries` are all of a root. One job's worth, objects as a whole; `None` when there is nothing to move.
+/// `entries` are all entries of a root. Returns one job of whole objects, or `None` if there is nothing to move.
 pub fn plan_moves<'a>(
     entries: impl IntoIterator<Item = &'a Entry>,
     now: Timestamp,
@@ -74,7 +75,7 @@ mod tests {
     use super::*;
     use crate::samples::{entry, section};
 
-    /// Of an object of three sections with data of 100, 200 and 300 bytes and indexes of 10 each those that are named.
+    /// The `live` entries of an object with three sections: data of 100, 200 and 300 bytes, and indexes of 10 each.
     fn object(named: &[usize]) -> Vec<Entry> {
         let data = [8..108, 108..308, 308..608];
         let one = |&i: &usize| {
@@ -91,7 +92,7 @@ mod tests {
     fn what_is_left_of_an_object_moves_once_it_is_the_smaller_part() {
         let policy = MergePolicy::default();
         let old = Timestamp(0).later_by(policy.move_age);
-        // sections named, bytes of others, whether they move
+        // live sections, dead bytes, whether they move
         let cases: [(&[usize], u64, bool); 6] = [
             (&[0, 1, 2], 0, false),
             (&[1, 2], 110, false),

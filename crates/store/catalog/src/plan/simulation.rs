@@ -1,4 +1,4 @@
-//! Plans over months of synthetic load: what they cost, and that they come to an end.
+//! Runs the planner over months of synthetic load, to check its cost and that it terminates.
 
 use std::{
     cell::Cell,
@@ -18,25 +18,25 @@ const DAY: i64 = 1440 * MINUTE;
 /// Stored bytes per byte of lines.
 const STORED: f64 = 0.2;
 
-/// Sections are divided at this size: larger than they are, so that there are fewer to look at.
+/// Size at which sections are split. Larger than in production, to keep the simulation small.
 const SECTION_BYTES: u64 = 512 << 20;
 
 /// A pack is closed at this size.
 const PACK_BYTES: u64 = 48 << 20;
 
-/// Bytes that one request of a job fetches where sections lie side by side.
+/// Bytes that one request of a job fetches from adjacent sections.
 const AHEAD_BYTES: u64 = 2 << 20;
 
-/// Tenants of about one size.
+/// Tenants of about the same size.
 #[derive(Clone, Copy)]
 struct Tenants {
-    /// How many there are.
+    /// Number of tenants.
     count: u64,
     /// Lines of each, in MB a day.
     megabytes_a_day: f64,
 }
 
-/// A shard whose time passes; every section stands for those of all tenants of its size.
+/// A simulated shard. Each section represents those of all tenants of its size.
 struct Shard {
     tenants: Vec<Tenants>,
     policy: MergePolicy,
@@ -44,7 +44,7 @@ struct Shard {
     now: i64,
     names: u64,
     random: Cell<u64>,
-    /// Stored bytes of lines that came in, and that compaction wrote.
+    /// Stored bytes ingested, and stored bytes written by compaction.
     came: u64,
     written: u64,
     puts: u64,
@@ -67,7 +67,7 @@ impl Shard {
         }
     }
 
-    /// Between 0 and 1.
+    /// A random number between 0 and 1.
     fn random(&self) -> f64 {
         self.random
             .set(self.random.get().wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407));
@@ -83,7 +83,7 @@ impl Shard {
         keys::segment_key(0, Timestamp(self.now), self.names.into()).into()
     }
 
-    /// Sections of `bytes` in a window, each with an object of its own name.
+    /// Adds sections of `bytes` in total to a window, each in an object of its own.
     fn write(&mut self, key: &SectionKey, level: Level, run_id: u128, bytes: u64, times: (i64, i64)) {
         let of_tenant = self.count(&key.tenant);
         self.written += bytes * of_tenant;
@@ -115,7 +115,7 @@ impl Shard {
         self.tenants[tenant.as_str().parse::<usize>().unwrap()].count
     }
 
-    /// One fold of what came in `minutes`, late rows among it.
+    /// Folds `minutes` of ingested rows, including late ones.
     fn fold(&mut self, minutes: i64) {
         self.names += 1;
         let run_id = self.names.into();
@@ -142,7 +142,7 @@ impl Shard {
         self.puts += (self.written - before).div_ceil(PACK_BYTES) + 1;
     }
 
-    /// The plan for the last days; earlier ones are looked at in the end.
+    /// Plans only the last few days. `settle` covers the earlier ones at the end.
     fn plan(&self, eager: bool) -> Vec<MergeJob> {
         let recent = |entry: &&Entry| entry.section.key.window_start.0 > self.now - 4 * DAY;
         plan_merges(self.entries.iter().rev().take(4000).filter(recent), Timestamp(self.now), eager, &self.policy)
@@ -180,7 +180,7 @@ impl Shard {
         }
     }
 
-    /// Days of folds every `minutes`, merging in between; how often compaction wrote each byte.
+    /// Simulates `days` with a fold every `minutes` and merges in between. Returns the write amplification.
     fn days(&mut self, days: i64, minutes: i64) -> f64 {
         for _ in 0..days * 1440 / minutes {
             self.now += minutes * MINUTE;
@@ -191,7 +191,7 @@ impl Shard {
         self.written as f64 / self.came as f64
     }
 
-    /// Merges until nothing is left to do, over everything there is.
+    /// Merges all entries until the plan is empty.
     fn settle(&mut self, eager: bool) {
         for round in 0.. {
             assert!(round < 20, "plans come to an end");
@@ -204,7 +204,7 @@ impl Shard {
     }
 }
 
-/// A thousand tenants of 1 TB a day, the n-th with 1 / n^1.8 of the first, by size.
+/// A thousand tenants with 1 TB a day in total, grouped by size. The n-th has 1 / n^1.8 of the first one's volume.
 fn terabyte() -> Vec<Tenants> {
     let share = |rank: u64| (rank as f64).powf(-1.8);
     let all: f64 = (1..=1000).map(share).sum();
@@ -232,8 +232,8 @@ fn a_terabyte_a_day_for_weeks() {
     let mut shard = Shard::new(&terabyte());
     let amplification = shard.days(20, 5);
     assert!(amplification <= 2.8, "every byte is written {amplification:.2} times");
-    // At list prices of S3: 11 600 segments, 9 800 catalog objects and 73 000 reads a day is what a model of
-    // the layout came to; half as much again is allowed.
+    // A model of the layout gave 11 600 segments, 9 800 catalog objects and 73 000 reads a day. Allow 1.5 times their
+    // cost at S3 list prices.
     let dollars = |puts: f64, gets: f64| puts * 5e-6 + gets * 0.4e-6;
     let (spent, allowed) = (dollars(shard.puts as f64, shard.gets as f64) / 20.0, 1.5 * dollars(21_400.0, 73_000.0));
     println!("1 TB a day: written {amplification:.2} times, {spent:.3} of {allowed:.3} dollars a day");
@@ -245,7 +245,7 @@ fn a_terabyte_a_day_for_weeks() {
 
 #[test]
 fn what_stands_in_a_window_is_merged_once_it_is_worth_it() {
-    // megabytes of the runs of a window of two hours, minutes since it ended | reason, runs merged, runs held
+    // megabytes per run of a two-hour window, minutes since its end | reason, runs merged, runs joined
     type Case<'a> = (&'a [u64], i64, Option<(MergeReason, usize, usize)>);
     let cases: [Case<'_>; 10] = [
         (&[50], 600, None),

@@ -145,7 +145,7 @@ fn a_change_fits_until_something_it_takes_is_gone() {
     let prepared =
         Root { generation: 1, consumed: vector("x2 y1"), added: vec![a.clone(), b.clone()], ..Root::genesis(0) };
     let change = Change { consumed: vector("x3"), removed: vec![a.key()], ..Change::default() };
-    // what others have committed meanwhile, whether the change still fits
+    // concurrent commit, whether the change still fits
     let cases = [
         (Change { consumed: vector("y2"), removed: vec![b.key()], ..Change::default() }, true),
         (Change { consumed: vector("x3"), ..Change::default() }, false),
@@ -166,7 +166,7 @@ fn rows_are_removed_only_while_their_delete_request_stands() {
     let removes = |deletes| Change { deletes, ..Change::default() };
     let (removed, finish) =
         (DeleteChange::Removed { number, sections: 1, rows: 1 }, DeleteChange::Finish { number, at: Timestamp(1) });
-    // what is committed, what others have committed meanwhile, whether it still fits
+    // change, concurrent commit, whether the change still fits
     let cases = [
         (removed.clone(), removed.clone(), true),
         (removed.clone(), finish.clone(), false),

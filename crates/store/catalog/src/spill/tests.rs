@@ -7,7 +7,7 @@ use crate::{
 };
 use skald_model::Timestamp;
 
-/// Commits `changes` one after another, spilling each time, and compares with a map.
+/// Commits random changes, spills most of them, and compares the content with a map.
 #[test]
 fn pages_hold_what_was_added_and_not_removed() {
     let mut content = Content::genesis(0);

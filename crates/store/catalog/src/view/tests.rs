@@ -15,7 +15,7 @@ fn objects(view: &View, owner: &str, from: i64, to: i64) -> Vec<String> {
 #[test]
 fn covers_the_runs_without_gaps() {
     let mut view = View::new(content(1, "a2 b5", Vec::new()));
-    // what arrives | covers | gaps of the need "a5 b6 c2"
+    // inserted object | covered positions | gaps for the need "a5 b6 c2"
     let steps: [(&str, u64, bool, &str, &str); 7] = [
         ("a", 2, false, "a2 b5", "a3-5 b6-6 c1-2"),
         ("a", 4, false, "a2 b5", "a3-5 b6-6 c1-2"),
@@ -95,7 +95,7 @@ fn directories_of_the_oldest_rows_are_left_out() {
         let left_out = view.left_out(&(Timestamp(from)..Timestamp(to)));
         left_out.iter().map(|position| format!("{}{}", position.writer, position.seq)).collect::<Vec<_>>().join(" ")
     };
-    // sections that memory has room for → left out, sections held
+    // memory limit in sections → objects left out, sections in memory
     for (room, expect, held) in [(8, "", 8), (7, "a3", 6), (6, "a3", 6), (3, "a2 a3 b1", 2), (0, "a2 a3 b1 b2", 0)] {
         view.leave_out(room * SECTION_BYTES);
         assert_eq!(left_out(&view, 0, 9999), expect, "{room}");

@@ -1,7 +1,8 @@
-//! Deleted rows in sections that no root names any more, but whose objects stay for the sake of other sections.
+//! Deleted rows in dead sections: sections that the root no longer references, in objects that it still does.
 //!
-//! Merging takes sections out of an object one by one, and their bytes stay in it until the last one has left. Before
-//! a delete request is done these objects are looked for, and what else they hold is moved, so that they can go.
+//! Merges take sections out of an object one by one, but their bytes stay until the whole object is deleted. Before a
+//! delete request finishes, the live sections of such objects are moved, so that garbage collection can delete the
+//! objects.
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
@@ -22,7 +23,7 @@ use crate::{
     summary::FoldSummary,
 };
 
-/// Rows may be so much younger than the name of their object says: it is by the clock of a compactor.
+/// Rows may be this much newer than the time in their object's key, which comes from a compactor's clock.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Searches objects for dead sections with deleted rows.
@@ -33,8 +34,8 @@ pub(super) struct DeadSections {
 }
 
 impl DeadSections {
-    /// Moves sections out of objects that hold rows of `requests` beside them, one job at a time; `None` when there are
-    /// no such objects.
+    /// Moves live sections out of objects whose dead sections may hold rows of `requests`, one job per call. Returns
+    /// `None` if there are no such objects.
     pub(super) async fn evacuate(
         &mut self,
         context: &mut Context,
@@ -91,7 +92,7 @@ impl DeadSections {
     }
 }
 
-/// Whether a section of the object that is none of the `named` ones may hold rows of `requests`.
+/// Whether a section of the object other than the `live` ones may hold rows of `requests`.
 fn has_dead_rows(directory: &Directory, live: &[&Entry], requests: &[DeleteRequest]) -> bool {
     let live: HashSet<u64> = live.iter().map(|entry| entry.section.data.start).collect();
     let mut dead = directory.sections.iter().filter(|section| !live.contains(&section.data.start));
