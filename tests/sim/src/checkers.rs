@@ -3,9 +3,9 @@
 //! `logs`, `roots`, `swap`, `live` and `fence` see every change of the bucket as it takes effect ([`Watch`]). `reads`
 //! and `covers` see every response. `quiet` and `cleanup` check the final state.
 
+mod cleanup;
 mod covers;
 mod fence;
-mod forgotten;
 mod live;
 mod logs;
 mod quiet;
@@ -16,7 +16,7 @@ mod watch;
 
 use std::collections::BTreeMap;
 
-pub(crate) use forgotten::forgotten;
+pub(crate) use cleanup::check_cleanup;
 pub(crate) use reads::Answer;
 pub(crate) use watch::Watch;
 

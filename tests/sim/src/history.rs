@@ -10,14 +10,14 @@ use tokio::{
 };
 
 use crate::{
-    careless, chaos,
+    chaos,
     checkers::{self, Violations},
-    client, eraser,
-    forgetting::EXPIRY_MAX,
-    gossip,
+    client, deleter, gossip,
     ingester::{self, Phase},
     member, reader,
+    removal::EXPIRY_MAX,
     rows::{Selector, TENANTS},
+    unfenced_gc,
     variant::Variant,
     world::{COMPACTORS, GATEWAYS, GRACE, INGESTERS, World},
 };
@@ -96,11 +96,11 @@ async fn history(seed: u64, variant: Variant, aloud: bool) -> (Summary, Violatio
         spawn_local(chaos::ingester_troubles(world.clone())),
         spawn_local(chaos::gateway_troubles(world.clone())),
         spawn_local(chaos::compactor_troubles(world.clone())),
-        spawn_local(eraser::eraser(world.clone())),
+        spawn_local(deleter::deleter(world.clone())),
         spawn_local(chaos::late_landings(world.clone())),
     ]);
     if variant == Variant::DeleteBeforeCommit {
-        actors.push(spawn_local(careless::collector(world.clone())));
+        actors.push(spawn_local(unfenced_gc::collector(world.clone())));
     }
     tokio::time::sleep(TROUBLE).await;
     world.over.set(true);
@@ -171,7 +171,7 @@ async fn forget(world: &Rc<World>) {
     match world.catalog.take_stock(GRACE).await {
         Ok(stock) => {
             let now_ns = world.time.now_ns();
-            checkers::forgotten(&mut world.watch.lock(), &stock, &world.erasures.borrow(), now_ns);
+            checkers::check_cleanup(&mut world.watch.lock(), &stock, &world.erasures.borrow(), now_ns);
         }
         Err(error) => world.watch.lock().violations.add("LiveIsPresent", || error.to_string()),
     }

@@ -15,19 +15,19 @@
 //! Not here: real processes and networks (`tests/cluster`), the WAL (its own crate).
 
 mod bucket;
-mod careless;
 mod chaos;
 mod checkers;
 mod client;
-mod eraser;
-mod forgetting;
+mod deleter;
 mod gossip;
 mod history;
 mod ingester;
 mod member;
 mod reader;
+mod removal;
 mod rows;
 mod services;
+mod unfenced_gc;
 mod variant;
 mod world;
 

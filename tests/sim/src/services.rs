@@ -22,9 +22,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     bucket::{Access, Link},
-    forgetting,
     gossip::Listener,
-    rows,
+    removal, rows,
     variant::Variant,
     world::{COMPACTORS, GATEWAYS, GRACE, World},
 };
@@ -214,8 +213,8 @@ impl World {
             },
             retention_enabled: true,
             retention_interval: Duration::from_secs(1),
-            delete_cancel_period: forgetting::CANCEL_PERIOD,
-            delete_settle: forgetting::DELETE_SETTLE,
+            delete_cancel_period: removal::CANCEL_PERIOD,
+            delete_settle: removal::DELETE_SETTLE,
             interval: Duration::from_millis(400),
             seal_after: SEAL_AFTER,
             grace: GRACE,

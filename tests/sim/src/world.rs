@@ -22,9 +22,9 @@ use tokio::time::Instant;
 use crate::{
     bucket::Watched,
     checkers::{Checks, Watch},
-    forgetting::{self, Erasure},
     gossip::News,
     ingester::Ingester,
+    removal::{self, Erasure},
     rows::{Row, TENANTS},
     services::Services,
     variant::Variant,
@@ -106,7 +106,7 @@ impl World {
         let replication_factor = if alone { 1 } else { 3 };
         let hurry_s = if variant == Variant::ExpireEarly { 5 } else { 0 };
         let tenants = || 0..TENANTS.len();
-        let retention = |tenant| Retention::new(&forgetting::limits(tenant, 0)).expect("the selectors are right");
+        let retention = |tenant| Retention::new(&removal::limits(tenant, 0)).expect("the selectors are right");
         Rc::new(Self {
             variant,
             aloud,
@@ -123,7 +123,7 @@ impl World {
             services: Services::new(seed),
             ledger: RefCell::default(),
             erasures: RefCell::default(),
-            limits: tenants().map(|tenant| forgetting::limits(tenant, hurry_s)).collect(),
+            limits: tenants().map(|tenant| removal::limits(tenant, hurry_s)).collect(),
             retention: tenants().map(retention).collect(),
             checks: RefCell::default(),
             over: Cell::new(false),

@@ -31,6 +31,7 @@
 mod background;
 mod config;
 mod metrics;
+mod response;
 mod service;
 mod shard;
 #[cfg(test)]

@@ -3,17 +3,17 @@
 //! A gateway starts even if the bucket is down. Until it has read the catalog once, it responds that it is not ready.
 //! Callers treat that like a gateway that is down, and try another one.
 
-use std::{ops::Range, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use skald_blob::BlobStore;
-use skald_catalog::{Catalog, CatalogError, Entry, LogObject, SHARD_ZERO, View};
+use skald_catalog::{Catalog, CatalogError, LogObject, SHARD_ZERO, View};
 use skald_model::{CommitVector, LogPosition, TenantId, Timestamp, Writer};
 use skald_ring::Rings;
 use skald_runtime::MonotonicClock;
-use skald_segment::{Directory, Level, SectionEntry};
+use skald_segment::Directory;
 use skald_wire::{
     RpcError,
     api::{GatewayApi, UsageApi},
@@ -22,7 +22,10 @@ use skald_wire::{
 use tokio::{sync::watch, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
-use crate::{background::Background, config::GatewayConfig, metrics::GatewayMetrics, shard::ShardReader};
+use crate::{
+    background::Background, config::GatewayConfig, metrics::GatewayMetrics, response::build_response,
+    shard::ShardReader,
+};
 
 /// Dependencies and settings of an [`IndexGateway`].
 pub struct GatewayParts {
@@ -128,7 +131,7 @@ impl IndexGateway {
             None => shard.read_left_out(&tenant, &range).await.map_err(rpc_error)?,
         };
         let values: usize = request.labels.iter().map(|label| label.values.len()).sum();
-        let work = move || answer(&view, &tenant, range, &request.labels, &left_out);
+        let work = move || build_response(&view, &tenant, range, &request.labels, &left_out);
         if values <= VALUES_IN_PLACE {
             return Ok(work());
         }
@@ -206,50 +209,6 @@ async fn open(parts: &GatewayParts, metrics: &GatewayMetrics, opening: &watch::S
 /// Number of label values up to which a response is built inline. Each value is looked up in every section, and a query
 /// may have thousands, which would block a runtime thread for too long.
 const VALUES_IN_PLACE: usize = 64;
-
-/// Builds the response for streams with the given `labels`, from `view` and the sections that it has `left_out`.
-fn answer(
-    view: &View,
-    tenant: &TenantId,
-    range: Range<Timestamp>,
-    wanted: &[pb::LabelValues],
-    left_out: &[Entry],
-) -> pb::ViewAnswer {
-    let requests = || view.root().deletes.iter().filter(|request| request.tenant == *tenant);
-    let last = range.end.saturating_sub(1);
-    let done = requests().filter(|request| !request.is_pending() && request.overlaps(range.start, last));
-    let deleted = done.map(|request| request.number).collect();
-    let is_unfolded = |entry: &Entry| entry.section.level == Level::FLUSHED;
-    let read = left_out.iter().map(|entry| (&entry.object, &entry.section, is_unfolded(entry)));
-    let known = view.sections(tenant, range);
-    let all = read.chain(known.iter().map(|known| (known.object, known.section, known.unfolded)));
-    let (sections, others): (Vec<_>, Vec<_>) = all.partition(|(_, section, _)| may_hold(section, wanted));
-    let reference = |(object, section, unfolded): (&Arc<str>, &SectionEntry, bool)| pb::SectionRef {
-        object: object.to_string(),
-        entry: section.encode_without_labels().into(),
-        unfolded,
-    };
-    // All pending requests of the tenant, regardless of the range: the caller needs them before it requests rows.
-    let deletions = requests().filter(|request| request.is_pending()).map(|request| pb::Deletion {
-        number: request.number,
-        query: request.query.clone(),
-        from_ns: request.from.0,
-        through_ns: request.through.0,
-    });
-    pb::ViewAnswer {
-        deletions: deletions.collect(),
-        deleted,
-        sections: sections.into_iter().map(reference).collect(),
-        skipped: others.len() as u64,
-        generation: view.root().generation,
-        covers: Some(pb::CommitVector::from(&view.covers())),
-    }
-}
-
-/// Whether a section may have a stream with all the `labels`.
-fn may_hold(section: &SectionEntry, wanted: &[pb::LabelValues]) -> bool {
-    wanted.iter().all(|label| label.values.iter().any(|value| section.labels.may_have(&label.name, value)))
-}
 
 /// Maps transient bucket errors to a retryable status, and damage to a final one.
 fn rpc_error(error: CatalogError) -> RpcError {

@@ -10,10 +10,10 @@ use skald_segment::{Directory, Located, SUFFIX_BYTES};
 
 use crate::{
     Shard,
-    collect::RootAge,
     content::{Content, memory_of},
     entry::Entry,
     error::CatalogError,
+    gc::RootAge,
     keys,
     page::{self, EntryTable, PageRef},
     root::Root,

@@ -10,12 +10,13 @@ use skald_blob::BlobError;
 use skald_model::{LogPosition, Timestamp, Writer};
 
 use crate::{
+    change::Change,
     client::Catalog,
     content::Content,
     error::CatalogError,
     keys,
     page::EntryTable,
-    root::{Change, CommitId, Root},
+    root::{CommitId, Root},
     seal, spill,
     view::LogObject,
 };

@@ -17,8 +17,8 @@
 //! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting objects (`compactor`).
 mod absence;
 mod audit;
+mod change;
 mod client;
-mod collect;
 mod commit;
 mod content;
 mod cursor;
@@ -26,6 +26,7 @@ mod deletes;
 mod entry;
 mod error;
 mod frame;
+mod gc;
 pub mod keys;
 mod page;
 mod plan;
@@ -39,8 +40,8 @@ mod view;
 
 pub use absence::Absence;
 pub use audit::{Checked, LiveObject, Loss, Overlap, Role, Stock, check_object};
+pub use change::Change;
 pub use client::Catalog;
-pub use collect::{GRACE, Garbage, RootAge, oldest_kept};
 pub use commit::{FlushBody, FlushOutcome, RootOutcome};
 pub use content::Content;
 pub use cursor::RootCursor;
@@ -48,13 +49,14 @@ pub use deletes::{DeleteChange, DeleteRequest};
 pub use entry::{Entry, EntryKey, KeepClass};
 pub use error::CatalogError;
 pub use frame::FormatError;
+pub use gc::{GRACE, Garbage, RootAge, oldest_kept};
 pub use keys::{SHARD_ZERO, Shard};
 pub use page::{EntryTable, PageRef, decode_page, encode_page, read_page};
 pub use plan::{
     FoldPolicy, MergeGroup, MergeJob, MergePolicy, MergeReason, TailItem, by_object, day_of, plan, plan_days,
     plan_merges, plan_moves, unnamed_bytes,
 };
-pub use root::{Change, Closed, CommitId, Root};
+pub use root::{Closed, CommitId, Root};
 pub use seal::{decode_seal, encode_seal, is_seal};
 pub use spill::{DELTA_BYTES_MAX, PAGE_BYTES_MAX, needs_spill, spill, touched_pages};
 pub use usage::Stored;

@@ -9,10 +9,12 @@ mod days;
 mod fold;
 mod merge;
 mod packs;
+mod policy;
 #[cfg(test)]
 mod simulation;
 
 pub use days::{day_of, plan_days};
 pub use fold::{FoldPolicy, TailItem, plan};
-pub use merge::{MergeGroup, MergeJob, MergePolicy, MergeReason, plan_merges};
+pub use merge::{MergeGroup, MergeJob, MergeReason, plan_merges};
 pub use packs::{by_object, plan_moves, unnamed_bytes};
+pub use policy::MergePolicy;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use super::Violations;
 use crate::{
-    forgetting::{self, DELETE_SETTLE, Erasure},
+    removal::{self, DELETE_SETTLE, Erasure},
     rows::Row,
     world::{GRACE, Told},
 };
@@ -46,7 +46,7 @@ impl Reads {
         let mut times: BTreeMap<u64, (usize, Row)> = BTreeMap::new();
         answer.rows.iter().for_each(|row| times.entry(row.id).or_insert((0, *row)).0 += 1);
         let hidden = |row: &Row| erasures.iter().any(|e| e.may_hide(row, begun, ended, VIEW_AGE_MAX_NS));
-        let may_miss = |row: &Row| forgetting::is_expired(row, ended) || hidden(row);
+        let may_miss = |row: &Row| removal::is_expired(row, ended) || hidden(row);
         let missing: Vec<u64> =
             due.iter().filter(|row| !times.contains_key(&row.id) && !may_miss(row)).map(|row| row.id).collect();
         if !missing.is_empty() {
@@ -59,7 +59,7 @@ impl Reads {
             if ledger.get(&id).is_none_or(|told| told.row.tenant != row.tenant) {
                 self.violations.add("ExactlyOnceRead", || format!("query {query} returns row {id}, not asked for"));
             }
-            if forgetting::is_expired(&row, begun) {
+            if removal::is_expired(&row, begun) {
                 self.violations
                     .add("RetentionIsExact", || format!("query {query} returns row {id}, which has expired"));
             }

@@ -13,7 +13,7 @@ use skald_segment::{Directory, Located, SectionEntry};
 
 use super::{Violations, watch::Objects};
 use crate::{
-    forgetting::{self, CANCEL_PERIOD, Victims},
+    removal::{self, CANCEL_PERIOD, Victims},
     rows::{self, Row, Section},
 };
 
@@ -46,7 +46,7 @@ pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_m
             violations.add("WindowNeverCrossed", || format!("root {generation}: {key}"));
         }
         let rows = &section(objects, entry).rows;
-        if rows.iter().any(|row| forgetting::class(row) != forgetting::class(&rows[0])) {
+        if rows.iter().any(|row| removal::class(row) != removal::class(&rows[0])) {
             violations.add("ClassIsUniform", || format!("root {generation}: {key} expires in parts"));
         }
         new.extend(rows.iter().map(|row| row.id));
@@ -62,13 +62,13 @@ pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_m
         for entry in next.entries() {
             section(objects, entry).rows.iter().for_each(|row| _ = gone.remove(&row.id));
         }
-        forgotten(next, base, gone.into_values(), now_ms, violations);
+        check_dropped(next, base, gone.into_values(), now_ms, violations);
     }
 }
 
 /// Checks the rows that are in `base` but not in `next`. Each must have expired or been deleted, and the delete
 /// requests must count the deleted ones.
-fn forgotten(
+fn check_dropped(
     next: &Content,
     base: &Content,
     gone: impl Iterator<Item = Row>,
@@ -78,7 +78,7 @@ fn forgotten(
     let generation = next.root().generation;
     let requests = &base.root().deletes;
     let mut deleted = 0;
-    for row in gone.filter(|row| !forgetting::is_expired(row, now_ms * 1_000_000)) {
+    for row in gone.filter(|row| !removal::is_expired(row, now_ms * 1_000_000)) {
         if !requests.iter().any(|request| is_deleted(&row, request, now_ms)) {
             violations.add("SwapIsAtomic", || format!("root {generation} loses {row:?}"));
         }

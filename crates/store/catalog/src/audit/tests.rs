@@ -1,10 +1,10 @@
+use bytes::Bytes;
 use skald_blob::{BlobStore, MemoryStore};
 use skald_model::Timestamp;
 
 use super::*;
 use crate::{
-    encode_seal,
-    root::{Change, CommitId},
+    Change, CommitId, encode_seal,
     samples::{entry, section, vector, writer},
 };
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skald_model::Timestamp;
 use skald_segment::{SectionEntry, SectionKey};
 
-use crate::{entry::Entry, plan::MergePolicy};
+use crate::{entry::Entry, plan::policy::MergePolicy};
 
 /// Length of the longest window. Small sections of such a window are not merged further.
 pub(super) const DAY_NS: i64 = 86_400 * 1_000_000_000;

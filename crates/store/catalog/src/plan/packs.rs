@@ -10,7 +10,10 @@ use skald_model::Timestamp;
 use crate::{
     entry::Entry,
     keys,
-    plan::{MergeGroup, MergeJob, MergePolicy, MergeReason},
+    plan::{
+        merge::{MergeGroup, MergeJob, MergeReason},
+        policy::MergePolicy,
+    },
 };
 
 /// Bytes before the first section of an object.

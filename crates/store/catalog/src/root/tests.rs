@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::{
-    encode_page,
+    Change, Content, DeleteChange, FormatError, encode_page,
     entry::KeepClass,
     samples::{entry, section, tenant, vector, writer},
 };

@@ -4,10 +4,10 @@
 use skald_catalog::{Entry, Stock};
 
 use super::{Violations, watch::Watch};
-use crate::forgetting::{self, Erasure};
+use crate::removal::{self, Erasure};
 
 /// Checks a bucket that has been idle for longer than the grace period, and its audit `stock`.
-pub(crate) fn forgotten(watch: &mut Watch, stock: &Stock, erasures: &[Erasure], now_ns: i64) {
+pub(crate) fn check_cleanup(watch: &mut Watch, stock: &Stock, erasures: &[Erasure], now_ns: i64) {
     let mut violations = Violations::default();
     if let Some(key) = watch.garbage().next() {
         violations.add("GarbageIsGone", || format!("{key} stays for ever"));
@@ -36,7 +36,7 @@ pub(crate) fn forgotten(watch: &mut Watch, stock: &Stock, erasures: &[Erasure], 
     // Sections expire only as a whole.
     let mut expired = |entry: &Entry| {
         let rows = watch.rows(&entry.object, &entry.section);
-        rows.is_some_and(|section| section.rows.iter().all(|row| forgetting::is_expired(row, now_ns)))
+        rows.is_some_and(|section| section.rows.iter().all(|row| removal::is_expired(row, now_ns)))
     };
     if let Some(entry) = newest.entries().find(|entry| expired(entry)) {
         violations.add("ExpiredIsGone", || format!("root {} still names {}", root.generation, entry.section.key));

@@ -7,13 +7,13 @@ use skald_compactor::Compactor;
 use tower::ServiceExt;
 
 use crate::{
-    forgetting::{CANCEL_PERIOD, Erasure, Victims},
+    removal::{CANCEL_PERIOD, Erasure, Victims},
     rows::{STREAMS, TENANTS},
     world::{COMPACTORS, World},
 };
 
 /// Makes delete requests throughout the history.
-pub(crate) async fn eraser(world: Rc<World>) {
+pub(crate) async fn deleter(world: Rc<World>) {
     while !world.over.get() {
         world.idle(1_500..10_000).await;
         if let Some(compactor) = any_compactor(&world) {

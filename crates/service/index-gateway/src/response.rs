@@ -1,0 +1,52 @@
+//! Builds the response to a view request: the tenant's matching sections and delete requests. No I/O.
+
+use std::{ops::Range, sync::Arc};
+
+use skald_catalog::{Entry, View};
+use skald_model::{TenantId, Timestamp};
+use skald_segment::{Level, SectionEntry};
+use skald_wire::pb;
+
+/// Builds the response for streams with the given `labels`, from `view` and the sections that it has `left_out`.
+pub(crate) fn build_response(
+    view: &View,
+    tenant: &TenantId,
+    range: Range<Timestamp>,
+    wanted: &[pb::LabelValues],
+    left_out: &[Entry],
+) -> pb::ViewAnswer {
+    let requests = || view.root().deletes.iter().filter(|request| request.tenant == *tenant);
+    let last = range.end.saturating_sub(1);
+    let done = requests().filter(|request| !request.is_pending() && request.overlaps(range.start, last));
+    let deleted = done.map(|request| request.number).collect();
+    let is_unfolded = |entry: &Entry| entry.section.level == Level::FLUSHED;
+    let read = left_out.iter().map(|entry| (&entry.object, &entry.section, is_unfolded(entry)));
+    let known = view.sections(tenant, range);
+    let all = read.chain(known.iter().map(|known| (known.object, known.section, known.unfolded)));
+    let (sections, others): (Vec<_>, Vec<_>) = all.partition(|(_, section, _)| may_hold(section, wanted));
+    let reference = |(object, section, unfolded): (&Arc<str>, &SectionEntry, bool)| pb::SectionRef {
+        object: object.to_string(),
+        entry: section.encode_without_labels().into(),
+        unfolded,
+    };
+    // All pending requests of the tenant, regardless of the range: the caller needs them before it requests rows.
+    let deletions = requests().filter(|request| request.is_pending()).map(|request| pb::Deletion {
+        number: request.number,
+        query: request.query.clone(),
+        from_ns: request.from.0,
+        through_ns: request.through.0,
+    });
+    pb::ViewAnswer {
+        deletions: deletions.collect(),
+        deleted,
+        sections: sections.into_iter().map(reference).collect(),
+        skipped: others.len() as u64,
+        generation: view.root().generation,
+        covers: Some(pb::CommitVector::from(&view.covers())),
+    }
+}
+
+/// Whether a section may have a stream with all the `labels`.
+fn may_hold(section: &SectionEntry, wanted: &[pb::LabelValues]) -> bool {
+    wanted.iter().all(|label| label.values.iter().any(|value| section.labels.may_have(&label.name, value)))
+}

@@ -1,0 +1,69 @@
+//! Checks a single object against the entries that reference it.
+
+use bytes::Bytes;
+use skald_segment::{Directory, Located, SectionEntry, verify};
+
+use crate::{client::Catalog, error::CatalogError, seal, view::LogObject};
+
+/// An object that readers need, and the sections that they expect in it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LiveObject {
+    /// Its key.
+    pub key: String,
+    /// Its size in bytes.
+    pub size: u64,
+    /// The sections that the root references. Empty for a flushed object, which has only its own directory.
+    pub sections: Vec<SectionEntry>,
+}
+
+/// Result of checking one object.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Checked {
+    /// Rows that can be read.
+    pub rows: u64,
+    /// All faults found.
+    pub faults: Vec<String>,
+}
+
+impl Catalog {
+    /// Reads the footer of `live` and compares its directory with the root's entries. The row count comes from the
+    /// directory. Returns `None` if the object does not exist.
+    ///
+    /// # Errors
+    /// If the bucket fails.
+    pub async fn check_end(&self, live: &LiveObject) -> Result<Option<Checked>, CatalogError> {
+        let fault = match self.end_of(&live.key).await {
+            Ok(None) => return Ok(None),
+            Ok(Some(LogObject::Seal)) => return Ok(Some(Checked::default())),
+            Ok(Some(LogObject::Flushed(directory))) => {
+                let rows = directory.sections.iter().map(|section| section.rows).sum();
+                return Ok(Some(Checked { rows, faults: strange_sections(live, &directory) }));
+            }
+            Err(CatalogError::Segment { source, .. }) => source.to_string(),
+            Err(CatalogError::Format { source, .. }) => source.to_string(),
+            Err(error) => return Err(error),
+        };
+        Ok(Some(Checked { rows: 0, faults: vec![fault] }))
+    }
+}
+
+/// Verifies `body`, the bytes of `live`: every checksum, every page, and the presence of the sections that the root
+/// references. Blocks while it decodes.
+pub fn check_object(live: &LiveObject, body: &Bytes) -> Checked {
+    if seal::is_seal(body) {
+        let faults = seal::decode_seal(body).err().map(|error| error.to_string());
+        return Checked { rows: 0, faults: faults.into_iter().collect() };
+    }
+    let found = verify(body);
+    let mut faults: Vec<String> = found.faults.iter().map(ToString::to_string).collect();
+    if let Ok(Located::Directory(directory)) = Directory::locate(body, body.len() as u64) {
+        faults.extend(strange_sections(live, &directory));
+    }
+    Checked { rows: found.rows, faults }
+}
+
+/// Reports the sections that the root references but the object's directory lacks.
+fn strange_sections(live: &LiveObject, directory: &Directory) -> Vec<String> {
+    let strange = live.sections.iter().filter(|section| !directory.sections.contains(section));
+    strange.map(|section| format!("the root names section {}, which it does not hold", section.key)).collect()
+}

@@ -1,0 +1,82 @@
+//! Changes to a root: applying one, and checking it for conflicts with concurrent commits.
+
+use skald_model::{CommitVector, Timestamp, Writer};
+
+use crate::{
+    content::Content,
+    deletes::{self, DeleteChange},
+    entry::{Entry, EntryKey},
+    root::{CommitId, Root},
+};
+
+/// The changes that one commit makes.
+#[derive(Clone, Debug, Default)]
+pub struct Change {
+    /// New consumed positions. Other writers keep theirs.
+    pub consumed: CommitVector,
+    /// Writers whose SEAL lies within `consumed`.
+    pub ended: Vec<Writer>,
+    /// Entries to add.
+    pub added: Vec<Entry>,
+    /// Entries to remove.
+    pub removed: Vec<EntryKey>,
+    /// New orphan floor. Older unreferenced objects are about to be deleted.
+    pub orphan_floor: Option<Timestamp>,
+    /// Positions up to which the logs have been deleted.
+    pub collected: CommitVector,
+    /// Changes to the delete requests, applied in order.
+    pub deletes: Vec<DeleteChange>,
+}
+
+impl Change {
+    /// Whether this change, prepared on `prepared`, may be committed on `newest`.
+    ///
+    /// It may if the commits in between took none of its inputs, cancelled no delete request that it applied, and ran
+    /// no garbage collection, which could have deleted its unreferenced output.
+    pub fn still_fits(&self, prepared: &Root, newest: &Content) -> bool {
+        let root = newest.root();
+        // A finished request matches fewer rows than a pending one, so the state must be unchanged.
+        let state = |root: &Root, number| root.deletes.iter().find(|r| r.number == number).map(|r| r.is_pending());
+        let holds = |change: &DeleteChange| match change {
+            DeleteChange::Removed { number, .. } => state(root, *number) == state(prepared, *number),
+            // The check that no rows are left held only for the sections of `prepared`.
+            DeleteChange::Finish { .. } => false,
+            DeleteChange::Add(_) | DeleteChange::Forget(_) => true,
+        };
+        root.orphan_floor == prepared.orphan_floor
+            && self.deletes.iter().all(holds)
+            && self.consumed.iter().all(|(writer, _)| root.consumed.get(writer) == prepared.consumed.get(writer))
+            && self.removed.iter().all(|key| newest.contains(key))
+    }
+}
+
+impl Root {
+    /// Applies `change` and returns the next generation.
+    pub fn successor(&self, commit: CommitId, created_at: Timestamp, change: Change) -> Self {
+        let mut next = self.clone();
+        next.generation += 1;
+        next.parent = self.commit;
+        next.commit = commit;
+        next.created_at = created_at;
+        next.consumed.merge(&change.consumed);
+        next.ended.extend(change.ended);
+        if let Some(floor) = change.orphan_floor {
+            // Raise it even if the clock went back, because commits prepared earlier must see a change.
+            next.orphan_floor = floor.max(next.orphan_floor.saturating_add(1));
+        }
+        next.collected.merge(&change.collected);
+        deletes::apply(&mut next.deletes, change.deletes, next.generation);
+        for key in change.removed {
+            match next.added.binary_search_by(|entry| entry.key().cmp(&key)) {
+                Ok(at) => {
+                    next.added.remove(at);
+                }
+                Err(_) => next.removed.push(key),
+            }
+        }
+        next.added.extend(change.added);
+        next.added.sort_by_cached_key(Entry::key);
+        next.removed.sort();
+        next
+    }
+}

@@ -1,0 +1,53 @@
+//! The merge policy, shared by the plans for merges, days and moves.
+
+use std::time::Duration;
+
+/// Thresholds and limits of merges.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MergePolicy {
+    /// Time after its end at which a window is closed. Most stragglers arrive by then and are written only once. Until
+    /// then, the window's latest rows are spread over several runs.
+    pub close_grace: Duration,
+    /// Time after its end at which a day is merged into one window.
+    pub promote_grace: Duration,
+    /// A day is merged only if its windows average fewer stored bytes than this. Each level writes every byte once
+    /// more, and large windows gain nothing from it.
+    pub promote_bytes_max: u64,
+    /// Number of small runs at which those of an open window are merged. Queries for recent rows open them all.
+    pub open_runs_max: usize,
+    /// Stored bytes below which a run is small.
+    pub open_run_bytes_max: u64,
+    /// Approximate maximum time that late runs wait to be batched, since each late job reads parts of the window's run.
+    /// Until then, counting over the window reads rows.
+    pub late_age: Duration,
+    /// Number of late pieces in one window at which they are merged with each other.
+    pub late_pieces_max: usize,
+    /// Runs smaller than the window's run by this factor count as late, and do not cause it to be rewritten.
+    pub late_factor: u64,
+    /// Age of a mostly dead object at which its live sections are moved. By then its day has been merged, which removes
+    /// most of them anyway.
+    pub move_age: Duration,
+    /// Limit on the stored bytes of one job, and on the size of a merged run. Bounds the work lost with a job and the
+    /// time that folds wait (ten GB of lines take a minute and a half).
+    pub job_bytes_max: u64,
+    /// Limit on the sections of one job.
+    pub job_sections_max: usize,
+}
+
+impl Default for MergePolicy {
+    fn default() -> Self {
+        Self {
+            close_grace: Duration::from_secs(15 * 60),
+            promote_grace: Duration::from_secs(2 * 3600),
+            promote_bytes_max: 256 << 20,
+            open_runs_max: 8,
+            open_run_bytes_max: 4 << 20,
+            late_age: Duration::from_secs(3600),
+            late_pieces_max: 8,
+            late_factor: 10,
+            move_age: Duration::from_secs(28 * 3600),
+            job_bytes_max: 2 << 30,
+            job_sections_max: 4096,
+        }
+    }
+}
