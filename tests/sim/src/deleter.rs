@@ -1,8 +1,9 @@
 //! Clients of the delete API, which make delete requests and cancel some of them.
 
-use std::{fmt::Write as _, rc::Rc, sync::Arc};
+use std::{rc::Rc, sync::Arc};
 
 use axum::{body::Body, http::Request};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use skald_compactor::Compactor;
 use tower::ServiceExt;
 
@@ -39,7 +40,7 @@ async fn erase(world: &World, compactor: &Arc<Compactor>) {
         erasures.push(Erasure { tenant, victims, from, asked, id: None, taken: None, recalled: None, void: None });
         erasures.len() - 1
     };
-    let query = escaped(&victims.query());
+    let query = utf8_percent_encode(&victims.query(), NON_ALPHANUMERIC).to_string();
     let id = call(compactor, "POST", tenant, &format!("query={query}&start={from_s}")).await;
     world.tell(|| format!("delete request {number} of tenant {tenant}, {victims:?}: {id:?}"));
     let Some(id) = id else { return };
@@ -75,12 +76,4 @@ async fn call(compactor: &Arc<Compactor>, method: &str, tenant: usize, query: &s
     let response = compactor.router().oneshot(request).await.expect("routes do not fail");
     let id = response.headers().get("x-delete-request-id").and_then(|id| id.to_str().ok()).unwrap_or_default();
     response.status().is_success().then(|| id.to_owned())
-}
-
-fn escaped(text: &str) -> String {
-    let mut out = String::new();
-    for byte in text.bytes() {
-        write!(out, "%{byte:02X}").expect("writing to a String does not fail");
-    }
-    out
 }

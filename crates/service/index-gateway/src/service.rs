@@ -12,7 +12,7 @@ use skald_blob::BlobStore;
 use skald_catalog::{Catalog, CatalogError, LogObject, SHARD_ZERO, View};
 use skald_model::{CommitVector, LogPosition, TenantId, Timestamp, Writer};
 use skald_ring::Rings;
-use skald_runtime::MonotonicClock;
+use skald_runtime::{Backoff, MonotonicClock, blocking};
 use skald_segment::Directory;
 use skald_wire::{
     RpcError,
@@ -135,7 +135,7 @@ impl IndexGateway {
         if values <= VALUES_IN_PLACE {
             return Ok(work());
         }
-        tokio::task::spawn_blocking(work).await.map_err(|error| RpcError::Internal(error.to_string()))
+        blocking(work).await.map_err(|error| RpcError::Internal(error.to_string()))
     }
 }
 
@@ -191,7 +191,7 @@ impl UsageApi for IndexGateway {
 
 /// Reads the catalog, retrying with backoff until it succeeds.
 async fn open(parts: &GatewayParts, metrics: &GatewayMetrics, opening: &watch::Sender<Opened>) -> Arc<ShardReader> {
-    let mut pause = OPEN_PAUSE_MIN;
+    let mut backoff = Backoff::new(OPEN_PAUSE_MIN, OPEN_PAUSE_MAX);
     loop {
         let catalog = Catalog::new(parts.store.clone(), SHARD_ZERO).within(parts.config.entry_bytes_max);
         let error = match ShardReader::open(catalog, parts.clock.clone(), &parts.config, metrics.clone()).await {
@@ -199,10 +199,10 @@ async fn open(parts: &GatewayParts, metrics: &GatewayMetrics, opening: &watch::S
             Err(error) => error,
         };
         metrics.background_failures.inc();
+        let pause = backoff.next_delay();
         tracing::warn!(%error, again_in = ?pause, "the catalog cannot be read");
         opening.send_replace(Opened::Not(format!("the catalog cannot be read: {error}")));
         tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(OPEN_PAUSE_MAX);
     }
 }
 
