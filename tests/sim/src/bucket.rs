@@ -83,7 +83,7 @@ pub(crate) struct Link {
 }
 
 /// Interval at which a request checks whether its stalled process has resumed.
-const AWAKE_LOOK: Duration = Duration::from_millis(50);
+const STALL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// One process's access to the bucket.
 pub(crate) struct Access {
@@ -97,7 +97,7 @@ impl Access {
     async fn reach(&self, key: &str) -> Result<&Arc<dyn BlobStore>, BlobError> {
         // One timer for each request, so that they go out in the same order in every run.
         while self.link.halted.load(Relaxed) {
-            tokio::time::sleep(AWAKE_LOOK).await;
+            tokio::time::sleep(STALL_POLL_INTERVAL).await;
         }
         if self.link.cut.load(Relaxed) {
             return Err(BlobError::Unavailable { key: key.to_owned(), reason: "cut off".to_owned() });

@@ -11,21 +11,21 @@ use crate::{
 };
 
 /// Makes one ingester after another fail and recover.
-pub(crate) async fn ingester_troubles(world: Rc<World>) {
+pub(crate) async fn ingester_faults(world: Rc<World>) {
     while !world.over.get() {
         world.idle(300..3_000).await;
-        let i = world.dice(INGESTERS as u64) as usize;
+        let i = world.random_below(INGESTERS as u64) as usize;
         if world.over.get() || !world.ingesters[i].borrow().may_fail() {
             continue;
         }
-        match world.dice(10) {
+        match world.random_below(10) {
             0..4 => {
                 world.ingesters[i].borrow_mut().crash();
-                world.tell(|| format!("{} dies", member::id(i)));
+                world.trace(|| format!("{} dies", member::id(i)));
                 lose_disk(&world, i);
                 // Some stay down long enough to be forgotten and, with replicas, until they no longer count as missing.
                 let forgets = world.ring.tolerated_failures() > 0;
-                let away = match world.dice(10) {
+                let away = match world.random_below(10) {
                     0 if forgets => 12_000..20_000,
                     0..3 => 6_000..11_000,
                     _ => 100..3_000,
@@ -46,8 +46,8 @@ pub(crate) async fn ingester_troubles(world: Rc<World>) {
             // then.
             _ => {
                 world.ingesters[i].borrow_mut().steady = true;
-                world.news.gossip.forget(INGESTER_RING, &member::id(i));
-                world.tell(|| format!("{} is forgotten", member::id(i)));
+                world.network.gossip.forget(INGESTER_RING, &member::id(i));
+                world.trace(|| format!("{} is forgotten", member::id(i)));
                 tokio::time::sleep(HEARTBEAT + Duration::from_millis(LAG_MAX_MS)).await;
                 world.ingesters[i].borrow_mut().steady = false;
             }
@@ -60,15 +60,15 @@ fn lose_disk(world: &World, i: usize) {
     if world.ring.tolerated_failures() > world.disks_lost.get() && world.chance(5) {
         world.disks_lost.set(1);
         world.ingesters[i].borrow_mut().replace_disk();
-        world.tell(|| format!("{} loses its disk", member::id(i)));
+        world.trace(|| format!("{} loses its disk", member::id(i)));
     }
 }
 
 /// Restarts and disconnects gateways. Some stay disconnected until their view is too old for stepping.
-pub(crate) async fn gateway_troubles(world: Rc<World>) {
+pub(crate) async fn gateway_faults(world: Rc<World>) {
     while !world.over.get() {
         world.idle(1_000..5_000).await;
-        let i = world.dice(GATEWAYS as u64) as usize;
+        let i = world.random_below(GATEWAYS as u64) as usize;
         if world.chance(40) {
             world.start_gateway(i).await;
         } else {
@@ -81,16 +81,16 @@ pub(crate) async fn gateway_troubles(world: Rc<World>) {
 
 /// Interrupts compactors at random points. Some stall and resume, perhaps with a long outdated commit. The others are
 /// killed and restarted.
-pub(crate) async fn compactor_troubles(world: Rc<World>) {
+pub(crate) async fn compactor_faults(world: Rc<World>) {
     while !world.over.get() {
         world.idle(500..6_000).await;
-        let i = world.dice(COMPACTORS as u64) as usize;
+        let i = world.random_below(COMPACTORS as u64) as usize;
         if world.chance(35) {
             world.services.halt_compactor(i, true);
-            world.tell(|| format!("compactor {i} stands still"));
+            world.trace(|| format!("compactor {i} stands still"));
             world.idle(500..11_000).await;
             world.services.halt_compactor(i, false);
-            world.tell(|| format!("compactor {i} goes on"));
+            world.trace(|| format!("compactor {i} goes on"));
             continue;
         }
         world.services.kill_compactor(i).await;

@@ -17,7 +17,7 @@ mod watch;
 use std::collections::BTreeMap;
 
 pub(crate) use cleanup::check_cleanup;
-pub(crate) use reads::Answer;
+pub(crate) use reads::QueryResult;
 pub(crate) use watch::Watch;
 
 use self::{covers::Covers, quiet::Quiet, reads::Reads};

@@ -8,7 +8,7 @@ use crate::{
     gossip::Listener,
     member,
     rows::{Row, STREAMS, TENANTS},
-    world::{Told, World},
+    world::{LedgerEntry, World},
 };
 
 /// Pushes rows throughout the history.
@@ -18,39 +18,39 @@ pub(crate) async fn pusher(world: Rc<World>) {
         world.idle(20..250).await;
         id += 1;
         // Most rows are current, and some are hours or weeks late. Equal timestamps are common.
-        let hours = match world.dice(100) {
-            0..10 => 1 + world.dice(5),
-            10..14 => 24 * [2, 9, 20][world.dice(3) as usize] + 2 * world.dice(3),
+        let hours = match world.random_below(100) {
+            0..10 => 1 + world.random_below(5),
+            10..14 => 24 * [2, 9, 20][world.random_below(3) as usize] + 2 * world.random_below(3),
             _ => 0,
         };
         let age = 3600 * hours as i64;
         let timestamp = (world.time.now_ns() / 1_000_000_000 - age) * 1_000_000_000;
         let mut row = Row {
             id,
-            tenant: world.dice(TENANTS.len() as u64) as usize,
-            stream: world.dice(STREAMS.into()) as u8,
+            tenant: world.random_below(TENANTS.len() as u64) as usize,
+            stream: world.random_below(STREAMS.into()) as u8,
             timestamp,
             arrival: world.time.now_ns() as u64,
         };
-        world.ledger.borrow_mut().insert(id, Told { row, acknowledged: false });
+        world.ledger.borrow_mut().insert(id, LedgerEntry { row, acknowledged: false });
         let mut acknowledged = push(&world, row);
         if !acknowledged && world.chance(70) {
             row.arrival += 1_000_000;
             acknowledged = push(&world, row);
         }
-        world.ledger.borrow_mut().insert(id, Told { row, acknowledged });
+        world.ledger.borrow_mut().insert(id, LedgerEntry { row, acknowledged });
     }
 }
 
 /// Pushes a row once, and returns whether a quorum accepted it.
 fn push(world: &Rc<World>, row: Row) -> bool {
-    let rings = world.news.heard_by(Listener::Distributor);
+    let rings = world.network.seen_by(Listener::Distributor);
     let view = RingView::new(&rings, INGESTER_RING, world.time.now_ms(), &world.ring);
     let Ok(replicas) = view.replicas_for_write(row.ring_token()) else { return false };
     let mut tracker = replicas.tracker();
     for target in &replicas.targets {
         let i = member::number(&target.id);
-        let answered = match world.dice(100) {
+        let responded = match world.random_below(100) {
             // The request is lost.
             0..4 => false,
             // The response is lost.
@@ -63,15 +63,15 @@ fn push(world: &Rc<World>, row: Row) -> bool {
                 let world = world.clone();
                 tokio::task::spawn_local(async move {
                     world.idle(100..2_000).await;
-                    let taken = world.ingesters[i].borrow_mut().take(row);
-                    world.tell(|| format!("row {} reaches {} late: {taken}", row.id, member::id(i)));
+                    let accepted = world.ingesters[i].borrow_mut().take(row);
+                    world.trace(|| format!("row {} reaches {} late: {accepted}", row.id, member::id(i)));
                 });
                 false
             }
             _ => world.ingesters[i].borrow_mut().take(row),
         };
-        world.tell(|| format!("row {} to {}: {answered}", row.id, target.id));
-        if answered {
+        world.trace(|| format!("row {} to {}: {responded}", row.id, target.id));
+        if responded {
             tracker.success()
         } else {
             tracker.failure()

@@ -37,12 +37,12 @@ impl Listener {
 }
 
 /// The gossip state and its listeners.
-pub(crate) struct News {
+pub(crate) struct GossipNetwork {
     pub(crate) gossip: Gossip,
     listeners: Vec<watch::Sender<Arc<Rings>>>,
 }
 
-impl News {
+impl GossipNetwork {
     pub(crate) fn new(gossip: Gossip) -> Self {
         let listeners = (0..GATEWAYS + COMPACTORS + 2).map(|_| watch::Sender::new(Arc::default())).collect();
         Self { gossip, listeners }
@@ -53,16 +53,16 @@ impl News {
     }
 
     /// The rings as `listener` last saw them.
-    pub(crate) fn heard_by(&self, listener: Listener) -> Arc<Rings> {
+    pub(crate) fn seen_by(&self, listener: Listener) -> Arc<Rings> {
         self.listeners[listener.number()].borrow().clone()
     }
 
     /// Brings one listener up to date.
     fn deliver(&self, number: usize) {
         let newest = self.gossip.snapshot();
-        self.listeners[number].send_if_modified(|known| {
-            let changed = !Arc::ptr_eq(known, &newest);
-            *known = newest;
+        self.listeners[number].send_if_modified(|current| {
+            let changed = !Arc::ptr_eq(current, &newest);
+            *current = newest;
             changed
         });
     }
@@ -80,9 +80,9 @@ pub(crate) fn spread(world: &Rc<World>) -> Vec<tokio::task::JoinHandle<()>> {
         tokio::task::spawn_local(async move {
             while !world.over.get() {
                 world.idle(50..LAG_MAX_MS).await;
-                world.news.deliver(number);
+                world.network.deliver(number);
             }
         })
     };
-    (0..world.news.listeners.len()).map(listener).collect()
+    (0..world.network.listeners.len()).map(listener).collect()
 }

@@ -23,13 +23,13 @@ use crate::{
 };
 
 /// Duration of the fault phase, in virtual time. Recovery follows.
-const TROUBLE: Duration = Duration::from_secs(30);
+const FAULT_PHASE: Duration = Duration::from_secs(30);
 
 /// Timeout for the recovery, in virtual time.
 const RECOVERY_MAX: Duration = Duration::from_secs(600);
 
 /// Maximum time that pushes and gossip are in flight.
-const UNDER_WAY_MAX: Duration = Duration::from_secs(3);
+const IN_FLIGHT_MAX: Duration = Duration::from_secs(3);
 
 /// Flush rounds after the fault phase. Each ingester needs two: one for a frozen object, one for the rest.
 const RECOVERY_ROUNDS: usize = 4;
@@ -39,7 +39,7 @@ const FOLDS_MAX: usize = 5;
 
 /// Garbage collections, a grace period apart, that delete all garbage. The first deletes the objects that the last
 /// roots dropped, the second the roots.
-const COLLECTIONS: usize = 2;
+const GC_ROUNDS: usize = 2;
 
 /// Event counts of a history, which show that it exercised the protocol.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub struct Summary {
     /// Flushes that found their log sealed.
     pub fenced: usize,
     /// Forgotten ingesters whose logs were sealed during their absence.
-    pub written_off: usize,
+    pub marked_sealed: usize,
     /// Flushed objects deleted.
     pub collected: u64,
     /// Rows removed by delete requests.
@@ -66,16 +66,16 @@ pub struct Summary {
 
 /// Runs the history of `seed`, and returns its event counts and the invariants that it violated. `verbose` prints each
 /// event to standard output.
-pub fn run(seed: u64, variant: Variant, aloud: bool) -> (Summary, Violations) {
+pub fn run(seed: u64, variant: Variant, verbose: bool) -> (Summary, Violations) {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = runtime.expect("a runtime without I/O needs nothing from the system");
     // Work on other threads would make the order of events depend on the scheduler.
     let _inline = InlineBlocking::enter();
-    LocalSet::new().block_on(&runtime, history(seed, variant, aloud))
+    LocalSet::new().block_on(&runtime, history(seed, variant, verbose))
 }
 
-async fn history(seed: u64, variant: Variant, aloud: bool) -> (Summary, Violations) {
-    let world = World::new(seed, variant, aloud);
+async fn history(seed: u64, variant: Variant, verbose: bool) -> (Summary, Violations) {
+    let world = World::new(seed, variant, verbose);
     for i in 0..INGESTERS {
         spawn_local({
             let world = world.clone();
@@ -92,19 +92,19 @@ async fn history(seed: u64, variant: Variant, aloud: bool) -> (Summary, Violatio
         spawn_local(client::pusher(world.clone())),
         spawn_local(reader::querier(world.clone())),
         spawn_local(reader::querier(world.clone())),
-        spawn_local(chaos::ingester_troubles(world.clone())),
-        spawn_local(chaos::ingester_troubles(world.clone())),
-        spawn_local(chaos::gateway_troubles(world.clone())),
-        spawn_local(chaos::compactor_troubles(world.clone())),
+        spawn_local(chaos::ingester_faults(world.clone())),
+        spawn_local(chaos::ingester_faults(world.clone())),
+        spawn_local(chaos::gateway_faults(world.clone())),
+        spawn_local(chaos::compactor_faults(world.clone())),
         spawn_local(deleter::deleter(world.clone())),
         spawn_local(chaos::late_landings(world.clone())),
     ]);
     if variant == Variant::DeleteBeforeCommit {
         actors.push(spawn_local(unfenced_gc::collector(world.clone())));
     }
-    tokio::time::sleep(TROUBLE).await;
+    tokio::time::sleep(FAULT_PHASE).await;
     world.over.set(true);
-    world.tell(|| "nothing goes wrong any more".to_owned());
+    world.trace(|| "nothing goes wrong any more".to_owned());
     let rest = async {
         for actor in actors {
             actor.await.expect("an actor panicked");
@@ -122,7 +122,7 @@ async fn history(seed: u64, variant: Variant, aloud: bool) -> (Summary, Violatio
 async fn recover(world: &Rc<World>) {
     world.faults.set_plan(FaultPlan::default());
     world.faults.land_late().await;
-    tokio::time::sleep(UNDER_WAY_MAX).await;
+    tokio::time::sleep(IN_FLIGHT_MAX).await;
     for i in 0..INGESTERS {
         if world.ingesters[i].borrow().phase != Phase::Serving {
             member::start(world, i).await;
@@ -133,13 +133,13 @@ async fn recover(world: &Rc<World>) {
             ingester::flush(world, i).await;
         }
     }
-    world.news.deliver_all();
+    world.network.deliver_all();
     let unflushed = world.ingesters.iter().filter(|i| !i.borrow().holds_nothing()).count();
     world.checks.borrow_mut().quiet.flushed(unflushed);
     query_everything(world).await;
     fold_everything(world).await;
     query_everything(world).await;
-    forget(world).await;
+    expire_and_gc(world).await;
     world.services.kill_compactor(0).await;
     query_everything(world).await;
 }
@@ -156,14 +156,14 @@ async fn fold_everything(world: &World) {
 }
 
 /// Waits for expiry and garbage collection to finish, then checks for leftovers.
-async fn forget(world: &Rc<World>) {
+async fn expire_and_gc(world: &Rc<World>) {
     // One compactor is enough for an idle shard.
     for i in 1..COMPACTORS {
         world.services.kill_compactor(i).await;
     }
     tokio::time::sleep(EXPIRY_MAX).await;
     fold_everything(world).await;
-    for _ in 0..COLLECTIONS {
+    for _ in 0..GC_ROUNDS {
         tokio::time::sleep(GRACE + Duration::from_secs(1)).await;
         fold_everything(world).await;
     }
@@ -171,7 +171,7 @@ async fn forget(world: &Rc<World>) {
     match world.catalog.take_stock(GRACE).await {
         Ok(stock) => {
             let now_ns = world.time.now_ns();
-            checkers::check_cleanup(&mut world.watch.lock(), &stock, &world.erasures.borrow(), now_ns);
+            checkers::check_cleanup(&mut world.watch.lock(), &stock, &world.deletes.borrow(), now_ns);
         }
         Err(error) => world.watch.lock().violations.add("LiveIsPresent", || error.to_string()),
     }
@@ -192,14 +192,14 @@ fn verdict(world: &World) -> (Summary, Violations) {
     let mut violations = watch.violations.clone();
     checks.violations().for_each(|found| violations.merge(found));
     let root = watch.newest().root().clone();
-    let acknowledged = world.ledger.borrow().values().filter(|told| told.acknowledged).count();
+    let acknowledged = world.ledger.borrow().values().filter(|entry| entry.acknowledged).count();
     let summary = Summary {
         acknowledged,
         reads: checks.reads.count(),
         generations: root.generation,
         pages: root.pages.len(),
         fenced: checks.fenced,
-        written_off: watch.times_written_off(),
+        marked_sealed: watch.marked_sealed_count(),
         collected: root.collected.iter().map(|(_, seq)| seq).sum(),
         deleted: root.deletes.iter().map(|request| request.rows).sum(),
         requests: world.metered.stats().requests(),

@@ -46,7 +46,7 @@ pub(crate) struct Ingester {
     pub(crate) steady: bool,
     pub(crate) lifecycler: Option<Rc<Lifecycler>>,
     /// Number of crashes. Work that began before a crash must not continue after it.
-    pub(crate) life: u32,
+    pub(crate) crashes: u32,
 }
 
 /// A frozen memtable. The same bytes are retried until the outcome is known.
@@ -74,7 +74,7 @@ impl Ingester {
             phase: Phase::Silent,
             steady: false,
             lifecycler: None,
-            life: 0,
+            crashes: 0,
         }
     }
 
@@ -93,7 +93,7 @@ impl Ingester {
     }
 
     /// A consistent snapshot of rows and log positions for a query, or `None` if it does not respond.
-    pub(crate) fn answer(&self) -> Option<(Vec<Row>, CommitVector)> {
+    pub(crate) fn snapshot(&self) -> Option<(Vec<Row>, CommitVector)> {
         matches!(self.phase, Phase::Serving | Phase::Leaving).then(|| {
             let frozen = self.frozen.iter().flat_map(|frozen| &frozen.rows);
             (self.memory.iter().chain(frozen).copied().collect(), self.need.clone())
@@ -105,9 +105,9 @@ impl Ingester {
     }
 
     /// Sets the arrival time of its oldest unflushed row for the next heartbeat.
-    fn tell_flushed(&self, now_ms: u64) {
-        let held = self.memory.iter().chain(self.frozen.iter().flat_map(|frozen| &frozen.rows));
-        let oldest_ms = held.map(|row| row.arrival / 1_000_000).min();
+    fn report_flushed(&self, now_ms: u64) {
+        let unflushed = self.memory.iter().chain(self.frozen.iter().flat_map(|frozen| &frozen.rows));
+        let oldest_ms = unflushed.map(|row| row.arrival / 1_000_000).min();
         if let Some(lifecycler) = &self.lifecycler {
             lifecycler.set_flushed(oldest_ms.unwrap_or(now_ms));
         }
@@ -123,7 +123,7 @@ impl Ingester {
         self.phase = Phase::Silent;
         self.lifecycler = None;
         self.flushing = false;
-        self.life += 1;
+        self.crashes += 1;
     }
 
     /// Switches to an empty disk: loses the unflushed rows and takes a new writer id.
@@ -182,31 +182,31 @@ pub(crate) async fn flusher(world: Rc<World>, i: usize) {
     while !world.over.get() {
         world.idle(200..2500).await;
         flush(&world, i).await;
-        world.ingesters[i].borrow().tell_flushed(world.time.now_ms());
+        world.ingesters[i].borrow().report_flushed(world.time.now_ms());
     }
 }
 
 /// Makes one attempt to flush ingester `i`.
 pub(crate) async fn flush(world: &Rc<World>, i: usize) {
-    let life = {
+    let crashes = {
         let mut ingester = world.ingesters[i].borrow_mut();
         let able = matches!(ingester.phase, Phase::Serving | Phase::Leaving) && !ingester.flushing;
         if !able || ingester.holds_nothing() {
             return;
         }
         ingester.flushing = true;
-        ingester.life
+        ingester.crashes
     };
-    upload(world, i, life).await;
+    upload(world, i, crashes).await;
     let mut ingester = world.ingesters[i].borrow_mut();
-    if ingester.life == life {
+    if ingester.crashes == crashes {
         ingester.flushing = false;
     }
 }
 
-async fn upload(world: &Rc<World>, i: usize, life: u32) {
-    let alive = || world.ingesters[i].borrow().life == life;
-    let flush_id = u128::from(world.dice(u64::MAX));
+async fn upload(world: &Rc<World>, i: usize, crashes: u32) {
+    let alive = || world.ingesters[i].borrow().crashes == crashes;
+    let flush_id = u128::from(world.random_below(u64::MAX));
     let (frozen, writer, registered) = {
         let mut ingester = world.ingesters[i].borrow_mut();
         ingester.freeze(flush_id);
@@ -220,7 +220,7 @@ async fn upload(world: &Rc<World>, i: usize, life: u32) {
         world.ingesters[i].borrow_mut().registered = true;
     }
     let may_fail = !world.over.get() && world.ingesters[i].borrow().may_fail();
-    if may_fail && world.chance(6) && !member::stop_for_long(world, i, life).await {
+    if may_fail && world.chance(6) && !member::stall(world, i, crashes).await {
         return;
     }
     let body = FlushBody::Bytes(frozen.body.clone());
@@ -234,13 +234,13 @@ async fn upload(world: &Rc<World>, i: usize, life: u32) {
         Ok(FlushOutcome::Committed) => {
             let done = world.ingesters[i].borrow_mut().commit();
             if let Some(frozen) = done {
-                world.tell(|| format!("{writer}/{} holds {:?}", frozen.position.seq, ids(&frozen.rows)));
+                world.trace(|| format!("{writer}/{} holds {:?}", frozen.position.seq, ids(&frozen.rows)));
                 announce(world, frozen);
             }
         }
         Ok(FlushOutcome::Fenced) => {
             world.ingesters[i].borrow_mut().fenced(flush_id.wrapping_add(1));
-            world.tell(|| format!("{writer} is sealed, its rows go to a new log"));
+            world.trace(|| format!("{writer} is sealed, its rows go to a new log"));
             world.checks.borrow_mut().fenced += 1;
         }
     }
@@ -253,10 +253,10 @@ fn ids(rows: &[Row]) -> Vec<u64> {
 /// W3: pushes the directory to the gateways and gossips the head. Pushes may be lost, and gossip is delayed.
 fn announce(world: &Rc<World>, frozen: Frozen) {
     let position = frozen.position.clone();
-    let rumour = world.clone();
+    let gossip_world = world.clone();
     tokio::task::spawn_local(async move {
-        rumour.idle(0..4_000).await;
-        rumour.news.gossip.raise_head(&position.writer, position.seq);
+        gossip_world.idle(0..4_000).await;
+        gossip_world.network.gossip.raise_head(&position.writer, position.seq);
     });
     for i in (0..GATEWAYS).filter(|_| world.chance(35)) {
         let notice = pb::CommitNotice {

@@ -32,16 +32,16 @@ pub(crate) fn number(id: &str) -> usize {
 
 /// Starts ingester `i`: it registers, replays its WAL and becomes active.
 pub(crate) async fn start(world: &Rc<World>, i: usize) {
-    let life = {
+    let crashes = {
         let mut ingester = world.ingesters[i].borrow_mut();
         ingester.crash();
         ingester.phase = Phase::Starting;
-        ingester.life
+        ingester.crashes
     };
     register(world, i).await;
     // Readers must know of it by the time it accepts pushes.
     world.idle(LAG_MAX_MS..LAG_MAX_MS + 400).await;
-    serve(world, i, life);
+    serve(world, i, crashes);
 }
 
 async fn register(world: &Rc<World>, i: usize) {
@@ -59,53 +59,53 @@ async fn register(world: &Rc<World>, i: usize) {
         }),
         ..LifecyclerConfig::new(INGESTER_RING, &id(i), &format!("{}:1", id(i)))
     };
-    let lifecycler = Lifecycler::start(world.news.gossip.clone(), config).await;
+    let lifecycler = Lifecycler::start(world.network.gossip.clone(), config).await;
     let lifecycler = lifecycler.expect("the record is small and there is no token file");
     lifecycler.set_last_seq(committed);
     world.ingesters[i].borrow_mut().lifecycler = Some(Rc::new(lifecycler));
 }
 
-fn serve(world: &World, i: usize, life: u32) {
+fn serve(world: &World, i: usize, crashes: u32) {
     let mut ingester = world.ingesters[i].borrow_mut();
-    if ingester.life == life
+    if ingester.crashes == crashes
         && let Some(lifecycler) = &ingester.lifecycler
     {
         lifecycler.activate();
         ingester.phase = Phase::Serving;
-        world.tell(|| format!("{} serves, writes {}", id(i), ingester.writer));
+        world.trace(|| format!("{} serves, writes {}", id(i), ingester.writer));
     }
 }
 
 /// Stalls ingester `i`, possibly long enough for its log to be sealed, and then resumes it. Returns `false` if it
 /// crashed in the meantime.
-pub(crate) async fn stop_for_long(world: &Rc<World>, i: usize, life: u32) -> bool {
+pub(crate) async fn stall(world: &Rc<World>, i: usize, crashes: u32) -> bool {
     {
         let mut ingester = world.ingesters[i].borrow_mut();
         ingester.lifecycler = None;
         ingester.phase = Phase::Silent;
     }
-    world.tell(|| format!("{} stands still", id(i)));
+    world.trace(|| format!("{} stands still", id(i)));
     world.idle(500..9_000).await;
-    if world.ingesters[i].borrow().life != life {
+    if world.ingesters[i].borrow().crashes != crashes {
         return false;
     }
     register(world, i).await;
-    serve(world, i, life);
-    world.ingesters[i].borrow().life == life
+    serve(world, i, crashes);
+    world.ingesters[i].borrow().crashes == crashes
 }
 
 /// Shuts ingester `i` down gracefully: rejects pushes, flushes everything, waits for a gateway to see the end of the
 /// log, and then becomes LEFT. Returns `false` if that failed.
 pub(crate) async fn leave(world: &Rc<World>, i: usize) -> bool {
-    let (life, lifecycler) = {
+    let (crashes, lifecycler) = {
         let mut ingester = world.ingesters[i].borrow_mut();
         let Some(lifecycler) = ingester.lifecycler.clone().filter(|_| ingester.phase == Phase::Serving) else {
             return false;
         };
         ingester.phase = Phase::Leaving;
-        world.tell(|| format!("{} leaves", id(i)));
+        world.trace(|| format!("{} leaves", id(i)));
         lifecycler.leaving(ingester.committed());
-        (ingester.life, lifecycler)
+        (ingester.crashes, lifecycler)
     };
     let flushed = async {
         while !world.ingesters[i].borrow().holds_nothing() {
@@ -114,7 +114,7 @@ pub(crate) async fn leave(world: &Rc<World>, i: usize) -> bool {
         }
     };
     let flushed = tokio::time::timeout(LEAVE_WAIT, flushed).await.is_ok();
-    if world.ingesters[i].borrow().life != life {
+    if world.ingesters[i].borrow().crashes != crashes {
         return false;
     }
     let (writer, end) = {
@@ -127,15 +127,15 @@ pub(crate) async fn leave(world: &Rc<World>, i: usize) -> bool {
         // On a timeout it leaves anyway.
         let _ = tokio::time::timeout(LEAVE_WAIT, until_seen(world, &need)).await;
     }
-    let ring = world.news.gossip.view(INGESTER_RING, &world.ring);
+    let ring = world.network.gossip.view(INGESTER_RING, &world.ring);
     if !flushed || ring.has_lost_rows(&id(i)) {
         lifecycler.keep_place_on_leave();
     }
-    if world.ingesters[i].borrow().life != life {
+    if world.ingesters[i].borrow().crashes != crashes {
         return false;
     }
     lifecycler.leave(end).await;
-    world.tell(|| format!("{} is gone at {end}, flushed: {flushed}", id(i)));
+    world.trace(|| format!("{} is gone at {end}, flushed: {flushed}", id(i)));
     world.ingesters[i].borrow_mut().crash();
     flushed
 }

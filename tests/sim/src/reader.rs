@@ -10,7 +10,7 @@ use skald_segment::{SectionEntry, sort_rows};
 use skald_wire::{api::GatewayApi, pb};
 
 use crate::{
-    checkers::Answer,
+    checkers::QueryResult,
     gossip::Listener,
     member,
     rows::{self, Row, STREAMS, Selector, TENANTS},
@@ -26,9 +26,9 @@ const ATTEMPTS_MAX: usize = 100;
 pub(crate) async fn querier(world: Rc<World>) {
     while !world.over.get() {
         world.idle(100..900).await;
-        let tenant = world.dice(TENANTS.len() as u64) as usize;
-        let stream = world.chance(50).then(|| world.dice(STREAMS.into()) as u8);
-        let first = world.dice(GATEWAYS as u64) as usize;
+        let tenant = world.random_below(TENANTS.len() as u64) as usize;
+        let stream = world.chance(50).then(|| world.random_below(STREAMS.into()) as u8);
+        let first = world.random_below(GATEWAYS as u64) as usize;
         query(&world, first, Selector { tenant, stream }).await;
     }
 }
@@ -37,8 +37,8 @@ pub(crate) async fn querier(world: Rc<World>) {
 pub(crate) async fn query(world: &Rc<World>, first: usize, selector: Selector) {
     let due: Vec<Row> = {
         let ledger = world.ledger.borrow();
-        let due = ledger.values().filter(|told| told.acknowledged && selector.selects(&told.row));
-        due.map(|told| told.row).collect()
+        let due = ledger.values().filter(|entry| entry.acknowledged && selector.selects(&entry.row));
+        due.map(|entry| entry.row).collect()
     };
     let begun = world.time.now_ns();
     let nothing = CommitVector::new();
@@ -47,8 +47,8 @@ pub(crate) async fn query(world: &Rc<World>, first: usize, selector: Selector) {
         _ => None,
     };
     // The query fails if more ingesters are silent than it can tolerate.
-    let Some((memory, need)) = ask_ingesters(world, selector).await else { return };
-    world.tell(|| {
+    let Some((memory, need)) = query_ingesters(world, selector).await else { return };
+    world.trace(|| {
         let due: Vec<u64> = due.iter().map(|row| row.id).collect();
         format!("query of {selector:?} looks for {due:?}, needs {need:?}")
     });
@@ -66,16 +66,18 @@ pub(crate) async fn query(world: &Rc<World>, first: usize, selector: Selector) {
     let mut visible = visible(world, selector.tenant, begun, &deletions);
     let found = visible.keep(sort_rows(parts).into_rows()).expect("the queries of deletions are right");
     let rows: Vec<Row> = rows::written(TENANTS[selector.tenant], &found).collect();
-    let answer = Answer { begun, ended: world.time.now_ns(), rows: &rows, folded: &folded };
-    world.checks.borrow_mut().reads.answered(&due, &answer, &world.ledger.borrow(), &world.erasures.borrow());
+    let result = QueryResult { begun, ended: world.time.now_ns(), rows: &rows, folded: &folded };
+    world.checks.borrow_mut().reads.answered(&due, &result, &world.ledger.borrow(), &world.deletes.borrow());
 }
 
 /// The filter for the rows of a tenant that are visible at `now`.
 fn visible(world: &World, tenant: usize, now: i64, deletions: &[pb::Deletion]) -> Visible {
-    let deletion = |d: &pb::Deletion| Deletion::new(&d.query, Timestamp(d.from_ns), Timestamp(d.through_ns));
+    let parse = |deletion: &pb::Deletion| {
+        Deletion::new(&deletion.query, Timestamp(deletion.from_ns), Timestamp(deletion.through_ns))
+    };
     let deletions = match world.variant {
         Variant::ShowDeleted => Vec::new(),
-        _ => deletions.iter().map(deletion).collect::<Result<_, _>>().expect("the simulation wrote these queries"),
+        _ => deletions.iter().map(parse).collect::<Result<_, _>>().expect("the simulation wrote these queries"),
     };
     let retention = match world.variant {
         Variant::ShowExpired => Retention::forever(),
@@ -86,35 +88,35 @@ fn visible(world: &World, tenant: usize, now: i64, deletions: &[pb::Deletion]) -
 
 /// Returns the rows in the ingesters' memory and the log positions that the view must cover, or `None` if too many
 /// ingesters are silent.
-async fn ask_ingesters(world: &World, selector: Selector) -> Option<(Vec<Row>, CommitVector)> {
-    let rings = world.news.heard_by(Listener::Querier);
+async fn query_ingesters(world: &World, selector: Selector) -> Option<(Vec<Row>, CommitVector)> {
+    let rings = world.network.seen_by(Listener::Querier);
     let view = RingView::new(&rings, INGESTER_RING, world.time.now_ms(), &world.ring);
     let set = view.read_set();
-    let asked = set.members.iter().map(|member| (member::number(&member.instance.id), member.lost_rows));
-    let mut asked: Vec<(usize, bool)> = asked.collect();
+    let queried = set.members.iter().map(|member| (member::number(&member.instance.id), member.lost_rows));
+    let mut queried: Vec<(usize, bool)> = queried.collect();
     if world.variant == Variant::AskReplicaSetOnly {
         let tokens =
             selector.streams().map(|stream| rows::labels(selector.tenant, stream).ring_token(TENANTS[selector.tenant]));
         let replicas = tokens.filter_map(|token| view.replicas_for_write(token).ok());
         let replicas: Vec<usize> =
             replicas.flat_map(|set| set.targets).map(|target| member::number(&target.id)).collect();
-        asked.retain(|(i, _)| replicas.contains(i));
+        queried.retain(|(i, _)| replicas.contains(i));
     }
     let mut need = match world.variant {
         Variant::DropLeaversHead => CommitVector::new(),
         _ => view.leaving_positions().clone(),
     };
-    if asked.is_empty() {
+    if queried.is_empty() {
         return None;
     }
-    let mut tracker = ReadTracker::new(asked.len(), set.tolerated, set.by_zone);
+    let mut tracker = ReadTracker::new(queried.len(), set.tolerated, set.by_zone);
     let (mut memory, mut silent) = (Vec::new(), Vec::new());
-    for &(i, lost_rows) in &asked {
+    for &(i, lost_rows) in &queried {
         if world.chance(15) {
             world.idle(1..60).await;
         }
-        let answer = world.ingesters[i].borrow().answer();
-        match answer {
+        let response = world.ingesters[i].borrow().snapshot();
+        match response {
             Some((rows, positions)) => {
                 memory.extend(rows.into_iter().filter(|row| selector.selects(row)));
                 need.merge(&positions);
@@ -130,7 +132,7 @@ async fn ask_ingesters(world: &World, selector: Selector) -> Option<(Vec<Row>, C
             }
         }
     }
-    world.tell(|| format!("asked {asked:?}, silent {silent:?}"));
+    world.trace(|| format!("asked {queried:?}, silent {silent:?}"));
     (tracker.progress() == Progress::Reached).then_some((memory, need))
 }
 
@@ -159,23 +161,23 @@ async fn stored(world: &Rc<World>, first: usize, selector: Selector, need: &Comm
 /// missing. The caller then starts over with a new view.
 async fn stored_at(world: &World, at: usize, selector: Selector, need: &CommitVector) -> Option<Stored> {
     let gateway = world.services.gateway(at)?;
-    let sought = selector.stream.map(|stream| rows::labels(selector.tenant, stream));
+    let stream_labels = selector.stream.map(|stream| rows::labels(selector.tenant, stream));
     let label = |(name, value): (&str, &str)| pb::LabelValues { name: name.into(), values: vec![value.into()] };
     let request = pb::ViewRequest {
         tenant: TENANTS[selector.tenant].into(),
         from_ns: i64::MIN,
         to_ns: i64::MAX,
         need: Some(pb::CommitVector::from(need)),
-        labels: sought.iter().flat_map(|labels| labels.iter().map(label)).collect(),
+        labels: stream_labels.iter().flat_map(|labels| labels.iter().map(label)).collect(),
     };
-    let answer = gateway.view(request).await.ok()?;
-    let covers = answer.covers.as_ref().and_then(|v| CommitVector::try_from(v).ok()).unwrap_or_default();
-    world.checks.borrow_mut().covers.answered(at, &gateway, need, answer.generation, &covers);
-    world.watch.lock().answered_from(answer.generation, world.time.now_ms() as i64);
-    let mut stored = Stored { parts: Vec::new(), folded: HashSet::new(), deletions: answer.deletions };
-    for section in &answer.sections {
+    let response = gateway.view(request).await.ok()?;
+    let covers = response.covers.as_ref().and_then(|v| CommitVector::try_from(v).ok()).unwrap_or_default();
+    world.checks.borrow_mut().covers.answered(at, &gateway, need, response.generation, &covers);
+    world.watch.lock().served_from(response.generation, world.time.now_ms() as i64);
+    let mut stored = Stored { parts: Vec::new(), folded: HashSet::new(), deletions: response.deletions };
+    for section in &response.sections {
         let entry = SectionEntry::decode(&section.entry).expect("the gateway encoded it");
-        if sought.as_ref().is_some_and(|labels| *labels < entry.first || *labels > entry.last) {
+        if stream_labels.as_ref().is_some_and(|labels| *labels < entry.first || *labels > entry.last) {
             continue;
         }
         world.faults.get_range(&section.object, entry.index.clone()).await.ok()?;

@@ -52,12 +52,12 @@ pub(crate) fn class(row: &Row) -> Option<u64> {
 
 /// The rows that a delete request matches: those of one stream, optionally only with ids that end in `digit`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Victims {
+pub(crate) struct DeleteFilter {
     pub(crate) stream: u8,
     pub(crate) digit: Option<u8>,
 }
 
-impl Victims {
+impl DeleteFilter {
     /// Formats the filter as a LogQL query.
     pub(crate) fn query(self) -> String {
         let selector = format!("{{app=\"{}\"}}", self.stream);
@@ -68,48 +68,51 @@ impl Victims {
     }
 
     /// Parses the output of [`DeleteFilter::query`].
-    pub(crate) fn of(query: &str) -> Self {
+    pub(crate) fn parse(query: &str) -> Self {
         let mut digits = query.bytes().filter(u8::is_ascii_digit).map(|digit| digit - b'0');
         Self { stream: digits.next().expect("a stream has a number"), digit: digits.next() }
     }
 
-    pub(crate) fn means(self, row: &Row) -> bool {
+    pub(crate) fn matches(self, row: &Row) -> bool {
         row.stream == self.stream && self.digit.is_none_or(|digit| row.id % 10 == u64::from(digit))
     }
 }
 
 /// A delete request as its client sees it. Times are in ns since the epoch.
 #[derive(Clone, Debug)]
-pub(crate) struct Erasure {
+pub(crate) struct DeleteRecord {
     pub(crate) tenant: usize,
-    pub(crate) victims: Victims,
+    pub(crate) filter: DeleteFilter,
     /// Start of its time range.
     pub(crate) from: i64,
     /// Time at which the request was sent. It cannot have had an effect earlier.
-    pub(crate) asked: i64,
+    pub(crate) sent_at: i64,
     /// The request id. `None` until a response arrives.
     pub(crate) id: Option<String>,
     /// Time at which acceptance was confirmed. Stays `None` if no response arrives.
-    pub(crate) taken: Option<i64>,
+    pub(crate) accepted_at: Option<i64>,
     /// Time at which a cancellation was sent. It cannot have had an effect earlier.
-    pub(crate) recalled: Option<i64>,
+    pub(crate) cancel_sent_at: Option<i64>,
     /// Time at which a cancellation was confirmed within the cancel period.
-    pub(crate) void: Option<i64>,
+    pub(crate) cancelled_at: Option<i64>,
 }
 
-impl Erasure {
-    fn means(&self, row: &Row) -> bool {
-        row.tenant == self.tenant && row.timestamp >= self.from && self.victims.means(row)
+impl DeleteRecord {
+    fn matches(&self, row: &Row) -> bool {
+        row.tenant == self.tenant && row.timestamp >= self.from && self.filter.matches(row)
     }
 
     /// Whether the request may hide `row` from a query that runs during `from..to`. Views may be up to `lag` old.
     pub(crate) fn may_hide(&self, row: &Row, from: i64, to: i64, lag: i64) -> bool {
-        self.means(row) && self.asked <= to && self.void.is_none_or(|void| void + lag > from)
+        self.matches(row)
+            && self.sent_at <= to
+            && self.cancelled_at.is_none_or(|cancelled_at| cancelled_at + lag > from)
     }
 
     /// Whether the request must hide `row` from a query that starts at `now`. It need not hide rows pushed later.
     pub(crate) fn must_hide(&self, row: &Row, now: i64, lag: i64) -> bool {
-        let holds = self.taken.is_some_and(|taken| taken + lag <= now) && self.recalled.is_none();
-        holds && self.means(row) && row.arrival as i64 <= self.asked
+        let is_in_effect =
+            self.accepted_at.is_some_and(|accepted_at| accepted_at + lag <= now) && self.cancel_sent_at.is_none();
+        is_in_effect && self.matches(row) && row.arrival as i64 <= self.sent_at
     }
 }

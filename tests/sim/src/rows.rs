@@ -17,7 +17,7 @@ pub(crate) const TENANTS: [&str; 2] = ["a", "b"];
 
 /// The number of the tenant with this id.
 pub(crate) fn tenant(id: &str) -> usize {
-    TENANTS.iter().position(|&known| known == id).expect("a tenant of the simulation")
+    TENANTS.iter().position(|&candidate| candidate == id).expect("a tenant of the simulation")
 }
 
 /// Streams per tenant.

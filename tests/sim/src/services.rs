@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// Interval between garbage collections.
-pub(crate) const COLLECT_INTERVAL: Duration = Duration::from_secs(4);
+pub(crate) const GC_INTERVAL: Duration = Duration::from_secs(4);
 
 /// Absence after which a writer's log is sealed.
 pub(crate) const SEAL_AFTER: Duration = Duration::from_secs(3);
@@ -39,7 +39,7 @@ const SKEWS_S: [i64; 6] = [0, 0, 0, -8 * 3600, -90, 8 * 3600];
 
 /// A gateway and its connection.
 #[derive(Clone, Default)]
-struct Place {
+struct GatewaySlot {
     /// `None` while it starts.
     gateway: Option<Arc<IndexGateway>>,
     /// While this is cut, pushes fail too. Readers still reach the gateway.
@@ -48,12 +48,12 @@ struct Place {
 }
 
 /// A compactor and its connection to the bucket.
-type Folder = (Arc<Compactor>, Arc<Link>);
+type CompactorSlot = (Arc<Compactor>, Arc<Link>);
 
 /// All gateways and compactors.
 pub(crate) struct Services {
-    gateways: Arc<Mutex<Vec<Place>>>,
-    compactors: RefCell<Vec<Option<Folder>>>,
+    gateways: Arc<Mutex<Vec<GatewaySlot>>>,
+    compactors: RefCell<Vec<Option<CompactorSlot>>>,
     seeds: Cell<u64>,
     /// Number of gateway and compactor starts. Each may LIST twice.
     pub(crate) starts: Cell<u64>,
@@ -62,7 +62,7 @@ pub(crate) struct Services {
 impl Services {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
-            gateways: Arc::new(Mutex::new(vec![Place::default(); GATEWAYS])),
+            gateways: Arc::new(Mutex::new(vec![GatewaySlot::default(); GATEWAYS])),
             compactors: RefCell::new(vec![None; COMPACTORS]),
             seeds: Cell::new(seed.wrapping_mul(1_000_003)),
             starts: Cell::new(0),
@@ -110,21 +110,21 @@ impl Services {
     }
 }
 
-fn reachable(place: &Place) -> Option<Arc<IndexGateway>> {
-    place.gateway.clone().filter(|_| !place.link.cut.load(Relaxed))
+fn reachable(slot: &GatewaySlot) -> Option<Arc<IndexGateway>> {
+    slot.gateway.clone().filter(|_| !slot.link.cut.load(Relaxed))
 }
 
 impl World {
     /// Restarts gateway `i` with empty memory.
     pub(crate) async fn start_gateway(&self, i: usize) {
-        let place = Place::default();
-        let before = std::mem::replace(&mut self.services.gateways.lock()[i], place.clone());
+        let slot = GatewaySlot::default();
+        let before = std::mem::replace(&mut self.services.gateways.lock()[i], slot.clone());
         before.shutdown.cancel();
         let addr = format!("gateway-{i}:1");
         let mut instance = Instance::new(INDEX_GATEWAY_RING, &addr, &addr);
         instance.state = State::Active;
-        self.news.gossip.update(INDEX_GATEWAY_RING, instance).expect("a small record");
-        let access = Access { bucket: self.faults.clone(), link: place.link.clone(), variant: Variant::Protocol };
+        self.network.gossip.update(INDEX_GATEWAY_RING, instance).expect("a small record");
+        let access = Access { bucket: self.faults.clone(), link: slot.link.clone(), variant: Variant::Protocol };
         let store = Arc::new(MeteredStore::new(Arc::new(access)));
         // With a longer grace period than the compactors', it considers every view fresh.
         let grace = if self.variant == Variant::StepFromOldView { GRACE * 1000 } else { GRACE };
@@ -137,8 +137,8 @@ impl World {
             },
             store: store.clone(),
             clock: self.time.monotonic(),
-            rings: self.news.subscribe(Listener::Gateway(i)),
-            shutdown: place.shutdown.clone(),
+            rings: self.network.subscribe(Listener::Gateway(i)),
+            shutdown: slot.shutdown.clone(),
         };
         let gateway = IndexGateway::start(parts, &mut Registry::default());
         gateway.opened().await;
@@ -155,10 +155,10 @@ impl World {
         let mut rng = SmallRng::seed_from_u64(self.services.next_seed());
         let pushes = Mutex::new(SmallRng::seed_from_u64(rng.random()));
         let ids = Mutex::new(rng);
-        let (gateways, gossip, time) = (self.services.gateways.clone(), self.news.gossip.clone(), self.time);
+        let (gateways, gossip, time) = (self.services.gateways.clone(), self.network.gossip.clone(), self.time);
         let link: Arc<Link> = Arc::default();
         let access = Access { bucket: self.faults.clone(), link: link.clone(), variant: self.variant };
-        let skew_ns = SKEWS_S[self.dice(SKEWS_S.len() as u64) as usize] * 1_000_000_000;
+        let skew_ns = SKEWS_S[self.random_below(SKEWS_S.len() as u64) as usize] * 1_000_000_000;
         let limits = self.limits.clone();
         let parts = CompactorParts {
             config: self.compactor_config(),
@@ -167,7 +167,7 @@ impl World {
             wall_clock: Clock::new(move || time.now_ns() + skew_ns),
             clock: self.time.monotonic(),
             ids: Arc::new(move || ids.lock().random()),
-            rings: self.news.subscribe(Listener::Compactor(i)),
+            rings: self.network.subscribe(Listener::Compactor(i)),
             ring_config: RingConfig { heartbeat_timeout: Duration::from_secs(100_000), ..RingConfig::default() },
             limits: Arc::new(move |tenant| limits[rows::tenant(tenant.as_str())].clone()),
             announce: Arc::new(move |shard, generation| gossip.raise_generation(&shard.to_string(), generation)),
@@ -187,14 +187,14 @@ impl World {
 
     /// The compactors' callback for marking an ingester as sealed. Reports each effective mark to the checkers.
     fn watched_marks(&self) -> MarkSealed {
-        let (gossip, watch) = (self.news.gossip.clone(), self.watch.clone());
+        let (gossip, watch) = (self.network.gossip.clone(), self.watch.clone());
         Arc::new(move |id, stamp| {
             gossip.mark_sealed(INGESTER_RING, id, stamp);
             let rings = gossip.snapshot();
             let marked = rings.get(INGESTER_RING, id).map(|record| &record.instance).filter(|i| i.sealed);
             if let Some((instance, writer)) = marked.and_then(|i| Some((i, i.writer.as_ref()?))) {
                 let silent = Duration::from_millis(gossip.now_ms().saturating_sub(instance.heartbeat_ms));
-                watch.lock().written_off(writer, silent);
+                watch.lock().marked_sealed(writer, silent);
             }
         })
     }
@@ -218,7 +218,7 @@ impl World {
             interval: Duration::from_millis(400),
             seal_after: SEAL_AFTER,
             grace: GRACE,
-            collect_interval: if idle { Duration::MAX } else { COLLECT_INTERVAL },
+            gc_interval: if idle { Duration::MAX } else { GC_INTERVAL },
             ..CompactorConfig::default()
         }
     }

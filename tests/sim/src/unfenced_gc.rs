@@ -7,14 +7,14 @@ use skald_catalog::{CatalogError, Content, Garbage, keys, oldest_kept};
 use skald_model::{CommitVector, Timestamp};
 
 use crate::{
-    services::COLLECT_INTERVAL,
+    services::GC_INTERVAL,
     world::{GRACE, World},
 };
 
 /// Deletes garbage throughout the history.
 pub(crate) async fn collector(world: Rc<World>) {
     while !world.over.get() {
-        tokio::time::sleep(COLLECT_INTERVAL).await;
+        tokio::time::sleep(GC_INTERVAL).await;
         // After a bucket error, the rest is left for the next round.
         let _ = round(&world).await;
     }
@@ -36,6 +36,6 @@ async fn round(world: &World) -> Result<(), CatalogError> {
     let Some(base) = kept.first() else { return Ok(()) };
     let mut garbage = Garbage::find(0, &[], base, &CommitVector::new());
     garbage.add_orphans(&kept, listed.into_iter().map(|meta| meta.key), 0);
-    let doomed: Vec<String> = garbage.keys().collect();
-    Ok(catalog.store().delete(&doomed).await?)
+    let garbage_keys: Vec<String> = garbage.keys().collect();
+    Ok(catalog.store().delete(&garbage_keys).await?)
 }

@@ -22,9 +22,9 @@ use tokio::time::Instant;
 use crate::{
     bucket::Watched,
     checkers::{Checks, Watch},
-    gossip::News,
+    gossip::GossipNetwork,
     ingester::Ingester,
-    removal::{self, Erasure},
+    removal::{self, DeleteRecord},
     rows::{Row, TENANTS},
     services::Services,
     variant::Variant,
@@ -47,7 +47,7 @@ const EPOCH_NS: i64 = 1_800_007_190 * 1_000_000_000;
 
 /// A pushed row, and whether its client got an acknowledgement.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Told {
+pub(crate) struct LedgerEntry {
     pub(crate) row: Row,
     pub(crate) acknowledged: bool,
 }
@@ -55,7 +55,7 @@ pub(crate) struct Told {
 pub(crate) struct World {
     pub(crate) variant: Variant,
     /// Whether events are printed.
-    aloud: bool,
+    verbose: bool,
     pub(crate) ring: RingConfig,
     pub(crate) time: Time,
     rng: RefCell<SmallRng>,
@@ -65,13 +65,13 @@ pub(crate) struct World {
     pub(crate) faults: Arc<FaultStore>,
     /// The ingesters' access to the bucket.
     pub(crate) catalog: Catalog,
-    pub(crate) news: News,
+    pub(crate) network: GossipNetwork,
     pub(crate) ingesters: Vec<RefCell<Ingester>>,
     pub(crate) disks_lost: Cell<usize>,
     pub(crate) services: Services,
-    pub(crate) ledger: RefCell<BTreeMap<u64, Told>>,
+    pub(crate) ledger: RefCell<BTreeMap<u64, LedgerEntry>>,
     /// The clients' delete requests.
-    pub(crate) erasures: RefCell<Vec<Erasure>>,
+    pub(crate) deletes: RefCell<Vec<DeleteRecord>>,
     /// Per tenant, the limits that compactors use and the retention rules that readers use.
     pub(crate) limits: Vec<Arc<Limits>>,
     pub(crate) retention: Vec<Retention>,
@@ -81,7 +81,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) fn new(seed: u64, variant: Variant, aloud: bool) -> Rc<Self> {
+    pub(crate) fn new(seed: u64, variant: Variant, verbose: bool) -> Rc<Self> {
         let time = Time(Instant::now());
         let watch: Arc<Mutex<Watch>> = Arc::default();
         let bucket = Watched {
@@ -104,12 +104,12 @@ impl World {
         // A single replica exposes faults that three would hide, and three survive faults that one cannot.
         let alone = seed.is_multiple_of(3) || variant == Variant::DropLeaversHead;
         let replication_factor = if alone { 1 } else { 3 };
-        let hurry_s = if variant == Variant::ExpireEarly { 5 } else { 0 };
+        let early_s = if variant == Variant::ExpireEarly { 5 } else { 0 };
         let tenants = || 0..TENANTS.len();
         let retention = |tenant| Retention::new(&removal::limits(tenant, 0)).expect("the selectors are right");
         Rc::new(Self {
             variant,
-            aloud,
+            verbose,
             ring: RingConfig { replication_factor, heartbeat_timeout: HEARTBEAT_TIMEOUT, zone_awareness: false },
             time,
             rng: RefCell::new(SmallRng::seed_from_u64(seed)),
@@ -117,13 +117,13 @@ impl World {
             metered,
             catalog: Catalog::new(faults.clone(), 0),
             faults,
-            news: News::new(Gossip::in_process(Clock::new(move || time.now_ns()))),
+            network: GossipNetwork::new(Gossip::in_process(Clock::new(move || time.now_ns()))),
             ingesters: (0..INGESTERS).map(|i| RefCell::new(Ingester::new(i))).collect(),
             disks_lost: Cell::new(0),
             services: Services::new(seed),
             ledger: RefCell::default(),
-            erasures: RefCell::default(),
-            limits: tenants().map(|tenant| removal::limits(tenant, hurry_s)).collect(),
+            deletes: RefCell::default(),
+            limits: tenants().map(|tenant| removal::limits(tenant, early_s)).collect(),
             retention: tenants().map(retention).collect(),
             checks: RefCell::default(),
             over: Cell::new(false),
@@ -131,20 +131,20 @@ impl World {
     }
 
     /// Prints an event if the run is verbose.
-    pub(crate) fn tell(&self, event: impl FnOnce() -> String) {
-        if self.aloud {
+    pub(crate) fn trace(&self, event: impl FnOnce() -> String) {
+        if self.verbose {
             println!("{:>8.3}  {}", self.time.elapsed().as_secs_f64(), event());
         }
     }
 
     /// A random number below `bound`.
-    pub(crate) fn dice(&self, bound: u64) -> u64 {
+    pub(crate) fn random_below(&self, bound: u64) -> u64 {
         self.rng.borrow_mut().random_range(0..bound)
     }
 
     /// True in `percent` of cases.
     pub(crate) fn chance(&self, percent: u64) -> bool {
-        self.dice(100) < percent
+        self.random_below(100) < percent
     }
 
     /// Waits for a random time in milliseconds.

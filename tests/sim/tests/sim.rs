@@ -46,7 +46,7 @@ fn the_protocol_keeps_its_invariants() {
         total.generations += summary.generations;
         total.pages += summary.pages;
         total.fenced += summary.fenced;
-        total.written_off += summary.written_off;
+        total.marked_sealed += summary.marked_sealed;
         total.collected += summary.collected;
         total.deleted += summary.deleted;
         total.requests += summary.requests;
@@ -55,8 +55,8 @@ fn the_protocol_keeps_its_invariants() {
     println!("{} histories: {total:?}", outcomes.len());
     assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
     if outcomes.len() > 1 {
-        let Summary { reads, generations, pages, fenced, written_off, collected, deleted, .. } = total;
-        let events = [reads as u64, generations, pages as u64, fenced as u64, written_off as u64, collected, deleted];
+        let Summary { reads, generations, pages, fenced, marked_sealed, collected, deleted, .. } = total;
+        let events = [reads as u64, generations, pages as u64, fenced as u64, marked_sealed as u64, collected, deleted];
         assert!(events.iter().all(|&count| count > 0), "histories without events: {total:?}");
     }
 }

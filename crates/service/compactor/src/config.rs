@@ -35,7 +35,7 @@ pub struct CompactorConfig {
     pub grace: Duration,
     /// Interval between garbage collections. A longer one keeps the duplicates of folded rows longer. Each collection
     /// costs a few LISTs.
-    pub collect_interval: Duration,
+    pub gc_interval: Duration,
     /// Time after which the log of a silent writer outside the ring is sealed. If too short, a returning writer must
     /// start a new log. If too long, every compactor keeps polling for its next object.
     pub seal_after: Duration,
@@ -55,7 +55,7 @@ impl Default for CompactorConfig {
             interval: Duration::from_secs(30),
             writers_probe: Duration::from_secs(600),
             grace: GRACE,
-            collect_interval: Duration::from_secs(3600),
+            gc_interval: Duration::from_secs(3600),
             seal_after: Duration::from_secs(3600),
         }
     }

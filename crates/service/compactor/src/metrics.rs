@@ -31,28 +31,29 @@ pub(crate) struct CompactorMetrics {
 }
 
 impl CompactorMetrics {
-    pub(crate) fn register(r: &mut Registry) -> Self {
+    pub(crate) fn register(registry: &mut Registry) -> Self {
         let tail_age = "Seconds for which the oldest flushed object has been waiting for a fold";
         Self {
-            folds: r.metric("skald_compactor_folds", "Folds committed"),
-            merges: r.metric("skald_compactor_merges", "Merges of folded sections committed"),
-            expired_rows: r
+            folds: registry.metric("skald_compactor_folds", "Folds committed"),
+            merges: registry.metric("skald_compactor_merges", "Merges of folded sections committed"),
+            expired_rows: registry
                 .metric("skald_compactor_expired_rows", "Rows removed because their retention period was over"),
-            deleted_rows: r.metric("skald_compactor_deleted_rows", "Rows removed by delete requests"),
-            delete_requests: r.metric("skald_compactor_pending_delete_requests", "Delete requests that are not done"),
-            failures: r.metric("skald_compactor_failures", "Rounds that failed"),
-            lost: r.metric("skald_compactor_lost", "Jobs thrown away because another compactor committed first"),
-            objects: r.metric("skald_compactor_objects", "Flushed objects folded"),
-            rows: r.metric("skald_compactor_rows", "Rows read by committed jobs"),
-            duplicates: r.metric("skald_compactor_duplicates", "Copies dropped by committed jobs"),
-            bytes_written: r.metric("skald_compactor_written_bytes", "Bytes of pack objects written"),
-            sections: r.metric("skald_compactor_sections", "Sections made by committed jobs"),
-            seals: r.metric("skald_compactor_seals", "Logs of dead writers sealed"),
-            deleted: r
+            deleted_rows: registry.metric("skald_compactor_deleted_rows", "Rows removed by delete requests"),
+            delete_requests: registry
+                .metric("skald_compactor_pending_delete_requests", "Delete requests that are not done"),
+            failures: registry.metric("skald_compactor_failures", "Rounds that failed"),
+            lost: registry.metric("skald_compactor_lost", "Jobs thrown away because another compactor committed first"),
+            objects: registry.metric("skald_compactor_objects", "Flushed objects folded"),
+            rows: registry.metric("skald_compactor_rows", "Rows read by committed jobs"),
+            duplicates: registry.metric("skald_compactor_duplicates", "Copies dropped by committed jobs"),
+            bytes_written: registry.metric("skald_compactor_written_bytes", "Bytes of pack objects written"),
+            sections: registry.metric("skald_compactor_sections", "Sections made by committed jobs"),
+            seals: registry.metric("skald_compactor_seals", "Logs of dead writers sealed"),
+            deleted: registry
                 .metric("skald_compactor_deleted_objects", "Objects deleted because only expired roots named them"),
-            generation: r.metric("skald_compactor_generation", "Newest root generation known"),
-            tail_objects: r.metric("skald_compactor_tail_objects", "Flushed objects waiting for a fold"),
-            tail_age: r.metric("skald_compactor_tail_age_seconds", tail_age),
+            generation: registry.metric("skald_compactor_generation", "Newest root generation known"),
+            tail_objects: registry.metric("skald_compactor_tail_objects", "Flushed objects waiting for a fold"),
+            tail_age: registry.metric("skald_compactor_tail_age_seconds", tail_age),
         }
     }
 

@@ -45,7 +45,8 @@ impl Neighbours {
     /// Forgotten ingesters whose logs count as open: id and writer, and the stamp of the ring record.
     pub(crate) fn missed(&self) -> Vec<((String, Writer), u64)> {
         let rings = self.rings.borrow();
-        let missed = rings.records(INGESTER_RING).map(|record| &record.instance).filter(|i| i.is_missed());
-        missed.filter_map(|i| Some(((i.id.clone(), i.writer.clone()?), i.stamp))).collect()
+        let missed =
+            rings.records(INGESTER_RING).map(|record| &record.instance).filter(|instance| instance.is_missed());
+        missed.filter_map(|instance| Some(((instance.id.clone(), instance.writer.clone()?), instance.stamp))).collect()
     }
 }

@@ -113,7 +113,7 @@ async fn ingesters_sealed_during_their_absence_are_marked_in_the_ring() {
     };
     assert_eq!(missed(10).await, ["gone", "idle"]);
     assert_eq!(missed(3609).await, ["gone", "idle"]);
-    assert_eq!(missed(3610).await, ["idle"], "of its empty log nobody knew");
+    assert_eq!(missed(3610).await, ["idle"], "its empty log was not tracked yet");
     // After returning with a sealed log, it may have accepted rows. Its earlier absence must not count.
     cluster.join("gone");
     cluster.forget("gone");
@@ -179,10 +179,10 @@ async fn a_damaged_page_does_not_keep_the_rest_from_being_folded() {
     let mut attempts = 0;
     while compactor.run_now().await.is_err() {
         attempts += 1;
-        assert!(attempts <= 10, "one page holds up everything");
+        assert!(attempts <= 10, "one page blocks all folds");
     }
-    assert_eq!(attempts, 10, "it may have been the way");
-    assert_eq!(cluster.folded().await.concat(), ["t x 11 x 1", "t z 13 z 3"], "only what nobody else holds is lost");
+    assert_eq!(attempts, 10, "the damage may be transient");
+    assert_eq!(cluster.folded().await.concat(), ["t x 11 x 1", "t z 13 z 3"], "only rows without a duplicate are lost");
 }
 
 #[tokio::test]

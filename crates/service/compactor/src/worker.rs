@@ -112,7 +112,7 @@ impl Worker {
         let mut expiry_ran = false;
         // The time limit keeps endless work from starving sealing and garbage collection. The next round follows at
         // once.
-        let (started, time_limit) = (context.clock.now(), context.config.collect_interval);
+        let (started, time_limit) = (context.clock.now(), context.config.gc_interval);
         while total.lost < LOST_MAX && (forced || context.clock.now().saturating_sub(started) < time_limit) {
             // Duplicates cost queries the most, so folds come first.
             let mut summary = self.fold.run(context, forced).await?;

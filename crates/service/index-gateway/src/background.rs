@@ -66,10 +66,10 @@ impl Background {
         }
     }
 
-    fn report(&self, what: &str, outcome: Result<(), CatalogError>) {
+    fn report(&self, operation: &str, outcome: Result<(), CatalogError>) {
         if let Err(error) = outcome {
             self.metrics.background_failures.inc();
-            tracing::warn!(%error, "{what} failed");
+            tracing::warn!(%error, "{operation} failed");
         }
     }
 }

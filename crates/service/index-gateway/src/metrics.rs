@@ -23,21 +23,29 @@ pub(crate) struct GatewayMetrics {
 impl GatewayMetrics {
     /// Registers the metrics with the prefix `skald_index_gateway_`.
     pub(crate) fn register(registry: &mut Registry) -> Self {
-        let m = Self::default();
+        let metrics = Self::default();
         let registry = registry.sub_registry_with_prefix("skald_index_gateway");
-        registry.register("views", "Requests for a view", m.views.clone());
-        registry.register("view_failures", "Requests for a view that failed", m.view_failures.clone());
-        registry.register("sections", "Sections named in answers", m.sections.clone());
-        registry.register("footer_reads", "Directories fetched because nobody had pushed them", m.footer_reads.clone());
+        registry.register("views", "Requests for a view", metrics.views.clone());
+        registry.register("view_failures", "Requests for a view that failed", metrics.view_failures.clone());
+        registry.register("sections", "Sections named in answers", metrics.sections.clone());
+        registry.register(
+            "footer_reads",
+            "Directories fetched because nobody had pushed them",
+            metrics.footer_reads.clone(),
+        );
         let help = "Catalog pages and directories read for a query, because memory has no room for them";
-        registry.register("left_out_reads", help, m.left_out_reads.clone());
-        registry.register("root_refreshes", "Looks for a newer root", m.root_refreshes.clone());
+        registry.register("left_out_reads", help, metrics.left_out_reads.clone());
+        registry.register("root_refreshes", "Looks for a newer root", metrics.root_refreshes.clone());
         let help = "Background catch-ups and probes that failed";
-        registry.register("background_failures", help, m.background_failures.clone());
-        registry.register("generation", "Root generation of the view", m.generation.clone());
-        registry.register("tail_objects", "Flushed objects held above the root", m.tail_objects.clone());
-        registry.register("tail_sections", "Sections of flushed objects held above the root", m.tail_sections.clone());
-        m
+        registry.register("background_failures", help, metrics.background_failures.clone());
+        registry.register("generation", "Root generation of the view", metrics.generation.clone());
+        registry.register("tail_objects", "Flushed objects held above the root", metrics.tail_objects.clone());
+        registry.register(
+            "tail_sections",
+            "Sections of flushed objects held above the root",
+            metrics.tail_sections.clone(),
+        );
+        metrics
     }
 
     pub(crate) fn tail(&self, (objects, sections): (usize, usize)) {

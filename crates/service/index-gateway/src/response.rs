@@ -12,7 +12,7 @@ pub(crate) fn build_response(
     view: &View,
     tenant: &TenantId,
     range: Range<Timestamp>,
-    wanted: &[pb::LabelValues],
+    labels: &[pb::LabelValues],
     left_out: &[Entry],
 ) -> pb::ViewAnswer {
     let requests = || view.root().deletes.iter().filter(|request| request.tenant == *tenant);
@@ -21,9 +21,9 @@ pub(crate) fn build_response(
     let deleted = done.map(|request| request.number).collect();
     let is_unfolded = |entry: &Entry| entry.section.level == Level::FLUSHED;
     let read = left_out.iter().map(|entry| (&entry.object, &entry.section, is_unfolded(entry)));
-    let known = view.sections(tenant, range);
-    let all = read.chain(known.iter().map(|known| (known.object, known.section, known.unfolded)));
-    let (sections, others): (Vec<_>, Vec<_>) = all.partition(|(_, section, _)| may_hold(section, wanted));
+    let in_memory = view.sections(tenant, range);
+    let all = read.chain(in_memory.iter().map(|in_memory| (in_memory.object, in_memory.section, in_memory.unfolded)));
+    let (sections, skipped): (Vec<_>, Vec<_>) = all.partition(|(_, section, _)| may_hold(section, labels));
     let reference = |(object, section, unfolded): (&Arc<str>, &SectionEntry, bool)| pb::SectionRef {
         object: object.to_string(),
         entry: section.encode_without_labels().into(),
@@ -40,13 +40,13 @@ pub(crate) fn build_response(
         deletions: deletions.collect(),
         deleted,
         sections: sections.into_iter().map(reference).collect(),
-        skipped: others.len() as u64,
+        skipped: skipped.len() as u64,
         generation: view.root().generation,
         covers: Some(pb::CommitVector::from(&view.covers())),
     }
 }
 
 /// Whether a section may have a stream with all the `labels`.
-fn may_hold(section: &SectionEntry, wanted: &[pb::LabelValues]) -> bool {
-    wanted.iter().all(|label| label.values.iter().any(|value| section.labels.may_have(&label.name, value)))
+fn may_hold(section: &SectionEntry, labels: &[pb::LabelValues]) -> bool {
+    labels.iter().all(|label| label.values.iter().any(|value| section.labels.may_have(&label.name, value)))
 }

@@ -42,21 +42,21 @@ pub struct GatewayParts {
 }
 
 /// Delay before the first retry of reading the catalog at startup. Each further delay doubles.
-const OPEN_PAUSE_MIN: Duration = Duration::from_millis(250);
+const OPEN_DELAY_MIN: Duration = Duration::from_millis(250);
 
 /// Maximum delay between these retries, and so until a recovered bucket is noticed.
-const OPEN_PAUSE_MAX: Duration = Duration::from_secs(8);
+const OPEN_DELAY_MAX: Duration = Duration::from_secs(8);
 
 /// Progress of the startup.
-enum Opened {
+enum Startup {
     /// The catalog has not been read yet, for this reason.
-    Not(String),
-    Yes(Arc<ShardReader>),
+    Pending(String),
+    Ready(Arc<ShardReader>),
 }
 
 /// The running service.
 pub struct IndexGateway {
-    opened: watch::Receiver<Opened>,
+    opened: watch::Receiver<Startup>,
     metrics: GatewayMetrics,
     shutdown: CancellationToken,
     background: Mutex<Option<JoinHandle<()>>>,
@@ -67,15 +67,15 @@ impl IndexGateway {
     /// follows it.
     pub fn start(parts: GatewayParts, registry: &mut Registry) -> Arc<Self> {
         let metrics = GatewayMetrics::register(registry);
-        let (opening, opened) = watch::channel(Opened::Not("reading the catalog".to_owned()));
-        let (shutdown, counts) = (parts.shutdown.clone(), metrics.clone());
+        let (startup, opened) = watch::channel(Startup::Pending("reading the catalog".to_owned()));
+        let (shutdown, task_metrics) = (parts.shutdown.clone(), metrics.clone());
         let background = async move {
-            let open = open(&parts, &counts, &opening);
+            let open = open(&parts, &task_metrics, &startup);
             let Some(shard) = parts.shutdown.run_until_cancelled(open).await else { return };
-            opening.send_replace(Opened::Yes(shard.clone()));
+            startup.send_replace(Startup::Ready(shard.clone()));
             let GatewayParts { config, rings, shutdown, .. } = parts;
             let shard_name = SHARD_ZERO.to_string();
-            Background { shard, shard_name, rings, config, metrics: counts, shutdown }.run().await;
+            Background { shard, shard_name, rings, config, metrics: task_metrics, shutdown }.run().await;
         };
         let background = Mutex::new(Some(tokio::spawn(background)));
         Arc::new(Self { opened, metrics, shutdown, background })
@@ -87,21 +87,21 @@ impl IndexGateway {
     /// The message for `/ready`.
     pub fn ready(&self) -> Result<(), String> {
         match &*self.opened.borrow() {
-            Opened::Not(reason) => Err(format!("Index gateway not ready: {reason}")),
-            Opened::Yes(_) => Ok(()),
+            Startup::Pending(reason) => Err(format!("Index gateway not ready: {reason}")),
+            Startup::Ready(_) => Ok(()),
         }
     }
 
     /// Waits until the gateway has a view to serve, or is shut down.
     pub async fn opened(&self) {
         // The sender is dropped when the background task ends.
-        let _ = self.opened.clone().wait_for(|opened| matches!(opened, Opened::Yes(_))).await;
+        let _ = self.opened.clone().wait_for(|opened| matches!(opened, Startup::Ready(_))).await;
     }
 
     fn shard(&self) -> Result<Arc<ShardReader>, RpcError> {
         match &*self.opened.borrow() {
-            Opened::Not(reason) => Err(RpcError::Unavailable(format!("index gateway not ready: {reason}"))),
-            Opened::Yes(shard) => Ok(Arc::clone(shard)),
+            Startup::Pending(reason) => Err(RpcError::Unavailable(format!("index gateway not ready: {reason}"))),
+            Startup::Ready(shard) => Ok(Arc::clone(shard)),
         }
     }
 
@@ -123,8 +123,8 @@ impl IndexGateway {
         shard.cover(&need).await.map_err(rpc_error)?;
         let range = Timestamp(request.from_ns)..Timestamp(request.to_ns);
         let in_memory = shard.with_view(|view| {
-            let whole = view.content().left_out(&tenant, &range).is_empty() && view.left_out(&range).is_empty();
-            whole.then(|| view.clone())
+            let is_complete = view.content().left_out(&tenant, &range).is_empty() && view.left_out(&range).is_empty();
+            is_complete.then(|| view.clone())
         });
         let (view, left_out) = match in_memory {
             Some(view) => (view, Vec::new()),
@@ -132,7 +132,7 @@ impl IndexGateway {
         };
         let values: usize = request.labels.iter().map(|label| label.values.len()).sum();
         let work = move || build_response(&view, &tenant, range, &request.labels, &left_out);
-        if values <= VALUES_IN_PLACE {
+        if values <= INLINE_VALUES_MAX {
             return Ok(work());
         }
         blocking(work).await.map_err(|error| RpcError::Internal(error.to_string()))
@@ -143,12 +143,12 @@ impl IndexGateway {
 impl GatewayApi for IndexGateway {
     async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewAnswer, RpcError> {
         self.metrics.views.inc();
-        let answer = self.view_of(request).await;
-        match &answer {
-            Ok(answer) => self.metrics.sections.inc_by(answer.sections.len() as u64),
+        let response = self.view_of(request).await;
+        match &response {
+            Ok(response) => self.metrics.sections.inc_by(response.sections.len() as u64),
             Err(_) => self.metrics.view_failures.inc(),
         };
-        answer
+        response
     }
 
     async fn committed(&self, notice: pb::CommitNotice) -> Result<(), RpcError> {
@@ -190,25 +190,25 @@ impl UsageApi for IndexGateway {
 }
 
 /// Reads the catalog, retrying with backoff until it succeeds.
-async fn open(parts: &GatewayParts, metrics: &GatewayMetrics, opening: &watch::Sender<Opened>) -> Arc<ShardReader> {
-    let mut backoff = Backoff::new(OPEN_PAUSE_MIN, OPEN_PAUSE_MAX);
+async fn open(parts: &GatewayParts, metrics: &GatewayMetrics, startup: &watch::Sender<Startup>) -> Arc<ShardReader> {
+    let mut backoff = Backoff::new(OPEN_DELAY_MIN, OPEN_DELAY_MAX);
     loop {
-        let catalog = Catalog::new(parts.store.clone(), SHARD_ZERO).within(parts.config.entry_bytes_max);
+        let catalog = Catalog::new(parts.store.clone(), SHARD_ZERO).with_memory_limit(parts.config.entry_bytes_max);
         let error = match ShardReader::open(catalog, parts.clock.clone(), &parts.config, metrics.clone()).await {
             Ok(shard) => return Arc::new(shard),
             Err(error) => error,
         };
         metrics.background_failures.inc();
-        let pause = backoff.next_delay();
-        tracing::warn!(%error, again_in = ?pause, "the catalog cannot be read");
-        opening.send_replace(Opened::Not(format!("the catalog cannot be read: {error}")));
-        tokio::time::sleep(pause).await;
+        let delay = backoff.next_delay();
+        tracing::warn!(%error, again_in = ?delay, "the catalog cannot be read");
+        startup.send_replace(Startup::Pending(format!("the catalog cannot be read: {error}")));
+        tokio::time::sleep(delay).await;
     }
 }
 
 /// Number of label values up to which a response is built inline. Each value is looked up in every section, and a query
 /// may have thousands, which would block a runtime thread for too long.
-const VALUES_IN_PLACE: usize = 64;
+const INLINE_VALUES_MAX: usize = 64;
 
 /// Maps transient bucket errors to a retryable status, and damage to a final one.
 fn rpc_error(error: CatalogError) -> RpcError {

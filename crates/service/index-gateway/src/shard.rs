@@ -36,8 +36,8 @@ pub(crate) struct ShardReader {
     tail_bytes_max: u64,
     view: RwLock<View>,
     cursor: Mutex<RootCursor>,
-    catching_up: Mutex<()>,
-    summing: Mutex<()>,
+    catch_up_lock: Mutex<()>,
+    usage_lock: Mutex<()>,
     /// Time at which the root was last confirmed to be the newest, in milliseconds of `clock`.
     confirmed_ms: AtomicU64,
     metrics: GatewayMetrics,
@@ -63,8 +63,8 @@ impl ShardReader {
             tail_bytes_max,
             view: RwLock::new(View::new(content)),
             cursor: Mutex::new(cursor),
-            catching_up: Mutex::new(()),
-            summing: Mutex::new(()),
+            catch_up_lock: Mutex::new(()),
+            usage_lock: Mutex::new(()),
             confirmed_ms,
             metrics,
         };
@@ -104,8 +104,8 @@ impl ShardReader {
 
     /// Storage usage per tenant. Calls run one at a time, because each walks the whole catalog and queries come first.
     pub(crate) async fn usage(&self) -> Result<BTreeMap<TenantId, Stored>, CatalogError> {
-        let _turn = self.summing.lock().await;
-        self.ensure_young().await?;
+        let _guard = self.usage_lock.lock().await;
+        self.ensure_fresh().await?;
         self.catalog.usage(&self.with_view(View::clone)).await
     }
 
@@ -122,10 +122,10 @@ impl ShardReader {
     /// # Errors
     /// If the bucket fails, or an object at or below `need` neither exists nor is consumed by the newest root.
     pub(crate) async fn cover(&self, need: &CommitVector) -> Result<(), CatalogError> {
-        self.ensure_young().await?;
+        self.ensure_fresh().await?;
         let mut refreshes = 0;
         while self.with_view(|view| !view.gaps(need).is_empty()) {
-            let _turn = self.catching_up.lock().await;
+            let _guard = self.catch_up_lock.lock().await;
             let (gaps, generation) = self.with_view(|view| (view.gaps(need), view.root().generation));
             let Some(missing) = self.fetch(gaps).await? else { continue };
             // The caller has seen the object, so either a newer root has consumed it or it is being written right now.
@@ -154,7 +154,7 @@ impl ShardReader {
 
     /// Reads past the log heads of `writers` and of all writers in the view.
     pub(crate) async fn probe_logs(&self, mut writers: Vec<Writer>) -> Result<(), CatalogError> {
-        let _turn = self.catching_up.lock().await;
+        let _guard = self.catch_up_lock.lock().await;
         writers.extend(self.with_view(View::writers));
         writers.sort();
         writers.dedup();
@@ -181,7 +181,8 @@ impl ShardReader {
         let positions = gaps
             .into_iter()
             .flat_map(|(writer, span)| span.map(move |seq| LogPosition { writer: writer.clone(), seq }));
-        let unknown = positions.filter(|p| self.with_view(|view| !view.knows(&p.writer, p.seq)));
+        let unknown =
+            positions.filter(|position| self.with_view(|view| !view.contains(&position.writer, position.seq)));
         let mut reads = stream::iter(unknown)
             .map(|position| async {
                 self.metrics.footer_reads.inc();
@@ -198,18 +199,18 @@ impl ShardReader {
     }
 
     /// Refreshes a root that was last confirmed half the grace period ago, as it may reference deleted objects.
-    async fn ensure_young(&self) -> Result<(), CatalogError> {
-        if self.is_young() {
+    async fn ensure_fresh(&self) -> Result<(), CatalogError> {
+        if self.is_fresh() {
             return Ok(());
         }
         let mut cursor = self.cursor.lock().await;
-        if self.is_young() {
+        if self.is_fresh() {
             return Ok(());
         }
         self.refresh(&mut cursor).await
     }
 
-    fn is_young(&self) -> bool {
+    fn is_fresh(&self) -> bool {
         let now = self.clock.now().as_millis() as u64;
         now.saturating_sub(self.confirmed_ms.load(Ordering::Relaxed)) < self.grace.as_millis() as u64 / 2
     }

@@ -83,7 +83,7 @@ impl Cluster {
         let change = Change { consumed: vector(upto), added, ..Change::default() };
         match self.catalog.commit(base, CommitId(5), Timestamp(0), change).await.unwrap() {
             RootOutcome::Committed(content) => content,
-            RootOutcome::Lost => panic!("nobody else commits"),
+            RootOutcome::Lost => panic!("there is no other committer"),
         }
     }
 
@@ -102,10 +102,10 @@ fn request(tenant: &str, need: &[(&str, u64)]) -> pb::ViewRequest {
 }
 
 async fn objects(gateway: &IndexGateway, tenant: &str, need: &[(&str, u64)]) -> Result<Vec<String>, RpcError> {
-    let answer = gateway.view(request(tenant, need)).await?;
-    let covers = CommitVector::try_from(&answer.covers.unwrap()).unwrap();
+    let response = gateway.view(request(tenant, need)).await?;
+    let covers = CommitVector::try_from(&response.covers.unwrap()).unwrap();
     assert!(covers.covers(&vector(need)));
-    Ok(answer.sections.into_iter().map(|section| section.object).collect())
+    Ok(response.sections.into_iter().map(|section| section.object).collect())
 }
 
 fn log(id: &str, seq: u64) -> String {
@@ -130,7 +130,7 @@ async fn a_cold_start_sees_roots_and_logs() {
 
 /// A gateway that starts while the bucket is down reports that, and serves once the bucket is back.
 #[tokio::test]
-async fn a_start_outlasts_the_bucket() {
+async fn startup_survives_a_bucket_outage() {
     let cluster = Cluster::new();
     cluster.flush("a", 1, &["t"]).await;
     let bucket = Arc::new(FaultStore::new(cluster.store.clone(), 1));
@@ -162,16 +162,16 @@ async fn a_start_outlasts_the_bucket() {
 }
 
 #[tokio::test]
-async fn what_a_caller_needs_is_fetched_once() {
+async fn needed_objects_are_fetched_once() {
     let cluster = Cluster::new();
     let gateway = cluster.gateway().await;
     for seq in 1..=3 {
         cluster.flush("a", seq, &["t"]).await;
     }
     let before = cluster.footer_reads();
-    let answers = futures::future::join_all((0..8).map(|_| objects(&gateway, "t", &[("a", 3)]))).await;
-    for answer in answers {
-        assert_eq!(answer.unwrap(), [log("a", 1), log("a", 2), log("a", 3)]);
+    let responses = futures::future::join_all((0..8).map(|_| objects(&gateway, "t", &[("a", 3)]))).await;
+    for response in responses {
+        assert_eq!(response.unwrap(), [log("a", 1), log("a", 2), log("a", 3)]);
     }
     assert_eq!(cluster.footer_reads() - before, 3);
 }
@@ -243,7 +243,7 @@ async fn new_roots_come_by_push_and_by_gossip_without_listing() {
 
 /// Entries beyond the memory limit are read on demand, and the latest days stay in memory.
 #[tokio::test]
-async fn old_entries_are_read_when_they_are_wanted() {
+async fn old_entries_are_read_on_demand() {
     const DAY: i64 = 86_400_000_000_000;
     let cluster = Cluster::new();
     let section = cluster.flush("a", 1, &["t"]).await.sections.remove(0);
@@ -261,7 +261,7 @@ async fn old_entries_are_read_when_they_are_wanted() {
         let commit = CommitId(5 + day as u128);
         content = match cluster.catalog.commit(&content, commit, Timestamp(0), change).await.unwrap() {
             RootOutcome::Committed(content) => content,
-            RootOutcome::Lost => panic!("nobody else commits"),
+            RootOutcome::Lost => panic!("there is no other committer"),
         };
     }
     let pages = &content.root().pages;
@@ -293,7 +293,7 @@ async fn old_entries_are_read_when_they_are_wanted() {
 }
 
 #[tokio::test]
-async fn folded_sections_without_the_wanted_streams_are_left_out() {
+async fn folded_sections_without_matching_streams_are_skipped() {
     let cluster = Cluster::new();
     let mut object = ObjectWriter::new(Vec::new(), WriterOptions::default()).unwrap();
     for (window, pods) in [(0, ["a", "b"]), (1, ["b", "c"]), (2, ["d", "e"])] {
@@ -328,20 +328,20 @@ async fn folded_sections_without_the_wanted_streams_are_left_out() {
             pb::LabelValues { name: name.to_owned(), values }
         };
         let request = pb::ViewRequest { labels: labels.split_whitespace().map(label).collect(), ..request("t", &[]) };
-        let answer = gateway.view(request).await.unwrap();
+        let response = gateway.view(request).await.unwrap();
         let window = |section: &pb::SectionRef| match section.unfolded {
             true => -1,
             false => SectionEntry::decode(&section.entry).unwrap().key.window_start.0,
         };
-        assert_eq!(answer.sections.iter().map(window).collect::<Vec<_>>(), expect, "{labels:?}");
-        assert_eq!(answer.skipped as usize, 4 - expect.len(), "{labels:?}");
+        assert_eq!(response.sections.iter().map(window).collect::<Vec<_>>(), expect, "{labels:?}");
+        assert_eq!(response.skipped as usize, 4 - expect.len(), "{labels:?}");
     }
     gateway.shutdown().await;
 }
 
 /// While compactors are stalled, flushed objects do not fill the memory and are still found.
 #[tokio::test]
-async fn directories_that_memory_has_no_room_for_are_read_when_they_are_wanted() {
+async fn directories_beyond_the_memory_limit_are_read_on_demand() {
     let cluster = Cluster::new();
     let folded = cluster.flush("a", 1, &["t"]).await;
     for (id, seq, tenants) in [("a", 2, &["t", "u"][..]), ("b", 1, &["u"]), ("b", 2, &["t"])] {
@@ -366,7 +366,7 @@ async fn directories_that_memory_has_no_room_for_are_read_when_they_are_wanted()
 }
 
 #[tokio::test]
-async fn malformed_requests_are_refused() {
+async fn malformed_requests_are_rejected() {
     let cluster = Cluster::new();
     let gateway = cluster.gateway().await;
     let need = Some(pb::CommitVector { positions: vec![pb::LogPosition { writer: "a/b".into(), seq: 1 }] });

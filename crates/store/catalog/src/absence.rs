@@ -24,19 +24,19 @@ impl<K: Ord + Clone> Absence<K> {
         &mut self,
         now: Duration,
         missing: impl IntoIterator<Item = (K, u64)>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Vec<(K, u64)> {
         let before = std::mem::take(&mut self.missing);
         let mut due = Vec::new();
-        for (who, number) in missing {
-            let since = match before.get(&who) {
+        for (key, number) in missing {
+            let since = match before.get(&key) {
                 Some(&(since, same)) if same == number => since,
                 _ => now,
             };
-            if now.saturating_sub(since) >= patience {
-                due.push((who.clone(), number));
+            if now.saturating_sub(since) >= timeout {
+                due.push((key.clone(), number));
             }
-            self.missing.insert(who, (since, number));
+            self.missing.insert(key, (since, number));
         }
         due
     }
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_who_is_missing_and_still_is_due() {
+    fn only_absence_without_progress_becomes_due() {
         let mut absence = Absence::default();
         // seconds, missing, number, due
         let steps = [

@@ -104,12 +104,12 @@ impl Catalog {
     async fn readable_content(
         &self,
         root: Root,
-        known: Option<&Content>,
+        cached: Option<&Content>,
         losses: &mut Vec<Loss>,
     ) -> Result<Content, CatalogError> {
         let mut pages = Vec::with_capacity(root.pages.len());
         for page in &root.pages {
-            if let Some(table) = known.and_then(|content| content.page_by_hash(page.hash)) {
+            if let Some(table) = cached.and_then(|content| content.page_by_hash(page.hash)) {
                 pages.push(table.clone());
                 continue;
             }
@@ -137,13 +137,13 @@ fn compare(roots: &[Content], listed: &[BlobMeta], before_ms: i64, losses: Vec<L
     let newest = roots.last().unwrap_or(&genesis);
     let mut stock = Stock { root: roots.last().map(|content| content.root().clone()), losses, ..Stock::default() };
     let sizes: HashMap<&str, u64> = listed.iter().map(|meta| (meta.key.as_str(), meta.size)).collect();
-    let mut named: BTreeMap<&str, Vec<SectionEntry>> = BTreeMap::new();
+    let mut referenced: BTreeMap<&str, Vec<SectionEntry>> = BTreeMap::new();
     for entry in newest.entries() {
-        named.entry(&entry.object).or_default().push(entry.section.clone());
+        referenced.entry(&entry.object).or_default().push(entry.section.clone());
     }
     let earlier: HashSet<&str> = roots.iter().flat_map(Content::entries).map(|entry| &*entry.object).collect();
     for meta in listed {
-        let role = role_of(meta, newest.root(), &named, &earlier);
+        let role = role_of(meta, newest.root(), &referenced, &earlier);
         let (count, bytes) = stock.roles.entry(role).or_default();
         (*count, *bytes) = (*count + 1, *bytes + meta.size);
         match role {
@@ -154,7 +154,7 @@ fn compare(roots: &[Content], listed: &[BlobMeta], before_ms: i64, losses: Vec<L
             _ => {}
         }
     }
-    for (key, sections) in named {
+    for (key, sections) in referenced {
         match sizes.get(key) {
             Some(&size) => stock.live.push(LiveObject { key: key.to_owned(), size, sections }),
             None => {
@@ -169,7 +169,12 @@ fn compare(roots: &[Content], listed: &[BlobMeta], before_ms: i64, losses: Vec<L
     stock
 }
 
-fn role_of(meta: &BlobMeta, newest: &Root, named: &BTreeMap<&str, Vec<SectionEntry>>, earlier: &HashSet<&str>) -> Role {
+fn role_of(
+    meta: &BlobMeta,
+    newest: &Root,
+    referenced: &BTreeMap<&str, Vec<SectionEntry>>,
+    earlier: &HashSet<&str>,
+) -> Role {
     let key = meta.key.as_str();
     if let Some((writer, seq)) = keys::parse_log_key(key) {
         let consumed = newest.consumed.get(&writer);
@@ -185,7 +190,7 @@ fn role_of(meta: &BlobMeta, newest: &Root, named: &BTreeMap<&str, Vec<SectionEnt
     }
     match key {
         keys::CLOCK_KEY => Role::Catalog,
-        _ if named.contains_key(key) => Role::Folded,
+        _ if referenced.contains_key(key) => Role::Folded,
         _ if earlier.contains(key) => Role::Superseded,
         _ if key.starts_with(&keys::all_segments_prefix(newest.shard)) => Role::Unnamed,
         _ => Role::Foreign,

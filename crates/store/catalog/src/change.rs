@@ -4,7 +4,7 @@ use skald_model::{CommitVector, Timestamp, Writer};
 
 use crate::{
     content::Content,
-    deletes::{self, DeleteChange},
+    deletes::{self, DeleteChange, DeleteRequest},
     entry::{Entry, EntryKey},
     root::{CommitId, Root},
 };
@@ -36,15 +36,17 @@ impl Change {
     pub fn still_fits(&self, prepared: &Root, newest: &Content) -> bool {
         let root = newest.root();
         // A finished request matches fewer rows than a pending one, so the state must be unchanged.
-        let state = |root: &Root, number| root.deletes.iter().find(|r| r.number == number).map(|r| r.is_pending());
-        let holds = |change: &DeleteChange| match change {
-            DeleteChange::Removed { number, .. } => state(root, *number) == state(prepared, *number),
+        let is_pending = |root: &Root, number| {
+            root.deletes.iter().find(|request| request.number == number).map(DeleteRequest::is_pending)
+        };
+        let is_still_valid = |change: &DeleteChange| match change {
+            DeleteChange::Removed { number, .. } => is_pending(root, *number) == is_pending(prepared, *number),
             // The check that no rows are left held only for the sections of `prepared`.
             DeleteChange::Finish { .. } => false,
             DeleteChange::Add(_) | DeleteChange::Forget(_) => true,
         };
         root.orphan_floor == prepared.orphan_floor
-            && self.deletes.iter().all(holds)
+            && self.deletes.iter().all(is_still_valid)
             && self.consumed.iter().all(|(writer, _)| root.consumed.get(writer) == prepared.consumed.get(writer))
             && self.removed.iter().all(|key| newest.contains(key))
     }

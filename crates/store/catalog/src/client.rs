@@ -48,7 +48,7 @@ impl Catalog {
     /// Limits the pages that a reader keeps in memory to about `bytes`. The oldest pages beyond that are left out (see
     /// [`Content::left_out`]).
     #[must_use]
-    pub fn within(self, bytes: u64) -> Self {
+    pub fn with_memory_limit(self, bytes: u64) -> Self {
         Self { pages_max: bytes, ..self }
     }
 
@@ -110,9 +110,9 @@ impl Catalog {
         loop {
             let after = all.last().map(|meta| meta.key.clone());
             let found = self.store.list(prefix, after.as_deref(), LIST_KEYS).await?;
-            let whole = found.len() < LIST_KEYS;
+            let is_last = found.len() < LIST_KEYS;
             all.extend(found);
-            if whole {
+            if is_last {
                 return Ok(all);
             }
         }
@@ -146,9 +146,9 @@ impl Catalog {
     ///
     /// # Errors
     /// If a page cannot be read. `NotFound` means that the root has been garbage-collected.
-    pub async fn content(&self, root: Arc<Root>, known: Option<&Content>) -> Result<Content, CatalogError> {
+    pub async fn content(&self, root: Arc<Root>, cached: Option<&Content>) -> Result<Content, CatalogError> {
         let read = |(page, fits): (PageRef, bool)| async move {
-            match known.and_then(|content| content.page_by_hash(page.hash)) {
+            match cached.and_then(|content| content.page_by_hash(page.hash)) {
                 _ if !fits => Ok(None),
                 Some(table) => Ok(Some(table.clone())),
                 None => self.page(&page).await.map(|table| Some(Arc::new(table))),
@@ -156,7 +156,7 @@ impl Catalog {
         };
         let pages = root.pages.iter().cloned().zip(self.fitting(&root)).collect::<Vec<_>>();
         let pages = stream::iter(pages).map(read).buffered(READS_MAX).try_collect().await?;
-        Ok(Content::without_some(root, pages))
+        Ok(Content::partial(root, pages))
     }
 
     /// Decides for each page of `root` whether it stays in memory. The last pages, with the latest days, come first.
@@ -259,7 +259,7 @@ impl Catalog {
             located = Directory::locate(&longer, size).map_err(damaged)?;
         }
         let Located::Directory(directory) = located else {
-            unreachable!("locate was given the bytes it asked for");
+            unreachable!("locate was given the bytes it requested");
         };
         Ok(Some(LogObject::Flushed(Arc::new(directory))))
     }

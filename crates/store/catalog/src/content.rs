@@ -21,7 +21,7 @@ pub(crate) fn memory_of(page: &PageRef) -> u64 {
 }
 
 /// Panic message for access to a page that was left out.
-const WHOLE: &str = "only readers leave pages out, and they ask `find` and `left_out`";
+const LEFT_OUT: &str = "only readers leave pages out, and they use `find` and `left_out`";
 
 /// A root with its pages. Immutable; pages are shared between the contents of successive roots.
 ///
@@ -38,11 +38,11 @@ pub struct Content {
 impl Content {
     /// Creates the content of `root` from all its `pages`, in order.
     pub fn new(root: Arc<Root>, pages: Vec<Arc<EntryTable>>) -> Self {
-        Self::without_some(root, pages.into_iter().map(Some).collect())
+        Self::partial(root, pages.into_iter().map(Some).collect())
     }
 
     /// Creates the content of `root`, leaving out the pages that are `None`.
-    pub(crate) fn without_some(root: Arc<Root>, pages: Vec<Option<Arc<EntryTable>>>) -> Self {
+    pub(crate) fn partial(root: Arc<Root>, pages: Vec<Option<Arc<EntryTable>>>) -> Self {
         assert_eq!(root.pages.len(), pages.len(), "the caller names every page of the root");
         let added = EntryTable::new(root.added.clone());
         let removed = root.removed.iter().cloned().collect();
@@ -61,7 +61,7 @@ impl Content {
 
     /// Page `i` of the root.
     pub fn page(&self, i: usize) -> &Arc<EntryTable> {
-        self.pages[i].as_ref().expect(WHOLE)
+        self.pages[i].as_ref().expect(LEFT_OUT)
     }
 
     /// The page with this content hash, if the root has it and it is in memory.

@@ -38,7 +38,7 @@ impl RootCursor {
     }
 
     /// Whether the root was confirmed so recently that its objects cannot have been garbage-collected.
-    pub fn is_young(&self) -> bool {
+    pub fn is_fresh(&self) -> bool {
         self.confirmed_at.is_some_and(|at| self.clock.now().saturating_sub(at) < self.grace / 2)
     }
 
@@ -113,15 +113,15 @@ impl RootCursor {
     async fn list(&self) -> Result<(Option<Root>, Duration), CatalogError> {
         let now = self.clock.now();
         let newest = self.catalog.newest_root().await?;
-        let known = self.content.root();
+        let current = self.content.root();
         // A delayed create may reuse a garbage-collected generation, but never the newest one.
         if let Some(root) = &newest
-            && root.generation == known.generation
-            && root.commit != known.commit
+            && root.generation == current.generation
+            && root.commit != current.commit
         {
             return Err(CatalogError::Replaced { key: keys::root_key(self.catalog.shard(), root.generation) });
         }
-        Ok((newest.filter(|root| root.generation > known.generation), now))
+        Ok((newest.filter(|root| root.generation > current.generation), now))
     }
 }
 

@@ -77,17 +77,17 @@ impl DeleteRequest {
         varint::put_i64(out, self.finished_at.unwrap_or_default().0);
     }
 
-    pub(crate) fn decode(r: &mut Reader<'_>) -> Option<Self> {
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
         Some(Self {
-            number: r.u64()?,
-            tenant: TenantId::new(r.str()?).ok()?,
-            query: r.str()?.to_owned(),
-            from: Timestamp(r.i64()?),
-            through: Timestamp(r.i64()?),
-            created_at: Timestamp(r.i64()?),
-            sections: r.u64()?,
-            rows: r.u64()?,
-            finished_at: match (r.u64()?, r.i64()?) {
+            number: reader.u64()?,
+            tenant: TenantId::new(reader.str()?).ok()?,
+            query: reader.str()?.to_owned(),
+            from: Timestamp(reader.i64()?),
+            through: Timestamp(reader.i64()?),
+            created_at: Timestamp(reader.i64()?),
+            sections: reader.u64()?,
+            rows: reader.u64()?,
+            finished_at: match (reader.u64()?, reader.i64()?) {
                 (0, _) => None,
                 (_, at) => Some(Timestamp(at)),
             },

@@ -86,13 +86,13 @@ impl EntryKey {
         varint::put_u64(out, self.offset);
     }
 
-    pub(crate) fn decode(r: &mut Reader<'_>) -> Option<Self> {
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
         Some(Self {
-            day: r.i64()?,
-            tenant: TenantId::new(r.str()?).ok()?,
-            window_start: Timestamp(r.i64()?),
-            object: r.str()?.into(),
-            offset: r.u64()?,
+            day: reader.i64()?,
+            tenant: TenantId::new(reader.str()?).ok()?,
+            window_start: Timestamp(reader.i64()?),
+            object: reader.str()?.into(),
+            offset: reader.u64()?,
         })
     }
 }
@@ -127,11 +127,11 @@ pub(crate) fn encode_entries(out: &mut Vec<u8>, entries: &[Entry]) {
 }
 
 /// Decodes the output of [`encode_entries`]. Returns `None` if it is malformed.
-pub(crate) fn decode_entries(r: &mut Reader<'_>) -> Option<Vec<Entry>> {
-    let objects: Vec<Arc<str>> = (0..r.count()?).map(|_| r.str().map(Arc::from)).collect::<Option<_>>()?;
-    (0..r.count()?)
+pub(crate) fn decode_entries(reader: &mut Reader<'_>) -> Option<Vec<Entry>> {
+    let objects: Vec<Arc<str>> = (0..reader.count()?).map(|_| reader.str().map(Arc::from)).collect::<Option<_>>()?;
+    (0..reader.count()?)
         .map(|_| {
-            let mut record = Reader::new(r.bytes()?);
+            let mut record = Reader::new(reader.bytes()?);
             let object = objects.get(record.usize()?)?.clone();
             let section = SectionEntry::decode(record.bytes()?).ok()?;
             let deletes = if record.remaining() == 0 { 0 } else { record.u64()? };

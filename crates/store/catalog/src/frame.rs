@@ -10,30 +10,30 @@ use skald_model::varint::Reader;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
     /// Too short, or another kind of object.
-    #[error("not a {what}")]
+    #[error("not a {kind}")]
     Kind {
         /// The expected kind of object.
-        what: &'static str,
+        kind: &'static str,
     },
     /// The checksum does not match.
-    #[error("{what} is damaged: checksum mismatch")]
+    #[error("{kind} is damaged: checksum mismatch")]
     Damaged {
         /// The kind of object.
-        what: &'static str,
+        kind: &'static str,
     },
     /// Written by a newer release, with an unknown version or mandatory field.
-    #[error("{what} has unknown version or field {number}: written by a newer release")]
+    #[error("{kind} has unknown version or field {number}: written by a newer release")]
     Newer {
         /// The kind of object.
-        what: &'static str,
+        kind: &'static str,
         /// The version or the field's tag.
         number: u64,
     },
     /// The checksum matches, but the content violates the format.
-    #[error("malformed {what}: {part}")]
+    #[error("malformed {kind}: {part}")]
     Malformed {
         /// The kind of object.
-        what: &'static str,
+        kind: &'static str,
         /// The malformed part.
         part: &'static str,
     },
@@ -41,7 +41,7 @@ pub enum FormatError {
 
 /// The frame of one kind of object.
 pub(crate) struct Frame {
-    pub(crate) what: &'static str,
+    pub(crate) kind: &'static str,
     pub(crate) magic: &'static [u8; 8],
     pub(crate) version: u8,
 }
@@ -65,22 +65,22 @@ impl Frame {
     /// # Errors
     /// If the magic, checksum or version does not match.
     pub(crate) fn open<'a>(&self, bytes: &'a [u8]) -> Result<Reader<'a>, FormatError> {
-        let kind = FormatError::Kind { what: self.what };
-        let rest = bytes.strip_prefix(self.magic.as_slice()).ok_or(kind.clone())?;
-        let (body, crc) = rest.split_last_chunk::<CRC_BYTES>().ok_or(kind.clone())?;
+        let wrong_kind = FormatError::Kind { kind: self.kind };
+        let rest = bytes.strip_prefix(self.magic.as_slice()).ok_or(wrong_kind.clone())?;
+        let (body, crc) = rest.split_last_chunk::<CRC_BYTES>().ok_or(wrong_kind.clone())?;
         let covered = &bytes[..bytes.len() - CRC_BYTES];
         if crc32fast::hash(covered) != u32::from_le_bytes(*crc) {
-            return Err(FormatError::Damaged { what: self.what });
+            return Err(FormatError::Damaged { kind: self.kind });
         }
-        let (&version, body) = body.split_first().ok_or(kind)?;
+        let (&version, body) = body.split_first().ok_or(wrong_kind)?;
         if version != self.version {
-            return Err(FormatError::Newer { what: self.what, number: u64::from(version) });
+            return Err(FormatError::Newer { kind: self.kind, number: u64::from(version) });
         }
         Ok(Reader::new(body))
     }
 
     /// The error for a body that is truncated or inconsistent in `part`.
     pub(crate) fn malformed(&self, part: &'static str) -> FormatError {
-        FormatError::Malformed { what: self.what, part }
+        FormatError::Malformed { kind: self.kind, part }
     }
 }

@@ -60,10 +60,10 @@ impl Garbage {
         let mut garbage = Self::default();
         let (segments, pages) = (segments(kept), pages(kept));
         for content in expired {
-            let gone = content.entries().filter(|entry| !segments.contains(&*entry.object));
-            garbage.segments.extend(gone.map(|entry| entry.object.to_string()));
-            let gone = content.root().pages.iter().filter(|page| !pages.contains(&page.hash));
-            garbage.pages.extend(gone.map(|page| keys::page_key(shard, page.hash)));
+            let dropped = content.entries().filter(|entry| !segments.contains(&*entry.object));
+            garbage.segments.extend(dropped.map(|entry| entry.object.to_string()));
+            let dropped = content.root().pages.iter().filter(|page| !pages.contains(&page.hash));
+            garbage.pages.extend(dropped.map(|page| keys::page_key(shard, page.hash)));
         }
         for (writer, consumed) in kept.root().consumed.iter() {
             // A SEAL is never deleted: it tells a returning writer that its log has ended.
@@ -79,12 +79,12 @@ impl Garbage {
     /// Adds the `listed` objects that no root of `kept` references: the output of jobs that did not commit. They must
     /// be older than the grace period, and listed before the fence root is committed.
     pub fn add_orphans(&mut self, kept: &[Content], listed: impl IntoIterator<Item = String>, shard: Shard) {
-        let mut named: HashSet<String> = HashSet::new();
+        let mut referenced: HashSet<String> = HashSet::new();
         for content in kept {
-            named.extend(segments(content).into_iter().map(str::to_owned));
-            named.extend(pages(content).into_iter().map(|hash| keys::page_key(shard, hash)));
+            referenced.extend(segments(content).into_iter().map(str::to_owned));
+            referenced.extend(pages(content).into_iter().map(|hash| keys::page_key(shard, hash)));
         }
-        for key in listed.into_iter().filter(|key| !named.contains(key)) {
+        for key in listed.into_iter().filter(|key| !referenced.contains(key)) {
             if key.starts_with(&keys::pages_prefix(shard)) {
                 self.pages.insert(key);
             } else {

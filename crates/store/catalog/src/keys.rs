@@ -99,7 +99,7 @@ pub fn created_at(key: &str) -> Option<Timestamp> {
     let id = key.strip_prefix("seg/")?.rsplit('/').next().filter(|id| id.len() == 26)?;
     // The id has 130 bits: two zero bits, the time, and 80 random bits.
     let millis = id.bytes().take(10).try_fold(0i64, |millis, digit| {
-        let value = ALPHABET.iter().position(|&known| known == digit)?;
+        let value = ALPHABET.iter().position(|&candidate| candidate == digit)?;
         Some((millis << 5) | value as i64)
     })?;
     Some(Timestamp::from_millis(millis))

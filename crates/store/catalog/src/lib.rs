@@ -53,8 +53,8 @@ pub use gc::{GRACE, Garbage, RootAge, oldest_kept};
 pub use keys::{SHARD_ZERO, Shard};
 pub use page::{EntryTable, PageRef, decode_page, encode_page, read_page};
 pub use plan::{
-    FoldPolicy, MergeGroup, MergeJob, MergePolicy, MergeReason, TailItem, by_object, day_of, plan, plan_days,
-    plan_merges, plan_moves, unnamed_bytes,
+    FoldPolicy, MergeGroup, MergeJob, MergePolicy, MergeReason, TailItem, by_object, day_of, dead_bytes, plan_days,
+    plan_fold, plan_merges, plan_moves,
 };
 pub use root::{Closed, CommitId, Root};
 pub use seal::{decode_seal, encode_seal, is_seal};

@@ -18,7 +18,7 @@ use crate::{
     frame::{FormatError, Frame},
 };
 
-const FRAME: Frame = Frame { what: "catalog page", magic: b"SKALDPAG", version: 1 };
+const FRAME: Frame = Frame { kind: "catalog page", magic: b"SKALDPAG", version: 1 };
 
 /// A root's reference to a page.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,16 +57,16 @@ impl PageRef {
         varint::put_i64(out, self.max.0);
     }
 
-    pub(crate) fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        let hash = u128::from_le_bytes(r.take(16)?.try_into().ok()?);
+    pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
+        let hash = u128::from_le_bytes(reader.take(16)?.try_into().ok()?);
         Some(Self {
             hash,
-            bytes: r.u64()?,
-            entries: r.u64()?,
-            first: EntryKey::decode(r)?,
-            last: EntryKey::decode(r)?,
-            min: Timestamp(r.i64()?),
-            max: Timestamp(r.i64()?),
+            bytes: reader.u64()?,
+            entries: reader.u64()?,
+            first: EntryKey::decode(reader)?,
+            last: EntryKey::decode(reader)?,
+            min: Timestamp(reader.i64()?),
+            max: Timestamp(reader.i64()?),
         })
     }
 }
@@ -97,7 +97,7 @@ pub fn encode_page(generation: u64, entries: &[Entry]) -> (PageRef, Bytes) {
 /// If the bytes are not that page.
 pub fn decode_page(expected: &PageRef, bytes: &[u8]) -> Result<EntryTable, FormatError> {
     if xxh3_128(bytes) != expected.hash {
-        return Err(FormatError::Damaged { what: FRAME.what });
+        return Err(FormatError::Damaged { kind: FRAME.kind });
     }
     read_page(bytes).map(|(_, entries)| EntryTable::new(entries))
 }

@@ -14,7 +14,7 @@ mod policy;
 mod simulation;
 
 pub use days::{day_of, plan_days};
-pub use fold::{FoldPolicy, TailItem, plan};
+pub use fold::{FoldPolicy, TailItem, plan_fold};
 pub use merge::{MergeGroup, MergeJob, MergeReason, plan_merges};
-pub use packs::{by_object, plan_moves, unnamed_bytes};
+pub use packs::{by_object, dead_bytes, plan_moves};
 pub use policy::MergePolicy;

@@ -9,7 +9,7 @@ use skald_model::{LogPosition, Writer, varint};
 
 use crate::frame::{FormatError, Frame};
 
-const FRAME: Frame = Frame { what: "log seal", magic: b"SKALDEND", version: 1 };
+const FRAME: Frame = Frame { kind: "log seal", magic: b"SKALDEND", version: 1 };
 
 /// Encodes the SEAL for a position.
 pub fn encode_seal(position: &LogPosition) -> Bytes {

@@ -23,7 +23,7 @@ use crate::{content::Content, keys, root::Root};
 const SECTION_BYTES: u64 = 400;
 
 /// Panic message for access to a directory that was left out.
-const WHOLE: &str = "only readers leave directories out, and they ask `sections` and `left_out`";
+const LEFT_OUT: &str = "only readers leave directories out, and they use `sections` and `left_out`";
 
 /// One flushed object above `consumed`.
 #[derive(Clone, Debug)]
@@ -148,7 +148,7 @@ impl View {
     }
 
     /// Whether the view has this position, or its root has consumed it.
-    pub fn knows(&self, writer: &Writer, seq: u64) -> bool {
+    pub fn contains(&self, writer: &Writer, seq: u64) -> bool {
         seq <= self.root().consumed.get(writer) || self.logs.get(writer).is_some_and(|log| log.contains_key(&seq))
     }
 
@@ -166,11 +166,11 @@ impl View {
     pub fn tail(&self) -> impl Iterator<Item = (&Writer, u64, Option<&Arc<TailObject>>)> {
         self.logs.iter().flat_map(|(writer, log)| {
             let head = self.head(writer);
-            let whole = log.range(..=head);
-            whole.map(move |(&seq, slot)| {
+            let contiguous = log.range(..=head);
+            contiguous.map(move |(&seq, slot)| {
                 let object = match slot {
                     Slot::Flushed(object) => Some(object),
-                    Slot::LeftOut(..) => panic!("{WHOLE}"),
+                    Slot::LeftOut(..) => panic!("{LEFT_OUT}"),
                     Slot::Seal => None,
                 };
                 (writer, seq, object)
@@ -201,9 +201,9 @@ impl View {
             return;
         }
         let slots = self.logs.values_mut().flat_map(BTreeMap::values_mut);
-        let mut held: Vec<_> = slots.filter_map(|slot| slot.held().map(|held| (held, slot))).collect();
-        held.sort_by_key(|((_, last, _), _)| *last);
-        for ((first, last, sections), slot) in held {
+        let mut loaded: Vec<_> = slots.filter_map(|slot| slot.summary().map(|summary| (summary, slot))).collect();
+        loaded.sort_by_key(|((_, last, _), _)| *last);
+        for ((first, last, sections), slot) in loaded {
             if surplus == 0 {
                 break;
             }
@@ -223,7 +223,8 @@ impl View {
 
     /// Numbers of flushed objects and sections in memory above `consumed`.
     pub fn tail_size(&self) -> (usize, usize) {
-        self.flushed().fold((0, 0), |(objects, sections), o| (objects + 1, sections + o.directory.sections.len()))
+        self.flushed()
+            .fold((0, 0), |(objects, sections), object| (objects + 1, sections + object.directory.sections.len()))
     }
 
     pub(crate) fn flushed(&self) -> impl Iterator<Item = &Arc<TailObject>> {
@@ -236,7 +237,7 @@ impl View {
 
 impl Slot {
     /// First and last timestamp and number of sections, if the directory is in memory and not empty.
-    fn held(&self) -> Option<(Timestamp, Timestamp, u64)> {
+    fn summary(&self) -> Option<(Timestamp, Timestamp, u64)> {
         let Self::Flushed(object) = self else { return None };
         let sections = &object.directory.sections;
         let first = sections.iter().map(|section| section.tmin).min()?;
@@ -265,7 +266,7 @@ impl TailObject {
         of_tenant
             .iter()
             .map(|&i| &self.directory.sections[i as usize])
-            .filter(move |s| s.overlaps(range.start, range.end))
+            .filter(move |section| section.overlaps(range.start, range.end))
     }
 }
 

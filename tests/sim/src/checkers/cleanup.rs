@@ -4,10 +4,10 @@
 use skald_catalog::{Entry, Stock};
 
 use super::{Violations, watch::Watch};
-use crate::removal::{self, Erasure};
+use crate::removal::{self, DeleteRecord};
 
 /// Checks a bucket that has been idle for longer than the grace period, and its audit `stock`.
-pub(crate) fn check_cleanup(watch: &mut Watch, stock: &Stock, erasures: &[Erasure], now_ns: i64) {
+pub(crate) fn check_cleanup(watch: &mut Watch, stock: &Stock, deletes: &[DeleteRecord], now_ns: i64) {
     let mut violations = Violations::default();
     if let Some(key) = watch.garbage().next() {
         violations.add("GarbageIsGone", || format!("{key} stays for ever"));
@@ -20,15 +20,15 @@ pub(crate) fn check_cleanup(watch: &mut Watch, stock: &Stock, erasures: &[Erasur
             .add("PlanTerminates", || format!("{} sections of {} are never merged", overlap.sections, overlap.key));
     }
     let root = watch.newest().root().clone();
-    for erasure in erasures.iter().filter(|erasure| erasure.taken.is_some() && erasure.recalled.is_none()) {
-        let number = erasure.id.as_ref().and_then(|id| u64::from_str_radix(id, 16).ok());
+    for delete in deletes.iter().filter(|delete| delete.accepted_at.is_some() && delete.cancel_sent_at.is_none()) {
+        let number = delete.id.as_ref().and_then(|id| u64::from_str_radix(id, 16).ok());
         let request = root.deletes.iter().find(|request| Some(request.number) == number);
         if request.is_none_or(|request| request.is_pending()) {
-            violations.add("DeletesComplete", || format!("{erasure:?} is never done: {request:?}"));
+            violations.add("DeletesComplete", || format!("{delete:?} is never done: {request:?}"));
         }
     }
     let rows = watch.all_rows();
-    let deleted = |row| erasures.iter().any(|erasure| erasure.must_hide(row, now_ns, 0));
+    let deleted = |row| deletes.iter().any(|delete| delete.must_hide(row, now_ns, 0));
     if let Some((object, row)) = rows.iter().find(|(_, row)| deleted(row)) {
         violations.add("DeletedIsGone", || format!("{object} holds {row:?}"));
     }

@@ -23,7 +23,7 @@ pub(super) struct Logs {
     first: HashMap<Writer, BTreeMap<u64, Bytes>>,
     ended: HashMap<Writer, u64>,
     /// Number of ingesters marked as sealed.
-    pub(super) written_off: usize,
+    pub(super) marked_sealed: usize,
 }
 
 impl Logs {
@@ -60,8 +60,8 @@ impl Logs {
     }
 
     /// Checks an ingester that is marked as sealed after being `silent` for this long.
-    pub(super) fn written_off(&mut self, writer: &Writer, silent: Duration, violations: &mut Violations) {
-        self.written_off += 1;
+    pub(super) fn marked_sealed(&mut self, writer: &Writer, silent: Duration, violations: &mut Violations) {
+        self.marked_sealed += 1;
         if !self.ended.contains_key(writer) || silent < SEAL_AFTER {
             violations.add("MissedUntilSealed", || format!("{writer} is written off after a silence of {silent:?}"));
         }

@@ -6,7 +6,7 @@ use skald_compactor::{CompactError, FoldSummary};
 
 use super::Violations;
 use crate::{
-    services::COLLECT_INTERVAL,
+    services::GC_INTERVAL,
     world::{COMPACTORS, World},
 };
 
@@ -57,7 +57,7 @@ impl Quiet {
         let starts = world.services.starts.get();
         // Garbage collection runs at each start, once per interval and compactor, and at the end of each forced run. A
         // forced run also lists the writers.
-        let periods = world.time.elapsed().as_secs() / COLLECT_INTERVAL.as_secs() + 1;
+        let periods = world.time.elapsed().as_secs() / GC_INTERVAL.as_secs() + 1;
         let rounds = starts + COMPACTORS as u64 * periods + self.runs;
         // A start whose LIST failed retries within the same process.
         if lists > starts * LISTS_PER_START * 2 + rounds * LISTS_PER_ROUND + self.runs {

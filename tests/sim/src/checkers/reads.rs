@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, HashSet};
 
 use super::Violations;
 use crate::{
-    removal::{self, DELETE_SETTLE, Erasure},
+    removal::{self, DELETE_SETTLE, DeleteRecord},
     rows::Row,
-    world::{GRACE, Told},
+    world::{GRACE, LedgerEntry},
 };
 
 /// Maximum age of a view that is served. In a real cluster it is an hour, but pushes and gossip refresh views within
@@ -22,7 +22,7 @@ pub(crate) struct Reads {
 }
 
 /// The result of a query.
-pub(crate) struct Answer<'a> {
+pub(crate) struct QueryResult<'a> {
     /// Start and end of the query, in ns since the epoch.
     pub(crate) begun: i64,
     pub(crate) ended: i64,
@@ -37,15 +37,15 @@ impl Reads {
     pub(crate) fn answered(
         &mut self,
         due: &[Row],
-        answer: &Answer<'_>,
-        ledger: &BTreeMap<u64, Told>,
-        erasures: &[Erasure],
+        result: &QueryResult<'_>,
+        ledger: &BTreeMap<u64, LedgerEntry>,
+        deletes: &[DeleteRecord],
     ) {
         self.answered += 1;
-        let (query, begun, ended) = (self.answered, answer.begun, answer.ended);
+        let (query, begun, ended) = (self.answered, result.begun, result.ended);
         let mut times: BTreeMap<u64, (usize, Row)> = BTreeMap::new();
-        answer.rows.iter().for_each(|row| times.entry(row.id).or_insert((0, *row)).0 += 1);
-        let hidden = |row: &Row| erasures.iter().any(|e| e.may_hide(row, begun, ended, VIEW_AGE_MAX_NS));
+        result.rows.iter().for_each(|row| times.entry(row.id).or_insert((0, *row)).0 += 1);
+        let hidden = |row: &Row| deletes.iter().any(|delete| delete.may_hide(row, begun, ended, VIEW_AGE_MAX_NS));
         let may_miss = |row: &Row| removal::is_expired(row, ended) || hidden(row);
         let missing: Vec<u64> =
             due.iter().filter(|row| !times.contains_key(&row.id) && !may_miss(row)).map(|row| row.id).collect();
@@ -56,7 +56,7 @@ impl Reads {
             if times > 1 {
                 self.violations.add("ExactlyOnceRead", || format!("query {query} returns row {id} {times} times"));
             }
-            if ledger.get(&id).is_none_or(|told| told.row.tenant != row.tenant) {
+            if ledger.get(&id).is_none_or(|entry| entry.row.tenant != row.tenant) {
                 self.violations.add("ExactlyOnceRead", || format!("query {query} returns row {id}, not asked for"));
             }
             if removal::is_expired(&row, begun) {
@@ -65,8 +65,8 @@ impl Reads {
             }
             // A long-stalled ingester may still flush deleted rows. The next fold drops them.
             let settle = DELETE_SETTLE.as_nanos() as i64;
-            let hides = |e: &Erasure| answer.folded.contains(&id) || begun - e.asked < settle;
-            if erasures.iter().any(|e| e.must_hide(&row, begun, VIEW_AGE_MAX_NS) && hides(e)) {
+            let hides = |delete: &DeleteRecord| result.folded.contains(&id) || begun - delete.sent_at < settle;
+            if deletes.iter().any(|delete| delete.must_hide(&row, begun, VIEW_AGE_MAX_NS) && hides(delete)) {
                 self.violations.add("DeletedIsHidden", || format!("query {query} returns row {id}, which was deleted"));
             }
         }

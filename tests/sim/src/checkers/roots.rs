@@ -66,7 +66,7 @@ impl Roots {
         self.is_kept(before as u64 - 1, now_ms)
     }
 
-    pub(super) fn answered_from(&self, generation: u64, now_ms: i64, violations: &mut Violations) {
+    pub(super) fn served_from(&self, generation: u64, now_ms: i64, violations: &mut Violations) {
         if !self.is_kept(generation, now_ms) {
             violations.add("StepOnlyWhenYoung", || format!("an answer stands on root {generation}, which is expired"));
         }

@@ -13,25 +13,27 @@ use skald_segment::{Directory, Located, SectionEntry};
 
 use super::{Violations, watch::Objects};
 use crate::{
-    removal::{self, CANCEL_PERIOD, Victims},
+    removal::{self, CANCEL_PERIOD, DeleteFilter},
     rows::{self, Row, Section},
 };
 
 /// Compares the rows that `next` consumed or removed since `base` with the rows that it added.
 pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_ms: i64, violations: &mut Violations) {
     let generation = next.root().generation;
-    let place = |entry: &Entry| (entry.object.clone(), entry.section.data.start);
-    let before: HashSet<_> = base.entries().map(place).collect();
-    let after: HashSet<_> = next.entries().map(place).collect();
-    let mut gone: HashMap<u64, Row> = HashMap::new();
-    for entry in base.entries().filter(|entry| !after.contains(&place(entry))) {
-        gone.extend(by_id(&section(objects, entry)));
+    let location = |entry: &Entry| (entry.object.clone(), entry.section.data.start);
+    let before: HashSet<_> = base.entries().map(location).collect();
+    let after: HashSet<_> = next.entries().map(location).collect();
+    let mut removed_rows: HashMap<u64, Row> = HashMap::new();
+    for entry in base.entries().filter(|entry| !after.contains(&location(entry))) {
+        removed_rows.extend(by_id(&section(objects, entry)));
     }
     for (writer, upto) in next.root().consumed.iter() {
         for seq in base.root().consumed.get(writer) + 1..=upto {
             let key = keys::log_key(writer, seq);
             match flushed(objects, &key) {
-                Some(sections) => sections.iter().for_each(|entry| gone.extend(by_id(&section(objects, entry)))),
+                Some(sections) => {
+                    sections.iter().for_each(|entry| removed_rows.extend(by_id(&section(objects, entry))))
+                }
                 None => {
                     violations.add("SwapIsAtomic", || format!("root {generation} consumes {key}, which is not there"))
                 }
@@ -40,7 +42,7 @@ pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_m
     }
     let mut new = BTreeSet::new();
     let mut runs = HashSet::new();
-    for entry in next.entries().filter(|entry| !before.contains(&place(entry))) {
+    for entry in next.entries().filter(|entry| !before.contains(&location(entry))) {
         let SectionEntry { key, tmin, tmax, run_id, .. } = &entry.section;
         if !key.contains(tmin.0) || !key.contains(tmax.0) {
             violations.add("WindowNeverCrossed", || format!("root {generation}: {key}"));
@@ -53,16 +55,16 @@ pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_m
         runs.insert(*run_id);
     }
     disjoint(next, &runs, objects, violations);
-    if let Some(id) = new.iter().find(|&id| !gone.contains_key(id)) {
+    if let Some(id) = new.iter().find(|&id| !removed_rows.contains_key(id)) {
         violations.add("SwapIsAtomic", || format!("root {generation} makes up row {id}"));
     }
-    gone.retain(|id, _| !new.contains(id));
-    if !gone.is_empty() {
+    removed_rows.retain(|id, _| !new.contains(id));
+    if !removed_rows.is_empty() {
         // Duplicates of rows in other sections may be dropped.
         for entry in next.entries() {
-            section(objects, entry).rows.iter().for_each(|row| _ = gone.remove(&row.id));
+            section(objects, entry).rows.iter().for_each(|row| _ = removed_rows.remove(&row.id));
         }
-        check_dropped(next, base, gone.into_values(), now_ms, violations);
+        check_dropped(next, base, removed_rows.into_values(), now_ms, violations);
     }
 }
 
@@ -71,14 +73,14 @@ pub(super) fn check(next: &Content, base: &Content, objects: &mut Objects, now_m
 fn check_dropped(
     next: &Content,
     base: &Content,
-    gone: impl Iterator<Item = Row>,
+    removed_rows: impl Iterator<Item = Row>,
     now_ms: i64,
     violations: &mut Violations,
 ) {
     let generation = next.root().generation;
     let requests = &base.root().deletes;
     let mut deleted = 0;
-    for row in gone.filter(|row| !removal::is_expired(row, now_ms * 1_000_000)) {
+    for row in removed_rows.filter(|row| !removal::is_expired(row, now_ms * 1_000_000)) {
         if !requests.iter().any(|request| is_deleted(&row, request, now_ms)) {
             violations.add("SwapIsAtomic", || format!("root {generation} loses {row:?}"));
         }
@@ -95,10 +97,10 @@ fn check_dropped(
 
 /// Checks that the sections of each of the `runs` share no row.
 fn disjoint(next: &Content, runs: &HashSet<u128>, objects: &mut Objects, violations: &mut Violations) {
-    let mut held: HashSet<(u128, u64)> = HashSet::new();
+    let mut seen: HashSet<(u128, u64)> = HashSet::new();
     for entry in next.entries().filter(|entry| runs.contains(&entry.section.run_id)) {
         for Row { id, .. } in &section(objects, entry).rows {
-            if !held.insert((entry.section.run_id, *id)) {
+            if !seen.insert((entry.section.run_id, *id)) {
                 let generation = next.root().generation;
                 violations.add("RunIsDisjointInside", || format!("root {generation} has row {id} twice in one run"));
             }
@@ -111,10 +113,10 @@ fn disjoint(next: &Content, runs: &HashSet<u128>, objects: &mut Objects, violati
 fn is_deleted(row: &Row, request: &DeleteRequest, now_ms: i64) -> bool {
     let cancel_ms = CANCEL_PERIOD.as_millis() as i64;
     let due = request.created_at.as_millis() + cancel_ms <= now_ms;
-    let within = (request.from.0..=request.through.0).contains(&row.timestamp);
+    let in_range = (request.from.0..=request.through.0).contains(&row.timestamp);
     let of_tenant = rows::tenant(request.tenant.as_str()) == row.tenant;
     let holds = request.is_pending() || row.arrival as i64 <= request.created_at.0;
-    due && within && of_tenant && holds && Victims::of(&request.query).means(row)
+    due && in_range && of_tenant && holds && DeleteFilter::parse(&request.query).matches(row)
 }
 
 /// The sections of a flushed object: empty for a SEAL, `None` if the object does not exist.

@@ -31,7 +31,7 @@ pub(super) struct Objects {
     bodies: HashMap<String, Bytes>,
     read: HashMap<(Arc<str>, u64), Arc<Section>>,
     /// Deleted keys. An object that reappears under one comes from a delayed request, and no reader looks there.
-    gone: HashSet<String>,
+    deleted_keys: HashSet<String>,
 }
 
 impl Watch {
@@ -50,7 +50,7 @@ impl Watch {
     /// Records that `key` is about to be deleted.
     pub(crate) fn deleted(&mut self, key: &str, now_ms: i64) {
         let Some(body) = self.objects.bodies.remove(key) else { return };
-        self.objects.gone.insert(key.to_owned());
+        self.objects.deleted_keys.insert(key.to_owned());
         if let Some((writer, seq)) = keys::parse_log_key(key) {
             self.logs.deleted((&writer, seq), &body, &mut self.violations);
             if self.roots.needs_log(&writer, seq, now_ms) {
@@ -67,18 +67,18 @@ impl Watch {
     }
 
     /// Records that the ingester of `writer` was marked as sealed in the ring, after being `silent` for this long.
-    pub(crate) fn written_off(&mut self, writer: &Writer, silent: Duration) {
-        self.logs.written_off(writer, silent, &mut self.violations);
+    pub(crate) fn marked_sealed(&mut self, writer: &Writer, silent: Duration) {
+        self.logs.marked_sealed(writer, silent, &mut self.violations);
     }
 
     /// Number of ingesters marked as sealed.
-    pub(crate) fn times_written_off(&self) -> usize {
-        self.logs.written_off
+    pub(crate) fn marked_sealed_count(&self) -> usize {
+        self.logs.marked_sealed
     }
 
     /// Records that a gateway served this root.
-    pub(crate) fn answered_from(&mut self, generation: u64, now_ms: i64) {
-        self.roots.answered_from(generation, now_ms, &mut self.violations);
+    pub(crate) fn served_from(&mut self, generation: u64, now_ms: i64) {
+        self.roots.served_from(generation, now_ms, &mut self.violations);
     }
 
     /// The rows of a section, or `None` if its object does not exist.
@@ -95,15 +95,15 @@ impl Watch {
     pub(super) fn garbage(&self) -> impl Iterator<Item = &str> {
         let newest = self.newest();
         let pages = newest.root().pages.iter().map(|page| keys::page_key(0, page.hash));
-        let named: HashSet<String> = newest.entries().map(|entry| entry.object.to_string()).chain(pages).collect();
+        let referenced: HashSet<String> = newest.entries().map(|entry| entry.object.to_string()).chain(pages).collect();
         let consumed = |key: &str| {
             let position = keys::parse_log_key(key);
             position.is_some_and(|(writer, seq)| seq <= newest.root().consumed.get(&writer))
         };
-        let all = self.objects.bodies.iter().filter(|(key, _)| !self.objects.gone.contains(*key));
+        let all = self.objects.bodies.iter().filter(|(key, _)| !self.objects.deleted_keys.contains(*key));
         let garbage = all.filter(move |(key, body)| match key.starts_with("log/") {
             true => consumed(key) && !is_seal(body),
-            false => (key.starts_with("seg/") || key.starts_with(&keys::pages_prefix(0))) && !named.contains(*key),
+            false => (key.starts_with("seg/") || key.starts_with(&keys::pages_prefix(0))) && !referenced.contains(*key),
         });
         garbage.map(|(key, _)| key.as_str())
     }
@@ -112,7 +112,7 @@ impl Watch {
     /// reject requests that are so late.
     pub(super) fn all_rows(&mut self) -> Vec<(Arc<str>, Row)> {
         let mut found = Vec::new();
-        let once = self.objects.bodies.keys().filter(|key| !self.objects.gone.contains(*key));
+        let once = self.objects.bodies.keys().filter(|key| !self.objects.deleted_keys.contains(*key));
         let keys: Vec<Arc<str>> = once.map(|key| key.as_str().into()).collect();
         for object in keys.into_iter().filter(|key| key.starts_with("seg/") || key.starts_with("log/")) {
             let body = &self.objects.bodies[&*object];
@@ -145,8 +145,8 @@ impl Watch {
     fn content(&mut self, root: Root, base: &Content) -> Option<Content> {
         let mut pages = Vec::with_capacity(root.pages.len());
         for page in &root.pages {
-            if let Some(known) = base.page_by_hash(page.hash) {
-                pages.push(known.clone());
+            if let Some(cached) = base.page_by_hash(page.hash) {
+                pages.push(cached.clone());
                 continue;
             }
             let (key, generation) = (keys::page_key(0, page.hash), root.generation);

@@ -56,7 +56,7 @@ impl RequestStore {
             root.deletes.iter().find(|stored| identity(stored) == identity(&request)).map(|stored| stored.number)
         };
         let newest = self.commit(DeleteChange::Add(request.clone()), |root| number(root).is_none()).await?;
-        Ok(number(newest.root()).expect("the commit has taken it in"))
+        Ok(number(newest.root()).expect("the commit added the request"))
     }
 
     /// Cancels a request: no more rows are removed for it, and the remaining ones become visible again. Returns `false`

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use skald_catalog::{Change, FoldPolicy, MergePolicy, View, day_of, plan, plan_days};
+use skald_catalog::{Change, FoldPolicy, MergePolicy, View, day_of, plan_days, plan_fold};
 use skald_model::{CommitVector, Timestamp, Writer};
 use skald_segment::SectionKey;
 
@@ -26,7 +26,7 @@ impl FoldJob {
 
     /// Runs one fold (C2 and C3), or returns `None` if none is due. `forced` ignores the thresholds of age and size.
     pub(crate) async fn run(&self, context: &mut Context, forced: bool) -> Result<Option<FoldSummary>, CompactError> {
-        let Some(upto) = plan(&context.state.tail_items(), forced, &self.policy) else { return Ok(None) };
+        let Some(upto) = plan_fold(&context.state.tail_items(), forced, &self.policy) else { return Ok(None) };
         let now = Timestamp(context.wall_clock.now_ns());
         let FoldInput { groups, objects, ended } =
             FoldInput::select(context.state.view(), &upto, now, &context.config.merge);

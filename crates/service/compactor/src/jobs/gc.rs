@@ -39,7 +39,7 @@ pub(crate) struct GcJob {
 
 impl GcJob {
     pub(crate) fn new(config: &CompactorConfig) -> Self {
-        Self { schedule: Schedule::every(config.collect_interval), grace: config.grace, deleted: CommitVector::new() }
+        Self { schedule: Schedule::every(config.gc_interval), grace: config.grace, deleted: CommitVector::new() }
     }
 
     /// Deletes garbage if a round is due or `forced`. Returns the number of objects deleted.

@@ -74,9 +74,9 @@ fn rewrite_group(group: MergeGroup, reason: MergeReason) -> Group {
     if reason == MergeReason::Move {
         return Group::single(&group.inputs[0]);
     }
-    let target_run = group.held.first().map(|entry| TargetRun { run_id: entry.section.run_id, late: true });
+    let target_run = group.existing.first().map(|entry| TargetRun { run_id: entry.section.run_id, late: true });
     // Sections that already belong to the run cannot duplicate its rows.
     let in_run = group.inputs.iter().all(|entry| target_run.is_some_and(|run| entry.section.run_id == run.run_id));
-    let existing = if in_run { Vec::new() } else { group.held.into_iter().map(Input::from).collect() };
+    let existing = if in_run { Vec::new() } else { group.existing.into_iter().map(Input::from).collect() };
     Group { key: group.key, inputs: group.inputs.into_iter().map(Input::from).collect(), target_run, existing }
 }

@@ -51,12 +51,12 @@ pub(super) fn sizes(indexes: &[SectionIndex]) -> Vec<StreamSize> {
     let mut sizes: Vec<StreamSize> = indexes.iter().flat_map(of_index).collect();
     // Each section's streams are already sorted, and the stable sort merges such runs quickly.
     sizes.sort_by(|a, b| a.labels.cmp(&b.labels));
-    sizes.dedup_by(|copy, kept| {
-        let same = copy.labels == kept.labels;
+    sizes.dedup_by(|duplicate, kept| {
+        let same = duplicate.labels == kept.labels;
         if same {
-            kept.raw_bytes += copy.raw_bytes;
-            kept.tmin = kept.tmin.min(copy.tmin);
-            kept.tmax = kept.tmax.max(copy.tmax);
+            kept.raw_bytes += duplicate.raw_bytes;
+            kept.tmin = kept.tmin.min(duplicate.tmin);
+            kept.tmax = kept.tmax.max(duplicate.tmax);
         }
         same
     });

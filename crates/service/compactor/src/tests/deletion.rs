@@ -104,7 +104,7 @@ async fn delete_requests_remove_matching_rows_and_report_it() {
     let waiting = delete_api(&compactor, "POST", &query("{app=\"z\"}")).await.1.unwrap();
     assert_eq!(delete_api(&compactor, "DELETE", &format!("{}&force=true", cancel(&waiting))).await.0, 204);
     compactor.run_now().await.unwrap();
-    assert_eq!(cluster.folded().await.concat().len(), 2, "what was taken back is kept");
+    assert_eq!(cluster.folded().await.concat().len(), 2, "rows of a cancelled request are kept");
 
     cluster.limits.lock().deletion_mode = DeletionMode::Disabled;
     let disabled = (403, None, "deletion is not available for this tenant\n".to_owned());
@@ -146,6 +146,6 @@ async fn live_sections_move_out_of_objects_with_deleted_rows() {
     *cluster.filter_only.lock() = None;
     compactor.run_now().await.unwrap();
     assert_eq!(cluster.folded().await.concat(), [format!("u x {} {}", at + 1, large.4)]);
-    assert!(cluster.objects().await.is_disjoint(&before), "what holds deleted rows can be collected");
+    assert!(cluster.objects().await.is_disjoint(&before), "objects with deleted rows are garbage");
     assert!(compactor.run_now().await.unwrap().is_idle());
 }

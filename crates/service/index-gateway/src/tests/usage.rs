@@ -13,7 +13,7 @@ async fn every_section_counts_once_wherever_the_catalog_names_it() {
         let (added, removed) = (added.map(entry).collect(), removed.map(|number| entry(number).key()).collect());
         let change = Change { consumed: vector(&[("a", 1)]), added, removed, ..Change::default() };
         let outcome = cluster.catalog.commit(&content, CommitId(5), Timestamp(0), change).await.unwrap();
-        let RootOutcome::Committed(committed) = outcome else { panic!("nobody else commits") };
+        let RootOutcome::Committed(committed) = outcome else { panic!("there is no other committer") };
         content = committed;
     }
     assert_eq!((content.root().added.len(), content.root().removed.len()), (1, 2));

@@ -37,7 +37,7 @@ impl Catalog {
             Ok(Some(LogObject::Seal)) => return Ok(Some(Checked::default())),
             Ok(Some(LogObject::Flushed(directory))) => {
                 let rows = directory.sections.iter().map(|section| section.rows).sum();
-                return Ok(Some(Checked { rows, faults: strange_sections(live, &directory) }));
+                return Ok(Some(Checked { rows, faults: missing_sections(live, &directory) }));
             }
             Err(CatalogError::Segment { source, .. }) => source.to_string(),
             Err(CatalogError::Format { source, .. }) => source.to_string(),
@@ -57,13 +57,13 @@ pub fn check_object(live: &LiveObject, body: &Bytes) -> Checked {
     let found = verify(body);
     let mut faults: Vec<String> = found.faults.iter().map(ToString::to_string).collect();
     if let Ok(Located::Directory(directory)) = Directory::locate(body, body.len() as u64) {
-        faults.extend(strange_sections(live, &directory));
+        faults.extend(missing_sections(live, &directory));
     }
     Checked { rows: found.rows, faults }
 }
 
 /// Reports the sections that the root references but the object's directory lacks.
-fn strange_sections(live: &LiveObject, directory: &Directory) -> Vec<String> {
-    let strange = live.sections.iter().filter(|section| !directory.sections.contains(section));
-    strange.map(|section| format!("the root names section {}, which it does not hold", section.key)).collect()
+fn missing_sections(live: &LiveObject, directory: &Directory) -> Vec<String> {
+    let missing = live.sections.iter().filter(|section| !directory.sections.contains(section));
+    missing.map(|section| format!("the root names section {}, which it does not hold", section.key)).collect()
 }

@@ -54,8 +54,8 @@ async fn bucket(without: &[&str], with: &[&str]) -> Stock {
     commit(&first, 2, change).await;
     hour.store(3, std::sync::atomic::Ordering::Relaxed);
     store.put(keys::CLOCK_KEY, Bytes::new()).await.unwrap();
-    let gone: Vec<String> = without.iter().map(|&key| key.to_owned()).collect();
-    store.delete(&gone).await.unwrap();
+    let deleted: Vec<String> = without.iter().map(|&key| key.to_owned()).collect();
+    store.delete(&deleted).await.unwrap();
     catalog.take_stock(HOUR * 2).await.unwrap()
 }
 
@@ -85,7 +85,7 @@ async fn every_object_has_its_role() {
 }
 
 #[tokio::test]
-async fn what_is_missing_is_named() {
+async fn missing_objects_are_reported() {
     // deleted key | expected reason
     let cases = [
         ("seg/0/20261118/x", "names 10 rows in it"),

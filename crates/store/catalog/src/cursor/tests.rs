@@ -36,16 +36,16 @@ impl Setup {
         let change = Change { consumed: vector(consumed), ..Change::default() };
         match self.catalog.commit(&self.tip, CommitId(id), Timestamp(0), change).await.unwrap() {
             RootOutcome::Committed(content) => self.tip = content,
-            RootOutcome::Lost => panic!("nobody else commits"),
+            RootOutcome::Lost => panic!("there is no other committer"),
         }
     }
 }
 
 #[tokio::test]
-async fn steps_without_listing_while_young_and_lists_after() {
+async fn steps_while_fresh_and_lists_afterwards() {
     let mut setup = Setup::new();
     let mut cursor = setup.cursor();
-    assert!(!cursor.is_young());
+    assert!(!cursor.is_fresh());
     // seconds | commits before | generation after | LISTs so far
     let steps =
         [(0, 0, 0, 1), (10, 1, 1, 1), (20, 3, 4, 1), (69, 0, 4, 1), (119, 1, 5, 2), (168, 0, 5, 2), (300, 2, 7, 3)];
@@ -56,7 +56,7 @@ async fn steps_without_listing_while_young_and_lists_after() {
         setup.seconds.store(at as u64, Ordering::Relaxed);
         assert_eq!(cursor.refresh().await.unwrap().root().generation, generation, "at {at}");
         assert_eq!(setup.store.stats().of(Operation::List).requests, lists, "LISTs at {at}");
-        assert!(cursor.is_young());
+        assert!(cursor.is_fresh());
     }
 }
 
@@ -109,5 +109,5 @@ async fn a_newest_root_that_was_replaced_or_lacks_a_page_is_reported() {
     let before = setup.store.stats().of(Operation::List).requests;
     let error = cursor.refresh().await.unwrap_err();
     assert!(matches!(&error, CatalogError::Missing { key } if *key == missing), "{error}");
-    assert_eq!(setup.store.stats().of(Operation::List).requests - before, 2, "a second look is enough");
+    assert_eq!(setup.store.stats().of(Operation::List).requests - before, 2, "one retry is enough");
 }

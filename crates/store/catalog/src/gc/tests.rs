@@ -35,7 +35,7 @@ fn the_newest_root_older_than_the_grace_is_the_oldest_kept() {
 }
 
 #[test]
-fn garbage_is_what_only_expired_roots_name() {
+fn objects_of_only_expired_roots_are_garbage() {
     let expired = [content(&["seg/0/d/A", "seg/0/d/B"], "x1", &[]), content(&["seg/0/d/B", "seg/0/d/C"], "x3", &[])];
     let kept = content(&["seg/0/d/B", "seg/0/d/D"], "x5 y2 z4", &["z"]);
     let mut garbage = Garbage::find(0, &expired, &kept, &vector("x2 y2"));

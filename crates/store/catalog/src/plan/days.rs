@@ -18,7 +18,7 @@ pub fn day_of(key: &SectionKey) -> SectionKey {
 }
 
 /// Whether a day with this many windows and stored bytes is promoted to one window at `now`.
-pub(super) fn becomes_one(day: Timestamp, windows: usize, bytes: u64, now: Timestamp, policy: &MergePolicy) -> bool {
+pub(super) fn should_promote(day: Timestamp, windows: usize, bytes: u64, now: Timestamp, policy: &MergePolicy) -> bool {
     let over = day.saturating_add(DAY_NS).later_by(policy.promote_grace) <= now;
     let small = bytes < policy.promote_bytes_max.saturating_mul(windows as u64);
     over && small && windows > 1 && bytes <= policy.job_bytes_max
@@ -39,7 +39,7 @@ pub fn plan_days<'a>(
         windows.insert(section.key.window_start);
         *bytes += section.stored_bytes;
     }
-    days.retain(|day, (windows, bytes)| becomes_one(day.window_start, windows.len(), *bytes, now, policy));
+    days.retain(|day, (windows, bytes)| should_promote(day.window_start, windows.len(), *bytes, now, policy));
     let mut days: BTreeSet<SectionKey> = days.into_keys().collect();
     if !days.is_empty() {
         entries.into_iter().for_each(|entry| _ = days.remove(&day_of(&entry.section.key)));

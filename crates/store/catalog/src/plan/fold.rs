@@ -44,10 +44,10 @@ pub struct TailItem {
 ///
 /// `tail` holds each log's objects above `consumed`, ascending and without gaps. `forced` ignores the policy's
 /// thresholds of age and size.
-pub fn plan(tail: &[TailItem], now: bool, policy: &FoldPolicy) -> Option<CommitVector> {
+pub fn plan_fold(tail: &[TailItem], forced: bool, policy: &FoldPolicy) -> Option<CommitVector> {
     let oldest = tail.iter().map(|item| item.age).max()?;
     let bytes: u64 = tail.iter().map(|item| item.bytes).sum();
-    if !now && oldest < policy.fold_age && bytes < policy.fold_bytes {
+    if !forced && oldest < policy.fold_age && bytes < policy.fold_bytes {
         return None;
     }
     let mut order = by_age(tail);
@@ -114,7 +114,7 @@ mod tests {
             ("a 7 0 30", false, "a7"),
         ];
         for (input, forced, expect) in cases {
-            let got = plan(&tail(input), forced, &policy);
+            let got = plan_fold(&tail(input), forced, &policy);
             let text = got.map_or("-".to_owned(), |v| {
                 v.iter().map(|(writer, seq)| format!("{writer}{seq}")).collect::<Vec<_>>().join(" ")
             });

@@ -18,7 +18,7 @@ use crate::{
     entry::Entry,
     keys,
     plan::{
-        days::{DAY_NS, becomes_one, day_of},
+        days::{DAY_NS, day_of, should_promote},
         policy::MergePolicy,
     },
 };
@@ -48,7 +48,7 @@ pub struct MergeGroup {
     pub inputs: Vec<Entry>,
     /// The run that late inputs join. Rows that it already holds are dropped from the inputs. If empty, the inputs form
     /// a new run.
-    pub held: Vec<Entry>,
+    pub existing: Vec<Entry>,
 }
 
 /// Groups that are merged together, so that their results share objects.
@@ -110,7 +110,7 @@ impl Planner<'_> {
             windows.entry((key.window_start, key.window_len)).or_default().push(entry);
         }
         let bytes: u64 = sections.iter().map(|entry| entry.section.stored_bytes).sum();
-        if becomes_one(start, windows.len(), bytes, self.now, self.policy) {
+        if should_promote(start, windows.len(), bytes, self.now, self.policy) {
             groups.push((MergeReason::Promote, group(day_of(&sections[0].section.key), sections, &[])));
             return;
         }
@@ -202,11 +202,11 @@ impl Planner<'_> {
 
     /// Plans merging the late pieces of one run with each other, once there are many.
     fn pieces(&self, key: SectionKey, run: &Run<'_>) -> Option<(MergeReason, MergeGroup)> {
-        let (late, held): (Vec<&Entry>, Vec<&Entry>) =
+        let (late, existing): (Vec<&Entry>, Vec<&Entry>) =
             run.sections.iter().partition(|entry| entry.section.level == Level::LATE);
         // Without an existing section to join, the merged pieces would get a new run id.
-        let many = late.len() > self.policy.late_pieces_max && !held.is_empty();
-        many.then(|| (MergeReason::Late, group(key, &late, &held)))
+        let many = late.len() > self.policy.late_pieces_max && !existing.is_empty();
+        many.then(|| (MergeReason::Late, group(key, &late, &existing)))
     }
 
     fn passed(&self, end: Timestamp, grace: Duration) -> bool {
@@ -264,7 +264,7 @@ fn merged(key: SectionKey, runs: &[Run<'_>]) -> MergeGroup {
     group(key, &inputs, &[])
 }
 
-fn group(key: SectionKey, inputs: &[&Entry], held: &[&Entry]) -> MergeGroup {
+fn group(key: SectionKey, inputs: &[&Entry], existing: &[&Entry]) -> MergeGroup {
     let owned = |entries: &[&Entry]| entries.iter().map(|&entry| entry.clone()).collect();
-    MergeGroup { key, inputs: owned(inputs), held: owned(held) }
+    MergeGroup { key, inputs: owned(inputs), existing: owned(existing) }
 }

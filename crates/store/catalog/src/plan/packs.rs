@@ -29,9 +29,9 @@ pub fn by_object<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> BTreeMap<A
 /// Bytes of an object's dead sections, given all its `live` entries.
 ///
 /// Sections are contiguous, all pages before all indexes, so only dead indexes at the very end go uncounted.
-pub fn unnamed_bytes(named: &[&Entry]) -> u64 {
-    let end = named.iter().map(|entry| entry.section.index.end).max().unwrap_or_default();
-    let bytes: u64 = named.iter().map(|entry| entry.section.stored_bytes).sum();
+pub fn dead_bytes(live: &[&Entry]) -> u64 {
+    let end = live.iter().map(|entry| entry.section.index.end).max().unwrap_or_default();
+    let bytes: u64 = live.iter().map(|entry| entry.section.stored_bytes).sum();
     end.saturating_sub(HEADER_BYTES + bytes)
 }
 
@@ -51,22 +51,22 @@ pub fn plan_moves<'a>(
     };
     let mut groups: Vec<MergeGroup> = Vec::new();
     let mut bytes = 0;
-    for (_, named) in by_object(entries).into_iter().filter(|(object, _)| settled(object)) {
-        let size: u64 = named.iter().map(|entry| entry.section.stored_bytes).sum();
-        if unnamed_bytes(&named) <= size {
+    for (_, live) in by_object(entries).into_iter().filter(|(object, _)| settled(object)) {
+        let size: u64 = live.iter().map(|entry| entry.section.stored_bytes).sum();
+        if dead_bytes(&live) <= size {
             continue;
         }
         bytes += size;
-        let full = bytes > policy.job_bytes_max || groups.len() + named.len() > policy.job_sections_max;
+        let full = bytes > policy.job_bytes_max || groups.len() + live.len() > policy.job_sections_max;
         if !groups.is_empty() && full {
             break;
         }
-        let one = |entry: &Entry| MergeGroup {
+        let to_group = |entry: &Entry| MergeGroup {
             key: entry.section.key.clone(),
             inputs: vec![entry.clone()],
-            held: Vec::new(),
+            existing: Vec::new(),
         };
-        groups.extend(named.into_iter().map(one));
+        groups.extend(live.into_iter().map(to_group));
     }
     (!groups.is_empty()).then_some(MergeJob { reason: MergeReason::Move, groups })
 }
@@ -79,20 +79,20 @@ mod tests {
     use crate::samples::{entry, section};
 
     /// The `live` entries of an object with three sections: data of 100, 200 and 300 bytes, and indexes of 10 each.
-    fn object(named: &[usize]) -> Vec<Entry> {
+    fn object(live: &[usize]) -> Vec<Entry> {
         let data = [8..108, 108..308, 308..608];
-        let one = |&i: &usize| {
+        let to_entry = |&i: &usize| {
             let index = 608 + 10 * i as u64..618 + 10 * i as u64;
             let stored_bytes = data[i].end - data[i].start + 10;
             let section =
                 SectionEntry { data: data[i].clone(), index, stored_bytes, ..section("t", 0, 9, i as u64, "a1") };
             entry(&keys::segment_key(0, Timestamp(0), 7), section)
         };
-        named.iter().map(one).collect()
+        live.iter().map(to_entry).collect()
     }
 
     #[test]
-    fn what_is_left_of_an_object_moves_once_it_is_the_smaller_part() {
+    fn live_sections_move_once_they_are_the_smaller_part() {
         let policy = MergePolicy::default();
         let old = Timestamp(0).later_by(policy.move_age);
         // live sections, dead bytes, whether they move
@@ -104,11 +104,11 @@ mod tests {
             (&[0, 1], 300, false),
             (&[0], 500, true),
         ];
-        for (named, others, moves) in cases {
-            let entries = object(named);
-            assert_eq!(unnamed_bytes(&entries.iter().collect::<Vec<_>>()), others, "{named:?}");
+        for (live, dead, moves) in cases {
+            let entries = object(live);
+            assert_eq!(dead_bytes(&entries.iter().collect::<Vec<_>>()), dead, "{live:?}");
             let moved = |now, eager| plan_moves(&entries, now, eager, &policy).map_or(0, |job| job.groups.len());
-            assert_eq!(moved(old, false), if moves { named.len() } else { 0 }, "{named:?}");
+            assert_eq!(moved(old, false), if moves { live.len() } else { 0 }, "{live:?}");
             assert_eq!(moved(Timestamp(old.0 - 1), false), 0);
             assert_eq!(moved(Timestamp(0), true), moved(old, false));
         }

@@ -45,7 +45,7 @@ struct Shard {
     names: u64,
     random: Cell<u64>,
     /// Stored bytes ingested, and stored bytes written by compaction.
-    came: u64,
+    ingested: u64,
     written: u64,
     puts: u64,
     gets: u64,
@@ -60,7 +60,7 @@ impl Shard {
             now: 20_000 * DAY,
             names: 0,
             random: Cell::new(1),
-            came: 0,
+            ingested: 0,
             written: 0,
             puts: 0,
             gets: 0,
@@ -134,7 +134,7 @@ impl Shard {
                     window_start: Timestamp(window),
                     window_len: WINDOW as u64,
                 };
-                self.came += bytes * tenants.count;
+                self.ingested += bytes * tenants.count;
                 let times = ((last - minutes * MINUTE).max(window), last);
                 self.write(&key, Level::FOLDED, run_id, bytes.max(1), times);
             }
@@ -159,23 +159,23 @@ impl Shard {
                     read += input.section.stored_bytes * self.count(&group.key.tenant);
                 }
             }
-            let gone: HashSet<_> = job.groups.iter().flat_map(|g| &g.inputs).map(|e| e.object.clone()).collect();
-            self.entries.retain(|entry| !gone.contains(&entry.object));
+            let replaced: HashSet<_> = job.groups.iter().flat_map(|g| &g.inputs).map(|e| e.object.clone()).collect();
+            self.entries.retain(|entry| !replaced.contains(&entry.object));
             for group in job.groups {
                 self.names += 1;
                 let bytes = group.inputs.iter().map(|entry| entry.section.stored_bytes).sum();
                 let tmin = group.inputs.iter().map(|entry| entry.section.tmin.0).min().unwrap();
                 let tmax = group.inputs.iter().map(|entry| entry.section.tmax.0).max().unwrap();
-                let (level, run_id) = match group.held.first() {
-                    Some(held) => (Level::LATE, held.section.run_id),
+                let (level, run_id) = match group.existing.first() {
+                    Some(existing) => (Level::LATE, existing.section.run_id),
                     None => (Level::FOLDED, self.names.into()),
                 };
                 assert!(group.key.contains(tmin) && group.key.contains(tmax), "no row leaves its window");
                 // Late jobs read timestamps of the run that they join.
-                self.gets += 2 * group.held.len() as u64 * self.count(&group.key.tenant).min(8);
+                self.gets += 2 * group.existing.len() as u64 * self.count(&group.key.tenant).min(8);
                 self.write(&group.key, level, run_id, bytes, (tmin, tmax));
             }
-            self.gets += read.div_ceil(AHEAD_BYTES) + gone.len() as u64;
+            self.gets += read.div_ceil(AHEAD_BYTES) + replaced.len() as u64;
             self.puts += (self.written - before).div_ceil(PACK_BYTES) + 1;
         }
     }
@@ -188,7 +188,7 @@ impl Shard {
             let jobs = self.plan(false);
             self.run(jobs);
         }
-        self.written as f64 / self.came as f64
+        self.written as f64 / self.ingested as f64
     }
 
     /// Merges all entries until the plan is empty.
@@ -244,7 +244,7 @@ fn a_terabyte_a_day_for_weeks() {
 }
 
 #[test]
-fn what_stands_in_a_window_is_merged_once_it_is_worth_it() {
+fn runs_of_a_window_are_merged_once_it_pays_off() {
     // megabytes per run of a two-hour window, minutes since its end | reason, runs merged, runs joined
     type Case<'a> = (&'a [u64], i64, Option<(MergeReason, usize, usize)>);
     let cases: [Case<'_>; 10] = [
@@ -275,7 +275,7 @@ fn what_stands_in_a_window_is_merged_once_it_is_worth_it() {
         shard.now = start + WINDOW + minutes * MINUTE;
         let jobs = shard.plan(false);
         let runs = |entries: &[Entry]| entries.iter().map(|e| e.section.run_id).collect::<BTreeSet<_>>().len();
-        let first = jobs.first().map(|job| (job.reason, runs(&job.groups[0].inputs), runs(&job.groups[0].held)));
+        let first = jobs.first().map(|job| (job.reason, runs(&job.groups[0].inputs), runs(&job.groups[0].existing)));
         assert_eq!(first, expect, "{megabytes:?} after {minutes} minutes", megabytes = shard.entries.len());
         shard.settle(true);
         assert!(shard.entries.len() <= 80);

@@ -17,7 +17,7 @@ use crate::{
     page::PageRef,
 };
 
-const FRAME: Frame = Frame { what: "catalog root", magic: b"SKALDROO", version: 1 };
+const FRAME: Frame = Frame { kind: "catalog root", magic: b"SKALDROO", version: 1 };
 
 /// First tag of the fields that a reader may skip if it does not know them.
 const OPTIONAL_TAGS: u64 = 64;
@@ -32,50 +32,50 @@ impl Root {
                 varint::put_u64(out, tag);
                 varint::put_bytes(out, &body);
             };
-            field(tag::SHARD, &|o| varint::put_u64(o, u64::from(self.shard)));
-            field(tag::GENERATION, &|o| varint::put_u64(o, self.generation));
-            field(tag::PARENT, &|o| o.extend_from_slice(&self.parent.0.to_le_bytes()));
-            field(tag::COMMIT, &|o| o.extend_from_slice(&self.commit.0.to_le_bytes()));
-            field(tag::CREATED_AT, &|o| varint::put_i64(o, self.created_at.0));
-            field(tag::CONSUMED, &|o| put_vector(o, &self.consumed));
-            field(tag::ENDED, &|o| {
-                varint::put_u64(o, self.ended.len() as u64);
+            field(tag::SHARD, &|out| varint::put_u64(out, u64::from(self.shard)));
+            field(tag::GENERATION, &|out| varint::put_u64(out, self.generation));
+            field(tag::PARENT, &|out| out.extend_from_slice(&self.parent.0.to_le_bytes()));
+            field(tag::COMMIT, &|out| out.extend_from_slice(&self.commit.0.to_le_bytes()));
+            field(tag::CREATED_AT, &|out| varint::put_i64(out, self.created_at.0));
+            field(tag::CONSUMED, &|out| put_vector(out, &self.consumed));
+            field(tag::ENDED, &|out| {
+                varint::put_u64(out, self.ended.len() as u64);
                 for writer in &self.ended {
-                    varint::put_bytes(o, writer.as_str().as_bytes());
+                    varint::put_bytes(out, writer.as_str().as_bytes());
                 }
             });
-            field(tag::PAGES, &|o| {
-                varint::put_u64(o, self.pages.len() as u64);
+            field(tag::PAGES, &|out| {
+                varint::put_u64(out, self.pages.len() as u64);
                 for page in &self.pages {
-                    page.encode(o);
+                    page.encode(out);
                 }
             });
-            field(tag::ADDED, &|o| entry::encode_entries(o, &self.added));
-            field(tag::REMOVED, &|o| {
-                varint::put_u64(o, self.removed.len() as u64);
+            field(tag::ADDED, &|out| entry::encode_entries(out, &self.added));
+            field(tag::REMOVED, &|out| {
+                varint::put_u64(out, self.removed.len() as u64);
                 for key in &self.removed {
-                    key.encode(o);
+                    key.encode(out);
                 }
             });
-            field(tag::ORPHAN_FLOOR, &|o| varint::put_i64(o, self.orphan_floor.0));
-            field(tag::RETENTION_VERSION, &|o| varint::put_u64(o, self.retention_version));
-            field(tag::CLOSED_THROUGH, &|o| {
-                varint::put_u64(o, self.closed_through.len() as u64);
+            field(tag::ORPHAN_FLOOR, &|out| varint::put_i64(out, self.orphan_floor.0));
+            field(tag::RETENTION_VERSION, &|out| varint::put_u64(out, self.retention_version));
+            field(tag::CLOSED_THROUGH, &|out| {
+                varint::put_u64(out, self.closed_through.len() as u64);
                 for closed in &self.closed_through {
-                    varint::put_u64(o, closed.window_ns);
-                    varint::put_i64(o, closed.through.0);
+                    varint::put_u64(out, closed.window_ns);
+                    varint::put_i64(out, closed.through.0);
                 }
             });
-            field(tag::COLLECTED, &|o| put_vector(o, &self.collected));
+            field(tag::COLLECTED, &|out| put_vector(out, &self.collected));
             // Omitted when empty, so that releases without delete requests can read the root.
             if !self.deletes.is_empty() {
-                field(tag::DELETES, &|o| {
-                    varint::put_u64(o, self.deletes.len() as u64);
-                    self.deletes.iter().for_each(|request| request.encode(o));
+                field(tag::DELETES, &|out| {
+                    varint::put_u64(out, self.deletes.len() as u64);
+                    self.deletes.iter().for_each(|request| request.encode(out));
                 });
             }
             for (tag, content) in &self.unknown {
-                field(*tag, &|o| o.extend_from_slice(content));
+                field(*tag, &|out| out.extend_from_slice(content));
             }
         });
         sealed.into()
@@ -96,7 +96,7 @@ impl Root {
                 Some(()) => "field longer than its content",
                 None if tag::NAMES.iter().all(|&(known, _)| known != tag) => {
                     if tag < OPTIONAL_TAGS {
-                        return Err(FormatError::Newer { what: FRAME.what, number: tag });
+                        return Err(FormatError::Newer { kind: FRAME.kind, number: tag });
                     }
                     root.unknown.push((tag, Bytes::copy_from_slice(content)));
                     continue;
@@ -117,41 +117,41 @@ impl Root {
     }
 
     /// Decodes one field into `self`. Returns `None` if the tag is unknown or the content is malformed.
-    fn read_field(&mut self, tag: u64, r: &mut Reader<'_>) -> Option<()> {
+    fn read_field(&mut self, tag: u64, reader: &mut Reader<'_>) -> Option<()> {
         match tag {
-            tag::SHARD => self.shard = r.u32()?,
-            tag::GENERATION => self.generation = r.u64()?,
-            tag::PARENT => self.parent = read_commit_id(r)?,
-            tag::COMMIT => self.commit = read_commit_id(r)?,
-            tag::CREATED_AT => self.created_at = Timestamp(r.i64()?),
-            tag::CONSUMED => self.consumed = read_vector(r)?,
-            tag::COLLECTED => self.collected = read_vector(r)?,
+            tag::SHARD => self.shard = reader.u32()?,
+            tag::GENERATION => self.generation = reader.u64()?,
+            tag::PARENT => self.parent = read_commit_id(reader)?,
+            tag::COMMIT => self.commit = read_commit_id(reader)?,
+            tag::CREATED_AT => self.created_at = Timestamp(reader.i64()?),
+            tag::CONSUMED => self.consumed = read_vector(reader)?,
+            tag::COLLECTED => self.collected = read_vector(reader)?,
             tag::DELETES => {
-                for _ in 0..r.count()? {
-                    self.deletes.push(DeleteRequest::decode(r)?);
+                for _ in 0..reader.count()? {
+                    self.deletes.push(DeleteRequest::decode(reader)?);
                 }
             }
             tag::ENDED => {
-                for _ in 0..r.count()? {
-                    self.ended.insert(Writer::new(r.str()?)?);
+                for _ in 0..reader.count()? {
+                    self.ended.insert(Writer::new(reader.str()?)?);
                 }
             }
             tag::PAGES => {
-                for _ in 0..r.count()? {
-                    self.pages.push(PageRef::decode(r)?);
+                for _ in 0..reader.count()? {
+                    self.pages.push(PageRef::decode(reader)?);
                 }
             }
-            tag::ADDED => self.added = entry::decode_entries(r)?,
+            tag::ADDED => self.added = entry::decode_entries(reader)?,
             tag::REMOVED => {
-                for _ in 0..r.count()? {
-                    self.removed.push(EntryKey::decode(r)?);
+                for _ in 0..reader.count()? {
+                    self.removed.push(EntryKey::decode(reader)?);
                 }
             }
-            tag::ORPHAN_FLOOR => self.orphan_floor = Timestamp(r.i64()?),
-            tag::RETENTION_VERSION => self.retention_version = r.u64()?,
+            tag::ORPHAN_FLOOR => self.orphan_floor = Timestamp(reader.i64()?),
+            tag::RETENTION_VERSION => self.retention_version = reader.u64()?,
             tag::CLOSED_THROUGH => {
-                for _ in 0..r.count()? {
-                    self.closed_through.push(Closed { window_ns: r.u64()?, through: Timestamp(r.i64()?) });
+                for _ in 0..reader.count()? {
+                    self.closed_through.push(Closed { window_ns: reader.u64()?, through: Timestamp(reader.i64()?) });
                 }
             }
             _ => return None,
@@ -168,12 +168,12 @@ fn put_vector(out: &mut Vec<u8>, vector: &CommitVector) {
     }
 }
 
-fn read_vector(r: &mut Reader<'_>) -> Option<CommitVector> {
-    (0..r.count()?).map(|_| Some((Writer::new(r.str()?)?, r.u64()?))).collect()
+fn read_vector(reader: &mut Reader<'_>) -> Option<CommitVector> {
+    (0..reader.count()?).map(|_| Some((Writer::new(reader.str()?)?, reader.u64()?))).collect()
 }
 
-fn read_commit_id(r: &mut Reader<'_>) -> Option<CommitId> {
-    let bytes: [u8; 16] = r.take(16)?.try_into().ok()?;
+fn read_commit_id(reader: &mut Reader<'_>) -> Option<CommitId> {
+    let bytes: [u8; 16] = reader.take(16)?.try_into().ok()?;
     Some(CommitId(u128::from_le_bytes(bytes)))
 }
 

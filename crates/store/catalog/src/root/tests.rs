@@ -80,10 +80,10 @@ fn hostile_content_behind_a_good_checksum_never_panics() {
 }
 
 #[test]
-fn unknown_fields_are_carried_or_refused() {
+fn unknown_fields_are_preserved_or_rejected() {
     let with = |tag| Root { unknown: vec![(tag, Bytes::from_static(b"x"))], ..sample() };
     assert_eq!(Root::decode(&with(64).encode()), Ok(with(64)));
-    assert_eq!(Root::decode(&with(16).encode()), Err(FormatError::Newer { what: "catalog root", number: 16 }));
+    assert_eq!(Root::decode(&with(16).encode()), Err(FormatError::Newer { kind: "catalog root", number: 16 }));
     let next = with(64).successor(CommitId(1), Timestamp(0), Change::default());
     assert_eq!(next.unknown, with(64).unknown);
 }
@@ -137,7 +137,7 @@ fn documented_bytes() {
 }
 
 #[test]
-fn a_change_fits_until_something_it_takes_is_gone() {
+fn a_change_fits_until_another_commit_takes_its_inputs() {
     let (a, b) = (
         entry("seg/0/20260101/A", section("a", 1, 2, 8, "x1")),
         entry("seg/0/20260101/B", section("a", 3, 4, 8, "x2")),

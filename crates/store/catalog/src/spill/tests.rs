@@ -9,7 +9,7 @@ use skald_model::Timestamp;
 
 /// Commits random changes, spills most of them, and compares the content with a map.
 #[test]
-fn pages_hold_what_was_added_and_not_removed() {
+fn pages_hold_the_added_entries_without_the_removed_ones() {
     let mut content = Content::genesis(0);
     let mut expect: BTreeMap<EntryKey, Entry> = BTreeMap::new();
     let mut pages_of: BTreeMap<u128, Bytes> = BTreeMap::new();

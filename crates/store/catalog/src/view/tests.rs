@@ -30,7 +30,8 @@ fn covers_the_runs_without_gaps() {
         view.insert(&writer(id), seq, object);
         assert_eq!(show(&view.covers()), covers);
         let found = view.gaps(&vector("a5 b6 c2"));
-        let text: Vec<_> = found.iter().map(|(w, span)| format!("{w}{}-{}", span.start(), span.end())).collect();
+        let text: Vec<_> =
+            found.iter().map(|(writer_id, span)| format!("{writer_id}{}-{}", span.start(), span.end())).collect();
         assert_eq!(text.join(" "), gaps);
         assert_eq!(view.covers().covers(&vector("a5 b6 c2")), gaps.is_empty());
     }
@@ -42,16 +43,16 @@ fn covers_the_runs_without_gaps() {
 #[test]
 fn never_goes_backwards() {
     let mut view = View::new(content(4, "a2", Vec::new()));
-    for (w, seq, object) in [flushed("a", 3, Vec::new()), flushed("a", 4, Vec::new())] {
-        view.insert(&w, seq, object);
+    for (writer_id, seq, object) in [flushed("a", 3, Vec::new()), flushed("a", 4, Vec::new())] {
+        view.insert(&writer_id, seq, object);
     }
     assert!(!view.adopt(content(4, "a9", Vec::new())));
     assert!(!view.adopt(content(3, "a9", Vec::new())));
     assert!(view.adopt(content(5, "a3", Vec::new())));
     assert_eq!(show(&view.covers()), "a4");
     assert_eq!(view.tail_size().0, 1);
-    let (w, seq, late) = flushed("a", 3, Vec::new());
-    view.insert(&w, seq, late);
+    let (writer_id, seq, late) = flushed("a", 3, Vec::new());
+    view.insert(&writer_id, seq, late);
     assert_eq!(view.tail_size().0, 1, "a late push of a consumed object changes nothing");
 }
 
@@ -66,8 +67,9 @@ fn finds_sections_by_tenant_and_time() {
             entry("seg/1", section("t", 2000, 2100, 400, "a1")),
         ],
     ));
-    let (w, seq, object) = flushed("a", 2, vec![section("t", 50, 60, 0, "a2"), section("u", 500, 600, 200, "a2")]);
-    view.insert(&w, seq, object);
+    let (writer_id, seq, object) =
+        flushed("a", 2, vec![section("t", 50, 60, 0, "a2"), section("u", 500, 600, 200, "a2")]);
+    view.insert(&writer_id, seq, object);
     let log = "log/a/00000000000000000002 unfolded";
     let cases: [(&str, i64, i64, &[&str]); 7] = [
         ("t", 0, 1, &["seg/1"]),
@@ -88,25 +90,27 @@ fn directories_of_the_oldest_rows_are_left_out() {
     let mut view = View::new(content(1, "a1", Vec::new()));
     let sections = |from: i64| vec![section("t", from, from + 9, 0, "a2"), section("u", from, from + 9, 200, "a2")];
     for (id, seq, from) in [("a", 2, 3000), ("a", 3, 1000), ("b", 1, 2000), ("b", 2, 4000)] {
-        let (w, seq, object) = flushed(id, seq, sections(from));
-        view.insert(&w, seq, object);
+        let (writer_id, seq, object) = flushed(id, seq, sections(from));
+        view.insert(&writer_id, seq, object);
     }
     let left_out = |view: &View, from, to| {
         let left_out = view.left_out(&(Timestamp(from)..Timestamp(to)));
         left_out.iter().map(|position| format!("{}{}", position.writer, position.seq)).collect::<Vec<_>>().join(" ")
     };
     // memory limit in sections → objects left out, sections in memory
-    for (room, expect, held) in [(8, "", 8), (7, "a3", 6), (6, "a3", 6), (3, "a2 a3 b1", 2), (0, "a2 a3 b1 b2", 0)] {
-        view.leave_out(room * SECTION_BYTES);
-        assert_eq!(left_out(&view, 0, 9999), expect, "{room}");
-        assert_eq!((view.tail_size().1, objects(&view, "t", 0, 9999).len()), (held, held / 2), "{room}");
-        assert_eq!(show(&view.covers()), "a3 b2", "{room}");
+    for (limit, expect, in_memory) in
+        [(8, "", 8), (7, "a3", 6), (6, "a3", 6), (3, "a2 a3 b1", 2), (0, "a2 a3 b1 b2", 0)]
+    {
+        view.leave_out(limit * SECTION_BYTES);
+        assert_eq!(left_out(&view, 0, 9999), expect, "{limit}");
+        assert_eq!((view.tail_size().1, objects(&view, "t", 0, 9999).len()), (in_memory, in_memory / 2), "{limit}");
+        assert_eq!(show(&view.covers()), "a3 b2", "{limit}");
     }
     let ranges = [((1009, 1010), "a3"), ((1010, 1999), ""), ((2000, 2001), "b1"), ((1000, 3001), "a2 a3 b1")];
     for ((from, to), expect) in ranges {
         assert_eq!(left_out(&view, from, to), expect, "{from}..{to}");
     }
-    assert!(view.knows(&writer("a"), 3), "nobody fetches it again");
+    assert!(view.contains(&writer("a"), 3), "it is not fetched again");
     assert!(view.adopt(content(2, "a3 b1", Vec::new())));
-    assert_eq!(left_out(&view, 0, 9999), "b2", "what is folded is no longer wanted");
+    assert_eq!(left_out(&view, 0, 9999), "b2", "folded objects are no longer needed");
 }

@@ -11,7 +11,7 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_catalog::{Change, DeleteRequest, Entry, by_object, keys, unnamed_bytes};
+use skald_catalog::{Change, DeleteRequest, Entry, by_object, dead_bytes, keys};
 use skald_model::Timestamp;
 use skald_segment::Directory;
 
@@ -49,7 +49,7 @@ impl DeadSections {
         let base = context.state.content();
         let searched = &self.searched;
         let is_candidate = |(object, live): &(Arc<str>, Vec<&Entry>)| {
-            let may_hold = keys::created_at(object).is_none_or(|created| created >= from) && unnamed_bytes(live) > 0;
+            let may_hold = keys::created_at(object).is_none_or(|created| created >= from) && dead_bytes(live) > 0;
             let is_new = |request: &DeleteRequest| {
                 !searched.get(object).is_some_and(|numbers| numbers.contains(&request.number))
             };
