@@ -16,7 +16,7 @@ pub enum Variant {
     CollectSeals,
     /// Garbage is deleted without committing a root first.
     DeleteBeforeCommit,
-    /// Gateways step from root to root however old their view is.
+    /// Gateways step from root to root regardless of their view's age.
     StepFromOldView,
     /// The bucket lets one root overwrite another.
     TwoRootsPerGeneration,

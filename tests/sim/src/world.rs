@@ -142,7 +142,7 @@ impl World {
         self.rng.borrow_mut().random_range(0..bound)
     }
 
-    /// True in `percent` of cases.
+    /// Returns `true` with a probability of `percent`.
     pub(crate) fn chance(&self, percent: u64) -> bool {
         self.random_below(100) < percent
     }

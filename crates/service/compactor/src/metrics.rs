@@ -8,7 +8,7 @@ use skald_server::MetricRegistry;
 
 use crate::summary::FoldSummary;
 
-/// Cheap to clone; clones share their values.
+/// Handles of the metrics. Cheap to clone; clones share their values.
 #[derive(Clone)]
 pub(crate) struct CompactorMetrics {
     folds: Counter,

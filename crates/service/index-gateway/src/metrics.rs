@@ -5,7 +5,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-/// Cheap to clone; clones share their values.
+/// Handles of the metrics. Cheap to clone; clones share their values.
 #[derive(Clone, Default)]
 pub(crate) struct GatewayMetrics {
     pub(crate) views: Counter,

@@ -159,7 +159,7 @@ impl Catalog {
         Ok(Content::partial(root, pages))
     }
 
-    /// Decides for each page of `root` whether it stays in memory. The last pages, with the latest days, come first.
+    /// Decides for each page of `root` whether it stays in memory. The last pages, with the latest days, have priority.
     fn fitting(&self, root: &Root) -> Vec<bool> {
         let mut left = Some(self.pages_max);
         let mut fits = |page: &PageRef| {

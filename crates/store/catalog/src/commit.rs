@@ -37,7 +37,7 @@ pub enum RootOutcome {
 /// Source of a flushed object's bytes.
 #[derive(Clone, Debug)]
 pub enum FlushBody<'a> {
-    /// In a local file, from which the upload is streamed.
+    /// A local file, from which the upload is streamed.
     File(&'a Path),
     /// In memory.
     Bytes(Bytes),

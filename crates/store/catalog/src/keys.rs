@@ -1,12 +1,12 @@
 //! Object keys. Every key of the catalog is built and parsed here.
 //!
 //! ```text
-//! writers/<writer>                      an ingester's log exists; created before its first object
+//! writers/<writer>                      registration of an ingester's log; created before its first object
 //! log/<writer>/<seq, 20 digits>         flushed object `seq` of a writer, or the SEAL that ends its log
 //! cat/<shard>/r/<!generation, 16 hex>   shard root; complemented, so that the newest is listed first
-//! cat/<shard>/p/<hash, 32 hex>          immutable page of entries, named by its content
+//! cat/<shard>/p/<hash, 32 hex>          immutable page of entries, keyed by its content
 //! seg/<shard>/<yyyymmdd>/<id>           folded sections; the day is the day of creation
-//! cluster/clock                         of no content: its age tells the store's time
+//! cluster/clock                         no content; its modification time is the bucket's time
 //! ```
 
 use skald_model::{Timestamp, Writer};
@@ -14,7 +14,7 @@ use skald_model::{Timestamp, Writer};
 /// A part of the catalog with its own root. Every section records its shard. Only one shard exists so far.
 pub type Shard = u32;
 
-/// The only shard of a cluster whose tenants are not divided.
+/// The only shard of a cluster whose tenants are not sharded.
 pub const SHARD_ZERO: Shard = 0;
 
 /// Prefix of the writers' registrations.

@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn mixed_sections_wait_until_half_has_expired() {
         let rules = rules();
-        // streams as name and bytes, all with their last row at 0 → days until half has expired
+        // name and bytes of streams whose last row is at 0 → days until half has expired
         let cases: [(&[(&str, u64)], i64); 4] = [
             (&[("short", 50), ("long", 50)], 2),
             (&[("short", 49), ("long", 51)], 365),
