@@ -1,6 +1,7 @@
-//! Where this process listens, and under which address others reach it.
+//! Listen addresses and advertised addresses of this process.
 //!
-//! The machine is asked in one place ([`Machine::look`]); what follows from its answer and the configuration is pure.
+//! [`Machine::look`] inspects the network interfaces. The choice of addresses is a pure function of its result and the
+//! configuration.
 
 mod listen;
 
@@ -8,39 +9,39 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use skald_config::Config;
 
-/// Addresses outside: connecting a UDP socket sends nothing, but makes the kernel choose a route.
+/// Off-link addresses for finding the default route. Connecting a UDP socket selects a route without sending anything.
 const ELSEWHERE: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))];
 
-/// An address for each port of a process.
+/// One IP address for each port of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Addresses {
-    /// Pushes, queries, pages.
+    /// Address of the HTTP port.
     pub http: IpAddr,
-    /// Calls between services.
+    /// Address of the gRPC port.
     pub grpc: IpAddr,
-    /// Gossip.
+    /// Address of the gossip port.
     pub gossip: IpAddr,
 }
 
 impl Addresses {
-    /// The addresses to listen on, and a warning for each configured one that is not used.
+    /// Returns the addresses to listen on, and a warning for each configured address that is ignored.
     ///
     /// # Errors
-    /// If `server.http_listen_address` or `common.instance_addr` is not an IP address; the text names the key.
+    /// If `server.http_listen_address` or `common.instance_addr` is not an IP address. The message names the key.
     pub fn listening(config: &Config) -> Result<(Self, Vec<String>), String> {
         listen::choose(config, &Machine::look(), |ip| UdpSocket::bind((ip, 0)).is_ok())
     }
 
-    /// The addresses under which others reach ports that listen on these. `toward_peers` is the local end of the route
-    /// to one of the others.
+    /// Returns the addresses to advertise for these listen addresses. `toward_peers` is the local address of the route
+    /// to a peer.
     ///
     /// # Errors
-    /// If `common.instance_addr` is not an IP address; the text names the key.
+    /// If `common.instance_addr` is not an IP address. The message names the key.
     pub fn advertised(self, config: &Config, toward_peers: Option<IpAddr>) -> Result<Self, String> {
         let machine = Machine::look();
         let of = |listen: IpAddr| {
-            // Among all interfaces, the one that the configuration names for HTTP is the best guess.
+            // For a port that listens on all interfaces, the configured HTTP address is the best guess.
             let listen = if listen.is_unspecified() && is_usable(self.http) { self.http } else { listen };
             advertised(config, listen, toward_peers, &machine)
         };
@@ -55,12 +56,12 @@ impl Addresses {
     }
 }
 
-/// What a machine says of its network.
+/// The network interfaces and routes of a machine.
 #[derive(Debug, Default)]
 struct Machine {
-    /// The interfaces that are up, by name, with their addresses.
+    /// Names and addresses of the interfaces that are up.
     interfaces: Vec<(String, Vec<IpAddr>)>,
-    /// The local ends of the routes to the outside, if there are any.
+    /// Local addresses of the default routes, if any.
     routes: Vec<IpAddr>,
 }
 
@@ -79,7 +80,7 @@ impl Machine {
         self.interfaces.iter().flat_map(|(_, addresses)| addresses.iter().copied())
     }
 
-    /// The addresses of some interfaces, in the order of `names`.
+    /// Addresses of the named interfaces, in the order of `names`.
     fn addresses_of(&self, names: &[String]) -> impl Iterator<Item = IpAddr> {
         let named = names.iter().filter_map(|name| self.interfaces.iter().find(|(own, _)| own == name));
         named.flat_map(|(_, addresses)| addresses.iter().copied())
@@ -94,7 +95,7 @@ fn local_end(peer: IpAddr) -> Option<IpAddr> {
     Some(socket.local_addr().ok()?.ip())
 }
 
-/// Every interface, with IPv6 only where others use it, because not every kernel has it.
+/// The wildcard address. It is IPv6 only if the cluster needs that, because some kernels lack IPv6.
 fn everywhere(config: &Config, machine: &Machine) -> IpAddr {
     let is_v6 = |member: &String| {
         let ip = member.parse::<SocketAddr>().map(|addr| addr.ip()).or_else(|_| member.parse());
@@ -108,8 +109,8 @@ fn everywhere(config: &Config, machine: &Machine) -> IpAddr {
     if asked_for || only_v6 { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() }
 }
 
-/// The address from the configuration; else the one listened on, if it is a single one; else the best of the named
-/// interfaces, of the routes to peers and to the outside, and of all interfaces, in this order; else loopback.
+/// Chooses the address to advertise. The order of preference is: the configured address, a specific listen address,
+/// the named interfaces, the route to the peers, the default routes, any interface, loopback.
 fn advertised(
     config: &Config,
     listen: IpAddr,
@@ -124,7 +125,7 @@ fn advertised(
         return Ok(listen);
     }
     let reached = |ip: &IpAddr| (ip.is_ipv4() || listen.is_ipv6()) && is_usable(*ip);
-    // With several equally good ones the first; `false` sorts first.
+    // `false` sorts first, and the first candidate wins a tie.
     let best = |candidates: &mut dyn Iterator<Item = IpAddr>| {
         candidates.filter(reached).min_by_key(|ip| (is_link_local(*ip), ip.is_ipv6() != common.instance_enable_ipv6))
     };
@@ -135,7 +136,7 @@ fn advertised(
     Ok(found.unwrap_or(if listen.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() }))
 }
 
-/// Whether another machine may reach the address. Those of IPv6 that hold on one link only also need its name.
+/// Whether another machine can reach the address. A link-local IPv6 address would also need the interface's name.
 fn is_usable(ip: IpAddr) -> bool {
     let only_here = ip.is_loopback() || ip.is_unspecified() || (ip.is_ipv6() && is_link_local(ip));
     !only_here
@@ -148,7 +149,7 @@ fn is_link_local(ip: IpAddr) -> bool {
     }
 }
 
-/// An address of IPv6 may stand in brackets, as in URLs.
+/// Parses an IP address. An IPv6 address may be in brackets, as in URLs.
 fn parse(key: &str, text: &str) -> Result<IpAddr, String> {
     let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
     match bare {
@@ -248,7 +249,7 @@ mod tests {
         }
     }
 
-    /// Every machine has a loopback interface, so one that shows none was not understood.
+    /// Every machine has a loopback interface, so a missing one means that the inspection failed.
     #[test]
     fn the_machine_is_understood() {
         let machine = Machine::look();

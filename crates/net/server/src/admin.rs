@@ -1,4 +1,4 @@
-//! The pages every process has, whatever its roles.
+//! The admin endpoints and status pages of every process, regardless of its roles.
 
 use std::sync::Arc;
 
@@ -18,14 +18,14 @@ use crate::{
     status_page::{escaped, root_of, status_page, wants_page},
 };
 
-/// What the pages show.
+/// State of the admin handlers.
 pub(crate) struct Admin {
     pub(crate) parts: Arc<ServerParts>,
     /// Pages of the services, linked from `/status`.
     pub(crate) links: Vec<(&'static str, &'static str)>,
 }
 
-/// The kit's own pages: path and what it shows.
+/// Paths and descriptions of the built-in pages.
 const PAGES: [(&str, &str); 6] = [
     ("/ready", "whether this process is ready"),
     ("/services", "its services and their states"),
@@ -35,7 +35,7 @@ const PAGES: [(&str, &str); 6] = [
     ("/loki/api/v1/status/buildinfo", "its version"),
 ];
 
-/// The routes of the pages. `/` is `home`, or else the list of them.
+/// Builds the admin routes. `/` serves `home`, or the list of pages if there is none.
 pub(crate) fn router(admin: Admin, home: Option<MethodRouter>) -> Router {
     let admin = Arc::new(admin);
     let list = |path: &'static str| get(move |State(admin): State<Arc<Admin>>| async move { index(&admin, path) });
@@ -56,7 +56,7 @@ pub(crate) fn router(admin: Admin, home: Option<MethodRouter>) -> Router {
 async fn ready(State(admin): State<Arc<Admin>>) -> Response {
     match admin.parts.lifecycle.ready() {
         Ok(()) => plain("ready\n".to_owned()),
-        // The text of "not Running" ends with a newline of its own.
+        // The "not Running" message already ends with a newline.
         Err(reason) => ApiError::push(StatusCode::SERVICE_UNAVAILABLE, reason.trim_end().to_owned()).into_response(),
     }
 }
@@ -156,7 +156,7 @@ fn index(admin: &Admin, path: &str) -> Response {
     status_page(&root, "Status", &main)
 }
 
-/// Text as it is for programs, on a page for people.
+/// Responds with an HTML page to browsers and with plain text to other clients.
 fn text_page(headers: &HeaderMap, title: &str, text: String) -> Response {
     match wants_page(headers) {
         true => status_page("./", title, &format!("<pre>{}</pre>\n", escaped(&text))),

@@ -1,5 +1,7 @@
-//! `server.admin_listen_port`: the routes that need the right `operate` move to a port of their own, which a firewall can
-//! keep from those who push and query. Both ports have the same routes behind them, and the same TLS and users.
+//! The optional admin port (`server.admin_listen_port`).
+//!
+//! Routes that need the `operate` right move to this port, so that a firewall can hide them from push and query
+//! clients. Both ports share one router, and the same TLS settings and users.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -15,14 +17,14 @@ use skald_config::ServerConfig;
 
 use crate::{Addresses, ApiError};
 
-/// Marks a request that came in at the operators' port.
+/// Marks a request that arrived on the admin port.
 #[derive(Clone, Copy)]
 struct AtAdminPort;
 
-/// The surroundings of the routes that are divided.
+/// State of the [`middleware`] that divides the routes between the two ports.
 #[derive(Clone)]
 pub(crate) struct Division {
-    /// False: there is one port, which has all routes.
+    /// If false, the HTTP port serves all routes.
     pub(crate) has_admin_port: bool,
     /// `server.http_path_prefix`
     pub(crate) prefix: Arc<str>,
@@ -36,12 +38,12 @@ pub(crate) fn address(config: &ServerConfig, addresses: Addresses) -> Option<Soc
     (config.admin_listen_port != 0).then(|| SocketAddr::new(ip, config.admin_listen_port))
 }
 
-/// The routes of the HTTP port as the operators' port has them.
+/// Adapts the HTTP port's router to the admin port.
 pub(crate) fn router(http: Router) -> Router {
     http.layer(Extension(AtAdminPort))
 }
 
-/// Refuses a request that is at the wrong port. Routes that need no right are at both.
+/// Rejects a request that arrived on the wrong port. Routes that need no right are served on both.
 pub(crate) async fn middleware(State(division): State<Division>, request: Request, next: Next) -> Response {
     let Some(path) = request.extensions().get::<MatchedPath>().filter(|_| division.has_admin_port) else {
         return next.run(request).await;
@@ -49,7 +51,7 @@ pub(crate) async fn middleware(State(division): State<Division>, request: Reques
     let route = path.as_str().strip_prefix(&*division.prefix).unwrap_or(path.as_str());
     let is_admin = request.extensions().get::<AtAdminPort>().is_some();
     let text = match (Need::of(route, division.has_page), is_admin) {
-        // The search page could ask nothing there.
+        // The search page could not run queries on the admin port.
         (_, true) if matches!(route, "" | "/") => {
             return Redirect::temporary(&format!("{}/status", division.prefix)).into_response();
         }

@@ -1,4 +1,4 @@
-//! Bodies that stop arriving end their request, whatever its route.
+//! Timeout for request bodies that stall, on every route.
 
 use std::{
     pin::Pin,
@@ -22,12 +22,12 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{ApiError, patience::Patience};
 
-/// The answer to a request that did not arrive. Agents drop a batch after a 408, and come back after a 503.
+/// The response to a stalled request. It is a 503 because agents retry after that, but drop the batch after a 408.
 pub(crate) fn stalled() -> ApiError {
     ApiError::unavailable("the request stopped arriving half way", Duration::from_secs(1))
 }
 
-/// Answers what was refused before it had a route, and bounds the wait for all other bodies.
+/// Responds to requests that were rejected before routing, and applies the stall timeout to all other bodies.
 pub(crate) async fn middleware(State(closing): State<CancellationToken>, mut request: Request, next: Next) -> Response {
     if let Some(refusal) = request.extensions_mut().remove::<ApiError>() {
         return refusal.into_response();
@@ -39,11 +39,11 @@ pub(crate) async fn middleware(State(closing): State<CancellationToken>, mut req
     let request =
         request.map(|body| Body::new(Arriving { body, patience: Patience::new(closing), gone: gone.clone() }));
     let response = next.run(request).await;
-    // The route only saw that the body broke off, so its answer would name another reason.
+    // The handler only saw a truncated body, so its response would give the wrong reason.
     if gone.load(Ordering::Relaxed) { stalled().into_response() } else { response }
 }
 
-/// A body that breaks off when its client does not go on.
+/// A request body that fails when the client stalls.
 struct Arriving {
     body: Body,
     patience: Patience,

@@ -1,8 +1,8 @@
-//! Users on the HTTP port: every request is matched with a user, and the user with the right that its route needs.
+//! Authentication and authorization on the HTTP port.
 //!
-//! The decisions are those of `skald-access`. Here are the headers (`login`), the threads and caches for passwords
-//! (`passwords`) and JWTs (`provider`), the files and URLs that they come from (`source`), and the log (`audit`).
-//! The gRPC port knows no users.
+//! Each request is matched to a user, and the user's rights are checked against the route. `skald-access` makes the
+//! decisions. This module reads the headers (`login`), verifies and caches passwords (`passwords`) and JWTs
+//! (`provider`), loads users and keys (`source`), and writes the audit log (`audit`). The gRPC port has no users.
 
 mod audit;
 mod denial;
@@ -35,10 +35,10 @@ use crate::{
     tenant::{Grant, TenantPolicy},
 };
 
-/// The surroundings of the routes that are guarded.
+/// State of the auth [`middleware`].
 #[derive(Clone)]
 pub(crate) struct Guard {
-    /// `None`: there are no users, and every request passes.
+    /// `None` if no users are configured, in which case every request passes.
     pub(crate) logins: Option<Arc<Logins>>,
     pub(crate) tenants: Arc<TenantPolicy>,
     /// `server.http_path_prefix`
@@ -47,13 +47,13 @@ pub(crate) struct Guard {
     pub(crate) has_page: bool,
 }
 
-/// Lets a request pass with its [`Grant`], or refuses it.
+/// Attaches a [`Grant`] to the request and passes it on, or rejects it.
 pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, next: Next) -> Response {
     let Some(logins) = &guard.logins else { return next.run(request).await };
     let (mut parts, body) = request.into_parts();
     let matched = parts.extensions.get::<MatchedPath>().cloned();
     let route = matched.as_ref().map(|path| path.as_str().strip_prefix(&*guard.prefix).unwrap_or(path.as_str()));
-    // Without a route the answer is 404, or 503 while the process starts.
+    // An unmatched path needs only a login. Its response is 404, or 503 during startup.
     let Some(need) = route.map_or(Some(Need::Login), |route| Need::of(route, guard.has_page)) else {
         return forbidden("no right is stated for this route, so no user has it").into_response();
     };
@@ -98,7 +98,7 @@ impl Guard {
             Need::Right(right) => user.reach(right, self.tenants.named(headers)?).map(Grant::Tenants),
         };
         granted.map_err(|refusal| match refusal {
-            // Loki's status and first words, by which clients know that a tenant is missing.
+            // Clients recognize a missing tenant by Loki's status code and message prefix.
             Refusal::Unnamed(_) => ApiError::push(StatusCode::UNAUTHORIZED, refusal.to_string()),
             Refusal::Tenant(..) if !self.tenants.tells_apart() => forbidden(format!(
                 "{refusal}; while auth_enabled is false, every request belongs to \"{NO_AUTH_TENANT}\""
@@ -123,7 +123,7 @@ fn browser(parts: &Parts) -> Browser<'_> {
     }
 }
 
-/// `/loki/api/v1/whoami`
+/// Handles `/loki/api/v1/whoami`.
 pub(crate) async fn whoami(user: Option<Extension<Arc<User>>>) -> Json<Value> {
     let Some(Extension(user)) = user else { return Json(json!({"user": null})) };
     let selectors: Map<_, _> = user.selectors().map(|(id, bound)| (id.to_owned(), bound.to_string().into())).collect();

@@ -1,8 +1,8 @@
-//! What runs: the answer of `/loki/api/v1/status/buildinfo`.
+//! The response of `/loki/api/v1/status/buildinfo`.
 
 use serde::Serialize;
 
-/// The keys of Loki's answer, by which clients know what they speak with. Empty ones mean nothing here.
+/// Build information with Loki's keys, by which clients identify the server. Keys that do not apply are empty.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct BuildInfo {
@@ -15,7 +15,7 @@ pub(crate) struct BuildInfo {
 }
 
 impl BuildInfo {
-    /// This program.
+    /// The build information of this program.
     pub(crate) const THIS: Self = Self {
         version: env!("CARGO_PKG_VERSION"),
         revision: "",

@@ -1,4 +1,4 @@
-//! Connections to other processes, with TLS or without.
+//! Outgoing connections to other processes, with or without TLS.
 
 use std::{io, sync::Arc};
 
@@ -13,16 +13,16 @@ use tokio_rustls::TlsConnector;
 
 use crate::handshake::READ_BYTES;
 
-/// A connection of either kind.
+/// A connection with or without TLS.
 pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// The way to the HTTP ports of other processes. The default knows nothing of a cluster's certificates.
+/// Connects to the HTTP ports of other processes. The default value has no cluster certificates.
 #[derive(Clone, Default)]
 pub struct Dialer {
     tls: Option<Connector>,
-    /// The HTTP ports of processes that are set up like this one are called with TLS.
+    /// Whether processes configured like this one are called over HTTPS.
     is_https: bool,
 }
 
@@ -31,12 +31,12 @@ impl Dialer {
         Self { tls: Some(Connector::new(tls, "http/1.1")), is_https }
     }
 
-    /// The scheme for an address that comes without one: `http` or `https`.
+    /// The scheme for addresses that lack one: `http` or `https`.
     pub fn scheme(&self) -> &'static str {
         if self.is_https { "https" } else { "http" }
     }
 
-    /// An HTTP client with the certificates of the cluster.
+    /// Returns an HTTP client builder with the cluster's certificates.
     pub fn http_client(&self) -> reqwest::ClientBuilder {
         match &self.tls {
             Some(tls) => reqwest::Client::builder().tls_backend_preconfigured(ClientConfig::clone(&tls.config)),
@@ -44,7 +44,7 @@ impl Dialer {
         }
     }
 
-    /// A connection to the host of `url`, with TLS for the schemes `https` and `wss`.
+    /// Connects to the host of `url`, using TLS for the schemes `https` and `wss`.
     ///
     /// # Errors
     /// If the host cannot be reached, or the handshake fails.
@@ -57,7 +57,7 @@ impl Dialer {
     }
 }
 
-/// The calling side of TLS for one protocol.
+/// A TLS client for one ALPN protocol.
 #[derive(Clone)]
 pub(crate) struct Connector {
     config: Arc<ClientConfig>,
@@ -69,7 +69,7 @@ impl Connector {
         Self { config: Arc::new(tls.config(protocol)), server_name: tls.server_name.clone() }
     }
 
-    /// A connection with TLS to the host of `url`, whatever its scheme.
+    /// Connects with TLS to the host of `url`, regardless of its scheme.
     pub(crate) async fn connect(&self, url: &Uri) -> io::Result<Box<dyn Duplex>> {
         let name = match &self.server_name {
             Some(name) => name.clone(),

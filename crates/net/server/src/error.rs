@@ -1,7 +1,7 @@
-//! The one place where an error becomes an HTTP answer: status, text, and whether a retry makes sense.
+//! The single mapping from errors to HTTP responses: status, message and `Retry-After`.
 //!
-//! Loki speaks two dialects and clients depend on both: push and admin endpoints end the text with a
-//! newline ([`ApiError::push`] and its kin), query endpoints do not ([`ApiError::query`]).
+//! Loki has two error formats, and clients depend on both. Push and admin endpoints end the message with a newline
+//! ([`ApiError::push`] and the constructors built on it). Query endpoints do not ([`ApiError::query`]).
 
 use std::{borrow::Cow, fmt, time::Duration};
 
@@ -19,18 +19,18 @@ pub struct ApiError {
 }
 
 impl ApiError {
-    /// An answer of a push, delete or admin endpoint: the text ends with a newline.
+    /// An error of a push, delete or admin endpoint. The body ends with a newline.
     pub fn push(status: StatusCode, message: impl Into<Cow<'static, str>>) -> Self {
         Self::new(status, message.into(), true)
     }
 
-    /// An answer of a query endpoint: the text as it is.
+    /// An error of a query endpoint. The body has no trailing newline.
     pub fn query(status: StatusCode, message: impl Into<Cow<'static, str>>) -> Self {
         Self::new(status, message.into(), false)
     }
 
     fn new(status: StatusCode, message: Cow<'static, str>, newline: bool) -> Self {
-        // What fails inside may quote a setting; other texts quote the client.
+        // Server errors may quote a setting with a password. Other errors quote only the client's input.
         let message = match status.is_server_error() {
             true => mask_urls(&message).into_owned().into(),
             false => message,
@@ -38,13 +38,13 @@ impl ApiError {
         Self { status, message, newline, retry_after: None }
     }
 
-    /// 401: no tenant was named.
+    /// 401: the request names no tenant.
     pub fn no_org_id() -> Self {
         let text = "no org id: requests name their tenant in the header X-Scope-OrgID, unless auth_enabled is false";
         Self::push(StatusCode::UNAUTHORIZED, text)
     }
 
-    /// 404 of the router.
+    /// 404: no route matches.
     pub fn not_found() -> Self {
         Self::push(StatusCode::NOT_FOUND, "404 page not found")
     }
@@ -54,27 +54,27 @@ impl ApiError {
         Self::push(StatusCode::METHOD_NOT_ALLOWED, "the path exists for other methods, see the header Allow")
     }
 
-    /// 413 of a push.
+    /// 413 for a push.
     pub fn body_too_large(message: impl Into<Cow<'static, str>>) -> Self {
         Self::push(StatusCode::PAYLOAD_TOO_LARGE, message)
     }
 
-    /// 429 of a push; agents keep the batch and come back after `retry_after`.
+    /// 429 for a push. Agents retry the batch after `retry_after`.
     pub fn rate_limited(message: impl Into<Cow<'static, str>>, retry_after: Duration) -> Self {
         Self::push(StatusCode::TOO_MANY_REQUESTS, message).retry_after(retry_after)
     }
 
-    /// 500 of a query.
+    /// 500 for a query.
     pub fn internal(message: impl Into<Cow<'static, str>>) -> Self {
         Self::query(StatusCode::INTERNAL_SERVER_ERROR, message)
     }
 
-    /// 503 of a push; agents keep the batch and come back after `retry_after`.
+    /// 503 for a push. Agents retry the batch after `retry_after`.
     pub fn unavailable(message: impl Into<Cow<'static, str>>, retry_after: Duration) -> Self {
         Self::push(StatusCode::SERVICE_UNAVAILABLE, message).retry_after(retry_after)
     }
 
-    /// The same error with a `Retry-After` of whole seconds, at least one.
+    /// Adds a `Retry-After` header, in whole seconds and at least one.
     pub fn retry_after(mut self, after: Duration) -> Self {
         self.retry_after = Some(after);
         self
@@ -85,7 +85,7 @@ impl ApiError {
         self.status
     }
 
-    /// The text without the newline.
+    /// The message, without the trailing newline.
     pub fn message(&self) -> &str {
         &self.message
     }

@@ -1,17 +1,17 @@
-//! Where the body of an HTTP/1 request ends, and with it where the next request begins.
+//! HTTP/1 body framing: finds the end of a body, and so the start of the next request.
 
-/// The rest of a body that is still to come.
+/// Parser state for the remainder of a body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Framing {
-    /// A number of bytes.
+    /// This many bytes remain.
     Bytes(u64),
-    /// Chunks; next is a byte of the line with a chunk's size, which is `size` so far. `done`: behind the digits.
+    /// In the size line of a chunk. `size` is the value so far, and `done` is set after the last digit.
     Size { size: u64, done: bool },
-    /// Chunks; so many bytes of this one, with the line end behind it.
+    /// In a chunk, with this many bytes left including the trailing CRLF.
     Chunk(u64),
-    /// Behind the last chunk, where headers may follow up to an empty line; `empty`: at the begin of a line.
+    /// In the trailers after the last chunk, which end with an empty line. `empty` is set at the start of a line.
     Trailer { empty: bool },
-    /// Everything that comes on this connection: it is another protocol, or a head that can be read in two ways.
+    /// The rest of the connection, after a protocol switch or a head with ambiguous framing.
     Rest,
 }
 
@@ -19,10 +19,10 @@ impl Framing {
     /// No body.
     pub(crate) const NONE: Self = Self::Bytes(0);
 
-    /// A body in chunks.
+    /// The start of a chunked body.
     pub(crate) const CHUNKED: Self = Self::Size { size: 0, done: false };
 
-    /// Goes through `bytes`; how many of them belong to the body.
+    /// Advances over `bytes` and returns how many of them belong to the body.
     pub(crate) fn take(&mut self, bytes: &[u8]) -> usize {
         let mut at = 0;
         while at < bytes.len() && *self != Self::NONE {
@@ -45,7 +45,7 @@ impl Framing {
         at
     }
 
-    /// The next state between chunks.
+    /// The state after one byte of a size line or trailer.
     fn after(&self, byte: u8) -> Self {
         match (self, byte) {
             (Self::Size { size: 0, .. }, b'\n') => Self::Trailer { empty: true },
@@ -77,7 +77,7 @@ mod tests {
             (Framing::CHUNKED, "3;a=5\r\n0\r\n\r\n1F\r\n0123456789012345678901234567890\r\n0\r\nA: b\r\nc: d\r\n\r\n"),
         ] {
             let all = format!("{body}{next}");
-            // In pieces of any size.
+            // The input may be split anywhere.
             for piece in 1..=all.len() {
                 let (mut left, mut taken) = (framing.clone(), 0);
                 for bytes in all.as_bytes().chunks(piece) {

@@ -1,4 +1,4 @@
-//! Connections to other services: one per address, made when first used and kept.
+//! A pool of gRPC connections to other services: one per address, opened on first use.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -8,45 +8,44 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::dialer::Connector;
 
-/// A peer that does not accept a connection within this time counts as down for this call.
+/// Timeout for connecting. A slower peer counts as down for the call.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How often an open connection is checked; a peer that was cut off is noticed after this and
-/// [`KEEPALIVE_TIMEOUT`] instead of when TCP gives up, many minutes later.
+/// Interval of HTTP/2 pings. An unreachable peer is detected after this plus [`KEEPALIVE_TIMEOUT`], whereas TCP would
+/// take many minutes.
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(3);
 
-/// How long such a check may take.
+/// Timeout for the reply to a ping.
 pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Bytes of one answer that are on their way before somebody reads them: a part of an ingester's rows without waiting for
-/// a window update.
+/// Receive window of one response: enough for a part of an ingester's rows without waiting for a window update.
 const STREAM_BYTES: u32 = 2 << 20;
 
-/// The same for all answers of a peer together: as much as the protocol allows. What one answer takes would be missing to
-/// others, and whoever reads it may be waiting for one of these.
+/// Receive window of a connection: the protocol's maximum. With less, an unread response could starve the others
+/// while its reader waits for one of them.
 const CONNECTION_BYTES: u32 = i32::MAX as u32;
 
-/// More addresses than the processes of a cluster have in a long time: each restart of a pod may bring another one.
-/// Beyond it the pool starts over, since connections come back by themselves.
+/// Limit on pooled addresses, since each pod restart may add one. A cluster takes a long time to reach it. The pool is
+/// then cleared, and connections reopen on demand.
 const PEERS_MAX: usize = 4096;
 
-/// Connections by address (`host:port`). Clones share them.
+/// Connections by address (`host:port`). Clones share the pool.
 #[derive(Clone, Default)]
 pub struct GrpcPool {
     channels: Arc<Mutex<HashMap<String, Channel>>>,
     tls: Option<Connector>,
 }
 
-/// An address that cannot be one.
+/// Error for a malformed address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("'{addr}' is not an address")]
 pub struct BadAddress {
-    /// The address as it came.
+    /// The address as given.
     pub addr: String,
 }
 
 impl GrpcPool {
-    /// An empty pool of connections without TLS.
+    /// Creates an empty pool that connects without TLS.
     pub fn new() -> Self {
         Self::default()
     }
@@ -55,8 +54,8 @@ impl GrpcPool {
         Self { tls: Some(tls), ..Self::default() }
     }
 
-    /// The connection to `addr`. Returns at once; connecting happens with the first call and again
-    /// after a failure. Must be called inside a tokio runtime.
+    /// Returns the channel to `addr` without waiting. It connects on the first call and reconnects after a failure.
+    /// Must be called inside a tokio runtime.
     ///
     /// # Errors
     /// If `addr` is not of the form `host:port`.
@@ -76,7 +75,7 @@ impl GrpcPool {
             .initial_stream_window_size(STREAM_BYTES)
             .initial_connection_window_size(CONNECTION_BYTES);
         let channel = match self.tls.clone() {
-            // The scheme stays `http`: with `https` tonic would add a TLS of its own, which follows no files.
+            // The scheme stays `http`. With `https`, tonic would add its own TLS, which does not reload certificates.
             Some(tls) => endpoint.connect_with_connector_lazy(tower::service_fn(move |url| {
                 let tls = tls.clone();
                 async move { tls.connect(&url).await.map(TokioIo::new) }

@@ -1,6 +1,6 @@
-//! The begin of a connection to a port with TLS: the handshake, or a refusal that a client without TLS can read.
+//! The TLS handshake of incoming connections. A clear-text client gets a rejection that it can read.
 //!
-//! It runs in the task of its connection, never in the accept loop.
+//! A handshake runs in its connection's task, never in the accept loop.
 
 use std::{
     collections::BTreeMap,
@@ -18,20 +18,20 @@ use tokio_util::sync::CancellationToken;
 
 use crate::linger::Lingering;
 
-/// The time from a connection's arrival to the end of its handshake.
+/// Timeout from accepting a connection to completing its handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Handshakes under way at one port. Beyond it the oldest is dropped, not the newest: clients that stall then keep no
-/// others out.
+/// Limit on pending handshakes per port. Above it the oldest is dropped, so that stalled clients cannot lock others
+/// out.
 const HANDSHAKES_MAX: usize = 2048;
 
-/// Bytes that are read from a socket at once; `rustls` alone would make a system call for every 4 KB.
+/// Size of the socket read buffer. Without it, `rustls` makes a system call for every 4 KB.
 pub(crate) const READ_BYTES: usize = 32 << 10;
 
-/// The least time between two warnings of one port; anybody can cause failures.
+/// Minimum interval between warnings per port, since any client can cause failures.
 const WARNING_PAUSE: Duration = Duration::from_secs(10);
 
-/// The first byte of every TLS connection: a record of the handshake.
+/// First byte of every TLS connection: the type of a handshake record.
 const TLS_BEGIN: u8 = 0x16;
 
 const REFUSAL: &str = "this port speaks TLS: use https://\n";
@@ -45,12 +45,12 @@ pub(crate) enum Admitted {
     Clear(BufReader<Lingering>),
 }
 
-/// The handshakes of one port.
+/// The TLS acceptor of one port, with its timeout, limit and metrics.
 pub(crate) struct Handshakes {
     /// The port's name in logs and metrics.
     port: &'static str,
     acceptor: TlsAcceptor,
-    /// Clients without TLS are served, too.
+    /// Whether clear-text clients are served too.
     takes_clear_text: bool,
     failures: Failures,
     waiting: Waiting,
@@ -62,7 +62,7 @@ impl Handshakes {
         Self { port, acceptor, takes_clear_text, failures, waiting: Waiting::default(), warned: Mutex::new(None) }
     }
 
-    /// The connection, unless it was refused or has ended.
+    /// Performs the handshake. Returns `None` if the connection was rejected or closed.
     pub(crate) async fn admit(&self, stream: Lingering, peer: SocketAddr) -> Option<Admitted> {
         let place = self.waiting.enter();
         let (reason, error) = tokio::select! {
@@ -85,7 +85,7 @@ impl Handshakes {
 
     async fn shake(&self, stream: Lingering) -> Result<Option<Admitted>, (&'static str, io::Error)> {
         let mut stream = BufReader::with_capacity(READ_BYTES, stream);
-        // Probes that connect and hang up are no failures.
+        // A probe that connects and disconnects is not a failure.
         let Ok(begin @ [first, ..]) = stream.fill_buf().await else { return Ok(None) };
         if *first == TLS_BEGIN {
             return match self.acceptor.accept(stream).await {
@@ -97,7 +97,7 @@ impl Handshakes {
             return Ok(Some(Admitted::Clear(stream)));
         }
         let refusal = if begin.starts_with(b"PRI ") { http2_refusal() } else { http1_refusal() };
-        // A client that is gone needs no answer.
+        // A write error means that the client has disconnected and needs no response.
         let _ = stream.write_all(&refusal).await;
         Err(("clear_text", io::Error::other("the client speaks clear text")))
     }
@@ -116,18 +116,18 @@ fn http1_refusal() -> Vec<u8> {
     format!("{head}\r\ncontent-length: {}\r\n\r\n{REFUSAL}", REFUSAL.len()).into_bytes()
 }
 
-/// Empty SETTINGS, and a GOAWAY with the error INADEQUATE_SECURITY and the text (RFC 9113, section 6.8).
+/// An empty SETTINGS frame, then a GOAWAY frame with INADEQUATE_SECURITY and the message (RFC 9113, section 6.8).
 fn http2_refusal() -> Vec<u8> {
     let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
     let go_away = [0, 0, 8 + REFUSAL.len() as u8, 7, 0, 0, 0, 0, 0];
     [&settings[..], &go_away, &0_u32.to_be_bytes(), &0xc_u32.to_be_bytes(), REFUSAL.as_bytes()].concat()
 }
 
-/// The handshakes under way, by the order of their arrival.
+/// Pending handshakes in order of arrival.
 #[derive(Clone, Default)]
 struct Waiting(Arc<Mutex<BTreeMap<u64, CancellationToken>>>);
 
-/// A place among them, given up when it is dropped.
+/// A pending handshake's entry, removed on drop.
 struct Place {
     waiting: Waiting,
     number: u64,
@@ -151,7 +151,7 @@ impl Waiting {
 impl Drop for Place {
     fn drop(&mut self) {
         let mut all = self.waiting.0.lock();
-        // The number of an evicted one may be another's by now.
+        // After an eviction, the number may have been reused.
         if !self.evicted.is_cancelled() {
             all.remove(&self.number);
         }

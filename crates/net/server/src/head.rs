@@ -1,5 +1,7 @@
-//! The head of an HTTP/1 request, before the HTTP library sees it. URLs as people, browsers and dashboards write them
-//! are brought into the one form that it takes, and what it would refuse without a word is refused with a text.
+//! Normalization of HTTP/1 request heads before hyper parses them.
+//!
+//! URLs as written by people, browsers and dashboards are rewritten to the form that hyper accepts. Requests that hyper
+//! would reject without explanation are rejected here with a message.
 
 use std::borrow::Cow;
 
@@ -7,33 +9,33 @@ use http::{Method, StatusCode, Uri};
 
 use crate::{ApiError, framing::Framing};
 
-/// The longest URL the library holds. The query of a longer one becomes the form of a POST.
+/// The longest URL that hyper accepts. A GET with a longer one is rewritten to a POST with a form.
 const URL_BYTES_MAX: usize = u16::MAX as usize - 1;
 
-/// The largest head. A query may have 128 KiB, of which escapes make three times as much, and selectors come beside it.
+/// Limit on the size of a head. A query may have 128 KiB, escaping triples that, and selectors add more.
 pub(crate) const HEAD_BYTES_MAX: usize = 4 << 20;
 
-/// Bytes of a head without its URL. The library's buffer holds this much beside the longest URL.
+/// Limit on the size of the headers. This much fits in hyper's buffer beside the longest URL.
 const HEADERS_BYTES_MAX: usize = 256 << 10;
 
-/// Headers of a request, as many as the library reads.
+/// Limit on the number of headers, the same as hyper's.
 const HEADERS_MAX: usize = 100;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
-/// A head as the library takes it.
+/// A head that hyper accepts.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Head {
-    /// The head, and the body that was made of its query; `None`: as it came.
+    /// The rewritten head, followed by the form body if the query became one. `None` if the head is unchanged.
     pub(crate) rewritten: Option<Vec<u8>>,
-    /// The end of the body that follows.
+    /// Framing of the body that follows.
     pub(crate) body: Framing,
 }
 
-/// Reads `head`, which ends with its empty line.
+/// Parses and normalizes `head`, which includes the final empty line.
 ///
 /// # Errors
-/// The answer, when it cannot be served.
+/// The response to send if the request cannot be served.
 pub(crate) fn read(head: &[u8]) -> Result<Head, ApiError> {
     let line_end = head.iter().position(|&byte| byte == b'\n').map_or(head.len(), |at| at + 1);
     let (line, fields) = head.split_at(line_end);
@@ -62,14 +64,14 @@ pub(crate) fn read(head: &[u8]) -> Result<Head, ApiError> {
     Ok(Head { rewritten, body })
 }
 
-/// The answer to a URL of `bytes` bytes.
+/// The error for an overlong URL of `bytes` bytes.
 pub(crate) fn url_too_long(bytes: usize, max: usize) -> ApiError {
     let text =
         format!("the request's URL has {bytes} bytes, at most {max} are read: send the query as the form of a POST");
     refusal(StatusCode::URI_TOO_LONG, text)
 }
 
-/// The answer to what is no HTTP/1 request.
+/// The error for input that is not an HTTP/1 request.
 pub(crate) fn malformed(why: &str) -> ApiError {
     refusal(StatusCode::BAD_REQUEST, format!("not a request of HTTP/1.1: {why}"))
 }
@@ -78,7 +80,7 @@ fn refusal(status: StatusCode, text: String) -> ApiError {
     ApiError::push(status, text)
 }
 
-/// Method, URL and version.
+/// Splits the request line into method, URL and version.
 fn request_line(line: &[u8]) -> Result<(Method, &[u8], &[u8]), ApiError> {
     let mut words = line.split(|&byte| byte == b' ');
     let (method, url, version) = (words.next().unwrap_or(b""), words.next(), words.next());
@@ -100,7 +102,7 @@ fn request_line(line: &[u8]) -> Result<(Method, &[u8], &[u8]), ApiError> {
 /// Name and value of a header.
 type Header<'a> = (&'a [u8], &'a [u8]);
 
-/// The headers of `fields`, which end with an empty line.
+/// Parses the headers in `fields`, which ends with an empty line.
 fn headers(fields: &[u8]) -> Result<Vec<Header<'_>>, ApiError> {
     let mut headers = Vec::with_capacity(16);
     for line in fields.split(|&byte| byte == b'\n') {
@@ -126,7 +128,7 @@ fn headers(fields: &[u8]) -> Result<Vec<Header<'_>>, ApiError> {
     Err(malformed("its headers do not end"))
 }
 
-/// The end of the body that `headers` announce.
+/// The body framing that `headers` declare.
 fn body(headers: &[Header<'_>]) -> Result<Framing, ApiError> {
     let mut announced = None;
     for (name, value) in headers {
@@ -145,11 +147,11 @@ fn body(headers: &[Header<'_>]) -> Result<Framing, ApiError> {
     Ok(announced.unwrap_or(Framing::NONE))
 }
 
-/// `url` with one slash where there are several in its path, and escapes where bytes have no place in a URL.
+/// Collapses repeated slashes in the path of `url`, and percent-encodes bytes that URLs do not allow.
 fn cleaned(url: &[u8]) -> Cow<'_, [u8]> {
     let path_end = url.iter().position(|&byte| byte == b'?').unwrap_or(url.len());
     let doubled = |at: usize| at > 0 && at < path_end && url[at] == b'/' && url[at - 1] == b'/';
-    // Only a URL that begins with its path is changed: one with a scheme has slashes of another meaning.
+    // Slashes are collapsed only in a bare path, since those after a scheme are significant.
     let is_path = url.starts_with(b"/");
     let unusual = url.iter().any(is_foreign) || (is_path && (0..path_end).any(doubled));
     if !unusual {
@@ -171,8 +173,8 @@ fn is_foreign(byte: &u8) -> bool {
     !byte.is_ascii_graphic() || matches!(byte, b'"' | b'#' | b'<' | b'>' | b'\\' | b'^' | b'`' | b'{' | b'|' | b'}')
 }
 
-/// The request for `url` as a POST with its query as form, which every endpoint of the read API takes; `None` when its
-/// path alone is too long, or there is no room for the headers of a form.
+/// Rewrites a GET of `url` to a POST with the query as its form, which every endpoint of the read API accepts.
+/// Returns `None` if the path alone is too long, or the form's headers would exceed the limit.
 fn as_form(url: &[u8], version: &[u8], headers: &[Header<'_>]) -> Option<Vec<u8>> {
     let query = url.iter().position(|&byte| byte == b'?')?;
     let (path, query) = (&url[..query], &url[query + 1..]);
@@ -194,7 +196,7 @@ fn as_form(url: &[u8], version: &[u8], headers: &[Header<'_>]) -> Option<Vec<u8>
 mod tests {
     use super::*;
 
-    /// The first line and the body that a request becomes, or status and text of its refusal.
+    /// The request line and body after normalization, or the status and message of the rejection.
     fn outcome(head: &str) -> Result<String, String> {
         let read = read(head.as_bytes()).map_err(|error| error.to_string())?;
         let bytes = read.rewritten.unwrap_or_else(|| head.as_bytes().to_vec());
@@ -232,7 +234,7 @@ mod tests {
         let refused =
             "414: the request's URL has 65546 bytes, at most 65534 are read: send the query as the form of a POST";
         assert_eq!(get("upgrade: websocket\r\n"), Err(refused.to_owned()));
-        // The form has two headers of its own.
+        // The form adds two headers.
         assert!(get(&"a: b\r\n".repeat(HEADERS_MAX - 2)).is_ok());
         assert_eq!(get(&"a: b\r\n".repeat(HEADERS_MAX - 1)), Err(refused.to_owned()));
         assert!(outcome(&format!("GET /{long}?a=b HTTP/1.1\r\n\r\n")).unwrap_err().starts_with("414: "));

@@ -1,8 +1,8 @@
-//! The receiving side of a connection: it hands the HTTP library whole heads that the library can read (`head`), and
-//! everything else as it comes.
+//! The read side of a connection. It passes complete, normalized heads to hyper (see `head`) and all other bytes
+//! unchanged.
 //!
-//! What is refused becomes a request of its own, so that its answer is written where and when answers are; the text
-//! waits in a [`Refusal`] for whoever serves it.
+//! A rejected request is replaced by a placeholder request, so that hyper writes its response in the usual way and
+//! order. The error is handed to the service through a [`Refusal`].
 
 use std::{
     io::{self, IoSlice},
@@ -23,38 +23,38 @@ use crate::{
     patience::Patience,
 };
 
-/// The answer to the next request on a connection, if that was refused.
+/// The error for the next request on a connection, if that request was rejected.
 pub(crate) type Refusal = Arc<Mutex<Option<ApiError>>>;
 
-/// The request that takes the place of a refused one; nothing behind it is read.
+/// The placeholder for a rejected request. Nothing after it is read.
 const REFUSED: &[u8] = b"GET /refused HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
 
-/// How HTTP/2 begins.
+/// Start of the HTTP/2 connection preface.
 const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n";
 
-/// Bytes of a head that are read at once.
+/// Size of one read while receiving a head.
 const READ_BYTES: usize = 8 << 10;
 
-/// Bytes of a head that is too large that are read and dropped. A client that is answered before it has sent all may
-/// find the connection reset and the answer gone.
+/// Limit on the bytes of an oversized head that are read and discarded. Responding while the client is still sending
+/// may reset the connection and lose the response.
 const DROPPED_BYTES_MAX: usize = 64 << 20;
 
-/// A connection with its receiving side in order.
+/// A connection whose request heads are normalized as they are read.
 pub(crate) struct Inbound<S> {
     io: S,
-    /// The rest of the body that arrives; when nothing is left, a head follows.
+    /// Remainder of the current body. When none is left, a head follows.
     body: Framing,
-    /// Arrived and not sorted: of a head that has no end yet, or behind the end of a body.
+    /// Unprocessed input: an incomplete head, or bytes past the end of a body.
     arrived: BytesMut,
-    /// How much of it holds no end of a head.
+    /// Length of the input already searched for the end of the head.
     searched: usize,
-    /// How much of a head was dropped before it.
+    /// Bytes of an oversized head that were discarded.
     dropped: usize,
-    /// Sorted, and for the library.
+    /// Processed bytes for hyper to read.
     sorted: BytesMut,
-    /// Patience with heads; bodies, and the time between requests, are the library's to wait for.
+    /// Stall timeout for heads. Waiting for bodies and between requests is left to hyper.
     patience: Patience,
-    /// Whether a request has come.
+    /// Whether at least one head has been received.
     begun: bool,
     refused: bool,
     refusal: Refusal,
@@ -69,7 +69,7 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
             searched: 0,
             dropped: 0,
             sorted: BytesMut::new(),
-            // A port that closes ends connections without a whole head at once.
+            // No shutdown token: a closing port immediately drops connections that lack a complete head.
             patience: Patience::new(CancellationToken::new()),
             begun: false,
             refused: false,
@@ -77,10 +77,10 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
         }
     }
 
-    /// Sorts what has arrived of a head. `false`: more of it must come.
+    /// Processes the buffered part of a head. Returns `false` if more input is needed.
     fn sort_head(&mut self) -> bool {
         if self.dropped == 0 {
-            // Some clients send one more line end behind a body.
+            // Some clients send an extra line break after a body.
             let blank = self.arrived.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
             self.arrived.advance(blank);
         }
@@ -89,7 +89,7 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
             return true;
         }
         let end = head_end(&self.arrived, self.searched);
-        // Bytes that begin like no request may never have an end.
+        // Input that does not start like a request may never contain an empty line.
         let foreign = self.dropped == 0 && self.arrived.first().is_some_and(|byte| !byte.is_ascii_alphabetic());
         match end {
             Some(end) if self.dropped > 0 => {
@@ -134,7 +134,7 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
         self.refused = true;
     }
 
-    /// Waits for more of a head. `false`: there is no more.
+    /// Reads more of a head. Returns `false` at the end of the input.
     fn poll_arrival(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<bool>> {
         let mut room = [0; READ_BYTES];
         let mut read = ReadBuf::new(&mut room);
@@ -156,10 +156,10 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
     }
 }
 
-/// The longest form of the end of a head.
+/// Length of the longest byte sequence that ends a head.
 const END_BYTES_MAX: usize = b"\n\r\n".len();
 
-/// The end of the first empty line in `bytes`, of which the first `searched` hold none.
+/// The offset after the first empty line in `bytes`. The first `searched` bytes are known to contain none.
 fn head_end(bytes: &[u8], searched: usize) -> Option<usize> {
     let from = searched.saturating_sub(END_BYTES_MAX);
     let mut line_ends =
@@ -181,7 +181,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Inbound<S> {
                 return Poll::Ready(Ok(()));
             }
             if this.refused {
-                // The answer ends the connection, and nothing else does.
+                // Only the response may close the connection, so do not report the end of input.
                 return Poll::Pending;
             }
             if this.body == Framing::NONE {
@@ -235,18 +235,18 @@ mod tests {
 
     use super::*;
 
-    /// What the library reads when `sent` arrives in pieces of `piece` bytes, and the refusal behind it.
+    /// Sends `sent` in pieces of `piece` bytes. Returns the bytes that hyper would read and the rejection's status.
     async fn sorted(sent: &[u8], piece: usize) -> (String, Option<u16>) {
         let (mut client, server) = tokio::io::duplex(piece);
         let refusal = Refusal::default();
         let mut inbound = Inbound::new(server, refusal.clone());
         let mut read = Vec::new();
         let send = async move {
-            // A refused client is not read to the end.
+            // The write may fail, because a rejected client is not read to the end.
             let _ = client.write_all(sent).await;
         };
         let read_all = async {
-            // Room of odd sizes.
+            // An odd buffer size, to split heads across reads.
             let mut room = [0; 37];
             while !read.ends_with(REFUSED) {
                 match inbound.read(&mut room).await.unwrap() {

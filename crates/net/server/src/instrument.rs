@@ -1,4 +1,4 @@
-//! Durations and counts of requests on both ports, with Loki's route names, and panics made harmless.
+//! Request metrics for both ports, with Loki's route names, and the handler for panics.
 
 use std::{any::Any, sync::Arc, time::Instant};
 
@@ -16,15 +16,15 @@ use crate::{
     metrics::{RequestLabels, RouteLabels},
 };
 
-/// What the middleware needs.
+/// State of the metrics middleware.
 #[derive(Clone)]
 pub(crate) struct Instrument {
     pub(crate) metrics: Metrics,
-    /// The path put before every HTTP route, left out of route names.
+    /// The HTTP path prefix, which is left out of route names.
     pub(crate) prefix: Arc<str>,
 }
 
-/// Takes a request out of the gauge even when its future is dropped half way.
+/// Decrements the in-flight gauge on drop, so that cancelled requests are subtracted too.
 struct InFlight(Gauge);
 
 impl Drop for InFlight {
@@ -36,7 +36,7 @@ impl Drop for InFlight {
 /// Measures an HTTP request.
 pub(crate) async fn http(State(state): State<Instrument>, request: Request, next: Next) -> Response {
     let matched = request.extensions().get::<MatchedPath>();
-    // Paths nobody serves share one name, or any scanner could make metrics grow without end.
+    // Unmatched paths share one name. Otherwise a scanner could create unlimited series.
     let route = matched.map_or_else(|| "other".to_owned(), |path| route_name(path.as_str(), &state.prefix));
     let method = request.method().to_string();
     let ws = if request.headers().contains_key(header::SEC_WEBSOCKET_KEY) { "true" } else { "false" };
@@ -49,7 +49,7 @@ pub(crate) async fn http(State(state): State<Instrument>, request: Request, next
     response
 }
 
-/// Measures a gRPC call up to the head of its answer.
+/// Measures a gRPC call up to its response headers.
 pub(crate) async fn grpc(State(state): State<Instrument>, request: Request, next: Next) -> Response {
     let route = match request.extensions().get::<MatchedPath>() {
         Some(_) => request.uri().path().to_owned(),
@@ -58,7 +58,7 @@ pub(crate) async fn grpc(State(state): State<Instrument>, request: Request, next
     let started = Instant::now();
     let _in_flight = in_flight(&state.metrics, "gRPC", &route);
     let response = next.run(request).await;
-    // Calls that fail before they stream carry the code in the head; others in trailers, where the
+    // A call that fails before streaming has its code in the headers. Later failures are in the trailers, and the
     // service's own metrics count them.
     let code = response.headers().get("grpc-status").map_or(Code::Ok, |code| Code::from_bytes(code.as_bytes()));
     let status_code = if code == Code::Ok { "success".to_owned() } else { format!("{code:?}") };
@@ -88,7 +88,7 @@ fn route_name(path: &str, prefix: &str) -> String {
     name
 }
 
-/// Counts and logs a panic, and answers 500, so that one request's bug is one request's problem.
+/// Counts and logs a panic and responds with 500, so that a bug affects only the request that hit it.
 pub(crate) fn on_panic(metrics: &Metrics, panic: &(dyn Any + Send)) -> Response {
     metrics.own().panics.inc();
     let text = panic.downcast_ref::<String>().map(String::as_str);

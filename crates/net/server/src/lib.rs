@@ -1,19 +1,22 @@
-//! The kit every process is made with: two ports, a lifecycle, readiness, metrics, logs, status pages.
+//! The server kit of every process: ports, lifecycle, readiness, metrics, logs and status pages.
 //!
-//! A process binds ([`Server::bind`]), which answers `/ready` and the status pages at once, builds its
-//! services, and mounts their routes ([`Server::mount`]). Where to look:
+//! A process calls [`Server::bind`], which immediately serves `/ready` and the status pages. It then builds its
+//! services and adds their routes with [`Server::mount`].
 //!
-//! - [`Lifecycle`]: services and their states, readiness, signals, drain steps, the shutdown token.
-//! - [`ApiError`]: the one mapping from errors to HTTP answers.
-//! - [`Tenant`]: whose request it is; [`Bounded`] and [`Tenants`] for routes that show lines. `auth`: users.
-//! - [`Metrics`], [`logging`]: what a service is handed.
+//! - [`Lifecycle`]: service states, readiness, signals, drain steps and the shutdown token.
+//! - [`ApiError`]: the mapping from errors to HTTP responses.
+//! - [`Tenant`]: a request's tenant. Routes that return lines use [`Bounded`] or [`Tenants`]. `auth` handles users.
+//! - [`Metrics`], [`logging`]: the metric registry, logs and traces.
 //! - [`GrpcPool`], [`Dialer`]: connections to other services.
-//! - [`Tls`]: the certificates of the ports and of those connections.
-//! - [`status_page()`]: the look of the pages for people.
-//! - [`Workers`]: threads for the work of queries, apart from those that answer.
-//! - [`Overrides`]: per-tenant limits, reloaded while running.
+//! - [`Tls`]: certificates for the ports and for those connections.
+//! - [`status_page()`]: the layout of status pages.
+//! - [`Workers`]: threads for CPU-bound query work, separate from those that serve requests.
+//! - [`Overrides`]: per-tenant limits, reloaded at run time.
 //!
-//! This crate is a boundary: what is public here is used by every service. It knows no service.
+//! A request passes through `serve` (accept loop), `handshake` (TLS), `inbound` (HTTP/1 heads) and `router`
+//! (middleware).
+//!
+//! This crate is a boundary: every service uses its public API, and it depends on no service.
 
 mod address;
 mod admin;

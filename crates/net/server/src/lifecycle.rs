@@ -1,9 +1,10 @@
-//! The life of a process: which services it runs, in which state each is, whether it is ready, and in
-//! which order it stops.
+//! The lifecycle of a process: service states, readiness and the order of shutdown.
 //!
-//! Services register once and then report their state. Stopping is: mark the process as stopping (so
-//! that `/ready` says so and load balancers look elsewhere), run the drain steps against the order in which
-//! they were registered, and then cancel the token all background loops hold.
+//! Services register once and then report their state. Shutdown has three steps:
+//!
+//! 1. Mark the process as stopping, so that `/ready` fails and load balancers stop sending traffic.
+//! 2. Run the drain steps in reverse order of registration.
+//! 3. Cancel the token that all background loops hold.
 
 use std::{
     fmt,
@@ -18,40 +19,40 @@ use std::{
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-/// States of a service, as `/services` shows them.
+/// State of a service, as shown by `/services`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ServiceState {
     /// Registered.
     New,
-    /// On its way to work.
+    /// Starting up.
     Starting,
-    /// At work.
+    /// Serving.
     Running,
-    /// On its way to the end.
+    /// Shutting down.
     Stopping,
-    /// Ended as it should.
+    /// Stopped normally.
     Terminated,
-    /// Ended as it should not.
+    /// Stopped with an error.
     Failed,
 }
 
 impl fmt::Display for ServiceState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The variants are the words.
+        // The variant names are the displayed text.
         fmt::Debug::fmt(self, f)
     }
 }
 
-/// Answers whether one service is ready; an `Err` is the sentence `/ready` shows.
+/// Readiness check of one service. `/ready` shows the error message.
 type ReadyCheck = Box<dyn Fn() -> Result<(), String> + Send + Sync>;
 
-/// Answers what keeps something outside from being used, if anything does.
+/// Health check of an optional external dependency.
 type OutsideCheck = Box<dyn Fn() -> Result<(), String> + Send + Sync>;
 
-/// One step of the way down.
+/// One step of the shutdown.
 type DrainStep = Box<dyn FnOnce() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
 
-/// The life of this process. Clones are handles on the same one.
+/// The lifecycle of this process. Clones share it.
 #[derive(Clone, Default)]
 pub struct Lifecycle {
     shared: Arc<Shared>,
@@ -63,44 +64,44 @@ struct Shared {
     outside: Mutex<Vec<(String, OutsideCheck)>>,
     checks: Mutex<Vec<ReadyCheck>>,
     steps: Mutex<Vec<(String, DrainStep)>>,
-    /// Somebody asked the process to stop.
+    /// Cancelled when shutdown is requested.
     stop_requested: CancellationToken,
-    /// The drain steps are done: background loops end.
+    /// Cancelled after the drain steps, to stop background loops.
     shutdown: CancellationToken,
 }
 
 impl Lifecycle {
-    /// A process without services.
+    /// Creates a lifecycle without services.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Registers the service `name`; report through the handle that comes back.
+    /// Registers the service `name` and returns the handle for reporting its state.
     pub fn register(&self, name: impl Into<String>) -> ServiceHandle {
         let mut services = self.shared.services.lock();
         services.push((name.into(), ServiceState::New));
         ServiceHandle { shared: Arc::clone(&self.shared), index: services.len() - 1 }
     }
 
-    /// Names something outside that the process uses and can do without, such as a shared cache: `/services` shows
-    /// what `check` says of it, `/ready` does not mind.
+    /// Registers an optional external dependency, such as a shared cache. `/services` shows the result of `check`,
+    /// and `/ready` ignores it.
     pub fn add_outside(&self, name: impl Into<String>, check: impl Fn() -> Result<(), String> + Send + Sync + 'static) {
         self.shared.outside.lock().push((name.into(), Box::new(check)));
     }
 
-    /// What stands outside, and what is wrong with it.
+    /// The external dependencies and the results of their checks.
     pub(crate) fn outside(&self) -> Vec<(String, Result<(), String>)> {
         self.shared.outside.lock().iter().map(|(name, check)| (name.clone(), check())).collect()
     }
 
-    /// Adds a condition to `/ready`, checked at every request: keep it cheap. The sentence of a failed
-    /// check is shown as it is, such as `Ingester not ready: waiting for 15s after being ready`.
+    /// Adds a condition to `/ready`. It runs on every request, so keep it cheap. Its error message is shown verbatim,
+    /// for example `Ingester not ready: waiting for 15s after being ready`.
     pub fn add_ready_check(&self, check: impl Fn() -> Result<(), String> + Send + Sync + 'static) {
         self.shared.checks.lock().push(Box::new(check));
     }
 
-    /// As [`Lifecycle::add_ready_check`], for what a process needs to begin: once it has passed, it is not checked
-    /// again.
+    /// Adds a startup condition to `/ready`. Unlike [`Lifecycle::add_ready_check`], it is not checked again once it
+    /// has passed.
     pub fn add_start_check(&self, check: impl Fn() -> Result<(), String> + Send + Sync + 'static) {
         let passed = AtomicBool::new(false);
         self.add_ready_check(move || {
@@ -112,8 +113,8 @@ impl Lifecycle {
         });
     }
 
-    /// Adds a step to the way down. Steps run one after the other, the last one registered first: what
-    /// started on top of others stops before them.
+    /// Adds a shutdown step. Steps run sequentially in reverse order of registration, so a service stops before the
+    /// services that it depends on.
     pub fn add_drain_step<F>(&self, name: impl Into<String>, step: impl FnOnce() -> F + Send + 'static)
     where
         F: Future<Output = ()> + Send + 'static,
@@ -126,10 +127,10 @@ impl Lifecycle {
         self.shared.services.lock().clone()
     }
 
-    /// Whether the process is ready to work.
+    /// Checks whether the process is ready.
     ///
     /// # Errors
-    /// The body of the 503 that `/ready` answers with.
+    /// The body of the 503 response of `/ready`.
     pub fn ready(&self) -> Result<(), String> {
         if self.is_stopping() {
             return Err("Application is stopping".to_owned());
@@ -149,32 +150,32 @@ impl Lifecycle {
         self.shared.checks.lock().iter().try_for_each(|check| check())
     }
 
-    /// Asks the process to stop; returns at once.
+    /// Requests shutdown without waiting for it.
     pub fn request_stop(&self) {
         self.shared.stop_requested.cancel();
     }
 
-    /// Whether somebody asked the process to stop.
+    /// Whether shutdown has been requested.
     pub fn is_stopping(&self) -> bool {
         self.shared.stop_requested.is_cancelled()
     }
 
-    /// The token that is cancelled when somebody asks the process to stop.
+    /// A token that is cancelled when shutdown is requested.
     pub(crate) fn stop_token(&self) -> CancellationToken {
         self.shared.stop_requested.clone()
     }
 
-    /// Waits until somebody asks the process to stop.
+    /// Waits until shutdown is requested.
     pub async fn stop_requested(&self) {
         self.shared.stop_requested.cancelled().await;
     }
 
-    /// The token that background loops watch: cancelled after the last drain step.
+    /// The token for background loops. It is cancelled after the last drain step.
     pub fn shutdown_token(&self) -> CancellationToken {
         self.shared.shutdown.clone()
     }
 
-    /// Runs the drain steps and then cancels [`Lifecycle::shutdown_token`]. A second call finds no steps left.
+    /// Runs the drain steps, then cancels [`Lifecycle::shutdown_token`]. A second call runs no steps.
     pub async fn drain(&self) {
         self.request_stop();
         let steps = std::mem::take(&mut *self.shared.steps.lock());
@@ -185,8 +186,7 @@ impl Lifecycle {
         self.shared.shutdown.cancel();
     }
 
-    /// Watches SIGTERM and SIGINT: the first asks the process to stop, the second ends it on the spot
-    /// with status 130, for people who cannot wait.
+    /// Handles SIGTERM and SIGINT. The first signal requests shutdown. A second one exits immediately with status 130.
     pub fn watch_signals(&self) -> std::io::Result<()> {
         use tokio::signal::unix::{SignalKind, signal};
         let mut terminate = signal(SignalKind::terminate())?;
@@ -194,7 +194,7 @@ impl Lifecycle {
         let lifecycle = self.clone();
         tokio::spawn(async move {
             loop {
-                // Both branches only wait; nothing is lost when the other wins.
+                // Both branches are cancel safe.
                 let name = tokio::select! {
                     _ = terminate.recv() => "SIGTERM",
                     _ = interrupt.recv() => "SIGINT",
@@ -211,7 +211,7 @@ impl Lifecycle {
     }
 }
 
-/// A service's own view of its entry.
+/// The handle through which a service reports its state.
 #[derive(Clone)]
 pub struct ServiceHandle {
     shared: Arc<Shared>,

@@ -1,8 +1,8 @@
-//! The end of a connection: what was written last arrives, even while the client goes on sending.
+//! Lingering close: the last bytes written reach the client even if it is still sending.
 //!
-//! A socket that is closed with unread bytes resets its connection, and a reset takes with it what the client has not
-//! read: the answer to a body that was refused half way, the last lines of a live tail that answers pings. So only our
-//! side is closed at first, and for a moment what still comes is read and dropped.
+//! Closing a socket with unread input resets the connection, which discards data that the client has not read yet.
+//! That could be the response to a body rejected midway, or the last lines of a live tail whose client replies to
+//! pings. So only the write side is closed at first, and further input is read and discarded for a short time.
 
 use std::{
     io::{self, ErrorKind, IoSlice},
@@ -21,13 +21,13 @@ use tokio::{
 };
 use tokio_util::task::TaskTracker;
 
-/// How long a client may take to close its side.
+/// Timeout for the client to close its side.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// A connection that ends in order when it is dropped.
+/// A connection that closes gracefully on drop.
 pub(crate) struct Lingering {
     stream: TcpStream,
-    /// Where its end is waited for.
+    /// Tracks the task that finishes the close.
     tasks: TaskTracker,
 }
 
@@ -43,9 +43,9 @@ impl Drop for Lingering {
             Ok(read) => read > 0,
             Err(error) => error.kind() == ErrorKind::WouldBlock,
         };
-        // Without a runtime the process is at its end.
+        // Without a runtime, the process is exiting.
         let Some(runtime) = Handle::try_current().ok().filter(|_| is_open) else { return };
-        // The stream itself cannot be moved out of here; a second handle on the socket keeps it open.
+        // `drop` cannot move the stream out, so a duplicate descriptor keeps the socket open.
         let socket = self.stream.as_fd().try_clone_to_owned().map(net::TcpStream::from);
         if let Ok(stream) = socket.and_then(TcpStream::from_std) {
             self.tasks.spawn_on(see_off(stream), &runtime);
@@ -108,7 +108,7 @@ mod tests {
         server.stream.readable().await.unwrap();
         server.write_all(b"the last word").await.unwrap();
         drop(server);
-        // What comes even later must not reset the connection either.
+        // Input that arrives after the drop must not reset the connection either.
         client.write_all(b"another question").await.unwrap();
         let mut heard = String::new();
         client.read_to_string(&mut heard).await.unwrap();

@@ -1,6 +1,7 @@
-//! Log lines on standard error: logfmt or JSON, one line per event, each with the fields of the spans
-//! around it (the request id among them), at a level that changes while the process runs. With
-//! `OTEL_EXPORTER_OTLP_ENDPOINT` in the environment, the spans are also exported as traces.
+//! Logging to standard error, in logfmt or JSON, at a level that can change at run time.
+//!
+//! Each event is one line, which includes the fields of the enclosing spans, such as the request ID. If
+//! `OTEL_EXPORTER_OTLP_ENDPOINT` is set, the spans are also exported as traces.
 
 mod environment;
 mod layer;
@@ -16,8 +17,7 @@ use tracing_subscriber::{Registry, filter::Targets, layer::SubscriberExt, reload
 
 use traces::Traces;
 
-/// Libraries that have much to say about things only their authors care about. Some would log whole requests, with their
-/// credentials.
+/// Verbose libraries, limited to warnings and errors. Some would log whole requests, including credentials.
 const QUIET: [&str; 10] = [
     "h2",
     "hyper",
@@ -31,11 +31,11 @@ const QUIET: [&str; 10] = [
     "tungstenite",
 ];
 
-/// Parts of gossip's library that report its own orderly end, every suspicion and each packet that got lost as warnings
-/// and errors; only for those who want to know everything.
+/// Modules of the gossip library that log a normal shutdown, every suspicion and every lost packet as warnings or
+/// errors. They are shown only at the debug and trace levels.
 const SILENT: [&str; 2] = ["memberlist_core::state", "memberlist_net"];
 
-/// The level of the process's log. Clones change the same one.
+/// Controls the log level of the process. Clones share it.
 #[derive(Clone)]
 pub struct LogHandle {
     level: Arc<Mutex<LogLevel>>,
@@ -44,16 +44,16 @@ pub struct LogHandle {
     traces: Option<Traces>,
 }
 
-/// Why logging could not start.
+/// Failure to initialize logging.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
-    /// Somebody else took the process's log already.
+    /// A global subscriber is already installed.
     #[error("logging was started before")]
     AlreadyStarted,
 }
 
-/// Starts logging as `config` says, and the export of traces if the environment names a collector; once per process,
-/// inside its tokio runtime. What the environment says wrongly of traces is a warning: it is often not ours.
+/// Initializes logging, and trace export if the environment names a collector. Call it once per process, inside the
+/// tokio runtime. Invalid trace variables only cause warnings, because they are often meant for other programs.
 ///
 /// # Errors
 /// If logging was started before.
@@ -80,21 +80,21 @@ pub fn init(config: &Config) -> Result<LogHandle, LogError> {
 }
 
 impl LogHandle {
-    /// A handle on nothing.
+    /// A handle that is not connected to a subscriber.
     #[cfg(test)]
     pub(crate) fn detached() -> Self {
         Self { level: Arc::new(Mutex::new(LogLevel::default())), filter: None, traces: None }
     }
 
-    /// Exports the traces that are left; for the end of the process. Bounded by a few seconds.
+    /// Exports the remaining traces before the process exits. Takes a few seconds at most.
     pub async fn finish(&self) {
         if let Some(traces) = self.traces.clone() {
-            // It blocks, and it cannot panic; a runtime that is going down has cancelled it.
+            // The call cannot panic, so an error only means that the runtime is shutting down.
             let _ = tokio::task::spawn_blocking(move || traces.shutdown()).await;
         }
     }
 
-    /// The level now.
+    /// The current level.
     pub fn level(&self) -> LogLevel {
         *self.level.lock()
     }
@@ -103,7 +103,7 @@ impl LogHandle {
     pub fn set_level(&self, level: LogLevel) {
         *self.level.lock() = level;
         if let Some(filter) = &self.filter {
-            // It fails only when the subscriber is gone, that is at the very end of the process.
+            // This fails only after the subscriber is dropped, when the process exits.
             let _ = filter.reload(targets(level));
         }
     }

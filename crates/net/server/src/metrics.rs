@@ -1,8 +1,8 @@
-//! The registry of a process, and what every process measures about itself.
+//! The metric registry of a process, and the metrics that every process has.
 //!
-//! Names are complete where they are registered (`loki_distributor_lines_received`), so that a search
-//! for a name finds it; where a metric means what Loki's means it has Loki's name, so that dashboards
-//! and alerts work. `prometheus-client` appends `_total` to counters itself.
+//! Names are spelled out in full at registration (`loki_distributor_lines_received`), so that a search finds them.
+//! A metric with the same meaning as one of Loki's has Loki's name, so that dashboards and alerts work.
+//! `prometheus-client` appends `_total` to counters.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::process::ProcessCollector;
 /// The content type of [`Metrics::encode`].
 pub const METRICS_CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Upper bounds of request durations in seconds; Loki's, which its recording rules expect.
+/// Histogram buckets for request durations, in seconds. They are Loki's, as its recording rules expect.
 const DURATION_BUCKETS: [f64; 14] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 25.0, 50.0, 100.0];
 
 /// The registry of a process. Clones share it.
@@ -30,7 +30,7 @@ pub struct Metrics {
     own: OwnMetrics,
 }
 
-/// What the kit itself counts.
+/// The metrics that this crate records.
 #[derive(Clone)]
 pub(crate) struct OwnMetrics {
     pub(crate) requests: Family<RequestLabels, Histogram, fn() -> Histogram>,
@@ -61,12 +61,12 @@ impl Metrics {
         register(&mut self.registry.lock())
     }
 
-    /// Takes in a registry that a service filled during an asynchronous start.
+    /// Adds a registry that a service filled during an asynchronous start.
     pub fn adopt(&self, registry: Registry) {
         self.adopted.lock().push(registry);
     }
 
-    /// Everything, in OpenMetrics text. Reads files below `/proc`.
+    /// Encodes all metrics as OpenMetrics text. Reads files below `/proc`.
     pub fn encode(&self) -> String {
         let mut out = String::new();
         let infallible = "writing to a string does not fail";
@@ -84,7 +84,7 @@ impl Metrics {
 }
 
 impl Default for Metrics {
-    /// A registry with the metrics every process has.
+    /// Creates a registry with the metrics that every process has.
     fn default() -> Self {
         let mut registry = Registry::default();
         let requests = Family::new_with_constructor(duration_histogram as fn() -> Histogram);
@@ -99,7 +99,7 @@ impl Default for Metrics {
             panics: registry.metric("loki_panic", "Panics caught while answering requests"),
             reload_successful: registry.metric("loki_runtime_config_last_reload_successful", reloaded),
         };
-        // Nothing was reloaded yet, so nothing failed.
+        // No reload has failed yet.
         own.reload_successful.set(1);
         let build_info: Family<[(&str, &str); 1], Gauge> =
             registry.metric("loki_build_info", "Always 1; the label says what runs");
@@ -109,13 +109,13 @@ impl Default for Metrics {
     }
 }
 
-/// Makes a metric and registers it in one step, so that a struct of metrics states each of them once:
+/// Creates and registers a metric in one step, so that a struct of metrics mentions each one only once:
 /// `lines: registry.metric("loki_distributor_lines_received", "Accepted lines")`.
 pub trait MetricRegistry {
-    /// `metric`, registered: for those that are made with an argument, such as histograms.
+    /// Registers and returns `metric`. For metrics whose constructor takes arguments, such as histograms.
     fn add<M: Metric + Clone>(&mut self, name: &str, help: &str, metric: M) -> M;
 
-    /// A new metric.
+    /// Creates and registers a metric.
     fn metric<M: Metric + Clone + Default>(&mut self, name: &str, help: &str) -> M {
         self.add(name, help, M::default())
     }

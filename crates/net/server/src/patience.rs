@@ -1,4 +1,4 @@
-//! How long a client may take to send what it has begun.
+//! Timeout for clients that stall while sending a request.
 
 use std::{
     future::Future,
@@ -10,29 +10,29 @@ use std::{
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-/// Bytes that must arrive within each span, or the client counts as gone: the slowest link that is any use brings more.
+/// A client must send this many bytes within each timeout. Even the slowest useful link delivers more.
 const PROGRESS_BYTES: usize = 1024;
 const SPAN: Duration = Duration::from_secs(30);
 
-/// The span once the port closes. A client that is still sending brings something within seconds, and no other may keep
-/// the process from flushing what it holds before it is killed.
+/// The timeout once the port is closing. An active client sends something within seconds, and a stalled one must not
+/// keep the process from flushing before it is killed.
 const LAST_SPAN: Duration = Duration::from_secs(2);
 
-/// The patience with one request that is still arriving.
+/// The stall timeout of one incoming request.
 pub(crate) struct Patience {
     closing: CancellationToken,
-    /// Bytes that arrived since the span began.
+    /// Bytes received since the last reset.
     bytes: usize,
     end: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
 impl Patience {
-    /// The patience with a new request; it becomes less when `closing` is cancelled.
+    /// Creates the timeout for a new request. It shortens when `closing` is cancelled.
     pub(crate) fn new(closing: CancellationToken) -> Self {
         Self { closing, bytes: 0, end: None }
     }
 
-    /// Notes that `bytes` have arrived.
+    /// Records that `bytes` were received.
     pub(crate) fn progress(&mut self, bytes: usize) {
         self.bytes = self.bytes.saturating_add(bytes);
         if self.bytes >= PROGRESS_BYTES {
@@ -40,14 +40,14 @@ impl Patience {
         }
     }
 
-    /// Begins anew.
+    /// Restarts the timeout.
     pub(crate) fn renew(&mut self) {
         self.bytes = 0;
         self.end = None;
     }
 
-    /// Ready when nothing has arrived for too long; to be polled while more is expected. Time in which it is not polled
-    /// does not count against the client, as long as it had brought enough before.
+    /// Completes when the client has stalled. Poll it while more input is expected. The timer starts at the first poll
+    /// after a reset, so time spent before that does not count against the client.
     pub(crate) fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.end.get_or_insert_with(|| Box::pin(end(self.closing.clone()))).as_mut().poll(cx)
     }
@@ -70,7 +70,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_progress_buys_time() {
         let closing = CancellationToken::new();
-        // (bytes that arrive every ten seconds, for how long the patience lasts; `None`: as long as they do)
+        // (bytes received every ten seconds, seconds until the timeout or `None` for never)
         for (bytes, expect) in [(0, Some(30)), (100, Some(30)), (600, None), (100_000, None)] {
             let (begin, mut patience) = (Instant::now(), Patience::new(closing.clone()));
             let arriving = async {
@@ -85,7 +85,7 @@ mod tests {
             };
             assert_eq!(arriving.await, expect, "{bytes}");
         }
-        // Half way through, the port closes.
+        // The port closes while a request is arriving.
         let (begin, mut patience) = (Instant::now(), Patience::new(closing.clone()));
         let close = async {
             sleep(Duration::from_secs(10)).await;
@@ -93,7 +93,7 @@ mod tests {
         };
         tokio::join!(poll_fn(|cx| patience.poll_end(cx)), close);
         assert_eq!(begin.elapsed().as_secs(), 12);
-        // Who comes after that has no more.
+        // A request that starts after that gets only the short timeout.
         let (begin, mut patience) = (Instant::now(), Patience::new(closing));
         poll_fn(|cx| patience.poll_end(cx)).await;
         assert_eq!(begin.elapsed().as_secs(), 2);

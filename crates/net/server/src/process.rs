@@ -1,4 +1,4 @@
-//! `process_*`: memory, processor time and open files of this process, read from `/proc` when asked.
+//! The `process_*` metrics: memory, CPU time and open files, read from `/proc` at each scrape.
 
 use std::fs;
 
@@ -8,10 +8,10 @@ use prometheus_client::{
     metrics::{counter::ConstCounter, gauge::ConstGauge},
 };
 
-/// The kernel counts processor time in this many ticks per second on every platform we run on.
+/// The kernel's unit of CPU time on all supported platforms.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// Reads `/proc/self` at every scrape; what cannot be read is left out.
+/// Reads `/proc/self` at every scrape, and omits metrics that cannot be read.
 #[derive(Debug)]
 pub(crate) struct ProcessCollector;
 
@@ -48,7 +48,7 @@ fn resident_bytes() -> Option<i64> {
 
 fn cpu_seconds() -> Option<f64> {
     let stat = fs::read_to_string("/proc/self/stat").ok()?;
-    // The name in parentheses may hold spaces; what follows it does not.
+    // The command name in parentheses may contain spaces. The fields after it do not.
     let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
     let user: f64 = fields.nth(11)?.parse().ok()?;
     let system: f64 = fields.next()?.parse().ok()?;

@@ -1,5 +1,6 @@
-//! The overrides file, read at start and again whenever it changes. A bad file changes nothing: what
-//! held before goes on holding, a metric says so, and a log line says why.
+//! Loads the overrides file at startup and reloads it when it changes.
+//!
+//! An invalid file leaves the previous limits in use. A metric shows the failure, and a log line gives the reason.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -9,41 +10,41 @@ use tokio_util::sync::CancellationToken;
 
 use crate::Metrics;
 
-/// How often the file is looked at, as in Loki: soon enough for who waits for it.
+/// Polling interval, the same as Loki's. It is short enough for an operator waiting for a change.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// Watches the overrides file on behalf of a [`LimitsHandle`].
+/// Watches the overrides file and updates a [`LimitsHandle`].
 pub struct Overrides {
     file: PathBuf,
     base: Limits,
     handle: LimitsHandle,
     metrics: Metrics,
-    /// The text last read, so that an unchanged file costs no parse and an unchanged mistake no log line. `None`: the file
-    /// could not be read, and counts as new when it can be again.
+    /// The last content read, so that an unchanged file is not parsed again and its error is not logged again.
+    /// `None` after a read error, so that the file counts as changed once it is readable.
     last: Option<Arc<str>>,
 }
 
-/// Why the overrides could not be used at start.
+/// Failure to load the overrides.
 #[derive(Debug, thiserror::Error)]
 pub enum OverridesError {
     /// The file cannot be read.
     #[error("{file}: {error}")]
     Read {
-        /// The file.
+        /// Path of the file.
         file: String,
-        /// What the system said.
+        /// The I/O error.
         error: std::io::Error,
     },
-    /// The file has mistakes.
+    /// The file is invalid.
     #[error(transparent)]
     Content(#[from] ConfigError),
 }
 
 impl Overrides {
-    /// Reads what `config` names; without a file the handle has the default limits for everybody.
+    /// Loads the file named in `config`. Without one, all tenants get the default limits.
     ///
     /// # Errors
-    /// If the file cannot be read or used: a start with wrong limits is refused.
+    /// If the file is unreadable or invalid. The process must not start with the wrong limits.
     pub async fn load(config: &Config, metrics: Metrics) -> Result<Self, OverridesError> {
         let base = config.limits_config.clone();
         let mut this = Self {
@@ -59,12 +60,12 @@ impl Overrides {
         Ok(this)
     }
 
-    /// The limits as they are now.
+    /// Returns a handle to the current limits.
     pub fn handle(&self) -> LimitsHandle {
         self.handle.clone()
     }
 
-    /// Looks at the file once per period until `shutdown`. Returns at once if there is no file.
+    /// Polls the file until `shutdown`. Returns immediately if no file is configured.
     pub async fn run(mut self, shutdown: CancellationToken) {
         if self.file.as_os_str().is_empty() {
             return;
@@ -72,7 +73,7 @@ impl Overrides {
         let mut ticks = tokio::time::interval(PERIOD);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            // Nothing is under way while waiting.
+            // Both branches are cancel safe.
             tokio::select! {
                 () = shutdown.cancelled() => return,
                 _ = ticks.tick() => {}
@@ -83,14 +84,14 @@ impl Overrides {
         }
     }
 
-    /// Reads the file and, if it changed, puts its limits in place. Returns whether it changed.
+    /// Reads the file and applies its limits if it changed. Returns whether it changed.
     ///
     /// # Errors
-    /// If it cannot be read or used; an unchanged mistake is reported only once.
+    /// If the file is unreadable or invalid. The same invalid content is reported only once.
     pub async fn reload(&mut self) -> Result<bool, OverridesError> {
         let outcome = self.read().await;
         let gauge = &self.metrics.own().reload_successful;
-        // An unchanged file leaves the metric as it is: a mistake in it is still there.
+        // An unchanged file leaves the metric alone, since any error in it still exists.
         if let Some(value) = outcome.as_ref().map_or(Some(0), |changed| changed.then_some(1)) {
             gauge.set(value);
         }
@@ -155,7 +156,7 @@ mod tests {
         assert!(overrides.reload().await.unwrap_err().to_string().contains("did you mean 'max_query_series'"));
         assert_eq!(series(&handle), 7);
         assert!(metrics.encode().contains("loki_runtime_config_last_reload_successful 0"));
-        // The same mistake again is no news, and still a failure for the metric.
+        // The same error is not reported again, but the metric still shows it.
         assert!(!overrides.reload().await.unwrap());
         assert!(metrics.encode().contains("loki_runtime_config_last_reload_successful 0"));
 
@@ -164,7 +165,7 @@ mod tests {
         assert_eq!(series(&handle), 8);
         assert!(metrics.encode().contains("loki_runtime_config_last_reload_successful 1"));
 
-        // It is away for a moment, and comes back as it was.
+        // The file disappears briefly and returns unchanged.
         std::fs::remove_file(&file).unwrap();
         assert!(matches!(overrides.reload().await, Err(OverridesError::Read { .. })));
         assert!(metrics.encode().contains("loki_runtime_config_last_reload_successful 0"));

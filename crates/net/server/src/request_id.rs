@@ -1,7 +1,8 @@
-//! One id per request, from the edge to the last service: taken from `x-request-id` or made, put into
-//! every log line of the request, answered to the client, and sent along with outgoing gRPC calls. The
-//! trace that a request belongs to (`traceparent`, as W3C has it) goes the same way: with this process's
-//! own span as the parent where spans are exported, else as it came.
+//! Propagation of request IDs and trace contexts.
+//!
+//! A request's ID comes from `x-request-id` or is generated. It appears in the request's log lines, in the response
+//! and in outgoing gRPC calls. The W3C trace context (`traceparent`) is propagated too. If spans are exported, this
+//! process's span becomes the parent. Otherwise the context is forwarded unchanged.
 
 use std::{
     hash::{BuildHasher, Hasher, RandomState},
@@ -16,20 +17,20 @@ use tonic::metadata::MetadataMap;
 use tracing::{Instrument, Span};
 use tracing_opentelemetry::OpenTelemetrySpanExt;
 
-/// The header over HTTP and the metadata key over gRPC.
+/// The HTTP header and gRPC metadata key of the request ID.
 pub const REQUEST_ID: &str = "x-request-id";
 
-/// Longer ids are replaced: they would fill logs.
+/// Longer IDs are replaced, because they would bloat the logs.
 const REQUEST_ID_BYTES_MAX: usize = 128;
 
-/// The header of W3C's trace context, and the metadata key over gRPC.
+/// The HTTP header and gRPC metadata key of the W3C trace context.
 pub const TRACEPARENT: &str = "traceparent";
 
-/// The request that a task works for.
+/// The request that the current task is serving.
 #[derive(Clone)]
 struct Current {
     id: Arc<str>,
-    /// The trace context as it came.
+    /// The trace context as received.
     traceparent: Option<Arc<str>>,
 }
 
@@ -37,45 +38,45 @@ tokio::task_local! {
     static CURRENT: Current;
 }
 
-/// The id of the request this task works for. A task that was spawned has none unless it was wrapped
-/// in [`with_request`] or [`in_current_request`].
+/// The ID of the current request. A spawned task has none unless it is wrapped in [`with_request`] or
+/// [`in_current_request`].
 pub fn current_request_id() -> Option<Arc<str>> {
     CURRENT.try_with(|current| current.id.clone()).ok()
 }
 
-/// The trace context to send along with what this task asks of others, if it is part of a trace.
+/// The trace context for outgoing calls, if this task is part of a trace.
 pub fn current_traceparent() -> Option<Arc<str>> {
     let mut own = TraceParent(None);
     TraceContextPropagator::new().inject_context(&Span::current().context(), &mut own);
     own.0.or_else(|| CURRENT.try_with(|current| current.traceparent.clone()).ok().flatten())
 }
 
-/// Runs `work` as part of the request `id` of the trace `traceparent`, which came by another way than in
-/// headers; empty ones are none.
+/// Runs `work` in the scope of request `id` and trace `traceparent`, for requests that do not carry them in headers.
+/// An empty value means none.
 pub async fn with_request<F: Future>(id: Arc<str>, traceparent: &str, work: F) -> F::Output {
     if id.is_empty() && traceparent.is_empty() {
         return work.await;
     }
     let span = request_span(&id);
     let traceparent = (!traceparent.is_empty()).then(|| Arc::from(traceparent));
-    // It fails when traces are not exported.
+    // This fails if traces are not exported.
     let _ = span.set_parent(TraceContextPropagator::new().extract(&TraceParent(traceparent.clone())));
     CURRENT.scope(Current { id, traceparent }, work).instrument(span).await
 }
 
-/// The request of the task that took it; makes work part of it that begins later, somewhere else.
+/// A captured request context, for work that starts later or in another task.
 pub struct RequestScope {
     current: Option<Current>,
     span: Span,
 }
 
 impl RequestScope {
-    /// The request that this task works for.
+    /// Captures the context of the current request.
     pub fn current() -> Self {
         Self { current: CURRENT.try_with(Current::clone).ok(), span: Span::current() }
     }
 
-    /// Makes `work` part of the request, wherever it runs.
+    /// Runs `work` in the captured context.
     pub fn run<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
         let Self { current, span } = self;
         async move {
@@ -88,17 +89,17 @@ impl RequestScope {
     }
 }
 
-/// Makes `work` part of the current request, wherever it runs; for tasks spawned on a request's behalf.
+/// Runs `work` in the context of the current request. Use it for tasks spawned on a request's behalf.
 pub fn in_current_request<F: Future>(work: F) -> impl Future<Output = F::Output> {
     RequestScope::current().run(work)
 }
 
-/// An error only by its level: at a lower one the log level would decide whether lines carry the id.
+/// Creates a request's span. It has the error level so that lines carry the ID at every log level.
 fn request_span(id: &str) -> Span {
     tracing::error_span!("request", request_id = %id)
 }
 
-/// Sends the current id along with a gRPC call, if there is one.
+/// Adds the current request ID, if any, to a gRPC call.
 fn put_request_id(metadata: &mut MetadataMap) {
     if let Some(id) = current_request_id().filter(|id| !id.is_empty())
         && let Ok(value) = id.parse()
@@ -107,12 +108,11 @@ fn put_request_id(metadata: &mut MetadataMap) {
     }
 }
 
-/// A tonic interceptor for every call to another process: it sends the id and the trace of the current
-/// request along, by which the callee's log lines and spans belong to the same request.
+/// A tonic interceptor for every call to another process. It adds the current request's ID and trace context, so that
+/// the callee's log lines and spans belong to the same request.
 ///
 /// # Errors
-/// None; the type is tonic's.
-// The error is tonic's, and as large as tonic made it.
+/// Never. The signature is the one tonic requires.
 #[allow(clippy::result_large_err)]
 pub fn propagate_request(mut request: tonic::Request<()>) -> Result<tonic::Request<()>, tonic::Status> {
     put_request_id(request.metadata_mut());
@@ -122,12 +122,12 @@ pub fn propagate_request(mut request: tonic::Request<()>) -> Result<tonic::Reque
     Ok(request)
 }
 
-/// The middleware around every route of both ports.
+/// Sets up the request context. Wraps every route of both ports.
 pub(crate) async fn middleware(request: Request, next: Next) -> Response {
     let id = accepted(request.headers()).unwrap_or_else(fresh);
     let span = request_span(&id);
     let caller = TraceContextPropagator::new().extract(&Incoming(request.headers()));
-    // It fails when traces are not exported.
+    // This fails if traces are not exported.
     let _ = span.set_parent(caller);
     let current = Current { id: Arc::clone(&id), traceparent: accepted_traceparent(request.headers()) };
     span.set_attribute("url.path", request.uri().path().to_owned());
@@ -152,7 +152,7 @@ impl Extractor for Incoming<'_> {
     }
 }
 
-/// A trace context on its own.
+/// A carrier for just the `traceparent` value.
 struct TraceParent(Option<Arc<str>>);
 
 impl Injector for TraceParent {
@@ -173,20 +173,20 @@ impl Extractor for TraceParent {
     }
 }
 
-/// The caller's trace context, if it may be sent on: what it says is for the propagator to judge.
+/// The caller's trace context, if it is safe to forward. The propagator validates its content.
 fn accepted_traceparent(headers: &HeaderMap) -> Option<Arc<str>> {
     let text = headers.get(TRACEPARENT)?.to_str().ok()?;
     (text.len() <= REQUEST_ID_BYTES_MAX && text.bytes().all(|b| b.is_ascii_graphic())).then(|| text.into())
 }
 
-/// The client's id, if it may stand in a log line.
+/// The client's request ID, if it is safe to log.
 fn accepted(headers: &HeaderMap) -> Option<Arc<str>> {
     let id = headers.get(REQUEST_ID)?.to_str().ok()?;
     let clean = !id.is_empty() && id.len() <= REQUEST_ID_BYTES_MAX && id.bytes().all(|b| b.is_ascii_graphic());
     clean.then(|| id.into())
 }
 
-/// 16 random hex digits. `RandomState` is seeded per process and steps with every use.
+/// Generates 16 random hex digits. `RandomState` is seeded per process and changes with every use.
 fn fresh() -> Arc<str> {
     format!("{:016x}", RandomState::new().build_hasher().finish()).into()
 }
@@ -227,8 +227,8 @@ mod tests {
         let provider = opentelemetry_sdk::trace::SdkTracerProvider::builder().build();
         let layer = tracing_opentelemetry::layer().with_tracer(provider.tracer("test"));
         let _guard = tracing::subscriber::set_default(tracing_subscriber::registry().with(layer));
-        // Whether anybody wants a span is remembered for all threads by the first one that makes it: here maybe that of
-        // another test, which has no subscriber.
+        // `tracing` caches a callsite's interest for all threads on first use. That may have happened in another test,
+        // which has no subscriber.
         request_span("r0");
         tracing::callsite::rebuild_interest_cache();
 
@@ -242,7 +242,7 @@ mod tests {
         callee.set_parent(context).unwrap();
         assert_eq!(callee.context().span().span_context().trace_id(), trace);
 
-        // By way of a task in a queue: the same trace, with a span of the worker's as the parent.
+        // A queued task keeps the trace, with the worker's span as the parent.
         let sent = caller.in_scope(current_traceparent).unwrap();
         let resumed = with_request("r1".into(), &sent, async { current_traceparent() }).await.unwrap();
         assert_eq!(resumed[..35], sent[..35]);

@@ -1,10 +1,10 @@
-//! One port: accept, speak HTTP/1.1 or HTTP/2 with or without TLS, stop gracefully.
+//! One listening port: accepts connections, serves HTTP/1.1 or HTTP/2 with or without TLS, and shuts down gracefully.
 //!
-//! The routes behind a port can be replaced while it is open ([`Switch`]), so that a process answers
-//! `/ready` while its services are still starting.
+//! The routes of an open port can be replaced ([`Switch`]), so that a process serves `/ready` while its services are
+//! still starting.
 //!
-//! Connections get `TCP_NODELAY`: without it a unary call of 100 KB waits for the peer's delayed
-//! acknowledgement, 14 ms instead of 0.4 ms.
+//! Connections use `TCP_NODELAY`. Without it, a unary call of 100 KB waits for the peer's delayed ACK and takes 14 ms
+//! instead of 0.4 ms.
 
 use std::{convert::Infallible, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -29,26 +29,26 @@ use crate::{
     linger::Lingering,
 };
 
-/// Between two requests; closes HTTP/1.1 connections that a proxy forgot. A request that has begun to arrive must go on
-/// sooner, see `patience`.
+/// Timeout between two requests, which closes HTTP/1.1 connections abandoned by a proxy. A partly received request has
+/// a shorter timeout, see `stall`.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Concurrent calls on one HTTP/2 connection; peers open one connection and send everything through it.
+/// Limit on concurrent calls per HTTP/2 connection. A peer sends all its calls over one connection.
 const HTTP2_STREAMS_MAX: u32 = 1024;
 
-/// URL and headers of an HTTP/2 request; as much as HTTP/1.1 leaves in its heads.
+/// Limit on the URL and headers of an HTTP/2 request. It matches the limit for a normalized HTTP/1.1 head.
 const HTTP2_HEAD_BYTES_MAX: u32 = 320 << 10;
 
-/// Receive window per HTTP/2 stream: a push batch without waiting for window updates.
+/// Receive window per HTTP/2 stream: enough for a push batch without waiting for window updates.
 const HTTP2_STREAM_WINDOW: u32 = 4 << 20;
 
 /// Receive window per HTTP/2 connection.
 const HTTP2_CONNECTION_WINDOW: u32 = 16 << 20;
 
-/// How long to wait after `accept` failed (out of file descriptors) before it is tried again.
+/// Delay before retrying a failed `accept`, as when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// The routes behind a port, replaceable at any time; requests under way keep the ones they came in with.
+/// The replaceable router of a port. Requests in flight keep the router that they started with.
 #[derive(Clone)]
 pub(crate) struct Switch(Arc<ArcSwap<Router>>);
 
@@ -69,7 +69,7 @@ impl Switch {
 /// An open port.
 pub(crate) struct Port {
     pub(crate) addr: SocketAddr,
-    /// Stops accepting and lets connections finish what they have.
+    /// Stops accepting and lets connections finish their requests.
     stop: CancellationToken,
     /// Drops connections that did not finish in time.
     kill: CancellationToken,
@@ -77,7 +77,7 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    /// Opens `addr` and answers with what `switch` holds, after a handshake if there is `tls`.
+    /// Listens on `addr` and serves the routes in `switch`, over TLS if `tls` is given.
     pub(crate) async fn open(addr: SocketAddr, switch: Switch, tls: Option<Arc<Handshakes>>) -> io::Result<Self> {
         let listener = TcpListener::bind(addr).await?;
         let port = Self {
@@ -90,8 +90,8 @@ impl Port {
         Ok(port)
     }
 
-    /// Stops accepting, waits up to `bound` for requests under way, then drops what is left. Returns
-    /// whether everything finished.
+    /// Stops accepting, waits up to `bound` for requests in flight, then drops the remaining connections. Returns
+    /// whether all requests finished.
     pub(crate) async fn close(&self, bound: Duration) -> bool {
         self.stop.cancel();
         self.tasks.close();
@@ -113,14 +113,14 @@ async fn accept(
     tasks: TaskTracker,
 ) {
     loop {
-        // A connection that was accepted is handed on before the next wait, so cancelling loses none.
+        // An accepted connection is spawned before the next await, so cancellation loses none.
         let accepted = tokio::select! {
             () = stop.cancelled() => return,
             accepted = listener.accept() => accepted,
         };
         match accepted {
             Ok((stream, peer)) => {
-                // Only a connection that is already gone refuses the option.
+                // This fails only if the connection is already closed.
                 let _ = stream.set_nodelay(true);
                 let stream = Lingering::new(stream, tasks.clone());
                 let (switch, stop, kill) = (switch.clone(), stop.clone(), kill.clone());
@@ -145,7 +145,7 @@ async fn tls_connection(
     stop: CancellationToken,
     kill: CancellationToken,
 ) {
-    // A connection that is still in its handshake has no request that a stop must wait for.
+    // Shutdown need not wait for a handshake, because it carries no request yet.
     match stop.run_until_cancelled(tls.admit(stream, peer)).await.flatten() {
         Some(Admitted::Tls(stream)) => connection(stream, peer, switch, stop, kill).await,
         Some(Admitted::Clear(stream)) => connection(stream, peer, switch, stop, kill).await,
@@ -177,7 +177,7 @@ async fn connection(
     builder
         .http2()
         .timer(TokioTimer::new())
-        // A peer whose node is lost says nothing, and what it was working on waits for somebody else.
+        // Pings detect a peer whose node has died, so that another peer can take over its work.
         .keep_alive_interval(KEEPALIVE_INTERVAL)
         .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .max_concurrent_streams(HTTP2_STREAMS_MAX)
@@ -188,10 +188,10 @@ async fn connection(
     tokio::pin!(connection);
     let mut stopping = false;
     loop {
-        // The connection is polled in place, so that the branches not taken lose nothing of it.
+        // The connection is pinned outside the loop, so it keeps its state when another branch wins.
         tokio::select! {
             result = connection.as_mut() => {
-                // Clients that hang up are daily life; their requests were logged where they failed.
+                // Client disconnects are routine, and failed requests are logged by their handlers.
                 if let Err(error) = result {
                     tracing::debug!(%error, "connection ended");
                 }
@@ -216,13 +216,13 @@ mod tests {
 
     use super::*;
 
-    /// What a querier was given to do is given to another one when this connection ends.
+    /// A querier's tasks are reassigned when its connection ends, so a dead one must be dropped.
     #[tokio::test(start_paused = true)]
     async fn a_peer_that_falls_silent_is_dropped() {
         let port = Port::open("127.0.0.1:0".parse().unwrap(), Switch::new(Router::new()), None).await.unwrap();
         let mut peer = TcpStream::connect(port.addr).await.unwrap();
         let begin = Instant::now();
-        // It opens HTTP/2 with empty settings, and answers no ping.
+        // Open HTTP/2 with empty settings, then ignore all pings.
         peer.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await.unwrap();
         peer.read_to_end(&mut Vec::new()).await.unwrap();
         let (silent, bound) = (begin.elapsed(), KEEPALIVE_INTERVAL + KEEPALIVE_TIMEOUT);

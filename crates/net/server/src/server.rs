@@ -1,4 +1,4 @@
-//! The two ports of a process: opened early, given routes when the services are there, closed last.
+//! The ports of a process. They open first, get their routes once the services are built, and close last.
 
 use std::{any::Any, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -29,14 +29,14 @@ use crate::{
     tenant::TenantPolicy,
 };
 
-/// Bodies of requests that are no pushes: queries as forms, a few kilobytes. Push routes set their own.
+/// Body limit for requests other than pushes. Query forms take a few kilobytes. Push routes set their own limit.
 pub const FORM_BYTES_MAX: usize = 10 << 20;
 
-/// What a server needs to know.
+/// The process-wide state that a server needs.
 pub struct ServerParts {
-    /// The effective configuration; shown by `/config`.
+    /// The effective configuration, shown by `/config`.
     pub config: Arc<Config>,
-    /// The life of the process.
+    /// The lifecycle of the process.
     pub lifecycle: Lifecycle,
     /// The registry behind `/metrics`.
     pub metrics: Metrics,
@@ -44,23 +44,23 @@ pub struct ServerParts {
     pub log: LogHandle,
 }
 
-/// What a process serves once its services are there.
+/// The routes of a process's services.
 #[derive(Default)]
 pub struct Mount {
-    /// Routes of the HTTP port. Status pages of the kit must not be among them.
+    /// Routes of the HTTP port. They must not overlap the built-in status pages.
     pub http: Router,
-    /// Services of the gRPC port; health is added to them.
+    /// Services of the gRPC port. The health service is added to them.
     pub grpc: RoutesBuilder,
-    /// Pages to link from `/status`: path and what it shows.
+    /// Paths and descriptions of pages to link from `/status`.
     pub links: Vec<(&'static str, &'static str)>,
-    /// What `/` shows; the same as `/status` without it.
+    /// Handler of `/`. Without one, `/` shows the same page as `/status`.
     pub home: Option<MethodRouter>,
 }
 
-/// Why the ports could not be opened.
+/// Failure to open the ports.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerError {
-    /// The configured address is none.
+    /// A configured address is invalid.
     #[error("{0}")]
     Address(String),
     /// The users or the keys of their tokens cannot be read.
@@ -69,12 +69,12 @@ pub enum ServerError {
     /// A certificate or a key cannot be used.
     #[error(transparent)]
     Tls(#[from] skald_tls::TlsError),
-    /// A port is taken or not allowed.
+    /// A port is in use or not permitted.
     #[error("cannot listen on {addr}: {error}{}", advice(error))]
     Bind {
         /// The address that was tried.
         addr: SocketAddr,
-        /// What the system said.
+        /// The I/O error.
         error: io::Error,
     },
 }
@@ -97,18 +97,18 @@ pub struct Server {
     tls: Tls,
     http: Port,
     http_routes: Switch,
-    /// The operators' port with its routes, if there is one.
+    /// The admin port and its routes, if configured.
     admin: Option<(Port, Switch)>,
     grpc: Port,
     grpc_routes: Switch,
     health: HealthReporter,
-    /// Running once the routes are there, so that the process is not called ready before.
+    /// Becomes `Running` when the routes are mounted, so that the process is not ready earlier.
     service: ServiceHandle,
 }
 
 impl Server {
-    /// Opens both ports. The HTTP port answers `/ready` and the status pages from here on, everything
-    /// else with 503; the gRPC port answers `unavailable`.
+    /// Opens the ports. Until [`Server::mount`], the HTTP port serves `/ready` and the status pages and responds with
+    /// 503 to everything else. The gRPC port responds with `unavailable`.
     ///
     /// # Errors
     /// If a port cannot be opened.
@@ -145,32 +145,32 @@ impl Server {
         Ok(Self { parts, logins, addresses, tls, http, http_routes, admin, grpc, grpc_routes, health, service })
     }
 
-    /// The addresses that the ports listen on, and the one for gossip.
+    /// The listen addresses of the ports, including gossip.
     pub fn addresses(&self) -> Addresses {
         self.addresses
     }
 
-    /// The TLS of the ports, and of calls to other processes.
+    /// The TLS setup of the ports and of calls to other processes.
     pub fn tls(&self) -> &Tls {
         &self.tls
     }
 
-    /// Everybody who can log in at the HTTP port; `None` without users.
+    /// The authenticator of the HTTP port, or `None` if no users are configured.
     pub fn logins(&self) -> Option<&Logins> {
         self.logins.as_deref()
     }
 
-    /// Where the HTTP port is; with port 0 configured, the one the system chose.
+    /// The bound HTTP address. If port 0 was configured, it has the port that the system chose.
     pub fn http_addr(&self) -> SocketAddr {
         self.http.addr
     }
 
-    /// Where the gRPC port is.
+    /// The bound gRPC address.
     pub fn grpc_addr(&self) -> SocketAddr {
         self.grpc.addr
     }
 
-    /// Puts the routes of the services in place. Before that the process is not ready.
+    /// Installs the routes of the services. The process is not ready before this call.
     pub async fn mount(&mut self, mount: Mount) {
         let Mount { http, mut grpc, links, home } = mount;
         let (health, service) = tonic_health::server::health_reporter();
@@ -187,13 +187,13 @@ impl Server {
         self.service.set(ServiceState::Running);
     }
 
-    /// Says over gRPC health that this process takes no new work; calls go on being answered.
+    /// Reports through gRPC health that this process takes no new work. Calls are still served.
     pub async fn set_not_serving(&self) {
         self.health.set_service_status("", ServingStatus::NotServing).await;
     }
 
-    /// Closes all ports: no new connections, requests under way may take up to
-    /// `server.graceful_shutdown_timeout`, what is left then is cut off.
+    /// Closes all ports. Requests in flight get up to `server.graceful_shutdown_timeout` to finish, and are then
+    /// cancelled.
     pub async fn close(&self) {
         let bound = self.parts.config.server.graceful_shutdown_timeout.duration();
         let ports = [&self.http, &self.grpc].into_iter().chain(self.admin.as_ref().map(|(port, _)| port));
@@ -204,7 +204,7 @@ impl Server {
     }
 }
 
-/// Gzips responses of a route for clients that accept it; for query endpoints:
+/// A layer that gzips responses for clients that accept it. Meant for query endpoints:
 /// `router.layer(skald_server::gzip())`.
 pub fn gzip() -> CompressionLayer {
     CompressionLayer::new()
@@ -214,7 +214,7 @@ async fn open(addr: SocketAddr, routes: &Switch, tls: Option<Arc<Handshakes>>) -
     Port::open(addr, routes.clone(), tls).await.map_err(|error| ServerError::Bind { addr, error })
 }
 
-/// The whole HTTP side: status pages, services, and what surrounds them.
+/// Builds the HTTP router: status pages, service routes and middleware.
 fn http_router(
     parts: &Arc<ServerParts>,
     logins: Option<Arc<Logins>>,
@@ -231,8 +231,8 @@ fn http_router(
     let routes = match prefix {
         "" => routes,
         prefix => {
-            // Nesting serves the home page at the bare prefix only. It is there with a slash, too: nginx sends browsers
-            // from the one to the other. Without a page of its own they are sent to the list.
+            // Nesting serves the home page only at the bare prefix, but nginx redirects browsers to the prefix with a
+            // slash. Serve it there too. Without a home page, redirect to the list of pages.
             let bare = prefix.to_owned();
             let redirect = || axum::routing::get(move || async move { Redirect::permanent(&bare) });
             Router::new()
@@ -246,7 +246,7 @@ fn http_router(
     let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page };
     let division =
         Division { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
-    // The last layer is the outermost: ids around measurements around refusals around panics around logins.
+    // The last layer is the outermost: request IDs, then metrics, rejections, panics and auth.
     routes
         .layer(DefaultBodyLimit::max(FORM_BYTES_MAX))
         .layer(Extension(tenants))
@@ -269,7 +269,7 @@ fn grpc_router(parts: &Arc<ServerParts>, services: Routes) -> Router {
 
 type OnPanic = Arc<dyn Fn(Box<dyn Any + Send>) -> axum::response::Response + Send + Sync>;
 
-/// [`CatchPanicLayer`] wants a type that can be cloned.
+/// A panic handler that is `Clone`, as [`CatchPanicLayer`] requires.
 #[derive(Clone)]
 struct Panics(OnPanic);
 

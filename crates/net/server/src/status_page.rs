@@ -1,20 +1,20 @@
-//! The frame of the pages that people look at: the same look and the same way back on all of them.
+//! The shared layout and navigation of status pages.
 //!
-//! The stylesheet is one of the files that the composition root mounts below `/assets/`; without it a page is plain
-//! and works all the same. Nothing on such a page runs scripts.
+//! The composition root mounts the stylesheet below `/assets/`. Without it, pages are unstyled but still work. Status
+//! pages run no scripts.
 
 use axum::response::{Html, IntoResponse, Response};
 use http::{HeaderMap, HeaderValue, header};
 
-/// Pages have a stylesheet, links and forms.
+/// The content security policy. Pages need only a stylesheet, images, links and forms.
 const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; \
                       frame-ancestors 'none'";
 
-/// The way from the page at `path` (without `server.http_path_prefix`) to the folder of all pages. Being relative, it
-/// also holds behind a proxy that serves them elsewhere.
+/// The relative URL of the root, as seen from the page at `path` (given without `server.http_path_prefix`). Being
+/// relative, it also works behind a proxy that serves the pages under another path.
 pub fn root_of(prefix: &str, path: &str) -> String {
     match path {
-        // Served at the bare prefix, without a slash at its end.
+        // The home page is served at the bare prefix, without a trailing slash.
         "/" => format!("./{}", prefix.rsplit_once('/').map_or(String::new(), |(_, last)| format!("{last}/"))),
         _ => match path.matches('/').count() {
             0 | 1 => "./".to_owned(),
@@ -23,7 +23,7 @@ pub fn root_of(prefix: &str, path: &str) -> String {
     }
 }
 
-/// The page `title` with `main` as its content, which is markup: texts in it must be [`escaped`].
+/// Renders a page. `main` is HTML, so any text in it must be [`escaped`].
 pub fn status_page(root: &str, title: &str, main: &str) -> Response {
     let title = escaped(title);
     let page = format!(
@@ -40,13 +40,13 @@ pub fn status_page(root: &str, title: &str, main: &str) -> Response {
     response
 }
 
-/// Whether a browser asks, rather than a program.
+/// Whether the client accepts HTML, as browsers do.
 pub fn wants_page(headers: &HeaderMap) -> bool {
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
     accept.is_some_and(|accept| accept.contains("text/html"))
 }
 
-/// `text` as markup that shows it, also in attributes.
+/// Escapes `text` for HTML content and attributes.
 pub fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {

@@ -1,7 +1,7 @@
-//! What a frontend and a querier share of live tails: both speak with the client's websocket, and both end it.
+//! Closing of live tail websockets, shared by frontends and queriers.
 //!
-//! A client that is told goodbye is told for good. Grafana and `logcli` connect again only after code 1006, which nobody
-//! can send: it stands for a connection that ended without a close frame.
+//! A close frame is final. Grafana and `logcli` reconnect only after code 1006, which cannot be sent: it means that the
+//! connection ended without a close frame.
 
 use std::time::Duration;
 
@@ -9,34 +9,34 @@ use axum::extract::ws::{CloseFrame, Message};
 use futures::{Sink, SinkExt};
 use tokio::time::timeout;
 
-/// The status of every close frame we send; clients show the reason behind it.
+/// Status code of every close frame that we send. Clients display the reason that follows it.
 const INTERNAL_ERROR: u16 = 1011;
 
-/// A control frame holds 125 bytes, two of which are the status. Clients refuse a longer one, and would not
-/// show the reason.
+/// A control frame holds 125 bytes, two of which are the status. Clients reject a longer frame without showing its
+/// reason.
 const REASON_BYTES_MAX: usize = 123;
 
-/// How long a client may take to hear the end; one that reads nothing would hold the tail for ever.
+/// Timeout for sending the close frame. Without it, a client that does not read would keep the tail open forever.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// How a tail ends.
+/// The way a live tail ends.
 #[derive(Debug, PartialEq)]
 pub enum TailEnd {
-    /// For good, with this close frame, whose reason is for a person.
+    /// Close permanently with this close frame, whose reason is shown to the user.
     Told(Message),
-    /// The client has said goodbye, or is gone.
+    /// The client has closed the socket or disconnected.
     Left,
-    /// Nothing is wrong with the tail: the client is to open it again, perhaps elsewhere.
+    /// Nothing failed, and the client should reconnect, possibly to another process.
     Again,
 }
 
 impl TailEnd {
-    /// For good, with as much of `reason` as fits.
+    /// Closes permanently, with `reason` truncated to fit the frame.
     pub fn told(reason: &str) -> Self {
         Self::Told(close_message(reason))
     }
 
-    /// Says what is to be said. The connection ends when the socket is dropped, all parts of it.
+    /// Sends the close frame, if any. The connection ends once both halves of the socket are dropped.
     pub async fn say(self, client: &mut (impl Sink<Message> + Unpin)) {
         let frame = match self {
             Self::Told(frame) => Some(frame),
@@ -50,7 +50,7 @@ impl TailEnd {
             }
             client.close().await
         };
-        // A client that is gone hears nothing, and need not.
+        // Errors are ignored, because a disconnected client needs no close frame.
         let _ = timeout(PATIENCE, said).await;
     }
 }

@@ -1,7 +1,7 @@
-//! The tenants of a request: the `X-Scope-OrgID` header, and with users what `auth` has granted.
+//! The tenants of a request, from the `X-Scope-OrgID` header and, if there are users, the grant from `auth`.
 //!
-//! [`Tenant`], [`Bounded`] and [`Tenants`] are axum extractors; the policy travels in the request's extensions, where the
-//! server puts it for every route.
+//! [`Tenant`], [`Bounded`] and [`Tenants`] are axum extractors. They read the policy that the server adds to the
+//! extensions of every request.
 
 use std::sync::Arc;
 
@@ -13,50 +13,50 @@ use skald_model::{TenantId, TenantIdError};
 
 use crate::ApiError;
 
-/// The header, in the form HTTP/2 wants it.
+/// The tenant header, in lower case as HTTP/2 requires.
 pub const ORG_ID: &str = "x-scope-orgid";
 
-/// Whose every request is without `auth_enabled`; Loki's name, so that data sources and overrides go on working.
+/// The tenant of every request if `auth_enabled` is off. It is Loki's, so data sources and overrides keep working.
 pub const NO_AUTH_TENANT: &str = "fake";
 
-/// Tenants of one query: each part of it becomes a task for each of them.
+/// Limit on the tenants of one query. Each part of the query becomes one task per tenant.
 const TENANTS_MAX: usize = 100;
 
-/// Loki's words.
+/// Loki's error message.
 const SEVERAL: &str = "multiple org IDs present";
 
-/// Tenants in order, each with the streams that the request may see of it.
+/// Sorted tenants, each with the bound on the streams that the request may see.
 type Reach = Vec<(TenantId, Bound)>;
 
-/// The tenants that a user's request may work on.
+/// The tenants that an authenticated request may access.
 #[derive(Clone, Debug)]
 pub(crate) enum Grant {
-    /// None: the route asks for a login only.
+    /// No tenant. The route needs only a login.
     Nothing,
-    /// These.
+    /// The listed tenants.
     Tenants(Reach),
-    /// Any that the header names.
+    /// Any tenant named in the header.
     Cluster,
 }
 
-/// Whether tenants are told apart, and who everybody is when they are not.
+/// The settings that determine a request's tenants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TenantPolicy {
-    /// Set: tenants are not told apart, and this is the tenant of every request.
+    /// The tenant of every request, if multi-tenancy is off.
     everybody: Option<TenantId>,
-    /// A request needs a [`Grant`].
+    /// Whether a request needs a [`Grant`].
     has_users: bool,
     /// `querier.multi_tenant_queries_enabled`
     several: bool,
 }
 
 impl TenantPolicy {
-    /// Every request must name its tenant.
+    /// A policy under which every request must name its tenant.
     fn required() -> Self {
         Self { everybody: None, has_users: false, several: false }
     }
 
-    /// What `config` says.
+    /// The policy that `config` sets.
     pub(crate) fn from_config(config: &Config) -> Self {
         let fake = || TenantId::new(NO_AUTH_TENANT).expect("letters make a valid tenant");
         Self {
@@ -66,12 +66,12 @@ impl TenantPolicy {
         }
     }
 
-    /// False while every request belongs to [`NO_AUTH_TENANT`].
+    /// False if every request belongs to [`NO_AUTH_TENANT`].
     pub(crate) fn tells_apart(&self) -> bool {
         self.everybody.is_none()
     }
 
-    /// The tenants that `headers` name, in order and each once; none without the header.
+    /// The tenants named in `headers`, sorted and deduplicated. Empty if the header is missing.
     ///
     /// # Errors
     /// 401 for an empty name among others, 400 for an invalid one.
@@ -87,7 +87,7 @@ impl TenantPolicy {
         Ok(tenants)
     }
 
-    /// At least one tenant.
+    /// The tenants that the request may access. Never empty.
     fn reach(&self, grant: Option<&Grant>, headers: &HeaderMap) -> Result<Reach, ApiError> {
         match grant {
             Some(Grant::Tenants(reach)) => return Ok(reach.clone()),
@@ -120,15 +120,15 @@ fn one(reach: Reach) -> Result<(TenantId, Bound), ApiError> {
     Ok(only)
 }
 
-/// The tenant of a request. A user with a selector is refused, so that a route cannot forget to apply one.
+/// The tenant of a request. Rejects users with a selector, so that a route cannot forget to apply one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tenant(pub TenantId);
 
-/// The tenant of a request, and the streams that the route may show of it.
+/// The tenant of a request, and the bound on the streams that the route may return.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounded(pub TenantId, pub Bound);
 
-/// The tenants of a query in order, at least one, and the streams that it may see of each.
+/// The sorted tenants of a query (at least one), each with the bound on the streams that the query may see.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tenants(pub Vec<(TenantId, Bound)>);
 
@@ -164,7 +164,7 @@ impl<S: Sync> FromRequestParts<S> for Tenants {
     }
 }
 
-/// The policy the server attached; without one the strict rule holds.
+/// The policy that the server attached, or the strict one if there is none.
 fn policy(parts: &Parts) -> Arc<TenantPolicy> {
     parts.extensions.get::<Arc<TenantPolicy>>().cloned().unwrap_or_else(|| Arc::new(TenantPolicy::required()))
 }
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn header_rules() {
-        // What a header leads to: a tenant, or a status and a text.
+        // The expected tenant, or the status and message of the error.
         type Expect<'a> = Result<&'a str, (u16, &'a str)>;
         const NOBODY: &str =
             "no org id: requests name their tenant in the header X-Scope-OrgID, unless auth_enabled is false";

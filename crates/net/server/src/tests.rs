@@ -1,4 +1,4 @@
-//! A server in this process, spoken to over loopback.
+//! Tests against an in-process server on loopback.
 
 use std::{sync::Arc, time::Duration};
 
@@ -28,7 +28,7 @@ pub(crate) struct Fixture {
     client: Client<HttpConnector, Full<Bytes>>,
 }
 
-/// An answer, as text.
+/// A response with its body as text.
 struct Answer {
     status: u16,
     headers: http::HeaderMap,
@@ -77,7 +77,7 @@ impl Fixture {
         self.send("GET", path, &[], "").await
     }
 
-    /// Everything the server writes when `request` arrives as it is, up to the end of the connection.
+    /// Sends `request` verbatim and returns all output until the connection closes.
     async fn raw(&self, request: &str) -> String {
         let mut connection = TcpStream::connect(self.server.http_addr()).await.unwrap();
         connection.write_all(request.as_bytes()).await.unwrap();
@@ -105,7 +105,7 @@ fn routes() -> Router {
 #[tokio::test]
 async fn pages_of_every_process() {
     let fixture = Fixture::mounted(|_| {}, routes()).await;
-    // (method, path, body, status, what the answer holds)
+    // (method, path, body, status, part of the response)
     let cases = [
         ("GET", "/ready", "", 200, "ready\n"),
         ("GET", "/services", "", 200, ""),
@@ -166,15 +166,15 @@ async fn readiness_follows_the_services() {
     let answer = fixture.get("/ready").await;
     assert_eq!((answer.status, answer.body.as_str()), (503, "Some services are not Running:\nStarting: 2\n"));
     assert_eq!(fixture.get("/services").await.body, "server => Starting\ningester => Starting\n");
-    // Routes of services that are not there yet ask for patience instead of saying 404.
+    // Routes that are not mounted yet respond with a retryable 503, not 404.
     let answer = fixture.get("/whoami").await;
     assert_eq!((answer.status, &answer.headers["retry-after"]), (503, &http::HeaderValue::from(1)));
-    // Every service runs, and yet nobody could be answered.
+    // All services are running, but their routes are not mounted yet.
     service.set(ServiceState::Running);
     assert_eq!(fixture.get("/ready").await.status, 503);
     fixture.server.mount(Mount { http: routes(), ..Mount::default() }).await;
     assert_eq!((fixture.get("/ready").await.status, fixture.get("/whoami").await.status), (200, 401));
-    // What stands outside is shown, and does not keep anybody from being answered.
+    // External dependencies are listed, but do not affect readiness.
     fixture.lifecycle.add_outside("cache.redis", || Err("it refuses the login".to_owned()));
     fixture.lifecycle.add_outside("other", || Ok(()));
     let services = fixture.get("/services").await.body;
@@ -282,7 +282,7 @@ async fn closing_waits_for_requests_under_way() {
     entered.notified().await;
     let closing = Arc::clone(&fixture);
     let closed = tokio::spawn(async move { closing.server.close().await });
-    // The port refuses newcomers while the request is still being answered.
+    // The port rejects new connections while the request is still in flight.
     while tokio::net::TcpStream::connect(fixture.server.http_addr()).await.is_ok() {
         tokio::task::yield_now().await;
     }
@@ -310,7 +310,7 @@ async fn closing_does_not_wait_forever() {
     assert!(request.await.unwrap().is_err());
 }
 
-/// An endpoint that says what it was asked: the length of that, and its end.
+/// A handler that returns the length and the last bytes of its query.
 async fn asked(uri: http::Uri, form: String) -> String {
     let query = form + uri.query().unwrap_or("");
     format!("{} {}", query.len(), &query[query.len().saturating_sub(20)..])
@@ -332,7 +332,7 @@ async fn urls_as_browsers_and_people_write_them() {
         let answer = fixture.raw(&format!("{request} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n")).await;
         let begin = &request[..request.len().min(30)];
         assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")) && answer.contains(text), "{begin}: {answer}");
-        // As every answer, refusals have an id and are counted.
+        // Like all responses, rejections have an ID and are counted.
         assert!(answer.contains("x-request-id: "), "{begin}: {answer}");
     }
     let metrics = fixture.metrics.encode();
@@ -342,7 +342,7 @@ async fn urls_as_browsers_and_people_write_them() {
 #[tokio::test(start_paused = true)]
 async fn half_a_request_is_not_waited_for_forever() {
     const REFUSED: &str = "HTTP/1.1 503 ";
-    // (what is sent; what is answered, and after how many seconds, when the process is asked to stop after five)
+    // (input, then the response and its delay in seconds if shutdown starts after five seconds)
     for (half, answered, seconds) in [
         ("POST /push HTTP/1.1\r\nhost: x\r\ncontent-length: 10\r\n\r\nhalf", REFUSED, 7),
         ("POST /push HTTP/1.1\r\nho", "", 5),

@@ -1,4 +1,4 @@
-//! From the settings to the TLS of both ports and of calls to other processes.
+//! Builds the TLS setup of the ports and of outgoing calls from the configuration.
 
 use std::{path::Path, sync::Arc};
 
@@ -14,11 +14,11 @@ use crate::{
     handshake::{Failures, Handshakes},
 };
 
-/// The TLS of a process; without settings for it, nothing.
+/// The TLS setup of a process. Empty if TLS is not configured.
 pub struct Tls {
     http: Option<ServerTls>,
     grpc: Option<ServerTls>,
-    /// The TLS of calls, as `cluster_tls` says.
+    /// The client side, from `cluster_tls`.
     cluster: Option<ClientTls>,
     dialer: Dialer,
     transition: TlsTransition,
@@ -27,10 +27,10 @@ pub struct Tls {
 }
 
 impl Tls {
-    /// Reads the files that `config` names, and follows them from here on.
+    /// Loads the files named in `config` and starts watching them.
     ///
     /// # Errors
-    /// If one cannot be read or used.
+    /// If a file is unreadable or invalid.
     pub async fn load(config: &Config, metrics: &Metrics) -> Result<Self, TlsError> {
         let reloader = Reloader::default();
         let failures = metrics.register(|registry| {
@@ -44,7 +44,7 @@ impl Tls {
         let cluster = loader.cluster(config).await?;
         let grpc = loader.port("server.grpc_tls_config", &server.grpc_tls_config).await?.or_else(|| {
             let ClientTls { identity, authorities, .. } = cluster.clone()?;
-            // With no authority any certificate would pass; validation has made sure of one.
+            // Without a CA, any certificate would pass. Validation has ensured that there is one.
             let clients = ClientAuth { required: true, authorities: Some(authorities?) };
             Some(ServerTls { identity: identity?, clients: Some(clients), min_version })
         });
@@ -62,7 +62,7 @@ impl Tls {
         Ok(Self { http, grpc, cluster, dialer, transition: server.tls_transition, reloader, failures })
     }
 
-    /// Sentences about certificates that were read and will not serve.
+    /// Warnings about certificates that loaded but will fail in handshakes.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for (name, port) in [("HTTP", &self.http), ("gRPC", &self.grpc)] {
@@ -77,21 +77,21 @@ impl Tls {
         warnings
     }
 
-    /// The way to the HTTP ports of other processes.
+    /// Returns a dialer for the HTTP ports of other processes.
     pub fn dialer(&self) -> Dialer {
         self.dialer.clone()
     }
 
-    /// A new pool of connections to the gRPC ports of other processes.
+    /// Creates a pool of connections to the gRPC ports of other processes.
     pub fn grpc_pool(&self) -> GrpcPool {
         let tls = self.cluster.as_ref().filter(|_| self.transition != TlsTransition::Accept);
         tls.map_or_else(GrpcPool::new, |tls| GrpcPool::with_tls(Connector::new(tls, "h2")))
     }
 
-    /// The file at `path`, which `setting` names, parsed and followed like the certificates.
+    /// Parses the file at `path` and reloads it like a certificate. `setting` is the key that names the file.
     ///
     /// # Errors
-    /// If it cannot be read, or `parse` refuses it.
+    /// If the file cannot be read, or `parse` rejects it.
     pub async fn follow<T: Send + Sync + 'static>(
         &self,
         setting: &str,
@@ -101,7 +101,7 @@ impl Tls {
         self.reloader.other(Source::File(setting.to_owned(), path.to_owned()), parse).await
     }
 
-    /// Clients that speak both versions get HTTP/1.1, as they do without TLS: only there are URLs mended (`head`).
+    /// Prefers HTTP/1.1, which clients also get without TLS, because only its URLs are normalized (see `head`).
     pub(crate) fn http_handshakes(&self) -> Option<Arc<Handshakes>> {
         Some(self.handshakes("http", self.http.as_ref()?, &["http/1.1", "h2"]))
     }

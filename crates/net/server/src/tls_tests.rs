@@ -1,4 +1,4 @@
-//! Ports with TLS, spoken to over loopback.
+//! Tests of TLS ports on loopback.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ async fn health(pool: GrpcPool, server: &Server) -> Result<(), String> {
     client.check(HealthCheckRequest::default()).await.map(drop).map_err(|status| format!("{status:?}"))
 }
 
-/// The block of a member with a certificate of `signer`, who trusts `trusted`; its files lie in the folder.
+/// The `cluster_tls` block of a member signed by `signer` that trusts `trusted`, and the folder with its files.
 fn member(signer: &Authority, trusted: &Authority, name: &str) -> (tempfile::TempDir, ClusterTlsConfig) {
     let folder = tempfile::tempdir().unwrap();
     let (cert_file, key_file) = signer.issue(&["skald"]).unwrap().write(folder.path()).unwrap();
@@ -71,7 +71,7 @@ async fn both_versions_of_http_are_served_and_clear_text_is_told_why_not() {
 #[tokio::test]
 async fn clients_show_certificates_and_speak_the_version_that_is_asked() {
     let (ours, other) = (Authority::new("ours").unwrap(), Authority::new("other").unwrap());
-    // Neither its name nor its signer would let the process call itself.
+    // Neither the certificate's name nor its issuer would let the process call itself.
     let fixture = server(|config| {
         https(&other.issue(&["127.0.0.1"]).unwrap())(config);
         config.server.tls_min_version = "VersionTLS13".to_owned();
@@ -103,7 +103,7 @@ async fn the_grpc_port_is_for_members() {
     let (_files, own) = member(&ours, &ours, "skald");
     let fixture = server(|config| config.cluster_tls = own).await;
     assert_eq!(fixture.server.tls().warnings(), [""; 0]);
-    // (the caller, whether it gets through, the warning of its start)
+    // (caller, whether its call succeeds, its startup warning)
     for ((_files, cluster_tls), passes, warning) in [
         (member(&ours, &ours, "skald"), true, ""),
         (member(&ours, &ours, "another"), false, "not valid for name \"another\""),
@@ -124,7 +124,7 @@ async fn the_grpc_port_is_for_members() {
     assert_eq!(answer, frames);
 }
 
-/// Each step of a rollout works with its neighbours, in both directions.
+/// Each step of a rollout can call the adjacent steps and be called by them.
 #[tokio::test]
 async fn neighbouring_steps_of_a_transition_reach_each_other() {
     let authority = Authority::new("ours").unwrap();

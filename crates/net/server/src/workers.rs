@@ -1,8 +1,10 @@
-//! Threads for the work of queries, which takes CPU.
+//! Threads for CPU-bound query work.
 //!
-//! It runs beside the runtime's threads, so that pushes and probes are answered whatever a query costs; as much of it at
-//! a time as the machine has cores, so that a push finds one at once; and in turns, so that a short query does not wait
-//! for the end of a long one. Work that nobody waits for any more ends at its next [`Turn::check`].
+//! - Work runs off the runtime's threads, so that pushes and probes are served however expensive a query is.
+//! - At most one job per core runs at a time, so that a push gets a core quickly.
+//! - Jobs run in time slices, so that a short query does not wait for a long one to finish.
+//!
+//! Cancelled work stops at its next [`Turn::check`].
 
 use std::{
     cell::Cell,
@@ -16,35 +18,35 @@ use std::{
 use tokio::{runtime::Handle, sync::Semaphore, task::JoinError};
 use tokio_util::task::AbortOnDropHandle;
 
-/// How long work goes on while other work waits: long beside the change of a thread, short beside a query.
+/// Length of a time slice: long compared to a thread switch, short compared to a query.
 const TURN: Duration = Duration::from_millis(20);
 
-/// The threads of a process for such work. Clones share them.
+/// A process's pool for CPU-bound work. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Workers(Arc<Semaphore>);
 
 impl Workers {
-    /// Threads that do as much work at a time as the machine has cores.
+    /// Creates a pool that runs one job per core.
     pub fn for_each_core() -> Self {
         Self::new(std::thread::available_parallelism().map_or(1, usize::from))
     }
 
-    /// Threads that do `at_a_time` pieces of work at once.
+    /// Creates a pool that runs `at_a_time` jobs concurrently.
     pub fn new(at_a_time: usize) -> Self {
         Self(Arc::new(Semaphore::new(at_a_time.max(1))))
     }
 
-    /// Runs `work` when its turn comes. Dropping the future ends it: before its turn it does not begin, and then it is
-    /// told by [`Turn::check`].
+    /// Runs `work` once a permit is free. Dropping the future cancels it: queued work never starts, and running work
+    /// gets an error from [`Turn::check`].
     ///
     /// # Errors
-    /// When `work` panics.
+    /// If `work` panics, or the runtime shuts down.
     pub async fn run<T: Send + 'static>(&self, work: impl FnOnce(&Turn) -> T + Send + 'static) -> Result<T, JoinError> {
         let given_up = Arc::new(AtomicBool::new(false));
         let _guard = GiveUp(given_up.clone());
         let workers = self.clone();
-        // A task of its own takes the turn and uses it at once. This future may be one of several of which nobody polls any
-        // while their owner waits for work himself: a turn that came to it then would be lost, and with it that work.
+        // A separate task acquires the permit and uses it immediately. The caller may stop polling this future while it
+        // awaits other work. A permit granted to this future would then sit idle, and that other work could starve.
         let turn = tokio::spawn(async move {
             let permit = workers.0.clone().acquire_owned().await.expect("nobody closes it");
             let work = move || {
@@ -56,8 +58,8 @@ impl Workers {
         AbortOnDropHandle::new(turn).await?
     }
 
-    /// Waits for something in the middle of work, while other work has its turn. Whoever blocks a thread of these without
-    /// this may wait for work that never begins.
+    /// Runs the blocking call `wait` from within a job, releasing the job's permit meanwhile. Blocking a worker thread
+    /// without this call can deadlock.
     pub fn wait<T>(&self, wait: impl FnOnce() -> T) -> T {
         self.0.add_permits(1);
         let _back = Back(&self.0);
@@ -65,7 +67,7 @@ impl Workers {
     }
 }
 
-/// Takes the turn that was lent again.
+/// Reacquires a released permit on drop.
 struct Back<'a>(&'a Semaphore);
 
 impl Drop for Back<'_> {
@@ -74,7 +76,7 @@ impl Drop for Back<'_> {
     }
 }
 
-/// Ends the work when it is dropped.
+/// Cancels the work on drop.
 struct GiveUp(Arc<AtomicBool>);
 
 impl Drop for GiveUp {
@@ -83,25 +85,25 @@ impl Drop for GiveUp {
     }
 }
 
-/// The turn of a piece of work among others.
+/// The time slice of a running job.
 #[derive(Debug)]
 pub struct Turn {
     workers: Workers,
     given_up: Arc<AtomicBool>,
-    /// The time when the work began, or went on after it had waited.
+    /// Time at which the job started or last resumed.
     since: Cell<Instant>,
 }
 
-/// The error of work whose result is not wanted any more.
+/// The error of cancelled work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("nobody waits for the result")]
 pub struct GivenUp;
 
 impl Turn {
-    /// Lets other work go on after a while; to be called between steps of some milliseconds.
+    /// Yields to other jobs if the time slice is used up. Call it every few milliseconds.
     ///
     /// # Errors
-    /// When the work is to end, because nobody waits for it.
+    /// If the work has been cancelled.
     pub fn check(&self) -> Result<(), GivenUp> {
         if self.since.get().elapsed() >= TURN {
             self.wait(|| ());
@@ -109,7 +111,7 @@ impl Turn {
         if self.given_up.load(Relaxed) { Err(GivenUp) } else { Ok(()) }
     }
 
-    /// As [`Workers::wait`].
+    /// Calls [`Workers::wait`] and starts a new time slice.
     pub fn wait<T>(&self, wait: impl FnOnce() -> T) -> T {
         let done = self.workers.wait(wait);
         self.since.set(Instant::now());
@@ -157,7 +159,7 @@ mod tests {
             }
         });
         let short = async {
-            // Its turn comes though one waits for it and another goes on until it is done.
+            // This job runs although one job is waiting for it and another spins until it is done.
             workers.run(move |_| send.send(7).unwrap()).await.unwrap();
             end.send(()).unwrap();
         };
@@ -190,7 +192,7 @@ mod tests {
         });
         let mut queued = Box::pin(workers.run(|_| panic!("it was dropped before its turn")));
         tokio::select! {
-            // In this order, which is that of their turns.
+            // Poll in order, so that the jobs queue in this order.
             biased;
             _ = work => panic!("it ended by itself"),
             _ = &mut queued => panic!("its turn came too early"),

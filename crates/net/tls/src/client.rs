@@ -1,4 +1,4 @@
-//! The calling side.
+//! The client side of TLS.
 
 use std::sync::Arc;
 
@@ -15,24 +15,24 @@ use rustls::{
 
 use crate::{Authorities, Identity, Live, MinVersion, ServerTls, provider};
 
-/// The TLS of calls to other processes.
+/// TLS settings for calls to other processes.
 #[derive(Clone, Debug)]
 pub struct ClientTls {
-    /// The certificate that it shows when it is asked for one.
+    /// The client certificate, sent if the server requests one.
     pub identity: Option<Live<Identity>>,
-    /// The signers of servers' certificates.
+    /// The CAs trusted to sign server certificates.
     pub authorities: Option<Live<Authorities>>,
-    /// The name that a server's certificate must have; `None`: the host that is dialled.
+    /// The name that a server's certificate must have. `None` uses the dialled host.
     pub server_name: Option<ServerName<'static>>,
-    /// A certificate of this process. A server that proves to hold its key passes, whatever its names and its signer: the
-    /// certificate of an HTTP port is made for outside clients, and seldom names the address at which a process calls it.
+    /// This process's own server certificate. A server that proves it holds the key is accepted regardless of name and
+    /// issuer. An HTTP port's certificate is made for external clients, and rarely names the address used internally.
     pub own: Option<Live<Identity>>,
-    /// The oldest version that it speaks.
+    /// The minimum TLS version.
     pub min_version: MinVersion,
 }
 
 impl ClientTls {
-    /// The configuration, which asks for `protocol` by ALPN.
+    /// Builds a client configuration that requests `protocol` through ALPN.
     pub fn config(&self, protocol: &str) -> ClientConfig {
         let provider = provider();
         let current = Arc::new(Current { tls: self.clone(), algorithms: provider.signature_verification_algorithms });
@@ -47,7 +47,8 @@ impl ClientTls {
         config
     }
 
-    /// The reasons for which a call to a port such as `server` would fail. Names are only checked with a `server_name`.
+    /// The reasons why a call to a port configured like `server` would fail. The server's certificate is checked only
+    /// if `server_name` is set.
     pub fn doubts(&self, server: &ServerTls) -> Vec<String> {
         let (now, mut doubts) = (UnixTime::now(), Vec::new());
         let key = Arc::clone(&server.identity.borrow().key);
@@ -60,7 +61,7 @@ impl ClientTls {
         let clients = server.clients.as_ref();
         let authorities = clients.and_then(|clients| clients.authorities.as_ref());
         match (key.as_ref().and_then(|key| key.cert.split_first()), authorities) {
-            // The port lets its own certificate pass, which is of no use to the calls of other processes.
+            // Skip the port's exception for its own certificate, which does not help calls from other processes.
             (Some((cert, chain)), Some(authorities)) => {
                 if let Err(error) = authorities.borrow().of_clients.verify_client_cert(cert, chain, now) {
                     doubts.push(format!("the port refuses callers' certificates: {error}"));
@@ -90,7 +91,7 @@ impl ClientTls {
     }
 }
 
-/// The values of this moment, as `rustls` asks for them.
+/// Gives `rustls` the current certificate and CAs at each handshake.
 #[derive(Debug)]
 struct Current {
     tls: ClientTls,

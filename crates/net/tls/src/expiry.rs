@@ -1,16 +1,16 @@
-//! The end of a certificate's validity, for a metric. `rustls` checks it in handshakes and does not tell it.
+//! Extracts a certificate's expiry time for a metric. `rustls` checks it in handshakes but does not expose it.
 
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
 
-/// Tags of DER.
+/// DER tags.
 const VERSION: u8 = 0xa0;
 const UTC_TIME: u8 = 0x17;
 
-/// The field `notAfter` of the certificate `der` (RFC 5280, section 4.1); `None` if it is no certificate.
+/// The `notAfter` field of the certificate `der` (RFC 5280, section 4.1), or `None` if it is malformed.
 pub(crate) fn not_after(mut der: &[u8]) -> Option<Timestamp> {
     let (_, mut certificate) = take(&mut der)?;
     let (_, mut fields) = take(&mut certificate)?;
-    // The version, which may be left out, the serial number, the algorithm and the issuer come first.
+    // Skip the optional version, the serial number, the algorithm and the issuer.
     for _ in 0..3 + usize::from(fields.first() == Some(&VERSION)) {
         take(&mut fields)?;
     }
@@ -26,11 +26,11 @@ pub(crate) fn not_after(mut der: &[u8]) -> Option<Timestamp> {
     let time = format!("{century}{time}");
     let (date, clock) = time.strip_suffix('Z')?.split_at_checked(8)?;
     let time: DateTime = format!("{date}T{clock}").parse().ok()?;
-    // The last second of 9999 stands for "never", and lies just beyond the last timestamp.
+    // The last second of 9999 means "never", and is just beyond the largest timestamp.
     Some(Offset::UTC.to_timestamp(time).unwrap_or(Timestamp::MAX))
 }
 
-/// Takes one element off the front of `der`: its tag and its content.
+/// Consumes one element from the front of `der` and returns its tag and content.
 fn take<'a>(der: &mut &'a [u8]) -> Option<(u8, &'a [u8])> {
     let (&[tag, first], rest) = der.split_first_chunk()?;
     let (length, rest) = match first {

@@ -1,12 +1,12 @@
-//! TLS for ports and calls, from files that are read again when they change.
+//! TLS for servers and clients, with certificates that reload when their files change.
 //!
-//! - [`Reloader`]: reads a [`Source`] into a [`Live`] value and keeps it current.
+//! - [`Reloader`]: loads a [`Source`] into a [`Live`] value and keeps it current.
 //! - [`Identity`] and [`Authorities`]: a certificate with its key, and a bundle of CA certificates.
-//! - [`ServerTls`] and [`ClientTls`]: configurations of `rustls` that use the current values at each handshake, so that
-//!   no open connection is touched by a change.
+//! - [`ServerTls`] and [`ClientTls`]: `rustls` configurations that read the current values at each handshake. A reload
+//!   does not affect open connections.
 //!
-//! Sessions are never resumed: a resumed one would skip the check against the current authorities. All cryptography is
-//! that of `rustls` and `ring`. Not here: sockets, HTTP, the configuration file.
+//! Sessions are never resumed, because resumption would skip the check against the current CAs. All cryptography comes
+//! from `rustls` and `ring`. This crate knows nothing of sockets, HTTP or the configuration file.
 
 mod client;
 mod expiry;
@@ -25,7 +25,7 @@ pub use material::{Authorities, Identity};
 pub use reload::{Live, Reloader, Source, TlsError};
 pub use server::{ClientAuth, ServerTls};
 
-/// The oldest version of TLS that is spoken.
+/// The minimum accepted TLS version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MinVersion {
     /// TLS 1.2.

@@ -13,11 +13,11 @@ use rustls::{
 
 use crate::{expiry::not_after, provider};
 
-/// A chain of certificates and the private key of its first.
+/// A certificate chain and the private key of its first certificate.
 #[derive(Debug)]
 pub struct Identity {
     pub(crate) key: Arc<CertifiedKey>,
-    /// The end of the certificate that ends first.
+    /// The earliest expiry in the chain.
     pub(crate) expiry: Option<Timestamp>,
 }
 
@@ -25,7 +25,7 @@ impl Identity {
     pub(crate) fn parse(chain: &[u8], key: &[u8]) -> Result<Self, String> {
         let chain = certificates(chain)?;
         let expiry = chain.iter().filter_map(|cert| not_after(cert)).min();
-        // The parser's own text may quote a line of the key.
+        // The parser's error message may quote a line of the key.
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "no unencrypted private key in PEM form is found")?;
         match CertifiedKey::from_der(chain, key, &provider()) {
             Ok(key) => Ok(Self { key: Arc::new(key), expiry }),
@@ -34,7 +34,7 @@ impl Identity {
         }
     }
 
-    /// True if `cert` is its own certificate.
+    /// Whether `cert` is the first certificate of this chain.
     pub(crate) fn is(&self, cert: &CertificateDer<'_>) -> bool {
         self.key.cert.first().is_some_and(|own| own == cert)
     }
@@ -45,7 +45,7 @@ impl Identity {
 pub struct Authorities {
     pub(crate) of_servers: Arc<WebPkiServerVerifier>,
     pub(crate) of_clients: Arc<dyn ClientCertVerifier>,
-    /// The end of the certificate that ends last: an old authority beside a new one is no reason for an alert.
+    /// The latest expiry in the bundle, so that an old CA beside a new one does not trigger alerts.
     pub(crate) expiry: Option<Timestamp>,
 }
 
@@ -60,7 +60,7 @@ impl Authorities {
         Self::of(roots, expiry)
     }
 
-    /// Those of the operating system, if it has any. Reads files.
+    /// Loads the operating system's CAs, if it has any. Blocks on file I/O.
     pub(crate) fn of_system() -> Option<Self> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);

@@ -1,5 +1,6 @@
-//! Files that are read at start and again whenever they change. A bad file changes nothing: the last good value stays,
-//! metrics say so, and one log line says why.
+//! Loads files at startup and reloads them when they change.
+//!
+//! An invalid file leaves the last good value in use. Metrics show the failure, and one log line gives the reason.
 
 use std::{fs::File, io::Read, path::PathBuf, sync::Arc, time::Duration};
 
@@ -12,22 +13,22 @@ use tokio::{sync::watch, task::spawn_blocking};
 
 use crate::{Authorities, Identity};
 
-/// The time between two looks at a file. A change counts once two looks agree, so that a bundle that is half written is
-/// not taken for a shorter one.
+/// Polling interval. A change is applied once two polls agree, so that a half-written bundle is not mistaken for a
+/// shorter one.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// The largest file; the bundles of operating systems have a few hundred kilobytes.
+/// Limit on the file size. The CA bundles of operating systems take a few hundred kilobytes.
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
-/// A value that follows its files for as long as a clone of it exists.
+/// A value that is reloaded from its files as long as a clone of it exists.
 pub type Live<T> = watch::Receiver<T>;
 
-/// The origin of a PEM text or of keys.
+/// The source of PEM data or keys.
 #[derive(Clone)]
 pub enum Source {
-    /// A file, and the setting that names it.
+    /// The name of a setting, and the file that it points to.
     File(String, PathBuf),
-    /// A setting, and the text that it holds.
+    /// The name of a setting, and its inline content.
     Text(String, String),
 }
 
@@ -59,11 +60,11 @@ impl Source {
     }
 }
 
-/// A source that cannot be used.
+/// Failure to load a source.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{place}: {reason}")]
 pub struct TlsError {
-    /// The settings, with their files.
+    /// The settings involved, with their files.
     pub place: String,
     /// The cause.
     pub reason: String,
@@ -71,7 +72,7 @@ pub struct TlsError {
 
 type BySetting<M> = Family<[(&'static str, String); 1], M>;
 
-/// The loader of [`Live`] values, with their metrics. Clones share the metrics.
+/// Loads [`Live`] values and records their metrics. Clones share the metrics.
 #[derive(Clone, Default)]
 pub struct Reloader {
     successful: BySetting<Gauge>,
@@ -80,7 +81,7 @@ pub struct Reloader {
 }
 
 impl Reloader {
-    /// Adds its metrics to `registry`.
+    /// Adds the reload metrics to `registry`.
     pub fn register(&self, registry: &mut Registry) {
         let help = "1 if the certificates or keys of a setting were valid when last read";
         registry.register("skald_tls_last_reload_successful", help, self.successful.clone());
@@ -90,31 +91,31 @@ impl Reloader {
         registry.register("skald_tls_certificate_expiry_timestamp_seconds", help, self.expiry.clone());
     }
 
-    /// A chain of certificates and its key.
+    /// Loads a certificate chain and its key.
     ///
     /// # Errors
-    /// If they cannot be read or do not belong together.
+    /// If they cannot be read or do not match.
     pub async fn identity(&self, chain: Source, key: Source) -> Result<Live<Identity>, TlsError> {
         self.follow(vec![chain, key], |pem| Identity::parse(&pem[0], &pem[1]), |identity| identity.expiry).await
     }
 
-    /// A bundle of CA certificates.
+    /// Loads a bundle of CA certificates.
     ///
     /// # Errors
-    /// If it cannot be read or holds none.
+    /// If it cannot be read or contains no certificate.
     pub async fn authorities(&self, bundle: Source) -> Result<Live<Authorities>, TlsError> {
         self.follow(vec![bundle], |pem| Authorities::parse(&pem[0]), |authorities| authorities.expiry).await
     }
 
-    /// The CA certificates of the operating system, read once; `None` if it has none.
+    /// Loads the operating system's CA certificates, without reloading. Returns `None` if there are none.
     pub async fn system_authorities(&self) -> Option<Live<Authorities>> {
         Some(watch::channel(spawn_blocking(Authorities::of_system).await.ok()??).1)
     }
 
-    /// Any other secret, such as the keys of gossip.
+    /// Loads any other secret, such as the gossip keys.
     ///
     /// # Errors
-    /// If it cannot be read, or `parse` refuses it.
+    /// If it cannot be read, or `parse` rejects it.
     pub async fn other<T: Send + Sync + 'static>(
         &self,
         source: Source,
@@ -150,7 +151,7 @@ impl Reloader {
 type Contents = Result<Vec<Vec<u8>>, TlsError>;
 type Parse<T> = Box<dyn Fn(&[Vec<u8>]) -> Result<T, String> + Send>;
 
-/// The watcher of one value's files.
+/// Watches the files of one value.
 struct Follower<T> {
     place: String,
     sources: Vec<Source>,
@@ -160,7 +161,7 @@ struct Follower<T> {
 }
 
 impl<T: Send + Sync + 'static> Follower<T> {
-    /// Runs until nobody holds the value any more.
+    /// Polls the files until all receivers are dropped. `judged` is the content that was last parsed.
     async fn run(mut self, mut judged: Arc<Contents>, sender: watch::Sender<T>) {
         let mut seen = Arc::clone(&judged);
         while tokio::time::timeout(PERIOD, sender.closed()).await.is_err() {
@@ -173,7 +174,7 @@ impl<T: Send + Sync + 'static> Follower<T> {
                 }
                 (self, judged, now)
             });
-            // It fails only when the runtime ends.
+            // This fails only when the runtime shuts down.
             let Ok(next) = look.await else { return };
             (self, judged, seen) = next;
         }
@@ -193,7 +194,7 @@ impl<T: Send + Sync + 'static> Follower<T> {
         }
     }
 
-    /// Parses `contents`, and notes the outcome in the metrics.
+    /// Parses `contents` and records the outcome in the metrics.
     fn value(&self, contents: &Contents) -> Result<T, TlsError> {
         let value = contents.as_ref().map_err(Clone::clone).and_then(|contents| {
             (self.parse)(contents).map_err(|reason| TlsError { place: self.place.clone(), reason })

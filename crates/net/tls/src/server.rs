@@ -1,4 +1,4 @@
-//! The accepting side.
+//! The server side of TLS.
 
 use std::sync::Arc;
 
@@ -18,29 +18,29 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::{Authorities, Identity, Live, MinVersion, provider};
 
-/// The TLS of one port.
+/// TLS settings of one port.
 #[derive(Clone, Debug)]
 pub struct ServerTls {
-    /// The certificate that it shows.
+    /// The server certificate.
     pub identity: Live<Identity>,
-    /// The certificates that it asks of clients; `None`: it does not ask.
+    /// Client authentication. `None` requests no client certificate.
     pub clients: Option<ClientAuth>,
-    /// The oldest version that it speaks.
+    /// The minimum TLS version.
     pub min_version: MinVersion,
 }
 
-/// The check of clients' certificates.
+/// Settings for verifying client certificates.
 #[derive(Clone, Debug)]
 pub struct ClientAuth {
-    /// A client without a certificate is refused.
+    /// Whether clients without a certificate are rejected.
     pub required: bool,
-    /// The signers of certificates that pass; `None`: any certificate passes. The port's own always does, so that a
-    /// process can call itself.
+    /// The CAs trusted to sign client certificates. `None` accepts any certificate. The port's own certificate is
+    /// always accepted, so that a process can call itself.
     pub authorities: Option<Live<Authorities>>,
 }
 
 impl ServerTls {
-    /// The acceptor, which offers `protocols` by ALPN, the preferred one first.
+    /// Builds an acceptor that offers `protocols` through ALPN, in order of preference.
     pub fn acceptor(&self, protocols: &[&str]) -> TlsAcceptor {
         let provider = provider();
         let algorithms = provider.signature_verification_algorithms;
@@ -55,7 +55,7 @@ impl ServerTls {
         TlsAcceptor::from(Arc::new(config))
     }
 
-    /// The end of its certificate's validity.
+    /// The expiry time of the server certificate.
     pub fn expiry(&self) -> Option<Timestamp> {
         self.identity.borrow().expiry
     }
@@ -77,7 +77,7 @@ impl ServerTls {
     }
 }
 
-/// The values of this moment, as `rustls` asks for them.
+/// Gives `rustls` the current certificate and CAs at each handshake.
 #[derive(Debug)]
 struct Current {
     tls: ServerTls,
@@ -99,7 +99,7 @@ impl ClientCertVerifier for Current {
         self.tls.clients.as_ref().is_some_and(|clients| clients.required)
     }
 
-    /// None, since they change: clients then send the certificate that they have.
+    /// Sends no hints, because the CAs can change. Clients then send the certificate that they have.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }

@@ -1,4 +1,4 @@
-//! Handshakes in memory, and files that change.
+//! Tests of in-memory handshakes and of reloading.
 
 use std::{fs, sync::Arc, time::Duration};
 
@@ -31,7 +31,7 @@ fn caller(identity: Option<Live<Identity>>, authorities: Option<Live<Authorities
 
 type Ends = (client::TlsStream<DuplexStream>, server::TlsStream<DuplexStream>);
 
-/// A connection to the address 127.0.0.9, or the errors of both sides.
+/// Connects in memory as if dialling 127.0.0.9. Returns both ends, or the errors of both sides.
 async fn connect(client: &ClientTls, server: &ServerTls) -> Result<Ends, String> {
     let (near, far) = tokio::io::duplex(1 << 16);
     let dialled = TlsConnector::from(Arc::new(client.config("h2"))).connect("127.0.0.9".try_into().unwrap(), near);
@@ -76,7 +76,7 @@ async fn ports_check_callers_as_told() {
     let stranger = identity(&other.issue(&["friend"]).unwrap()).await;
     let misused = identity(&ours.issue_for(&["friend"], "serverAuth").unwrap()).await;
     let trusted = trusting(&ours.pem).await;
-    // (required, verified, the caller's certificate, the refusal)
+    // (certificate required, certificate verified, client certificate, expected error)
     let cases = [
         (true, true, Some(&friend), ""),
         (true, true, Some(&own), ""),
@@ -92,7 +92,7 @@ async fn ports_check_callers_as_told() {
         let clients = ClientAuth { required, authorities: trusted.clone().filter(|_| verified) };
         let (client, server) = (caller(shown.cloned(), trusted.clone()), port(own.clone(), Some(clients)));
         assert_outcome(connect(&client, &server).await, refusal, case);
-        // The port's own certificate is not one for clients, which other ports would notice.
+        // The port's own certificate is not valid for clients, so other ports would reject it.
         let is_own = shown.is_some_and(|shown| shown.same_channel(&own));
         assert_eq!(client.doubts(&server).is_empty(), refusal.is_empty() && !is_own, "case {case}");
     }
@@ -157,7 +157,7 @@ async fn files_are_followed_and_a_bad_pair_changes_nothing() {
     tokio::time::timeout(PATIENCE, trusted.changed()).await.unwrap().unwrap();
     connect(&client, &server).await.unwrap();
 
-    // The first connection has outlived its certificate and its authority.
+    // The first connection still works after its certificate and CA were replaced.
     near.write_u8(7).await.unwrap();
     near.flush().await.unwrap();
     assert_eq!(far.read_u8().await.unwrap(), 7);

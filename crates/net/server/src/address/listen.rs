@@ -1,7 +1,8 @@
-//! The address that each port listens on.
+//! Choice of each port's listen address.
 //!
-//! Files come from other machines and from Loki. An address for gRPC or gossip that would keep the process from
-//! starting, or cut it off from its cluster, is therefore a warning, and the port listens where HTTP does.
+//! Configuration files are often copied from other machines or from Loki. So a gRPC or gossip address that would
+//! prevent startup, or cut the process off from its cluster, only causes a warning. That port then listens on the HTTP
+//! address.
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -9,7 +10,7 @@ use skald_config::Config;
 
 use super::{Addresses, Machine, everywhere, parse};
 
-/// The addresses and the warnings; `is_own` tells the addresses that this machine can listen on.
+/// Returns the listen addresses and warnings. `is_own` tests whether this machine can listen on an address.
 pub(super) fn choose(
     config: &Config,
     machine: &Machine,
@@ -25,7 +26,7 @@ pub(super) fn choose(
     };
     let check = |text: &str| {
         let ip = match parse("", text).map_err(|_| "it is not one IP address")? {
-            // As in Go, `0.0.0.0` stands for IPv6 as well.
+            // As in Go, `0.0.0.0` includes IPv6.
             ip if ip.is_unspecified() && (all.is_ipv6() || http.is_ipv6()) => Ipv6Addr::UNSPECIFIED.into(),
             ip => ip,
         };
@@ -38,7 +39,7 @@ pub(super) fn choose(
             }
             ip if ip.is_unspecified() => Ok(ip),
             ip if ip.is_loopback() && !is_local => Err("members on other machines could not reach it"),
-            // An announced address that is not ours is translated on the way.
+            // An advertised address that is not local is assumed to be translated (NAT).
             ip if told.is_some_and(|told| told != ip && is_own(told)) => {
                 Err("members are sent to common.instance_addr")
             }
@@ -73,7 +74,7 @@ mod tests {
 
     #[test]
     fn addresses_are_used_unless_they_cannot_serve() {
-        // HTTP, the setting, common.instance_addr, a member; the address used, and the warning
+        // (HTTP address, configured address, common.instance_addr, member, expected address, expected warning)
         for (http, wanted, told, member, expect, warning) in [
             ("10.0.0.2", "", "", "peer", "10.0.0.2", ""),
             ("", "10.9.0.2", "", "peer", "10.9.0.2", ""),

@@ -1,5 +1,7 @@
-//! The audit log: one line for each query, each request about deletes, each change of rules or of the cluster, and each
-//! request that a user's rights refuse. Pushes and looks at status pages are not in it.
+//! The audit log.
+//!
+//! It has one line for each query, each call of the delete API, each change to rules or to the cluster, and each
+//! request rejected for lack of rights. Pushes and views of status pages are not logged.
 
 use std::{
     net::IpAddr,
@@ -17,13 +19,13 @@ use skald_access::{ACTING_ON_GET, Need, Right, User};
 
 use crate::{ApiError, ORG_ID, tenant::Grant};
 
-/// Of a longer text this much is logged.
+/// Longer values are truncated to this size.
 const TEXT_BYTES_MAX: usize = 8 << 10;
 
-/// The status of a request whose client went away, as nginx and Loki have it.
+/// Status logged when the client disconnects, as in nginx and Loki.
 const CLIENT_GONE: u16 = 499;
 
-/// The parts of a line that a route may know better than the URL says; among the extensions of an audited request.
+/// Request extension through which a handler adds details to the request's audit line.
 #[derive(Clone, Default)]
 pub struct Audit {
     asked: Arc<Mutex<Asked>>,
@@ -39,7 +41,7 @@ struct Asked {
 }
 
 impl Audit {
-    /// Notes the parameters that say what is asked; of several `query`, `start` or `end` the first one counts.
+    /// Records the query parameters. If `query`, `start` or `end` is repeated, the first value is used.
     pub fn note<N: AsRef<str>, V: AsRef<str>>(&self, parameters: impl IntoIterator<Item = (N, V)>) {
         let (mut asked, mut others) = (Asked::default(), String::new());
         for (name, value) in parameters {
@@ -59,7 +61,7 @@ impl Audit {
     }
 }
 
-/// A line that is written when it is dropped, so that a client who goes away is in the log as well.
+/// An audit line. It is written on drop, so that requests whose client disconnects are logged too.
 pub(super) struct Line {
     user: Arc<User>,
     client: Option<IpAddr>,
@@ -72,7 +74,7 @@ pub(super) struct Line {
 }
 
 impl Line {
-    /// `None` for a request that is not audited.
+    /// Starts a line, or returns `None` if the request is not audited.
     pub(super) fn begin(
         user: &Arc<User>,
         client: Option<IpAddr>,

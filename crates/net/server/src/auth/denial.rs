@@ -1,4 +1,4 @@
-//! Failed logins, and the answer to each kind.
+//! Authentication failures and their responses.
 
 use std::time::Duration;
 
@@ -8,14 +8,14 @@ use skald_access::jwt::JwtError;
 
 use crate::ApiError;
 
-/// Agents keep their batch and come back after this time.
+/// Delay after which agents retry their batch.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Makes a browser ask for name and password.
+/// Makes a browser prompt for a name and password.
 const BASIC: &str = "Basic realm=\"Skald\", charset=\"UTF-8\"";
 const BEARER: &str = "Bearer realm=\"Skald\", error=\"invalid_token\"";
 
-/// The reason why a request has no user. No text quotes what was sent.
+/// The reason why authentication failed. No message quotes the credentials.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Denial {
     #[error("this server has users: log in with a name and password, or with a bearer token")]
@@ -37,7 +37,7 @@ pub(super) enum Denial {
 }
 
 impl Denial {
-    /// The label in metrics.
+    /// The value of the metric's `reason` label.
     pub(super) fn reason(&self) -> &'static str {
         match self {
             Self::Missing => "missing",

@@ -1,4 +1,4 @@
-//! From the headers of a request to its user.
+//! Authentication of a request by its headers.
 
 use std::{
     net::IpAddr,
@@ -25,28 +25,30 @@ use super::{
 };
 use crate::{MetricRegistry, Metrics};
 
-/// The header with a [`RulerToken`]. `Authorization` is left to proxies in front of the frontends.
+/// Header that carries a [`RulerToken`]. `Authorization` stays free for proxies in front of the frontends.
 pub const RULER_TOKEN: &str = "x-skald-ruler-token";
 
-/// The wait before wrong credentials are answered, which slows down clients that try again at once.
+/// Delay of the response to wrong credentials. It slows down clients that retry immediately.
 const FAILURE_PAUSE: Duration = Duration::from_millis(250);
 
-/// At most one failed login is logged in this time; the metric counts all.
+/// At most one failed login is logged per period. The metric counts all of them.
 const LOG_PERIOD: Duration = Duration::from_secs(1);
 
 type IsRuler = Box<dyn Fn(&Digest) -> bool + Send + Sync>;
 
-/// The login of one ruler at frontends and other rulers. It is made at the start, and its hash goes into the ruler's
-/// record in the ring: so it is trusted as far as gossip is, and nobody has to configure it.
+/// A ruler's credential for frontends and other rulers.
+///
+/// It is generated at startup, and its hash is published in the ruler's ring record. So it needs no configuration, and
+/// is as trustworthy as gossip.
 pub struct RulerToken {
     /// The value of [`RULER_TOKEN`].
     pub header: HeaderValue,
-    /// Its hash, for the ring.
+    /// Hash of the token, for the ring.
     pub hash: Digest,
 }
 
 impl RulerToken {
-    /// A new one.
+    /// Generates a token.
     pub fn random() -> Self {
         let token = new_token(rand::random());
         let mut header = HeaderValue::from_str(&token).expect("a token is ASCII");
@@ -55,7 +57,7 @@ impl RulerToken {
     }
 }
 
-/// Everybody who can log in.
+/// Authenticates users and rulers.
 pub struct Logins {
     users: ArcSwap<Users>,
     passwords: Arc<Passwords>,
@@ -67,10 +69,10 @@ pub struct Logins {
 }
 
 impl Logins {
-    /// Reads what `config` names, and keeps it current until `shutdown`. `None`: there are no users.
+    /// Loads the configured users and keys, and reloads them until `shutdown`. Returns `None` if there are no users.
     ///
     /// # Errors
-    /// When a file cannot be used: a start with other users than the intended ones is refused.
+    /// If a file cannot be used. The process must not start with the wrong set of users.
     pub(crate) async fn start(
         config: &AuthConfig,
         metrics: &Metrics,
@@ -110,17 +112,17 @@ impl Logins {
         Ok(Some(logins))
     }
 
-    /// Lets rulers log in whose [`RulerToken::hash`] is `known`.
+    /// Accepts rulers whose [`RulerToken::hash`] satisfies `known`.
     pub fn admit_rulers(&self, known: impl Fn(&Digest) -> bool + Send + Sync + 'static) {
         self.is_ruler.get_or_init(|| Box::new(known));
     }
 
-    /// True for the user of rulers, whatever others are called.
+    /// Whether `user` is the built-in ruler user. Compares identity, because another user may have the same name.
     pub(super) fn is_ruler(&self, user: &Arc<User>) -> bool {
         Arc::ptr_eq(user, &self.ruler)
     }
 
-    /// The user that `headers` prove.
+    /// Returns the user that `headers` authenticate.
     pub(super) async fn user(
         &self,
         headers: &HeaderMap,
@@ -134,7 +136,7 @@ impl Logins {
         }
         let sent = headers.get(header::AUTHORIZATION).map(|value| value.to_str().ok()?.split_once(' '));
         match sent {
-            // A proxy that logs people in may add a token to a browser's request as well.
+            // This includes tokens, since an authenticating proxy may add one to a browser's request.
             _ if is_cross_site => Err(Denial::CrossSite),
             None => Err(Denial::Missing),
             Some(Some((scheme, token))) if scheme.eq_ignore_ascii_case("bearer") => self.bearer(token.trim()).await,
@@ -157,22 +159,22 @@ impl Logins {
         let colon = pair.iter().position(|byte| *byte == b':').ok_or(Denial::Malformed)?;
         let name = std::str::from_utf8(&pair[..colon]).map_err(|_| Denial::Malformed)?;
         let (password, users) = (&pair[colon + 1..], self.users.load_full());
-        // A token does as its user's password: browsers and some agents know no other scheme.
+        // A token also works as its user's password, because browsers and some agents support only basic auth.
         match users.with_token(password).filter(|user| user.name() == name) {
             Some(user) => Ok(Arc::clone(user)),
             None => self.passwords.user(&users, name, password, client).await,
         }
     }
 
-    /// Counts a refused request.
+    /// Counts a rejected request.
     pub(super) fn count(&self, reason: &'static str) {
         self.failures.get_or_create(&[("reason", reason)]).inc();
     }
 
-    /// Counts, logs and slows a failed login. The name is not logged: people type their password there.
+    /// Counts, logs and delays a failed login. The name is not logged, because people type passwords there by mistake.
     pub(super) async fn deny(&self, denial: Denial, client: Option<IpAddr>) -> Response {
         self.count(denial.reason());
-        // Browsers always ask without credentials first.
+        // A browser's first request never has credentials.
         if denial != Denial::Missing {
             if self.may_log() {
                 tracing::warn!(client = client.map(tracing::field::display), error = %denial, "login failed");

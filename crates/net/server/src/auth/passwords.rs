@@ -1,10 +1,10 @@
-//! Checks of passwords. A hash takes tens of milliseconds, which neither every push nor every guess may cost.
+//! Password verification. A hash takes tens of milliseconds, too much to spend on every push or every guess.
 //!
-//! - A login that was verified from the same address passes at once, however many others wait.
-//! - A login that was found wrong is refused without another hash.
-//! - All others wait in the lane of their address, so that a flood from one address delays mostly itself. That includes
-//!   logins verified from elsewhere: answered at once, they would let anybody test guesses at the speed of the cache.
-//! - One hash is computed at a time, off the runtime.
+//! - A login already verified from the same address passes immediately, however many others are waiting.
+//! - A login already found wrong is rejected without hashing it again.
+//! - All others queue in the lane of their address, so that a flood from one address mostly delays that address. This
+//!   includes logins verified from another address. Otherwise an attacker could test guesses at the speed of the cache.
+//! - One hash is computed at a time, on a blocking thread.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -19,21 +19,21 @@ use super::{denial::Denial, recent::Recent};
 /// Addresses are spread over this many lanes.
 const LANES: usize = 64;
 
-/// Logins that may wait in one lane: all panels of a dashboard, or the agents behind one proxy after a restart.
+/// Queue length of a lane: enough for all panels of a dashboard, or the agents behind one proxy after a restart.
 const WAITING_MAX: usize = 256;
 
-/// The longest wait in a lane; shorter than an agent's patience.
+/// Timeout for waiting in a lane. It is shorter than an agent's request timeout.
 const WAIT_MAX: Duration = Duration::from_secs(8);
 
-/// After a wrong password hashing rests this many times as long as it took, so guesses get a quarter of one core.
+/// After a wrong password, hashing pauses for this multiple of the time it took. Guesses thus get a quarter of a core.
 const REST_FACTOR: u32 = 3;
 
 pub(super) struct Passwords {
     prints: Fingerprints,
-    /// Logins together with the address that they came from.
+    /// Verified logins, keyed together with the client's address.
     right_here: Recent<()>,
     right: Recent<()>,
-    /// Apart from the others, so that guesses push no verified login out.
+    /// A separate cache, so that guesses cannot evict verified logins.
     wrong: Recent<()>,
     lanes: [Lane; LANES],
     hashing: Mutex<()>,
@@ -58,7 +58,7 @@ impl Default for Passwords {
 }
 
 impl Passwords {
-    /// The user with this name and password. An unknown name takes the same way as a wrong password.
+    /// Returns the user with this name and password. An unknown name takes the same code path as a wrong password.
     pub(super) async fn user(
         self: &Arc<Self>,
         users: &Users,
@@ -68,7 +68,7 @@ impl Passwords {
     ) -> Result<Arc<User>, Denial> {
         let found = users.password_of(name, &self.prints.of(&[name.as_bytes()]));
         let (hash, user) = found.filter(|_| password.len() <= PASSWORD_BYTES_MAX).ok_or(Denial::Password)?;
-        // The stored hash is part of it, so that a changed password is a new login.
+        // The key includes the stored hash, so that changing a password invalidates the cached result.
         let login = self.prints.of(&[name.as_bytes(), password, hash.as_str().as_bytes(), &[u8::from(user.is_some())]]);
         let network = network(client);
         let here = self.prints.of(&[&login, &network]);
@@ -97,14 +97,14 @@ impl Passwords {
         let _place = lane.places.try_acquire().map_err(|_| Denial::Busy)?;
         let turn = timeout(WAIT_MAX, Arc::clone(&lane.turn).lock_owned()).await.map_err(|_| Denial::Busy)?;
         let (this, hash, password) = (Arc::clone(self), hash.clone(), password.to_vec());
-        // A task of its own: a client that hangs up must not free its lane or cut the rest short.
+        // Spawned, so that a client cannot free its lane or skip the pause by disconnecting.
         let verdict = tokio::spawn(async move {
             let _turn = turn;
             if let Some(known) = this.known(&login) {
                 return Some(known);
             }
             let _hashing = this.hashing.lock().await;
-            // Another lane may have had the same login meanwhile.
+            // Another lane may have verified the same login in the meantime.
             if let Some(known) = this.known(&login) {
                 return Some(known);
             }
@@ -128,7 +128,7 @@ impl Passwords {
     }
 }
 
-/// The part of an address that tells clients apart: one machine may have a whole /64 of IPv6.
+/// The part of an address that identifies a client. One machine may own a whole IPv6 /64.
 fn network(client: Option<IpAddr>) -> Vec<u8> {
     match client {
         Some(IpAddr::V4(address)) => address.octets().to_vec(),
@@ -159,7 +159,7 @@ mod tests {
         };
         assert_eq!(ask("a", "right", 1).await, Ok("a".to_owned()));
         assert_eq!(ask("a", "wrong", 1).await, Err(Denial::Password));
-        // The name is compared with the hash of "a", and still proves nobody.
+        // An unknown name is checked against the hash of "a", and still fails.
         assert_eq!(ask("b", "right", 1).await, Err(Denial::Password));
 
         let _hashing = passwords.hashing.lock().await;
@@ -169,7 +169,7 @@ mod tests {
         assert_eq!(ask("b", "right", 1).now_or_never(), Some(Err(Denial::Password)));
         assert_eq!(ask("a", "guess", 1).await, Err(Denial::Busy));
         let elsewhere = (2..=255).find(|n| !std::ptr::eq(lane(*n), lane(1))).unwrap();
-        // From a new address with a full lane the right password gets the same answer as a guess.
+        // From a new address whose lane is full, the right password gets the same response as a guess.
         let full = lane(elsewhere).places.try_acquire_many(WAITING_MAX as u32).unwrap();
         assert_eq!(ask("a", "right", elsewhere).await, Err(Denial::Busy));
         drop(full);

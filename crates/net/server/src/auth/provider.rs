@@ -1,4 +1,4 @@
-//! JWTs: the identity provider's keys, kept current, and the tokens that they have confirmed.
+//! JWT verification: refreshes the identity provider's keys and caches verified tokens.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,35 +21,35 @@ use super::{
     source::{FILE_PERIOD, JWKS_FILE, Loaded, Source},
 };
 
-/// A key that the provider withdraws is trusted for this long.
+/// Interval between fetches of the keys. A revoked key stays trusted for up to this long.
 const URL_PERIOD: Duration = Duration::from_secs(300);
 
-/// The least time between two fetches that tokens cause: anybody can send a token with an unknown key.
+/// Minimum interval between fetches caused by tokens, since any client can send a token with an unknown key.
 const FETCH_PAUSE: Duration = Duration::from_secs(5);
 
-/// Signatures that are checked at once, and the longest wait for that.
+/// Limit on concurrent signature checks, and the timeout for waiting for one.
 const CHECKS_MAX: usize = 1;
 const WAIT_MAX: Duration = Duration::from_secs(8);
 
 pub(super) struct Provider {
     rules: jwt::Provider,
-    /// `None` until the URL has answered.
+    /// `None` until the first successful fetch.
     current: ArcSwapOption<Current>,
-    /// With the time when a token last had it read.
+    /// The source of the keys, and the time of the last reload caused by a token.
     source: Mutex<(Source, Option<Instant>)>,
     checks: Arc<Semaphore>,
     clock: Clock,
 }
 
-/// A set of keys; the tokens that it has confirmed go with it.
+/// A key set with its cache of verified tokens. Replacing the keys discards the cache.
 struct Current {
     keys: Keys,
-    /// The user of each token, and until when in seconds since the epoch.
+    /// The user of each token, and its expiry in seconds since the epoch.
     verified: Recent<(Arc<User>, f64)>,
 }
 
 impl Provider {
-    /// `None`: `config` names no issuer. A provider that does not answer keeps no process from starting.
+    /// Returns `None` if no issuer is configured. An unreachable provider does not prevent startup.
     pub(super) async fn start(
         config: &JwtConfig,
         loaded: &Loaded,
@@ -98,7 +98,7 @@ impl Provider {
         }
     }
 
-    /// The user of `token`.
+    /// Returns the user of `token`.
     pub(super) async fn user(self: &Arc<Self>, token: &str) -> Result<Arc<User>, Denial> {
         match self.check(token).await {
             Err(Denial::NoKeys | Denial::Jwt(JwtError::UnknownKey)) => {
@@ -109,12 +109,12 @@ impl Provider {
         }
     }
 
-    /// Tokens that arrive during a fetch wait for it.
+    /// Reloads the keys, unless that happened recently. Tokens that arrive during a fetch wait for it.
     async fn look_for_keys(self: &Arc<Self>) {
         let mut guard = self.source.lock().await;
         let (source, looked) = &mut *guard;
         if looked.is_none_or(|at| at.elapsed() >= FETCH_PAUSE) {
-            // Before as well as after: the client may hang up, or the fetch outlast the pause.
+            // Set before and after, because the client may disconnect, or the fetch may outlast the pause.
             *looked = Some(Instant::now());
             self.reload(source).await;
             *looked = Some(Instant::now());

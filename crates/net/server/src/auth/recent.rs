@@ -1,14 +1,14 @@
-//! A bounded cache by digest.
+//! A bounded cache keyed by digest.
 
 use std::collections::HashMap;
 
 use parking_lot::Mutex;
 use skald_access::Digest;
 
-/// Entries of one generation; there are two.
+/// Capacity of each of the two generations.
 const GENERATION_MAX: usize = 8192;
 
-/// The entries that were put or found last: when the young generation is full, it replaces the old one.
+/// A cache of recently used entries. When the young generation is full, it replaces the old one.
 pub(super) struct Recent<V>(Mutex<[HashMap<Digest, V>; 2]>);
 
 impl<V> Default for Recent<V> {

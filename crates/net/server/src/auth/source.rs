@@ -1,4 +1,6 @@
-//! The file or URL that users and keys come from. A bad one changes nothing: a metric says so, and one log line says why.
+//! Loading of users and keys from a file or URL.
+//!
+//! Invalid content leaves the previous version in use. A metric shows the failure, and one log line gives the reason.
 
 use std::{
     fs::File,
@@ -15,13 +17,13 @@ pub(super) const USERS_FILE: &str = "auth.users_file";
 pub(super) const JWKS_FILE: &str = "auth.jwt.jwks_file";
 const JWKS_URL: &str = "auth.jwt.jwks_url";
 
-/// The time between two looks at a file: a user who is removed should soon be out.
+/// Polling interval for files. It is short, so that a removed user soon loses access.
 pub(super) const FILE_PERIOD: Duration = Duration::from_secs(1);
 
-/// A changed file counts when it is still the same after this time. Half of an entry may be valid, and lack its selectors.
+/// A changed file must stay the same for this long. A half-written entry may be valid but lack its selectors.
 const SETTLE: Duration = Duration::from_millis(200);
 
-/// Tens of thousands of users; a set of keys has some kilobytes.
+/// Size limits. The file limit allows tens of thousands of users. A key set takes a few kilobytes.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
@@ -35,7 +37,7 @@ type Parse<T> = fn(&str) -> Result<T, String>;
 pub(super) struct Source {
     setting: &'static str,
     origin: Origin,
-    /// The last text or failure, so that neither is worked on or logged twice.
+    /// The last content or read error, so that neither is parsed or logged twice.
     last: Option<Result<String, String>>,
     loaded: Gauge,
 }
@@ -51,7 +53,7 @@ impl Source {
     }
 
     pub(super) fn url(url: &str, loaded: &Loaded) -> Result<Self, String> {
-        // A redirect could lead away from TLS.
+        // A redirect could lead to a URL without TLS.
         let client = reqwest::Client::builder().timeout(FETCH_TIMEOUT).redirect(reqwest::redirect::Policy::none());
         let client = client.build().map_err(|error| format!("{JWKS_URL}: {}", causes(&error)))?;
         Ok(Self::new(JWKS_URL, Origin::Url(client, url.to_owned()), loaded))
@@ -61,13 +63,13 @@ impl Source {
         Self { setting, origin, last: None, loaded: loaded.get_or_create_owned(&[("setting", setting)]) }
     }
 
-    /// The content at the start.
+    /// Loads the initial content.
     pub(super) async fn load<T: Send + 'static>(&mut self, parse: Parse<T>) -> Result<T, String> {
         let text = self.origin.read().await;
         self.take(text, parse).await
     }
 
-    /// The content, if it has changed and can be used.
+    /// Returns the content if it has changed and is valid.
     pub(super) async fn reload<T: Send + 'static>(&mut self, parse: Parse<T>) -> Option<T> {
         let text = self.origin.read().await;
         if self.last.as_ref() == Some(&text) {
@@ -107,10 +109,10 @@ impl Origin {
     }
 }
 
-/// Checks the files that `config` names, for `-verify-config`; it blocks, and fetches no URL.
+/// Checks the files named in `config`, for `-verify-config`. Blocks, and does not fetch URLs.
 ///
 /// # Errors
-/// The setting, and what is wrong with its file.
+/// If a file cannot be used. The message names the setting and the problem.
 pub fn verify_auth(config: &AuthConfig) -> Result<(), String> {
     fn check<T>(setting: &str, path: &Path, parse: Parse<T>) -> Result<(), String> {
         if path.as_os_str().is_empty() {

@@ -1,4 +1,4 @@
-//! A server with users in this process, spoken to over loopback.
+//! Tests of authentication against an in-process server on loopback.
 
 use std::{fs, time::Duration};
 
@@ -48,7 +48,7 @@ impl Fixture {
     }
 }
 
-/// Status and text.
+/// Sends the request and returns the status and body.
 async fn answer(request: RequestBuilder) -> String {
     let response = request.send().await.unwrap();
     format!("{} {}", response.status().as_u16(), response.text().await.unwrap())
@@ -142,7 +142,7 @@ async fn the_file_is_read_again_and_a_broken_one_changes_nothing() {
     assert!(says(1) && !passes("old").await);
 }
 
-/// A new key of Ed25519: a set with it, and what signs claims with it.
+/// Generates an Ed25519 key. Returns its key set and a function that signs tokens with it.
 fn key(id: &'static str) -> (String, impl Fn(&str, i64) -> String) {
     let private = Ed25519KeyPair::generate_pkcs8(&ring::rand::SystemRandom::new()).unwrap();
     let x = URL_SAFE_NO_PAD.encode(Ed25519KeyPair::from_pkcs8(private.as_ref()).unwrap().public_key());
@@ -158,7 +158,7 @@ fn key(id: &'static str) -> (String, impl Fn(&str, i64) -> String) {
 #[tokio::test]
 async fn tokens_of_a_provider_follow_its_keys() {
     let ((first, sign), (second, sign_anew)) = (key("1"), key("2"));
-    // The provider's answer, and how often it was asked.
+    // The provider's response and its request count.
     let provider = Arc::new(Mutex::new(("away".to_owned(), 0)));
     let state = Arc::clone(&provider);
     let keys = Router::new().fallback(async move || {

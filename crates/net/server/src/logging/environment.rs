@@ -1,6 +1,7 @@
-//! What the environment says of traces, in the variables of OpenTelemetry's specification
-//! (`configuration/sdk-environment-variables.md`, `protocol/exporter.md`). Platforms set these for all their processes,
-//! so whatever cannot be used is a warning and otherwise left out.
+//! Trace export settings from the environment variables of the OpenTelemetry specification
+//! (`configuration/sdk-environment-variables.md`, `protocol/exporter.md`).
+//!
+//! Platforms set these variables for all their processes, so an unusable value is ignored with a warning.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -10,28 +11,28 @@ use opentelemetry_sdk::trace::Sampler;
 use percent_encoding::percent_decode_str;
 use skald_limits::mask_urls;
 
-/// The name under which traces of every process stand; the spans say which part of it they are.
+/// Default service name of every process. The spans identify the component.
 const SERVICE: &str = "skald";
 
 /// The specification's defaults.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const LOCAL_COLLECTOR: &str = "http://localhost:4318";
 
-/// The port that collectors have for OTLP over HTTP. That for gRPC is 4317.
+/// The standard port for OTLP over HTTP. The one for gRPC is 4317.
 const HTTP_PORT: u16 = 4318;
 
-/// Where spans go, and which.
+/// Settings of the trace export.
 #[derive(Debug)]
 pub(super) struct Export {
     pub(super) protocol: Protocol,
-    /// With the path to which batches go, for HTTP.
+    /// The collector's URL. For HTTP, it includes the path for traces.
     pub(super) endpoint: Uri,
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
     pub(super) timeout: Duration,
     pub(super) compression: Option<Compression>,
-    /// Who vouches for the collector, if not the system's authorities (PEM).
+    /// PEM file with the CA certificates for the collector. `None` uses the system's.
     pub(super) certificate: Option<PathBuf>,
-    /// The certificate that we show, and its key (PEM).
+    /// PEM files with the client certificate and its key.
     pub(super) identity: Option<(PathBuf, PathBuf)>,
     pub(super) sampler: Sampler,
     pub(super) service: String,
@@ -44,7 +45,7 @@ pub(super) enum Protocol {
     Http,
 }
 
-/// The export that `variable` asks for, if any, and what of it cannot be done.
+/// Reads the settings through `variable`. Returns them, or `None` if export is off, and warnings about ignored values.
 pub(super) fn read(variable: impl Fn(&str) -> Option<String>) -> (Option<Export>, Vec<String>) {
     let mut reader = Reader { variable: &variable, warnings: Vec::new() };
     let export = reader.export();
@@ -56,17 +57,17 @@ struct Reader<'a> {
     warnings: Vec<String>,
 }
 
-/// A variable that is set, under its name.
+/// Name and value of a variable that is set.
 type Set = (String, String);
 
 impl Reader<'_> {
-    /// The value of a variable; an empty one counts as none.
+    /// Reads a variable. An empty value counts as unset.
     fn get(&self, name: &str) -> Option<Set> {
         let value = (self.variable)(name)?.trim().to_owned();
         (!value.is_empty()).then(|| (name.to_owned(), value))
     }
 
-    /// A setting of the exporter: what is said of traces goes before what is said of everything.
+    /// Reads an exporter setting. The variable for traces overrides the general one.
     fn exporter(&self, name: &str) -> Option<Set> {
         self.get(&format!("OTEL_EXPORTER_OTLP_TRACES_{name}"))
             .or_else(|| self.get(&format!("OTEL_EXPORTER_OTLP_{name}")))
@@ -97,7 +98,7 @@ impl Reader<'_> {
             Some(_) => self.warn(exporter.as_ref()?, "otlp is the only exporter"),
         }
         let Some(endpoint) = self.exporter("ENDPOINT") else {
-            // Asked for by name, traces go where the specification has collectors.
+            // An explicit `otlp` exporter without an endpoint uses the specification's default collector.
             exporter.filter(|(_, value)| value == "otlp")?;
             return self.to(&(String::new(), LOCAL_COLLECTOR.to_owned()));
         };
@@ -119,7 +120,7 @@ impl Reader<'_> {
             return None;
         };
         let protocol = self.protocol(&uri);
-        // Only the variable for everything is completed with the path for traces.
+        // The path for traces is appended only to the general endpoint variable.
         let uri = match protocol == Protocol::Http && !endpoint.0.ends_with("TRACES_ENDPOINT") {
             true => format!("{}/v1/traces", url.trim_end_matches('/')).parse().ok()?,
             false => uri,
@@ -141,7 +142,7 @@ impl Reader<'_> {
         })
     }
 
-    /// Without a word about it, gRPC is spoken, unless the endpoint has the port or the look of one for HTTP.
+    /// The configured protocol. The default is gRPC, unless the endpoint has the HTTP port or a path.
     fn protocol(&mut self, endpoint: &Uri) -> Protocol {
         let set = self.exporter("PROTOCOL");
         match set.as_ref().map(|(_, value)| value.to_ascii_lowercase()).as_deref() {
@@ -170,7 +171,7 @@ impl Reader<'_> {
     fn timeout(&mut self) -> Duration {
         let Some(set) = self.exporter("TIMEOUT") else { return TIMEOUT };
         match set.1.parse::<u32>() {
-            // That is, for ever.
+            // Zero means no timeout.
             Ok(0) => Duration::from_millis(u32::MAX.into()),
             Ok(millis) => Duration::from_millis(millis.into()),
             Err(_) => {
@@ -189,14 +190,14 @@ impl Reader<'_> {
                     value.set_sensitive(true);
                     headers.push((name, value));
                 }
-                // Without the value, which may be a password.
+                // The warning omits the value, which may be a password.
                 _ => self.warnings.push(format!("{}: '{name}' is no header, or has a value that none can have", set.0)),
             }
         }
         headers
     }
 
-    /// `a=1,b=2`, with what a value cannot hold as `%20`.
+    /// Parses a list such as `a=1,b=2`, whose values are percent-encoded.
     fn pairs(&mut self, (name, list): &Set) -> Vec<(String, String)> {
         let mut pairs = Vec::new();
         for (i, pair) in list.split(',').map(str::trim).filter(|pair| !pair.is_empty()).enumerate() {
@@ -236,7 +237,7 @@ impl Reader<'_> {
     }
 }
 
-/// Whether this may be a host; `$(NODE_IP)` that nobody has filled is none.
+/// Whether `text` can be a host. An unexpanded `$(NODE_IP)` cannot.
 fn is_host(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte))
 }

@@ -1,4 +1,4 @@
-//! Turns tracing's events into lines and remembers the fields of spans.
+//! The `tracing` layer that formats events as lines and stores the fields of spans.
 
 use std::{io::Write, sync::Arc};
 
@@ -12,7 +12,7 @@ use tracing_subscriber::{Layer, layer::Context, registry::LookupSpan};
 
 use super::line::Line;
 
-/// Where lines go.
+/// Destination of the lines.
 type Sink = Arc<Mutex<dyn Write + Send>>;
 
 /// Writes one line per event.
@@ -22,13 +22,13 @@ pub(super) struct LogLines {
 }
 
 impl LogLines {
-    /// To standard error.
+    /// Creates a layer that writes to standard error.
     pub(super) fn new(format: LogFormat) -> Self {
         Self { format, sink: Arc::new(Mutex::new(std::io::stderr())) }
     }
 }
 
-/// The fields of a span, kept with it.
+/// The formatted fields of a span, stored in its extensions.
 struct SpanFields(Line);
 
 impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for LogLines {
@@ -60,7 +60,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for LogLines {
                 line.append(&fields.0);
             }
         }
-        // A log that cannot be written has nobody to tell.
+        // There is nowhere to report a failure to write the log.
         let _ = self.sink.lock().write_all(line.finish().as_bytes());
     }
 }
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
     use tracing_subscriber::layer::SubscriberExt;
 
-    /// What a piece of code logs.
+    /// Runs `work` and returns its log output.
     fn logged(format: LogFormat, work: impl FnOnce()) -> String {
         let sink = Arc::new(Mutex::new(Vec::<u8>::new()));
         let lines = LogLines { format, sink: sink.clone() };

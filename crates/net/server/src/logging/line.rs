@@ -1,4 +1,4 @@
-//! One log line being written: fields in order, in logfmt or JSON.
+//! Formatting of one log line, in logfmt or JSON.
 
 use std::fmt::{self, Write};
 
@@ -6,7 +6,7 @@ use skald_config::LogFormat;
 use skald_limits::mask_urls;
 use tracing::field::{Field, Visit};
 
-/// A line, or the fields of a span that lines inside it repeat.
+/// The formatted fields of a line, or of a span whose fields are appended to lines.
 pub(super) struct Line {
     format: LogFormat,
     text: String,
@@ -17,7 +17,7 @@ impl Line {
         Self { format, text: String::new() }
     }
 
-    /// Adds `key` with a text value, the passwords of URLs taken out: settings and errors come this way.
+    /// Adds a string field. Passwords in URLs are masked, because settings and errors are logged this way.
     pub(super) fn text(&mut self, key: &str, value: &str) {
         self.key(key);
         let value = mask_urls(value);
@@ -33,7 +33,7 @@ impl Line {
         write!(self.text, "{value}").expect("writing to a string does not fail");
     }
 
-    /// Adds fields that were written before, with the same format.
+    /// Appends fields that are already in the same format.
     pub(super) fn append(&mut self, fields: &Self) {
         if !fields.text.is_empty() {
             self.separator();
@@ -41,7 +41,7 @@ impl Line {
         }
     }
 
-    /// The finished line with its newline.
+    /// Returns the complete line, including the newline.
     pub(super) fn finish(self) -> String {
         match self.format {
             LogFormat::Logfmt => self.text + "\n",
@@ -70,7 +70,7 @@ impl Line {
     }
 }
 
-/// Loki's logs call the message `msg`, and dashboards look for it there.
+/// The key of a field. The message is called `msg`, as in Loki's logs, because dashboards rely on that.
 fn name(field: &Field) -> &str {
     if field.name() == "message" { "msg" } else { field.name() }
 }
@@ -101,7 +101,7 @@ impl Visit for Line {
     }
 
     fn record_f64(&mut self, field: &Field, value: f64) {
-        // JSON knows no infinities.
+        // JSON cannot represent infinities or NaN.
         if value.is_finite() { self.bare(name(field), value) } else { self.text(name(field), &value.to_string()) }
     }
 }
@@ -111,7 +111,7 @@ fn push_logfmt(out: &mut String, value: &str) {
     if plain { out.push_str(value) } else { push_json(out, value) }
 }
 
-/// `value` in JSON's quotes, which logfmt shares.
+/// Appends `value` as a JSON string. Logfmt uses the same quoting.
 fn push_json(out: &mut String, value: &str) {
     out.push_str(&serde_json::to_string(value).expect("a text is valid JSON"));
 }

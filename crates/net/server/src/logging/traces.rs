@@ -1,8 +1,7 @@
-//! Export of traces: the spans around requests go in batches to a collector that speaks OTLP, over gRPC or HTTP.
+//! Trace export: sends request spans in batches to an OTLP collector, over gRPC or HTTP.
 //!
-//! Batches are made by a thread of their own; a collector that is slow or away costs spans, never requests. What ties
-//! the spans of several processes together is the W3C trace context in the metadata of calls between them, see
-//! [`crate::propagate_request`].
+//! A dedicated thread builds the batches, so a slow or unreachable collector loses spans but never delays requests.
+//! The W3C trace context in gRPC metadata links the spans of different processes, see [`crate::propagate_request`].
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -24,19 +23,18 @@ use tokio::runtime::Handle;
 
 use super::environment::{Export, Protocol};
 
-/// How long the end of the process waits for the last batch.
+/// Timeout for exporting the last batch at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The way to the collector.
+/// The trace exporter.
 #[derive(Clone)]
 pub(super) struct Traces(SdkTracerProvider);
 
 impl Traces {
-    /// Begins the export. Connecting happens with the first batch. Must be called inside a tokio runtime of more than
-    /// one thread.
+    /// Starts the export, which connects with the first batch. Must be called inside a multi-threaded tokio runtime.
     ///
     /// # Errors
-    /// When certificates cannot be read, or are none.
+    /// If certificates are unreadable or invalid.
     pub(super) fn start(export: &Export) -> Result<Self, String> {
         let exporter = match export.protocol {
             Protocol::Grpc => over_grpc(export)?,
@@ -54,7 +52,7 @@ impl Traces {
         self.0.tracer("skald")
     }
 
-    /// Sends what is left and ends the export. Blocks.
+    /// Sends the remaining spans and stops the export. Blocks.
     pub(super) fn shutdown(&self) {
         if let Err(error) = self.0.shutdown_with_timeout(SHUTDOWN_TIMEOUT) {
             tracing::warn!(%error, "the last traces were not exported");
@@ -85,7 +83,7 @@ fn over_grpc(export: &Export) -> Result<SpanExporter, String> {
 }
 
 fn over_http(export: &Export) -> Result<SpanExporter, String> {
-    // A redirect would lose the spans: clients follow with an empty GET.
+    // Following a redirect would lose the spans, because the client repeats the request as an empty GET.
     let mut client = reqwest::Client::builder().timeout(export.timeout).redirect(Policy::none());
     let refused = |error: reqwest::Error| format!("certificates: {error}");
     if let Some(path) = &export.certificate {
@@ -114,8 +112,7 @@ fn read(path: &Path) -> Result<Vec<u8>, String> {
     std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// Sends batches on the runtime, which the HTTP client and the pauses between its tries need and the thread that makes
-/// them does not have.
+/// Runs exports on the tokio runtime. The HTTP client and its retry delays need one, and the batching thread has none.
 #[derive(Debug)]
 struct OnRuntime {
     exporter: Arc<SpanExporter>,
@@ -156,14 +153,14 @@ mod tests {
 
     use super::{super::environment, *};
 
-    /// Where a call of the protocol over gRPC goes.
+    /// Path of the gRPC export method.
     const GRPC: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 
     /// Path, headers and body of every request.
     type Requests = Arc<Mutex<Vec<(String, HeaderMap, Bytes)>>>;
 
-    /// A collector as the protocol's specification has it (`opentelemetry-proto/docs/specification.md`): it answers
-    /// each export with an empty message.
+    /// Starts a mock collector that follows `opentelemetry-proto/docs/specification.md`: it responds to each export
+    /// with an empty message.
     async fn collector(tls: Option<ServerTlsConfig>) -> (String, Requests) {
         let requests = Requests::default();
         let grpc = |State(requests): State<Requests>, uri: Uri, headers: HeaderMap, body: Bytes| async move {
@@ -193,7 +190,7 @@ mod tests {
         (url, requests)
     }
 
-    /// Makes a certificate for this machine that vouches for itself, and its key.
+    /// Creates a self-signed certificate for 127.0.0.1, and its key.
     fn make_certificate(certificate: &Path, key: &Path) {
         let made = Command::new("openssl")
             .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"])
@@ -245,7 +242,7 @@ mod tests {
             let requests = std::mem::take(&mut *requests.lock());
             let [(got, headers, body)] = &requests[..] else { panic!("{protocol} to {url}: {requests:?}") };
             assert_eq!((got.as_str(), headers["x-key"].to_str().unwrap()), (path, "a key"), "{url}");
-            // A message of gRPC stands behind a flag and its length.
+            // A gRPC message is prefixed with a flag and its length.
             let (header, body) =
                 if path == GRPC { ("grpc-encoding", &body[5..]) } else { ("content-encoding", &body[..]) };
             let is_gzip = headers.get(header).is_some_and(|value| value == "gzip");

@@ -1,6 +1,6 @@
 use super::*;
 
-/// Settings `a=1 b=2`, names without `OTEL_`, values without spaces.
+/// Reads variables written as `a=1 b=2`. Names omit `OTEL_`, and values have no spaces.
 fn read_words(words: &str) -> (Option<Export>, Vec<String>) {
     read(|name| {
         let value = |word: &str| word.strip_prefix(name.strip_prefix("OTEL_")?)?.strip_prefix('=').map(str::to_owned);
@@ -10,7 +10,7 @@ fn read_words(words: &str) -> (Option<Export>, Vec<String>) {
 
 #[test]
 fn where_traces_go() {
-    // (variables, protocol and URL; nothing: no traces)
+    // (variables, expected protocol and URL, or empty for no export)
     for (words, expect) in [
         ("", ""),
         ("EXPORTER_OTLP_ENDPOINT=", ""),
@@ -37,7 +37,7 @@ fn where_traces_go() {
 
 #[test]
 fn what_cannot_be_used_is_a_warning() {
-    // (variables beside an endpoint, what the only warning holds)
+    // (variables besides the endpoint, part of the only warning)
     for (words, expect) in [
         ("SDK_DISABLED=1", "OTEL_SDK_DISABLED='1' is not used: it must be true or false"),
         ("TRACES_EXPORTER=zipkin", "otlp is the only exporter"),
