@@ -1,4 +1,6 @@
-//! The configuration file as types: the root here, one file per block beside it.
+//! The types of the configuration file: the root here, and one module per block.
+//!
+//! The doc comments of the fields become `docs/configuration.md`. Each setting's comment starts with its default.
 
 mod auth;
 mod cache;
@@ -40,34 +42,35 @@ pub use storage::{
 pub use target::{Role, Target};
 pub use tls::{ClientAuthType, ClusterTlsConfig, PortTlsConfig, TlsTransition};
 
-/// The whole file. [`Default`] is what an empty file means.
+/// The whole configuration. [`Default`] corresponds to an empty file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Config {
-    /// Default `all`. Which roles this process plays: a list, or names separated by commas. `read`, `write` and
-    /// `backend` are groups of them.
+    /// Default `all`. Roles of this process, as a list or separated by commas. `read`, `write` and `backend` are groups
+    /// of roles.
     pub target: Vec<Target>,
-    /// Default `true`. Off: every request belongs to the tenant `fake`, whatever its headers say.
+    /// Default `true`. Enables multi-tenancy. If off, every request belongs to the tenant `fake`, regardless of its
+    /// headers.
     pub auth_enabled: bool,
-    /// Users and their rights. Without a file or an issuer nobody must log in.
+    /// Users and their rights. Without a users file or a JWT issuer, no login is required.
     pub auth: AuthConfig,
-    /// Ports, messages, logs.
+    /// Ports, TLS and logging.
     pub server: ServerConfig,
-    /// What several components share.
+    /// Settings shared by several components.
     pub common: CommonConfig,
     /// Gossip between the processes of a cluster.
     pub memberlist: MemberlistConfig,
     /// TLS between the processes of a cluster, see [Security](security.md).
     pub cluster_tls: ClusterTlsConfig,
-    /// Pushes.
+    /// Handling of pushes.
     pub distributor: DistributorConfig,
     /// The write-ahead log, the memtable and its flushes.
     pub ingester: IngesterConfig,
-    /// Execution of queries.
+    /// Query execution.
     pub querier: QuerierConfig,
-    /// The API of the read path.
+    /// The query API.
     pub frontend: FrontendConfig,
-    /// Alignment and the results cache.
+    /// Step alignment and the results cache.
     pub query_range: QueryRangeConfig,
     /// The object store.
     pub storage_config: StorageConfig,
@@ -75,11 +78,11 @@ pub struct Config {
     pub compactor: CompactorConfig,
     /// Alerting and recording rules.
     pub ruler: RulerConfig,
-    /// Caches of stored bytes and results.
+    /// Caches for stored data and query results.
     pub cache: CacheConfig,
-    /// Limits of tenants that have none of their own.
+    /// Default limits, for tenants without overrides.
     pub limits_config: Limits,
-    /// The file with the limits of tenants that differ.
+    /// The file with per-tenant overrides of the limits.
     pub runtime_config: RuntimeConfig,
 }
 
@@ -109,8 +112,8 @@ impl Default for Config {
 }
 
 impl Config {
-    /// What a start without any configuration file means: one process on one machine, everything
-    /// below `./data`, no tenants, generous limits.
+    /// The configuration used when no file is given: a single process, data below `./data`, no multi-tenancy and
+    /// generous limits.
     pub fn unconfigured() -> Self {
         let mut config = Self { auth_enabled: false, limits_config: Limits::unconfigured(), ..Self::default() };
         config.common.replication_factor = 1;
@@ -119,12 +122,12 @@ impl Config {
         config
     }
 
-    /// Whether this process has no others to work with.
+    /// Whether this process is standalone, with no members to join.
     pub fn is_alone(&self) -> bool {
         self.memberlist.join_members.iter().all(String::is_empty)
     }
 
-    /// The roles this process plays, groups written out, each once.
+    /// The roles of this process, with groups expanded and duplicates removed.
     pub fn roles(&self) -> Vec<Role> {
         let named = |role: &Role| self.target.iter().any(|target| target.roles().contains(role));
         Role::ALL.into_iter().filter(named).collect()

@@ -1,12 +1,12 @@
-//! Settings that follow from others, and combinations that may surprise.
+//! Settings derived from other settings, and warnings about surprising combinations.
 
 use std::path::{Path, PathBuf};
 
 use crate::{Backend, Config, Problem, Role};
 
-/// Fills in what follows from other settings, unless it was set.
+/// Fills in the derived settings that were not set explicitly.
 pub(crate) fn derive(config: &mut Config, replicas_are_set: bool) {
-    // Alone, a process could never store a line on three.
+    // A standalone process could never store three replicas.
     if !replicas_are_set && config.is_alone() {
         config.common.replication_factor = 1;
     }
@@ -23,7 +23,7 @@ pub(crate) fn derive(config: &mut Config, replicas_are_set: bool) {
     }
 }
 
-/// The kind of store of which a bucket is named.
+/// The first backend whose bucket is set.
 pub(crate) fn bucket(config: &Config) -> Option<Backend> {
     let store = &config.storage_config;
     let named = [
@@ -34,7 +34,7 @@ pub(crate) fn bucket(config: &Config) -> Option<Backend> {
     named.into_iter().find(|(is_named, _)| *is_named).map(|(_, backend)| backend)
 }
 
-/// Settings that are allowed and yet may surprise.
+/// Warnings about settings that are valid but may be unintended.
 pub(crate) fn hints(config: &Config) -> Vec<Problem> {
     let mut hints = Vec::new();
     if config.is_alone() && config.common.replication_factor > 1 {

@@ -1,17 +1,18 @@
-//! The configuration as text: what `/config` and `-print-config-stderr` show. Secrets are masked by
-//! their type, and those within URLs and addresses here, whatever setting holds them.
+//! The effective configuration as YAML, for `/config` and `-print-config-stderr`.
+//!
+//! Secret settings are masked by their type. Passwords in URLs and addresses are masked here, in every setting.
 
 use skald_limits::mask_urls;
 use yaml_serde::{Mapping, Value};
 
 use crate::{Config, keys::schema};
 
-/// The whole of `config` as YAML.
+/// Formats all of `config` as YAML.
 pub fn as_yaml(config: &Config) -> String {
     text(schema::of(config))
 }
 
-/// What of `config` differs from the defaults, as YAML.
+/// Formats the settings of `config` that differ from the defaults as YAML.
 pub fn diff_yaml(config: &Config) -> String {
     match difference(&schema::of(config), &schema::of(&Config::default())) {
         Some(tree) => text(tree),
@@ -33,7 +34,7 @@ fn mask(tree: &mut Value) {
     }
 }
 
-/// `text` without the passwords of its URLs. `user:password@host:port`, as addresses may be written, is one, too.
+/// Masks the passwords of URLs in `text`, and of addresses of the form `user:password@host:port`.
 fn masked(text: &str) -> String {
     let bare = text.split_once('@').is_some_and(|(user, _)| user.contains(':') && !user.contains("://"));
     match bare && !text.contains([' ', '"']) {

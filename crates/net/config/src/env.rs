@@ -1,11 +1,10 @@
-//! `-config.expand-env`: variables of the environment inside the text of a configuration file.
+//! `-config.expand-env`: expansion of environment variables in the configuration file.
 //!
-//! Works on the text before it is parsed, so that a variable may hold a number or a list. What is not
-//! set becomes nothing, as in Loki.
+//! The text is expanded before parsing, so a variable may hold a number or a list. An unset variable expands to
+//! nothing, as in Loki.
 
-/// Replaces `${NAME}` and `${NAME:-default}` (also `${NAME:default}`) in `text`. A variable that is
-/// set but empty takes the default, too. `$` without a brace stays as it is, and so does `${1}`, which in a
-/// relabelling step is a group of a regular expression.
+/// Replaces `${NAME}` and `${NAME:-default}` (also `${NAME:default}`) in `text`. An empty variable also takes the
+/// default. `$` without a brace is kept, and so is `${1}`, which refers to a regex group in relabelling steps.
 ///
 /// # Errors
 /// The line number of a `${` that is never closed.

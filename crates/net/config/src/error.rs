@@ -1,20 +1,20 @@
-//! Every problem of a configuration at once, each with where it is.
+//! Configuration errors, which report all problems at once with their locations.
 
 use std::fmt;
 
 use skald_limits::mask_urls;
 
-/// One thing that is wrong, or worth a warning.
+/// One error or warning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Where: `config.yaml line 7`, `flag -target`, or empty when it concerns no single place.
+    /// The location, such as `config.yaml line 7` or `flag -target`. Empty if there is no single one.
     pub place: String,
-    /// What, naming the key.
+    /// The message, which names the key.
     pub text: String,
 }
 
 impl Problem {
-    /// `text` may quote a setting: the passwords of URLs are taken out.
+    /// Creates a problem. Passwords in URLs are masked, since `text` may quote a setting.
     pub fn new(place: impl Into<String>, text: impl Into<String>) -> Self {
         Self { place: place.into(), text: mask_urls(&text.into()).into_owned() }
     }
@@ -26,12 +26,12 @@ impl fmt::Display for Problem {
     }
 }
 
-/// A configuration that cannot be used. Prints one line per problem, each marked `CONFIG ERROR:`.
+/// An invalid configuration. Displays as one line per problem, each prefixed with `CONFIG ERROR:`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
-    /// What is wrong; at least one entry.
+    /// The errors. Never empty.
     pub problems: Vec<Problem>,
-    /// What else is worth a look, as far as it was found. Not part of the text.
+    /// The warnings found before loading stopped. `Display` omits them.
     pub warnings: Vec<Problem>,
 }
 

@@ -1,9 +1,9 @@
-//! From the name of a flag to the key that it sets.
+//! Maps flag names to the keys that they set.
 //!
-//! Most flags are the paths of their keys. Where Loki's are not, they mostly name another block, which [`BEGINNINGS`]
-//! and [`HOMES`] know; the rest stands in [`NAMED`].
+//! Most flags are the paths of their keys. Loki's other flags mostly differ only in the block, which [`BEGINNINGS`] and
+//! [`HOMES`] cover. The rest are listed in [`NAMED`].
 
-/// What flags begin with, words joined by underscores, and their keys in its place. The longest that leads to a key counts.
+/// Flag prefixes (with underscores) and the key prefixes that replace them. The longest one that yields a key wins.
 const BEGINNINGS: &[(&str, &str)] = &[
     ("auth.", ""),
     ("azure.", "storage_config.azure."),
@@ -176,7 +176,7 @@ const BEGINNINGS: &[(&str, &str)] = &[
     ("tsdb.shipper.index_gateway_client.grpc.", "storage_config.tsdb_shipper.index_gateway_client.grpc_client_config."),
 ];
 
-/// Blocks whose flags set keys of others, too.
+/// Flag prefixes, and the other blocks in which their keys may be.
 const HOMES: &[(&str, &[&str])] = &[
     ("distributor.", &["limits_config."]),
     ("experimental.querier.", &["limits_config."]),
@@ -188,7 +188,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("validation.", &["limits_config."]),
 ];
 
-/// Flags whose names say something else than their keys.
+/// Flags whose names do not follow from their keys.
 const NAMED: &[(&str, &str)] = &[
     ("auth.enabled", "auth_enabled"),
     ("common.storage.ring.heartbeat_timeout", "common.ring.heartbeat_timeout"),
@@ -260,7 +260,7 @@ const NAMED: &[(&str, &str)] = &[
     ("validation.reject_old_samples.max_age", "limits_config.reject_old_samples_max_age"),
 ];
 
-/// The path of the key that `flag` sets; `is_known` says whether there is such a key.
+/// The path of the key that `flag` sets. `is_known` tests whether a key exists.
 pub(crate) fn key_of(flag: &str, is_known: impl Fn(&[String]) -> bool) -> Vec<String> {
     let name = flag.trim_start_matches('.').replace('-', "_");
     if let Some((_, key)) = NAMED.iter().find(|(other, _)| *other == name) {

@@ -1,23 +1,23 @@
-//! The command line: Go's flags, which take one dash or two and `-name=value` or `-name value`.
+//! The command line, in the style of Go: one or two dashes, and `-name=value` or `-name value`.
 //!
-//! A few flags say what to do; every other flag is a setting by its path in the file, with dots between
-//! blocks and dashes or underscores between words, or by the name that Loki's flag has.
+//! A few flags select a command. Every other flag is a setting, named either as in Loki or by its path in the file,
+//! with dots between blocks and dashes or underscores between words.
 
 use crate::Problem;
 
-/// What the process is asked to do.
+/// The action selected on the command line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Command {
     /// Run the roles of `target`.
     #[default]
     Run,
-    /// Say whether the configuration is valid, and end.
+    /// Validate the configuration and exit.
     VerifyConfig,
-    /// Print the version, and end.
+    /// Print the version and exit.
     Version,
-    /// Print [`HELP`], and end.
+    /// Print [`HELP`] and exit.
     Help,
-    /// Print what `-target` accepts, and end.
+    /// Print the values of `-target` and exit.
     ListTargets,
 }
 
@@ -39,11 +39,11 @@ Flags take one dash or two; '-' and '_' in setting names are the same.
 Without -config.file: everything in one process, data below ./data, no tenants.
 ";
 
-/// The command line, taken apart.
+/// The parsed command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Flags {
     pub(crate) command: Command,
-    /// Candidates, the first that exists is read.
+    /// Candidate configuration files. The first one that exists is read.
     pub(crate) files: Vec<String>,
     pub(crate) expand_env: bool,
     pub(crate) print_config: bool,
@@ -53,15 +53,15 @@ pub(crate) struct Flags {
 /// A setting given as a flag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Setting {
-    /// The flag as it was written, without dashes.
+    /// The flag as written, without its leading dashes.
     pub(crate) flag: String,
     pub(crate) value: String,
 }
 
-/// Takes `args` (without the program's name) apart.
+/// Parses `args`, which exclude the program's name.
 ///
 /// # Errors
-/// Every argument that cannot be understood.
+/// One problem for each invalid argument.
 pub(crate) fn parse(args: impl IntoIterator<Item = String>) -> Result<Flags, Vec<Problem>> {
     let mut flags = Flags::default();
     let mut problems = Vec::new();
@@ -101,8 +101,8 @@ pub(crate) fn parse(args: impl IntoIterator<Item = String>) -> Result<Flags, Vec
             "config.expand-env" => flags.expand_env = switch(&inline),
             "print-config-stderr" | "log-config-reverse-order" => flags.print_config = switch(&inline),
             _ => {
-                // Like Go, a flag without a value is a switch; unlike Go the next argument is taken
-                // when it cannot be a flag, which is what people expect of `-target ingester`.
+                // As in Go, a flag without a value is a switch. Unlike in Go, the next argument becomes the value
+                // unless it looks like a flag, as people expect of `-target ingester`.
                 let value = inline.or_else(|| args.next_if(|next| !next.starts_with('-')));
                 if name == "config.file" {
                     match value {

@@ -1,4 +1,4 @@
-//! The limits as they are at this moment: read by every request, replaced by a reload.
+//! The current limits, read by every request and replaced on reload.
 
 use std::sync::Arc;
 
@@ -6,27 +6,27 @@ use arc_swap::ArcSwap;
 use skald_limits::{Limits, LimitsTable};
 use skald_model::TenantId;
 
-/// A shared, replaceable [`LimitsTable`]. Clones see the same table; a read takes no lock.
+/// A shared, replaceable [`LimitsTable`]. Clones see the same table, and reads take no lock.
 #[derive(Clone, Debug)]
 pub struct LimitsHandle(Arc<ArcSwap<LimitsTable>>);
 
 impl LimitsHandle {
-    /// A handle on `table`.
+    /// Creates a handle that holds `table`.
     pub fn new(table: LimitsTable) -> Self {
         Self(Arc::new(ArcSwap::from_pointee(table)))
     }
 
-    /// The limits of `tenant` now. Hold on to the result for the length of one request, not longer.
+    /// The current limits of `tenant`. Keep the result for one request at most.
     pub fn for_tenant(&self, tenant: &TenantId) -> Arc<Limits> {
         Arc::clone(self.0.load().for_tenant(tenant))
     }
 
-    /// The whole table now.
+    /// The current table.
     pub fn current(&self) -> Arc<LimitsTable> {
         self.0.load_full()
     }
 
-    /// Puts `table` in the place of the one before, for all clones at once.
+    /// Replaces the table for all clones atomically.
     pub fn replace(&self, table: LimitsTable) {
         self.0.store(Arc::new(table));
     }

@@ -1,11 +1,12 @@
-//! Which keys a file may hold. Four classes:
+//! Classification of the keys in a configuration file. There are four classes:
 //!
-//! - ours: whatever the serialised default configuration holds ([`schema`]);
-//! - Loki's under another path ([`aliases`], [`client_tls`]) or within a URL ([`s3_url`]), taken over as ours;
-//! - Loki's that mean nothing here ([`foreign`]): counted, warned of or refused, as much as that matters ([`ineffective`]);
-//! - the rest, refused with its line ([`locate`]) and the nearest known name ([`nearest`]).
+//! - Skald's settings: the keys of the serialized default configuration ([`schema`]).
+//! - Loki's keys that map to those, from another path ([`aliases`], [`client_tls`]) or from a URL ([`s3_url`]).
+//! - Loki's keys that have no effect here ([`foreign`]). Depending on their severity, they are counted, cause a warning
+//!   or are rejected ([`ineffective`]).
+//! - Unknown keys, which are rejected with their line ([`locate`]) and the nearest known name ([`nearest`]).
 //!
-//! [`walk`] goes through a parsed file and sorts every key into its class.
+//! [`walk`] traverses a parsed file and classifies every key.
 
 pub(crate) mod aliases;
 pub(crate) mod client_tls;

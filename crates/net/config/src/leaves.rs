@@ -1,4 +1,4 @@
-//! Settings that were found, put together: which counts where several say something, and which of them is wrong.
+//! Merges individual settings into a configuration: precedence, and the locations of invalid values.
 
 use serde::de::DeserializeOwned;
 use yaml_serde::Value;
@@ -9,14 +9,13 @@ use crate::{
     work,
 };
 
-/// `leaves` in the order in which they count: a setting's home wins over Loki's other name for it, wherever the two
-/// stand in the file.
+/// Sorts `leaves` by ascending precedence. A canonical name overrides an alias, regardless of their order in the file.
 pub(crate) fn in_order(leaves: Vec<Leaf>) -> Vec<Leaf> {
     let (renamed, direct): (Vec<Leaf>, Vec<Leaf>) = leaves.into_iter().partition(|leaf| leaf.renamed);
     renamed.into_iter().chain(direct).collect()
 }
 
-/// Adds what a flag says. As with Go's flags, a list grows when its flag comes again.
+/// Adds a flag's setting. As in Go, repeating the flag of a list appends to it.
 pub(crate) fn add(leaves: &mut Vec<Leaf>, leaf: Leaf) {
     let before = leaves.iter_mut().find(|other| other.path == leaf.path).map(|other| &mut other.value);
     match (before, &leaf.value) {
@@ -25,9 +24,10 @@ pub(crate) fn add(leaves: &mut Vec<Leaf>, leaf: Leaf) {
     }
 }
 
-/// The settings `base` with `leaves` put into them, later ones over earlier ones. Only when that fails they are tried
-/// one by one, so that a wrong type is reported with its place, and the others still hold. `None` leaves a problem
-/// behind.
+/// Applies `leaves` to `base` in order and deserializes the result.
+///
+/// If that fails, each leaf is tried alone, so that a wrong type is reported with its location and the other leaves
+/// still apply. Returns `None` only after adding a problem.
 pub(crate) fn with_leaves<T: DeserializeOwned>(
     base: &Value,
     leaves: Vec<Leaf>,
@@ -59,22 +59,23 @@ pub(crate) fn with_leaves<T: DeserializeOwned>(
     made(&good).map_err(|error| problems.push(Problem::new("", error.to_string()))).ok()
 }
 
-/// Where settings were set, for problems that show only once all of them are known.
+/// The locations of all settings, for problems that are found only after merging.
 #[derive(Default)]
 pub(crate) struct Places(Vec<(String, String)>);
 
 impl Places {
-    /// Those of `leaves`, which are in the order in which they count.
+    /// Records the locations of `leaves`, which are in ascending precedence.
     pub(crate) fn of(leaves: &[Leaf]) -> Self {
         Self(leaves.iter().map(|leaf| (leaf.path.join("."), leaf.place.clone())).collect())
     }
 
-    /// Adds the place of something that counts less than all others.
+    /// Adds a location with the lowest precedence.
     pub(crate) fn add(&mut self, path: &str, place: String) {
         self.0.insert(0, (path.to_owned(), place));
     }
 
-    /// Where the first setting was set that `text` names and that was set; else the last one near the first that it names.
+    /// The location of the first explicit setting that `text` names. Falls back to the last setting in the block
+    /// closest to the first name in `text`.
     pub(crate) fn of_text(&self, text: &str) -> Option<&str> {
         let is_part = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.');
         let named = || text.split(|c| !is_part(c)).map(|word| word.trim_matches('.')).filter(|word| !word.is_empty());
@@ -87,7 +88,7 @@ impl Places {
         named().find_map(|name| place(&|path| path == name)).or_else(|| below(first)).or_else(|| blocks.find_map(below))
     }
 
-    /// `problem`, with the place of the setting that it is about if it has none.
+    /// Fills in the location of `problem` from the setting that it names, if it has none.
     pub(crate) fn locate(&self, problem: Problem) -> Problem {
         match self.of_text(&problem.text) {
             Some(place) if problem.place.is_empty() => Problem { place: place.to_owned(), ..problem },

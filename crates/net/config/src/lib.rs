@@ -1,13 +1,14 @@
-//! One YAML file, a few flags and a file of per-tenant overrides become one checked [`Config`].
+//! Loads a validated [`Config`] from a YAML file and flags, and parses per-tenant overrides.
 //!
-//! - `blocks/`: one file per block of the YAML file; value, default and consequence beside each field.
-//! - [`Config::load`]: arguments in, configuration out, or every problem at once with its line.
-//! - `keys/`: the classes of key: ours, Loki's that mean nothing here (counted, warned of, or refused where ignoring them
-//!   would be dangerous), and unknown (refused, with the nearest known name).
-//! - [`LimitsHandle`]: the limits as they are now; [`overrides`] reads a new set from text.
+//! - `blocks/`: one module per block of the file. Each field documents its default and effect.
+//! - [`Config::load`]: turns arguments into a configuration, or reports all problems at once with their lines.
+//! - `keys/`: classifies keys as Skald's, Loki's without effect (counted, warned about, or rejected if ignoring them
+//!   is dangerous), or unknown (rejected, with the nearest known name).
+//! - `validate`, `derive`: checks across settings, and derived defaults.
+//! - [`LimitsHandle`]: the current limits. [`overrides`] parses a new set.
 //!
-//! Not here: watching files (the server kit reloads), opening sockets, or any default that depends on
-//! the machine. A setting is a value; what is built from it is built elsewhere.
+//! This crate watches no files (`skald-server` reloads them), opens no sockets, and has no machine-dependent defaults.
+//! Settings are plain values, and other crates build components from them.
 
 mod blocks;
 mod derive;

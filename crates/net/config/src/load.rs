@@ -1,4 +1,4 @@
-//! From the command line to a checked configuration: defaults, then the file, then flags.
+//! Loads a configuration from the command line. Flags override the file, which overrides the defaults.
 
 use std::{
     io,
@@ -22,48 +22,47 @@ use crate::{
     text::{first_existing, parse_yaml, read_file},
 };
 
-/// The outcome of loading.
+/// The result of loading.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Loaded {
-    /// What holds; complete, with every derived path filled in.
+    /// The effective configuration, with all derived paths filled in.
     pub config: Config,
-    /// What the process is asked to do.
+    /// The action selected on the command line.
     pub command: Command,
-    /// What is worth a look, such as keys of Loki's that another setting replaces: log each one once.
+    /// Warnings to log once each, such as Loki keys that another setting replaces.
     pub warnings: Vec<Problem>,
-    /// Keys of Loki's that have no effect and need none: their number is worth a line.
+    /// Loki keys that are safely ignored. Log only their count.
     pub harmless: Vec<Problem>,
-    /// The file that was read; `None` means the defaults for a start without one.
+    /// The file that was read. `None` means that the defaults for running without a file apply.
     pub file: Option<PathBuf>,
-    /// Whether the effective configuration is to be printed.
+    /// Whether to print the effective configuration.
     pub print_config: bool,
 }
 
-/// What file and flags say, before it is put together.
+/// The settings from the file and the flags, before merging.
 #[derive(Default)]
 struct Said {
     leaves: Vec<Leaf>,
     ineffective: Vec<Ineffective>,
     store: Choice,
-    /// Where it was chosen.
+    /// Location of the choice of store.
     store_place: Option<String>,
     problems: Vec<Problem>,
 }
 
 impl Config {
-    /// Reads the command line `args` (without the program's name) and the file it names, using the
-    /// process's environment.
+    /// Parses `args` (without the program's name) and the file that they name, using the process's environment.
     ///
     /// # Errors
-    /// Every problem of flags, file and their combination.
+    /// All problems in the flags, the file and their combination.
     pub fn load(args: impl IntoIterator<Item = String>) -> Result<Loaded, ConfigError> {
         Self::load_with(args, |name| std::env::var(name).ok(), read_file)
     }
 
-    /// [`Config::load`] with the environment and the file system as arguments.
+    /// Like [`Config::load`], with the environment and the file system passed in.
     ///
     /// # Errors
-    /// As [`Config::load`].
+    /// The same as for [`Config::load`].
     pub fn load_with(
         args: impl IntoIterator<Item = String>,
         lookup: impl Fn(&str) -> Option<String>,
@@ -73,7 +72,7 @@ impl Config {
         let (command, print_config) = (flags.command, flags.print_config);
         let file = first_existing(&flags.files, &read)?;
         let mut base = if file.is_some() { Self::default() } else { Self::unconfigured() };
-        // Such commands look at no configuration, so none may stop them.
+        // These commands do not use the configuration, so an invalid one must not block them.
         if matches!(command, Command::Version | Command::Help | Command::ListTargets) {
             let (warnings, harmless) = (Vec::new(), Vec::new());
             return Ok(Loaded { config: base, command, warnings, harmless, file: None, print_config });
@@ -142,7 +141,7 @@ impl Said {
                     continue;
                 }
             }
-            // Ours come first: some entries stand for the rest of a block.
+            // Check Skald's settings first, because some entries cover the rest of a block.
             if schema::node(tree, &path).is_none()
                 && let Some(entry) = foreign::find(&path)
             {
@@ -158,7 +157,7 @@ impl Said {
         self.leaves.extend(in_order(leaves));
     }
 
-    /// The configuration that all of it makes, and what is to be said of it.
+    /// Merges and validates the settings. Returns the configuration with its errors and warnings.
     fn settle(mut self, tree: &Value) -> (Option<Config>, Verdict) {
         client_tls::merge(&mut self.leaves, &mut self.problems);
         let is_set = |name: &str| self.leaves.iter().any(|leaf| leaf.path.join(".") == name);
@@ -175,7 +174,7 @@ impl Said {
             _ if backend_is_set => true,
             Choice::Kind(_) | Choice::Named(_) => true,
             Choice::Open => bucket(&config).is_some(),
-            // A bucket elsewhere may be a leftover as long as the settings of the missing store are there.
+            // While the unsupported store's settings exist, a bucket in another block may be a leftover.
             Choice::Missing(_) => false,
         };
         let has_foreign_store = self.ineffective.iter().any(|key| key.missed && key.entry.is_store());
@@ -204,14 +203,14 @@ impl Said {
     }
 }
 
-/// Whether `path` names a setting, or a key of Loki's that is accepted.
+/// Whether `path` names a setting or an accepted Loki key.
 fn is_known(tree: &Value, path: &[String]) -> bool {
     let (ours, _) = aliases::resolve(path);
     let is_setting = schema::node(tree, &ours).is_some_and(|node| !schema::is_block(&ours, node));
     is_setting || schema::is_entry(&ours) || foreign::find(&ours).is_some()
 }
 
-/// The value of a flag that means the setting `path`.
+/// Parses the value of a flag for the setting at `path`.
 fn flag_value(tree: &Value, written: &[String], path: &[String], value: &str) -> Result<Value, String> {
     let default = match schema::node(tree, path) {
         Some(node) if schema::is_block(path, node) => {
@@ -225,7 +224,7 @@ fn flag_value(tree: &Value, written: &[String], path: &[String], value: &str) ->
         Value::String(_) => Value::from(value),
         _ if value.is_empty() => Value::from(""),
         _ => match yaml_serde::from_str(value) {
-            // An address such as `[::1]:7946` begins like a list, and is none.
+            // An address such as `[::1]:7946` starts like a YAML list but is not one.
             Err(_) if default.is_sequence() && value.contains("]:") => Value::from(value),
             parsed => parsed.map_err(|error| error.to_string())?,
         },

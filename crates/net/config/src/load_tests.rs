@@ -1,4 +1,4 @@
-//! Loading as tables: command line and file in, effective settings or problems out.
+//! Table tests of loading: from flags and a file to effective settings or problems.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -192,7 +192,7 @@ fn warnings_stand_beside_problems() {
 
 #[test]
 fn every_problem_names_its_place() {
-    // (flags, file, what the message holds)
+    // (flags, file, parts of the message)
     let cases: &[(&str, &str, &[&str])] = &[
         ("", "ingestr: {}", &["c.yaml line 1: unknown key 'ingestr', did you mean 'ingester'?"]),
         (
@@ -286,7 +286,7 @@ fn first_existing_file_and_commands() {
     let loaded = load("-config.file=none.txt,b.yaml -verify-config", "target: ingester").unwrap();
     assert_eq!((loaded.file.as_deref(), loaded.command), (Some(Path::new("b.yaml")), Command::VerifyConfig));
     assert_eq!(loaded.config.roles(), [Role::Ingester]);
-    // A broken file does not keep anybody from reading the help.
+    // An invalid file does not block the help.
     assert_eq!(load("-config.file=b.yaml -help", "[").unwrap().command, Command::Help);
 }
 
@@ -346,7 +346,7 @@ fn no_setting_shows_the_password_of_a_url() {
     ] {
         assert!(holders.contains(path), "{path}: {holders:?}");
     }
-    // Nor does a text about one that is wrong.
+    // Error messages mask passwords too.
     for file in [
         "ruler: {alertmanager_url: 'ftp://user:hunter2@host'}",
         "ruler: {alertmanager_url: 'http://user:hun ter2@host'}",
@@ -357,7 +357,7 @@ fn no_setting_shows_the_password_of_a_url() {
     }
 }
 
-/// Few: every setting is documented, tested and kept for ever.
+/// Settings are kept few, because each must be documented, tested and supported forever.
 const SETTINGS_MAX: usize = 183;
 
 #[test]

@@ -1,4 +1,4 @@
-//! The overrides file: limits of tenants that differ from `limits_config`.
+//! The overrides file: per-tenant limits that differ from `limits_config`.
 //!
 //! ```yaml
 //! overrides:
@@ -6,8 +6,8 @@
 //!     ingestion_rate_mb: 20
 //! ```
 //!
-//! A tenant starts from `limits_config` and changes the keys it lists; lists are replaced whole.
-//! Unknown keys are errors, Loki's that mean nothing here are warnings, as in the configuration file.
+//! A tenant inherits `limits_config` and overrides the keys that it lists. Lists are replaced as a whole. As in the
+//! configuration file, unknown keys are errors and Loki's keys without effect are warnings.
 
 use std::collections::HashSet;
 
@@ -27,19 +27,19 @@ use crate::{
     validate::limits_problems,
 };
 
-/// The block of the configuration file whose keys a tenant may have.
+/// The configuration block whose keys a tenant may override.
 const LIMITS: &str = "limits_config";
 
-/// Loki's blocks of this file that mean nothing here.
+/// Loki's blocks in this file that have no effect here.
 const FOREIGN: [(&str, &str); 2] = [
     ("configs", "operational settings per tenant are not part of this version"),
     ("multi_kv_config", "the ring travels by gossip only"),
 ];
 
-/// Reads the overrides in `text`, which came from `file` (for messages), on top of `base`.
+/// Parses the overrides in `text` and applies them to `base`. `file` is used in messages.
 ///
 /// # Errors
-/// Every problem of the file; the caller keeps the table it has.
+/// All problems in the file. The caller should keep its current table.
 pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<Problem>), ConfigError> {
     let tree = schema::of(&Config { limits_config: base.clone(), ..Config::default() });
     let base_limits = schema::node(&tree, &[LIMITS.to_owned()]).expect("a block of the configuration");
@@ -87,7 +87,7 @@ pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<
             let own = (sets("ruler_alertmanager_config"), sets("ruler_remote_write_config"));
             let places = Places::of(&leaves);
             let Some(mut limits) = with_leaves::<Limits>(base_limits, leaves, &mut walk.problems) else { continue };
-            // Secrets are masked in the merged tree, so those that are not the tenant's own are taken from the base.
+            // Secrets are masked in the merged tree, so inherited ones are copied from the base.
             if !own.0 {
                 limits.ruler_alertmanager_config.clone_from(&base.ruler_alertmanager_config);
             }
@@ -101,7 +101,7 @@ pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<
             tenants.push((tenant, limits));
         }
     }
-    // No limit depends on what else a process is.
+    // Limits do not depend on the process's store or roles.
     let verdict = judge(&walk.ineffective, Situation { has_store: true, is_complete: true, ..Situation::default() });
     warnings.splice(0..0, verdict.warnings);
     walk.problems.extend(verdict.problems);
@@ -112,7 +112,7 @@ pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<
     }
 }
 
-/// The entries of a block; an empty block has none.
+/// The entries of a block, which may be empty.
 fn entries(value: Value, file: &str) -> Result<Vec<(String, Value)>, ConfigError> {
     let mapping = match value {
         Value::Null => return Ok(Vec::new()),
@@ -153,7 +153,7 @@ mod tests {
         );
     }
 
-    /// Reads `tenants` tenants with four settings each; the steps that took.
+    /// Parses `tenants` tenants with the given settings and returns the number of steps taken.
     fn steps(tenants: usize, settings: &str) -> usize {
         let mut text = "overrides:\n".to_owned();
         for tenant in 0..tenants {

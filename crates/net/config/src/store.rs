@@ -1,41 +1,41 @@
-//! Which store a file of Loki's chooses: the one that its newest schema period names. Nothing else of `schema_config` means
-//! anything here.
+//! The object store that a Loki configuration selects in its newest schema period. The rest of `schema_config` is
+//! ignored.
 
 use yaml_serde::Value;
 
 use crate::Backend;
 
-/// What the newest schema period says of the store.
+/// The store named by the newest schema period.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) enum Choice {
-    /// There is no `schema_config`, or it names none.
+    /// There is no `schema_config`, or it names no store.
     #[default]
     Open,
-    /// One of the stores there are.
+    /// A supported backend.
     Kind(Backend),
-    /// One of several of a kind, by its name.
+    /// An entry of `named_stores`.
     Named(NamedStore),
-    /// A store that is not there.
+    /// An unsupported store.
     Missing(String),
 }
 
-/// A store of `named_stores`, Loki's way to have several of a kind.
+/// An entry of `named_stores`, which lets Loki have several stores of one backend.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NamedStore {
     kind: &'static str,
     backend: Backend,
-    /// Where its settings stand in the file.
+    /// Path of its settings in the file.
     pub(crate) written: Vec<String>,
 }
 
 impl NamedStore {
-    /// The block whose keys it has.
+    /// Path of the block whose keys it has.
     pub(crate) fn home(&self) -> Vec<String> {
         path(&["storage_config", self.kind])
     }
 }
 
-/// Loki's names of the kinds there are, with the names of our blocks.
+/// Loki's names of the supported backends, with the names of our blocks.
 const KINDS: [(&str, &str, Backend); 5] = [
     ("s3", "s3", Backend::S3),
     ("aws", "s3", Backend::S3),
@@ -44,11 +44,11 @@ const KINDS: [(&str, &str, Backend); 5] = [
     ("filesystem", "filesystem", Backend::Filesystem),
 ];
 
-/// Where stores with names stand.
+/// The blocks that contain named stores.
 const NAMED: [&[&str]; 2] = [&["storage_config", "named_stores"], &["storage_config", "object_store", "named_stores"]];
 
 impl Choice {
-    /// What `file` chooses.
+    /// Finds the store that `file` selects.
     pub(crate) fn of(file: &Value) -> Self {
         let periods = at(file, &["schema_config", "configs"]).and_then(Value::as_sequence);
         let newest = periods.and_then(|periods| periods.last());
@@ -69,7 +69,7 @@ impl Choice {
         }
     }
 
-    /// The kind of the store, if it is there.
+    /// The store's backend, if it is supported.
     pub(crate) fn backend(&self) -> Option<Backend> {
         match self {
             Self::Kind(backend) | Self::Named(NamedStore { backend, .. }) => Some(*backend),
@@ -77,7 +77,7 @@ impl Choice {
         }
     }
 
-    /// The store, if it was chosen by a name of its own.
+    /// The store, if it is a named one.
     pub(crate) fn named(&self) -> Option<NamedStore> {
         match self {
             Self::Named(store) => Some(store.clone()),

@@ -1,4 +1,4 @@
-//! The file as text, and the tree in it.
+//! Reading the configuration file and parsing it as YAML.
 
 use std::{
     fs, io,
@@ -9,12 +9,12 @@ use yaml_serde::Value;
 
 use crate::{ConfigError, keys::locate::Lines};
 
-/// Reads a file, as [`crate::Config::load_with`] may be told to.
+/// Reads from the real file system, for [`crate::Config::load_with`].
 pub(crate) fn read_file(path: &Path) -> io::Result<String> {
     fs::read_to_string(path)
 }
 
-/// The first of `files` that exists, with its text; `None` when no file was asked for.
+/// The path and content of the first of `files` that exists. `None` if `files` is empty.
 pub(crate) fn first_existing(
     files: &[String],
     read: impl Fn(&Path) -> io::Result<String>,
@@ -32,7 +32,7 @@ pub(crate) fn first_existing(
     }
 }
 
-/// `text` as a tree, anchors and merge keys resolved.
+/// Parses `text`, resolving anchors and merge keys.
 pub(crate) fn parse_yaml(file: &str, text: &str) -> Result<Value, ConfigError> {
     let parsed = yaml_serde::from_str::<Value>(text).and_then(|mut value| {
         value.apply_merge()?;
@@ -53,7 +53,7 @@ pub(crate) fn parse_yaml(file: &str, text: &str) -> Result<Value, ConfigError> {
     })
 }
 
-/// The key that the parser's `reason` is about, if it found it twice.
+/// The key in the parser's error message, if the error is a duplicate key.
 fn key_that_stands_twice(reason: &str) -> Option<&str> {
     let (_, key) = reason.split_once("duplicate entry with key ")?;
     match key.strip_prefix('"') {

@@ -1,4 +1,4 @@
-//! The settings of TLS, under our names and under Loki's.
+//! Tests of the TLS settings, under Skald's names and Loki's.
 
 use crate::{ClientAuthType, ClusterTlsConfig, Loaded, as_yaml, load_tests::load};
 

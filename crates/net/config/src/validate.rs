@@ -1,25 +1,24 @@
-//! Contradictions between settings, all of them at once.
+//! Validation across settings. All problems are reported at once.
 
 use skald_limits::Limits;
 use skald_retention::Retention;
 
 use crate::{Backend, Config, Problem, Role};
 
-/// Above this a memtable's object would no longer fit one conditional PUT of at most 128 MB, even if
-/// its rows hardly compress.
+/// A larger memtable with incompressible rows would not fit in one conditional PUT, which is limited to 128 MB.
 const MEMTABLE_BYTES_MAX: u64 = 128 << 20;
 
-/// Below this every few pushes would become an object of their own.
+/// A smaller memtable would produce an object every few pushes.
 const MEMTABLE_BYTES_MIN: u64 = 64 << 10;
 
-/// Below this a process with all roles has no room for a full memtable and a push beside it.
+/// With less memory, a process with all roles cannot hold a full memtable and a push.
 const MEMORY_BYTES_MIN: u64 = 128 << 20;
 
-/// What one message between two services can hold (`MESSAGE_BYTES_MAX` of `skald-wire`): a push is sent on whole.
+/// Size limit of a message between services (`MESSAGE_BYTES_MAX` in `skald-wire`). A push is forwarded as one message.
 const PUSH_BYTES_MAX: u64 = 128 << 20;
 
 impl Config {
-    /// Every contradiction; empty when the configuration can be used.
+    /// Returns all problems. The configuration is valid if there are none.
     pub fn validate(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
         let mut check = |ok: bool, text: &str| {
@@ -106,7 +105,7 @@ impl Config {
     }
 }
 
-/// Every contradiction within a set of limits, as sentences that begin with the key.
+/// All problems in a set of limits. Each message starts with the key.
 pub(crate) fn limits_problems(limits: &Limits) -> Vec<String> {
     let mut problems = limits.problems();
     problems.extend(Retention::new(limits).err().map(|error| error.to_string()));
@@ -147,13 +146,13 @@ impl Config {
     }
 }
 
-/// Whether `url` has a scheme of the web and a host.
+/// Whether `url` has an HTTP or HTTPS scheme and a host.
 pub(crate) fn is_url(url: &str) -> bool {
     let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
     rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && rest.bytes().all(|b| b.is_ascii_graphic()))
 }
 
-/// Whether `url` is empty or the beginning of an HTTP URL to which a path and a query can be added.
+/// Whether `url` is empty, or an HTTP URL to which a path and a query can be appended.
 fn is_proxy_url(url: &str) -> bool {
     let host = url
         .strip_prefix("http://")

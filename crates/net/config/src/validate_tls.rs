@@ -1,4 +1,4 @@
-//! Contradictions and gaps in the settings of TLS. None may leave a port open that its owner believes closed.
+//! Validation of the TLS settings. No mistake may leave a port open that the operator believes to be protected.
 
 use std::{net::IpAddr, path::Path};
 
@@ -12,7 +12,7 @@ fn is_set(path: &Path) -> bool {
 }
 
 impl Config {
-    /// True if a port or a call of this process uses TLS.
+    /// Whether any port or outgoing call of this process uses TLS.
     pub fn has_tls(&self) -> bool {
         self.cluster_tls.enabled || self.server.http_tls_config.has_cert() || self.server.grpc_tls_config.has_cert()
     }
@@ -51,7 +51,7 @@ impl Config {
         );
     }
 
-    /// Sentences about what stays open although something else is closed.
+    /// Warnings about access that stays open although other access is protected.
     pub(crate) fn tls_hints(&self) -> Vec<&'static str> {
         let (server, is_closed) = (&self.server, self.cluster_tls.enabled);
         let (grpc, has_keys) = (&server.grpc_tls_config, is_set(&self.memberlist.keys_file));

@@ -1,5 +1,5 @@
-//! Files and flags as people have them for Loki: which are taken as they are, and which are refused because ignoring a key
-//! would lose lines, keep them too long, or let others in.
+//! Tests with real-world Loki files and flags. They are accepted unchanged, unless ignoring a key would lose lines,
+//! keep them too long or allow unauthorized access.
 
 use yaml_serde::Value;
 
@@ -12,9 +12,9 @@ fn setting(flags: &str, file: &str, path: &str) -> Value {
     schema::node(&schema::of(&loaded.config), &keys).unwrap_or_else(|| panic!("{path}")).clone()
 }
 
-/// One process on one machine, in the manners of several years.
+/// Single-process configurations in the styles of several Loki versions.
 const SINGLE: [&str; 4] = [
-    // As packages install it.
+    // As installed by packages.
     "
 auth_enabled: false
 server: {http_listen_port: 3100, grpc_listen_port: 9096, log_level: debug, grpc_server_max_concurrent_streams: 1000}
@@ -33,7 +33,7 @@ pattern_ingester: {enabled: true, metric_aggregation: {loki_address: 'localhost:
 ruler: {alertmanager_url: 'http://localhost:9093', alertmanager_client: {tls_ca_path: '', tls_server_name: am, basic_auth_username: }, remote_write: {client: }}
 frontend: {encoding: protobuf}
 ",
-    // With a worker that names its frontend, which is this process.
+    // With a worker whose frontend is this same process.
     "
 auth_enabled: false
 server: {http_listen_port: 3100}
@@ -57,7 +57,7 @@ limits_config: {reject_old_samples: true, reject_old_samples_max_age: 168h}
 chunk_store_config: {max_look_back_period: 0s}
 table_manager: {retention_deletes_enabled: false, retention_period: 0s}
 ",
-    // With what a tool writes out that knows every key.
+    // As written by a tool that emits every key.
     "
 lbac: {enabled: false}
 server:
@@ -73,7 +73,7 @@ storage_config:
   object_prefix: ''
 schema_config: {configs: [{from: 2024-01-01, store: tsdb, object_store: filesystem}]}
 ",
-    // On a bucket, as a chart renders it.
+    // With a bucket, as rendered by a Helm chart.
     "
 auth_enabled: true
 common:
@@ -104,7 +104,7 @@ fn files_for_one_process_start() {
         let loaded = load("-config.file=c.yaml", file).unwrap_or_else(|error| panic!("{file}\n{error}"));
         assert!(!loaded.harmless.is_empty(), "{file}");
         let warnings: Vec<String> = loaded.warnings.iter().map(ToString::to_string).collect();
-        // The rules of that file lay in a bucket of their own.
+        // That file stored its rules in a separate bucket.
         assert!(warnings.iter().all(|warning| warning.contains("ruler.storage.s3")), "{file}\n{warnings:?}");
         assert_eq!(loaded.config.roles(), Role::ALL);
     }
@@ -117,7 +117,7 @@ fn keys_that_matter_and_cannot_be_honoured_are_refused() {
         format!("schema_config:\n  configs: [{{object_store: {name}}}]\nstorage_config:\n  {block}")
     };
     for (flags, file, expect) in [
-        // Which processes find each other.
+        // Cluster membership.
         ("", "common:\n  ring: {kvstore: {store: consul}}".to_owned(), "line 2: common.ring.kvstore.store cannot"),
         (
             "",
@@ -132,7 +132,7 @@ fn keys_that_matter_and_cannot_be_honoured_are_refused() {
             "common: {ring: {kvstore: {store: inmemory}}}\nfrontend:\n  downstream_url: http://querier:3100".to_owned(),
             "line 3: frontend.downstream_url cannot be honoured",
         ),
-        // Where data goes.
+        // Location of the data.
         ("", store("cos", "cos: {bucketnames: b}"), "line 4: storage_config.cos cannot be honoured"),
         ("", store("swift", "swift: {container_name: c}"), "storage_config.swift cannot"),
         ("", store("alibabacloud", "filesystem: {}"), "line 2: schema_config: there is no object_store 'alibabacloud'"),
@@ -141,7 +141,7 @@ fn keys_that_matter_and_cannot_be_honoured_are_refused() {
         ("", "storage_config: {object_store: {bos: {bucket: b}}}".to_owned(), "storage_config.object_store.bos cannot"),
         ("-swift.container-name=c", String::new(), "flag -swift.container-name: "),
         ("", "storage_config: {object_prefix: loki/}".to_owned(), "storage_config.object_prefix cannot"),
-        // Who may enter, and who may listen.
+        // Access control and encryption.
         ("", "server: {http_tls_config: {cert_file: /c}}".to_owned(), "must be set together"),
         ("", "server: {grpc_tls_config: {client_auth_type: RequireAndVerifyClientCert}}".to_owned(), "grpc_tls_config"),
         ("-server.http-tls-cert-path=/c", String::new(), "flag -server.http-tls-cert-path: "),
@@ -171,7 +171,7 @@ fn the_same_keys_are_harmless_where_nothing_comes_of_them() {
             "",
             "storage_config: {cos: {bucketnames: b}, aws: {bucketnames: b}}\nschema_config: {configs: [{object_store: aws}]}",
         ),
-        // The block was written anew, the schema was not.
+        // The storage block was updated, but the schema was not.
         ("", "storage_config: {aws: {bucketnames: b}}\nschema_config: {configs: [{object_store: bos}]}"),
     ] {
         let loaded =
@@ -245,7 +245,7 @@ fn lokis_flags_mean_their_keys() {
     ] {
         load(&format!("-config.file=c.yaml {flag}"), "").unwrap_or_else(|error| panic!("{flag}: {error}"));
     }
-    // Whole blocks that are accepted must not take in what nobody knows.
+    // Accepting whole blocks must not hide unknown keys.
     for flag in ["-querier.max-concurrnt=1", "-ingester.lifecycler.addres=a", "-store.retentoin=1d", "-limits.x=1"] {
         assert!(load(&format!("-config.file=c.yaml {flag}"), "").unwrap_err().contains("unknown key"), "{flag}");
     }

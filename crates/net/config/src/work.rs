@@ -1,4 +1,4 @@
-//! Steps of reading a configuration, counted in tests: they may grow with the text, and no faster.
+//! A step counter with which tests check that loading takes linear time.
 
 #[cfg(test)]
 use std::cell::Cell;
@@ -8,7 +8,7 @@ thread_local! {
     static STEPS: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Adds `steps`: lines looked at, keys looked up, settings made of a tree.
+/// Counts `steps`, such as lines scanned, keys looked up or trees deserialized.
 #[inline]
 pub(crate) fn count(steps: usize) {
     #[cfg(test)]
@@ -17,7 +17,7 @@ pub(crate) fn count(steps: usize) {
     let _ = steps;
 }
 
-/// The steps that `run` takes on this thread.
+/// The number of steps that `run` takes on this thread.
 #[cfg(test)]
 pub(crate) fn of(run: impl FnOnce()) -> usize {
     let before = STEPS.get();

@@ -1,15 +1,15 @@
-//! `auth`: the users who may use the HTTP port.
+//! `auth`: users of the HTTP port.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// Users and their rights. Without a file or an issuer nobody must log in.
+/// Users and their rights. Without a users file or a JWT issuer, no login is required.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AuthConfig {
-    /// Default empty. Users with hashed passwords or tokens, their tenants, rights and selectors. A changed file takes
-    /// effect within seconds; a broken one changes nothing.
+    /// Default empty. File of users with their hashed passwords or tokens, tenants, rights and selectors. Changes take
+    /// effect within seconds. An invalid file leaves the previous users in place.
     pub users_file: PathBuf,
     /// Tokens of an identity provider.
     pub jwt: JwtConfig,
@@ -19,22 +19,23 @@ pub struct AuthConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct JwtConfig {
-    /// Default empty: no such tokens are accepted. The value of their claim `iss`.
+    /// Default empty. Required value of the `iss` claim. If empty, JWTs are not accepted.
     pub issuer: String,
-    /// Default empty. A value that their claim `aud` must have; needed with an issuer.
+    /// Default empty. A value that the `aud` claim must contain. Required if `issuer` is set.
     pub audience: String,
-    /// Default empty. The provider's public keys as a JSON Web Key Set; read again when it changes.
+    /// Default empty. File with the provider's public keys as a JSON Web Key Set. Reloaded when it changes.
     pub jwks_file: PathBuf,
-    /// Default empty. Instead of the file: the provider's `jwks_uri`. It is fetched every five minutes, and when a token
-    /// names a new key.
+    /// Default empty. The provider's `jwks_uri`, as an alternative to `jwks_file`. It is fetched every five minutes,
+    /// and when a token names an unknown key.
     pub jwks_url: String,
-    /// Default `sub`. The claim with the user's name. Dots in the name of a claim lead into objects.
+    /// Default `sub`. Claim with the user's name. In claim names, dots select nested fields.
     pub name_claim: String,
-    /// Default `tenants`. The claim with the user's tenants: a list, or a text with blanks between them.
+    /// Default `tenants`. Claim with the user's tenants, as a list or a space-separated string.
     pub tenants_claim: String,
-    /// Default `rights`. The claim with the user's rights, each also as `skald:query`; other values are ignored.
+    /// Default `rights`. Claim with the user's rights. Each may have a prefix, as in `skald:query`. Other values are
+    /// ignored.
     pub rights_claim: String,
-    /// Default `selectors`. The claim with an object of selectors by tenant; without it the user sees all streams.
+    /// Default `selectors`. Claim with an object that maps tenants to selectors. Without it, the user sees all streams.
     pub selectors_claim: String,
 }
 
@@ -54,7 +55,7 @@ impl Default for JwtConfig {
 }
 
 impl AuthConfig {
-    /// True when requests must come from a user.
+    /// Whether requests must be authenticated.
     pub fn has_users(&self) -> bool {
         !self.users_file.as_os_str().is_empty() || !self.jwt.issuer.is_empty()
     }
@@ -62,7 +63,7 @@ impl AuthConfig {
     pub(crate) fn validate(&self, check: &mut impl FnMut(bool, &str)) {
         let jwt = &self.jwt;
         if jwt.issuer.is_empty() {
-            // Otherwise the port would stay open while its operator believes it closed.
+            // Otherwise the port would stay open while the operator believes that it is protected.
             return check(
                 *jwt == JwtConfig::default(),
                 "auth.jwt.issuer must be set for the rest of auth.jwt to be used",

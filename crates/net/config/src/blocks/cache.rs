@@ -1,4 +1,4 @@
-//! `cache`: stored bytes and results, kept near: in memory, on the local disk, in Redis.
+//! `cache`: caches for stored data and query results, in memory, on the local disk and in Redis.
 
 use std::path::PathBuf;
 
@@ -7,15 +7,15 @@ use skald_limits::ByteSize;
 
 use crate::Secret;
 
-/// Tiers from near to far; each is asked only when the one before has nothing.
+/// The cache tiers, fastest first. A tier is consulted only if the previous one misses.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CacheConfig {
-    /// Default `64MB` for all kinds together. `0`: no memory tier.
+    /// Default `64MB`. Size of the memory tier, for all kinds of entries together. `0` disables it.
     pub memory_size: ByteSize,
-    /// Survives restarts.
+    /// The disk tier, which survives restarts.
     pub disk: DiskCacheConfig,
-    /// Shared between processes.
+    /// The Redis tier, which processes share.
     pub redis: RedisConfig,
 }
 
@@ -25,13 +25,13 @@ impl Default for CacheConfig {
     }
 }
 
-/// Files on the local disk.
+/// The cache on the local disk.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DiskCacheConfig {
-    /// Default empty: no disk tier. Each process needs a directory of its own.
+    /// Default empty. Directory of the disk tier. Each process needs its own. If empty, there is no disk tier.
     pub directory: String,
-    /// Default `10GB`. Larger: fewer requests to Redis and the bucket.
+    /// Default `10GB`. Size of the disk tier. A larger one saves requests to Redis and the bucket.
     pub size: ByteSize,
 }
 
@@ -41,23 +41,23 @@ impl Default for DiskCacheConfig {
     }
 }
 
-/// Redis. A dead Redis costs hits, never errors.
+/// The cache in Redis. An outage of Redis causes misses, never errors.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RedisConfig {
-    /// Default none: no Redis tier. `host:port` of one server, of some nodes of a cluster or of its
-    /// configuration endpoint, or of Sentinels when `master_name` is set.
+    /// Default none. `host:port` of one server, of some nodes of a cluster, of a cluster's configuration endpoint, or
+    /// of the Sentinels if `master_name` is set. If unset, there is no Redis tier.
     pub endpoint: Vec<String>,
-    /// Default empty. The name under which Sentinels know the master.
+    /// Default empty. Name of the master in Sentinel.
     pub master_name: String,
-    /// Default empty.
+    /// Default empty. User name for the Redis servers.
     pub username: String,
-    /// Default empty.
+    /// Default empty. Password for the Redis servers.
     pub password: Secret,
-    /// Default empty. Sentinels have a password of their own; that of the servers is not shown to them.
+    /// Default empty. Password for the Sentinels. They are never sent the servers' password.
     pub sentinel_password: Secret,
-    /// Default `false`. Holds for Sentinels and for the master that they name, too.
+    /// Default `false`. Connects with TLS, also to the Sentinels and to the master that they name.
     pub tls_enabled: bool,
-    /// Default empty: the system's authorities vouch for certificates. Else those of this file do.
+    /// Default empty. File with the trusted CA certificates. If empty, the system's are used.
     pub tls_ca_path: PathBuf,
 }

@@ -1,32 +1,33 @@
-//! `common`: what several components share, the ring among it.
+//! `common`: settings shared by several components, including the ring.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use skald_limits::{ByteSize, Period};
 
-/// What several components share. `common.storage` is `storage_config` under Loki's other name.
+/// Settings shared by several components. Loki's `common.storage` is an alias of `storage_config`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CommonConfig {
-    /// Default `data`. The directory below which everything is kept that has no path of its own:
-    /// the write-ahead log in `wal`, the filesystem object store in `objects`.
+    /// Default `data`. Base directory for all data without a configured path: the write-ahead log in `wal`, and the
+    /// filesystem object store in `objects`.
     pub path_prefix: PathBuf,
-    /// Default `3`, but `1` where `memberlist.join_members` names nobody or there is no configuration file. Ingesters
-    /// that hold each line: 1, 3 or 5. 3 survives the loss of one, 5 of two.
+    /// Default `3`. Number of ingesters that store each line: 1, 3 or 5. With 3, one ingester may be lost, and with 5,
+    /// two. The default is `1` if `memberlist.join_members` is empty or there is no configuration file.
     pub replication_factor: u32,
-    /// Default `0`: what the container or the machine allows. Memory that the process may use, at least `128MB`. Where
-    /// it runs short, pushes wait and the largest query ends.
+    /// Default `0`. Memory that the process may use, at least `128MB`. `0` uses the limit of the container or machine.
+    /// When memory runs short, pushes wait and the largest query is cancelled.
     pub memory_limit: ByteSize,
-    /// Default empty: found from the network. The address under which others reach this process, by gRPC and gossip.
+    /// Default empty. Address advertised to other processes for gRPC and gossip. If empty, it is detected from the
+    /// network interfaces.
     pub instance_addr: String,
-    /// Default none. Interfaces whose address others are told, the first that has one; without them it is the interface
-    /// by which `memberlist.join_members` are reached, or the outside.
+    /// Default none. Interfaces to take the advertised address from. The first one with an address is used. If unset,
+    /// the interface with the route to `memberlist.join_members` is used, or the one with the default route.
     pub instance_interface_names: Vec<String>,
-    /// Default `false`. On: others are told an address of IPv6 where the interface has one, and ports listen there, too.
-    /// Machines that have no other addresses need no setting.
+    /// Default `false`. Advertises an IPv6 address if the interface has one, and listens on IPv6 too. Machines with
+    /// only IPv6 addresses do not need this setting.
     pub instance_enable_ipv6: bool,
-    /// The one ring all components share.
+    /// The single ring that all components share.
     pub ring: RingConfig,
 }
 
@@ -48,12 +49,13 @@ impl Default for CommonConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RingConfig {
-    /// Default empty: the name of the machine. Must differ between processes and stay the same over restarts.
+    /// Default empty. Name of this instance in the ring. It must be unique and stable across restarts. If empty, the
+    /// host name is used.
     pub instance_id: String,
-    /// Default `1m`. After this long without a heartbeat a member counts as failed; there are twelve within it.
-    /// Shorter: failures are seen sooner, more gossip.
+    /// Default `1m`. Time without a heartbeat after which a member counts as failed. Twelve heartbeats are sent per
+    /// timeout. A shorter timeout detects failures sooner but causes more gossip.
     pub heartbeat_timeout: Period,
-    /// Default `false`. On: the replicas of a stream lie in different availability zones.
+    /// Default `false`. Places the replicas of a stream in different availability zones.
     pub zone_awareness_enabled: bool,
 }
 

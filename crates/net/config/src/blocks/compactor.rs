@@ -1,25 +1,24 @@
-//! `compactor`: folding, merging and forgetting of what is stored.
+//! `compactor`: folding, merging and expiry of stored data.
 
 use serde::{Deserialize, Serialize};
 use skald_limits::Period;
 
-/// Folding, merging and forgetting of what is stored.
+/// Folding, merging and expiry of stored data.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CompactorConfig {
-    /// Default `1m`. How often the log is looked at for something to fold. Longer: fewer objects
-    /// written, replicas' copies stay longer.
+    /// Default `1m`. Interval between checks for flushed objects to fold. A longer interval writes fewer objects, but
+    /// keeps the replicas' duplicates longer.
     pub compaction_interval: Period,
-    /// Default `false`: everything is kept. On: `retention_period` and `retention_stream` of each tenant's
-    /// limits take effect, and lines can be deleted by request. Queriers need to be told, too: they hide
-    /// lines from the instant on at which they expire.
+    /// Default `false`. Enables each tenant's `retention_period` and `retention_stream`, and delete requests. If off,
+    /// everything is kept. Set it on queriers too, since they hide lines as soon as these expire.
     pub retention_enabled: bool,
-    /// Default `24h`. For so long a delete request can be taken back; then its lines are removed. Queries
-    /// hide them at once.
+    /// Default `24h`. Time during which a delete request can be cancelled. Its lines are removed afterwards, but
+    /// queries hide them immediately.
     pub delete_request_cancel_period: Period,
-    /// Default `true`. Lines of JSON, `logfmt` and the like are stored as columns of their fields, which take a third less,
-    /// and queries that look at few fields read only these. Switch it off while processes run, or may come back, that are
-    /// too old to know this setting: they cannot read columns.
+    /// Default `true`. Stores JSON, `logfmt` and similar lines as one column per field. This takes a third less space,
+    /// and queries read only the fields that they use. Turn it off while versions that predate this setting are running
+    /// or may be rolled back to, because they cannot read columns.
     pub field_columns: bool,
 }
 

@@ -1,28 +1,28 @@
-//! `frontend` and `query_range`: the read path before the queriers.
+//! `frontend` and `query_range`: the read path in front of the queriers.
 
 use serde::{Deserialize, Serialize};
 use skald_limits::Period;
 
-/// The API of the read path.
+/// The query API.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FrontendConfig {
-    /// Default `0s`: none. Queries that take longer are logged as slow.
+    /// Default `0s`. Queries that take longer are logged as slow. `0s` logs none.
     pub log_queries_longer_than: Period,
-    /// Default empty: live tail is refused by frontends without a querier in their process.
-    /// `http://host:port` or `https://host:port` of the queriers (a name for all of them, or one), to which frontends pass
-    /// live tails on; a path there, such as the queriers' `server.http_path_prefix`, goes first.
+    /// Default empty. URL to which frontends forward live tails: `http://host:port` or `https://host:port` of one
+    /// querier, or of a name for all of them. A path in it, such as the queriers' `server.http_path_prefix`, is
+    /// prepended to the request's path. If empty, a frontend without a querier in its process rejects live tails.
     pub tail_proxy_url: String,
 }
 
-/// Splitting and the results cache.
+/// Step alignment and the results cache.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct QueryRangeConfig {
-    /// Default `false`. On: start and end are moved to multiples of the step, so that dashboards that
-    /// reload hit the cache more often and graphs do not shimmer.
+    /// Default `false`. Aligns start and end to multiples of the step, so that refreshing dashboards hit the cache more
+    /// often and their graphs do not flicker.
     pub align_queries_with_step: bool,
-    /// Default `false` (`true` without a configuration file). On: results of metric queries are kept
-    /// in `cache`; an answer is used only while nothing was added to its windows.
+    /// Default `false`. Stores the results of metric queries in `cache`. A cached result is used only while no data has
+    /// been added to its windows. The default is `true` without a configuration file.
     pub cache_results: bool,
 }

@@ -1,4 +1,4 @@
-//! `ingester`: the write-ahead log, the memtable and its flushes, joining and leaving.
+//! `ingester`: the write-ahead log, the memtable and its flushes, and ring membership.
 
 use std::path::PathBuf;
 
@@ -11,15 +11,16 @@ use skald_limits::{ByteSize, Period};
 pub struct IngesterConfig {
     /// Joining and leaving the ring.
     pub lifecycler: LifecyclerConfig,
-    /// Durability before the flush.
+    /// Durability of rows until they are flushed.
     pub wal: WalConfig,
-    /// Default `64MB` of rows. Larger: fewer objects, more memory, longer replay.
+    /// Default `64MB`. Size of rows at which the memtable is flushed. A larger one means fewer objects, but more memory
+    /// and a longer replay.
     pub memtable_size: ByteSize,
-    /// Default `5m`. Rows reach the object store at most this long after they came, plus the upload.
+    /// Default `5m`. Maximum time from a row's arrival until its upload to the object store starts.
     pub memtable_age: Period,
-    /// Default `false`: an ingester that is silent for ten heartbeat timeouts is forgotten only when no line can be missed by
-    /// it, which with replication factor 1 is never. On: it is forgotten whatever only it has, so that pushes and queries
-    /// go on without it.
+    /// Default `false`. If off, an ingester that has been silent for ten heartbeat timeouts is removed from the ring
+    /// only if no line can go missing as a result, which is never the case with replication factor 1. If on, it is
+    /// removed even if it alone has some lines, so that pushes and queries continue without it.
     pub autoforget_unhealthy: bool,
 }
 
@@ -39,9 +40,9 @@ impl Default for IngesterConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LifecyclerConfig {
-    /// Default `true`. Off: an ingester that stops keeps its place in the ring, so that a restart moves nothing.
+    /// Default `true`. If off, a stopping ingester keeps its place in the ring, so that a restart moves no streams.
     pub unregister_on_shutdown: bool,
-    /// Default empty. The zone of this process, for `common.ring.zone_awareness_enabled`.
+    /// Default empty. Availability zone of this process, for `common.ring.zone_awareness_enabled`.
     pub availability_zone: String,
 }
 
@@ -55,13 +56,14 @@ impl Default for LifecyclerConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct WalConfig {
-    /// Default `wal` below `common.path_prefix`. The place in the ring is remembered there, too.
+    /// Default `wal` below `common.path_prefix`. Directory of the write-ahead log. The ingester's place in the ring is
+    /// saved there too.
     pub dir: PathBuf,
-    /// Default `true`: a push is acknowledged only after fdatasync. Off: a power cut may lose the last
-    /// seconds of what was acknowledged.
+    /// Default `true`. Acknowledges a push only after fdatasync. If off, a power failure may lose the last seconds of
+    /// acknowledged lines.
     pub fsync: bool,
-    /// Default `0.9` of the file system. Beyond it pushes are refused, so that flushes can still finish,
-    /// unless 2 GB are free all the same.
+    /// Default `0.9`. Used share of the file system above which pushes are rejected, so that flushes can still finish.
+    /// It does not apply while 2 GB are free.
     pub disk_full_threshold: f64,
 }
 

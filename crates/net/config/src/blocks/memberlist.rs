@@ -4,23 +4,23 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// Gossip. It is on as soon as `join_members` names anybody; a single process needs none.
+/// Gossip. It is enabled if `join_members` is not empty. A single process does not need it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MemberlistConfig {
-    /// Default none: that of the HTTP port. The address of the gossip port, as a list of one. Several, or one that cannot
-    /// serve (see `server.grpc_listen_address`), are a warning and not used.
+    /// Default none. Listen address for gossip, as a list with one entry. If unset, the HTTP port's address is used.
+    /// Several addresses, or an unusable one (see `server.grpc_listen_address`), are ignored with a warning.
     pub bind_addr: Vec<String>,
-    /// Default `7946`. The port of gossip, TCP. `0`: any free port.
+    /// Default `7946`. TCP port for gossip. `0` picks a free port.
     pub bind_port: u16,
-    /// Default none. Addresses, host names, or `dns+name:port`; with `dnssrv+name` the SRV records of a name say where
-    /// members are. Names are resolved again on every rejoin.
+    /// Default none. Members to join: addresses, host names, `dns+name:port`, or `dnssrv+name` to look up SRV records.
+    /// Names are resolved again on every rejoin.
     pub join_members: Vec<String>,
-    /// Default empty. Only members with the same label talk to one another: set it where two clusters
-    /// share a network.
+    /// Default empty. Only members with the same label gossip with each other. Set it if two clusters share a network.
     pub cluster_label: String,
-    /// Default empty: gossip is clear text. A file of AES keys, one a line, as `openssl rand -base64 32` prints them. The
-    /// first encrypts, all decrypt, and clear text is dropped. Read again when it changes.
+    /// Default empty. File of AES keys for gossip, one per line, as printed by `openssl rand -base64 32`. The first key
+    /// encrypts, all keys decrypt, and clear text is dropped. Reloaded when it changes. If empty, gossip is not
+    /// encrypted.
     pub keys_file: PathBuf,
 }
 

@@ -1,15 +1,15 @@
-//! `querier`: execution of queries.
+//! `querier`: query execution.
 
 use serde::{Deserialize, Serialize};
 
-/// Execution of queries.
+/// Query execution.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct QuerierConfig {
-    /// Default `4`. Query parts at work at once in one querier; about two per core.
+    /// Default `4`. Number of query parts that one querier runs concurrently. Use about two per core.
     pub max_concurrent: u32,
-    /// Default `false`. On: a query may name several tenants, as `a|b`, and its streams get the label `__tenant_id__`.
-    /// Query frontends read it.
+    /// Default `false`. Allows a query to name several tenants, as in `a|b`. Its streams then get the label
+    /// `__tenant_id__`. This setting is read by query frontends.
     pub multi_tenant_queries_enabled: bool,
 }
 

@@ -9,28 +9,30 @@ use skald_limits::{AlertmanagerConfig, Period, RemoteWriteTarget};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RulerConfig {
-    /// Default `1m`. How often groups without an interval of their own are evaluated.
+    /// Default `1m`. Evaluation interval of rule groups that do not set their own.
     pub evaluation_interval: Period,
-    /// Where the rules are.
+    /// Storage of the rules.
     pub storage: RulerStorageConfig,
-    /// Default `true`. Off: nobody can read or change rules over HTTP, and Grafana shows none.
+    /// Default `true`. Enables the rules API. If off, rules cannot be read or changed over HTTP, and Grafana shows
+    /// none.
     pub enable_api: bool,
-    /// Default none: all. The tenants whose rules are evaluated; others' are only shown.
+    /// Default none. Tenants whose rules are evaluated. The rules of other tenants are only listed. If unset, all
+    /// tenants are enabled.
     pub enabled_tenants: Vec<String>,
-    /// Default none. Tenants whose rules are not evaluated, also where `enabled_tenants` has them.
+    /// Default none. Tenants whose rules are not evaluated, even if they are in `enabled_tenants`.
     pub disabled_tenants: Vec<String>,
-    /// Default empty. The address of Grafana, to which alerts link.
+    /// Default empty. URL of Grafana, for links in alerts.
     pub external_url: String,
-    /// Default empty. The data source that those links open.
+    /// Default empty. The Grafana data source that the links in alerts open.
     pub datasource_uid: String,
-    /// Default none. Labels that every alert gets when it is sent.
+    /// Default none. Labels added to every alert that is sent.
     pub external_labels: BTreeMap<String, String>,
-    /// The Alertmanagers of tenants that have none of their own.
+    /// Default Alertmanagers, for tenants without their own.
     #[serde(flatten)]
     pub alertmanager: AlertmanagerConfig,
-    /// Who answers the queries.
+    /// Execution of the rules' queries.
     pub evaluation: RulerEvaluationConfig,
-    /// Where recorded series go.
+    /// Destinations of recorded series.
     pub remote_write: RemoteWriteConfig,
 }
 
@@ -60,7 +62,7 @@ impl RulerConfig {
     }
 }
 
-/// Where the rules are.
+/// Storage of the rules.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RulerStorageConfig {
@@ -72,12 +74,12 @@ pub struct RulerStorageConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LocalRulesConfig {
-    /// Default empty: rules lie in the store of `storage_config`, written by the rules API. Else that API only
-    /// shows the rules that are here: a directory per tenant, and in it rule files, each a namespace.
+    /// Default empty. Directory of rules, with one subdirectory per tenant and one file per namespace. If set, the
+    /// rules API is read-only. If empty, that API stores rules in the object store of `storage_config`.
     pub directory: PathBuf,
 }
 
-/// Who answers the queries.
+/// Execution of the rules' queries.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RulerEvaluationConfig {
@@ -89,18 +91,19 @@ pub struct RulerEvaluationConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RulerFrontendConfig {
-    /// Default empty: the frontend in this process. `host:port` of the frontends' HTTP port, or a URL, to
-    /// which `server.http_path_prefix` is added where it has no path.
+    /// Default empty. `host:port` of the frontends' HTTP port, or a URL. `server.http_path_prefix` is appended if it
+    /// has no path. If empty, the frontend in this process is used.
     pub address: String,
 }
 
-/// Where recorded series go.
+/// Destinations of recorded series.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RemoteWriteConfig {
-    /// Default `false`: recording rules are evaluated and their samples dropped.
+    /// Default `false`. Sends recorded samples to `clients`. If off, recording rules are still evaluated, but their
+    /// samples are dropped.
     pub enabled: bool,
-    /// Default none. Receivers by name; each gets everything. A tenant can replace them by name.
+    /// Default none. Receivers by name. Each one gets all samples. A tenant can override them by name.
     pub clients: BTreeMap<String, RemoteWriteTarget>,
 }
 

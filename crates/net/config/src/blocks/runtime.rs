@@ -1,13 +1,14 @@
-//! `runtime_config`: the file with the limits of tenants that differ.
+//! `runtime_config`: the file with per-tenant overrides of the limits.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// The overrides file; its format is described in [`crate::overrides`].
+/// The overrides file. [`crate::overrides`] describes its format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RuntimeConfig {
-    /// Default empty: no tenant differs. A changed file takes effect within ten seconds.
+    /// Default empty. Path of the overrides file. Changes take effect within ten seconds. If empty, all tenants have
+    /// the default limits.
     pub file: PathBuf,
 }

@@ -1,29 +1,29 @@
-//! `server`: ports, message sizes, logs.
+//! `server`: ports, TLS and logging.
 
 use serde::{Deserialize, Serialize};
 use skald_limits::Period;
 
 use super::{PortTlsConfig, TlsTransition};
 
-/// The least severe message that is logged.
+/// The minimum severity that is logged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogLevel {
     /// Everything, down to single steps.
     Trace,
-    /// What a developer wants to know.
+    /// Details for developers.
     Debug,
-    /// What an operator wants to know.
+    /// Information for operators.
     #[default]
     Info,
-    /// What an operator should look at.
+    /// Conditions that an operator should check.
     Warn,
-    /// What is broken.
+    /// Failures.
     Error,
 }
 
 impl LogLevel {
-    /// The level as it is written.
+    /// The name of the level, as written in the configuration.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Trace => "trace",
@@ -44,12 +44,12 @@ impl std::str::FromStr for LogLevel {
     }
 }
 
-/// A text that names no level.
+/// Error for an unknown log level.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unrecognized log level \"{0}\"")]
 pub struct UnknownLogLevel(String);
 
-/// How log lines look.
+/// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
@@ -60,41 +60,43 @@ pub enum LogFormat {
     Json,
 }
 
-/// Ports, message sizes, logs.
+/// Ports, TLS and logging.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ServerConfig {
-    /// Default empty: every interface, with IPv6 where processes reach one another by it. The address of the HTTP port,
-    /// and of the other ports unless they have their own.
+    /// Default empty. Listen address of the HTTP port, and of other ports without their own. If empty, they listen on
+    /// all interfaces, including IPv6 if the cluster uses it.
     pub http_listen_address: String,
-    /// Default `3100`. Pushes, queries, status pages. `0`: any free port.
+    /// Default `3100`. Port for pushes, queries and status pages. `0` picks a free port.
     pub http_listen_port: u16,
-    /// Default empty: that of the HTTP port. The address of the port for calls between services. One that this machine
-    /// lacks, or at which the other members could not reach it, is a warning and not used.
+    /// Default empty. Listen address of the gRPC port. If empty, the HTTP port's address is used. An address that this
+    /// machine lacks, or that other members could not reach, is ignored with a warning.
     pub grpc_listen_address: String,
-    /// Default `9095`. Calls between services. `0`: any free port.
+    /// Default `9095`. Port for calls between services. `0` picks a free port.
     pub grpc_listen_port: u16,
     /// TLS of the HTTP port.
     pub http_tls_config: PortTlsConfig,
-    /// TLS of the gRPC port, in place of that of `cluster_tls`.
+    /// TLS of the gRPC port. Takes precedence over `cluster_tls` for that port.
     pub grpc_tls_config: PortTlsConfig,
-    /// Default empty: `VersionTLS12`, below which nothing is spoken. `VersionTLS13` refuses TLS 1.2, too.
+    /// Default empty. Minimum TLS version: `VersionTLS12` or `VersionTLS13`. Empty means TLS 1.2. Older versions are
+    /// never accepted.
     pub tls_min_version: String,
-    /// Default `none`. For closing a running cluster in three rollouts: with `accept`, ports and gossip take clear text
-    /// beside TLS, and this process still sends clear text; with `send` it sends encrypted.
+    /// Default `none`. For moving a running cluster to TLS in three rollouts: `accept`, `send`, then `none`. With
+    /// `accept`, ports and gossip accept both clear text and encrypted traffic, and this process still sends clear
+    /// text. With `send`, they accept both, and it sends encrypted traffic.
     pub tls_transition: TlsTransition,
-    /// Default `0`: none. A port for `/metrics`, the status pages and operators' endpoints, which then leave the HTTP
-    /// port. It has the same TLS and users; `/ready` is at both.
+    /// Default `0`. Separate port for `/metrics`, the status pages and the operator endpoints, which the HTTP port then
+    /// no longer serves. It has the same TLS settings and users. `/ready` is served on both ports. `0` disables it.
     pub admin_listen_port: u16,
-    /// Default empty: that of the HTTP port. The IP address of that port, such as `127.0.0.1`.
+    /// Default empty. IP address of the admin port, such as `127.0.0.1`. If empty, the HTTP port's address is used.
     pub admin_listen_address: String,
-    /// Default empty. A path such as `/logs` put before every HTTP route.
+    /// Default empty. Prefix of every HTTP route, such as `/logs`.
     pub http_path_prefix: String,
-    /// Default `30s`. How long requests in flight may take once the process is asked to stop.
+    /// Default `30s`. Time that requests in flight get to finish at shutdown.
     pub graceful_shutdown_timeout: Period,
-    /// Default `info`; changes at run time through `/log_level`.
+    /// Default `info`. Log level. It can be changed at run time through `/log_level`.
     pub log_level: LogLevel,
-    /// Default `logfmt`.
+    /// Default `logfmt`. Log format: `logfmt` or `json`.
     pub log_format: LogFormat,
 }
 

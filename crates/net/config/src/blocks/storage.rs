@@ -1,5 +1,4 @@
-//! `storage_config`: the object store. One store per cluster; the block of each kind is read only
-//! when the store is of that kind.
+//! `storage_config`: the cluster's single object store. Only the block of the selected backend is used.
 
 use std::path::PathBuf;
 
@@ -17,12 +16,12 @@ pub use s3::{S3BucketLookup, S3Config, S3EncryptionConfig, S3EncryptionType, S3H
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Backend {
-    /// The kind whose bucket is set, else the filesystem. Never the value after loading.
+    /// The backend whose bucket is set, or else the filesystem. Loading replaces it with that backend.
     #[default]
     Auto,
     /// A directory. For one process, or a shared mount.
     Filesystem,
-    /// S3, MinIO, Ceph and others that speak S3.
+    /// S3 and compatible stores, such as MinIO and Ceph.
     S3,
     /// Google Cloud Storage.
     Gcs,
@@ -36,8 +35,8 @@ pub enum Backend {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StorageConfig {
-    /// Default `auto`: whichever of the blocks below names a bucket, else `filesystem`. Others:
-    /// `filesystem`, `s3`, `gcs`, `azure`, `inmemory`.
+    /// Default `auto`. Kind of object store: `filesystem`, `s3`, `gcs`, `azure` or `inmemory`. `auto` selects the block
+    /// below that names a bucket, or else `filesystem`.
     pub backend: Backend,
     /// A directory.
     pub filesystem: FilesystemConfig,
@@ -49,10 +48,10 @@ pub struct StorageConfig {
     pub azure: AzureConfig,
 }
 
-/// A directory as object store; always written with fsync.
+/// A directory used as the object store. Writes always use fsync.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FilesystemConfig {
-    /// Default `objects` below `common.path_prefix`.
+    /// Default `objects` below `common.path_prefix`. Directory of the object store.
     pub directory: PathBuf,
 }

@@ -1,4 +1,4 @@
-//! Which roles a process plays.
+//! `target`: the roles of a process.
 
 use std::fmt;
 
@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 pub enum Target {
     /// Every role in one process.
     All,
-    /// The roles that answer queries.
+    /// The roles that serve queries.
     Read,
-    /// The roles that take lines in.
+    /// The roles that ingest lines.
     Write,
-    /// The roles that neither agents nor Grafana's queries talk to.
+    /// The roles that neither agents nor Grafana's queries reach directly.
     Backend,
     /// Accepts pushes.
     Distributor,
@@ -22,7 +22,7 @@ pub enum Target {
     Ingester,
     /// Executes queries.
     Querier,
-    /// Answers the query API.
+    /// Serves the query API.
     QueryFrontend,
     /// Queues queries fairly.
     QueryScheduler,
@@ -34,7 +34,7 @@ pub enum Target {
     Ruler,
 }
 
-/// One role a process can play.
+/// One role of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
     /// Accepts pushes.
@@ -43,7 +43,7 @@ pub enum Role {
     Ingester,
     /// Executes queries.
     Querier,
-    /// Answers the query API.
+    /// Serves the query API.
     QueryFrontend,
     /// Queues queries fairly.
     QueryScheduler,
@@ -90,10 +90,10 @@ impl fmt::Display for Role {
 }
 
 impl Target {
-    /// Those that stand for several roles. The last three are Loki's simple scalable deployment.
+    /// The targets that expand to several roles. The last three form Loki's simple scalable deployment.
     pub const GROUPS: [Self; 4] = [Self::All, Self::Read, Self::Write, Self::Backend];
 
-    /// The roles it stands for.
+    /// The roles that this target expands to.
     pub const fn roles(self) -> &'static [Role] {
         match self {
             Self::All => &Role::ALL,

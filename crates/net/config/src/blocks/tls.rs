@@ -9,97 +9,97 @@ use skald_limits::Secret;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClusterTlsConfig {
-    /// Default `false`. On: calls to other processes use TLS, and the gRPC port takes only callers with a certificate that
-    /// `ca_file` has signed, unless `server.grpc_tls_config` has a certificate and rules of its own.
+    /// Default `false`. Uses TLS for calls to other processes. The gRPC port then accepts only clients with a
+    /// certificate signed by `ca_file`, unless `server.grpc_tls_config` sets its own certificate and rules.
     pub enabled: bool,
-    /// Default empty. The certificate of this process with its chain, PEM; for use as a server and as a client. Like every
-    /// file of certificates or keys, it is read again when it changes.
+    /// Default empty. PEM file with this process's certificate chain, used both as server and as client. Like all
+    /// certificate and key files, it is reloaded when it changes.
     pub cert_file: PathBuf,
-    /// Default empty. Its private key, PEM.
+    /// Default empty. PEM file with the private key of `cert_file`.
     pub key_file: PathBuf,
-    /// Default empty: those of the system. The CA certificates that sign those of the processes, PEM; old and new ones may
-    /// stand side by side.
+    /// Default empty. PEM file with the CA certificates that sign the processes' certificates. It may contain old and
+    /// new CAs together. If empty, the system's are used.
     pub ca_file: PathBuf,
-    /// Default empty: the address that is dialled, which is an IP address for members of a ring. The name that the
-    /// certificates of all processes have.
+    /// Default empty. Name that the certificates of all processes must have. If empty, the dialled address is checked,
+    /// which is an IP address for ring members.
     pub server_name: String,
 }
 
-/// The TLS of one port.
+/// TLS settings of one port.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PortTlsConfig {
-    /// Default empty. The port's certificate with its chain, PEM. With one, the port speaks only TLS.
+    /// Default empty. PEM file with the port's certificate chain. If set, the port accepts only TLS.
     pub cert_file: PathBuf,
-    /// Default empty. Its private key, PEM.
+    /// Default empty. PEM file with the private key of `cert_file`.
     pub key_file: PathBuf,
-    /// Default empty: `NoClientCert`. `RequireAndVerifyClientCert` takes only clients with a certificate that
-    /// `client_ca_file` has signed, `VerifyClientCertIfGiven` also those without one. `RequestClientCert` and
-    /// `RequireAnyClientCert` verify nothing.
+    /// Default empty. Policy for client certificates. Empty means `NoClientCert`. `RequireAndVerifyClientCert` accepts
+    /// only clients with a certificate signed by `client_ca_file`. `VerifyClientCertIfGiven` also accepts clients
+    /// without a certificate. `RequestClientCert` and `RequireAnyClientCert` verify nothing.
     pub client_auth_type: ClientAuthType,
-    /// Default empty. The CA certificates that sign those of clients, PEM.
+    /// Default empty. PEM file with the CA certificates that sign client certificates.
     pub client_ca_file: PathBuf,
-    /// Default empty. The text of `cert_file`, in its place.
+    /// Default empty. Inline alternative to `cert_file`.
     pub cert: String,
-    /// Default empty. The text of `key_file`, in its place.
+    /// Default empty. Inline alternative to `key_file`.
     pub key: Secret,
-    /// Default empty. The text of `client_ca_file`, in its place.
+    /// Default empty. Inline alternative to `client_ca_file`.
     pub client_ca: String,
 }
 
 impl PortTlsConfig {
-    /// True if the port has a certificate of its own.
+    /// Whether the port has its own certificate.
     pub fn has_cert(&self) -> bool {
         !self.cert_file.as_os_str().is_empty() || !self.cert.is_empty()
     }
 }
 
-/// The certificates that a port asks of its clients, under the names of Go's library.
+/// A port's policy for client certificates. The names are those of Go's TLS library.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClientAuthType {
-    /// Not set: none.
+    /// Not set. Behaves like `NoClientCert`.
     #[default]
     #[serde(rename = "")]
     Unset,
-    /// None.
+    /// Requests no certificate.
     NoClientCert,
-    /// Any, or none.
+    /// Accepts any certificate, or none.
     RequestClientCert,
-    /// Any.
+    /// Requires a certificate, but accepts any.
     #[serde(alias = "RequireClientCert")]
     RequireAnyClientCert,
-    /// One of a known signer, or none.
+    /// Accepts a certificate from a trusted CA, or none.
     VerifyClientCertIfGiven,
-    /// One of a known signer.
+    /// Requires a certificate from a trusted CA.
     RequireAndVerifyClientCert,
 }
 
 impl ClientAuthType {
-    /// True if a client must show a certificate.
+    /// Whether a client must send a certificate.
     pub fn requires(self) -> bool {
         matches!(self, Self::RequireAnyClientCert | Self::RequireAndVerifyClientCert)
     }
 
-    /// True if a certificate's signer is checked.
+    /// Whether the issuer of a client certificate is verified.
     pub fn verifies(self) -> bool {
         matches!(self, Self::VerifyClientCertIfGiven | Self::RequireAndVerifyClientCert)
     }
 
-    /// True if a client is asked for a certificate.
+    /// Whether a client certificate is requested.
     pub fn asks(self) -> bool {
         !matches!(self, Self::Unset | Self::NoClientCert)
     }
 }
 
-/// The step of a running cluster on its way from clear text to TLS.
+/// A step in the migration of a running cluster from clear text to TLS.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum TlsTransition {
-    /// Ports with certificates or keys refuse clear text.
+    /// Ports with certificates or keys reject clear text.
     #[default]
     None,
-    /// Ports take both, and this process calls and gossips in clear text.
+    /// Ports accept both. Outgoing calls and gossip use clear text.
     Accept,
-    /// Ports take both, and this process calls and gossips encrypted.
+    /// Ports accept both. Outgoing calls and gossip are encrypted.
     Send,
 }

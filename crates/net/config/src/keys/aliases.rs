@@ -1,7 +1,8 @@
-//! Loki's other names for settings that have one home here. A key below an alias is found below its
-//! target. The home wins when a file holds both.
+//! Loki's alternative names for Skald's settings.
+//!
+//! An alias also covers the keys below it. If a file has both names, the canonical one wins.
 
-/// `(Loki's path, ours)`; longer paths stand before their own prefixes.
+/// `(Loki's path, ours)`. A longer path comes before its own prefix.
 const ALIASES: [(&str, &str); 45] = [
     ("common.storage", "storage_config"),
     ("storage_config.filesystem.chunks_directory", "storage_config.filesystem.directory"),
@@ -50,17 +51,16 @@ const ALIASES: [(&str, &str); 45] = [
     ("ruler_storage.local", "ruler.storage.local"),
 ];
 
-/// Loki's names of settings that have another name here: `(Loki's path, ours)`, each with the keys below it.
+/// All aliases as `(Loki's path, ours)`. Each one also covers the keys below it.
 pub fn other_names() -> impl Iterator<Item = (&'static str, &'static str)> {
     ALIASES.into_iter().chain(super::client_tls::ALIASES.iter().copied())
 }
 
-/// `path` with Loki's prefixes replaced by ours until none is left; whether any was.
+/// Resolves all aliases in `path`. Returns the canonical path and whether an alias was used.
 pub(crate) fn resolve(path: &[String]) -> (Vec<String>, bool) {
     let mut joined = path.join(".");
     let mut renamed = false;
-    // Aliases may chain once (`common.storage` and then `storage_config.aws`), never in a circle,
-    // which a test checks.
+    // Aliases may chain once (`common.storage`, then `storage_config.aws`). A test checks that there is no cycle.
     while let Some(next) = other_names().find_map(|(from, to)| {
         let rest = joined.strip_prefix(from)?;
         (rest.is_empty() || rest.starts_with('.')).then(|| format!("{to}{rest}"))
@@ -71,7 +71,7 @@ pub(crate) fn resolve(path: &[String]) -> (Vec<String>, bool) {
     (joined.split('.').map(str::to_owned).collect(), renamed)
 }
 
-/// Whether some alias lies below `path`, so that a block of this name is worth walking into.
+/// Whether there is an alias below `path`, in which case the block must be traversed.
 pub(crate) fn leads_on(path: &[String]) -> bool {
     let prefix = format!("{}.", path.join("."));
     other_names().any(|(from, _)| from.starts_with(&prefix))

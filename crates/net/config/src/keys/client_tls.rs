@@ -1,4 +1,4 @@
-//! Loki's TLS settings of each gRPC client, which are all read as `cluster_tls`.
+//! Merges the TLS settings of Loki's gRPC clients into `cluster_tls`.
 
 use yaml_serde::Value;
 
@@ -31,13 +31,13 @@ pub(super) const ALIASES: &[(&str, &str)] = clients![
     "ruler.ruler_client",
 ];
 
-/// Leaves only the settings of clients that have TLS switched on, so that no client without it switches it off for all.
-/// Those that remain must agree, unless `cluster_tls` itself has the setting.
+/// Keeps only the settings of clients with TLS enabled, so that a client without TLS cannot disable it for all.
+/// The remaining values must agree, unless `cluster_tls` itself has the setting.
 pub(crate) fn merge(leaves: &mut Vec<Leaf>, problems: &mut Vec<Problem>) {
     let is_of_client = |leaf: &Leaf| leaf.renamed && leaf.path[0] == "cluster_tls";
     let client = |leaf: &Leaf| leaf.written.rsplit_once('.').map_or("", |(block, _)| block).to_owned();
     let (said, rest): (Vec<Leaf>, Vec<Leaf>) = std::mem::take(leaves).into_iter().partition(is_of_client);
-    // A flag goes over the same key in the file.
+    // A flag overrides the same key in the file.
     let mut last: Vec<Leaf> = Vec::new();
     for leaf in said {
         last.retain(|other| other.written != leaf.written);

@@ -1,7 +1,7 @@
-//! Loki's keys that have no meaning here: what to know about each, and how much it matters that nothing comes of it.
+//! Loki's keys that have no effect here, each with an explanation and a severity.
 //!
-//! Data tables, a file per block. An entry covers the key and everything below it, and one that ends in `*` every key that
-//! begins so; the longest that covers a key counts. Paths are written after [`super::aliases`] were resolved.
+//! There is one table per block. An entry covers its key and everything below it. An entry that ends in `*` covers
+//! every key with that prefix. The longest match wins. Paths are canonical, with [`super::aliases`] resolved.
 
 mod azure;
 mod blocks;
@@ -18,40 +18,40 @@ mod write;
 
 use yaml_serde::Value;
 
-/// One key of Loki's, and what to know about it.
+/// A Loki key without effect.
 #[derive(Debug)]
 pub(crate) struct Foreign {
     pub(crate) path: &'static str,
-    /// What happens in its place, or what to set instead.
+    /// Describes Skald's behaviour, or names the setting to use instead.
     pub(crate) text: &'static str,
     pub(crate) weight: Weight,
-    /// Values that ask for what happens here anyway.
+    /// Values that match Skald's behaviour anyway.
     same: &'static [&'static str],
 }
 
-/// How much it matters that a key has no effect.
+/// The severity of ignoring a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Weight {
-    /// Nobody misses it: what the key arranges needs no arranging here.
+    /// Skald does not need the key.
     Harmless,
-    /// Something is missing, or stands in another setting.
+    /// The feature is missing, or another setting controls it.
     Replaced,
-    /// Without it data would go elsewhere or live longer, others could come in, or processes would not find each other.
+    /// Ignoring the key could misplace data, keep it too long, allow unauthorized access or split the cluster.
     Dangerous(When),
 }
 
-/// When a dangerous key stops the start. Else it is harmless.
+/// The condition under which a dangerous key prevents startup. Otherwise the key is harmless.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
-    /// Whatever else is set.
+    /// Regardless of other settings.
     Always,
-    /// While nothing else says which store to use, so that lines would go to the local disk.
+    /// No other setting selects a store, so lines would go to the local disk.
     NoStore,
-    /// While `memberlist.join_members` names nobody.
+    /// `memberlist.join_members` is empty.
     Alone,
-    /// While `memberlist.join_members` names nobody, and this process needs the roles of others.
+    /// `memberlist.join_members` is empty, and this process lacks some roles.
     Incomplete,
-    /// While `memberlist.keys_file` is not set.
+    /// `memberlist.keys_file` is not set.
     ClearGossip,
 }
 
@@ -67,18 +67,18 @@ const fn replaced(path: &'static str, text: &'static str) -> Foreign {
     entry(path, text, Weight::Replaced, &[])
 }
 
-/// Values such as `false` and `""` ask for nothing.
+/// A dangerous key. The values `false` and `""` request nothing and are accepted.
 const fn dangerous(path: &'static str, when: When, text: &'static str) -> Foreign {
     entry(path, text, Weight::Dangerous(when), &["false"])
 }
 
 impl Foreign {
-    /// With the values that ask for exactly what happens here.
+    /// Sets the values that match Skald's behaviour.
     const fn unless(self, same: &'static [&'static str]) -> Self {
         Self { same, ..self }
     }
 
-    /// Whether `value` asks for something that does not happen here.
+    /// Whether `value` requests behaviour that Skald lacks.
     pub(crate) fn is_missed(&self, value: &Value) -> bool {
         let text = match value {
             Value::Null => return false,
@@ -92,17 +92,17 @@ impl Foreign {
         !text.is_empty() && !self.same.contains(&text.as_str())
     }
 
-    /// Whether it is about a store that is not there.
+    /// Whether the key configures an unsupported object store.
     pub(crate) fn is_store(&self) -> bool {
         self.weight == Weight::Dangerous(When::NoStore)
     }
 
-    /// Whether it names the store of a ring.
+    /// Whether the key selects the key-value store of a ring.
     pub(crate) fn is_ring(&self) -> bool {
         self.weight == Weight::Dangerous(When::Alone)
     }
 
-    /// Whether it covers the key at `path`.
+    /// Whether this entry covers the key at `path`.
     fn covers(&self, path: &str) -> bool {
         match self.path.strip_suffix('*') {
             Some(beginning) => path.starts_with(beginning),
@@ -111,7 +111,7 @@ impl Foreign {
     }
 }
 
-/// The block of the only store of its kind, where `schema_config` chooses one with a name instead.
+/// The entry for a backend's regular block when `schema_config` selects a named store instead.
 pub(crate) static UNNAMED_STORE: Foreign = replaced(
     "storage_config",
     "the store that schema_config names in storage_config.named_stores is used; earlier versions of Skald used this \
@@ -143,7 +143,7 @@ pub(crate) fn find(path: &[String]) -> Option<&'static Foreign> {
     all().filter(|entry| entry.covers(&path)).max_by_key(|entry| entry.path.len())
 }
 
-/// Whether some entry lies below `path`.
+/// Whether there is an entry below `path`.
 pub(crate) fn leads_on(path: &[String]) -> bool {
     let prefix = format!("{}.", path.join("."));
     all().any(|entry| entry.path.starts_with(&prefix))
@@ -155,8 +155,7 @@ pub(crate) fn children(path: &[String]) -> impl Iterator<Item = &'static str> {
     all().filter_map(move |entry| entry.path.strip_prefix(prefix.as_str())?.split('.').next())
 }
 
-/// Every key of Loki's that has no effect, each with everything below it: how much that matters, and the sentence that
-/// says what to know about it.
+/// All of Loki's keys that have no effect, as path, severity and explanation. Each also covers the keys below it.
 pub fn foreign_keys() -> impl Iterator<Item = (&'static str, Weight, &'static str)> {
     all().map(|entry| (entry.path, entry.weight, entry.text))
 }

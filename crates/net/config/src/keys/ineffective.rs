@@ -1,36 +1,36 @@
-//! What comes of the keys without effect: an error, a warning, or one of many that a summary counts.
+//! Turns keys without effect into errors, warnings, or harmless notes that a summary counts.
 
 use crate::{
     Problem,
     keys::foreign::{Foreign, Weight, When},
 };
 
-/// A key without effect, as a file or a flag has it.
+/// An occurrence of a key without effect, in a file or a flag.
 pub(crate) struct Ineffective {
     pub(crate) entry: &'static Foreign,
     pub(crate) place: String,
-    /// The path as it was written.
+    /// The path as written.
     pub(crate) written: String,
-    /// Whether its value asks for something that does not happen.
+    /// Whether the value requests behaviour that Skald lacks.
     pub(crate) missed: bool,
 }
 
-/// What decides whether a dangerous key stops the start.
+/// The facts that decide whether a dangerous key prevents startup.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Situation {
-    /// Something that has a meaning here says which store to use.
+    /// A supported setting selects the object store.
     pub(crate) has_store: bool,
-    /// `memberlist.join_members` names nobody.
+    /// `memberlist.join_members` is empty.
     pub(crate) is_alone: bool,
-    /// The file keeps a ring in memory, so that it is for one process, whatever stands in the blocks of other rings.
+    /// The file has an in-memory ring, so it is meant for one process regardless of the settings of other rings.
     pub(crate) has_own_ring: bool,
     /// Gossip is encrypted.
     pub(crate) has_gossip_keys: bool,
-    /// The process plays every role.
+    /// The process has all roles.
     pub(crate) is_complete: bool,
 }
 
-/// Keys without effect by what comes of them.
+/// Keys without effect, grouped by outcome.
 #[derive(Debug, Default)]
 pub(crate) struct Verdict {
     pub(crate) problems: Vec<Problem>,
@@ -38,14 +38,14 @@ pub(crate) struct Verdict {
     pub(crate) harmless: Vec<Problem>,
 }
 
-/// Sorts `keys` by what comes of them.
+/// Groups `keys` by outcome.
 pub(crate) fn judge(keys: &[Ineffective], situation: Situation) -> Verdict {
     let mut verdict = Verdict::default();
     let mut warned: Vec<&Foreign> = Vec::new();
     for key in keys.iter().filter(|key| key.missed) {
         let Foreign { text, weight, .. } = key.entry;
         let problem = |text: String| Problem::new(key.place.clone(), text);
-        // One word for all the keys of a block.
+        // Report a block only once, however many of its keys are set.
         let is_known = warned.iter().any(|entry| std::ptr::eq(*entry, key.entry));
         match weight {
             Weight::Dangerous(When::NoStore) | Weight::Replaced if is_known => {}
@@ -76,7 +76,7 @@ impl When {
         }
     }
 
-    /// What is to be added to the text of an error.
+    /// The suffix of the error message.
     const fn remark(self) -> &'static str {
         match self {
             Self::Always | Self::NoStore | Self::ClearGossip => "",

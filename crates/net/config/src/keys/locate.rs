@@ -1,27 +1,26 @@
-//! The line on which a key stands.
+//! Finds the line number of a key.
 //!
-//! The YAML parser keeps no positions in its tree, so the text is read once more, by indentation. In
-//! flow style (`{a: {b: 1}}`) the answer is the line of the innermost block that stands alone, which
-//! is near enough to find the key by eye.
+//! The YAML parser keeps no positions, so the text is scanned again by indentation. For flow style (`{a: {b: 1}}`),
+//! the result is the line of the innermost key that starts a line, which is close enough for a reader.
 
 use std::collections::HashMap;
 
 use crate::work;
 
-/// The lines of all keys of a text, read off it once.
+/// An index of the line numbers of all keys in a text.
 pub(crate) struct Lines<'a> {
-    /// The number of each key, by the number of the block it stands in and its name. The text itself is 0.
+    /// The number of each key, by its block's number and its name. The root is number 0.
     keys: HashMap<(usize, &'a str), usize>,
-    /// The line (from 1) on which each key, by its number, stands first.
+    /// The first line (1-based) of each key, by its number.
     first: Vec<usize>,
-    /// Keys that a block has already: the name, the line where it stands first, and that where it stands again.
+    /// Keys repeated within a block, as name, first line and line of the repetition.
     twice: Vec<(&'a str, usize, usize)>,
 }
 
 impl<'a> Lines<'a> {
     pub(crate) fn new(text: &'a str) -> Self {
         let mut this = Self { keys: HashMap::new(), first: vec![0], twice: Vec::new() };
-        // Keys on the way to the current line: their indentation and number.
+        // Indentation and number of the keys that enclose the current line.
         let mut stack: Vec<(usize, usize)> = Vec::new();
         for (i, line) in text.lines().enumerate() {
             work::count(1);
@@ -34,7 +33,7 @@ impl<'a> Lines<'a> {
                     stack.pop();
                 }
             };
-            // Every entry of a list is a block without a name.
+            // Each list item is an unnamed block.
             while let Some(rest) = content.strip_prefix('-').filter(|rest| rest.is_empty() || rest.starts_with(' ')) {
                 let indent = line.len() - content.len();
                 close(&mut stack, indent);
@@ -57,13 +56,12 @@ impl<'a> Lines<'a> {
         this
     }
 
-    /// The two lines of a block on which `key` stands; `None` if they were not found.
+    /// The two lines on which `key` occurs within one block, if found.
     pub(crate) fn twice(&self, key: &str) -> Option<(usize, usize)> {
         self.twice.iter().find(|(name, ..)| *name == key).map(|(_, first, again)| (*first, *again))
     }
 
-    /// The line (from 1) of the key at `path`, or of the last block on the way there that was found; 0 when not even
-    /// its first part was.
+    /// The line (1-based) of the key at `path`, or of its deepest ancestor that was found. 0 if there is none.
     pub(crate) fn line_of(&self, path: &[String]) -> usize {
         let mut number = 0;
         for key in path {
@@ -77,7 +75,7 @@ impl<'a> Lines<'a> {
     }
 }
 
-/// The key at the beginning of a line, without quotes.
+/// The key at the start of a line, without quotes.
 fn key_of(content: &str) -> Option<&str> {
     let colon = content.find(": ").or_else(|| content.ends_with(':').then(|| content.len() - 1));
     let key = content[..colon.or_else(|| content.find(':'))?].trim_end();

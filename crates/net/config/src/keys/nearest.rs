@@ -1,6 +1,6 @@
-//! "Did you mean": the known name nearest to one that was mistyped.
+//! "Did you mean" suggestions for mistyped keys.
 
-/// The candidate nearest to `name`, if it is near enough that it may have been meant.
+/// The candidate with the smallest edit distance to `name`, if it is close enough to be a typo.
 pub(crate) fn nearest<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let allowed = (name.chars().count() / 3).clamp(1, 3);
     candidates

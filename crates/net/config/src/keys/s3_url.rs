@@ -1,14 +1,13 @@
-//! The URL by which many of Loki's files name a bucket: `s3://key:secret@region/bucket`, or with an endpoint in the place
-//! of the region. `http://` and `https://` are other forms of it.
+//! The bucket URL of many Loki configurations: `s3://key:secret@region/bucket`. An endpoint may replace the region, and
+//! the scheme may also be `http` or `https`.
 
-/// What is said of a text that is no such URL. It may hold a secret, so it is not repeated.
+/// Message for a malformed URL. It does not quote the URL, which may contain a secret.
 const FORM: &str = "is not of the form s3://key:secret@region/bucket or http://key:secret@host:port/bucket";
 
-/// The keys of `storage_config.s3` that `url` stands for, with their values; `None` where Loki would keep everything in
-/// memory.
+/// The keys and values of `storage_config.s3` that `url` expands to. `None` for Loki's in-memory store.
 ///
 /// # Errors
-/// The end of a sentence that begins with the setting.
+/// A description of the problem, to be appended to the setting's name.
 pub(crate) fn settings(url: &str) -> Result<Option<Vec<(&'static str, String)>>, &'static str> {
     if url.contains("${") {
         return Err("holds a variable that nobody filled in: -config.expand-env=true does");
@@ -22,7 +21,7 @@ pub(crate) fn settings(url: &str) -> Result<Option<Vec<(&'static str, String)>>,
     let (login, place) = rest.rsplit_once('@').map_or(("", rest), |(login, place)| (login, place));
     let (host, bucket) = place.split_once('/').unwrap_or((place, ""));
     let (key, secret) = login.split_once(':').unwrap_or((login, ""));
-    // A region has neither.
+    // A region contains neither a dot nor a colon.
     let home = match host.contains(['.', ':']) {
         true => ("endpoint", endpoint(scheme, host)),
         false => ("region", host.to_owned()),
@@ -36,7 +35,7 @@ pub(crate) fn settings(url: &str) -> Result<Option<Vec<(&'static str, String)>>,
     Ok(Some(all.into_iter().filter(|(_, value)| !value.is_empty()).collect()))
 }
 
-/// `s3://` with a port is plain HTTP, as it is to Loki; without one `insecure` decides.
+/// As in Loki, `s3://` with a port other than 443 means plain HTTP. Without a port, `insecure` decides.
 fn endpoint(scheme: &str, host: &str) -> String {
     let port = host.rsplit_once(':').map_or("", |(_, port)| port);
     match scheme {
@@ -47,7 +46,7 @@ fn endpoint(scheme: &str, host: &str) -> String {
     }
 }
 
-/// `text` with `%2F` as a slash, and so on.
+/// Percent-decodes `text`. Invalid escapes are kept.
 fn unescape(text: &str) -> String {
     let mut out = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();

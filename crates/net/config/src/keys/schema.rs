@@ -1,15 +1,15 @@
-//! The keys that are ours, read off the serialised defaults, and values brought into their shape.
+//! The schema of Skald's keys, derived from the serialized defaults, and coercion of values to their types.
 
 use yaml_serde::{Mapping, Value};
 
 use crate::Config;
 
-/// The defaults as a tree: a mapping is a block, everything else a setting.
+/// Serializes `config` to a tree, in which mappings are blocks and all other values are settings.
 pub(crate) fn of(config: &Config) -> Value {
     yaml_serde::to_value(config).expect("the configuration holds nothing YAML cannot express")
 }
 
-/// Settings whose value is a mapping with names that users choose, or that is replaced as a whole.
+/// Settings whose value is a mapping, either with user-chosen names or replaced as a whole.
 const MAPPINGS: [&str; 5] = [
     "ruler.alertmanager_client",
     "ruler.external_labels",
@@ -18,12 +18,12 @@ const MAPPINGS: [&str; 5] = [
     "limits_config.ruler_remote_write_config",
 ];
 
-/// Whether `path` is a block of settings, not a setting itself.
+/// Whether `path` is a block rather than a setting.
 pub(crate) fn is_block(path: &[String], node: &Value) -> bool {
     node.is_mapping() && !MAPPINGS.contains(&path.join(".").as_str())
 }
 
-/// Whether `path` names one entry of such a setting, which only flags and other names of Loki's do.
+/// Whether `path` names one entry of a setting in [`MAPPINGS`]. Only flags and aliases do that.
 pub(crate) fn is_entry(path: &[String]) -> bool {
     path.split_last().is_some_and(|(_, setting)| MAPPINGS.contains(&setting.join(".").as_str()))
 }
@@ -33,7 +33,7 @@ pub(crate) fn node<'a>(schema: &'a Value, path: &[String]) -> Option<&'a Value> 
     path.iter().try_fold(schema, |node, key| node.as_mapping()?.get(key.as_str()))
 }
 
-/// Puts `value` at `path`, making blocks on the way.
+/// Sets `path` to `value`, creating blocks as needed.
 pub(crate) fn set(tree: &mut Value, path: &[String], value: Value) {
     let Some((last, blocks)) = path.split_last() else { return };
     let mut node = tree;
@@ -52,11 +52,11 @@ pub(crate) fn set(tree: &mut Value, path: &[String], value: Value) {
     }
 }
 
-/// Every setting's path.
+/// The paths of all settings.
 #[cfg(test)]
 pub(crate) fn leaves(schema: &Value) -> Vec<String> {
     match schema {
-        // An empty one is a setting with names that users choose.
+        // An empty mapping is a setting with user-chosen names.
         Value::Mapping(mapping) if !mapping.is_empty() => mapping
             .iter()
             .flat_map(|(key, node)| {
@@ -71,8 +71,8 @@ pub(crate) fn leaves(schema: &Value) -> Vec<String> {
     }
 }
 
-/// Brings `value` into the shape of `default` where people and Go's YAML write it otherwise: `yes` for
-/// true, a bare number for a text, a text with commas for a list.
+/// Coerces `value` to the type of `default`, accepting the forms that people and Go's YAML use: `yes` for true, a bare
+/// number for a string, and a comma-separated string for a list.
 pub(crate) fn shaped(value: Value, default: &Value) -> Value {
     match (default, value) {
         (Value::Bool(_), Value::String(text)) => match text.as_str() {
@@ -81,12 +81,12 @@ pub(crate) fn shaped(value: Value, default: &Value) -> Value {
             _ => Value::String(text),
         },
         (Value::String(_), Value::Bool(value)) => Value::String(value.to_string()),
-        // Durations and sizes serialise as texts; their own parsers decide on numbers.
+        // Durations and sizes serialize as strings, and their own parsers decide how to treat numbers.
         (Value::String(_), Value::Number(number)) => Value::String(number.to_string()),
         (Value::Sequence(_), Value::String(text)) => {
             Value::Sequence(text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(Value::from).collect())
         }
-        // A key without a value is one that is not set, also within a setting.
+        // A key without a value counts as unset, also inside a setting.
         (_, Value::Mapping(mapping)) => {
             let set = mapping.into_iter().filter(|(_, value)| !value.is_null());
             Value::Mapping(set.map(|(key, value)| (key, shaped(value, &Value::Null))).collect())

@@ -1,4 +1,4 @@
-//! Goes through a parsed file and sorts every key into its class.
+//! Traverses a parsed file and classifies every key.
 
 use yaml_serde::Value;
 
@@ -8,21 +8,21 @@ use crate::{
     store::NamedStore,
 };
 
-/// A setting found in a file.
+/// One setting from a file or a flag.
 pub(crate) struct Leaf {
-    /// Its path among our settings.
+    /// The canonical path.
     pub(crate) path: Vec<String>,
-    /// What the file says, in the shape of the setting.
+    /// The value, coerced to the setting's type.
     pub(crate) value: Value,
-    /// Where the file says it.
+    /// The line or flag that sets it.
     pub(crate) place: String,
-    /// The path as the file has it.
+    /// The path as written.
     pub(crate) written: String,
-    /// Whether the file used another name of Loki's.
+    /// Whether it was set through an alias.
     pub(crate) renamed: bool,
 }
 
-/// What one file holds.
+/// The state and results of traversing one file.
 pub(crate) struct Walk<'a> {
     schema: &'a Value,
     file: &'a str,
@@ -34,19 +34,19 @@ pub(crate) struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
-    /// For the file `file` with the content `text`, against the keys in `schema`.
+    /// Prepares to check `file`, whose content is `text`, against `schema`.
     pub(crate) fn new(schema: &'a Value, file: &'a str, text: &'a str) -> Self {
         let lines = Lines::new(text);
         let (leaves, ineffective, problems) = (Vec::new(), Vec::new(), Vec::new());
         Self { schema, file, lines, named_store: None, leaves, ineffective, problems }
     }
 
-    /// Reads the keys of `store` in the place of those for the only store of its kind.
+    /// Reads the keys of `store` instead of its backend's regular block.
     pub(crate) fn with_named_store(self, store: Option<NamedStore>) -> Self {
         Self { named_store: store, ..self }
     }
 
-    /// Sorts everything below `value`, which stands in the file at `written` and means `path` of ours.
+    /// Classifies all keys in `value`, which is at `written` in the file and has the canonical path `path`.
     pub(crate) fn block(&mut self, written: &[String], path: &[String], value: Value) {
         let mapping = match value {
             Value::Mapping(mapping) => mapping,
@@ -109,7 +109,7 @@ impl<'a> Walk<'a> {
     fn not_ours(&mut self, written: &[String], ours: &[String], value: Value) {
         match from_url(self.schema, written, ours, &value, &self.place(written)) {
             Ok(None) => {}
-            // First, so that keys of their own win over the URL.
+            // Prepend them, so that explicit keys override the URL.
             Ok(Some(leaves)) => {
                 self.leaves.splice(0..0, leaves);
                 return;
@@ -132,7 +132,7 @@ impl<'a> Walk<'a> {
         self.problems.push(Problem::new(self.place(written), text));
     }
 
-    /// Where the key at `written` stands.
+    /// The location of the key at `written`, for messages.
     pub(crate) fn place(&self, written: &[String]) -> String {
         match self.lines.line_of(written) {
             0 => self.file.to_owned(),
@@ -141,10 +141,10 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// The settings in `value`, if `ours` is the key for the URL of a bucket.
+/// Expands `value` to settings if `ours` is the key of a bucket URL.
 ///
 /// # Errors
-/// When `value` is none.
+/// If `value` is not a valid bucket URL.
 pub(crate) fn from_url(
     schema: &Value,
     written: &[String],
@@ -163,7 +163,7 @@ pub(crate) fn from_url(
     Ok(settings.map(|settings| settings.into_iter().map(leaf).collect()))
 }
 
-/// The sentence about a key nobody knows.
+/// The message for an unknown key, with a suggestion if there is one.
 pub(crate) fn unknown(schema: &Value, written: &[String], ours: &[String]) -> String {
     let (last, block) = ours.split_last().expect("a key has a name");
     let own = schema::node(schema, block).and_then(Value::as_mapping);

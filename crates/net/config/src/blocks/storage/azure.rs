@@ -4,61 +4,63 @@ use serde::{Deserialize, Serialize};
 
 use crate::Secret;
 
-/// Azure Blob Storage. Without a key and without one of the `use_` settings the environment and the machine's identity
-/// are asked.
+/// Azure Blob Storage. Without a key or a `use_` setting, credentials come from the environment or the machine's
+/// identity.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AzureConfig {
-    /// Default `AzureGlobal`. Others: `AzureChinaCloud`, `AzureGermanCloud`, `AzureUSGovernment`.
+    /// Default `AzureGlobal`. The Azure cloud. Others are `AzureChinaCloud`, `AzureGermanCloud` and
+    /// `AzureUSGovernment`.
     pub environment: AzureEnvironment,
     /// No default. The storage account.
     pub account_name: String,
-    /// Default empty: see above.
+    /// Default empty. Key of the storage account. Without it and without a `use_` setting, credentials come from the
+    /// environment or the machine's identity.
     pub account_key: Secret,
-    /// Default empty. As the portal shows it, or as an emulator does; counts instead of account, key and suffix.
+    /// Default empty. Connection string from the portal or an emulator. Overrides the account name, key and suffix.
     pub connection_string: Secret,
-    /// Default `loki`. It must exist.
+    /// Default `loki`. The container, which must exist.
     pub container_name: String,
-    /// Default empty: that of the environment, such as `blob.core.windows.net`. What follows the account in the name of
-    /// the host.
+    /// Default empty. The part of the host name after the account, such as `blob.core.windows.net`. If empty, it
+    /// follows from `environment`.
     pub endpoint_suffix: String,
-    /// Default `false`. On: the identity that Azure gives the machine or pod.
+    /// Default `false`. Authenticates with the managed identity of the machine or pod.
     pub use_managed_identity: bool,
-    /// Default empty: the only one, or the machine's own. The client id of the identity to use.
+    /// Default empty. Client ID of the managed identity. If empty, the only identity or the machine's own is used.
     pub user_assigned_id: String,
-    /// Default `false`. On: a workload's identity, by the token in the file that `AZURE_FEDERATED_TOKEN_FILE` names.
+    /// Default `false`. Authenticates with a workload identity, using the token file in `AZURE_FEDERATED_TOKEN_FILE`.
     pub use_federated_token: bool,
-    /// Default `false`. On: an application, by the three settings below.
+    /// Default `false`. Authenticates as a service principal, using the three settings below.
     pub use_service_principal: bool,
-    /// No default. The application.
+    /// No default. Application ID of the service principal.
     pub client_id: String,
-    /// No default.
+    /// No default. Secret of the service principal.
     pub client_secret: Secret,
-    /// No default. The application's directory.
+    /// No default. Directory ID of the service principal.
     pub tenant_id: String,
 }
 
 /// Azure's clouds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AzureEnvironment {
-    /// The public one.
+    /// The public cloud.
     #[default]
     AzureGlobal,
-    /// China's.
+    /// Azure China.
     AzureChinaCloud,
-    /// Germany's former own.
+    /// The former Azure Germany.
     AzureGermanCloud,
-    /// That of the United States' government.
+    /// Azure for the US government.
     AzureUSGovernment,
 }
 
 impl AzureConfig {
-    /// Whether it names a place for objects: the container has a default.
+    /// Whether this block names a store. An account is enough, since the container has a default.
     pub(crate) fn is_set(&self) -> bool {
         !self.container_name.is_empty() || !self.account_name.is_empty() || !self.connection_string.is_empty()
     }
 
-    /// What contradicts itself or is missing, as sentences that name the settings.
+    /// Messages about contradictory or missing settings.
     pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         let mut check = |holds: bool, text: &str| {

@@ -8,18 +8,18 @@ use crate::Secret;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct GcsConfig {
-    /// No default. It must exist.
+    /// No default. The bucket, which must exist.
     pub bucket_name: String,
-    /// Default empty: the file that `GOOGLE_APPLICATION_CREDENTIALS` names, else the account of the machine or pod. The
-    /// text of a service account's key file, or the path of a file with credentials.
+    /// Default empty. Content of a service account's key file, or the path of a credentials file. If empty, the file in
+    /// `GOOGLE_APPLICATION_CREDENTIALS` is used, or else the account of the machine or pod.
     pub service_account: Secret,
-    /// Default empty: Google's, or the emulator that `STORAGE_EMULATOR_HOST` names. A URL; to one that begins with `http://`
-    /// no credentials are sent.
+    /// Default empty. URL of the service. No credentials are sent to an `http://` URL. If empty, Google's is used, or
+    /// the emulator in `STORAGE_EMULATOR_HOST`.
     pub endpoint: String,
 }
 
 impl GcsConfig {
-    /// What contradicts itself or is missing, as sentences that name the settings.
+    /// Messages about contradictory or missing settings.
     pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         let bucket = &self.bucket_name;

@@ -9,50 +9,51 @@ mod security;
 
 pub use security::{S3EncryptionConfig, S3EncryptionType, S3HttpConfig};
 
-/// S3 and what speaks it. Without keys the environment and the instance's role are asked.
+/// S3 and compatible stores. Without keys, credentials come from the environment or the instance's role.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct S3Config {
-    /// Default empty: Amazon's of the region. `host:port` or a URL.
+    /// Default empty. `host:port` or URL of the service. If empty, Amazon's endpoint for the region is used.
     pub endpoint: String,
-    /// Default empty: `us-east-1`.
+    /// Default empty. The bucket's region. If empty, `us-east-1` is used.
     pub region: String,
-    /// No default. The bucket. It must exist, and there is one: everything lies in it.
+    /// No default. The bucket, which must exist. All data is stored in this one bucket.
     pub bucketnames: Vec<String>,
-    /// Default empty: from the environment or the instance.
+    /// Default empty. Access key ID. If empty, it comes from the environment or the instance.
     pub access_key_id: String,
-    /// Default empty: from the environment or the instance.
+    /// Default empty. Secret access key. If empty, it comes from the environment or the instance.
     pub secret_access_key: Secret,
-    /// Default empty. Belongs to keys that are valid for a while; the environment's is sent only with the environment's own
-    /// keys.
+    /// Default empty. Session token for temporary keys. A token from the environment is sent only with keys from the
+    /// environment.
     pub session_token: Secret,
-    /// Default `false`. On: plain HTTP to an endpoint that has no scheme.
+    /// Default `false`. Uses plain HTTP if `endpoint` has no scheme.
     pub insecure: bool,
-    /// Default `false`. On: `endpoint/bucket/key` instead of `bucket.endpoint/key`; MinIO needs it. Always so where the
-    /// endpoint is an IP address or a name without a dot.
+    /// Default `false`. Uses URLs of the form `endpoint/bucket/key` instead of `bucket.endpoint/key`, as MinIO
+    /// requires. This form is always used if the endpoint is an IP address or a name without a dot.
     pub s3forcepathstyle: bool,
-    /// Default `auto`. `path`: as `s3forcepathstyle`. Or `virtual-hosted`.
+    /// Default `auto`. URL style: `auto`, `path` (the same as `s3forcepathstyle`) or `virtual-hosted`.
     pub bucket_lookup_type: S3BucketLookup,
-    /// Default empty: the bucket's own. Such as `STANDARD_IA`; not an archive, whose objects cannot be read at once.
+    /// Default empty. Storage class of new objects, such as `STANDARD_IA`. Archive classes are not allowed, because
+    /// their objects cannot be read immediately. If empty, the bucket's default is used.
     pub storage_class: String,
-    /// How the store encrypts objects.
+    /// Server-side encryption.
     pub sse: S3EncryptionConfig,
-    /// Default `false`. On: as `sse.type: SSE-S3`.
+    /// Default `false`. The same as `sse.type: SSE-S3`.
     pub sse_encryption: bool,
-    /// Certificates.
+    /// TLS certificates.
     pub http_config: S3HttpConfig,
 }
 
-/// Where the bucket stands in a URL.
+/// Position of the bucket's name in URLs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum S3BucketLookup {
-    /// In the host's name, where that can work.
+    /// In the host name, if possible.
     #[default]
     Auto,
     /// In the path.
     Path,
-    /// In the host's name.
+    /// In the host name.
     VirtualHosted,
 }
 
@@ -60,10 +61,10 @@ pub enum S3BucketLookup {
 const ARCHIVES: [&str; 2] = ["GLACIER", "DEEP_ARCHIVE"];
 
 impl S3Config {
-    /// The endpoint as a URL; `None` is Amazon's own.
+    /// The endpoint as a URL, or `None` for Amazon's.
     ///
     /// # Errors
-    /// What is wrong with it, as the end of a sentence that begins with the setting.
+    /// A description of the problem, to be appended to the setting's name.
     pub fn endpoint_url(&self) -> Result<Option<String>, String> {
         match self.endpoint.as_str() {
             "" => Ok(None),
@@ -71,7 +72,7 @@ impl S3Config {
         }
     }
 
-    /// What keeps these settings from naming a bucket, each as a sentence that begins with the setting.
+    /// Messages about invalid settings. Each starts with the setting's name.
     pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         let mut check = |ok: bool, setting: &str, text: &str| {
@@ -81,7 +82,7 @@ impl S3Config {
         };
         match self.bucketnames.as_slice() {
             [] => check(false, ".bucketnames", " must be set for backend s3"),
-            // Of several the first one counts, see `hints`.
+            // Only the first bucket is used, see `hints`.
             [bucket, ..] => check(is_name(bucket), ".bucketnames", &format!(" '{bucket}' {}", not_a_name(bucket))),
         }
         if let Err(text) = self.endpoint_url() {
@@ -101,7 +102,7 @@ impl S3Config {
             (".session_token", self.session_token.reveal()),
         ] {
             check(!is_unfilled(value), setting, &format!(" {UNFILLED}"));
-            // A password may have any other.
+            // A password may contain any character except control characters.
             let clean = !value.contains(char::is_control);
             check(clean, setting, " holds a line break or another character that no key has");
         }
@@ -116,15 +117,15 @@ impl S3Config {
     }
 }
 
-/// What is said of a variable that stands in a setting as it was written.
+/// Message about an unexpanded variable in a setting.
 const UNFILLED: &str = "holds a variable that nobody filled in: -config.expand-env=true does";
 
-/// Whether `text` holds the beginning of a variable.
+/// Whether `text` contains an unexpanded variable.
 fn is_unfilled(text: &str) -> bool {
     text.contains("${")
 }
 
-/// Whether `text` can be part of a host's name and of a path as it is.
+/// Whether `text` can appear unescaped in a host name and in a path.
 fn is_name(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
 }

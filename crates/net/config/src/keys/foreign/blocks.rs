@@ -1,4 +1,4 @@
-//! Whole blocks, and keys that stand alone at the top of the file.
+//! Whole blocks and top-level keys.
 
 use super::{
     CACHE, CONSTANT, FILTERS, Foreign, LATER, MEMCACHED, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS, When, dangerous,

@@ -1,4 +1,4 @@
-//! `storage_config`, without its blocks for single kinds of store.
+//! `storage_config`, except for the blocks of the supported backends.
 
 use super::{CACHE, CONSTANT, FILTERS, Foreign, GOSSIP, LATER, RULES, When, dangerous, harmless};
 

@@ -1,15 +1,15 @@
-//! Where the service is: taken apart before anything is sent there.
+//! Validation of the S3 endpoint, before any request is sent to it.
 
 use std::net::Ipv6Addr;
 
 use super::{UNFILLED, is_unfilled};
 
-/// `text`, a URL or `host:port`, as a URL. `plain` says what a missing scheme means.
+/// Converts `text`, a URL or `host:port`, to a URL. A missing scheme means HTTP if `plain` is set, otherwise HTTPS.
 pub(super) fn url(text: &str, plain: bool) -> Result<String, String> {
     let (scheme, rest) = text.split_once("://").unwrap_or((if plain { "http" } else { "https" }, text));
     let (place, path) = rest.split_once('/').unwrap_or((rest, ""));
     if rest.contains('@') {
-        // They are not repeated.
+        // The message must not quote the keys.
         return Err("holds keys: they belong into access_key_id and secret_access_key".to_owned());
     }
     let fault = if is_unfilled(text) {
@@ -27,7 +27,7 @@ pub(super) fn url(text: &str, plain: bool) -> Result<String, String> {
     }
 }
 
-/// What is wrong with `host:port`.
+/// The problem with `host:port`, if any.
 fn place_fault(place: &str) -> Option<&'static str> {
     let (host, port) = match place.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
         Some((host, port)) if host.parse::<Ipv6Addr>().is_ok() => ("", port.strip_prefix(':').or(Some(port))),
@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn endpoints() {
-        // as written | plain without a scheme | the URL, or what is said of it
+        // (endpoint, whether a missing scheme means HTTP, the URL or part of the error)
         let cases = [
             ("minio:9000", true, Ok("http://minio:9000")),
             ("minio:9000", false, Ok("https://minio:9000")),

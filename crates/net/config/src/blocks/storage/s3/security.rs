@@ -1,20 +1,20 @@
-//! Whom the client trusts, who it is, and how objects are encrypted at rest.
+//! TLS settings of the S3 client, and server-side encryption.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// Certificates on the way to the store. The files are read once, at the start.
+/// Certificates for connections to the store. The files are read once, at startup.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct S3HttpConfig {
-    /// Default empty: the system's. PEM file with the certificates of those who sign the store's; only they are trusted then.
+    /// Default empty. PEM file with the only CA certificates to trust for the store. If empty, the system's are used.
     pub ca_file: PathBuf,
-    /// Default empty. PEM file with the certificate by which the store knows this process.
+    /// Default empty. PEM file with the client certificate of this process.
     pub cert_file: PathBuf,
     /// Default empty. PEM file with the key of `cert_file`.
     pub key_file: PathBuf,
-    /// Default `false`. On: whoever answers is taken for the store. For tests.
+    /// Default `false`. Skips verification of the store's certificate. For tests only.
     pub insecure_skip_verify: bool,
 }
 
@@ -25,31 +25,31 @@ impl S3HttpConfig {
     }
 }
 
-/// Who holds the keys by which the store encrypts.
+/// The kind of server-side encryption.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum S3EncryptionType {
-    /// Nothing is asked for: the bucket's own setting holds.
+    /// None is requested, so the bucket's default applies.
     #[default]
     #[serde(rename = "")]
     Bucket,
-    /// The store.
+    /// Keys managed by the store.
     #[serde(rename = "SSE-S3")]
     S3,
-    /// A key management service.
+    /// Keys in a key management service.
     #[serde(rename = "SSE-KMS")]
     Kms,
 }
 
-/// Encryption of objects by the store, asked for with each write.
+/// Server-side encryption, requested with each write.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct S3EncryptionConfig {
-    /// Default empty: as the bucket does. `SSE-S3` or `SSE-KMS`.
+    /// Default empty. `SSE-S3` or `SSE-KMS`. If empty, the bucket's default applies.
     #[serde(rename = "type")]
     pub kind: S3EncryptionType,
     /// No default. The key for `SSE-KMS`.
     pub kms_key_id: String,
-    /// Default empty. JSON object of texts that the service wants to see with the key.
+    /// Default empty. The KMS encryption context, as a JSON object of strings.
     pub kms_encryption_context: String,
 }
 
