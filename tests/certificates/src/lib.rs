@@ -66,8 +66,9 @@ pub fn random_key() -> Result<String> {
     Ok(run(Command::new("openssl").args(["rand", "-base64", "32"]))?.trim().to_owned())
 }
 
-/// The complaints of `openssl s_client` about a port that refuses it; it shows `identity`, and has more `arguments`. HTTP
-/// clients will not do for this: in TLS 1.3 the alert follows the handshake, and they may report only a closed connection.
+/// The complaints of `openssl s_client` about a port that refuses it; it shows `identity`, and has more `arguments`.
+/// HTTP clients will not do for this: in TLS 1.3 the alert follows the handshake, and they may report only a closed
+/// connection.
 pub fn refusal(port: SocketAddr, identity: Option<&Issued>, arguments: &[&str]) -> Result<String> {
     let folder = tempfile::tempdir().context("a folder for a certificate")?;
     let mut command = Command::new("openssl");

@@ -1,13 +1,12 @@
-//! Pieces of the JSON that Loki's clients read: strings, label sets, numbers.
+//! Building blocks of the JSON that Loki's clients read: strings, label sets and numbers.
 //!
-//! Written by hand rather than through a serialiser: escaping and the form of numbers are part of the
-//! contract, and bodies are large.
+//! They bypass a serializer because escaping and number formats are part of the contract, and responses are large.
 
 use skald_model::Labels;
 
 const HEX: &[u8; 16] = b"0123456789abcdef";
 
-/// A string in quotes, escaped for HTML as well; bytes that are not UTF-8 become U+FFFD.
+/// Writes a quoted string that is also escaped for HTML. Invalid UTF-8 bytes become U+FFFD.
 pub fn string(out: &mut Vec<u8>, text: &[u8]) {
     out.push(b'"');
     match std::str::from_utf8(text) {
@@ -24,8 +23,8 @@ pub fn string(out: &mut Vec<u8>, text: &[u8]) {
     out.push(b'"');
 }
 
-/// Lines are mostly JSON themselves, so a byte in seven is escaped: eight bytes are copied at a time, and taken back
-/// from the first that is.
+/// Copies eight bytes at a time, and truncates back to the first byte that needs an escape. Lines are often JSON
+/// themselves, so about one byte in seven does.
 fn escaped(out: &mut Vec<u8>, text: &str) {
     let bytes = text.as_bytes();
     out.reserve(bytes.len());
@@ -47,17 +46,18 @@ fn escaped(out: &mut Vec<u8>, text: &str) {
     }
 }
 
-/// High bits where bytes may need an escape; right up to the lowest one.
+/// Sets the high bit of each byte that may need an escape. Only the lowest set bit is reliable.
 #[inline]
 fn special(word: u64) -> u64 {
     const ONES: u64 = u64::MAX / 0xff;
     let below = |word: u64, bound: u8| word.wrapping_sub(ONES * u64::from(bound)) & !word & (ONES << 7);
-    // Equal to `byte` apart from the bits of `either`.
+    // Matches `byte`, ignoring the bits in `either`.
     let equal = |byte: u8, either: u8| below((word & !(ONES * u64::from(either))) ^ (ONES * u64::from(byte)), 1);
     below(word, b' ') | equal(b'"', b'"' ^ b'&') | equal(b'<', b'<' ^ b'>') | equal(b'\\', 0) | equal(0xe2, 0)
 }
 
-/// Writes the first byte, or the separator that begins there, escaped if it must be; how many bytes these are.
+/// Writes the first byte of `text`, or the Unicode separator that starts there, escaped if necessary. Returns the
+/// number of bytes consumed.
 #[inline]
 fn escape(out: &mut Vec<u8>, text: &[u8]) -> usize {
     match text[0] {
@@ -78,12 +78,12 @@ fn escape(out: &mut Vec<u8>, text: &[u8]) -> usize {
     1
 }
 
-/// `{"name":"value",…}` in the order of names.
+/// Writes `{"name":"value",…}`, sorted by name.
 pub fn labels(out: &mut Vec<u8>, labels: &Labels) {
     pairs(out, labels.iter());
 }
 
-/// The same in the order in which they come.
+/// Writes `{"name":"value",…}` in iteration order.
 pub fn pairs<'a>(out: &mut Vec<u8>, pairs: impl Iterator<Item = (&'a str, &'a str)>) {
     out.push(b'{');
     for (i, (name, value)) in pairs.enumerate() {
@@ -97,7 +97,7 @@ pub fn pairs<'a>(out: &mut Vec<u8>, pairs: impl Iterator<Item = (&'a str, &'a st
     out.push(b'}');
 }
 
-/// `[…]` with `write` called for each item.
+/// Writes `[…]`, calling `write` for each item.
 pub fn array<T>(out: &mut Vec<u8>, items: impl IntoIterator<Item = T>, mut write: impl FnMut(&mut Vec<u8>, T)) {
     out.push(b'[');
     for (i, item) in items.into_iter().enumerate() {
@@ -109,8 +109,8 @@ pub fn array<T>(out: &mut Vec<u8>, items: impl IntoIterator<Item = T>, mut write
     out.push(b']');
 }
 
-/// One log line: `["<ns>","line"]`, and with `categories` (structured metadata, parsed labels) a third element
-/// that names those which are not empty.
+/// Writes one log line as `["<ns>","line"]`. With `categories` (structured metadata and parsed labels), a third
+/// element holds the categories that are not empty.
 pub fn log_entry<'a, P: ExactSizeIterator<Item = (&'a str, &'a str)>>(
     out: &mut Vec<u8>,
     timestamp_ns: i64,
@@ -134,13 +134,13 @@ pub fn log_entry<'a, P: ExactSizeIterator<Item = (&'a str, &'a str)>>(
     out.push(b']');
 }
 
-/// Anything that is written as it displays.
+/// Writes the `Display` form of `value` without quotes or escapes.
 pub fn plain(out: &mut Vec<u8>, value: impl std::fmt::Display) {
     use std::io::Write as _;
     write!(out, "{value}").expect("writing to memory cannot fail");
 }
 
-/// Milliseconds as seconds with at most three decimals and no zeros at the end.
+/// Writes milliseconds as seconds, with at most three decimals and no trailing zeros.
 pub fn seconds(out: &mut Vec<u8>, millis: i64) {
     if millis < 0 {
         out.push(b'-');
@@ -176,7 +176,7 @@ mod tests {
         }
     }
 
-    /// Wherever a character stands among the eight that are looked at together.
+    /// Escaping must not depend on a character's offset within an eight-byte word.
     #[test]
     fn every_character_at_every_place() {
         let characters = (0..0x180).chain(0x2020..0x2030).filter_map(char::from_u32);

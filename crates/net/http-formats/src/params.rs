@@ -1,7 +1,7 @@
-//! Parameters of read requests, and the formats in which Loki's clients write them.
+//! Parameters of read requests, in the formats that Loki's clients use.
 //!
-//! A request's parameters come from the query string and, for a POST with a form, from its body,
-//! whose values go first. Nothing here knows which endpoint asks.
+//! Parameters come from the query string and from the form body of a POST, whose values take precedence. This module is
+//! independent of the endpoint.
 
 use skald_limits::Period;
 
@@ -10,15 +10,15 @@ const SECOND_NS: i64 = 1_000_000_000;
 /// Integers of at most this many characters are seconds, longer ones nanoseconds.
 const SECONDS_DIGITS_MAX: usize = 10;
 
-/// The parameters of one request in their order.
+/// The parameters of one request, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Params(Vec<(String, String)>);
 
 impl Params {
-    /// Reads `name=value&…` of a form body (may be empty), then of a query string.
+    /// Parses `name=value&…` from a form body, which may be empty, and then from a query string.
     ///
     /// # Errors
-    /// For broken percent escapes and bytes that are not UTF-8.
+    /// If a percent escape is malformed or a value is not UTF-8.
     pub fn parse(body: &str, query_string: &str) -> Result<Self, String> {
         let mut pairs = Vec::new();
         for pair in body.split('&').chain(query_string.split('&')).filter(|p| !p.is_empty()) {
@@ -28,7 +28,7 @@ impl Params {
         Ok(Self(pairs))
     }
 
-    /// The first value of `name`, empty when there is none.
+    /// The first value of `name`, or an empty string.
     pub fn get(&self, name: &str) -> &str {
         self.0.iter().find(|(n, _)| n == name).map_or("", |(_, value)| value)
     }
@@ -67,10 +67,11 @@ fn unescape(text: &str) -> Result<String, String> {
     String::from_utf8(out).map_err(|_| "parameters must be UTF-8".to_owned())
 }
 
-/// An instant in nanoseconds: float seconds (kept to the millisecond), whole seconds, nanoseconds or RFC 3339.
+/// Parses a time into nanoseconds. Accepts float seconds (rounded to milliseconds), integer seconds, integer
+/// nanoseconds and RFC 3339. Empty text gives `default`.
 ///
 /// # Errors
-/// For anything else.
+/// If `text` has none of these formats.
 pub fn time(text: &str, default: i64) -> Result<i64, String> {
     if text.is_empty() {
         return Ok(default);
@@ -90,19 +91,19 @@ pub fn time(text: &str, default: i64) -> Result<i64, String> {
     rfc3339.ok_or_else(|| format!("strconv.ParseInt: parsing {text:?}: invalid syntax"))
 }
 
-/// A length of time in nanoseconds, as Prometheus writes it (`5m`, `1h30m`, `7d`).
+/// Parses a Prometheus duration (`5m`, `1h30m`, `7d`) into nanoseconds.
 ///
 /// # Errors
-/// For anything else.
+/// If `text` is not a duration.
 pub fn duration(text: &str) -> Result<i64, String> {
     let period: Period = text.parse().map_err(|_| format!("not a valid duration string: {text:?}"))?;
     Ok(period.as_nanos())
 }
 
-/// A step or interval in nanoseconds: float seconds or a duration.
+/// Parses a step or interval, given as float seconds or a duration, into nanoseconds.
 ///
 /// # Errors
-/// For anything else.
+/// If `text` has neither format, or the value overflows.
 pub fn seconds_or_duration(text: &str) -> Result<i64, String> {
     if let Ok(seconds) = text.parse::<f64>() {
         let nanos = seconds * SECOND_NS as f64;
@@ -115,10 +116,10 @@ pub fn seconds_or_duration(text: &str) -> Result<i64, String> {
     duration(text).map_err(|_| format!("cannot parse {text:?} to a valid duration"))
 }
 
-/// A whole number.
+/// Parses an integer. Empty text gives `default`.
 ///
 /// # Errors
-/// For anything else.
+/// If `text` is not an integer.
 pub fn integer(text: &str, default: i64) -> Result<i64, String> {
     if text.is_empty() {
         return Ok(default);

@@ -1,11 +1,10 @@
-//! Push bodies of Loki's clients and of OpenTelemetry: from an HTTP body to entries that borrow from it.
+//! Decoders for the push bodies of Loki's clients and OpenTelemetry. The entries borrow from the body.
 //!
-//! Decoding is two steps, so that entries can borrow: [`Payload::open`] undoes the content encoding
-//! and owns the bytes, [`Payload::parse`] reads streams out of them. Lines and metadata are not
-//! copied; only escaped JSON strings are.
+//! Decoding has two steps to allow that: [`Payload::open`] decompresses the body and owns the bytes, and
+//! [`Payload::parse`] reads streams from them. Lines and metadata are not copied, except for escaped JSON strings.
 //!
-//! Not here: what is valid (label rules, limits, times) and what happens to the entries; that is the
-//! distributor's. Formats and statuses: <https://grafana.com/docs/loki/latest/reference/loki-http-api/>.
+//! Validation (label rules, limits, times) and further processing are the distributor's job.
+//! Formats and statuses: <https://grafana.com/docs/loki/latest/reference/loki-http-api/>.
 
 mod content_encoding;
 mod fields;
@@ -39,37 +38,37 @@ pub type Pair<'a> = (Cow<'a, str>, Cow<'a, str>);
 /// All streams of one push.
 #[derive(Debug, Default)]
 pub struct PushBody<'a> {
-    /// In the order of the body; one label set may occur more than once.
+    /// The streams in body order. A label set may occur more than once.
     pub streams: Vec<PushStream<'a>>,
-    /// The part that could not be read; the streams are without it.
+    /// The entries that could not be read and are missing from `streams`.
     pub unread: Unread,
 }
 
 /// Entries of one stream.
 #[derive(Debug, Default)]
 pub struct PushStream<'a> {
-    /// Pairs as they came: not sorted, perhaps with empty or repeated names.
+    /// The labels as received: unsorted, possibly with empty or repeated names.
     pub labels: Vec<Pair<'a>>,
-    /// In the order of the body.
+    /// The entries in body order.
     pub entries: Vec<PushEntry<'a>>,
-    /// The metadata of all entries; what many of them have in common stands once.
+    /// The metadata of all entries. Shared pairs are stored once.
     pub metadata: Vec<Pair<'a>>,
 }
 
 /// One log line.
 #[derive(Debug)]
 pub struct PushEntry<'a> {
-    /// When it was logged.
+    /// Time at which the line was logged.
     pub timestamp: Timestamp,
-    /// The line; protobuf bodies may hold bytes that are not UTF-8.
+    /// The line. In protobuf bodies it need not be UTF-8.
     pub line: Cow<'a, [u8]>,
-    /// Which of [`PushStream::metadata`] belong to it alone.
+    /// Range of this entry's own pairs in [`PushStream::metadata`].
     pub metadata: Range<u32>,
-    /// Which belong to it and to others: what OpenTelemetry says of a resource and a scope.
+    /// Range of the pairs shared with other entries: the attributes of an OpenTelemetry resource and scope.
     pub shared: Range<u32>,
 }
 
-/// Which body format a path takes.
+/// A push endpoint, which determines the body format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PushApi {
     /// `/loki/api/v1/push`
@@ -80,23 +79,23 @@ pub enum PushApi {
     Otlp,
 }
 
-/// Why a body was refused. The texts are for the client.
+/// The reason why a body was rejected. The messages are meant for the client.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PushBodyError {
-    /// The body, or what it decompresses to, is larger than allowed.
+    /// The body is too large, before or after decompression.
     #[error("request body too large: {what}message size too large than max ({size} vs {max})")]
     TooLarge {
         /// Empty, or `decompressed `.
         what: &'static str,
-        /// Its size in bytes, or the first size that is too much where the whole is not known.
+        /// The size in bytes. If the total is unknown, the first size that exceeded the limit.
         size: u64,
-        /// The bound in bytes.
+        /// The limit in bytes.
         max: u64,
     },
-    /// The body has the wanted syntax but says nothing that is looked for there.
+    /// The body is well-formed but has none of the expected fields.
     #[error("{0}")]
     NothingFound(String),
-    /// Anything else the client has to mend.
+    /// Any other client error.
     #[error("{0}")]
     Invalid(String),
 }
@@ -106,7 +105,7 @@ impl PushBodyError {
         Self::Invalid(text.into())
     }
 
-    /// The kind of fault as a label for metrics and logs.
+    /// The kind of error, as a label for metrics and logs.
     pub fn reason(&self) -> &'static str {
         match self {
             Self::TooLarge { .. } => "request_body_too_large",
@@ -117,20 +116,20 @@ impl PushBodyError {
 }
 
 impl PushEntry<'_> {
-    /// How many metadata pairs it has.
+    /// The number of metadata pairs, including shared ones.
     pub fn metadata_len(&self) -> usize {
         self.metadata.len() + self.shared.len()
     }
 }
 
 impl<'a> PushStream<'a> {
-    /// The metadata pairs of `entry` as they came, its own first.
+    /// The metadata pairs of `entry` as received: its own, then the shared ones.
     pub fn metadata_of(&self, entry: &PushEntry<'a>) -> impl Iterator<Item = &Pair<'a>> + Clone {
         let pairs = |range: &Range<u32>| &self.metadata[range.start as usize..range.end as usize];
         pairs(&entry.metadata).iter().chain(pairs(&entry.shared))
     }
 
-    /// Fills `out` with the metadata of `entry` under distinct names that LogQL can ask for.
+    /// Fills `out` with the metadata of `entry`, under unique names that are valid in LogQL.
     pub fn name_metadata<'s>(&'s self, entry: &PushEntry<'a>, out: &mut Vec<(Cow<'s, str>, &'s str)>) {
         names::name_metadata(self.metadata_of(entry), out);
     }

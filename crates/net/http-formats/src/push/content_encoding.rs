@@ -1,6 +1,6 @@
-//! `Content-Encoding`: what lies around a body, taken off with a bound on what comes out.
+//! Decompression of bodies by `Content-Encoding`, with a limit on the output size.
 //!
-//! Every path takes every encoding that some agent offers to its users, in any letter case and several in a row.
+//! Every endpoint accepts every encoding that some agent offers, in any letter case and stacked.
 
 use std::io::Read;
 
@@ -9,18 +9,18 @@ use flate2::bufread::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 
 use super::PushBodyError;
 
-/// Encodings around one body. Agents send one, a proxy may add another; each costs a pass over the body.
+/// Limit on stacked encodings, since each costs a pass over the body. Agents send one, and a proxy may add another.
 const ENCODINGS_MAX: usize = 3;
 
-/// The first bytes of a stream of framed snappy.
+/// Magic bytes of the snappy framing format.
 const SNAPPY_FRAMES: &[u8] = b"\xff\x06\x00\x00sNaPpY";
 
-/// Undoes what the header `encodings` names, the last one first. Nothing that comes out may have more than `max` bytes.
+/// Decodes the encodings in the header value `encodings`, last one first. Each output is limited to `max` bytes.
 ///
-/// Snappy is left to the caller: it is a part of Loki's protobuf, which is named as an encoding by some and not by others.
+/// Snappy is left to the caller. It is part of Loki's protobuf format, and only some clients list it in the header.
 ///
 /// # Errors
-/// When an encoding is unknown, a bound is passed, or the compressed data is damaged.
+/// If an encoding is unknown, a limit is exceeded, or the compressed data is corrupt.
 pub(super) fn undo(encodings: &str, body: Bytes, max: usize) -> Result<Bytes, PushBodyError> {
     let names = || encodings.split(',').map(str::trim).filter(|name| !name.is_empty());
     if names().count() > ENCODINGS_MAX {
@@ -36,8 +36,8 @@ fn undo_one(name: &str, body: Bytes, max: usize) -> Result<Bytes, PushBodyError>
     } else if is(&["gzip", "x-gzip"]) {
         inflate(MultiGzDecoder::new(&body[..]), max)
     } else if is(&["deflate"]) {
-        // The name means the zlib format, but many send what is within: the header tells, and what fits it by
-        // chance is read as what it is.
+        // The name means zlib, but many clients send raw deflate. The header decides. Raw data whose first bytes
+        // happen to look like a zlib header fails as zlib and is then retried as raw.
         match has_zlib_header(&body).then(|| inflate(ZlibDecoder::new(&body[..]), max)) {
             Some(Err(PushBodyError::Invalid(_))) | None => inflate(DeflateDecoder::new(&body[..]), max),
             Some(inflated) => inflated,
@@ -57,14 +57,13 @@ fn undo_one(name: &str, body: Bytes, max: usize) -> Result<Bytes, PushBodyError>
     }
 }
 
-/// True when `encodings` say that `body` is snappy, in a format that holds its text as it is: some name the encoding
-/// without applying it.
+/// Whether the body of a normally uncompressed format is snappy. Some clients declare the encoding without applying it.
 pub(super) fn is_snappy_around_text(encodings: &str, body: &[u8]) -> bool {
     encodings.split(',').any(|name| name.trim().eq_ignore_ascii_case("snappy")) && !looks_like_json(body)
 }
 
-/// True when `body` begins as a JSON object or array does. A block of snappy that begins with a brace goes on with a
-/// byte that none of them has there.
+/// Whether `body` starts like a JSON object or array. A snappy block may start with a brace too, but its next byte
+/// cannot occur there in JSON.
 pub(super) fn looks_like_json(body: &[u8]) -> bool {
     let mut text = body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body).trim_ascii_start().iter();
     let first = text.next();
@@ -76,7 +75,7 @@ pub(super) fn looks_like_json(body: &[u8]) -> bool {
     }
 }
 
-/// Undoes snappy, be it one block or frames.
+/// Decompresses snappy in block or framed format.
 pub(super) fn unsnap(body: &[u8], max: usize) -> Result<Bytes, PushBodyError> {
     if body.starts_with(SNAPPY_FRAMES) {
         return inflate(snap::read::FrameDecoder::new(body), max);
@@ -86,21 +85,21 @@ pub(super) fn unsnap(body: &[u8], max: usize) -> Result<Bytes, PushBodyError> {
     if len > max {
         return Err(PushBodyError::TooLarge { what: "decompressed ", size: len as u64, max: max as u64 });
     }
-    // No snappy element expands more than 64 bytes for 2, so a length beyond that is a lie not worth an allocation.
+    // A snappy element expands to at most 64 bytes from 2. A larger declared length is corrupt, so do not allocate it.
     if len / 32 > body.len() {
         return Err(PushBodyError::invalid("snappy: corrupt input"));
     }
     snap::raw::Decoder::new().decompress_vec(body).map(Bytes::from).map_err(corrupt)
 }
 
-/// The two bytes before a zlib stream: method 8, and a multiple of 31.
+/// Whether `body` starts with a zlib header: method 8, in two bytes that are a multiple of 31.
 fn has_zlib_header(body: &[u8]) -> bool {
     matches!(body, [method, flags, ..] if method & 0x0f == 8 && u16::from_be_bytes([*method, *flags]).is_multiple_of(31))
 }
 
 fn inflate(reader: impl Read, max: usize) -> Result<Bytes, PushBodyError> {
     let mut out = Vec::new();
-    // One byte more than allowed tells "too large" from "just fits".
+    // Reading one extra byte distinguishes "too large" from "exactly fits".
     let read = reader.take(max as u64 + 1).read_to_end(&mut out);
     if out.len() > max {
         return Err(PushBodyError::TooLarge { what: "decompressed ", size: out.len() as u64, max: max as u64 });
@@ -157,7 +156,7 @@ mod tests {
         ] {
             assert_eq!(undo(names, Bytes::copy_from_slice(body), 100).as_deref(), Ok(TEXT), "{names}");
             if body != TEXT {
-                // Deflate has no mark at its end: the format within finds what is missing.
+                // Truncated deflate data may decode without error. The inner format then detects the truncation.
                 let cut = undo(names, Bytes::copy_from_slice(&body[..body.len() / 2]), 100);
                 assert!(cut.is_err() || cut.is_ok_and(|text| text.len() < TEXT.len()), "{names}");
                 let too_large = undo(names, Bytes::copy_from_slice(body), TEXT.len() - 1);

@@ -1,4 +1,4 @@
-//! Protobuf messages, field by field and in place: nothing is copied, unknown fields pass by.
+//! A zero-copy reader of protobuf fields. Callers skip the fields that they do not know.
 
 use skald_model::varint::Reader;
 
@@ -7,7 +7,7 @@ use super::PushBodyError;
 /// The fields of one message.
 pub(super) struct Fields<'a>(Reader<'a>);
 
-/// What a field holds, as far as its wire type tells.
+/// A field's value, by wire type.
 pub(super) enum Value<'a> {
     /// Integers, booleans, enums.
     Varint(u64),
@@ -15,17 +15,17 @@ pub(super) enum Value<'a> {
     Fixed64(u64),
     /// `fixed32`, `float`.
     Fixed32(u32),
-    /// Texts, bytes and messages.
+    /// Strings, bytes and messages.
     Bytes(&'a [u8]),
 }
 
 impl<'a> Fields<'a> {
-    /// Reads the message in `bytes`.
+    /// Starts reading the message in `bytes`.
     pub(super) fn new(bytes: &'a [u8]) -> Self {
         Self(Reader::new(bytes))
     }
 
-    /// The next field with its number; `None` at the end.
+    /// The next field's number and value, or `None` at the end.
     #[inline(always)]
     pub(super) fn next(&mut self) -> Result<Option<(u64, Value<'a>)>, PushBodyError> {
         if self.0.remaining() == 0 {

@@ -1,12 +1,12 @@
-//! The text for a client whose JSON has other members than those that are looked for.
+//! Error messages for JSON objects with unexpected members.
 
 use std::fmt::Write;
 
-/// Names that a text shows, and how much of each.
+/// Limits on the number of names in a message, and on the length of each.
 const SHOWN_MAX: usize = 5;
 const SHOWN_CHARS_MAX: usize = 40;
 
-/// Hints for members of other names, where their meaning is known.
+/// Hints for member names that belong to other known formats.
 const KNOWN: [(&str, &str); 9] = [
     ("resourceLogs", "logs of OpenTelemetry go to /otlp/v1/logs"),
     ("resource_logs", "logs of OpenTelemetry go to /otlp/v1/logs"),
@@ -19,7 +19,7 @@ const KNOWN: [(&str, &str); 9] = [
     ("instrumentationLibraryLogs", "this is the form of OTLP before 0.15"),
 ];
 
-/// Members of an object that are not looked for.
+/// The names of an object's unexpected members.
 #[derive(Default)]
 pub(super) struct Others {
     names: Vec<String>,
@@ -38,7 +38,7 @@ impl Others {
         self.names.is_empty()
     }
 
-    /// The text with what was `expected` and what came.
+    /// Formats a message that contrasts `expected` with the members found.
     pub(super) fn instead_of(&self, expected: &str) -> String {
         let mut out = format!("expected {expected}, found ");
         out.push_str(if self.names.is_empty() { "an object without it" } else { "an object with " });
@@ -56,7 +56,7 @@ impl Others {
     }
 }
 
-/// The beginning of a value for a text.
+/// Truncates `value` for use in a message.
 pub(super) fn shown(value: &str) -> String {
     let mut out: String = value.chars().take(SHOWN_CHARS_MAX).collect();
     if out.len() < value.len() {

@@ -1,7 +1,7 @@
 //! The JSON push body: `{"streams":[{"stream":{..},"values":[["<ns>","<line>",{..}]]}]}`.
 //!
-//! Nearly all bodies are right, and are read here without a detour. The first thing that is not leads to
-//! [`json_lenient`], whose texts the client sees.
+//! This is the fast path for well-formed bodies, which nearly all are. On any error, the body is parsed again by
+//! [`json_lenient`], which produces the client's error messages.
 
 use std::{borrow::Cow, collections::BTreeMap, fmt, marker::PhantomData};
 
@@ -21,7 +21,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError> {
     }
 }
 
-/// Reads a body in which everything is as it should be.
+/// Parses a well-formed body.
 fn strict(bytes: &[u8]) -> serde_json::Result<PushBody<'_>> {
     #[derive(Deserialize)]
     struct Body<'a> {
@@ -74,8 +74,8 @@ impl<'de: 'a, 'a> Deserialize<'de> for Stream<'a> {
     }
 }
 
-/// What names a stream. Scripts write numbers, so values that are no strings count as their JSON text. Fluent Bit makes
-/// one name of `a-b` and `a.b`, so of a repeated name the last value counts.
+/// A stream's labels. Non-string values are taken as their JSON text, because scripts send numbers. The last value of a
+/// repeated name wins, because Fluent Bit maps `a-b` and `a.b` to the same name.
 #[derive(Default)]
 struct Labels<'a>(Vec<Pair<'a>>);
 
@@ -116,7 +116,7 @@ impl<'de: 'a, 'a> DeserializeSeed<'de> for PairsInto<'_, 'a> {
     }
 }
 
-/// The array of entries; `null` for the whole or for one entry is skipped.
+/// The array of entries. `null` is skipped, both for the array and for an entry.
 struct Values<'v, 'a>(&'v mut PushStream<'a>);
 
 impl<'de: 'a, 'a> DeserializeSeed<'de> for Values<'_, 'a> {

@@ -1,4 +1,5 @@
-//! The JSON body of `/api/prom/push`: `{"streams":[{"labels":"{a=\"b\"}","entries":[{"ts":"<RFC 3339>","line":"x"}]}]}`.
+//! The JSON body of `/api/prom/push`:
+//! `{"streams":[{"labels":"{a=\"b\"}","entries":[{"ts":"<RFC 3339>","line":"x"}]}]}`.
 
 use skald_model::Timestamp;
 
@@ -52,9 +53,9 @@ fn time(reader: &mut Reader<'_>) -> Result<Timestamp, PushBodyError> {
     })
 }
 
-/// An instant in RFC 3339; `None` for anything else.
+/// Parses a strict RFC 3339 timestamp.
 fn instant(text: &str) -> Option<Timestamp> {
-    // `jiff` also reads dates without dashes, a space in place of the T, and names of time zones.
+    // `jiff` alone would also accept dates without dashes, a space instead of the T, and time zone names.
     let bytes = text.as_bytes();
     let separators = [(4, b'-'), (7, b'-'), (13, b':'), (16, b':')];
     let strict = matches!(bytes.get(10), Some(b'T' | b't'))

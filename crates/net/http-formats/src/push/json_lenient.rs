@@ -1,7 +1,7 @@
-//! Push bodies in JSON that are not quite right: everything that can be read of them.
+//! Lenient parser that salvages the readable entries of a malformed JSON push body.
 //!
-//! The two paths have bodies of one build with other names in it. A value in the wrong place costs its entry, or its
-//! stream where it names that, and [`PushBody::unread`] tells the client.
+//! The current and the legacy endpoint have the same structure with different names. An invalid value drops its entry,
+//! or its stream if it is in the labels. [`PushBody::unread`] reports these to the client.
 
 use std::{borrow::Cow, collections::BTreeMap};
 
@@ -13,12 +13,12 @@ use super::{
     reader::{Kind, Reader},
 };
 
-/// The names and parts in which the bodies of the two paths differ.
+/// The parts that differ between the two endpoints' formats.
 pub(super) trait Form {
-    /// The members of a stream.
+    /// Names of a stream's members.
     const LABELS: &'static str;
     const ENTRIES: &'static str;
-    /// A body, to show how it is done.
+    /// An example body for error messages.
     const EXAMPLE: &'static str;
 
     fn labels<'a>(reader: &mut Reader<'a>) -> Result<Vec<Pair<'a>>, PushBodyError>;
@@ -27,10 +27,10 @@ pub(super) trait Form {
     fn entry<'a>(reader: &mut Reader<'a>, stream: &mut PushStream<'a>) -> Result<(), PushBodyError>;
 }
 
-/// Reads all that can be read.
+/// Parses all readable entries.
 ///
 /// # Errors
-/// When the body is no JSON, or has no `streams`.
+/// If the body is not JSON, or has no `streams`.
 pub(super) fn parse<F: Form>(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError> {
     let nothing = |came: String| PushBodyError::NothingFound(format!("no streams to ingest: {came}"));
     let mut reader = Reader::new(bytes);
@@ -62,7 +62,7 @@ pub(super) fn parse<F: Form>(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError
     }
 }
 
-/// Reads a stream into `body`, or notes why not.
+/// Reads a stream into `body`, or records the failure.
 fn stream<'a, F: Form>(reader: &mut Reader<'a>, index: usize, body: &mut PushBody<'a>) -> Result<(), PushBodyError> {
     if reader.kind()? == Kind::Null {
         return reader.skip().map(drop);
@@ -74,7 +74,7 @@ fn stream<'a, F: Form>(reader: &mut Reader<'a>, index: usize, body: &mut PushBod
             body.unread.append(unread);
             body.streams.push(stream);
         }
-        // Without its labels the stream is lost with all its entries.
+        // A stream without labels is dropped with all its entries.
         Err(lost) => {
             let entries = (stream.entries.len() as u64 + unread.entries).max(1);
             body.unread.add(entries, || place, &lost);
@@ -92,7 +92,7 @@ fn members<'a, F: Form>(
     let (mut others, mut found, mut labels) = (Others::default(), false, None);
     reader.members(|reader, name| {
         if name == F::LABELS {
-            // Without labels the entries behind them are still counted.
+            // Defer an error in the labels, so that the entries after them are still counted.
             labels = Some(reader.attempt(F::labels)?.map_err(|lost| lost.error));
             return Ok(());
         }
@@ -111,7 +111,7 @@ fn members<'a, F: Form>(
                 entry::<F>(reader, || format!("{place}.{}[{}]", F::ENTRIES, index - 1), stream, unread)
             })
         })?;
-        // The entries before the error stay.
+        // The entries before the error are kept.
         if let Err(lost) = list {
             unread.add(1, || format!("{place}.{}", F::ENTRIES), &lost);
         }
@@ -124,7 +124,7 @@ fn members<'a, F: Form>(
     Ok(())
 }
 
-/// Reads an entry into `stream`, or notes why not.
+/// Reads an entry into `stream`, or records the failure.
 fn entry<'a, F: Form>(
     reader: &mut Reader<'a>,
     place: impl FnOnce() -> String,
@@ -192,7 +192,7 @@ impl Form for V1 {
     }
 }
 
-/// A timestamp as this path wants it; texts and numbers that are none are mostly other units.
+/// Reads a timestamp, which must be a string of nanoseconds. Other values are usually in another unit.
 fn nanoseconds(reader: &mut Reader<'_>) -> Result<Timestamp, PushBodyError> {
     let kind = reader.kind()?;
     let text = reader.any_text()?;
@@ -217,7 +217,7 @@ fn metadata<'a>(reader: &mut Reader<'a>, out: &mut Vec<Pair<'a>>) -> Result<(), 
     }
 }
 
-/// A line as entries have it.
+/// Converts a line to bytes without copying.
 pub(super) fn into_bytes(line: Cow<'_, str>) -> Cow<'_, [u8]> {
     match line {
         Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
@@ -229,7 +229,7 @@ pub(super) fn into_bytes(line: Cow<'_, str>) -> Cow<'_, [u8]> {
 mod tests {
     use super::*;
 
-    /// What is taken of a body, and what the client is told.
+    /// The accepted entries of a body, and the message for the client.
     fn outcome(text: &[u8]) -> (String, String) {
         let body = match parse::<V1>(text) {
             Ok(body) => body,
@@ -246,7 +246,7 @@ mod tests {
         (out.join("; "), body.unread.to_string())
     }
 
-    /// Values of any type where texts are wanted.
+    /// Values of any type are accepted where strings are expected.
     #[test]
     fn conversions() {
         for (value, expect) in [

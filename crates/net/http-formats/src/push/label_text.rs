@@ -4,21 +4,21 @@ use std::borrow::Cow;
 
 use super::{Pair, PushBodyError};
 
-/// Where and why a text is no label set. The form is that of Prometheus's parser.
+/// A syntax error in a label set. It is formatted like the errors of Prometheus's parser.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("1:{column}: parse error: {what}")]
 pub struct LabelTextError {
-    /// The byte at which parsing stopped, counted from 1.
+    /// The 1-based byte offset at which parsing stopped.
     pub column: usize,
-    /// What was found there.
+    /// Description of the error.
     pub what: String,
 }
 
-/// The pairs of `text` in their order. Values are borrowed unless they hold escapes. A trailing comma
-/// is allowed, comments are not.
+/// Parses `text` into pairs, in order. Values are borrowed unless they contain escapes. A trailing comma is allowed,
+/// but comments are not.
 ///
 /// # Errors
-/// At the first byte that does not fit.
+/// At the first unexpected byte.
 pub fn parse_label_text(text: &str) -> Result<Vec<Pair<'_>>, LabelTextError> {
     let mut p = Parser { text, at: 0 };
     let mut pairs = Vec::new();
@@ -50,7 +50,7 @@ pub fn parse_label_text(text: &str) -> Result<Vec<Pair<'_>>, LabelTextError> {
     Ok(pairs)
 }
 
-/// The labels of a pushed stream, which outlive `text`.
+/// Parses the labels of a pushed stream. If `text` is owned, the pairs are copied so that they outlive it.
 pub(super) fn stream_labels(text: Cow<'_, str>) -> Result<Vec<Pair<'_>>, PushBodyError> {
     let bad = |e| PushBodyError::invalid(format!("couldn't parse labels: {e}"));
     let own = |(n, v): Pair<'_>| (Cow::Owned(n.into_owned()), Cow::Owned(v.into_owned()));
@@ -107,7 +107,7 @@ impl<'a> Parser<'a> {
         Ok(Cow::Borrowed(&self.text[start..self.at]))
     }
 
-    /// A string in `"…"` with Go's escapes, or raw in backquotes.
+    /// Parses a quoted string with Go's escapes, or a raw string in backquotes.
     fn quoted(&mut self) -> Result<Cow<'a, str>, LabelTextError> {
         let quote = match self.peek() {
             Some(quote @ (b'"' | b'`' | b'\'')) => quote,
@@ -149,7 +149,7 @@ fn memchr_in(bytes: &[u8], byte: u8) -> Option<usize> {
     bytes.iter().position(|&b| b == byte)
 }
 
-/// Go's escapes in an interpreted string; `None` for an unknown one or bytes that are not UTF-8.
+/// Decodes Go's string escapes. Returns `None` for an unknown escape or invalid UTF-8.
 fn unescape(raw: &str) -> Option<String> {
     let mut out = Vec::with_capacity(raw.len());
     let bytes = raw.as_bytes();

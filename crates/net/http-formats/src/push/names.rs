@@ -1,4 +1,4 @@
-//! Names that labels and metadata get, so that LogQL can ask for them.
+//! Sanitizes label and metadata names, so that LogQL can refer to them.
 
 use std::{
     borrow::Cow,
@@ -9,10 +9,10 @@ use skald_model::is_label_name;
 
 use super::Pair;
 
-/// Pairs of an entry that are compared with one another; more are hashed.
+/// Up to this many names are compared pairwise. Longer lists use a hash set.
 const COMPARED_MAX: usize = 128;
 
-/// `name` as the name of a stream's label: every other character becomes `_`, a leading digit gets `key_` before it.
+/// Sanitizes a stream label's name. Invalid characters become `_`, and a leading digit gets the prefix `key_`.
 fn label_name(name: &str) -> Cow<'_, str> {
     if is_label_name(name) {
         return Cow::Borrowed(name);
@@ -20,7 +20,7 @@ fn label_name(name: &str) -> Cow<'_, str> {
     Cow::Owned(identifier(name, |c| c.is_ascii_alphanumeric()))
 }
 
-/// The byte that each byte of an ASCII name becomes in a label's name. 0 stands for bytes of other characters.
+/// Maps each ASCII byte to its replacement in a label name, and all other bytes to 0.
 const LETTERS: [u8; 256] = {
     let mut letters = [0; 256];
     let mut byte = 0u8;
@@ -31,8 +31,8 @@ const LETTERS: [u8; 256] = {
     letters
 };
 
-/// `name` as the name of metadata, with a hash of that: as [`label_name`], but letters and digits of all scripts stay,
-/// since LogQL's identifiers may have them. Runs for each pair of each entry.
+/// Sanitizes a metadata name and hashes the result. Unlike [`label_name`], it keeps letters and digits of all scripts,
+/// since LogQL identifiers may contain them. Runs for every pair of every entry.
 fn metadata_name(name: &str) -> (Cow<'_, str>, u8) {
     let bytes = name.as_bytes();
     let starts = bytes.first().is_some_and(|b| !b.is_ascii_digit());
@@ -53,12 +53,12 @@ fn metadata_name(name: &str) -> (Cow<'_, str>, u8) {
     (name, hash)
 }
 
-/// The name under which metadata called `name` is stored, where no other of its entry takes that.
+/// The name under which metadata called `name` is stored, unless it collides with another name in its entry.
 pub fn stored_name(name: &str) -> Cow<'_, str> {
     metadata_name(name).0
 }
 
-/// A hash of the name that `bytes` become, and whether they stay as they are.
+/// Returns the hash of the sanitized name, and whether sanitizing leaves `bytes` unchanged.
 fn scan(bytes: &[u8]) -> (u8, bool) {
     let (mut hash, mut plain) = (0u32, true);
     for &byte in bytes {
@@ -79,16 +79,17 @@ fn identifier(name: &str, keeps: impl Fn(char) -> bool) -> String {
     out
 }
 
-/// Fills `out` with the metadata `pairs` of an entry under distinct names.
+/// Fills `out` with an entry's metadata `pairs` under unique names.
 ///
-/// Where names become equal, the pair that is spelled so keeps the name and the others get `_2`, `_3` and so on, in the
-/// order of their spelling: agents write the members of an object in any order. Of equal pairs one is left.
+/// If sanitized names collide, the pair that already had that spelling keeps it, and the others get `_2`, `_3` and so
+/// on. They are numbered by original spelling, because agents write object members in any order. Equal pairs are
+/// deduplicated.
 pub(super) fn name_metadata<'s, 'a: 's>(
     pairs: impl Iterator<Item = &'s Pair<'a>> + Clone,
     out: &mut Vec<(Cow<'s, str>, &'s str)>,
 ) {
     out.clear();
-    // One bit for each hash: most names are told apart without a comparison.
+    // A bit set of the hashes rules out most collisions without comparing names.
     let mut seen = [0u64; 4];
     let mut repeated = false;
     for (name, value) in pairs.clone() {
@@ -106,7 +107,7 @@ pub(super) fn name_metadata<'s, 'a: 's>(
     }
 }
 
-/// The labels of a stream under distinct names, which are found in the same way.
+/// Gives a stream's labels unique names, by the same rules as [`name_metadata`].
 pub(super) fn name_labels<'a>(labels: &[Pair<'a>]) -> Vec<Pair<'a>> {
     let names: Vec<_> = labels.iter().map(|(name, _)| label_name(name)).collect();
     let repeated = names.len() > COMPARED_MAX || names.iter().enumerate().any(|(i, name)| names[..i].contains(name));
@@ -122,9 +123,10 @@ pub(super) fn name_labels<'a>(labels: &[Pair<'a>]) -> Vec<Pair<'a>> {
     kept.into_iter().map(name).collect()
 }
 
-/// Which of the pairs (name as it was spelled, name, value) are kept, with another name where one is needed.
+/// Resolves collisions among `(original name, sanitized name, value)`. Returns the indexes of the pairs to keep, each
+/// with a new name if it needs one.
 fn distinct<'a>(pairs: impl Iterator<Item = (&'a str, &'a str, &'a str)>) -> Vec<(usize, Option<String>)> {
-    // A pair with an empty value counts as absent, and takes no name from others.
+    // A pair with an empty value counts as absent, so it does not occupy a name.
     let mut pairs: Vec<_> = pairs.enumerate().filter(|(_, (.., value))| !value.is_empty()).collect();
     pairs.sort_by_key(|&(_, (spelled, name, _))| (spelled != name, spelled));
     let mut names: HashSet<Cow<'a, str>> = pairs.iter().map(|&(_, (_, name, _))| name.into()).collect();

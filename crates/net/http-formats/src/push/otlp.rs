@@ -1,9 +1,7 @@
-//! Log exports of OpenTelemetry, as its collectors and libraries send them: OTLP in protobuf or JSON.
+//! OpenTelemetry log exports: OTLP in protobuf or JSON.
 //!
-//! [`protobuf`] and [`json`] read resources, scopes and records and hand each to [`mapping`], which
-//! says what becomes of them here: a stream, a line, metadata. The protobuf form is walked in place, so
-//! that a record goes from the body into the entries of its stream without a tree between them. JSON in which something
-//! is odd is read by [`json_lenient`].
+//! [`protobuf`] and [`json`] read resources, scopes and records, and [`mapping`] turns them into streams, lines and
+//! metadata. Protobuf is read in place, without building a message tree. Unusual JSON falls back to [`json_lenient`].
 //!
 //! Format: <https://opentelemetry.io/docs/specs/otlp/>; mapping:
 //! <https://grafana.com/docs/loki/latest/send-data/otel/>.
@@ -32,7 +30,7 @@ use value::Value;
 /// The attributes of a resource, a scope or a record.
 type Attributes<'a> = Vec<(Cow<'a, str>, Value<'a>)>;
 
-/// What produced records within a resource, such as a library.
+/// The producer of records within a resource, such as a library.
 #[derive(Default)]
 struct Scope<'a> {
     name: Cow<'a, str>,
@@ -41,13 +39,13 @@ struct Scope<'a> {
     dropped_attributes: u32,
 }
 
-/// The place of a record, a scope or a resource: their numbers from the outermost on.
+/// Formats the path of a resource, scope or record from its indexes, outermost first.
 fn place(numbers: &[usize]) -> String {
     let levels = ["resourceLogs", "scopeLogs", "logRecords"].iter().zip(numbers);
     levels.map(|(name, number)| format!("{name}[{number}]")).collect::<Vec<_>>().join(".")
 }
 
-/// One log record. Zero and empty mean "not set", as in the format itself.
+/// One log record. As in OTLP, zero and empty values mean "not set".
 #[derive(Default)]
 struct Record<'a> {
     time_ns: u64,

@@ -1,4 +1,4 @@
-//! The outer layers of a push body: media type, content encoding, size bounds.
+//! The outer layers of a push body: media type, content encoding and size limits.
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ use super::{
     json, json_legacy, json_lenient, otlp, protobuf,
 };
 
-/// Bounds on one push body.
+/// Size limits of one push body.
 #[derive(Clone, Copy, Debug)]
 pub struct PayloadLimits {
     /// Bytes on the wire (`distributor.max_recv_msg_size`).
@@ -20,7 +20,7 @@ pub struct PayloadLimits {
     pub decompressed_bytes_max: usize,
 }
 
-/// A push body with its encodings undone.
+/// A decompressed push body.
 #[derive(Debug)]
 pub struct Payload {
     bytes: Bytes,
@@ -37,13 +37,13 @@ enum Format {
 }
 
 impl Payload {
-    /// Undoes the content encoding of `body`.
+    /// Decompresses `body` according to its headers.
     ///
-    /// Every media type but JSON is protobuf on Loki's own paths, and that is always snappy, within another encoding
-    /// if one is named. JSON that is named snappy is read as it is where it is plain, as by Loki.
+    /// On Loki's own endpoints, every media type except JSON means snappy-compressed protobuf, inside any declared
+    /// content encoding. As in Loki, plain JSON is accepted even if it is declared as snappy.
     ///
     /// # Errors
-    /// When a header is unusable, a bound is passed, or the compressed data is damaged.
+    /// If a header is invalid, a limit is exceeded, or the compressed data is corrupt.
     pub fn open(
         api: PushApi,
         content_type: &str,
@@ -83,16 +83,16 @@ impl Payload {
         self.bytes.len()
     }
 
-    /// True for a body without bytes.
+    /// Whether the decompressed body is empty.
     pub fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
 
-    /// Reads the streams. The tenant's `limits` say which attributes of OpenTelemetry name a stream, and
-    /// `now` is the time of its records that have none; other formats need neither.
+    /// Parses the streams. Only OTLP uses the arguments: `limits` selects the attributes that become labels, and `now`
+    /// is the timestamp of records without one.
     ///
     /// # Errors
-    /// When the bytes do not have the announced format, or a label set cannot be parsed.
+    /// If the body does not have the declared format, or a label set cannot be parsed.
     pub fn parse(&self, limits: &Limits, now: Timestamp) -> Result<PushBody<'_>, PushBodyError> {
         match self.format {
             Format::Json => json::parse(&self.bytes),
@@ -104,7 +104,7 @@ impl Payload {
     }
 }
 
-/// The media type without parameters, lower-cased; the errors are those of Go's `mime` package, which clients see from Loki.
+/// The lower-case media type without parameters. The errors match Go's `mime` package, as clients see them from Loki.
 fn media_type(content_type: &str) -> Result<String, PushBodyError> {
     let bare = content_type.split(';').next().unwrap_or_default().trim();
     if bare.is_empty() {
@@ -126,7 +126,7 @@ fn media_type(content_type: &str) -> Result<String, PushBodyError> {
     Ok(bare.to_ascii_lowercase())
 }
 
-/// The error for a body that is no snappy, though its media type says so. Mostly it is JSON whose sender set no header.
+/// Explains a body that is not snappy although its media type implies that. Usually it is JSON with the wrong header.
 fn no_snappy(error: PushBodyError, content_type: &str, body: &[u8]) -> PushBodyError {
     match error {
         PushBodyError::Invalid(_) if looks_like_json(body) => PushBodyError::invalid(format!(
@@ -166,7 +166,7 @@ mod tests {
         snap::raw::Encoder::new().compress_vec(bytes).expect("small")
     }
 
-    /// Compares an outcome; of a text only the beginning.
+    /// Asserts an outcome. Error messages are compared by prefix.
     fn check(got: Result<usize, String>, expect: Result<usize, &str>, case: &str) {
         let fits = match (&got, expect) {
             (Err(got), Err(expect)) => got.starts_with(expect),

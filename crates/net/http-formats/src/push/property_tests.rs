@@ -1,4 +1,4 @@
-//! Any JSON value in any place of a push body costs at most the entry that it stands in.
+//! Property: any JSON value at any position of a push body drops at most the entry that contains it.
 
 use serde_json::{Value, json};
 use skald_limits::Limits;
@@ -8,14 +8,14 @@ use super::{PushBody, PushBodyError, json, json_legacy, json_lenient, otlp};
 
 type Parse = for<'a> fn(&'a [u8]) -> Result<PushBody<'a>, PushBodyError>;
 
-/// A step from a value into it.
+/// One step of a path into a JSON value.
 #[derive(Clone, Debug, PartialEq)]
 enum Step {
     Member(String),
     Item(usize),
 }
 
-/// Where each value of `value` stands, itself first.
+/// The paths of all values in `value`, starting with the root.
 fn places(value: &Value) -> Vec<Vec<Step>> {
     let below = |step: Step, value: &Value| {
         places(value).into_iter().map(move |place| [vec![step.clone()], place].concat()).collect::<Vec<_>>()
@@ -38,7 +38,7 @@ fn at<'v>(value: &'v mut Value, place: &[Step]) -> &'v mut Value {
     })
 }
 
-/// Values of every type, plain and within one another, and under names that mean something in a body.
+/// Values of every type: plain, nested, and under member names that are significant in a body.
 fn values() -> Vec<Value> {
     let plain = [
         json!(null),
@@ -56,8 +56,8 @@ fn values() -> Vec<Value> {
     plain.iter().cloned().chain(within).chain(named).collect()
 }
 
-/// Puts every value in every place of `body`, and looks for the lines of all `entries` that this is no part of.
-/// `needed` says of a place outside of an entry that the entry is nothing without it.
+/// Puts every value at every path of `body`, and checks that all unaffected `entries` survive. `needed` tests whether
+/// an entry depends on a path outside it.
 fn check(parse: Parse, body: &Value, entries: &[(Vec<Step>, String)], needed: impl Fn(&[Step], &[Step]) -> bool) {
     for place in places(body) {
         for value in values() {
@@ -77,7 +77,7 @@ fn check(parse: Parse, body: &Value, entries: &[(Vec<Step>, String)], needed: im
     }
 }
 
-/// The places of the items of every `list` in `body`, and their lines, which are numbered.
+/// The paths of the items of every `list` in `body`, with their numbered lines.
 fn entries(body: &Value, list: &str) -> Vec<(Vec<Step>, String)> {
     let is_entry = |place: &Vec<Step>| match &place[..] {
         [.., Step::Member(name), Step::Item(_)] => name == list,
@@ -96,7 +96,7 @@ fn of_the_push_api() {
     let body = json!({ "streams": [stream(0), stream(3)] });
     let entries = entries(&body, "values");
     assert_eq!(entries.len(), 6);
-    // A stream whose labels are no object has no name.
+    // A stream whose labels are not an object is dropped.
     let labels = |place: &[Step], entry: &[Step]| place.len() == 3 && place[..2] == entry[..2];
     check(json::parse, &body, &entries, labels);
 }

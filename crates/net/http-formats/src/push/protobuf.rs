@@ -1,7 +1,7 @@
 //! The protobuf push request, read in place.
 //!
-//! A hand-written walk over `proto/push.proto` instead of generated code: it borrows every line from
-//! the body, where generated messages would allocate each one. A test compares it with the generated code.
+//! The decoder for `proto/push.proto` is hand-written so that it can borrow lines from the body. Generated code would
+//! allocate each one. A test compares the two.
 
 use std::borrow::Cow;
 
@@ -15,10 +15,10 @@ use super::{
     unread::Lost,
 };
 
-/// A label text longer than this is refused before it is parsed (Loki's bound).
+/// Longer label sets are rejected before parsing. The limit is Loki's.
 const LABEL_TEXT_BYTES_MAX: usize = 16 << 20;
 
-/// Bytes of an entry with a short line: with room for entries of this size, the list of few streams has to grow.
+/// Encoded size of an entry with a short line. Reserving by this estimate means that few entry lists have to grow.
 const ENTRY_BYTES: usize = 128;
 
 pub(super) fn parse(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError> {
@@ -42,7 +42,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError> {
     }
 }
 
-/// Reads a stream into `body`, or notes why not.
+/// Reads a stream into `body`, or records the failure.
 fn stream<'a>(bytes: &'a [u8], index: usize, body: &mut PushBody<'a>) -> Result<(), PushBodyError> {
     let (mut stream, mut unread) = (PushStream::default(), Unread::default());
     match read_stream(bytes, index, &mut stream, &mut unread) {
@@ -51,7 +51,7 @@ fn stream<'a>(bytes: &'a [u8], index: usize, body: &mut PushBody<'a>) -> Result<
             body.streams.push(stream);
         }
         Err(error @ PushBodyError::TooLarge { .. }) => return Err(error),
-        // Without its labels the stream is lost with all its entries.
+        // A stream without labels is dropped with all its entries.
         Err(error) => {
             let entries = (stream.entries.len() as u64 + unread.entries).max(1);
             body.unread.add(entries, || format!("streams[{index}]"), &Lost { error, bytes: bytes.len() });
@@ -190,7 +190,7 @@ mod tests {
         }
     }
 
-    /// What was taken: the lines of each stream. What was not.
+    /// The accepted lines of each stream, and the message about the rest.
     fn outcome(bytes: &[u8]) -> (Vec<String>, String) {
         let body = match parse(bytes) {
             Ok(body) => body,
@@ -216,7 +216,7 @@ mod tests {
         assert_eq!(parse(&body).map(|body| body.unread.entries), Ok(3));
     }
 
-    /// Lines are bytes; names and values of metadata are texts.
+    /// Lines keep invalid UTF-8, but metadata names and values do not.
     #[test]
     fn foreign_bytes() {
         let mut bytes = sample().encode_to_vec();
@@ -236,7 +236,7 @@ mod tests {
     fn other_messages_are_named() {
         let none = (Vec::new(), String::new());
         assert_eq!(outcome(b""), none);
-        // A text in field 2.
+        // A string in field 2.
         let expect = "no streams to ingest: expected a push request of Loki with streams in field 1, found field 2";
         assert_eq!(outcome(b"\x12\x01x"), (Vec::new(), expect.into()));
     }

@@ -1,21 +1,21 @@
-//! A reader of JSON that goes on where a strict one gives up.
+//! A lenient JSON reader that continues where a strict one fails.
 //!
-//! Programs write JSON with odd bytes in it: Latin-1, halves of surrogate pairs, line ends within strings, `NaN`. Here
-//! a string is read whatever it holds, numbers keep their spelling, and a value that has not the wanted form can be
-//! passed over, so that only it is lost. The text is walked in place and each value a bounded number of times.
+//! Clients send JSON with Latin-1 bytes, lone surrogates, raw line breaks in strings, and `NaN`. This reader accepts
+//! any string content and preserves the spelling of numbers. A value of the wrong shape can be skipped, so that only
+//! that value is lost. The input is read in place, and each value is scanned a bounded number of times.
 
 use std::{borrow::Cow, fmt};
 
 use super::{PushBodyError, unread::Lost};
 
-/// A place in a JSON text.
+/// A cursor in a JSON text.
 #[derive(Clone)]
 pub(super) struct Reader<'a> {
     bytes: &'a [u8],
     at: usize,
 }
 
-/// The kind of a value, as far as its first byte tells.
+/// The kind of a value, judged by its first byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Null,
@@ -40,9 +40,9 @@ impl fmt::Display for Kind {
 }
 
 impl<'a> Reader<'a> {
-    /// Begins with the first value of `bytes`.
+    /// Creates a reader at the first value of `bytes`.
     pub(super) fn new(bytes: &'a [u8]) -> Self {
-        // Some editors and PowerShell put a byte order mark before every text.
+        // Some editors and PowerShell prepend a byte order mark.
         Self { bytes, at: if bytes.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 } }
     }
 
@@ -59,7 +59,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Calls `each` for every item of an array; it has to take exactly that.
+    /// Calls `each` for every item of an array. It must consume exactly that item.
     pub(super) fn items(
         &mut self,
         mut each: impl FnMut(&mut Self) -> Result<(), PushBodyError>,
@@ -72,7 +72,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Calls `each` for every member of an object with its name; it has to take exactly the value.
+    /// Calls `each` with the name of every member of an object. It must consume exactly the member's value.
     pub(super) fn members(
         &mut self,
         mut each: impl FnMut(&mut Self, Cow<'a, str>) -> Result<(), PushBodyError>,
@@ -89,13 +89,13 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// A string.
+    /// Reads a string.
     pub(super) fn text(&mut self) -> Result<Cow<'a, str>, PushBodyError> {
         let (raw, escaped) = self.quoted()?;
         Ok(if escaped { Cow::Owned(unescape(raw)) } else { lossy(raw) })
     }
 
-    /// Any value as a text: a string as it reads, all else as it is spelled.
+    /// Reads any value as text. Strings are unescaped, and other values keep their spelling.
     pub(super) fn any_text(&mut self) -> Result<Cow<'a, str>, PushBodyError> {
         match self.kind()? {
             Kind::Text => self.text(),
@@ -103,7 +103,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Passes over a value. Of arrays and objects only brackets and strings must be right.
+    /// Skips a value and returns its bytes. Inside arrays and objects, only brackets and strings are checked.
     pub(super) fn skip(&mut self) -> Result<&'a [u8], PushBodyError> {
         let kind = self.kind()?;
         let start = self.at;
@@ -115,10 +115,10 @@ impl<'a> Reader<'a> {
         Ok(&self.bytes[start..self.at])
     }
 
-    /// Reads a value with `read`. Where that fails, the value is passed over all the same.
+    /// Reads a value with `read`, and skips the value if that fails.
     ///
     /// # Errors
-    /// When it is not to be seen where the value ends.
+    /// If the end of the value cannot be found.
     pub(super) fn attempt<T>(
         &mut self,
         read: impl FnOnce(&mut Self) -> Result<T, PushBodyError>,
@@ -134,12 +134,12 @@ impl<'a> Reader<'a> {
         Ok(Err(Lost { error, bytes: self.skip()?.len() }))
     }
 
-    /// The bytes from `start`, an earlier place, to here.
+    /// The bytes between the earlier cursor `start` and this one.
     pub(super) fn since(&self, start: &Self) -> &'a [u8] {
         &self.bytes[start.at..self.at]
     }
 
-    /// Makes sure that nothing follows the value.
+    /// Checks that only whitespace remains.
     pub(super) fn end(&mut self) -> Result<(), PushBodyError> {
         match self.peek() {
             None => Ok(()),
@@ -160,7 +160,7 @@ impl<'a> Reader<'a> {
         there
     }
 
-    /// Passes the first byte of a value of the wanted kind.
+    /// Consumes the first byte of a value of the expected kind.
     fn open(&mut self, wanted: Kind) -> Result<(), PushBodyError> {
         let kind = self.kind()?;
         if kind != wanted {
@@ -178,7 +178,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The bytes within the quotes of a string, and whether there are escapes in it.
+    /// Reads a string's raw content, and whether it contains escapes.
     fn quoted(&mut self) -> Result<(&'a [u8], bool), PushBodyError> {
         self.open(Kind::Text)?;
         let start = self.at;
@@ -200,7 +200,7 @@ impl<'a> Reader<'a> {
         Err(self.unexpected("the end of a string"))
     }
 
-    /// An array or an object up to the bracket that closes it.
+    /// Skips an array or object up to its closing bracket.
     fn brackets(&mut self) -> Result<(), PushBodyError> {
         let mut open = Vec::new();
         loop {
@@ -226,7 +226,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// `null`, `true`, `false`, or a number; with those that JSON has no word for.
+    /// Skips `null`, `true`, `false` or a number, including `NaN` and infinities.
     fn word(&mut self) -> Result<(), PushBodyError> {
         let rest = &self.bytes[self.at..];
         let len = rest.iter().take_while(|b| b.is_ascii_alphanumeric() || b"+-.".contains(b)).count();
@@ -242,7 +242,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// `bytes` as a text in which each byte that is no UTF-8 is a U+FFFD, as in answers to queries.
+/// Converts `bytes` to text, replacing each invalid UTF-8 byte with U+FFFD as query responses do.
 pub(super) fn lossy(bytes: &[u8]) -> Cow<'_, str> {
     if let Ok(text) = std::str::from_utf8(bytes) {
         return Cow::Borrowed(text);
@@ -255,7 +255,7 @@ pub(super) fn lossy(bytes: &[u8]) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// The text of a string, from the bytes between its quotes. Escapes that JSON does not know stay as they are.
+/// Unescapes the raw content of a string. Unknown escapes are kept.
 fn unescape(raw: &[u8]) -> String {
     let mut out = Vec::with_capacity(raw.len());
     let mut rest = raw;
@@ -288,7 +288,7 @@ fn unescape(raw: &[u8]) -> String {
     lossy(&out).into_owned()
 }
 
-/// The number of a `\uXXXX` at the start of `text`.
+/// The code unit of a `\uXXXX` escape at the start of `text`.
 fn utf16_unit(text: &[u8]) -> Option<u16> {
     let digits = text.strip_prefix(b"\\u")?.get(..4)?;
     let digits = std::str::from_utf8(digits).ok().filter(|digits| !digits.starts_with('+'))?;

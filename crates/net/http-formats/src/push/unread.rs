@@ -1,21 +1,21 @@
-//! The part of a body that could not be read, where the rest was.
+//! The unreadable entries of an otherwise valid body.
 
 use std::fmt;
 
 use super::PushBodyError;
 
-/// Faults that an answer describes; the rest is counted.
+/// Number of errors that a response describes. Further ones are only counted.
 const FAULTS_MAX: usize = 10;
 
-/// Entries that could not be read. Its text is for the client and names the first ones by their places.
+/// The entries that could not be read. Its `Display` output is for the client, and lists the first errors by path.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Unread {
-    /// How many entries these are. A part of the body in which no entries could be told apart counts as one.
+    /// Number of entries. A part of the body that cannot be split into entries counts as one.
     pub entries: u64,
-    /// Bytes of the body that they take.
+    /// Their size in the body, in bytes.
     pub bytes: u64,
     faults: Vec<String>,
-    /// Faults beyond [`FAULTS_MAX`].
+    /// Number of errors beyond [`FAULTS_MAX`].
     more: u64,
 }
 
@@ -23,15 +23,15 @@ pub struct Unread {
 #[derive(Debug)]
 pub(super) struct Lost {
     pub(super) error: PushBodyError,
-    /// How many bytes of the body it takes.
+    /// Its size in the body, in bytes.
     pub(super) bytes: usize,
 }
 
 impl Unread {
-    /// Why, as a label for metrics and logs.
+    /// The rejection reason, as a label for metrics and logs.
     pub const REASON: &'static str = "unreadable_entry";
 
-    /// Notes that the `entries` at `place` are lost.
+    /// Records `entries` unreadable entries at the given path.
     pub(super) fn add(&mut self, entries: u64, place: impl FnOnce() -> String, lost: &Lost) {
         self.entries += entries;
         self.bytes += lost.bytes as u64;
@@ -41,7 +41,7 @@ impl Unread {
         }
     }
 
-    /// Adds what another part of the body has lost.
+    /// Adds the unreadable entries of another part of the body.
     pub(super) fn append(&mut self, other: Self) {
         self.entries += other.entries;
         self.bytes += other.bytes;
@@ -51,7 +51,7 @@ impl Unread {
         self.faults.extend(other.faults.into_iter().take(room));
     }
 
-    /// True when all was read.
+    /// Whether all entries were readable.
     pub fn is_empty(&self) -> bool {
         self.faults.is_empty()
     }

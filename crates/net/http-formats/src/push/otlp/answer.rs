@@ -1,4 +1,4 @@
-//! What an exporter is told, in the encoding of its request.
+//! Responses to OTLP exporters, in the encoding of their request.
 
 use prost::Message;
 use serde_json::{Value, json};
@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 /// The two encodings of OTLP over HTTP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OtlpEncoding {
-    /// Protobuf; also for requests in no known encoding.
+    /// Protobuf. Also used for requests in an unknown encoding.
     Protobuf,
     /// JSON.
     Json,
 }
 
-/// `ExportLogsServiceResponse`; without anything in it, all was taken.
+/// `ExportLogsServiceResponse`. An empty one means that all records were accepted.
 #[derive(Message)]
 struct ExportLogsResponse {
     #[prost(message, optional, tag = "1")]
@@ -28,7 +28,7 @@ struct PartialSuccess {
     error_message: String,
 }
 
-/// `google.rpc.Status`, of which only the text is used.
+/// `google.rpc.Status`, of which only the message is used.
 #[derive(Message)]
 struct Status {
     #[prost(string, tag = "2")]
@@ -36,12 +36,12 @@ struct Status {
 }
 
 impl OtlpEncoding {
-    /// That of a request with this `Content-Type`.
+    /// The encoding of a request with this `Content-Type`.
     pub fn of(content_type: &str) -> Self {
         if content_type.starts_with("application/json") { Self::Json } else { Self::Protobuf }
     }
 
-    /// The `Content-Type` of its answer.
+    /// The `Content-Type` of the response.
     pub fn content_type(self) -> &'static str {
         match self {
             Self::Protobuf => "application/x-protobuf",
@@ -49,20 +49,21 @@ impl OtlpEncoding {
         }
     }
 
-    /// All was taken.
+    /// The body when all records were accepted.
     pub fn success(self) -> Vec<u8> {
         self.encode(&ExportLogsResponse { partial_success: None }, json!({}))
     }
 
-    /// So many records were refused for good, the others taken. Exporters log `message` and go on.
+    /// The body when `rejected` records were permanently rejected and the rest accepted. Exporters log `message` and
+    /// continue.
     pub fn partial_success(self, rejected: u64, message: &str) -> Vec<u8> {
         let partial = PartialSuccess { rejected_log_records: rejected as i64, error_message: message.to_owned() };
-        // In JSON, 64-bit numbers are texts.
+        // In JSON, 64-bit numbers are strings.
         let json = json!({ "rejectedLogRecords": rejected.to_string(), "errorMessage": message });
         self.encode(&ExportLogsResponse { partial_success: Some(partial) }, json!({ "partialSuccess": json }))
     }
 
-    /// The export failed: the body that goes with a status of 4xx or 5xx.
+    /// The body of a 4xx or 5xx response.
     pub fn failure(self, message: &str) -> Vec<u8> {
         self.encode(&Status { message: message.to_owned() }, json!({ "message": message }))
     }

@@ -1,4 +1,4 @@
-//! The answer to exporters that speak OTLP over gRPC: where to send instead.
+//! A stub for OTLP over gRPC, which points exporters to the HTTP endpoint.
 
 use std::{
     convert::Infallible,
@@ -15,10 +15,10 @@ use tonic::{
     server::NamedService,
 };
 
-/// Bytes of a request that are read and thrown away before the answer. Exporters send a few MB at most.
+/// Limit on the request bytes that are discarded before responding. Exporters send a few MB at most.
 const READ_BYTES_MAX: usize = 16 << 20;
 
-/// Answers every export with the address that takes it. Exporters log that text.
+/// Rejects every export with a message that names the HTTP endpoint. Exporters log that message.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OtlpOverGrpc;
 
@@ -49,7 +49,7 @@ where
         let text = "OTLP over gRPC is not supported: send logs over HTTP to /otlp/v1/logs on the HTTP port, as the \
                     otlphttp exporter of the collector does, or with OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf";
         Box::pin(async move {
-            // To a client that still sends, an early answer is a broken connection.
+            // A client that is still sending would see an early response as a broken connection.
             let mut body = pin!(request.into_body());
             let mut room = READ_BYTES_MAX;
             while let Some(Ok(frame)) = poll_fn(|context| body.as_mut().poll_frame(context)).await {

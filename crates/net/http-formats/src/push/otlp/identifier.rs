@@ -1,7 +1,7 @@
-//! Identifiers of traces and spans, by which a log line leads to its trace.
+//! Trace and span IDs, which link a log line to its trace.
 //!
-//! Exporters put the digits where bytes belong and the other way round. An identifier has one length, so each form is
-//! known from the others; what is none of them is refused, since a wrong one would lead nowhere, and nobody would know.
+//! Exporters send hex digits where bytes belong, and vice versa. IDs have a fixed length, so the forms can be told
+//! apart. Anything else is rejected, because a wrong ID would silently break the link.
 
 use std::borrow::Cow;
 
@@ -10,7 +10,7 @@ use base64::Engine;
 use super::value::ANY_BASE64;
 use crate::push::{PushBodyError, form::shown};
 
-/// Whose identifier it is.
+/// The kind of an ID.
 #[derive(Clone, Copy)]
 pub(super) enum Identifier {
     Trace,
@@ -25,10 +25,10 @@ impl Identifier {
         }
     }
 
-    /// The digits, in lower case, of an identifier in bytes or in any form that [`Identifier::of_text`] takes. Empty for
-    /// one of zeros only, which is none.
+    /// Converts an ID to lower-case hex. Accepts raw bytes and every form that [`Identifier::of_text`] accepts. An
+    /// all-zero ID means none and becomes empty.
     pub(super) fn of_bytes(self, bytes: &[u8]) -> Result<Cow<'_, str>, PushBodyError> {
-        // Sixteen bytes that all are digits are half an identifier, as a tracer of 64 bits writes it.
+        // Sixteen hex digits are not raw bytes but a half-length ID from a 64-bit tracer.
         let half = matches!(self, Self::Trace) && bytes.iter().all(u8::is_ascii_hexdigit);
         if bytes.len() != self.bytes() || half {
             return match std::str::from_utf8(bytes) {
@@ -39,7 +39,7 @@ impl Identifier {
         Ok(hexadecimal(bytes))
     }
 
-    /// The same for a text of hexadecimal digits, or the bytes in base64.
+    /// Converts an ID given as hex digits or base64 to lower-case hex.
     pub(super) fn of_text(self, text: Cow<'_, str>) -> Result<Cow<'_, str>, PushBodyError> {
         if let Some(digits) = self.digits(&text) {
             return Ok(match digits {
@@ -52,7 +52,7 @@ impl Identifier {
             if bytes.len() == self.bytes() {
                 return Ok(Cow::Owned(hexadecimal(&bytes).into_owned()));
             }
-            // The digits in place of the bytes, and those then in base64 as JSON has bytes.
+            // Hex digits were stored in the bytes field, which JSON then encoded as base64.
             if let Some(digits) = std::str::from_utf8(&bytes).ok().filter(|digits| self.digits(digits).is_some()) {
                 return self.of_text(Cow::Owned(digits.to_owned()));
             }

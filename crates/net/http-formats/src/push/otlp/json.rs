@@ -1,8 +1,7 @@
-//! The same request in JSON: names in camel case (or as the protobuf has them), 64-bit numbers as texts
-//! or numbers, identifiers in hexadecimal digits, bytes in base64.
+//! OTLP in JSON. Names are in camel case or as in protobuf, 64-bit numbers are strings or numbers, IDs are hex, and
+//! bytes are base64.
 //!
-//! Exports as the libraries write them are read here without a detour. All else that the format allows, and what it does
-//! not, is left to [`json_lenient`].
+//! This is the fast path for exports as libraries write them. Everything else, valid or not, goes to [`json_lenient`].
 
 use std::{borrow::Cow, fmt, marker::PhantomData, str::FromStr};
 
@@ -28,7 +27,7 @@ pub(in crate::push) fn parse<'a>(
     }
 }
 
-/// Reads an export in which everything is as it should be.
+/// Parses an export in the usual form.
 pub(super) fn strict<'a>(bytes: &'a [u8], limits: &Limits, now: Timestamp) -> Option<PushBody<'a>> {
     let request: Request<'a> = serde_json::from_slice(bytes).ok()?;
     let mut mapping = Mapping::new(limits, now);
@@ -120,7 +119,7 @@ struct LogRecord<'a> {
     event_name: Option<Text<'a>>,
 }
 
-/// Has no other members, so that what has another form is seen.
+/// Denies unknown members, so that attributes of another shape go to the lenient parser.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct KeyValue<'a> {
@@ -129,7 +128,7 @@ struct KeyValue<'a> {
     value: Option<AnyValue<'a>>,
 }
 
-/// An object with one value under the name of its type, or with none.
+/// An object with at most one value, keyed by its type.
 #[derive(Default)]
 struct AnyValue<'a>(Value<'a>);
 
@@ -156,7 +155,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for AnyValue<'a> {
                             map.next_value::<Option<Integer<i64>>>()?.map(|number| Value::Int(number.0))
                         }
                         "doubleValue" | "double_value" => {
-                            // The library's own numbers may differ from the written ones in the last digit.
+                            // `serde_json`'s float parsing may be off in the last digit.
                             let number = map.next_value::<Option<&'a RawValue>>()?.map(|raw| raw.get().parse::<f64>());
                             number.transpose().map_err(de::Error::custom)?.map(Value::Double)
                         }
@@ -168,7 +167,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for AnyValue<'a> {
                             let pairs = map.next_value::<Option<Values<KeyValue<'a>>>>()?;
                             pairs.map(|pairs| Value::Map(attributes(pairs.values)))
                         }
-                        // In base64, and stored so.
+                        // Bytes arrive as base64 and are stored that way.
                         "bytesValue" | "bytes_value" => {
                             map.next_value::<Option<Text<'a>>>()?.map(|text| Value::Text(base64(text.0)))
                         }
@@ -192,7 +191,7 @@ struct Values<T> {
     values: List<T>,
 }
 
-/// A 64-bit number, which JavaScript can only write as a text.
+/// A 64-bit integer. It may be a string, because JavaScript numbers cannot represent it.
 #[derive(Clone, Copy, Default)]
 struct Integer<T>(T);
 
@@ -235,7 +234,7 @@ fn attributes(pairs: List<KeyValue<'_>>) -> Attributes<'_> {
 }
 
 impl<'a> LogRecord<'a> {
-    /// The record, unless something in it is odd.
+    /// Converts the record, or returns `None` if it needs the lenient parser.
     fn into_record(self) -> Option<Record<'a>> {
         if self.body.is_none() && self.attributes.is_none() {
             return None;

@@ -1,8 +1,8 @@
-//! Exports in JSON that are not quite right, or right in a way that few libraries use: all that can be read of them.
+//! Lenient parser for OTLP JSON that is malformed, or valid but unusual.
 //!
-//! The format's rules for JSON allow numbers as texts, names in place of enums' numbers, both spellings of names, and
-//! members that nobody knows. Beyond them, a plain value counts where a typed one belongs, and attributes of any form are
-//! kept. A record whose own fields make no sense is left out, and [`PushBody::unread`] tells the client.
+//! The format allows numbers as strings, enum names instead of numbers, both spellings of field names, and unknown
+//! members. This parser also accepts plain values instead of typed ones, and attributes of any shape. A record with an
+//! invalid field is dropped, and [`PushBody::unread`] reports it to the client.
 
 mod fields;
 #[cfg(test)]
@@ -25,14 +25,14 @@ use walk::each;
 
 const EXAMPLE: &str = r#"{"resourceLogs":[{"scopeLogs":[{"logRecords":[…]}]}]}"#;
 
-/// The lists of each level, in both spellings.
+/// Names of the list at each level, in both spellings.
 const SCOPES: [&str; 2] = ["scopeLogs", "scope_logs"];
 const RECORDS: [&str; 2] = ["logRecords", "log_records"];
 
-/// Reads all that can be read.
+/// Parses all readable records.
 ///
 /// # Errors
-/// When the body is no JSON, or has something else than `resourceLogs`.
+/// If the body is not JSON, or has other members instead of `resourceLogs`.
 pub(super) fn parse<'a>(bytes: &'a [u8], limits: &Limits, now: Timestamp) -> Result<PushBody<'a>, PushBodyError> {
     let nothing = |came: String| PushBodyError::NothingFound(format!("no logs to ingest: {came}"));
     let mut mapping = Mapping::new(limits, now);
@@ -54,7 +54,7 @@ pub(super) fn parse<'a>(bytes: &'a [u8], limits: &Limits, now: Timestamp) -> Res
         }
     })?;
     reader.end()?;
-    // `{}` is how an export without logs is written: JSON of protobuf leaves out empty lists.
+    // `{}` is an export without logs, because protobuf's JSON mapping omits empty lists.
     match found || others.is_empty() {
         true => Ok(mapping.finish()),
         false => Err(nothing(others.instead_of(EXAMPLE))),
@@ -108,15 +108,15 @@ fn scope_logs<'a>(
     Ok(())
 }
 
-/// Ends a list at an error between its items, since the rest of it cannot be told apart.
+/// Records an error between the items of a list. The rest of the list is lost, since its items cannot be separated.
 fn end_of_list(read: Result<(), PushBodyError>, numbers: &[usize], mapping: &mut Mapping<'_, '_>) {
     if let Err(error) = read {
         mapping.refuse(1, numbers, &Lost { error, bytes: 0 });
     }
 }
 
-/// Where the description of a resource or a scope stands, and the lists of what belongs to it. Members may come in any
-/// order, and the description is needed first.
+/// Finds a resource's or scope's description and its lists of children. Members may come in any order, but the
+/// description must be read first.
 fn level<'a>(
     reader: &mut Reader<'a>,
     description: &str,
@@ -138,12 +138,12 @@ fn level<'a>(
     }
 }
 
-/// How many records stand below an object, one at least.
+/// Counts the records below an object. Returns at least one.
 fn records(reader: Reader<'_>, levels: &[[&str; 2]]) -> u64 {
     fn count(mut reader: Reader<'_>, levels: &[[&str; 2]]) -> u64 {
         let Some((names, below)) = levels.split_first() else { return 1 };
         let mut records = 0;
-        // An error ends the counting.
+        // An error stops the count.
         let _ = reader.members(|reader, name| match names.contains(&&*name) {
             true => each(reader, |reader, _| {
                 records += count(reader.clone(), below);

@@ -1,8 +1,8 @@
-//! What becomes of resources, scopes and records: streams, lines and metadata.
+//! Maps resources, scopes and records to streams, lines and metadata.
 //!
-//! Attributes of a resource that are index labels name the stream, the others and those of the scope are
-//! metadata that all records below share, and which stands once in the stream. Attributes of records that
-//! are index labels lead to more streams of the same resource.
+//! Resource attributes configured as index labels become the stream's labels. The other resource attributes and the
+//! scope's attributes become metadata, which their records share and the stream stores once. Record attributes
+//! configured as index labels split a resource into several streams.
 
 use std::{borrow::Cow, collections::HashMap, ops::Range};
 
@@ -14,34 +14,34 @@ use crate::push::{
     Pair, PushBody, PushBodyError, PushEntry, PushStream, json_lenient::into_bytes, names::name_labels, unread::Lost,
 };
 
-/// The service of resources without any index label.
+/// Service name of resources without an index label.
 const UNKNOWN_SERVICE: &str = "unknown_service";
 
-/// Bytes that one body may grow by. Labels, shared metadata and the names of maps within attributes
-/// stand once in a body and may be wanted many times, so that a small one could otherwise fill any memory.
+/// Limit on the bytes that mapping may add to a body. Labels, shared metadata and the names of nested maps occur once
+/// but may be copied many times, so a small body could otherwise exhaust memory.
 const GROWTH_BYTES_MAX: usize = 128 << 20;
 
-/// Collects the records of a body.
+/// Builds a [`PushBody`] from the records of an export.
 pub(super) struct Mapping<'a, 'l> {
     limits: &'l Limits,
-    /// The time of records that have none.
+    /// Timestamp for records without one.
     now: Timestamp,
     body: PushBody<'a>,
     growth: Growth,
-    /// Index labels of the resource in hand, under their attributes' names.
+    /// Index labels of the current resource, with their original attribute names.
     labels: Vec<Pair<'a>>,
     resource: Vec<Pair<'a>>,
-    /// Metadata of the resource and the scope in hand.
+    /// Metadata of the current resource and scope.
     shared: Vec<Pair<'a>>,
-    /// Counts scopes: streams have [`Mapping::shared`] once for each.
+    /// Number of the current scope. A stream gets one copy of [`Mapping::shared`] per scope.
     scope: usize,
-    /// The stream of records without index labels of their own.
+    /// The stream for records without their own index labels.
     plain: Option<Target>,
-    /// Streams of the other records, by these labels.
+    /// The streams for all other records, by their index labels.
     labelled: HashMap<Vec<Pair<'a>>, Target>,
 }
 
-/// What a body has grown by.
+/// Bytes that mapping has added to a body.
 struct Growth(usize);
 
 impl Growth {
@@ -60,12 +60,12 @@ impl Growth {
     }
 }
 
-/// A stream of the resource in hand.
+/// A stream of the current resource.
 #[derive(Clone)]
 struct Target {
-    /// Its place in the body.
+    /// Index of the stream in the body.
     stream: usize,
-    /// The scope whose metadata it got last, and where that stands.
+    /// The last scope whose metadata was added, and the range of that metadata.
     scope: usize,
     shared: Range<u32>,
 }
@@ -86,7 +86,7 @@ impl<'a, 'l> Mapping<'a, 'l> {
         }
     }
 
-    /// Begins a resource.
+    /// Starts a resource.
     pub(super) fn resource(&mut self, attributes: Attributes<'a>) -> Result<(), PushBodyError> {
         self.plain = None;
         self.labelled.clear();
@@ -105,14 +105,14 @@ impl<'a, 'l> Mapping<'a, 'l> {
                 AttributeAction::Drop => {}
             }
         }
-        // Others that name no service get the label with the checks of streams.
+        // Resources with other labels but no service get this label later, during stream validation.
         if self.labels.iter().all(|(_, value)| value.is_empty()) && !self.limits.discover_service_name.is_empty() {
             self.labels.push((SERVICE_NAME_LABEL.into(), UNKNOWN_SERVICE.into()));
         }
         self.scope(Scope::default())
     }
 
-    /// Begins a scope of the resource.
+    /// Starts a scope of the current resource.
     pub(super) fn scope(&mut self, scope: Scope<'a>) -> Result<(), PushBodyError> {
         self.scope += 1;
         self.growth.add_pairs(&self.resource)?;
@@ -131,7 +131,7 @@ impl<'a, 'l> Mapping<'a, 'l> {
         Ok(())
     }
 
-    /// Adds a record of the scope.
+    /// Adds a record to the current scope.
     pub(super) fn record(&mut self, record: Record<'a>) -> Result<(), PushBodyError> {
         let limits = self.limits;
         let config = &limits.otlp_config;
@@ -168,7 +168,7 @@ impl<'a, 'l> Mapping<'a, 'l> {
             ("span_id", record.span_id),
             ("event_name", record.event_name),
         ];
-        // Fields come before the attributes, so that they keep their names.
+        // Fields come before attributes, so that they keep their names in a collision.
         stream.metadata.extend(present(fields));
         for (name, value) in stored {
             flatten(name, value, &mut self.growth, &mut |name, text| stream.metadata.push((name, text)))?;
@@ -181,21 +181,21 @@ impl<'a, 'l> Mapping<'a, 'l> {
         Ok(())
     }
 
-    /// Notes that the `records` at a place in the export are lost.
+    /// Records that `records` records at the path `numbers` were rejected.
     pub(super) fn refuse(&mut self, records: u64, numbers: &[usize], lost: &Lost) {
         self.body.unread.add(records, || place(numbers), lost);
     }
 
-    /// The streams.
+    /// Returns the finished body.
     pub(super) fn finish(mut self) -> PushBody<'a> {
         if !self.body.unread.is_empty() {
-            // The first record of a stream may be among the lost ones.
+            // A stream may be empty if the record that created it was rejected.
             self.body.streams.retain(|stream| !stream.entries.is_empty());
         }
         self.body
     }
 
-    /// The stream of records with `labels` of their own; it has the shared metadata of the scope.
+    /// Finds or creates the stream for a record with its own `labels`, and adds the scope's shared metadata to it.
     fn target(&mut self, labels: Vec<Pair<'a>>) -> Result<Target, PushBodyError> {
         let known = match labels.is_empty() {
             true => self.plain.clone(),
@@ -226,7 +226,7 @@ impl<'a, 'l> Mapping<'a, 'l> {
     }
 }
 
-/// Hands `value` on as a text, or each value of a map as one, named `name_key`.
+/// Passes `value` to `sink` as text. A map is flattened into one pair per value, named `name_key`.
 fn flatten<'a>(
     name: Cow<'a, str>,
     value: Value<'a>,
@@ -245,12 +245,12 @@ fn flatten<'a>(
     Ok(())
 }
 
-/// A number as metadata; nothing for 0.
+/// Formats a number as metadata. Zero becomes empty.
 fn number(number: u64) -> Cow<'static, str> {
     if number == 0 { Cow::Borrowed("") } else { Cow::Owned(number.to_string()) }
 }
 
-/// Those of `fields` that have a value.
+/// The `fields` that have a value.
 fn present<'a, const N: usize>(fields: [(&'static str, Cow<'a, str>); N]) -> impl Iterator<Item = Pair<'a>> {
     fields.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.into(), value))
 }

@@ -1,6 +1,6 @@
-//! Numbers and names of values in the forms that JSON may have for them.
+//! Parsing of integers and enum names in their various JSON spellings.
 
-/// A whole number however it is spelled, such as `1.7e18`; `None` for all else and for more digits than any field has.
+/// Parses an integer in any notation, such as `1.7e18`. Returns `None` for other text or on overflow.
 pub(super) fn whole_number(text: &str) -> Option<i128> {
     if let Ok(number) = text.parse() {
         return Some(number);
@@ -19,7 +19,7 @@ pub(super) fn whole_number(text: &str) -> Option<i128> {
     }
 }
 
-/// The number of a severity by its name in the protocol, with or without `SEVERITY_NUMBER_` before it.
+/// The number of a severity name, with or without the prefix `SEVERITY_NUMBER_`.
 pub(super) fn severity(name: &str) -> Option<i32> {
     let name = name.strip_prefix("SEVERITY_NUMBER_").unwrap_or(name);
     if name == "UNSPECIFIED" {

@@ -13,7 +13,7 @@ use crate::push::{
     unread::Lost,
 };
 
-/// Lists and maps within one another. Each level takes room on the stack.
+/// Limit on nested lists and maps, since each level uses stack.
 const DEPTH_MAX: usize = 64;
 
 pub(in crate::push) fn parse<'a>(
@@ -62,7 +62,7 @@ fn resource_logs<'a>(bytes: &'a [u8], index: usize, mapping: &mut Mapping<'a, '_
     }
 }
 
-/// The messages in field 2, which are scopes in a resource and records in a scope.
+/// The messages in field 2: the scopes of a resource, or the records of a scope.
 fn messages(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut fields = Fields::new(bytes);
     std::iter::from_fn(move || fields.next().ok()?).filter_map(|field| match field {
@@ -145,7 +145,7 @@ fn record(bytes: &[u8]) -> Result<Record<'_>, PushBodyError> {
     while let Some((number, value)) = fields.next()? {
         match (number, value) {
             (1, Field::Fixed64(ns)) => out.time_ns = ns,
-            // Where traces and metrics have an identifier or a name.
+            // Spans and metrics have an ID or a name in this field.
             (1, Field::Bytes(_)) => return Err(PushBodyError::invalid("not a log record, but a span or a metric")),
             (2, Field::Varint(number)) => out.severity_number = number as i32,
             (3, Field::Bytes(bytes)) => out.severity_text = lossy(bytes),

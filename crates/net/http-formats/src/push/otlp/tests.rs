@@ -1,4 +1,4 @@
-//! The same exports in both encodings, and what becomes of them.
+//! Tests that map the same exports from both encodings.
 
 use prost::Message;
 use skald_limits::{AttributeAction, AttributeRule, Limits, OtlpConfig, ResourceAttributes};
@@ -188,7 +188,7 @@ fn export() -> pb::Request {
     }
 }
 
-/// The same, as the specification's JSON has it.
+/// The same export in the specification's JSON.
 const EXPORT_JSON: &str = r#"{"resourceLogs":[{
   "resource":{"attributes":[
     {"key":"service.name","value":{"stringValue":"shop"}},
@@ -210,7 +210,7 @@ const EXPORT_JSON: &str = r#"{"resourceLogs":[{
     {"logRecords":[{"attributes":[{"key":"raw","value":{"bytesValue":"AQI="}}],"body":null}]}],
   "schemaUrl":"https://opentelemetry.io/schemas/1.21.0"}]}"#;
 
-/// Each stream and below it its entries, as text.
+/// Formats each stream, followed by its entries.
 fn shape(body: Result<PushBody<'_>, PushBodyError>) -> String {
     let body = match body {
         Ok(body) => body,
@@ -251,11 +251,11 @@ fn every_field_has_its_place() {
     assert_eq!(both(&Limits::default()), expect);
 }
 
-/// One odd record sends a whole export to the other reader, and that must change nothing in the rest.
+/// One unusual record sends the whole export to the lenient parser, which must not change the other records.
 #[test]
 fn both_readers_of_json_find_the_same_values() {
     let limits = Limits::default();
-    // (an attribute; what it becomes; whether the strict reader takes it)
+    // (attribute, resulting metadata, whether the strict parser accepts it)
     for (attribute, expect, strict) in [
         (r#"{"key":"a","value":{"doubleValue":1234.5678901234567}}"#, "a=1234.5678901234567", true),
         (r#"{"key":"a","value":{"doubleValue":0.0035844466002796426}}"#, "a=0.0035844466002796426", true),
@@ -317,7 +317,7 @@ fn a_resource_without_labels_is_an_unknown_service() {
     assert_eq!(shape(parse_json(body, &silent, NOW)), "{}\n100 \"x\" ");
 }
 
-/// An export of these records alone.
+/// Encodes an export with just these records.
 fn of_records(log_records: Vec<pb::LogRecord>) -> Vec<u8> {
     let logs = pb::ScopeLogs { scope: None, log_records };
     pb::Request { resource_logs: vec![pb::ResourceLogs { scope_logs: vec![logs], ..Default::default() }] }
@@ -390,7 +390,7 @@ fn other_messages_are_named() {
 
 #[test]
 fn growth_is_bounded() {
-    // A name of 100 kB above 2000 values: 300 kB that would become 200 MB.
+    // A map with a 100 kB name and 2000 values: 300 kB that would expand to 200 MB.
     let values = (0..2000).map(|_| text("k", "")).collect();
     let wide = pair(&"n".repeat(100_000), Kind::Map(pb::Map { values }));
     let wide = of_records(vec![pb::LogRecord { attributes: vec![wide], ..Default::default() }]);

@@ -1,4 +1,4 @@
-//! Values of attributes and bodies, and their texts.
+//! Attribute and body values, and their conversion to text.
 
 use std::{borrow::Cow, fmt::Write};
 
@@ -8,7 +8,7 @@ use base64::{
     prelude::BASE64_STANDARD as BASE64,
 };
 
-/// Reads base64 with and without padding.
+/// Decodes base64 with or without padding.
 pub(super) const ANY_BASE64: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
     GeneralPurposeConfig::new()
@@ -31,8 +31,8 @@ pub(super) enum Value<'a> {
 }
 
 impl<'a> Value<'a> {
-    /// The value as a line or as metadata: texts as they are, bytes in base64, lists and maps in JSON
-    /// with sorted keys.
+    /// Formats the value as a line or metadata: strings unchanged, bytes as base64, and lists and maps as JSON with
+    /// sorted keys.
     pub(super) fn into_text(self) -> Cow<'a, str> {
         match self {
             Self::Empty => Cow::Borrowed(""),
@@ -58,7 +58,7 @@ impl<'a> Value<'a> {
             Self::Int(number) => {
                 let _ = write!(out, "{number}");
             }
-            // JSON has no word for them.
+            // JSON cannot represent infinities or NaN.
             Self::Double(number) if !number.is_finite() => quote(&double(*number), out),
             Self::Double(number) => out.push_str(&double(*number)),
             Self::Bytes(bytes) => quote(&BASE64.encode(bytes), out),
@@ -90,7 +90,7 @@ impl<'a> Value<'a> {
     }
 }
 
-/// `text` in the usual base64, if it is any.
+/// Normalizes URL-safe or unpadded base64 to the standard form. Other text is returned unchanged.
 pub(super) fn base64(text: Cow<'_, str>) -> Cow<'_, str> {
     let url_safe = text.contains(['-', '_']);
     if !url_safe && text.len().is_multiple_of(4) {
@@ -106,7 +106,7 @@ fn quote(text: &str, out: &mut String) {
     out.push_str(&serde_json::to_string(text).expect("every text has a JSON form"));
 }
 
-/// A number as JavaScript prints it: the shortest digits, an exponent only for the very large and small.
+/// Formats a number as JavaScript does: shortest digits, with an exponent only for very large or small values.
 fn double(number: f64) -> String {
     let magnitude = number.abs();
     if !number.is_finite() {

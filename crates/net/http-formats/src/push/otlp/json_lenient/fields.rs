@@ -1,4 +1,4 @@
-//! The fields of a record and of what it belongs to. One that makes no sense is an error.
+//! The fields of records, scopes and resources. An invalid field is an error.
 
 use std::borrow::Cow;
 
@@ -17,7 +17,7 @@ use crate::push::{
     reader::{Kind, Reader},
 };
 
-/// A scope, or a resource, which has only some of its members.
+/// Reads a scope, or a resource, which has a subset of a scope's members.
 pub(super) fn described(mut reader: Reader<'_>) -> Result<Scope<'_>, PushBodyError> {
     let mut out = Scope::default();
     if reader.kind()? != Kind::Object {
@@ -87,7 +87,7 @@ fn severity_number(reader: &mut Reader<'_>) -> Result<i32, PushBodyError> {
         .ok_or_else(|| PushBodyError::invalid(format!("severityNumber {:?} is not known", shown(&text))))
 }
 
-/// An identifier as a text, or as the list of its bytes.
+/// Reads an ID given as a string or as a list of bytes.
 fn identifier<'a>(reader: &mut Reader<'a>, kind: Identifier) -> Result<Cow<'a, str>, PushBodyError> {
     if reader.kind()? != Kind::List {
         return kind.of_text(reader.any_text()?);
@@ -95,7 +95,7 @@ fn identifier<'a>(reader: &mut Reader<'a>, kind: Identifier) -> Result<Cow<'a, s
     let mut bytes = Vec::new();
     reader.items(|reader| {
         let byte = whole_number(&reader.any_text()?).and_then(|number| u8::try_from(number).ok());
-        // A number that is no byte leaves the identifier too short, so that it is refused.
+        // Skipping a number that is not a byte leaves the ID too short, so it is rejected.
         bytes.extend(byte);
         Ok(())
     })?;

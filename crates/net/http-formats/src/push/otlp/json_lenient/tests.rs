@@ -1,4 +1,4 @@
-//! What clients send, and what becomes of it.
+//! Tests with the JSON variants that clients send.
 
 use skald_limits::Limits;
 use skald_model::Timestamp;
@@ -7,7 +7,7 @@ use super::parse;
 
 const NOW: Timestamp = Timestamp(100);
 
-/// Lines with their metadata, and what the client is told.
+/// The accepted lines with their metadata, and the message for the client.
 fn outcome(text: &str) -> (String, String) {
     let limits = Limits::default();
     let body = match parse(text.as_bytes(), &limits, NOW) {

@@ -1,4 +1,4 @@
-//! Values and attributes in all forms that programs write.
+//! Values and attributes in all the shapes that clients send.
 
 use std::borrow::Cow;
 
@@ -9,10 +9,10 @@ use crate::push::{
     reader::{Kind, Reader, lossy},
 };
 
-/// Lists and maps within one another, each of which takes room on the stack. What is deeper stays JSON.
+/// Limit on nested lists and maps, since each level uses stack. Deeper values are kept as JSON text.
 const DEPTH_MAX: usize = 64;
 
-/// A list of `{"key":…,"value":…}`, or what programs take for the same: an object.
+/// Reads attributes given as a list of `{"key":…,"value":…}`, or as a plain object.
 pub(super) fn attributes<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<Attributes<'a>, PushBodyError> {
     let mut out = Vec::new();
     match reader.kind()? {
@@ -28,7 +28,7 @@ pub(super) fn attributes<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<At
     Ok(out)
 }
 
-/// `{"key":…,"value":…}`. What has another form stays as it is, without a name.
+/// Reads `{"key":…,"value":…}`. Any other shape is kept as text with an empty name.
 fn attribute<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<(Cow<'a, str>, Value<'a>), PushBodyError> {
     let (mut key, mut value) = (Cow::Borrowed(""), Value::Empty);
     if reader.kind()? != Kind::Object {
@@ -46,7 +46,7 @@ fn attribute<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<(Cow<'a, str>,
     Ok((key, if others.is_some() { Value::Text(lossy(reader.since(&start))) } else { value }))
 }
 
-/// A value under the name of its type. A plain one is a text, as is an object in which no type is known.
+/// Reads a value keyed by its type. A plain value, or an object without a known type, becomes text.
 pub(super) fn any_value<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<Value<'a>, PushBodyError> {
     match reader.kind()? {
         Kind::Null => return reader.skip().map(|_| Value::Empty),
@@ -72,7 +72,7 @@ pub(super) fn any_value<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<Val
     Ok(if others.is_some() { Value::Text(lossy(reader.since(&start))) } else { out })
 }
 
-/// What `read` makes of a text or a number; what it does not know stays a text.
+/// Converts a string or number with `read`, and keeps it as text if that fails.
 fn typed<'a>(
     reader: &mut Reader<'a>,
     read: impl FnOnce(&str) -> Option<Value<'a>>,
@@ -81,7 +81,7 @@ fn typed<'a>(
     Ok(read(&text).unwrap_or(Value::Text(text)))
 }
 
-/// `{"values":[…]}`, or the array alone.
+/// Reads `{"values":[…]}` or a bare array.
 fn list<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<Vec<Value<'a>>, PushBodyError> {
     let mut out = Vec::new();
     let mut items = |reader: &mut Reader<'a>| {
@@ -100,7 +100,7 @@ fn list<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<Vec<Value<'a>>, Pus
     Ok(out)
 }
 
-/// `{"values":[{"key":…,"value":…}]}`, or an object with these keys.
+/// Reads `{"values":[{"key":…,"value":…}]}` or a plain object.
 fn map<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<Attributes<'a>, PushBodyError> {
     if reader.kind()? != Kind::Object {
         return attributes(reader, depth);

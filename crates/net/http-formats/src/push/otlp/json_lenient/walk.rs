@@ -1,4 +1,4 @@
-//! Ways through lists and objects that leave out what is null, as JSON of protobuf does.
+//! Iteration over arrays and objects that skips nulls, as protobuf's JSON mapping does.
 
 use crate::push::{
     PushBodyError,
@@ -6,7 +6,7 @@ use crate::push::{
     reader::{Kind, Reader},
 };
 
-/// Calls `read` for each item that is not null, with its number. `null` is an array without items.
+/// Calls `read` with each non-null item and its index. `null` counts as an empty array.
 pub(super) fn each<'a>(
     reader: &mut Reader<'a>,
     mut read: impl FnMut(&mut Reader<'a>, usize) -> Result<(), PushBodyError>,
@@ -24,7 +24,7 @@ pub(super) fn each<'a>(
     })
 }
 
-/// Calls `read` for each item that is not null; what is no array counts as one.
+/// Calls `read` for each non-null item. A value that is not an array counts as a single item.
 pub(super) fn one_or_more<'a>(
     reader: &mut Reader<'a>,
     mut read: impl FnMut(&mut Reader<'a>) -> Result<(), PushBodyError>,
@@ -35,8 +35,8 @@ pub(super) fn one_or_more<'a>(
     }
 }
 
-/// Calls `read` for each member that is not null; it says whether it knows the name, and takes the value only then.
-/// When none was known but there are others, these are the outcome.
+/// Calls `read` for each non-null member. It returns whether it knows the name, and consumes the value only if so.
+/// Returns the unknown members if there are some and no known ones.
 pub(super) fn members<'a>(
     reader: &mut Reader<'a>,
     mut read: impl FnMut(&mut Reader<'a>, &str) -> Result<bool, PushBodyError>,
