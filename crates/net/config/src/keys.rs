@@ -6,12 +6,13 @@
 //!   or are rejected ([`ineffective`]).
 //! - Unknown keys, which are rejected with their line ([`locate`]) and the nearest known name ([`nearest`]).
 //!
-//! [`walk`] traverses a parsed file and classifies every key.
+//! [`walk`] traverses a parsed file and classifies every key. Each setting that it finds becomes a [`leaf::Leaf`].
 
 pub(crate) mod aliases;
 pub(crate) mod client_tls;
 pub(crate) mod foreign;
 pub(crate) mod ineffective;
+pub(crate) mod leaf;
 pub(crate) mod locate;
 pub(crate) mod nearest;
 pub(crate) mod s3_url;

@@ -5,7 +5,7 @@ use yaml_serde::Value;
 
 use crate::{
     Problem,
-    keys::{schema, walk::Leaf},
+    keys::{leaf::Leaf, schema},
     work,
 };
 

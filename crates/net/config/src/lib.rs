@@ -29,7 +29,6 @@ mod text;
 #[cfg(test)]
 mod tls_tests;
 mod validate;
-mod validate_tls;
 #[cfg(test)]
 mod wild_tests;
 mod work;

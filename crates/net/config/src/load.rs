@@ -14,8 +14,9 @@ use crate::{
     keys::{
         aliases, client_tls, foreign,
         ineffective::{Ineffective, Situation, Verdict, judge},
+        leaf::Leaf,
         schema,
-        walk::{Leaf, Walk, from_url, unknown},
+        walk::{Walk, from_url, unknown},
     },
     leaves::{Places, add, in_order, with_leaves},
     store::Choice,

@@ -19,8 +19,9 @@ use crate::{
     Config, ConfigError, Problem,
     keys::{
         ineffective::{Situation, judge},
+        leaf::Leaf,
         schema,
-        walk::{Leaf, Walk},
+        walk::Walk,
     },
     leaves::{Places, in_order, with_leaves},
     text::parse_yaml,

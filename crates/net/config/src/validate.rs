@@ -1,9 +1,11 @@
 //! Validation across settings. All problems are reported at once.
 
+mod tls;
+
 use skald_limits::Limits;
 use skald_retention::Retention;
 
-use crate::{Backend, Config, Problem, Role};
+use crate::{Backend, Config, JwtConfig, Problem, Role};
 
 /// A larger memtable with incompressible rows would not fit in one conditional PUT, which is limited to 128 MB.
 const MEMTABLE_BYTES_MAX: u64 = 128 << 20;
@@ -76,7 +78,7 @@ impl Config {
         );
         check(!self.compactor.compaction_interval.is_zero(), "compactor.compaction_interval must be greater than 0");
         self.validate_ruler(&mut check);
-        self.auth.validate(&mut check);
+        self.validate_auth(&mut check);
         self.validate_tls(&mut check);
 
         match self.storage_config.backend {
@@ -103,16 +105,7 @@ impl Config {
         problems.extend(limits.map(|text| Problem::new("", format!("limits_config.{text}"))));
         problems
     }
-}
 
-/// All problems in a set of limits. Each message starts with the key.
-pub(crate) fn limits_problems(limits: &Limits) -> Vec<String> {
-    let mut problems = limits.problems();
-    problems.extend(Retention::new(limits).err().map(|error| error.to_string()));
-    problems
-}
-
-impl Config {
     fn validate_ruler(&self, check: &mut impl FnMut(bool, &str)) {
         let ruler = &self.ruler;
         check(!ruler.evaluation_interval.is_zero(), "ruler.evaluation_interval must be greater than 0");
@@ -144,10 +137,34 @@ impl Config {
             check(is_url(url), &format!("ruler.alertmanager_url: '{url}' is not of the form http://host:port"));
         }
     }
+
+    fn validate_auth(&self, check: &mut impl FnMut(bool, &str)) {
+        let jwt = &self.auth.jwt;
+        if jwt.issuer.is_empty() {
+            // Otherwise the port would stay open while the operator believes that it is protected.
+            return check(
+                *jwt == JwtConfig::default(),
+                "auth.jwt.issuer must be set for the rest of auth.jwt to be used",
+            );
+        }
+        check(!jwt.audience.is_empty(), "auth.jwt.audience must be set, or tokens for other programs would pass");
+        check(
+            jwt.jwks_file.as_os_str().is_empty() != jwt.jwks_url.is_empty(),
+            "exactly one of auth.jwt.jwks_file and auth.jwt.jwks_url must be set",
+        );
+        check(jwt.jwks_url.is_empty() || is_url(&jwt.jwks_url), "auth.jwt.jwks_url must be a URL");
+    }
+}
+
+/// All problems in a set of limits. Each message starts with the key.
+pub(crate) fn limits_problems(limits: &Limits) -> Vec<String> {
+    let mut problems = limits.problems();
+    problems.extend(Retention::new(limits).err().map(|error| error.to_string()));
+    problems
 }
 
 /// Whether `url` has an HTTP or HTTPS scheme and a host.
-pub(crate) fn is_url(url: &str) -> bool {
+fn is_url(url: &str) -> bool {
     let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
     rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/') && rest.bytes().all(|b| b.is_ascii_graphic()))
 }

@@ -37,10 +37,12 @@ mod lifecycle;
 mod linger;
 pub mod logging;
 mod metrics;
+mod parts;
 mod patience;
 mod process;
 mod reload;
 mod request_id;
+mod router;
 mod serve;
 mod server;
 mod status_page;
@@ -61,12 +63,14 @@ pub use error::ApiError;
 pub use grpc_pool::{BadAddress, GrpcPool};
 pub use lifecycle::{Lifecycle, ServiceHandle, ServiceState};
 pub use metrics::{METRICS_CONTENT_TYPE, MetricRegistry, Metrics, duration_histogram};
+pub use parts::ServerParts;
 pub use reload::{Overrides, OverridesError};
 pub use request_id::{
     REQUEST_ID, RequestScope, TRACEPARENT, current_request_id, current_traceparent, in_current_request,
     propagate_request, with_request,
 };
-pub use server::{FORM_BYTES_MAX, Mount, Server, ServerError, ServerParts, gzip};
+pub use router::{FORM_BYTES_MAX, gzip};
+pub use server::{Mount, Server, ServerError};
 pub use status_page::{escaped, root_of, status_page, wants_page};
 pub use tail::TailEnd;
 pub use tenant::{Bounded, NO_AUTH_TENANT, ORG_ID, Tenant, Tenants};

@@ -1,48 +1,20 @@
 //! The ports of a process. They open first, get their routes once the services are built, and close last.
 
-use std::{any::Any, io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use axum::{
-    Extension, Router,
-    extract::DefaultBodyLimit,
-    middleware,
-    response::{IntoResponse, Redirect},
-    routing::MethodRouter,
-};
-use skald_config::Config;
-use tonic::service::{Routes, RoutesBuilder};
+use axum::{Router, routing::MethodRouter};
+use tonic::service::RoutesBuilder;
 use tonic_health::{ServingStatus, server::HealthReporter};
-use tower_http::{catch_panic::CatchPanicLayer, compression::CompressionLayer};
 
 use crate::{
-    ApiError, Lifecycle, Metrics, ServiceHandle, ServiceState, Tls,
+    ApiError, ServerParts, ServiceHandle, ServiceState, Tls,
     address::Addresses,
-    admin::{self, Admin},
-    admin_port::{self, Division},
-    arrival,
-    auth::{self, Guard, Logins},
+    admin_port,
+    auth::Logins,
     handshake::Handshakes,
-    instrument::{self, Instrument},
-    logging::LogHandle,
-    request_id,
+    router::{grpc_router, http_router},
     serve::{Port, Switch},
-    tenant::TenantPolicy,
 };
-
-/// Body limit for requests other than pushes. Query forms take a few kilobytes. Push routes set their own limit.
-pub const FORM_BYTES_MAX: usize = 10 << 20;
-
-/// The process-wide state that a server needs.
-pub struct ServerParts {
-    /// The effective configuration, shown by `/config`.
-    pub config: Arc<Config>,
-    /// The lifecycle of the process.
-    pub lifecycle: Lifecycle,
-    /// The registry behind `/metrics`.
-    pub metrics: Metrics,
-    /// The level behind `/log_level`.
-    pub log: LogHandle,
-}
 
 /// The routes of a process's services.
 #[derive(Default)]
@@ -204,84 +176,6 @@ impl Server {
     }
 }
 
-/// A layer that gzips responses for clients that accept it. Meant for query endpoints:
-/// `router.layer(skald_server::gzip())`.
-pub fn gzip() -> CompressionLayer {
-    CompressionLayer::new()
-}
-
 async fn open(addr: SocketAddr, routes: &Switch, tls: Option<Arc<Handshakes>>) -> Result<Port, ServerError> {
     Port::open(addr, routes.clone(), tls).await.map_err(|error| ServerError::Bind { addr, error })
-}
-
-/// Builds the HTTP router: status pages, service routes and middleware.
-fn http_router(
-    parts: &Arc<ServerParts>,
-    logins: Option<Arc<Logins>>,
-    services: Router,
-    links: &[(&'static str, &'static str)],
-    home: Option<MethodRouter>,
-) -> Router {
-    let has_page = home.is_some();
-    let admin = Admin { parts: Arc::clone(parts), links: links.to_vec() };
-    let routes = admin::router(admin, home.clone())
-        .merge(services)
-        .method_not_allowed_fallback(|| async { ApiError::method_not_allowed() });
-    let prefix = parts.config.server.http_path_prefix.as_str();
-    let routes = match prefix {
-        "" => routes,
-        prefix => {
-            // Nesting serves the home page only at the bare prefix, but nginx redirects browsers to the prefix with a
-            // slash. Serve it there too. Without a home page, redirect to the list of pages.
-            let bare = prefix.to_owned();
-            let redirect = || axum::routing::get(move || async move { Redirect::permanent(&bare) });
-            Router::new()
-                .nest(prefix, routes)
-                .route(&format!("{prefix}/"), home.unwrap_or_else(redirect))
-                .fallback(|| async { ApiError::not_found() })
-        }
-    };
-    let state = Instrument { metrics: parts.metrics.clone(), prefix: prefix.into() };
-    let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
-    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page };
-    let division =
-        Division { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
-    // The last layer is the outermost: request IDs, then metrics, rejections, panics and auth.
-    routes
-        .layer(DefaultBodyLimit::max(FORM_BYTES_MAX))
-        .layer(Extension(tenants))
-        .layer(middleware::from_fn_with_state(guard, auth::middleware))
-        .layer(middleware::from_fn_with_state(division, admin_port::middleware))
-        .layer(catch_panic(parts))
-        .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), arrival::middleware))
-        .layer(middleware::from_fn_with_state(state, instrument::http))
-        .layer(middleware::from_fn(request_id::middleware))
-}
-
-fn grpc_router(parts: &Arc<ServerParts>, services: Routes) -> Router {
-    let state = Instrument { metrics: parts.metrics.clone(), prefix: "".into() };
-    services
-        .into_axum_router()
-        .layer(catch_panic(parts))
-        .layer(middleware::from_fn_with_state(state, instrument::grpc))
-        .layer(middleware::from_fn(request_id::middleware))
-}
-
-type OnPanic = Arc<dyn Fn(Box<dyn Any + Send>) -> axum::response::Response + Send + Sync>;
-
-/// A panic handler that is `Clone`, as [`CatchPanicLayer`] requires.
-#[derive(Clone)]
-struct Panics(OnPanic);
-
-impl tower_http::catch_panic::ResponseForPanic for Panics {
-    type ResponseBody = axum::body::Body;
-
-    fn response_for_panic(&mut self, panic: Box<dyn Any + Send>) -> http::Response<axum::body::Body> {
-        (self.0)(panic).into_response()
-    }
-}
-
-fn catch_panic(parts: &Arc<ServerParts>) -> CatchPanicLayer<Panics> {
-    let metrics = parts.metrics.clone();
-    CatchPanicLayer::custom(Panics(Arc::new(move |panic| instrument::on_panic(&metrics, &*panic))))
 }

@@ -59,21 +59,4 @@ impl AuthConfig {
     pub fn has_users(&self) -> bool {
         !self.users_file.as_os_str().is_empty() || !self.jwt.issuer.is_empty()
     }
-
-    pub(crate) fn validate(&self, check: &mut impl FnMut(bool, &str)) {
-        let jwt = &self.jwt;
-        if jwt.issuer.is_empty() {
-            // Otherwise the port would stay open while the operator believes that it is protected.
-            return check(
-                *jwt == JwtConfig::default(),
-                "auth.jwt.issuer must be set for the rest of auth.jwt to be used",
-            );
-        }
-        check(!jwt.audience.is_empty(), "auth.jwt.audience must be set, or tokens for other programs would pass");
-        check(
-            jwt.jwks_file.as_os_str().is_empty() != jwt.jwks_url.is_empty(),
-            "exactly one of auth.jwt.jwks_file and auth.jwt.jwks_url must be set",
-        );
-        check(jwt.jwks_url.is_empty() || crate::validate::is_url(&jwt.jwks_url), "auth.jwt.jwks_url must be a URL");
-    }
 }

@@ -2,7 +2,7 @@
 
 use yaml_serde::Value;
 
-use crate::{Problem, keys::walk::Leaf};
+use crate::{Problem, keys::leaf::Leaf};
 
 macro_rules! clients {
     ($($block:literal),* $(,)?) => {

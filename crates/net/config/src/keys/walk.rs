@@ -4,23 +4,9 @@ use yaml_serde::Value;
 
 use crate::{
     Problem,
-    keys::{aliases, foreign, ineffective::Ineffective, locate::Lines, nearest, s3_url, schema},
+    keys::{aliases, foreign, ineffective::Ineffective, leaf::Leaf, locate::Lines, nearest, s3_url, schema},
     store::NamedStore,
 };
-
-/// One setting from a file or a flag.
-pub(crate) struct Leaf {
-    /// The canonical path.
-    pub(crate) path: Vec<String>,
-    /// The value, coerced to the setting's type.
-    pub(crate) value: Value,
-    /// The line or flag that sets it.
-    pub(crate) place: String,
-    /// The path as written.
-    pub(crate) written: String,
-    /// Whether it was set through an alias.
-    pub(crate) renamed: bool,
-}
 
 /// The state and results of traversing one file.
 pub(crate) struct Walk<'a> {

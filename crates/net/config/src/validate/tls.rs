@@ -17,7 +17,7 @@ impl Config {
         self.cluster_tls.enabled || self.server.http_tls_config.has_cert() || self.server.grpc_tls_config.has_cert()
     }
 
-    pub(crate) fn validate_tls(&self, check: &mut impl FnMut(bool, &str)) {
+    pub(super) fn validate_tls(&self, check: &mut impl FnMut(bool, &str)) {
         let (server, cluster) = (&self.server, &self.cluster_tls);
         validate_port("server.http_tls_config", &server.http_tls_config, check);
         validate_port("server.grpc_tls_config", &server.grpc_tls_config, check);

@@ -1,0 +1,19 @@
+//! The process-wide state that the server and its admin pages share.
+
+use std::sync::Arc;
+
+use skald_config::Config;
+
+use crate::{Lifecycle, Metrics, logging::LogHandle};
+
+/// The process-wide state that a server needs.
+pub struct ServerParts {
+    /// The effective configuration, shown by `/config`.
+    pub config: Arc<Config>,
+    /// The lifecycle of the process.
+    pub lifecycle: Lifecycle,
+    /// The registry behind `/metrics`.
+    pub metrics: Metrics,
+    /// The level behind `/log_level`.
+    pub log: LogHandle,
+}

@@ -1,0 +1,106 @@
+//! The routers of the HTTP and gRPC ports, with the middleware around every request.
+
+use std::{any::Any, sync::Arc};
+
+use axum::{
+    Extension, Router,
+    extract::DefaultBodyLimit,
+    middleware,
+    response::{IntoResponse, Redirect},
+    routing::MethodRouter,
+};
+use tonic::service::Routes;
+use tower_http::{catch_panic::CatchPanicLayer, compression::CompressionLayer};
+
+use crate::{
+    ApiError, ServerParts,
+    admin::{self, Admin},
+    admin_port::{self, Division},
+    arrival,
+    auth::{self, Guard, Logins},
+    instrument::{self, Instrument},
+    request_id,
+    tenant::TenantPolicy,
+};
+
+/// Body limit for requests other than pushes. Query forms take a few kilobytes. Push routes set their own limit.
+pub const FORM_BYTES_MAX: usize = 10 << 20;
+
+/// A layer that gzips responses for clients that accept it. Meant for query endpoints:
+/// `router.layer(skald_server::gzip())`.
+pub fn gzip() -> CompressionLayer {
+    CompressionLayer::new()
+}
+
+/// Builds the HTTP router: status pages, service routes and middleware.
+pub(crate) fn http_router(
+    parts: &Arc<ServerParts>,
+    logins: Option<Arc<Logins>>,
+    services: Router,
+    links: &[(&'static str, &'static str)],
+    home: Option<MethodRouter>,
+) -> Router {
+    let has_page = home.is_some();
+    let admin = Admin { parts: Arc::clone(parts), links: links.to_vec() };
+    let routes = admin::router(admin, home.clone())
+        .merge(services)
+        .method_not_allowed_fallback(|| async { ApiError::method_not_allowed() });
+    let prefix = parts.config.server.http_path_prefix.as_str();
+    let routes = match prefix {
+        "" => routes,
+        prefix => {
+            // Nesting serves the home page only at the bare prefix, but nginx redirects browsers to the prefix with a
+            // slash. Serve it there too. Without a home page, redirect to the list of pages.
+            let bare = prefix.to_owned();
+            let redirect = || axum::routing::get(move || async move { Redirect::permanent(&bare) });
+            Router::new()
+                .nest(prefix, routes)
+                .route(&format!("{prefix}/"), home.unwrap_or_else(redirect))
+                .fallback(|| async { ApiError::not_found() })
+        }
+    };
+    let state = Instrument { metrics: parts.metrics.clone(), prefix: prefix.into() };
+    let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
+    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page };
+    let division =
+        Division { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
+    // The last layer is the outermost: request IDs, then metrics, rejections, panics and auth.
+    routes
+        .layer(DefaultBodyLimit::max(FORM_BYTES_MAX))
+        .layer(Extension(tenants))
+        .layer(middleware::from_fn_with_state(guard, auth::middleware))
+        .layer(middleware::from_fn_with_state(division, admin_port::middleware))
+        .layer(catch_panic(parts))
+        .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), arrival::middleware))
+        .layer(middleware::from_fn_with_state(state, instrument::http))
+        .layer(middleware::from_fn(request_id::middleware))
+}
+
+/// Builds the gRPC router: services and middleware.
+pub(crate) fn grpc_router(parts: &Arc<ServerParts>, services: Routes) -> Router {
+    let state = Instrument { metrics: parts.metrics.clone(), prefix: "".into() };
+    services
+        .into_axum_router()
+        .layer(catch_panic(parts))
+        .layer(middleware::from_fn_with_state(state, instrument::grpc))
+        .layer(middleware::from_fn(request_id::middleware))
+}
+
+type OnPanic = Arc<dyn Fn(Box<dyn Any + Send>) -> axum::response::Response + Send + Sync>;
+
+/// A panic handler that is `Clone`, as [`CatchPanicLayer`] requires.
+#[derive(Clone)]
+struct Panics(OnPanic);
+
+impl tower_http::catch_panic::ResponseForPanic for Panics {
+    type ResponseBody = axum::body::Body;
+
+    fn response_for_panic(&mut self, panic: Box<dyn Any + Send>) -> http::Response<axum::body::Body> {
+        (self.0)(panic).into_response()
+    }
+}
+
+fn catch_panic(parts: &Arc<ServerParts>) -> CatchPanicLayer<Panics> {
+    let metrics = parts.metrics.clone();
+    CatchPanicLayer::custom(Panics(Arc::new(move |panic| instrument::on_panic(&metrics, &*panic))))
+}
