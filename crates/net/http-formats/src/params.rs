@@ -44,6 +44,7 @@ impl Params {
     }
 }
 
+/// Decodes a form value. `percent-encoding` does not fit: it neither decodes `+` nor rejects malformed escapes.
 fn unescape(text: &str) -> Result<String, String> {
     let mut out = Vec::with_capacity(text.len());
     let bytes = text.as_bytes();

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 
 use http::{Method, StatusCode, Uri};
+use percent_encoding::percent_encode_byte;
 
 use crate::{ApiError, framing::Framing};
 
@@ -160,7 +161,7 @@ fn cleaned(url: &[u8]) -> Cow<'_, [u8]> {
     let mut out = Vec::with_capacity(url.len() + url.len() / 4);
     for (at, byte) in url.iter().enumerate() {
         if is_foreign(byte) {
-            out.extend_from_slice(format!("%{byte:02X}").as_bytes());
+            out.extend_from_slice(percent_encode_byte(*byte).as_bytes());
         } else if !(is_path && doubled(at)) {
             out.push(*byte);
         }

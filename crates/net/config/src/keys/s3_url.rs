@@ -1,6 +1,8 @@
 //! The bucket URL of many Loki configurations: `s3://key:secret@region/bucket`. An endpoint may replace the region, and
 //! the scheme may also be `http` or `https`.
 
+use percent_encoding::percent_decode_str;
+
 /// Message for a malformed URL. It does not quote the URL, which may contain a secret.
 const FORM: &str = "is not of the form s3://key:secret@region/bucket or http://key:secret@host:port/bucket";
 
@@ -48,22 +50,7 @@ fn endpoint(scheme: &str, host: &str) -> String {
 
 /// Percent-decodes `text`. Invalid escapes are kept.
 fn unescape(text: &str) -> String {
-    let mut out = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((&first, after)) = rest.split_first() {
-        let code = text.get(text.len() - after.len()..).and_then(|after| after.get(..2));
-        match code.filter(|_| first == b'%').and_then(|code| u8::from_str_radix(code, 16).ok()) {
-            Some(byte) => {
-                out.push(byte);
-                rest = &after[2..];
-            }
-            None => {
-                out.push(first);
-                rest = after;
-            }
-        }
-    }
-    String::from_utf8_lossy(&out).into_owned()
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
 #[cfg(test)]
