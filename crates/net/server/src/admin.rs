@@ -11,6 +11,7 @@ use axum::{
 use http::{HeaderMap, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use skald_config::{Config, LogLevel, as_yaml, diff_yaml};
+use skald_runtime::blocking;
 
 use crate::{
     ApiError, METRICS_CONTENT_TYPE, ServerParts, ServiceState,
@@ -90,7 +91,7 @@ async fn config(State(admin): State<Arc<Admin>>, Query(query): Query<ConfigQuery
 async fn metrics(State(admin): State<Arc<Admin>>) -> Response {
     let metrics = admin.parts.metrics.clone();
     // Encoding reads files below /proc and walks every series.
-    match tokio::task::spawn_blocking(move || metrics.encode()).await {
+    match blocking(move || metrics.encode()).await {
         Ok(text) => ([(header::CONTENT_TYPE, METRICS_CONTENT_TYPE)], text).into_response(),
         Err(error) => ApiError::internal(error.to_string()).into_response(),
     }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use skald_config::{Config, LogLevel};
+use skald_runtime::blocking;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{Registry, filter::Targets, layer::SubscriberExt, reload, util::SubscriberInitExt};
 
@@ -90,7 +91,7 @@ impl LogHandle {
     pub async fn finish(&self) {
         if let Some(traces) = self.traces.clone() {
             // The call cannot panic, so an error only means that the runtime is shutting down.
-            let _ = tokio::task::spawn_blocking(move || traces.shutdown()).await;
+            let _ = blocking(move || traces.shutdown()).await;
         }
     }
 

@@ -2,10 +2,11 @@
 //!
 //! An invalid file leaves the previous limits in use. A metric shows the failure, and a log line gives the reason.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
 use skald_config::{Config, ConfigError, LimitsHandle, overrides};
 use skald_limits::{Limits, LimitsTable};
+use skald_runtime::blocking;
 use tokio_util::sync::CancellationToken;
 
 use crate::Metrics;
@@ -33,7 +34,7 @@ pub enum OverridesError {
         /// Path of the file.
         file: String,
         /// The I/O error.
-        error: std::io::Error,
+        error: io::Error,
     },
     /// The file is invalid.
     #[error(transparent)]
@@ -102,32 +103,27 @@ impl Overrides {
         let (path, name) = (self.file.clone(), self.file.display().to_string());
         let unreadable = |error| OverridesError::Read { file: name.clone(), error };
         let last = self.last.take();
-        let text = on_thread(move || std::fs::read_to_string(path)).await.flatten().map_err(unreadable)?;
-        let text: Arc<str> = text.into();
+        let read = blocking(move || std::fs::read_to_string(path)).await;
+        let text: Arc<str> = read.map_err(io::Error::from).flatten().map_err(unreadable)?.into();
         self.last = Some(Arc::clone(&text));
         if last.is_some_and(|last| last == text) {
             return Ok(false);
         }
         let (base, handle, file) = (self.base.clone(), self.handle.clone(), name.clone());
-        let parsed = on_thread(move || {
+        // Thousands of tenants take tenths of a second to parse, which would delay requests on the runtime's threads.
+        let parsed = blocking(move || {
             let (table, warnings) = overrides::parse(&file, &text, &base)?;
             let tenants = table.tenants().count();
             handle.replace(table);
             Ok::<_, ConfigError>((tenants, warnings))
         });
-        let (tenants, warnings) = parsed.await.map_err(unreadable)??;
+        let (tenants, warnings) = parsed.await.map_err(|error| unreadable(error.into()))??;
         for warning in warnings {
             tracing::warn!(%warning, "overrides");
         }
         tracing::info!(file = name, tenants, "overrides loaded");
         Ok(true)
     }
-}
-
-/// Runs `work` where it may take its time: thousands of tenants are read in tenths of a second, which requests on the
-/// runtime's threads would wait for.
-async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> std::io::Result<T> {
-    tokio::task::spawn_blocking(work).await.map_err(std::io::Error::other)
 }
 
 #[cfg(test)]

@@ -113,7 +113,6 @@ fn put_request_id(metadata: &mut MetadataMap) {
 ///
 /// # Errors
 /// Never. The signature is the one tonic requires.
-#[allow(clippy::result_large_err)]
 pub fn propagate_request(mut request: tonic::Request<()>) -> Result<tonic::Request<()>, tonic::Status> {
     put_request_id(request.metadata_mut());
     if let Some(value) = current_traceparent().and_then(|traceparent| traceparent.parse().ok()) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use reqwest::{Certificate, Client, ClientBuilder, Identity, Version, tls};
 use skald_certificates::{Authority, Issued, refusal};
 use skald_config::{ClientAuthType, ClusterTlsConfig, Config, Secret, TlsTransition};
+use skald_runtime::blocking;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -91,7 +92,7 @@ async fn clients_show_certificates_and_speak_the_version_that_is_asked() {
         (Some(agent), "-tls1_2", "alert protocol version"),
     ] {
         let port = fixture.server.http_addr();
-        let said = tokio::task::spawn_blocking(move || refusal(port, shown.as_ref(), &[version]));
+        let said = blocking(move || refusal(port, shown.as_ref(), &[version]));
         let said = said.await.unwrap().unwrap();
         assert!(said.contains(alert), "{said}");
     }

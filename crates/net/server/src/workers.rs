@@ -15,6 +15,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use skald_runtime::blocking;
 use tokio::{runtime::Handle, sync::Semaphore, task::JoinError};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -53,9 +54,17 @@ impl Workers {
                 let _permit = permit;
                 work(&Turn { workers, given_up, since: Cell::new(Instant::now()) })
             };
-            tokio::task::spawn_blocking(work).await
+            match blocking(work).await {
+                Ok(output) => output,
+                Err(error) => {
+                    // Both failures reach the caller as this task's `JoinError`: a panic is resumed here, and a
+                    // runtime that is shutting down cancels the task.
+                    error.resume_panic();
+                    std::future::pending().await
+                }
+            }
         });
-        AbortOnDropHandle::new(turn).await?
+        AbortOnDropHandle::new(turn).await
     }
 
     /// Runs the blocking call `wait` from within a job, releasing the job's permit meanwhile. Blocking a worker thread
@@ -178,6 +187,14 @@ mod tests {
         let third = tokio::time::timeout(Duration::from_secs(60), workers.run(|_| 3));
         assert_eq!(third.await.expect("the second one is done, and its turn is free").unwrap(), 3);
         assert_eq!((first.await.unwrap(), second.await.unwrap()), (1, 2));
+    }
+
+    #[tokio::test]
+    async fn a_panic_is_an_error_and_releases_the_permit() {
+        let workers = Workers::new(1);
+        let error = workers.run(|_| panic!("a bug")).await.unwrap_err();
+        assert!(error.to_string().ends_with(r#"panicked with message "a bug""#), "{error}");
+        assert_eq!(workers.run(|_| 1).await.unwrap(), 1);
     }
 
     #[tokio::test]

@@ -9,7 +9,8 @@ use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
-use tokio::{sync::watch, task::spawn_blocking};
+use skald_runtime::blocking;
+use tokio::sync::watch;
 
 use crate::{Authorities, Identity};
 
@@ -109,7 +110,7 @@ impl Reloader {
 
     /// Loads the operating system's CA certificates, without reloading. Returns `None` if there are none.
     pub async fn system_authorities(&self) -> Option<Live<Authorities>> {
-        Some(watch::channel(spawn_blocking(Authorities::of_system).await.ok()??).1)
+        Some(watch::channel(blocking(Authorities::of_system).await.ok()??).1)
     }
 
     /// Loads any other secret, such as the gossip keys.
@@ -134,7 +135,7 @@ impl Reloader {
         let has_files = sources.iter().any(|source| matches!(source, Source::File(..)));
         let metrics = self.clone();
         let follower = Follower { place: place.clone(), sources, parse: Box::new(parse), expiry, metrics };
-        let first = spawn_blocking(move || {
+        let first = blocking(move || {
             let contents = follower.read();
             follower.value(&contents).map(|value| (follower, Arc::new(contents), value))
         });
@@ -166,7 +167,7 @@ impl<T: Send + Sync + 'static> Follower<T> {
         let mut seen = Arc::clone(&judged);
         while tokio::time::timeout(PERIOD, sender.closed()).await.is_err() {
             let sender = sender.clone();
-            let look = spawn_blocking(move || {
+            let look = blocking(move || {
                 let now = Arc::new(self.read());
                 if now == seen && now != judged {
                     self.replace(&now, &sender);

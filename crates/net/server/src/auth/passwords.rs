@@ -9,6 +9,7 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use skald_access::{Digest, Fingerprints, PASSWORD_BYTES_MAX, PasswordHash, User, Users};
+use skald_runtime::blocking;
 use tokio::{
     sync::{Mutex, Semaphore},
     time::{Instant, sleep, timeout},
@@ -109,7 +110,7 @@ impl Passwords {
                 return Some(known);
             }
             let begun = Instant::now();
-            let is_right = tokio::task::spawn_blocking(move || hash.matches(&password)).await.ok()? && is_user;
+            let is_right = blocking(move || hash.matches(&password)).await.ok()? && is_user;
             (if is_right { &this.right } else { &this.wrong }).put(login, ());
             if !is_right {
                 sleep(begun.elapsed() * REST_FACTOR).await;

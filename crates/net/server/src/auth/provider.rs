@@ -8,7 +8,7 @@ use skald_access::{
     jwt::{self, JwtError, Keys},
 };
 use skald_config::JwtConfig;
-use skald_runtime::Clock;
+use skald_runtime::{Clock, blocking};
 use tokio::{
     sync::{Mutex, Semaphore},
     time::{Instant, sleep, timeout},
@@ -136,7 +136,7 @@ impl Provider {
             current.verified.put(hash, (Arc::clone(&user), verified.until_secs));
             Ok(user)
         };
-        tokio::task::spawn_blocking(check).await.unwrap_or(Err(Denial::Busy))
+        blocking(check).await.unwrap_or(Err(Denial::Busy))
     }
 }
 

@@ -12,6 +12,7 @@ use std::{
 use prometheus_client::metrics::{family::Family, gauge::Gauge};
 use skald_access::{Users, jwt::Keys};
 use skald_config::AuthConfig;
+use skald_runtime::blocking;
 
 pub(super) const USERS_FILE: &str = "auth.users_file";
 pub(super) const JWKS_FILE: &str = "auth.jwt.jwks_file";
@@ -87,7 +88,7 @@ impl Source {
 
     async fn take<T: Send + 'static>(&mut self, text: Result<String, String>, parse: Parse<T>) -> Result<T, String> {
         let copy = text.clone();
-        let content = on_thread(move || parse(&copy?)).await;
+        let content = blocking(move || parse(&copy?)).await.unwrap_or_else(|error| Err(error.to_string()));
         self.last = Some(text);
         self.loaded.set(content.is_ok().into());
         if content.is_ok() {
@@ -102,7 +103,7 @@ impl Origin {
         match self {
             Self::File(path) => {
                 let path = path.clone();
-                on_thread(move || read(&path)).await
+                blocking(move || read(&path)).await.map_err(|error| error.to_string())?
             }
             Self::Url(client, url) => fetch(client, url).await,
         }
@@ -152,8 +153,4 @@ async fn fetch(client: &reqwest::Client, url: &str) -> Result<String, String> {
 fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let all = std::iter::successors(Some(error), |&error| error.source());
     all.map(ToString::to_string).collect::<Vec<_>>().join(": ")
-}
-
-async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> Result<T, String> + Send + 'static) -> Result<T, String> {
-    tokio::task::spawn_blocking(work).await.map_err(|error| error.to_string())?
 }

@@ -145,6 +145,7 @@ mod tests {
         routing::post,
     };
     use parking_lot::Mutex;
+    use skald_runtime::blocking;
     use tonic::{
         service::Routes,
         transport::{Server, ServerTlsConfig, server::TcpIncoming},
@@ -238,7 +239,7 @@ mod tests {
             tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
                 tracing::error_span!("request", request_id = "r-17").in_scope(|| {});
             });
-            tokio::task::spawn_blocking(move || traces.shutdown()).await.unwrap();
+            blocking(move || traces.shutdown()).await.unwrap();
             let requests = std::mem::take(&mut *requests.lock());
             let [(got, headers, body)] = &requests[..] else { panic!("{protocol} to {url}: {requests:?}") };
             assert_eq!((got.as_str(), headers["x-key"].to_str().unwrap()), (path, "a key"), "{url}");
