@@ -22,7 +22,7 @@ pub fn diff_yaml(config: &Config) -> String {
 
 fn text(mut tree: Value) -> String {
     mask(&mut tree);
-    yaml_serde::to_string(&tree).expect("a tree of YAML values prints")
+    yaml_serde::to_string(&tree).expect("YAML values always serialize")
 }
 
 fn mask(tree: &mut Value) {

@@ -8,21 +8,21 @@ use skald_limits::mask_urls;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The location, such as `config.yaml line 7` or `flag -target`. Empty if there is no single one.
-    pub place: String,
+    pub location: String,
     /// The message, which names the key.
     pub text: String,
 }
 
 impl Problem {
     /// Creates a problem. Passwords in URLs are masked, since `text` may quote a setting.
-    pub fn new(place: impl Into<String>, text: impl Into<String>) -> Self {
-        Self { place: place.into(), text: mask_urls(&text.into()).into_owned() }
+    pub fn new(location: impl Into<String>, text: impl Into<String>) -> Self {
+        Self { location: location.into(), text: mask_urls(&text.into()).into_owned() }
     }
 }
 
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.place.is_empty() { f.write_str(&self.text) } else { write!(f, "{}: {}", self.place, self.text) }
+        if self.location.is_empty() { f.write_str(&self.text) } else { write!(f, "{}: {}", self.location, self.text) }
     }
 }
 
@@ -36,8 +36,8 @@ pub struct ConfigError {
 }
 
 impl ConfigError {
-    pub(crate) fn one(place: impl Into<String>, text: impl Into<String>) -> Self {
-        vec![Problem::new(place, text)].into()
+    pub(crate) fn one(location: impl Into<String>, text: impl Into<String>) -> Self {
+        vec![Problem::new(location, text)].into()
     }
 }
 

@@ -1,10 +1,10 @@
 //! Maps flag names to the keys that they set.
 //!
-//! Most flags are the paths of their keys. Loki's other flags mostly differ only in the block, which [`BEGINNINGS`] and
-//! [`HOMES`] cover. The rest are listed in [`NAMED`].
+//! Most flags are the paths of their keys. Loki's other flags mostly differ only in the block, which [`PREFIXES`] and
+//! [`OTHER_BLOCKS`] cover. The rest are listed in [`NAMED`].
 
 /// Flag prefixes (with underscores) and the key prefixes that replace them. The longest one that yields a key wins.
-const BEGINNINGS: &[(&str, &str)] = &[
+const PREFIXES: &[(&str, &str)] = &[
     ("auth.", ""),
     ("azure.", "storage_config.azure."),
     ("azure.download_", "storage_config.azure.upload_"),
@@ -177,7 +177,7 @@ const BEGINNINGS: &[(&str, &str)] = &[
 ];
 
 /// Flag prefixes, and the other blocks in which their keys may be.
-const HOMES: &[(&str, &[&str])] = &[
+const OTHER_BLOCKS: &[(&str, &[&str])] = &[
     ("distributor.", &["limits_config."]),
     ("experimental.querier.", &["limits_config."]),
     ("frontend.", &["query_range.", "limits_config."]),
@@ -266,12 +266,12 @@ pub(crate) fn key_of(flag: &str, is_known: impl Fn(&[String]) -> bool) -> Vec<St
     if let Some((_, key)) = NAMED.iter().find(|(other, _)| *other == name) {
         return path(key);
     }
-    let mut beginnings: Vec<_> = BEGINNINGS.iter().filter(|(from, _)| name.starts_with(from)).collect();
-    beginnings.sort_by_key(|(from, _)| std::cmp::Reverse(from.len()));
-    let begun = beginnings.into_iter().map(|(from, to)| format!("{to}{}", &name[from.len()..]));
-    let homes = HOMES.iter().filter_map(|(from, homes)| Some((name.strip_prefix(from)?, *homes)));
-    let elsewhere = homes.flat_map(|(rest, homes)| homes.iter().map(move |home| format!("{home}{rest}")));
-    let candidates = begun.chain([name.clone()]).chain(elsewhere);
+    let mut prefixes: Vec<_> = PREFIXES.iter().filter(|(from, _)| name.starts_with(from)).collect();
+    prefixes.sort_by_key(|(from, _)| std::cmp::Reverse(from.len()));
+    let replaced = prefixes.into_iter().map(|(from, to)| format!("{to}{}", &name[from.len()..]));
+    let blocks = OTHER_BLOCKS.iter().filter_map(|(from, blocks)| Some((name.strip_prefix(from)?, *blocks)));
+    let elsewhere = blocks.flat_map(|(rest, blocks)| blocks.iter().map(move |block| format!("{block}{rest}")));
+    let candidates = replaced.chain([name.clone()]).chain(elsewhere);
     candidates.map(|key| path(&key)).find(|path| is_known(path)).unwrap_or_else(|| path(&name))
 }
 
@@ -281,7 +281,7 @@ fn path(key: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{BEGINNINGS, HOMES, NAMED, path};
+    use super::{NAMED, OTHER_BLOCKS, PREFIXES, path};
     use crate::{
         Config,
         keys::{aliases, foreign, schema},
@@ -297,7 +297,7 @@ mod tests {
         }
         let settings = schema::leaves(&schema);
         for (from, to) in
-            BEGINNINGS.iter().copied().chain(HOMES.iter().flat_map(|(from, to)| to.iter().map(|to| (*from, *to))))
+            PREFIXES.iter().copied().chain(OTHER_BLOCKS.iter().flat_map(|(from, to)| to.iter().map(|to| (*from, *to))))
         {
             let (ours, _) = aliases::resolve(&path(to.trim_end_matches(['.', '_'])));
             let is_known = foreign::find(&ours).is_some()

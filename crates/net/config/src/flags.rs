@@ -75,7 +75,7 @@ pub(crate) fn parse(args: impl IntoIterator<Item = String>) -> Result<Flags, Vec
             Some((name, value)) => (name, Some(value.to_owned())),
             None => (body, None),
         };
-        let place = || format!("flag -{name}");
+        let location = || format!("flag -{name}");
         let mut switch = |inline: &Option<String>| match inline.as_deref() {
             None | Some("true") => true,
             Some("false") => false,
@@ -107,7 +107,7 @@ pub(crate) fn parse(args: impl IntoIterator<Item = String>) -> Result<Flags, Vec
                 if name == "config.file" {
                     match value {
                         Some(files) => flags.files = files.split(',').map(|f| f.trim().to_owned()).collect(),
-                        None => problems.push(Problem::new(place(), "needs a path")),
+                        None => problems.push(Problem::new(location(), "needs a path")),
                     }
                 } else {
                     let value = value.unwrap_or_else(|| "true".to_owned());
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn refused() {
+    fn invalid_arguments() {
         let cases = [
             ("ingester", "unexpected argument 'ingester'"),
             ("-", "unexpected argument '-'"),

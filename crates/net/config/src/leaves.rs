@@ -6,7 +6,7 @@ use yaml_serde::Value;
 use crate::{
     Problem,
     keys::{leaf::Leaf, schema},
-    work,
+    steps,
 };
 
 /// Sorts `leaves` by ascending precedence. A canonical name overrides an alias, regardless of their order in the file.
@@ -33,45 +33,45 @@ pub(crate) fn with_leaves<T: DeserializeOwned>(
     leaves: Vec<Leaf>,
     problems: &mut Vec<Problem>,
 ) -> Option<T> {
-    let made = |leaves: &[Leaf]| {
+    let build = |leaves: &[Leaf]| {
         let mut tree = base.clone();
         for leaf in leaves {
             schema::set(&mut tree, &leaf.path, leaf.value.clone());
         }
-        work::count(1);
+        steps::count(1);
         yaml_serde::from_value::<T>(tree)
     };
-    if let Ok(whole) = made(&leaves) {
+    if let Ok(whole) = build(&leaves) {
         return Some(whole);
     }
     let mut good = Vec::new();
     for leaf in leaves {
-        match made(std::slice::from_ref(&leaf)) {
+        match build(std::slice::from_ref(&leaf)) {
             Ok(_) => good.push(leaf),
             Err(error) => {
                 let error = error.to_string();
                 let path = format!("{}: ", leaf.path.join("."));
                 let reason = error.strip_prefix(&path).unwrap_or(&error);
-                problems.push(Problem::new(leaf.place, format!("{}: {reason}", leaf.written)));
+                problems.push(Problem::new(leaf.location, format!("{}: {reason}", leaf.written)));
             }
         }
     }
-    made(&good).map_err(|error| problems.push(Problem::new("", error.to_string()))).ok()
+    build(&good).map_err(|error| problems.push(Problem::new("", error.to_string()))).ok()
 }
 
 /// The locations of all settings, for problems that are found only after merging.
 #[derive(Default)]
-pub(crate) struct Places(Vec<(String, String)>);
+pub(crate) struct Locations(Vec<(String, String)>);
 
-impl Places {
+impl Locations {
     /// Records the locations of `leaves`, which are in ascending precedence.
     pub(crate) fn of(leaves: &[Leaf]) -> Self {
-        Self(leaves.iter().map(|leaf| (leaf.path.join("."), leaf.place.clone())).collect())
+        Self(leaves.iter().map(|leaf| (leaf.path.join("."), leaf.location.clone())).collect())
     }
 
     /// Adds a location with the lowest precedence.
-    pub(crate) fn add(&mut self, path: &str, place: String) {
-        self.0.insert(0, (path.to_owned(), place));
+    pub(crate) fn add(&mut self, path: &str, location: String) {
+        self.0.insert(0, (path.to_owned(), location));
     }
 
     /// The location of the first explicit setting that `text` names. Falls back to the last setting in the block
@@ -79,19 +79,22 @@ impl Places {
     pub(crate) fn of_text(&self, text: &str) -> Option<&str> {
         let is_part = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.');
         let named = || text.split(|c| !is_part(c)).map(|word| word.trim_matches('.')).filter(|word| !word.is_empty());
-        let place = |wanted: &dyn Fn(&str) -> bool| {
-            self.0.iter().rev().find(|(path, _)| wanted(path)).map(|(_, place)| place.as_str())
+        let location = |matches: &dyn Fn(&str) -> bool| {
+            self.0.iter().rev().find(|(path, _)| matches(path)).map(|(_, location)| location.as_str())
         };
-        let below = |block: &str| place(&|path| path.strip_prefix(block).is_some_and(|rest| rest.starts_with('.')));
+        let below = |block: &str| location(&|path| path.strip_prefix(block).is_some_and(|rest| rest.starts_with('.')));
         let first = named().next()?;
         let mut blocks = first.match_indices('.').map(|(end, _)| &first[..end]).rev();
-        named().find_map(|name| place(&|path| path == name)).or_else(|| below(first)).or_else(|| blocks.find_map(below))
+        named()
+            .find_map(|name| location(&|path| path == name))
+            .or_else(|| below(first))
+            .or_else(|| blocks.find_map(below))
     }
 
     /// Fills in the location of `problem` from the setting that it names, if it has none.
     pub(crate) fn locate(&self, problem: Problem) -> Problem {
         match self.of_text(&problem.text) {
-            Some(place) if problem.place.is_empty() => Problem { place: place.to_owned(), ..problem },
+            Some(location) if problem.location.is_empty() => Problem { location: location.to_owned(), ..problem },
             _ => problem,
         }
     }

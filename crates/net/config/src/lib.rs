@@ -23,15 +23,15 @@ mod leaves;
 mod load;
 #[cfg(test)]
 mod load_tests;
+#[cfg(test)]
+mod loki_tests;
 pub mod overrides;
+mod steps;
 mod store;
 mod text;
 #[cfg(test)]
 mod tls_tests;
 mod validate;
-#[cfg(test)]
-mod wild_tests;
-mod work;
 
 pub use blocks::*;
 pub use effective::{as_yaml, diff_yaml};

@@ -13,13 +13,13 @@ use crate::{
     env, flag_names, flags,
     keys::{
         aliases, client_tls, foreign,
-        ineffective::{Ineffective, Situation, Verdict, judge},
+        ineffective::{Context, Findings, Ineffective, classify},
         leaf::Leaf,
         schema,
         walk::{Walk, from_url, unknown},
     },
-    leaves::{Places, add, in_order, with_leaves},
-    store::Choice,
+    leaves::{Locations, add, in_order, with_leaves},
+    store::StoreChoice,
     text::{first_existing, parse_yaml, read_file},
 };
 
@@ -42,12 +42,12 @@ pub struct Loaded {
 
 /// The settings from the file and the flags, before merging.
 #[derive(Default)]
-struct Said {
+struct Inputs {
     leaves: Vec<Leaf>,
     ineffective: Vec<Ineffective>,
-    store: Choice,
+    store: StoreChoice,
     /// Location of the choice of store.
-    store_place: Option<String>,
+    store_location: Option<String>,
     problems: Vec<Problem>,
 }
 
@@ -82,7 +82,7 @@ impl Config {
         // Flags alone may name a bucket.
         base.storage_config.backend = Backend::Auto;
         let mut tree = schema::of(&base);
-        let mut said = Said::default();
+        let mut inputs = Inputs::default();
         if let Some((path, text)) = &file {
             let name = path.display().to_string();
             let expanded;
@@ -94,15 +94,15 @@ impl Config {
                 text
             };
             let value = parse_yaml(&name, text)?;
-            said.store = Choice::of(&value);
-            if let Some(backend) = said.store.backend() {
+            inputs.store = StoreChoice::of(&value);
+            if let Some(backend) = inputs.store.backend() {
                 base.storage_config.backend = backend;
                 tree = schema::of(&base);
             }
-            said.read_file(&tree, &name, text, value);
+            inputs.read_file(&tree, &name, text, value);
         }
-        said.read_flags(&tree, &flags.settings);
-        let (config, Verdict { problems, warnings, harmless }) = said.settle(&tree);
+        inputs.read_flags(&tree, &flags.settings);
+        let (config, Findings { problems, warnings, harmless }) = inputs.resolve(&tree);
         match config {
             Some(config) if problems.is_empty() => {
                 let file = file.map(|(path, _)| path);
@@ -113,12 +113,12 @@ impl Config {
     }
 }
 
-impl Said {
+impl Inputs {
     fn read_file(&mut self, tree: &Value, name: &str, text: &str, value: Value) {
         let mut walk = Walk::new(tree, name, text).with_named_store(self.store.named());
         walk.block(&[], &[], value);
-        if self.store != Choice::Open {
-            self.store_place = Some(walk.place(&["schema_config", "configs"].map(str::to_owned)));
+        if self.store != StoreChoice::Unset {
+            self.store_location = Some(walk.location(&["schema_config", "configs"].map(str::to_owned)));
         }
         self.problems.append(&mut walk.problems);
         self.ineffective.append(&mut walk.ineffective);
@@ -130,8 +130,8 @@ impl Said {
         for setting in settings {
             let written = flag_names::key_of(&setting.flag, |path| is_known(tree, path));
             let (path, renamed) = aliases::resolve(&written);
-            let place = format!("flag -{}", setting.flag);
-            match from_url(tree, &written, &path, &Value::from(setting.value.as_str()), &place) {
+            let location = format!("flag -{}", setting.flag);
+            match from_url(tree, &written, &path, &Value::from(setting.value.as_str()), &location) {
                 Ok(None) => {}
                 Ok(Some(settings)) => {
                     leaves.extend(settings);
@@ -146,40 +146,40 @@ impl Said {
             if schema::node(tree, &path).is_none()
                 && let Some(entry) = foreign::find(&path)
             {
-                let missed = entry.is_missed(&Value::from(setting.value.as_str()));
-                self.ineffective.push(Ineffective { entry, place, written: written.join("."), missed });
+                let unsupported = entry.is_unsupported(&Value::from(setting.value.as_str()));
+                self.ineffective.push(Ineffective { entry, location, written: written.join("."), unsupported });
                 continue;
             }
             match flag_value(tree, &written, &path, &setting.value) {
-                Ok(value) => add(&mut leaves, Leaf { path, value, place, written: written.join("."), renamed }),
-                Err(text) => self.problems.push(Problem::new(place, text)),
+                Ok(value) => add(&mut leaves, Leaf { path, value, location, written: written.join("."), renamed }),
+                Err(text) => self.problems.push(Problem::new(location, text)),
             }
         }
         self.leaves.extend(in_order(leaves));
     }
 
     /// Merges and validates the settings. Returns the configuration with its errors and warnings.
-    fn settle(mut self, tree: &Value) -> (Option<Config>, Verdict) {
+    fn resolve(mut self, tree: &Value) -> (Option<Config>, Findings) {
         client_tls::merge(&mut self.leaves, &mut self.problems);
         let is_set = |name: &str| self.leaves.iter().any(|leaf| leaf.path.join(".") == name);
         let (replicas_are_set, backend_is_set) =
             (is_set("common.replication_factor"), is_set("storage_config.backend"));
-        let mut places = Places::of(&self.leaves);
-        if let Some(place) = self.store_place {
-            places.add("storage_config.backend", place);
+        let mut locations = Locations::of(&self.leaves);
+        if let Some(location) = self.store_location {
+            locations.add("storage_config.backend", location);
         }
         let Some(mut config) = with_leaves::<Config>(tree, self.leaves, &mut self.problems) else {
-            return (None, Verdict { problems: self.problems, ..Verdict::default() });
+            return (None, Findings { problems: self.problems, ..Findings::default() });
         };
         let has_store = match &self.store {
             _ if backend_is_set => true,
-            Choice::Kind(_) | Choice::Named(_) => true,
-            Choice::Open => bucket(&config).is_some(),
+            StoreChoice::Kind(_) | StoreChoice::Named(_) => true,
+            StoreChoice::Unset => bucket(&config).is_some(),
             // While the unsupported store's settings exist, a bucket in another block may be a leftover.
-            Choice::Missing(_) => false,
+            StoreChoice::Unsupported(_) => false,
         };
-        let has_foreign_store = self.ineffective.iter().any(|key| key.missed && key.entry.is_store());
-        if let Choice::Missing(store) = &self.store
+        let has_foreign_store = self.ineffective.iter().any(|key| key.unsupported && key.entry.is_store());
+        if let StoreChoice::Unsupported(store) = &self.store
             && !has_store
             && !has_foreign_store
             && bucket(&config).is_none()
@@ -188,19 +188,19 @@ impl Said {
             self.problems.push(Problem::new("", text));
         }
         derive(&mut config, replicas_are_set);
-        let situation = Situation {
+        let context = Context {
             has_store,
             is_alone: config.is_alone(),
-            has_own_ring: self.ineffective.iter().any(|key| !key.missed && key.entry.is_ring()),
+            has_own_ring: self.ineffective.iter().any(|key| !key.unsupported && key.entry.is_ring()),
             has_gossip_keys: !config.memberlist.keys_file.as_os_str().is_empty(),
-            is_complete: config.roles().len() == Role::ALL.len(),
+            has_all_roles: config.roles().len() == Role::ALL.len(),
         };
-        let mut verdict = judge(&self.ineffective, situation);
-        verdict.problems.splice(0..0, self.problems);
-        verdict.problems.extend(config.validate());
-        verdict.problems = verdict.problems.into_iter().map(|problem| places.locate(problem)).collect();
-        verdict.warnings.extend(hints(&config).into_iter().map(|hint| places.locate(hint)));
-        (Some(config), verdict)
+        let mut findings = classify(&self.ineffective, context);
+        findings.problems.splice(0..0, self.problems);
+        findings.problems.extend(config.validate());
+        findings.problems = findings.problems.into_iter().map(|problem| locations.locate(problem)).collect();
+        findings.warnings.extend(hints(&config).into_iter().map(|hint| locations.locate(hint)));
+        (Some(config), findings)
     }
 }
 
@@ -230,5 +230,5 @@ fn flag_value(tree: &Value, written: &[String], path: &[String], value: &str) ->
             parsed => parsed.map_err(|error| error.to_string())?,
         },
     };
-    Ok(schema::shaped(value, default))
+    Ok(schema::coerce(value, default))
 }

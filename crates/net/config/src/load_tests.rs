@@ -20,7 +20,7 @@ pub(crate) fn load(args: &str, file: &str) -> Result<Loaded, String> {
 }
 
 #[test]
-fn nothing_at_all_means_one_process() {
+fn no_configuration_means_one_process() {
     let loaded = load("", "").unwrap();
     let config = &loaded.config;
     assert_eq!(loaded.file, None);
@@ -38,7 +38,7 @@ fn nothing_at_all_means_one_process() {
 }
 
 #[test]
-fn replicas_are_as_many_as_can_be() {
+fn replication_factor_follows_the_members() {
     const MEMBERS: &str = "memberlist: {join_members: [a, b]}";
     for (flags, file, expect, warned) in [
         ("", "limits_config: {max_line_size: 1MB}", 1, false),
@@ -179,11 +179,11 @@ fn targets_and_the_roles_behind_them() {
 }
 
 #[test]
-fn warnings_stand_beside_problems() {
+fn errors_keep_their_warnings() {
     let args = ["-config.file=c.yaml".to_owned()];
     let text = "ruler: {sharding_algo: by-rule}\nserver: {http_listen_prot: 1}";
     let error = Config::load_with(args, |_| None, |_| Ok(text.to_owned())).unwrap_err();
-    assert_eq!((error.problems.len(), error.warnings[0].place.as_str()), (1, "c.yaml line 1"), "{error:?}");
+    assert_eq!((error.problems.len(), error.warnings[0].location.as_str()), (1, "c.yaml line 1"), "{error:?}");
 
     let text = "configs: {}\noverrides: {t: {ingestion_rate: 4}}";
     let error = overrides::parse("o.yaml", text, &Config::default().limits_config).unwrap_err();
@@ -191,7 +191,7 @@ fn warnings_stand_beside_problems() {
 }
 
 #[test]
-fn every_problem_names_its_place() {
+fn every_problem_names_its_location() {
     // (flags, file, parts of the message)
     let cases: &[(&str, &str, &[&str])] = &[
         ("", "ingestr: {}", &["c.yaml line 1: unknown key 'ingestr', did you mean 'ingester'?"]),

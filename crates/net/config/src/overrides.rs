@@ -18,12 +18,12 @@ use yaml_serde::Value;
 use crate::{
     Config, ConfigError, Problem,
     keys::{
-        ineffective::{Situation, judge},
+        ineffective::{Context, classify},
         leaf::Leaf,
         schema,
         walk::Walk,
     },
-    leaves::{Places, in_order, with_leaves},
+    leaves::{Locations, in_order, with_leaves},
     text::parse_yaml,
     validate::limits_problems,
 };
@@ -43,7 +43,7 @@ const FOREIGN: [(&str, &str); 2] = [
 /// All problems in the file. The caller should keep its current table.
 pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<Problem>), ConfigError> {
     let tree = schema::of(&Config { limits_config: base.clone(), ..Config::default() });
-    let base_limits = schema::node(&tree, &[LIMITS.to_owned()]).expect("a block of the configuration");
+    let base_limits = schema::node(&tree, &[LIMITS.to_owned()]).expect("the configuration has this block");
     let mut walk = Walk::new(&tree, file, text);
     let mut warnings = Vec::new();
     let mut tenants = Vec::new();
@@ -52,28 +52,28 @@ pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<
     for (block, value) in entries(parse_yaml(file, text)?, file)? {
         if let Some((_, reason)) = FOREIGN.iter().find(|(name, _)| *name == block) {
             warnings.push(Problem::new(
-                walk.place(std::slice::from_ref(&block)),
+                walk.location(std::slice::from_ref(&block)),
                 format!("{block} has no effect: {reason}"),
             ));
             continue;
         }
         if block != "overrides" {
             let text = format!("unknown key '{block}', expected 'overrides'");
-            walk.problems.push(Problem::new(walk.place(&[block]), text));
+            walk.problems.push(Problem::new(walk.location(&[block]), text));
             continue;
         }
         for (name, settings) in entries(value, file)? {
             let written = ["overrides".to_owned(), name];
-            let place = walk.place(&written);
+            let location = walk.location(&written);
             let [_, name] = &written;
             let tenant = match TenantId::new(name) {
                 Ok(tenant) if seen.insert(tenant.clone()) => tenant,
                 Ok(tenant) => {
-                    walk.problems.push(Problem::new(place, format!("tenant '{tenant}' stands twice")));
+                    walk.problems.push(Problem::new(location, format!("tenant '{tenant}' stands twice")));
                     continue;
                 }
                 Err(error) => {
-                    walk.problems.push(Problem::new(place, error.to_string()));
+                    walk.problems.push(Problem::new(location, error.to_string()));
                     continue;
                 }
             };
@@ -81,31 +81,32 @@ pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<
             let (mut leaves, others): (Vec<_>, Vec<_>) =
                 in_order(std::mem::take(&mut walk.leaves)).into_iter().partition(|leaf| leaf.path[0] == LIMITS);
             let no_limit =
-                |leaf: Leaf| Problem::new(leaf.place, format!("{} has no effect for one tenant", leaf.written));
+                |leaf: Leaf| Problem::new(leaf.location, format!("{} has no effect for one tenant", leaf.written));
             warnings.extend(others.into_iter().map(no_limit));
             leaves.iter_mut().for_each(|leaf| drop(leaf.path.remove(0)));
             let sets = |name: &str| leaves.iter().any(|leaf| leaf.path[0] == name);
-            let own = (sets("ruler_alertmanager_config"), sets("ruler_remote_write_config"));
-            let places = Places::of(&leaves);
+            let (sets_alertmanager, sets_remote_write) =
+                (sets("ruler_alertmanager_config"), sets("ruler_remote_write_config"));
+            let locations = Locations::of(&leaves);
             let Some(mut limits) = with_leaves::<Limits>(base_limits, leaves, &mut walk.problems) else { continue };
             // Secrets are masked in the merged tree, so inherited ones are copied from the base.
-            if !own.0 {
+            if !sets_alertmanager {
                 limits.ruler_alertmanager_config.clone_from(&base.ruler_alertmanager_config);
             }
-            if !own.1 {
+            if !sets_remote_write {
                 limits.ruler_remote_write_config.clone_from(&base.ruler_remote_write_config);
             }
             for text in limits_problems(&limits) {
-                let place = places.of_text(&text).unwrap_or(&place);
-                walk.problems.push(Problem::new(place, format!("{}.{text}", written.join("."))));
+                let location = locations.of_text(&text).unwrap_or(&location);
+                walk.problems.push(Problem::new(location, format!("{}.{text}", written.join("."))));
             }
             tenants.push((tenant, limits));
         }
     }
     // Limits do not depend on the process's store or roles.
-    let verdict = judge(&walk.ineffective, Situation { has_store: true, is_complete: true, ..Situation::default() });
-    warnings.splice(0..0, verdict.warnings);
-    walk.problems.extend(verdict.problems);
+    let findings = classify(&walk.ineffective, Context { has_store: true, has_all_roles: true, ..Context::default() });
+    warnings.splice(0..0, findings.warnings);
+    walk.problems.extend(findings.problems);
     if walk.problems.is_empty() {
         Ok((LimitsTable::with_tenants(base.clone(), tenants), warnings))
     } else {
@@ -132,7 +133,7 @@ fn entries(value: Value, file: &str) -> Result<Vec<(String, Value)>, ConfigError
 #[cfg(test)]
 mod tests {
     use super::parse;
-    use crate::work;
+    use crate::steps;
     use skald_limits::{ByteSize, Limits};
     use skald_model::TenantId;
 
@@ -155,21 +156,21 @@ mod tests {
     }
 
     /// Parses `tenants` tenants with the given settings and returns the number of steps taken.
-    fn steps(tenants: usize, settings: &str) -> usize {
+    fn count_steps(tenants: usize, settings: &str) -> usize {
         let mut text = "overrides:\n".to_owned();
         for tenant in 0..tenants {
             text.push_str(&format!("  team-{tenant}:\n{settings}"));
         }
-        work::of(|| drop(parse("o.yaml", &text, &Limits::default())))
+        steps::measure(|| drop(parse("o.yaml", &text, &Limits::default())))
     }
 
     #[test]
-    fn ten_times_the_tenants_are_ten_times_the_work() {
+    fn steps_grow_linearly_with_tenants() {
         const GOOD: &str =
             "    ingestion_rate_mb: 20\n    max_line_size: 1MB\n    max_query_series: 7\n    query_timeout: 3m\n";
         const WRONG: &str = "    ingestion_rate_mb: fast\n    max_line_sise: 1MB\n";
         for settings in [GOOD, WRONG] {
-            let (few, many) = (steps(30, settings), steps(300, settings));
+            let (few, many) = (count_steps(30, settings), count_steps(300, settings));
             assert!(few > 30 && many <= 10 * few, "{few} steps for 30 tenants, {many} for 300: {settings}");
         }
     }

@@ -7,16 +7,16 @@ use crate::Backend;
 
 /// The store named by the newest schema period.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) enum Choice {
+pub(crate) enum StoreChoice {
     /// There is no `schema_config`, or it names no store.
     #[default]
-    Open,
+    Unset,
     /// A supported backend.
     Kind(Backend),
     /// An entry of `named_stores`.
     Named(NamedStore),
     /// An unsupported store.
-    Missing(String),
+    Unsupported(String),
 }
 
 /// An entry of `named_stores`, which lets Loki have several stores of one backend.
@@ -30,7 +30,7 @@ pub(crate) struct NamedStore {
 
 impl NamedStore {
     /// Path of the block whose keys it has.
-    pub(crate) fn home(&self) -> Vec<String> {
+    pub(crate) fn canonical(&self) -> Vec<String> {
         path(&["storage_config", self.kind])
     }
 }
@@ -47,13 +47,13 @@ const KINDS: [(&str, &str, Backend); 5] = [
 /// The blocks that contain named stores.
 const NAMED: [&[&str]; 2] = [&["storage_config", "named_stores"], &["storage_config", "object_store", "named_stores"]];
 
-impl Choice {
+impl StoreChoice {
     /// Finds the store that `file` selects.
     pub(crate) fn of(file: &Value) -> Self {
         let periods = at(file, &["schema_config", "configs"]).and_then(Value::as_sequence);
         let newest = periods.and_then(|periods| periods.last());
         let Some(name) = newest.and_then(|period| period.get("object_store")).and_then(Value::as_str) else {
-            return Self::Open;
+            return Self::Unset;
         };
         for block in NAMED {
             for (loki, kind, backend) in KINDS {
@@ -65,7 +65,7 @@ impl Choice {
         }
         match KINDS.iter().find(|(loki, ..)| *loki == name) {
             Some((_, _, backend)) => Self::Kind(*backend),
-            None => Self::Missing(name.to_owned()),
+            None => Self::Unsupported(name.to_owned()),
         }
     }
 
@@ -73,7 +73,7 @@ impl Choice {
     pub(crate) fn backend(&self) -> Option<Backend> {
         match self {
             Self::Kind(backend) | Self::Named(NamedStore { backend, .. }) => Some(*backend),
-            Self::Open | Self::Missing(_) => None,
+            Self::Unset | Self::Unsupported(_) => None,
         }
     }
 

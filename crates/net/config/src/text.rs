@@ -40,8 +40,8 @@ pub(crate) fn parse_yaml(file: &str, text: &str) -> Result<Value, ConfigError> {
     });
     parsed.map_err(|error| {
         let reason = error.to_string();
-        if let Some(key) = key_that_stands_twice(&reason)
-            && let Some((first, again)) = Lines::new(text).twice(key)
+        if let Some(key) = duplicate_key(&reason)
+            && let Some((first, again)) = Lines::new(text).duplicate(key)
         {
             let text = format!("'{key}' stands twice in its block, first on line {first}");
             return ConfigError::one(format!("{file} line {again}"), text);
@@ -54,7 +54,7 @@ pub(crate) fn parse_yaml(file: &str, text: &str) -> Result<Value, ConfigError> {
 }
 
 /// The key in the parser's error message, if the error is a duplicate key.
-fn key_that_stands_twice(reason: &str) -> Option<&str> {
+fn duplicate_key(reason: &str) -> Option<&str> {
     let (_, key) = reason.split_once("duplicate entry with key ")?;
     match key.strip_prefix('"') {
         Some(key) => key.split('"').next(),
@@ -67,7 +67,7 @@ mod tests {
     use super::parse_yaml;
 
     #[test]
-    fn what_is_wrong_has_its_line() {
+    fn errors_name_their_line() {
         for (text, expect) in [
             ("a: 1\nb: 2\na: 3\n", "c.yaml line 3: 'a' stands twice in its block, first on line 1"),
             ("a:\n  29: {}\n  b: {}\n  29: {}\n", "c.yaml line 4: '29' stands twice in its block, first on line 2"),

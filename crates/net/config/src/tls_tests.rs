@@ -9,7 +9,7 @@ fn loaded(flags: &str, file: &str) -> Loaded {
 }
 
 #[test]
-fn flags_of_lokis_set_the_ports() {
+fn lokis_flags_set_port_tls() {
     for port in ["http", "grpc"] {
         let flags = ["cert-path=/c", "key-path=/k", "ca-path=/ca", "client-auth=RequireAndVerifyClientCert"];
         let flags = flags.map(|flag| format!("-server.{port}-tls-{flag}")).join(" ");
@@ -32,7 +32,7 @@ fn an_inline_key_is_shown_nowhere() {
 }
 
 #[test]
-fn clients_of_lokis_become_one_block() {
+fn lokis_clients_merge_into_one_block() {
     let file = "
 ingester_client: {grpc_client_config: {tls_enabled: true, tls_cert_path: /c, tls_key_path: /k, tls_ca_path: /ca}}
 frontend_worker: {grpc_client_config: {tls_enabled: true, tls_cert_path: '', tls_ca_path: /ca, tls_server_name: s}}
@@ -51,7 +51,7 @@ frontend: {grpc_client_config: {tls_enabled: false, tls_cert_path: /unused, max_
 }
 
 #[test]
-fn half_a_setup_is_refused() {
+fn an_incomplete_setup_is_rejected() {
     let http = |keys: &str| format!("server: {{http_tls_config: {{cert_file: /c, key_file: /k, {keys}}}}}");
     for (file, expect) in [
         ("server: {http_tls_config: {key_file: /k}}".to_owned(), "key_file must be set together"),

@@ -178,7 +178,7 @@ mod tests {
 
     /// Escaping must not depend on a character's offset within an eight-byte word.
     #[test]
-    fn every_character_at_every_place() {
+    fn every_character_at_every_offset() {
         let characters = (0..0x180).chain(0x2020..0x2030).filter_map(char::from_u32);
         for character in characters {
             let text = character.to_string();

@@ -55,8 +55,8 @@ fn unescape(text: &str) -> Result<String, String> {
             b'%' => {
                 let digits = bytes.get(i + 1..i + 3).and_then(|d| std::str::from_utf8(d).ok());
                 let byte = digits.and_then(|d| u8::from_str_radix(d, 16).ok()).ok_or_else(|| {
-                    let shown = String::from_utf8_lossy(&bytes[i..bytes.len().min(i + 3)]).into_owned();
-                    format!("invalid URL escape {shown:?}")
+                    let truncated = String::from_utf8_lossy(&bytes[i..bytes.len().min(i + 3)]).into_owned();
+                    format!("invalid URL escape {truncated:?}")
                 })?;
                 out.push(byte);
                 i += 2;

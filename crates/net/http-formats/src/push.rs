@@ -8,7 +8,6 @@
 
 mod content_encoding;
 mod fields;
-mod form;
 mod json;
 mod json_legacy;
 mod json_lenient;
@@ -20,6 +19,7 @@ mod payload;
 mod property_tests;
 mod protobuf;
 mod reader;
+mod unexpected;
 mod unread;
 
 use std::{borrow::Cow, ops::Range};

@@ -1,7 +1,7 @@
 //! Listen addresses and advertised addresses of this process.
 //!
-//! [`Machine::look`] inspects the network interfaces. The choice of addresses is a pure function of its result and the
-//! configuration.
+//! [`Machine::inspect`] reads the network interfaces. The choice of addresses is a pure function of its result and
+//! the configuration.
 
 mod listen;
 
@@ -10,7 +10,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use skald_config::Config;
 
 /// Off-link addresses for finding the default route. Connecting a UDP socket selects a route without sending anything.
-const ELSEWHERE: [IpAddr; 2] =
+const OFF_LINK: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))];
 
 /// One IP address for each port of a process.
@@ -30,7 +30,7 @@ impl Addresses {
     /// # Errors
     /// If `server.http_listen_address` or `common.instance_addr` is not an IP address. The message names the key.
     pub fn listening(config: &Config) -> Result<(Self, Vec<String>), String> {
-        listen::choose(config, &Machine::look(), |ip| UdpSocket::bind((ip, 0)).is_ok())
+        listen::choose(config, &Machine::inspect(), |ip| UdpSocket::bind((ip, 0)).is_ok())
     }
 
     /// Returns the addresses to advertise for these listen addresses. `toward_peers` is the local address of the route
@@ -39,20 +39,21 @@ impl Addresses {
     /// # Errors
     /// If `common.instance_addr` is not an IP address. The message names the key.
     pub fn advertised(self, config: &Config, toward_peers: Option<IpAddr>) -> Result<Self, String> {
-        let machine = Machine::look();
-        let of = |listen: IpAddr| {
+        let machine = Machine::inspect();
+        let advertise = |listen: IpAddr| {
             // For a port that listens on all interfaces, the configured HTTP address is the best guess.
             let listen = if listen.is_unspecified() && is_usable(self.http) { self.http } else { listen };
             advertised(config, listen, toward_peers, &machine)
         };
-        let told = Self { http: of(self.http)?, grpc: of(self.grpc)?, gossip: of(self.gossip)? };
+        let addresses =
+            Self { http: advertise(self.http)?, grpc: advertise(self.grpc)?, gossip: advertise(self.gossip)? };
         let names = &config.common.instance_interface_names;
-        let in_vain = !names.is_empty() && !machine.addresses_of(names).any(is_usable);
-        if in_vain && config.common.instance_addr.is_empty() && !config.is_alone() {
-            let (names, address) = (names.join(","), told.grpc);
+        let has_no_match = !names.is_empty() && !machine.addresses_of(names).any(is_usable);
+        if has_no_match && config.common.instance_addr.is_empty() && !config.is_alone() {
+            let (names, address) = (names.join(","), addresses.grpc);
             tracing::warn!(names, %address, "no interface of common.instance_interface_names has an address for others");
         }
-        Ok(told)
+        Ok(addresses)
     }
 }
 
@@ -66,14 +67,14 @@ struct Machine {
 }
 
 impl Machine {
-    fn look() -> Self {
+    fn inspect() -> Self {
         let interfaces = getifs::interfaces().unwrap_or_default();
         let interfaces = interfaces.iter().filter(|interface| interface.flags().contains(getifs::Flags::UP));
         let interfaces = interfaces.map(|interface| {
             let addresses = interface.addrs().unwrap_or_default();
             (interface.name().to_string(), addresses.iter().map(getifs::IfNet::addr).collect())
         });
-        Self { interfaces: interfaces.collect(), routes: ELSEWHERE.into_iter().filter_map(local_end).collect() }
+        Self { interfaces: interfaces.collect(), routes: OFF_LINK.into_iter().filter_map(route_source).collect() }
     }
 
     fn addresses(&self) -> impl Iterator<Item = IpAddr> {
@@ -88,7 +89,7 @@ impl Machine {
 }
 
 /// The local address of the route to `peer`.
-fn local_end(peer: IpAddr) -> Option<IpAddr> {
+fn route_source(peer: IpAddr) -> Option<IpAddr> {
     let unspecified: IpAddr = if peer.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((unspecified, 0)).ok()?;
     socket.connect(SocketAddr::new(peer, 9)).ok()?;
@@ -96,17 +97,17 @@ fn local_end(peer: IpAddr) -> Option<IpAddr> {
 }
 
 /// The wildcard address. It is IPv6 only if the cluster needs that, because some kernels lack IPv6.
-fn everywhere(config: &Config, machine: &Machine) -> IpAddr {
+fn wildcard(config: &Config, machine: &Machine) -> IpAddr {
     let is_v6 = |member: &String| {
         let ip = member.parse::<SocketAddr>().map(|addr| addr.ip()).or_else(|_| member.parse());
         ip.is_ok_and(|ip| ip.is_ipv6())
     };
     let has_v6 = machine.addresses().any(|ip| ip.is_ipv6() && is_usable(ip));
     let only_v6 = has_v6 && !machine.addresses().any(|ip| ip.is_ipv4() && !ip.is_loopback());
-    let asked_for = parse("", &config.common.instance_addr).is_ok_and(|ip| ip.is_ipv6())
+    let needs_v6 = parse("", &config.common.instance_addr).is_ok_and(|ip| ip.is_ipv6())
         || (config.common.instance_enable_ipv6 && has_v6)
         || config.memberlist.join_members.iter().any(is_v6);
-    if asked_for || only_v6 { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() }
+    if needs_v6 || only_v6 { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() }
 }
 
 /// Chooses the address to advertise. The order of preference is: the configured address, a specific listen address,
@@ -124,10 +125,12 @@ fn advertised(
     if !listen.is_unspecified() {
         return Ok(listen);
     }
-    let reached = |ip: &IpAddr| (ip.is_ipv4() || listen.is_ipv6()) && is_usable(*ip);
+    let is_reachable = |ip: &IpAddr| (ip.is_ipv4() || listen.is_ipv6()) && is_usable(*ip);
     // `false` sorts first, and the first candidate wins a tie.
     let best = |candidates: &mut dyn Iterator<Item = IpAddr>| {
-        candidates.filter(reached).min_by_key(|ip| (is_link_local(*ip), ip.is_ipv6() != common.instance_enable_ipv6))
+        candidates
+            .filter(is_reachable)
+            .min_by_key(|ip| (is_link_local(*ip), ip.is_ipv6() != common.instance_enable_ipv6))
     };
     let found = best(&mut machine.addresses_of(&common.instance_interface_names))
         .or_else(|| best(&mut toward_peers.into_iter()))
@@ -138,8 +141,8 @@ fn advertised(
 
 /// Whether another machine can reach the address. A link-local IPv6 address would also need the interface's name.
 fn is_usable(ip: IpAddr) -> bool {
-    let only_here = ip.is_loopback() || ip.is_unspecified() || (ip.is_ipv6() && is_link_local(ip));
-    !only_here
+    let is_local = ip.is_loopback() || ip.is_unspecified() || (ip.is_ipv6() && is_link_local(ip));
+    !is_local
 }
 
 fn is_link_local(ip: IpAddr) -> bool {
@@ -173,7 +176,7 @@ mod tests {
     const LO: (&str, &[&str]) = ("lo", &["127.0.0.1", "::1"]);
 
     #[test]
-    fn where_ports_listen() {
+    fn wildcard_is_ipv6_only_when_needed() {
         let both = machine(&[LO, ("eth0", &["10.0.0.2", "fd00::2", "fe80::2"])], &[]);
         let v4 = machine(&[LO, ("eth0", &["10.0.0.2", "fe80::2"])], &[]);
         let v6 = machine(&[LO, ("eth0", &["fd00::2", "fe80::2"])], &[]);
@@ -194,12 +197,12 @@ mod tests {
             config.common.instance_addr = instance.to_owned();
             config.common.instance_enable_ipv6 = enable_ipv6;
             config.memberlist.join_members = vec![join.to_owned()];
-            assert_eq!(everywhere(&config, machine).to_string(), expect, "{instance} {enable_ipv6} {join}");
+            assert_eq!(wildcard(&config, machine).to_string(), expect, "{instance} {enable_ipv6} {join}");
         }
     }
 
     #[test]
-    fn what_others_are_told() {
+    fn advertised_address_is_detected() {
         let usual = machine(&[LO, ("eth0", &["10.0.0.2", "fd00::2"]), ("eth1", &["10.9.0.2"])], &["10.0.0.2"]);
         let islands = machine(&[LO, ("usb0", &["169.254.3.4"]), ("eth0", &["fe80::2", "10.0.0.2"])], &[]);
         let v6 = machine(&[LO, ("eth0", &["fe80::2", "fd00::2"])], &[]);
@@ -223,14 +226,14 @@ mod tests {
             config.common.instance_interface_names =
                 names.split(',').filter(|n| !n.is_empty()).map(str::to_owned).collect();
             config.common.instance_enable_ipv6 = enable_ipv6;
-            let got = advertised(&config, everywhere(&config, machine), peers.map(|ip| ip.parse().unwrap()), machine)
-                .unwrap();
+            let got =
+                advertised(&config, wildcard(&config, machine), peers.map(|ip| ip.parse().unwrap()), machine).unwrap();
             assert_eq!(got.to_string(), expect, "{names} {enable_ipv6} {peers:?}");
         }
     }
 
     #[test]
-    fn configured_first_then_listened_on() {
+    fn configured_address_precedes_listen_address() {
         for (listen, instance, expect) in [
             ("127.0.0.7", "", Ok("127.0.0.7")),
             ("localhost", "", Ok("127.0.0.1")),
@@ -243,16 +246,17 @@ mod tests {
             let mut config = Config::default();
             config.server.http_listen_address = listen.to_owned();
             config.common.instance_addr = instance.to_owned();
-            let told = Addresses::listening(&config).and_then(|(listening, _)| listening.advertised(&config, None));
-            let got = told.map(|told| told.grpc.to_string());
+            let addresses =
+                Addresses::listening(&config).and_then(|(listening, _)| listening.advertised(&config, None));
+            let got = addresses.map(|addresses| addresses.grpc.to_string());
             assert_eq!(got.as_deref().map_err(String::as_str), expect);
         }
     }
 
     /// Every machine has a loopback interface, so a missing one means that the inspection failed.
     #[test]
-    fn the_machine_is_understood() {
-        let machine = Machine::look();
+    fn inspection_finds_loopback() {
+        let machine = Machine::inspect();
         assert!(machine.addresses().any(|ip| ip.is_loopback()), "{machine:?}");
     }
 }

@@ -65,11 +65,11 @@ async fn ready(State(admin): State<Arc<Admin>>) -> Response {
 async fn services(State(admin): State<Arc<Admin>>, headers: HeaderMap) -> Response {
     let lifecycle = &admin.parts.lifecycle;
     let services = lifecycle.services().into_iter().map(|(name, state)| format!("{name} => {state}\n"));
-    let outside = lifecycle.outside().into_iter().map(|(name, state)| match state {
+    let dependencies = lifecycle.dependencies().into_iter().map(|(name, state)| match state {
         Ok(()) => format!("{name} => {}\n", ServiceState::Running),
         Err(reason) => format!("{name} => {}: {reason}\n", ServiceState::Failed),
     });
-    text_page(&headers, "Services", services.chain(outside).collect())
+    text_page(&headers, "Services", services.chain(dependencies).collect())
 }
 
 #[derive(Deserialize)]
@@ -98,15 +98,15 @@ async fn metrics(State(admin): State<Arc<Admin>>) -> Response {
 }
 
 #[derive(Serialize)]
-struct LevelAnswer {
+struct LevelResponse {
     #[serde(skip_serializing_if = "Option::is_none")]
     status: Option<&'static str>,
     message: String,
 }
 
-async fn log_level(State(admin): State<Arc<Admin>>) -> Json<LevelAnswer> {
+async fn log_level(State(admin): State<Arc<Admin>>) -> Json<LevelResponse> {
     let message = format!("Current log level is {}", admin.parts.log.level().name());
-    Json(LevelAnswer { status: None, message })
+    Json(LevelResponse { status: None, message })
 }
 
 #[derive(Deserialize)]
@@ -120,11 +120,11 @@ async fn set_log_level(State(admin): State<Arc<Admin>>, Form(form): Form<LevelFo
         Ok(level) => {
             admin.parts.log.set_level(level);
             let message = format!("Log level set to {}", level.name());
-            Json(LevelAnswer { status: Some("success"), message }).into_response()
+            Json(LevelResponse { status: Some("success"), message }).into_response()
         }
         Err(error) => {
-            let answer = LevelAnswer { status: Some("failed"), message: error.to_string() };
-            (StatusCode::BAD_REQUEST, Json(answer)).into_response()
+            let response = LevelResponse { status: Some("failed"), message: error.to_string() };
+            (StatusCode::BAD_REQUEST, Json(response)).into_response()
         }
     }
 }

@@ -19,11 +19,11 @@ use crate::{Addresses, ApiError};
 
 /// Marks a request that arrived on the admin port.
 #[derive(Clone, Copy)]
-struct AtAdminPort;
+struct OnAdminPort;
 
 /// State of the [`middleware`] that divides the routes between the two ports.
 #[derive(Clone)]
-pub(crate) struct Division {
+pub(crate) struct PortRouting {
     /// If false, the HTTP port serves all routes.
     pub(crate) has_admin_port: bool,
     /// `server.http_path_prefix`
@@ -40,20 +40,20 @@ pub(crate) fn address(config: &ServerConfig, addresses: Addresses) -> Option<Soc
 
 /// Adapts the HTTP port's router to the admin port.
 pub(crate) fn router(http: Router) -> Router {
-    http.layer(Extension(AtAdminPort))
+    http.layer(Extension(OnAdminPort))
 }
 
 /// Rejects a request that arrived on the wrong port. Routes that need no right are served on both.
-pub(crate) async fn middleware(State(division): State<Division>, request: Request, next: Next) -> Response {
-    let Some(path) = request.extensions().get::<MatchedPath>().filter(|_| division.has_admin_port) else {
+pub(crate) async fn middleware(State(routing): State<PortRouting>, request: Request, next: Next) -> Response {
+    let Some(path) = request.extensions().get::<MatchedPath>().filter(|_| routing.has_admin_port) else {
         return next.run(request).await;
     };
-    let route = path.as_str().strip_prefix(&*division.prefix).unwrap_or(path.as_str());
-    let is_admin = request.extensions().get::<AtAdminPort>().is_some();
-    let text = match (Need::of(route, division.has_page), is_admin) {
+    let route = path.as_str().strip_prefix(&*routing.prefix).unwrap_or(path.as_str());
+    let is_admin = request.extensions().get::<OnAdminPort>().is_some();
+    let text = match (Need::of(route, routing.has_page), is_admin) {
         // The search page could not run queries on the admin port.
         (_, true) if matches!(route, "" | "/") => {
-            return Redirect::temporary(&format!("{}/status", division.prefix)).into_response();
+            return Redirect::temporary(&format!("{}/status", routing.prefix)).into_response();
         }
         (Some(Need::Nothing | Need::Login), _) | (Some(Need::Right(Right::Operate)), true) => None,
         (Some(Need::Right(Right::Operate)) | None, false) => Some("this path is at server.admin_listen_port"),

@@ -83,7 +83,7 @@ pub(crate) async fn middleware(State(guard): State<Guard>, request: Request, nex
         }
     };
     if let Some(line) = &mut line {
-        line.answered(response.status());
+        line.set_status(response.status());
     }
     response
 }
@@ -100,7 +100,7 @@ impl Guard {
         granted.map_err(|refusal| match refusal {
             // Clients recognize a missing tenant by Loki's status code and message prefix.
             Refusal::Unnamed(_) => ApiError::push(StatusCode::UNAUTHORIZED, refusal.to_string()),
-            Refusal::Tenant(..) if !self.tenants.tells_apart() => forbidden(format!(
+            Refusal::Tenant(..) if !self.tenants.is_multi_tenant() => forbidden(format!(
                 "{refusal}; while auth_enabled is false, every request belongs to \"{NO_AUTH_TENANT}\""
             )),
             _ => forbidden(refusal.to_string()),

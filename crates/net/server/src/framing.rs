@@ -29,9 +29,9 @@ impl Framing {
             at += match self {
                 Self::Rest => bytes.len(),
                 Self::Bytes(left) | Self::Chunk(left) => {
-                    let some = usize::try_from(*left).unwrap_or(usize::MAX).min(bytes.len() - at);
-                    *left -= some as u64;
-                    some
+                    let len = usize::try_from(*left).unwrap_or(usize::MAX).min(bytes.len() - at);
+                    *left -= len as u64;
+                    len
                 }
                 Self::Size { .. } | Self::Trailer { .. } => {
                     *self = self.after(bytes[at]);
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bodies_end_where_they_end() {
+    fn finds_the_end_of_a_body() {
         let next = "GET / HTTP/1.1\r\n\r\n";
         for (framing, body) in [
             (Framing::NONE, ""),

@@ -29,12 +29,12 @@ const HANDSHAKES_MAX: usize = 2048;
 pub(crate) const READ_BYTES: usize = 32 << 10;
 
 /// Minimum interval between warnings per port, since any client can cause failures.
-const WARNING_PAUSE: Duration = Duration::from_secs(10);
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// First byte of every TLS connection: the type of a handshake record.
-const TLS_BEGIN: u8 = 0x16;
+const TLS_HANDSHAKE_RECORD: u8 = 0x16;
 
-const REFUSAL: &str = "this port speaks TLS: use https://\n";
+const REJECTION: &str = "this port speaks TLS: use https://\n";
 
 /// Failed handshakes by port and reason.
 pub(crate) type Failures = Family<[(&'static str, &'static str); 2], Counter>;
@@ -51,54 +51,61 @@ pub(crate) struct Handshakes {
     port: &'static str,
     acceptor: TlsAcceptor,
     /// Whether clear-text clients are served too.
-    takes_clear_text: bool,
+    accepts_clear_text: bool,
     failures: Failures,
-    waiting: Waiting,
-    warned: Mutex<Option<Instant>>,
+    pending: Pending,
+    last_warning: Mutex<Option<Instant>>,
 }
 
 impl Handshakes {
-    pub(crate) fn new(port: &'static str, acceptor: TlsAcceptor, takes_clear_text: bool, failures: Failures) -> Self {
-        Self { port, acceptor, takes_clear_text, failures, waiting: Waiting::default(), warned: Mutex::new(None) }
+    pub(crate) fn new(port: &'static str, acceptor: TlsAcceptor, accepts_clear_text: bool, failures: Failures) -> Self {
+        Self {
+            port,
+            acceptor,
+            accepts_clear_text,
+            failures,
+            pending: Pending::default(),
+            last_warning: Mutex::new(None),
+        }
     }
 
     /// Performs the handshake. Returns `None` if the connection was rejected or closed.
     pub(crate) async fn admit(&self, stream: Lingering, peer: SocketAddr) -> Option<Admitted> {
-        let place = self.waiting.enter();
+        let slot = self.pending.enter();
         let (reason, error) = tokio::select! {
-            outcome = self.shake(stream) => match outcome {
+            outcome = self.handshake(stream) => match outcome {
                 Ok(admitted) => return admitted,
                 Err(failure) => failure,
             },
             () = tokio::time::sleep(HANDSHAKE_TIMEOUT) => ("timeout", io::ErrorKind::TimedOut.into()),
-            () = place.evicted.cancelled() => ("too_many", io::Error::other("too many handshakes are under way")),
+            () = slot.evicted.cancelled() => ("too_many", io::Error::other("too many handshakes are under way")),
         };
         self.failures.get_or_create(&[("port", self.port), ("reason", reason)]).inc();
-        let mut warned = self.warned.lock();
-        if warned.is_none_or(|at| at.elapsed() >= WARNING_PAUSE) {
-            *warned = Some(Instant::now());
-            drop(warned);
+        let mut last_warning = self.last_warning.lock();
+        if last_warning.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+            *last_warning = Some(Instant::now());
+            drop(last_warning);
             tracing::warn!(port = self.port, %peer, %error, "TLS handshake failed");
         }
         None
     }
 
-    async fn shake(&self, stream: Lingering) -> Result<Option<Admitted>, (&'static str, io::Error)> {
+    async fn handshake(&self, stream: Lingering) -> Result<Option<Admitted>, (&'static str, io::Error)> {
         let mut stream = BufReader::with_capacity(READ_BYTES, stream);
         // A probe that connects and disconnects is not a failure.
-        let Ok(begin @ [first, ..]) = stream.fill_buf().await else { return Ok(None) };
-        if *first == TLS_BEGIN {
+        let Ok(start @ [first, ..]) = stream.fill_buf().await else { return Ok(None) };
+        if *first == TLS_HANDSHAKE_RECORD {
             return match self.acceptor.accept(stream).await {
                 Ok(stream) => Ok(Some(Admitted::Tls(Box::new(stream)))),
                 Err(error) => Err((reason(&error), error)),
             };
         }
-        if self.takes_clear_text {
+        if self.accepts_clear_text {
             return Ok(Some(Admitted::Clear(stream)));
         }
-        let refusal = if begin.starts_with(b"PRI ") { http2_refusal() } else { http1_refusal() };
+        let rejection = if start.starts_with(b"PRI ") { http2_rejection() } else { http1_rejection() };
         // A write error means that the client has disconnected and needs no response.
-        let _ = stream.write_all(&refusal).await;
+        let _ = stream.write_all(&rejection).await;
         Err(("clear_text", io::Error::other("the client speaks clear text")))
     }
 }
@@ -111,31 +118,31 @@ fn reason(error: &io::Error) -> &'static str {
     }
 }
 
-fn http1_refusal() -> Vec<u8> {
+fn http1_rejection() -> Vec<u8> {
     let head = "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\nconnection: close";
-    format!("{head}\r\ncontent-length: {}\r\n\r\n{REFUSAL}", REFUSAL.len()).into_bytes()
+    format!("{head}\r\ncontent-length: {}\r\n\r\n{REJECTION}", REJECTION.len()).into_bytes()
 }
 
 /// An empty SETTINGS frame, then a GOAWAY frame with INADEQUATE_SECURITY and the message (RFC 9113, section 6.8).
-fn http2_refusal() -> Vec<u8> {
+fn http2_rejection() -> Vec<u8> {
     let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
-    let go_away = [0, 0, 8 + REFUSAL.len() as u8, 7, 0, 0, 0, 0, 0];
-    [&settings[..], &go_away, &0_u32.to_be_bytes(), &0xc_u32.to_be_bytes(), REFUSAL.as_bytes()].concat()
+    let go_away = [0, 0, 8 + REJECTION.len() as u8, 7, 0, 0, 0, 0, 0];
+    [&settings[..], &go_away, &0_u32.to_be_bytes(), &0xc_u32.to_be_bytes(), REJECTION.as_bytes()].concat()
 }
 
 /// Pending handshakes in order of arrival.
 #[derive(Clone, Default)]
-struct Waiting(Arc<Mutex<BTreeMap<u64, CancellationToken>>>);
+struct Pending(Arc<Mutex<BTreeMap<u64, CancellationToken>>>);
 
 /// A pending handshake's entry, removed on drop.
-struct Place {
-    waiting: Waiting,
+struct Slot {
+    pending: Pending,
     number: u64,
     evicted: CancellationToken,
 }
 
-impl Waiting {
-    fn enter(&self) -> Place {
+impl Pending {
+    fn enter(&self) -> Slot {
         let (mut all, evicted) = (self.0.lock(), CancellationToken::new());
         let number = all.last_key_value().map_or(0, |(last, _)| last + 1);
         all.insert(number, evicted.clone());
@@ -144,13 +151,13 @@ impl Waiting {
         {
             oldest.cancel();
         }
-        Place { waiting: self.clone(), number, evicted }
+        Slot { pending: self.clone(), number, evicted }
     }
 }
 
-impl Drop for Place {
+impl Drop for Slot {
     fn drop(&mut self) {
-        let mut all = self.waiting.0.lock();
+        let mut all = self.pending.0.lock();
         // After an eviction, the number may have been reused.
         if !self.evicted.is_cancelled() {
             all.remove(&self.number);
@@ -163,12 +170,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_handshake_makes_room() {
-        let waiting = Waiting::default();
-        let places: Vec<Place> = (0..HANDSHAKES_MAX + 2).map(|_| waiting.enter()).collect();
-        let evicted: Vec<usize> = (0..places.len()).filter(|&at| places[at].evicted.is_cancelled()).collect();
+    fn the_oldest_handshake_is_evicted() {
+        let pending = Pending::default();
+        let slots: Vec<Slot> = (0..HANDSHAKES_MAX + 2).map(|_| pending.enter()).collect();
+        let evicted: Vec<usize> = (0..slots.len()).filter(|&at| slots[at].evicted.is_cancelled()).collect();
         assert_eq!(evicted, [0, 1]);
-        drop(places);
-        assert!(waiting.0.lock().is_empty());
+        drop(slots);
+        assert!(pending.0.lock().is_empty());
     }
 }

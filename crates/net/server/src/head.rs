@@ -40,19 +40,19 @@ pub(crate) struct Head {
 pub(crate) fn read(head: &[u8]) -> Result<Head, ApiError> {
     let line_end = head.iter().position(|&byte| byte == b'\n').map_or(head.len(), |at| at + 1);
     let (line, fields) = head.split_at(line_end);
-    let (method, written, version) = request_line(line.trim_ascii_end())?;
+    let (method, raw_url, version) = request_line(line.trim_ascii_end())?;
     if fields.len() > HEADERS_BYTES_MAX {
         let text = format!("the request's headers have {} bytes, at most {HEADERS_BYTES_MAX} are read", fields.len());
-        return Err(refusal(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text));
+        return Err(rejection(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text));
     }
     let headers = headers(fields)?;
     let body = body(&headers)?;
-    let url = cleaned(written);
+    let url = normalize_url(raw_url);
     if url.len() > URL_BYTES_MAX {
         let form = if method == "GET" && body == Framing::NONE { as_form(&url, version, &headers) } else { None };
         return match form {
             Some(request) => Ok(Head { rewritten: Some(request), body }),
-            None => Err(url_too_long(written.len(), URL_BYTES_MAX)),
+            None => Err(url_too_long(raw_url.len(), URL_BYTES_MAX)),
         };
     }
     if !url.starts_with(b"/") && !Uri::try_from(&*url).is_ok_and(|url| url.path_and_query().is_some()) {
@@ -69,15 +69,15 @@ pub(crate) fn read(head: &[u8]) -> Result<Head, ApiError> {
 pub(crate) fn url_too_long(bytes: usize, max: usize) -> ApiError {
     let text =
         format!("the request's URL has {bytes} bytes, at most {max} are read: send the query as the form of a POST");
-    refusal(StatusCode::URI_TOO_LONG, text)
+    rejection(StatusCode::URI_TOO_LONG, text)
 }
 
 /// The error for input that is not an HTTP/1 request.
 pub(crate) fn malformed(why: &str) -> ApiError {
-    refusal(StatusCode::BAD_REQUEST, format!("not a request of HTTP/1.1: {why}"))
+    rejection(StatusCode::BAD_REQUEST, format!("not a request of HTTP/1.1: {why}"))
 }
 
-fn refusal(status: StatusCode, text: String) -> ApiError {
+fn rejection(status: StatusCode, text: String) -> ApiError {
     ApiError::push(status, text)
 }
 
@@ -113,7 +113,7 @@ fn headers(fields: &[u8]) -> Result<Vec<Header<'_>>, ApiError> {
         }
         if headers.len() == HEADERS_MAX {
             let text = format!("the request has more than {HEADERS_MAX} headers");
-            return Err(refusal(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text));
+            return Err(rejection(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text));
         }
         let colon = line.iter().position(|&byte| byte == b':').unwrap_or(0);
         let (name, value) = (&line[..colon], &line[colon + 1..]);
@@ -131,9 +131,9 @@ fn headers(fields: &[u8]) -> Result<Vec<Header<'_>>, ApiError> {
 
 /// The body framing that `headers` declare.
 fn body(headers: &[Header<'_>]) -> Result<Framing, ApiError> {
-    let mut announced = None;
+    let mut declared = None;
     for (name, value) in headers {
-        let one = if name.eq_ignore_ascii_case(b"content-length") {
+        let framing = if name.eq_ignore_ascii_case(b"content-length") {
             let bytes = std::str::from_utf8(value).ok().and_then(|value| value.trim().parse().ok());
             Framing::Bytes(bytes.ok_or_else(|| malformed("its content-length is no number of bytes"))?)
         } else if name.eq_ignore_ascii_case(b"transfer-encoding") && value.eq_ignore_ascii_case(b"chunked") {
@@ -143,24 +143,24 @@ fn body(headers: &[Header<'_>]) -> Result<Framing, ApiError> {
         } else {
             continue;
         };
-        announced = Some(if announced.is_none() { one } else { Framing::Rest });
+        declared = Some(if declared.is_none() { framing } else { Framing::Rest });
     }
-    Ok(announced.unwrap_or(Framing::NONE))
+    Ok(declared.unwrap_or(Framing::NONE))
 }
 
 /// Collapses repeated slashes in the path of `url`, and percent-encodes bytes that URLs do not allow.
-fn cleaned(url: &[u8]) -> Cow<'_, [u8]> {
+fn normalize_url(url: &[u8]) -> Cow<'_, [u8]> {
     let path_end = url.iter().position(|&byte| byte == b'?').unwrap_or(url.len());
     let doubled = |at: usize| at > 0 && at < path_end && url[at] == b'/' && url[at - 1] == b'/';
     // Slashes are collapsed only in a bare path, since those after a scheme are significant.
     let is_path = url.starts_with(b"/");
-    let unusual = url.iter().any(is_foreign) || (is_path && (0..path_end).any(doubled));
+    let unusual = url.iter().any(needs_escape) || (is_path && (0..path_end).any(doubled));
     if !unusual {
         return Cow::Borrowed(url);
     }
     let mut out = Vec::with_capacity(url.len() + url.len() / 4);
     for (at, byte) in url.iter().enumerate() {
-        if is_foreign(byte) {
+        if needs_escape(byte) {
             out.extend_from_slice(percent_encode_byte(*byte).as_bytes());
         } else if !(is_path && doubled(at)) {
             out.push(*byte);
@@ -170,7 +170,7 @@ fn cleaned(url: &[u8]) -> Cow<'_, [u8]> {
 }
 
 /// Whether a byte must be escaped in a URL.
-fn is_foreign(byte: &u8) -> bool {
+fn needs_escape(byte: &u8) -> bool {
     !byte.is_ascii_graphic() || matches!(byte, b'"' | b'#' | b'<' | b'>' | b'\\' | b'^' | b'`' | b'{' | b'|' | b'}')
 }
 
@@ -207,8 +207,8 @@ mod tests {
     }
 
     #[test]
-    fn urls_as_they_are_written() {
-        for (written, expect) in [
+    fn urls_are_normalized() {
+        for (raw_url, expect) in [
             (
                 "/loki/api/v1/query?query=%7Ba%3D%22b%22%7D&match[]=x",
                 "/loki/api/v1/query?query=%7Ba%3D%22b%22%7D&match[]=x",
@@ -221,8 +221,8 @@ mod tests {
             ("http://host/ready", "http://host/ready"),
             ("*", "*"),
         ] {
-            let got = outcome(&format!("GET {written} HTTP/1.1\r\nhost: x\r\n\r\n"));
-            assert_eq!(got, Ok(format!("GET {expect} HTTP/1.1 ")), "{written}");
+            let got = outcome(&format!("GET {raw_url} HTTP/1.1\r\nhost: x\r\n\r\n"));
+            assert_eq!(got, Ok(format!("GET {expect} HTTP/1.1 ")), "{raw_url}");
         }
     }
 
@@ -232,17 +232,17 @@ mod tests {
         let get = |headers: &str| outcome(&format!("GET //q?query={{{long}}} HTTP/1.1\r\n{headers}\r\n"));
         assert_eq!(get("host: x\r\n"), Ok(format!("POST /q HTTP/1.1 query=%7B{long}%7D")));
         assert_eq!(get("content-type: a\r\nContent-Length: 0\r\n"), get(""));
-        let refused =
+        let rejected =
             "414: the request's URL has 65546 bytes, at most 65534 are read: send the query as the form of a POST";
-        assert_eq!(get("upgrade: websocket\r\n"), Err(refused.to_owned()));
+        assert_eq!(get("upgrade: websocket\r\n"), Err(rejected.to_owned()));
         // The form adds two headers.
         assert!(get(&"a: b\r\n".repeat(HEADERS_MAX - 2)).is_ok());
-        assert_eq!(get(&"a: b\r\n".repeat(HEADERS_MAX - 1)), Err(refused.to_owned()));
+        assert_eq!(get(&"a: b\r\n".repeat(HEADERS_MAX - 1)), Err(rejected.to_owned()));
         assert!(outcome(&format!("GET /{long}?a=b HTTP/1.1\r\n\r\n")).unwrap_err().starts_with("414: "));
     }
 
     #[test]
-    fn refusals_say_why() {
+    fn rejections_give_a_reason() {
         let many = "a: b\r\n".repeat(HEADERS_MAX + 1);
         let large = format!("cookie: {}\r\n", "x".repeat(HEADERS_BYTES_MAX));
         for (head, expect) in [
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn bodies_are_announced() {
+    fn headers_declare_the_framing() {
         for (headers, expect) in [
             ("", Framing::NONE),
             ("Content-Length: 17\r\n", Framing::Bytes(17)),

@@ -2,7 +2,7 @@
 //! unchanged.
 //!
 //! A rejected request is replaced by a placeholder request, so that hyper writes its response in the usual way and
-//! order. The error is handed to the service through a [`Refusal`].
+//! order. The error is handed to the service through a [`Rejection`].
 
 use std::{
     io::{self, IoSlice},
@@ -17,17 +17,17 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    ApiError, arrival,
+    ApiError, body_timeout,
     framing::Framing,
     head::{self, HEAD_BYTES_MAX},
-    patience::Patience,
+    stall::StallTimeout,
 };
 
 /// The error for the next request on a connection, if that request was rejected.
-pub(crate) type Refusal = Arc<Mutex<Option<ApiError>>>;
+pub(crate) type Rejection = Arc<Mutex<Option<ApiError>>>;
 
 /// The placeholder for a rejected request. Nothing after it is read.
-const REFUSED: &[u8] = b"GET /refused HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
+const PLACEHOLDER: &[u8] = b"GET /refused HTTP/1.1\r\nhost: refused\r\nconnection: close\r\n\r\n";
 
 /// Start of the HTTP/2 connection preface.
 const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n";
@@ -45,82 +45,82 @@ pub(crate) struct Inbound<S> {
     /// Remainder of the current body. When none is left, a head follows.
     body: Framing,
     /// Unprocessed input: an incomplete head, or bytes past the end of a body.
-    arrived: BytesMut,
+    input: BytesMut,
     /// Length of the input already searched for the end of the head.
     searched: usize,
     /// Bytes of an oversized head that were discarded.
     dropped: usize,
     /// Processed bytes for hyper to read.
-    sorted: BytesMut,
+    output: BytesMut,
     /// Stall timeout for heads. Waiting for bodies and between requests is left to hyper.
-    patience: Patience,
+    timeout: StallTimeout,
     /// Whether at least one head has been received.
-    begun: bool,
-    refused: bool,
-    refusal: Refusal,
+    has_request: bool,
+    rejected: bool,
+    rejection: Rejection,
 }
 
 impl<S: AsyncRead + Unpin> Inbound<S> {
-    pub(crate) fn new(io: S, refusal: Refusal) -> Self {
+    pub(crate) fn new(io: S, rejection: Rejection) -> Self {
         Self {
             io,
             body: Framing::NONE,
-            arrived: BytesMut::new(),
+            input: BytesMut::new(),
             searched: 0,
             dropped: 0,
-            sorted: BytesMut::new(),
+            output: BytesMut::new(),
             // No shutdown token: a closing port immediately drops connections that lack a complete head.
-            patience: Patience::new(CancellationToken::new()),
-            begun: false,
-            refused: false,
-            refusal,
+            timeout: StallTimeout::new(CancellationToken::new()),
+            has_request: false,
+            rejected: false,
+            rejection,
         }
     }
 
     /// Processes the buffered part of a head. Returns `false` if more input is needed.
-    fn sort_head(&mut self) -> bool {
+    fn process_head(&mut self) -> bool {
         if self.dropped == 0 {
             // Some clients send an extra line break after a body.
-            let blank = self.arrived.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
-            self.arrived.advance(blank);
+            let blank = self.input.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
+            self.input.advance(blank);
         }
-        if self.arrived.starts_with(HTTP2) {
+        if self.input.starts_with(HTTP2) {
             self.body = Framing::Rest;
             return true;
         }
-        let end = head_end(&self.arrived, self.searched);
+        let end = head_end(&self.input, self.searched);
         // Input that does not start like a request may never contain an empty line.
-        let foreign = self.dropped == 0 && self.arrived.first().is_some_and(|byte| !byte.is_ascii_alphabetic());
+        let is_not_http = self.dropped == 0 && self.input.first().is_some_and(|byte| !byte.is_ascii_alphabetic());
         match end {
             Some(end) if self.dropped > 0 => {
-                self.refuse(head::url_too_long(self.dropped + end, HEAD_BYTES_MAX));
+                self.reject(head::url_too_long(self.dropped + end, HEAD_BYTES_MAX));
             }
             Some(end) => {
-                let bytes = self.arrived.split_to(end);
+                let bytes = self.input.split_to(end);
                 match head::read(&bytes) {
                     Ok(head) => {
-                        self.sorted = head.rewritten.map_or(bytes, |rewritten| BytesMut::from(&rewritten[..]));
+                        self.output = head.rewritten.map_or(bytes, |rewritten| BytesMut::from(&rewritten[..]));
                         self.body = head.body;
-                        self.begun = true;
-                        self.patience.renew();
+                        self.has_request = true;
+                        self.timeout.reset();
                     }
-                    Err(error) => self.refuse(error),
+                    Err(error) => self.reject(error),
                 }
             }
-            None if foreign => match head::read(&self.arrived) {
+            None if is_not_http => match head::read(&self.input) {
                 Ok(_) => return false,
-                Err(error) => self.refuse(error),
+                Err(error) => self.reject(error),
             },
             None if self.dropped > DROPPED_BYTES_MAX => {
-                self.refuse(head::url_too_long(self.dropped, HEAD_BYTES_MAX));
+                self.reject(head::url_too_long(self.dropped, HEAD_BYTES_MAX));
             }
             None => {
-                if self.arrived.len() > HEAD_BYTES_MAX {
-                    self.dropped += self.arrived.len();
-                    self.arrived = BytesMut::from(&self.arrived[self.arrived.len() - END_BYTES_MAX..]);
-                    self.dropped -= self.arrived.len();
+                if self.input.len() > HEAD_BYTES_MAX {
+                    self.dropped += self.input.len();
+                    self.input = BytesMut::from(&self.input[self.input.len() - END_BYTES_MAX..]);
+                    self.dropped -= self.input.len();
                 }
-                self.searched = self.arrived.len();
+                self.searched = self.input.len();
                 return false;
             }
         }
@@ -128,30 +128,30 @@ impl<S: AsyncRead + Unpin> Inbound<S> {
         true
     }
 
-    fn refuse(&mut self, error: ApiError) {
-        *self.refusal.lock() = Some(error);
-        self.sorted = BytesMut::from(REFUSED);
-        self.refused = true;
+    fn reject(&mut self, error: ApiError) {
+        *self.rejection.lock() = Some(error);
+        self.output = BytesMut::from(PLACEHOLDER);
+        self.rejected = true;
     }
 
     /// Reads more of a head. Returns `false` at the end of the input.
-    fn poll_arrival(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<bool>> {
-        let mut room = [0; READ_BYTES];
-        let mut read = ReadBuf::new(&mut room);
+    fn poll_input(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<bool>> {
+        let mut buffer = [0; READ_BYTES];
+        let mut read = ReadBuf::new(&mut buffer);
         if let Poll::Ready(outcome) = Pin::new(&mut self.io).poll_read(cx, &mut read) {
             outcome?;
-            self.patience.progress(read.filled().len());
-            self.arrived.extend_from_slice(read.filled());
+            self.timeout.progress(read.filled().len());
+            self.input.extend_from_slice(read.filled());
             return Poll::Ready(Ok(!read.filled().is_empty()));
         }
-        if self.begun && self.arrived.is_empty() {
+        if self.has_request && self.input.is_empty() {
             return Poll::Pending;
         }
-        ready!(self.patience.poll_end(cx));
-        if self.arrived.is_empty() {
+        ready!(self.timeout.poll_expired(cx));
+        if self.input.is_empty() {
             return Poll::Ready(Ok(false));
         }
-        self.refuse(arrival::stalled());
+        self.reject(body_timeout::stalled());
         Poll::Ready(Ok(true))
     }
 }
@@ -175,29 +175,29 @@ impl<S: AsyncRead + Unpin> AsyncRead for Inbound<S> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         loop {
-            if !this.sorted.is_empty() {
-                let some = this.sorted.len().min(buf.remaining());
-                buf.put_slice(&this.sorted.split_to(some));
+            if !this.output.is_empty() {
+                let len = this.output.len().min(buf.remaining());
+                buf.put_slice(&this.output.split_to(len));
                 return Poll::Ready(Ok(()));
             }
-            if this.refused {
+            if this.rejected {
                 // Only the response may close the connection, so do not report the end of input.
                 return Poll::Pending;
             }
             if this.body == Framing::NONE {
-                if !this.sort_head() && !ready!(this.poll_arrival(cx))? {
+                if !this.process_head() && !ready!(this.poll_input(cx))? {
                     return Poll::Ready(Ok(()));
                 }
-            } else if this.arrived.is_empty() {
+            } else if this.input.is_empty() {
                 let before = buf.filled().len();
                 ready!(Pin::new(&mut this.io).poll_read(cx, buf))?;
                 let end = before + this.body.take(&buf.filled()[before..]);
-                this.arrived.extend_from_slice(&buf.filled()[end..]);
+                this.input.extend_from_slice(&buf.filled()[end..]);
                 buf.set_filled(end);
                 return Poll::Ready(Ok(()));
             } else {
-                let some = this.body.take(&this.arrived);
-                this.sorted = this.arrived.split_to(some);
+                let len = this.body.take(&this.input);
+                this.output = this.input.split_to(len);
             }
         }
     }
@@ -236,10 +236,10 @@ mod tests {
     use super::*;
 
     /// Sends `sent` in pieces of `piece` bytes. Returns the bytes that hyper would read and the rejection's status.
-    async fn sorted(sent: &[u8], piece: usize) -> (String, Option<u16>) {
+    async fn read_through(sent: &[u8], piece: usize) -> (String, Option<u16>) {
         let (mut client, server) = tokio::io::duplex(piece);
-        let refusal = Refusal::default();
-        let mut inbound = Inbound::new(server, refusal.clone());
+        let rejection = Rejection::default();
+        let mut inbound = Inbound::new(server, rejection.clone());
         let mut read = Vec::new();
         let send = async move {
             // The write may fail, because a rejected client is not read to the end.
@@ -247,17 +247,17 @@ mod tests {
         };
         let read_all = async {
             // An odd buffer size, to split heads across reads.
-            let mut room = [0; 37];
-            while !read.ends_with(REFUSED) {
-                match inbound.read(&mut room).await.unwrap() {
+            let mut buffer = [0; 37];
+            while !read.ends_with(PLACEHOLDER) {
+                match inbound.read(&mut buffer).await.unwrap() {
                     0 => break,
-                    some => read.extend_from_slice(&room[..some]),
+                    len => read.extend_from_slice(&buffer[..len]),
                 }
             }
             drop(inbound);
         };
         tokio::join!(send, read_all);
-        let status = refusal.lock().take().map(|error| error.status().as_u16());
+        let status = rejection.lock().take().map(|error| error.status().as_u16());
         (String::from_utf8(read).unwrap(), status)
     }
 
@@ -270,14 +270,14 @@ mod tests {
                      POST /b HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n3\r\n//\"\r\n0\r\n\r\n\
                      GET /%7Bc%7D HTTP/1.1\r\n\nGET /d HTTP/1.1\r\nupgrade: websocket\r\n\r\n\"any{thing\"\r\n\r\n";
         for piece in [1, 2, 7, 64, 10_000] {
-            assert_eq!(sorted(before.as_bytes(), piece).await, (after.to_owned(), None), "{piece}");
+            assert_eq!(read_through(before.as_bytes(), piece).await, (after.to_owned(), None), "{piece}");
         }
         let http2 = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\"{";
-        assert_eq!(sorted(http2.as_bytes(), 5).await, (http2.to_owned(), None));
+        assert_eq!(read_through(http2.as_bytes(), 5).await, (http2.to_owned(), None));
     }
 
     #[tokio::test]
-    async fn refusals_end_the_connection() {
+    async fn rejections_end_the_connection() {
         let good = "GET / HTTP/1.1\r\n\r\n";
         let endless = format!("GET /?{}", "x".repeat(HEAD_BYTES_MAX + (1 << 20)));
         for (bad, status) in [
@@ -285,23 +285,23 @@ mod tests {
             ("\u{16}\u{3}\u{1} and no line end", 400),
             (&format!("{endless} HTTP/1.1\r\n\r\n"), 414),
         ] {
-            let (read, refused) = sorted(format!("{good}{bad}").as_bytes(), 100_000).await;
-            let expect = good.to_owned() + std::str::from_utf8(REFUSED).unwrap();
-            assert_eq!((read, refused), (expect, Some(status)), "{}", &bad[..20]);
+            let (read, rejected) = read_through(format!("{good}{bad}").as_bytes(), 100_000).await;
+            let expect = good.to_owned() + std::str::from_utf8(PLACEHOLDER).unwrap();
+            assert_eq!((read, rejected), (expect, Some(status)), "{}", &bad[..20]);
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_sends_half_a_head_is_told() {
+    async fn a_stalled_head_is_rejected() {
         for (sent, expect) in [("", None), ("GET / HT", Some(503))] {
             let (mut client, server) = tokio::io::duplex(100);
-            let refusal = Refusal::default();
-            let mut inbound = Inbound::new(server, refusal.clone());
+            let rejection = Rejection::default();
+            let mut inbound = Inbound::new(server, rejection.clone());
             client.write_all(sent.as_bytes()).await.unwrap();
             let mut read = [0; 200];
-            let some = inbound.read(&mut read).await.unwrap();
-            assert_eq!(&read[..some], if expect.is_some() { REFUSED } else { b"" });
-            assert_eq!(refusal.lock().take().map(|error| error.status().as_u16()), expect);
+            let len = inbound.read(&mut read).await.unwrap();
+            assert_eq!(&read[..len], if expect.is_some() { PLACEHOLDER } else { b"" });
+            assert_eq!(rejection.lock().take().map(|error| error.status().as_u16()), expect);
         }
     }
 }

@@ -47,7 +47,7 @@ impl fmt::Display for ServiceState {
 type ReadyCheck = Box<dyn Fn() -> Result<(), String> + Send + Sync>;
 
 /// Health check of an optional external dependency.
-type OutsideCheck = Box<dyn Fn() -> Result<(), String> + Send + Sync>;
+type DependencyCheck = Box<dyn Fn() -> Result<(), String> + Send + Sync>;
 
 /// One step of the shutdown.
 type DrainStep = Box<dyn FnOnce() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
@@ -61,7 +61,7 @@ pub struct Lifecycle {
 #[derive(Default)]
 struct Shared {
     services: Mutex<Vec<(String, ServiceState)>>,
-    outside: Mutex<Vec<(String, OutsideCheck)>>,
+    dependencies: Mutex<Vec<(String, DependencyCheck)>>,
     checks: Mutex<Vec<ReadyCheck>>,
     steps: Mutex<Vec<(String, DrainStep)>>,
     /// Cancelled when shutdown is requested.
@@ -86,12 +86,12 @@ impl Lifecycle {
     /// Registers an optional external dependency, such as a shared cache. `/services` shows the result of `check`,
     /// and `/ready` ignores it.
     pub fn add_outside(&self, name: impl Into<String>, check: impl Fn() -> Result<(), String> + Send + Sync + 'static) {
-        self.shared.outside.lock().push((name.into(), Box::new(check)));
+        self.shared.dependencies.lock().push((name.into(), Box::new(check)));
     }
 
     /// The external dependencies and the results of their checks.
-    pub(crate) fn outside(&self) -> Vec<(String, Result<(), String>)> {
-        self.shared.outside.lock().iter().map(|(name, check)| (name.clone(), check())).collect()
+    pub(crate) fn dependencies(&self) -> Vec<(String, Result<(), String>)> {
+        self.shared.dependencies.lock().iter().map(|(name, check)| (name.clone(), check())).collect()
     }
 
     /// Adds a condition to `/ready`. It runs on every request, so keep it cheap. Its error message is shown verbatim,
@@ -136,7 +136,7 @@ impl Lifecycle {
             return Err("Application is stopping".to_owned());
         }
         let mut counts: Vec<(ServiceState, usize)> = Vec::new();
-        for (_, state) in self.shared.services.lock().iter().filter(|(_, s)| *s != ServiceState::Running) {
+        for (_, state) in self.shared.services.lock().iter().filter(|(_, state)| *state != ServiceState::Running) {
             match counts.iter_mut().find(|(counted, _)| counted == state) {
                 Some((_, count)) => *count += 1,
                 None => counts.push((*state, 1)),

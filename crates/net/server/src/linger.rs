@@ -22,7 +22,7 @@ use tokio::{
 use tokio_util::task::TaskTracker;
 
 /// Timeout for the client to close its side.
-const PATIENCE: Duration = Duration::from_secs(1);
+const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A connection that closes gracefully on drop.
 pub(crate) struct Lingering {
@@ -48,14 +48,14 @@ impl Drop for Lingering {
         // `drop` cannot move the stream out, so a duplicate descriptor keeps the socket open.
         let socket = self.stream.as_fd().try_clone_to_owned().map(net::TcpStream::from);
         if let Ok(stream) = socket.and_then(TcpStream::from_std) {
-            self.tasks.spawn_on(see_off(stream), &runtime);
+            self.tasks.spawn_on(linger(stream), &runtime);
         }
     }
 }
 
-async fn see_off(mut stream: TcpStream) {
+async fn linger(mut stream: TcpStream) {
     if stream.shutdown().await.is_ok() {
-        let _ = timeout(PATIENCE, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await;
+        let _ = timeout(LINGER_TIMEOUT, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await;
     }
 }
 
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_last_words_arrive_at_a_client_that_is_not_heard() {
+    async fn the_last_bytes_reach_a_client_that_is_still_sending() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (stream, _) = listener.accept().await.unwrap();
@@ -110,9 +110,9 @@ mod tests {
         drop(server);
         // Input that arrives after the drop must not reset the connection either.
         client.write_all(b"another question").await.unwrap();
-        let mut heard = String::new();
-        client.read_to_string(&mut heard).await.unwrap();
-        assert_eq!(heard, "the last word");
+        let mut received = String::new();
+        client.read_to_string(&mut received).await.unwrap();
+        assert_eq!(received, "the last word");
 
         tasks.close();
         drop(client);

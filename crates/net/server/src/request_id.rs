@@ -123,7 +123,7 @@ pub fn propagate_request(mut request: tonic::Request<()>) -> Result<tonic::Reque
 
 /// Sets up the request context. Wraps every route of both ports.
 pub(crate) async fn middleware(request: Request, next: Next) -> Response {
-    let id = accepted(request.headers()).unwrap_or_else(fresh);
+    let id = accepted_id(request.headers()).unwrap_or_else(generate_id);
     let span = request_span(&id);
     let caller = TraceContextPropagator::new().extract(&Incoming(request.headers()));
     // This fails if traces are not exported.
@@ -179,14 +179,14 @@ fn accepted_traceparent(headers: &HeaderMap) -> Option<Arc<str>> {
 }
 
 /// The client's request ID, if it is safe to log.
-fn accepted(headers: &HeaderMap) -> Option<Arc<str>> {
+fn accepted_id(headers: &HeaderMap) -> Option<Arc<str>> {
     let id = headers.get(REQUEST_ID)?.to_str().ok()?;
     let clean = !id.is_empty() && id.len() <= REQUEST_ID_BYTES_MAX && id.bytes().all(|b| b.is_ascii_graphic());
     clean.then(|| id.into())
 }
 
 /// Generates 16 random hex digits. `RandomState` is seeded per process and changes with every use.
-fn fresh() -> Arc<str> {
+fn generate_id() -> Arc<str> {
     format!("{:016x}", RandomState::new().build_hasher().finish()).into()
 }
 
@@ -200,9 +200,9 @@ mod tests {
         for (header, accept) in [("abc-1", true), ("", false), ("a b", false), (long.as_str(), false)] {
             let mut headers = HeaderMap::new();
             headers.insert(REQUEST_ID, header.parse().unwrap());
-            assert_eq!(accepted(&headers).is_some(), accept, "{header}");
+            assert_eq!(accepted_id(&headers).is_some(), accept, "{header}");
         }
-        assert_ne!(fresh(), fresh());
+        assert_ne!(generate_id(), generate_id());
     }
 
     #[tokio::test]
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_trace_goes_on_in_the_process_that_is_called() {
+    async fn a_trace_continues_in_the_callee() {
         use opentelemetry::trace::{TraceContextExt, TracerProvider};
         use tracing_subscriber::layer::SubscriberExt;
 

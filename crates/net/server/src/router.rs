@@ -15,9 +15,9 @@ use tower_http::{catch_panic::CatchPanicLayer, compression::CompressionLayer};
 use crate::{
     ApiError, ServerParts,
     admin::{self, Admin},
-    admin_port::{self, Division},
-    arrival,
+    admin_port::{self, PortRouting},
     auth::{self, Guard, Logins},
+    body_timeout,
     instrument::{self, Instrument},
     request_id,
     tenant::TenantPolicy,
@@ -62,16 +62,16 @@ pub(crate) fn http_router(
     let state = Instrument { metrics: parts.metrics.clone(), prefix: prefix.into() };
     let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
     let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page };
-    let division =
-        Division { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
+    let routing =
+        PortRouting { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
     // The last layer is the outermost: request IDs, then metrics, rejections, panics and auth.
     routes
         .layer(DefaultBodyLimit::max(FORM_BYTES_MAX))
         .layer(Extension(tenants))
         .layer(middleware::from_fn_with_state(guard, auth::middleware))
-        .layer(middleware::from_fn_with_state(division, admin_port::middleware))
+        .layer(middleware::from_fn_with_state(routing, admin_port::middleware))
         .layer(catch_panic(parts))
-        .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), arrival::middleware))
+        .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), body_timeout::middleware))
         .layer(middleware::from_fn_with_state(state, instrument::http))
         .layer(middleware::from_fn(request_id::middleware))
 }

@@ -25,7 +25,7 @@ use tower::ServiceExt;
 use crate::{
     grpc_pool::{KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT},
     handshake::{Admitted, Handshakes},
-    inbound::{Inbound, Refusal},
+    inbound::{Inbound, Rejection},
     linger::Lingering,
 };
 
@@ -46,7 +46,7 @@ const HTTP2_STREAM_WINDOW: u32 = 4 << 20;
 const HTTP2_CONNECTION_WINDOW: u32 = 16 << 20;
 
 /// Delay before retrying a failed `accept`, as when file descriptors run out.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The replaceable router of a port. Requests in flight keep the router that they started with.
 #[derive(Clone)]
@@ -90,12 +90,12 @@ impl Port {
         Ok(port)
     }
 
-    /// Stops accepting, waits up to `bound` for requests in flight, then drops the remaining connections. Returns
+    /// Stops accepting, waits up to `timeout` for requests in flight, then drops the remaining connections. Returns
     /// whether all requests finished.
-    pub(crate) async fn close(&self, bound: Duration) -> bool {
+    pub(crate) async fn close(&self, timeout: Duration) -> bool {
         self.stop.cancel();
         self.tasks.close();
-        if tokio::time::timeout(bound, self.tasks.wait()).await.is_ok() {
+        if tokio::time::timeout(timeout, self.tasks.wait()).await.is_ok() {
             return true;
         }
         self.kill.cancel();
@@ -131,7 +131,7 @@ async fn accept(
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
@@ -160,12 +160,12 @@ async fn connection(
     stop: CancellationToken,
     kill: CancellationToken,
 ) {
-    let refusal = Refusal::default();
-    let io = TokioIo::new(Inbound::new(stream, refusal.clone()));
+    let rejection = Rejection::default();
+    let io = TokioIo::new(Inbound::new(stream, rejection.clone()));
     let service = hyper::service::service_fn(move |mut request: http::Request<Incoming>| {
         request.extensions_mut().insert(ConnectInfo(peer));
         let router = switch.current();
-        if let Some(error) = refusal.lock().take() {
+        if let Some(error) = rejection.lock().take() {
             request.extensions_mut().insert(error);
         }
         async move {
@@ -218,14 +218,14 @@ mod tests {
 
     /// A querier's tasks are reassigned when its connection ends, so a dead one must be dropped.
     #[tokio::test(start_paused = true)]
-    async fn a_peer_that_falls_silent_is_dropped() {
+    async fn an_unresponsive_peer_is_dropped() {
         let port = Port::open("127.0.0.1:0".parse().unwrap(), Switch::new(Router::new()), None).await.unwrap();
         let mut peer = TcpStream::connect(port.addr).await.unwrap();
         let begin = Instant::now();
         // Open HTTP/2 with empty settings, then ignore all pings.
         peer.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await.unwrap();
         peer.read_to_end(&mut Vec::new()).await.unwrap();
-        let (silent, bound) = (begin.elapsed(), KEEPALIVE_INTERVAL + KEEPALIVE_TIMEOUT);
-        assert!(silent >= KEEPALIVE_INTERVAL && silent <= bound + Duration::from_secs(1), "dropped after {silent:?}");
+        let (silent, timeout) = (begin.elapsed(), KEEPALIVE_INTERVAL + KEEPALIVE_TIMEOUT);
+        assert!(silent >= KEEPALIVE_INTERVAL && silent <= timeout + Duration::from_secs(1), "dropped after {silent:?}");
     }
 }

@@ -97,9 +97,9 @@ impl Server {
         let logins = Logins::start(&parts.config.auth, &parts.metrics, parts.lifecycle.shutdown_token());
         let logins = logins.await.map_err(ServerError::Auth)?;
         let (health, _) = tonic_health::server::health_reporter();
-        let not_yet = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
-        let not_yet = http_router(&parts, logins.clone(), not_yet, &[], None);
-        let http_routes = Switch::new(not_yet.clone());
+        let starting = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
+        let starting = http_router(&parts, logins.clone(), starting, &[], None);
+        let http_routes = Switch::new(starting.clone());
         let grpc_routes = Switch::new(
             Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() }),
         );
@@ -109,7 +109,7 @@ impl Server {
             open(SocketAddr::new(addresses.grpc, server.grpc_listen_port), &grpc_routes, tls.grpc_handshakes()).await?;
         let mut admin = None;
         if let Some(addr) = admin_port::address(server, addresses) {
-            let routes = Switch::new(admin_port::router(not_yet));
+            let routes = Switch::new(admin_port::router(starting));
             admin = Some((open(addr, &routes, tls.http_handshakes()).await?, routes));
             tracing::info!(admin = %addr, "listening");
         }
@@ -167,11 +167,11 @@ impl Server {
     /// Closes all ports. Requests in flight get up to `server.graceful_shutdown_timeout` to finish, and are then
     /// cancelled.
     pub async fn close(&self) {
-        let bound = self.parts.config.server.graceful_shutdown_timeout.duration();
+        let timeout = self.parts.config.server.graceful_shutdown_timeout.duration();
         let ports = [&self.http, &self.grpc].into_iter().chain(self.admin.as_ref().map(|(port, _)| port));
-        let closing: Vec<_> = ports.map(|port| port.close(bound)).collect();
+        let closing: Vec<_> = ports.map(|port| port.close(timeout)).collect();
         if futures::future::join_all(closing).await.contains(&false) {
-            tracing::warn!(after = ?bound, "requests were cut off, see server.graceful_shutdown_timeout");
+            tracing::warn!(after = ?timeout, "requests were cut off, see server.graceful_shutdown_timeout");
         }
     }
 }

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pages_find_their_folder() {
+    fn root_is_relative_to_the_page() {
         for (prefix, path, expect) in [
             ("", "/", "./"),
             ("/skald", "/", "./skald/"),
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_make_no_markup() {
+    fn markup_is_escaped() {
         assert_eq!(escaped("<a href='x'>\"&"), "&lt;a href=&#39;x&#39;&gt;&quot;&amp;");
     }
 }

@@ -17,7 +17,7 @@ const INTERNAL_ERROR: u16 = 1011;
 const REASON_BYTES_MAX: usize = 123;
 
 /// Timeout for sending the close frame. Without it, a client that does not read would keep the tail open forever.
-const PATIENCE: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The way a live tail ends.
 #[derive(Debug, PartialEq)]
@@ -44,14 +44,14 @@ impl TailEnd {
             // Closing the sink would send a close frame.
             Self::Again => return,
         };
-        let said = async {
+        let closing = async {
             if let Some(frame) = frame {
                 client.send(frame).await?;
             }
             client.close().await
         };
         // Errors are ignored, because a disconnected client needs no close frame.
-        let _ = timeout(PATIENCE, said).await;
+        let _ = timeout(CLOSE_TIMEOUT, closing).await;
     }
 }
 

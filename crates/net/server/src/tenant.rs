@@ -23,7 +23,7 @@ pub const NO_AUTH_TENANT: &str = "fake";
 const TENANTS_MAX: usize = 100;
 
 /// Loki's error message.
-const SEVERAL: &str = "multiple org IDs present";
+const MULTIPLE_IDS: &str = "multiple org IDs present";
 
 /// Sorted tenants, each with the bound on the streams that the request may see.
 type Reach = Vec<(TenantId, Bound)>;
@@ -43,32 +43,32 @@ pub(crate) enum Grant {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TenantPolicy {
     /// The tenant of every request, if multi-tenancy is off.
-    everybody: Option<TenantId>,
+    fixed_tenant: Option<TenantId>,
     /// Whether a request needs a [`Grant`].
     has_users: bool,
     /// `querier.multi_tenant_queries_enabled`
-    several: bool,
+    multi_tenant_queries: bool,
 }
 
 impl TenantPolicy {
     /// A policy under which every request must name its tenant.
     fn required() -> Self {
-        Self { everybody: None, has_users: false, several: false }
+        Self { fixed_tenant: None, has_users: false, multi_tenant_queries: false }
     }
 
     /// The policy that `config` sets.
     pub(crate) fn from_config(config: &Config) -> Self {
-        let fake = || TenantId::new(NO_AUTH_TENANT).expect("letters make a valid tenant");
+        let fake = || TenantId::new(NO_AUTH_TENANT).expect("the name is a valid tenant ID");
         Self {
-            everybody: (!config.auth_enabled).then(fake),
+            fixed_tenant: (!config.auth_enabled).then(fake),
             has_users: config.auth.has_users(),
-            several: config.querier.multi_tenant_queries_enabled,
+            multi_tenant_queries: config.querier.multi_tenant_queries_enabled,
         }
     }
 
     /// False if every request belongs to [`NO_AUTH_TENANT`].
-    pub(crate) fn tells_apart(&self) -> bool {
-        self.everybody.is_none()
+    pub(crate) fn is_multi_tenant(&self) -> bool {
+        self.fixed_tenant.is_none()
     }
 
     /// The tenants named in `headers`, sorted and deduplicated. Empty if the header is missing.
@@ -76,12 +76,12 @@ impl TenantPolicy {
     /// # Errors
     /// 401 for an empty name among others, 400 for an invalid one.
     pub(crate) fn named(&self, headers: &HeaderMap) -> Result<Vec<TenantId>, ApiError> {
-        if let Some(tenant) = &self.everybody {
+        if let Some(tenant) = &self.fixed_tenant {
             return Ok(vec![tenant.clone()]);
         }
         let Some(value) = headers.get(ORG_ID).filter(|value| !value.is_empty()) else { return Ok(Vec::new()) };
         let value = value.to_str().map_err(|_| bad_request("tenant ID is not ASCII"))?;
-        let mut tenants = value.split('|').map(TenantId::new).collect::<Result<Vec<_>, _>>().map_err(refusal)?;
+        let mut tenants = value.split('|').map(TenantId::new).collect::<Result<Vec<_>, _>>().map_err(invalid_tenant)?;
         tenants.sort();
         tenants.dedup();
         Ok(tenants)
@@ -100,7 +100,7 @@ impl TenantPolicy {
     }
 }
 
-fn refusal(error: TenantIdError) -> ApiError {
+fn invalid_tenant(error: TenantIdError) -> ApiError {
     match error {
         TenantIdError::Empty => ApiError::no_org_id(),
         other => bad_request(other.to_string()),
@@ -115,8 +115,8 @@ fn forbidden(text: &'static str) -> ApiError {
     ApiError::push(StatusCode::FORBIDDEN, text)
 }
 
-fn one(reach: Reach) -> Result<(TenantId, Bound), ApiError> {
-    let [only] = <[_; 1]>::try_from(reach).map_err(|_| bad_request(SEVERAL))?;
+fn single(reach: Reach) -> Result<(TenantId, Bound), ApiError> {
+    let [only] = <[_; 1]>::try_from(reach).map_err(|_| bad_request(MULTIPLE_IDS))?;
     Ok(only)
 }
 
@@ -145,7 +145,7 @@ impl<S: Sync> FromRequestParts<S> for Bounded {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
-        let (tenant, bound) = one(policy(parts).reach(parts.extensions.get(), &parts.headers)?)?;
+        let (tenant, bound) = single(policy(parts).reach(parts.extensions.get(), &parts.headers)?)?;
         Ok(Self(tenant, bound))
     }
 }
@@ -157,7 +157,9 @@ impl<S: Sync> FromRequestParts<S> for Tenants {
         let policy = policy(parts);
         let reach = policy.reach(parts.extensions.get(), &parts.headers)?;
         match reach.len() {
-            2.. if !policy.several => Err(bad_request(format!("{SEVERAL}, see querier.multi_tenant_queries_enabled"))),
+            2.. if !policy.multi_tenant_queries => {
+                Err(bad_request(format!("{MULTIPLE_IDS}, see querier.multi_tenant_queries_enabled")))
+            }
             ..=TENANTS_MAX => Ok(Self(reach)),
             count => Err(bad_request(format!("a query may name {TENANTS_MAX} tenants, this one names {count}"))),
         }
@@ -177,16 +179,16 @@ mod tests {
     fn header_rules() {
         // The expected tenant, or the status and message of the error.
         type Expect<'a> = Result<&'a str, (u16, &'a str)>;
-        const NOBODY: &str =
+        const NO_ORG_ID: &str =
             "no org id: requests name their tenant in the header X-Scope-OrgID, unless auth_enabled is false";
         let cases: &[(Option<&str>, Expect<'_>)] = &[
-            (None, Err((401, NOBODY))),
-            (Some(""), Err((401, NOBODY))),
+            (None, Err((401, NO_ORG_ID))),
+            (Some(""), Err((401, NO_ORG_ID))),
             (Some("a"), Ok("a")),
             (Some("a:meta=1"), Ok("a")),
             (Some("a|a"), Ok("a")),
             (Some("a|b|a"), Err((400, "multiple org IDs present"))),
-            (Some("a|"), Err((401, NOBODY))),
+            (Some("a|"), Err((401, NO_ORG_ID))),
             (Some("a/b"), Err((400, "tenant ID 'a/b' contains unsupported character '/'"))),
         ];
         for (header, expect) in cases {
@@ -194,7 +196,7 @@ mod tests {
             if let Some(value) = header {
                 headers.insert(ORG_ID, value.parse().unwrap());
             }
-            let got = TenantPolicy::required().reach(None, &headers).and_then(one).map(|(tenant, _)| tenant);
+            let got = TenantPolicy::required().reach(None, &headers).and_then(single).map(|(tenant, _)| tenant);
             let got = got.as_ref().map(TenantId::as_str).map_err(|e| (e.status().as_u16(), e.message()));
             assert_eq!(got, *expect, "{header:?}");
         }

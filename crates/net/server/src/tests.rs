@@ -29,7 +29,7 @@ pub(crate) struct Fixture {
 }
 
 /// A response with its body as text.
-struct Answer {
+struct TextResponse {
     status: u16,
     headers: http::HeaderMap,
     body: String,
@@ -65,15 +65,15 @@ impl Fixture {
         builder.body(Full::new(Bytes::from(body.to_owned()))).unwrap()
     }
 
-    async fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
+    async fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> TextResponse {
         let response = self.client.request(self.request(method, path, headers, body)).await.unwrap();
         let (parts, body) = response.into_parts();
         let bytes = body.collect().await.unwrap().to_bytes();
         let body = String::from_utf8_lossy(&bytes).into_owned();
-        Answer { status: parts.status.as_u16(), headers: parts.headers, body }
+        TextResponse { status: parts.status.as_u16(), headers: parts.headers, body }
     }
 
-    async fn get(&self, path: &str) -> Answer {
+    async fn get(&self, path: &str) -> TextResponse {
         self.send("GET", path, &[], "").await
     }
 
@@ -81,9 +81,9 @@ impl Fixture {
     async fn raw(&self, request: &str) -> String {
         let mut connection = TcpStream::connect(self.server.http_addr()).await.unwrap();
         connection.write_all(request.as_bytes()).await.unwrap();
-        let mut answer = Vec::new();
-        connection.read_to_end(&mut answer).await.unwrap();
-        String::from_utf8(answer).unwrap()
+        let mut response = Vec::new();
+        connection.read_to_end(&mut response).await.unwrap();
+        String::from_utf8(response).unwrap()
     }
 }
 
@@ -132,15 +132,15 @@ async fn pages_of_every_process() {
     ];
     for (method, path, body, status, expect) in cases {
         let form = [("content-type", "application/x-www-form-urlencoded")];
-        let answer = fixture.send(method, path, &form, body).await;
-        assert_eq!(answer.status, status, "{method} {path}: {}", answer.body);
-        assert!(answer.body.contains(expect), "{method} {path}: {}", answer.body);
+        let response = fixture.send(method, path, &form, body).await;
+        assert_eq!(response.status, status, "{method} {path}: {}", response.body);
+        assert!(response.body.contains(expect), "{method} {path}: {}", response.body);
     }
     assert_eq!(fixture.log.level().name(), "debug");
 }
 
 #[tokio::test]
-async fn people_and_programs_get_their_own_pages() {
+async fn browsers_get_html_and_other_clients_text() {
     let mut fixture = Fixture::new(|config| config.server.http_path_prefix = "/logs".to_owned()).await;
     let home = Some(get(|| async { "home" }));
     fixture.server.mount(Mount { home, ..Mount::default() }).await;
@@ -153,8 +153,8 @@ async fn people_and_programs_get_their_own_pages() {
         ("/logs/config?mode=diff", "text/html,*/*", "<pre>server:\n"),
         ("/logs/config?mode=x", "text/html", "unknown mode"),
     ] {
-        let answer = fixture.send("GET", path, &[("accept", accept)], "").await;
-        assert!(answer.body.contains(expect), "{path} {accept}: {}", answer.body);
+        let response = fixture.send("GET", path, &[("accept", accept)], "").await;
+        assert!(response.body.contains(expect), "{path} {accept}: {}", response.body);
     }
 }
 
@@ -163,12 +163,12 @@ async fn readiness_follows_the_services() {
     let mut fixture = Fixture::new(|_| {}).await;
     let service = fixture.lifecycle.register("ingester");
     service.set(ServiceState::Starting);
-    let answer = fixture.get("/ready").await;
-    assert_eq!((answer.status, answer.body.as_str()), (503, "Some services are not Running:\nStarting: 2\n"));
+    let response = fixture.get("/ready").await;
+    assert_eq!((response.status, response.body.as_str()), (503, "Some services are not Running:\nStarting: 2\n"));
     assert_eq!(fixture.get("/services").await.body, "server => Starting\ningester => Starting\n");
     // Routes that are not mounted yet respond with a retryable 503, not 404.
-    let answer = fixture.get("/whoami").await;
-    assert_eq!((answer.status, &answer.headers["retry-after"]), (503, &http::HeaderValue::from(1)));
+    let response = fixture.get("/whoami").await;
+    assert_eq!((response.status, &response.headers["retry-after"]), (503, &http::HeaderValue::from(1)));
     // All services are running, but their routes are not mounted yet.
     service.set(ServiceState::Running);
     assert_eq!(fixture.get("/ready").await.status, 503);
@@ -196,28 +196,28 @@ async fn tenants_over_http() {
         (&open, Some("team-a"), 200, "fake"),
     ] {
         let headers: Vec<(&str, &str)> = header.map(|value| ("X-Scope-OrgID", value)).into_iter().collect();
-        let answer = fixture.send("GET", "/whoami", &headers, "").await;
+        let response = fixture.send("GET", "/whoami", &headers, "").await;
         assert!(
-            answer.status == status && answer.body.starts_with(body),
+            response.status == status && response.body.starts_with(body),
             "{header:?}: {} {}",
-            answer.status,
-            answer.body
+            response.status,
+            response.body
         );
     }
 }
 
 #[tokio::test]
-async fn around_every_request() {
+async fn middleware_wraps_every_request() {
     let fixture = Fixture::mounted(|_| {}, routes()).await;
-    let answer = fixture.send("GET", "/ready", &[("x-request-id", "r-1")], "").await;
-    assert_eq!(answer.headers["x-request-id"], "r-1");
+    let response = fixture.send("GET", "/ready", &[("x-request-id", "r-1")], "").await;
+    assert_eq!(response.headers["x-request-id"], "r-1");
     assert_eq!(fixture.get("/ready").await.headers["x-request-id"].len(), 16);
 
-    let answer = fixture.get("/panic").await;
-    assert_eq!((answer.status, answer.body.as_str()), (500, "internal error"));
+    let response = fixture.get("/panic").await;
+    assert_eq!((response.status, response.body.as_str()), (500, "internal error"));
     assert_eq!(fixture.send("POST", "/push", &[], &"x".repeat((10 << 20) + 1)).await.status, 413);
-    let answer = fixture.send("GET", "/large", &[("accept-encoding", "gzip")], "").await;
-    assert_eq!(answer.headers["content-encoding"], "gzip");
+    let response = fixture.send("GET", "/large", &[("accept-encoding", "gzip")], "").await;
+    assert_eq!(response.headers["content-encoding"], "gzip");
     assert!(fixture.get("/large").await.headers.get("content-encoding").is_none());
 
     let text = fixture.metrics.encode();
@@ -246,12 +246,12 @@ async fn grpc_health_before_and_after_mounting() {
     let mut fixture = Fixture::new(|_| {}).await;
     let pool = GrpcPool::new();
     let mut client = HealthClient::new(pool.get(&fixture.server.grpc_addr().to_string()).unwrap());
-    let ask = || HealthCheckRequest { service: String::new() };
-    assert_eq!(client.check(ask()).await.unwrap_err().code(), tonic::Code::Unavailable);
+    let request = || HealthCheckRequest { service: String::new() };
+    assert_eq!(client.check(request()).await.unwrap_err().code(), tonic::Code::Unavailable);
     fixture.server.mount(Mount::default()).await;
-    assert_eq!(client.check(ask()).await.unwrap().into_inner().status, 1);
+    assert_eq!(client.check(request()).await.unwrap().into_inner().status, 1);
     fixture.server.set_not_serving().await;
-    assert_eq!(client.check(ask()).await.unwrap().into_inner().status, 2);
+    assert_eq!(client.check(request()).await.unwrap().into_inner().status, 2);
     let text = fixture.metrics.encode();
     assert!(text.contains("route=\"/grpc.health.v1.Health/Check\",status_code=\"success\""), "{text}");
 }
@@ -263,12 +263,12 @@ async fn a_call_to_another_process_belongs_to_the_same_request() {
     let channel = GrpcPool::new().get(&fixture.server.grpc_addr().to_string()).unwrap();
     let mut client = HealthClient::with_interceptor(channel, crate::propagate_request);
     let call = client.check(HealthCheckRequest { service: String::new() });
-    let answer = crate::with_request("r-17".into(), "", call).await.unwrap();
-    assert_eq!(answer.metadata().get(crate::REQUEST_ID).unwrap(), "r-17");
+    let response = crate::with_request("r-17".into(), "", call).await.unwrap();
+    assert_eq!(response.metadata().get(crate::REQUEST_ID).unwrap(), "r-17");
 }
 
 #[tokio::test]
-async fn closing_waits_for_requests_under_way() {
+async fn closing_waits_for_requests_in_flight() {
     let (entered, finish) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
     let (inner_entered, inner_finish) = (Arc::clone(&entered), Arc::clone(&finish));
     let slow = get(move || async move {
@@ -288,8 +288,8 @@ async fn closing_waits_for_requests_under_way() {
     }
     assert!(!closed.is_finished());
     finish.notify_one();
-    let answer = request.await.unwrap();
-    assert_eq!((answer.status, answer.body.as_str()), (200, "done"));
+    let response = request.await.unwrap();
+    assert_eq!((response.status, response.body.as_str()), (200, "done"));
     closed.await.unwrap();
 }
 
@@ -311,14 +311,14 @@ async fn closing_does_not_wait_forever() {
 }
 
 /// A handler that returns the length and the last bytes of its query.
-async fn asked(uri: http::Uri, form: String) -> String {
+async fn echo_query(uri: http::Uri, form: String) -> String {
     let query = form + uri.query().unwrap_or("");
     format!("{} {}", query.len(), &query[query.len().saturating_sub(20)..])
 }
 
 #[tokio::test]
 async fn urls_as_browsers_and_people_write_them() {
-    let fixture = Fixture::mounted(|_| {}, Router::new().route("/query", get(asked).post(asked))).await;
+    let fixture = Fixture::mounted(|_| {}, Router::new().route("/query", get(echo_query).post(echo_query))).await;
     let long = "x".repeat(1 << 20);
     for (request, status, text) in [
         ("GET //query?{a=\"ä\"}", 200, "20 %7Ba=%22%C3%A4%22%7D"),
@@ -329,28 +329,28 @@ async fn urls_as_browsers_and_people_write_them() {
         ("GET /query?{a=\"b c\"}", 400, "write a space in a URL as %20"),
         ("GET /query/", 404, "404 page not found"),
     ] {
-        let answer = fixture.raw(&format!("{request} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n")).await;
+        let response = fixture.raw(&format!("{request} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n")).await;
         let begin = &request[..request.len().min(30)];
-        assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")) && answer.contains(text), "{begin}: {answer}");
+        assert!(response.starts_with(&format!("HTTP/1.1 {status} ")) && response.contains(text), "{begin}: {response}");
         // Like all responses, rejections have an ID and are counted.
-        assert!(answer.contains("x-request-id: "), "{begin}: {answer}");
+        assert!(response.contains("x-request-id: "), "{begin}: {response}");
     }
     let metrics = fixture.metrics.encode();
     assert!(metrics.contains("route=\"other\",status_code=\"414\""), "{metrics}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn half_a_request_is_not_waited_for_forever() {
-    const REFUSED: &str = "HTTP/1.1 503 ";
+async fn a_stalled_request_times_out() {
+    const REJECTED: &str = "HTTP/1.1 503 ";
     // (input, then the response and its delay in seconds if shutdown starts after five seconds)
-    for (half, answered, seconds) in [
-        ("POST /push HTTP/1.1\r\nhost: x\r\ncontent-length: 10\r\n\r\nhalf", REFUSED, 7),
+    for (half, expect, seconds) in [
+        ("POST /push HTTP/1.1\r\nhost: x\r\ncontent-length: 10\r\n\r\nhalf", REJECTED, 7),
         ("POST /push HTTP/1.1\r\nho", "", 5),
     ] {
         let fixture = Fixture::mounted(|_| {}, routes()).await;
         let begin = Instant::now();
-        let answer = fixture.raw(half).await;
-        assert!(answer.starts_with(REFUSED) && answer.contains("stopped arriving half way"), "{answer}");
+        let response = fixture.raw(half).await;
+        assert!(response.starts_with(REJECTED) && response.contains("stopped arriving half way"), "{response}");
         assert_eq!(begin.elapsed().as_secs(), 30, "{half}");
 
         let begin = Instant::now();
@@ -359,8 +359,8 @@ async fn half_a_request_is_not_waited_for_forever() {
             fixture.lifecycle.request_stop();
             fixture.server.close().await;
         };
-        let (answer, ()) = tokio::join!(fixture.raw(half), stop);
-        assert!(answer.starts_with(answered) && answer.is_empty() == answered.is_empty(), "{answer}");
+        let (response, ()) = tokio::join!(fixture.raw(half), stop);
+        assert!(response.starts_with(expect) && response.is_empty() == expect.is_empty(), "{response}");
         assert_eq!(begin.elapsed().as_secs(), seconds, "{half}");
     }
 }

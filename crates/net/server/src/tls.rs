@@ -71,8 +71,10 @@ impl Tls {
             }
         }
         if let (Some(cluster), Some(grpc)) = (&self.cluster, &self.grpc) {
-            let doubts = cluster.doubts(grpc).into_iter();
-            warnings.extend(doubts.map(|doubt| format!("cluster_tls does not fit this process's gRPC port: {doubt}")));
+            let problems = cluster.problems(grpc).into_iter();
+            warnings.extend(
+                problems.map(|problem| format!("cluster_tls does not fit this process's gRPC port: {problem}")),
+            );
         }
         warnings
     }
@@ -111,8 +113,8 @@ impl Tls {
     }
 
     fn handshakes(&self, port: &'static str, tls: &ServerTls, protocols: &[&str]) -> Arc<Handshakes> {
-        let takes_clear_text = self.transition != TlsTransition::None;
-        Arc::new(Handshakes::new(port, tls.acceptor(protocols), takes_clear_text, self.failures.clone()))
+        let accepts_clear_text = self.transition != TlsTransition::None;
+        Arc::new(Handshakes::new(port, tls.acceptor(protocols), accepts_clear_text, self.failures.clone()))
     }
 }
 
@@ -130,7 +132,7 @@ impl Loader<'_> {
         let authorities = match source(block, "client_ca", &port.client_ca_file, &port.client_ca) {
             _ if !kind.verifies() => None,
             Some(bundle) => Some(self.reloader.authorities(bundle).await?),
-            None => return Err(TlsError { place: format!("{block}.client_ca_file"), reason: "not set".to_owned() }),
+            None => return Err(TlsError { location: format!("{block}.client_ca_file"), reason: "not set".to_owned() }),
         };
         let clients = kind.asks().then_some(ClientAuth { required: kind.requires(), authorities });
         Ok(Some(ServerTls { identity, clients, min_version: self.min_version }))
@@ -145,7 +147,7 @@ impl Loader<'_> {
         let server_name = match cluster.server_name.as_str() {
             "" => None,
             name => Some(ServerName::try_from(name.to_owned()).map_err(|_| TlsError {
-                place: "cluster_tls.server_name".to_owned(),
+                location: "cluster_tls.server_name".to_owned(),
                 reason: format!("'{name}' is neither a host name nor an IP address"),
             })?),
         };

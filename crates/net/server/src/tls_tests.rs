@@ -34,8 +34,8 @@ fn trusting(authority: &Authority) -> ClientBuilder {
 
 async fn ready(client: ClientBuilder, scheme: &str, server: &Server) -> Result<(u16, Version, String), String> {
     let url = format!("{scheme}://{}/ready", server.http_addr());
-    let answer = client.build().unwrap().get(url).send().await.map_err(|error| format!("{error:?}"))?;
-    Ok((answer.status().as_u16(), answer.version(), answer.text().await.unwrap()))
+    let response = client.build().unwrap().get(url).send().await.map_err(|error| format!("{error:?}"))?;
+    Ok((response.status().as_u16(), response.version(), response.text().await.unwrap()))
 }
 
 async fn health(pool: GrpcPool, server: &Server) -> Result<(), String> {
@@ -53,7 +53,7 @@ fn member(signer: &Authority, trusted: &Authority, name: &str) -> (tempfile::Tem
 }
 
 #[tokio::test]
-async fn both_versions_of_http_are_served_and_clear_text_is_told_why_not() {
+async fn both_http_versions_are_served_and_clear_text_is_rejected() {
     let authority = Authority::new("ours").unwrap();
     let fixture = server(https(&authority.issue(&["127.0.0.1"]).unwrap())).await;
     for (client, version) in [
@@ -70,7 +70,7 @@ async fn both_versions_of_http_are_served_and_clear_text_is_told_why_not() {
 }
 
 #[tokio::test]
-async fn clients_show_certificates_and_speak_the_version_that_is_asked() {
+async fn client_certificates_and_the_minimum_version_are_enforced() {
     let (ours, other) = (Authority::new("ours").unwrap(), Authority::new("other").unwrap());
     // Neither the certificate's name nor its issuer would let the process call itself.
     let fixture = server(|config| {
@@ -86,15 +86,15 @@ async fn clients_show_certificates_and_speak_the_version_that_is_asked() {
     for client in [trusting(&other).identity(identity), dialer.http_client()] {
         assert_eq!(ready(client, dialer.scheme(), &fixture.server).await.unwrap().0, 200);
     }
-    for (shown, version, alert) in [
+    for (certificate, version, alert) in [
         (None, "-tls1_3", "alert certificate required"),
         (Some(stranger), "-tls1_3", "alert unknown ca"),
         (Some(agent), "-tls1_2", "alert protocol version"),
     ] {
         let port = fixture.server.http_addr();
-        let said = blocking(move || refusal(port, shown.as_ref(), &[version]));
-        let said = said.await.unwrap().unwrap();
-        assert!(said.contains(alert), "{said}");
+        let output = blocking(move || refusal(port, certificate.as_ref(), &[version]));
+        let output = output.await.unwrap().unwrap();
+        assert!(output.contains(alert), "{output}");
     }
 }
 
@@ -117,23 +117,24 @@ async fn the_grpc_port_is_for_members() {
         assert!(warnings.contains(warning) && warnings.is_empty() == warning.is_empty(), "{warnings}");
     }
     health(GrpcPool::new(), &fixture.server).await.unwrap_err();
-    let (mut clear, mut answer) = (TcpStream::connect(fixture.server.grpc_addr()).await.unwrap(), Vec::new());
+    let (mut clear, mut response) = (TcpStream::connect(fixture.server.grpc_addr()).await.unwrap(), Vec::new());
     clear.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.unwrap();
-    clear.read_to_end(&mut answer).await.unwrap();
+    clear.read_to_end(&mut response).await.unwrap();
     // SETTINGS, and a GOAWAY of 43 bytes.
     let frames = b"\0\0\0\x04\0\0\0\0\0\0\0\x2b\x07\0\0\0\0\0\0\0\0\0\0\0\0\x0cthis port speaks TLS: use https://\n";
-    assert_eq!(answer, frames);
+    assert_eq!(response, frames);
 }
 
 /// Each step of a rollout can call the adjacent steps and be called by them.
 #[tokio::test]
 async fn neighbouring_steps_of_a_transition_reach_each_other() {
     let authority = Authority::new("ours").unwrap();
-    let ((_files, cluster), shown) = (member(&authority, &authority, "skald"), authority.issue(&["skald"]).unwrap());
+    let ((_files, cluster), certificate) =
+        (member(&authority, &authority, "skald"), authority.issue(&["skald"]).unwrap());
     let mut steps = vec![server(|_| {}).await];
     for transition in [TlsTransition::Accept, TlsTransition::Send, TlsTransition::None] {
         let step = server(|config| {
-            https(&shown)(config);
+            https(&certificate)(config);
             (config.cluster_tls, config.server.tls_transition) = (cluster.clone(), transition);
         });
         steps.push(step.await);
@@ -142,14 +143,14 @@ async fn neighbouring_steps_of_a_transition_reach_each_other() {
         for (to, called) in steps.iter().enumerate() {
             let (tls, expect) = (caller.server.tls(), if from < 2 { to < 3 } else { to > 0 });
             assert_eq!(health(tls.grpc_pool(), &called.server).await.is_ok(), expect, "{from} to {to}");
-            let answer = ready(tls.dialer().http_client(), tls.dialer().scheme(), &called.server).await;
-            assert_eq!(answer.is_ok_and(|(status, ..)| status == 200), expect, "{from} to {to}");
+            let response = ready(tls.dialer().http_client(), tls.dialer().scheme(), &called.server).await;
+            assert_eq!(response.is_ok_and(|(status, ..)| status == 200), expect, "{from} to {to}");
         }
     }
 }
 
 #[tokio::test]
-async fn a_stalled_handshake_holds_nobody_up_and_ends() {
+async fn a_stalled_handshake_times_out_without_blocking_others() {
     let authority = Authority::new("ours").unwrap();
     let fixture = server(https(&authority.issue(&["127.0.0.1"]).unwrap())).await;
     let begin = Instant::now();

@@ -20,7 +20,7 @@ use tokio::{runtime::Handle, sync::Semaphore, task::JoinError};
 use tokio_util::task::AbortOnDropHandle;
 
 /// Length of a time slice: long compared to a thread switch, short compared to a query.
-const TURN: Duration = Duration::from_millis(20);
+const TIME_SLICE: Duration = Duration::from_millis(20);
 
 /// A process's pool for CPU-bound work. Clones share it.
 #[derive(Clone, Debug)]
@@ -32,9 +32,9 @@ impl Workers {
         Self::new(std::thread::available_parallelism().map_or(1, usize::from))
     }
 
-    /// Creates a pool that runs `at_a_time` jobs concurrently.
-    pub fn new(at_a_time: usize) -> Self {
-        Self(Arc::new(Semaphore::new(at_a_time.max(1))))
+    /// Creates a pool that runs up to `concurrency` jobs at a time.
+    pub fn new(concurrency: usize) -> Self {
+        Self(Arc::new(Semaphore::new(concurrency.max(1))))
     }
 
     /// Runs `work` once a permit is free. Dropping the future cancels it: queued work never starts, and running work
@@ -43,16 +43,16 @@ impl Workers {
     /// # Errors
     /// If `work` panics, or the runtime shuts down.
     pub async fn run<T: Send + 'static>(&self, work: impl FnOnce(&Turn) -> T + Send + 'static) -> Result<T, JoinError> {
-        let given_up = Arc::new(AtomicBool::new(false));
-        let _guard = GiveUp(given_up.clone());
+        let cancelled = Arc::new(AtomicBool::new(false));
+        let _guard = CancelOnDrop(cancelled.clone());
         let workers = self.clone();
         // A separate task acquires the permit and uses it immediately. The caller may stop polling this future while it
         // awaits other work. A permit granted to this future would then sit idle, and that other work could starve.
-        let turn = tokio::spawn(async move {
-            let permit = workers.0.clone().acquire_owned().await.expect("nobody closes it");
+        let task = tokio::spawn(async move {
+            let permit = workers.0.clone().acquire_owned().await.expect("the semaphore is never closed");
             let work = move || {
                 let _permit = permit;
-                work(&Turn { workers, given_up, since: Cell::new(Instant::now()) })
+                work(&Turn { workers, cancelled, resumed_at: Cell::new(Instant::now()) })
             };
             match blocking(work).await {
                 Ok(output) => output,
@@ -64,31 +64,31 @@ impl Workers {
                 }
             }
         });
-        AbortOnDropHandle::new(turn).await
+        AbortOnDropHandle::new(task).await
     }
 
     /// Runs the blocking call `wait` from within a job, releasing the job's permit meanwhile. Blocking a worker thread
     /// without this call can deadlock.
     pub fn wait<T>(&self, wait: impl FnOnce() -> T) -> T {
         self.0.add_permits(1);
-        let _back = Back(&self.0);
+        let _reacquire = Reacquire(&self.0);
         wait()
     }
 }
 
 /// Reacquires a released permit on drop.
-struct Back<'a>(&'a Semaphore);
+struct Reacquire<'a>(&'a Semaphore);
 
-impl Drop for Back<'_> {
+impl Drop for Reacquire<'_> {
     fn drop(&mut self) {
-        Handle::current().block_on(self.0.acquire()).expect("nobody closes it").forget();
+        Handle::current().block_on(self.0.acquire()).expect("the semaphore is never closed").forget();
     }
 }
 
 /// Cancels the work on drop.
-struct GiveUp(Arc<AtomicBool>);
+struct CancelOnDrop(Arc<AtomicBool>);
 
-impl Drop for GiveUp {
+impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.store(true, Relaxed);
     }
@@ -98,9 +98,9 @@ impl Drop for GiveUp {
 #[derive(Debug)]
 pub struct Turn {
     workers: Workers,
-    given_up: Arc<AtomicBool>,
+    cancelled: Arc<AtomicBool>,
     /// Time at which the job started or last resumed.
-    since: Cell<Instant>,
+    resumed_at: Cell<Instant>,
 }
 
 /// The error of cancelled work.
@@ -114,16 +114,16 @@ impl Turn {
     /// # Errors
     /// If the work has been cancelled.
     pub fn check(&self) -> Result<(), GivenUp> {
-        if self.since.get().elapsed() >= TURN {
+        if self.resumed_at.get().elapsed() >= TIME_SLICE {
             self.wait(|| ());
         }
-        if self.given_up.load(Relaxed) { Err(GivenUp) } else { Ok(()) }
+        if self.cancelled.load(Relaxed) { Err(GivenUp) } else { Ok(()) }
     }
 
     /// Calls [`Workers::wait`] and starts a new time slice.
     pub fn wait<T>(&self, wait: impl FnOnce() -> T) -> T {
         let done = self.workers.wait(wait);
-        self.since.set(Instant::now());
+        self.resumed_at.set(Instant::now());
         done
     }
 }
@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn no_more_work_than_cores_at_a_time() {
+    async fn concurrency_is_limited() {
         let workers = Workers::new(2);
         let (now, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
         let work = (0..50).map(|_| {
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn work_that_waits_or_lasts_lets_others_go_on() {
+    async fn waiting_and_long_jobs_yield() {
         let workers = Workers::new(1);
         let (send, receive) = mpsc::channel();
         let waiting = workers.run(move |turn| turn.wait(|| receive.recv().unwrap()));
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_turn_that_comes_to_work_that_nobody_polls_is_used() {
+    async fn unpolled_work_does_not_hold_a_permit() {
         let workers = Workers::new(1);
         let (send, receive) = mpsc::channel();
         let mut first = Box::pin(workers.run(move |_| receive.recv().unwrap()));
@@ -185,7 +185,7 @@ mod tests {
         assert!(futures::poll!(&mut first).is_pending() && futures::poll!(&mut second).is_pending());
         send.send(1).unwrap();
         let third = tokio::time::timeout(Duration::from_secs(60), workers.run(|_| 3));
-        assert_eq!(third.await.expect("the second one is done, and its turn is free").unwrap(), 3);
+        assert_eq!(third.await.expect("the second job has released its permit").unwrap(), 3);
         assert_eq!((first.await.unwrap(), second.await.unwrap()), (1, 2));
     }
 
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn dropped_work_ends_or_never_begins() {
+    async fn dropped_work_is_cancelled() {
         let workers = Workers::new(1);
         let (begin, begun) = oneshot::channel();
         let (end, ended) = oneshot::channel();
@@ -207,16 +207,16 @@ mod tests {
             while turn.check().is_ok() {}
             end.send(()).unwrap();
         });
-        let mut queued = Box::pin(workers.run(|_| panic!("it was dropped before its turn")));
+        let mut queued = Box::pin(workers.run(|_| panic!("dropped work must not start")));
         tokio::select! {
             // Poll in order, so that the jobs queue in this order.
             biased;
             _ = work => panic!("it ended by itself"),
-            _ = &mut queued => panic!("its turn came too early"),
+            _ = &mut queued => panic!("queued work started too early"),
             begun = begun => begun.unwrap(),
         }
         drop(queued);
         ended.await.unwrap();
-        assert!(workers.run(|_| ()).await.is_ok(), "its place is free");
+        assert!(workers.run(|_| ()).await.is_ok(), "its permit is released");
     }
 }

@@ -49,13 +49,13 @@ impl ClientTls {
 
     /// The reasons why a call to a port configured like `server` would fail. The server's certificate is checked only
     /// if `server_name` is set.
-    pub fn doubts(&self, server: &ServerTls) -> Vec<String> {
-        let (now, mut doubts) = (UnixTime::now(), Vec::new());
+    pub fn problems(&self, server: &ServerTls) -> Vec<String> {
+        let (now, mut problems) = (UnixTime::now(), Vec::new());
         let key = Arc::clone(&server.identity.borrow().key);
         if let (Some(name), Some((cert, chain))) = (&self.server_name, key.cert.split_first())
             && let Err(error) = self.check_server(cert, chain, name, now)
         {
-            doubts.push(format!("callers refuse the port's certificate: {error}"));
+            problems.push(format!("callers refuse the port's certificate: {error}"));
         }
         let key = self.identity.as_ref().map(|identity| Arc::clone(&identity.borrow().key));
         let clients = server.clients.as_ref();
@@ -63,16 +63,16 @@ impl ClientTls {
         match (key.as_ref().and_then(|key| key.cert.split_first()), authorities) {
             // Skip the port's exception for its own certificate, which does not help calls from other processes.
             (Some((cert, chain)), Some(authorities)) => {
-                if let Err(error) = authorities.borrow().of_clients.verify_client_cert(cert, chain, now) {
-                    doubts.push(format!("the port refuses callers' certificates: {error}"));
+                if let Err(error) = authorities.borrow().client_verifier.verify_client_cert(cert, chain, now) {
+                    problems.push(format!("the port refuses callers' certificates: {error}"));
                 }
             }
             (None, _) if clients.is_some_and(|clients| clients.required) => {
-                doubts.push("the port asks for a certificate, and callers have none".to_owned());
+                problems.push("the port asks for a certificate, and callers have none".to_owned());
             }
             _ => {}
         }
-        doubts
+        problems
     }
 
     fn check_server(
@@ -86,7 +86,7 @@ impl ClientTls {
             return Ok(ServerCertVerified::assertion());
         }
         let authorities = self.authorities.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-        let verifier = Arc::clone(&authorities.borrow().of_servers);
+        let verifier = Arc::clone(&authorities.borrow().server_verifier);
         verifier.verify_server_cert(cert, chain, self.server_name.as_ref().unwrap_or(dialled), &[], now)
     }
 }

@@ -43,8 +43,8 @@ impl Identity {
 /// CA certificates, any of which may have signed a peer's certificate.
 #[derive(Debug)]
 pub struct Authorities {
-    pub(crate) of_servers: Arc<WebPkiServerVerifier>,
-    pub(crate) of_clients: Arc<dyn ClientCertVerifier>,
+    pub(crate) server_verifier: Arc<WebPkiServerVerifier>,
+    pub(crate) client_verifier: Arc<dyn ClientCertVerifier>,
     /// The latest expiry in the bundle, so that an old CA beside a new one does not trigger alerts.
     pub(crate) expiry: Option<Timestamp>,
 }
@@ -57,23 +57,23 @@ impl Authorities {
         for cert in certificates {
             roots.add(cert).map_err(|error| format!("a CA certificate cannot be used: {error}"))?;
         }
-        Self::of(roots, expiry)
+        Self::from_roots(roots, expiry)
     }
 
     /// Loads the operating system's CAs, if it has any. Blocks on file I/O.
-    pub(crate) fn of_system() -> Option<Self> {
+    pub(crate) fn from_system() -> Option<Self> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        Self::of(roots, None).ok()
+        Self::from_roots(roots, None).ok()
     }
 
-    fn of(roots: RootCertStore, expiry: Option<Timestamp>) -> Result<Self, String> {
+    fn from_roots(roots: RootCertStore, expiry: Option<Timestamp>) -> Result<Self, String> {
         let roots = Arc::new(roots);
-        let of_servers = WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), provider()).build();
-        let of_clients = WebPkiClientVerifier::builder_with_provider(roots, provider()).build();
+        let server_verifier = WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), provider()).build();
+        let client_verifier = WebPkiClientVerifier::builder_with_provider(roots, provider()).build();
         Ok(Self {
-            of_servers: of_servers.map_err(|error| error.to_string())?,
-            of_clients: of_clients.map_err(|error| error.to_string())?,
+            server_verifier: server_verifier.map_err(|error| error.to_string())?,
+            client_verifier: client_verifier.map_err(|error| error.to_string())?,
             expiry,
         })
     }

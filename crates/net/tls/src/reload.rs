@@ -57,16 +57,16 @@ impl Source {
             Ok(_) => format!("it is larger than {FILE_BYTES_MAX} bytes"),
             Err(error) => error.to_string(),
         };
-        Err(TlsError { place: self.describe(), reason })
+        Err(TlsError { location: self.describe(), reason })
     }
 }
 
 /// Failure to load a source.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{place}: {reason}")]
+#[error("{location}: {reason}")]
 pub struct TlsError {
     /// The settings involved, with their files.
-    pub place: String,
+    pub location: String,
     /// The cause.
     pub reason: String,
 }
@@ -97,7 +97,7 @@ impl Reloader {
     /// # Errors
     /// If they cannot be read or do not match.
     pub async fn identity(&self, chain: Source, key: Source) -> Result<Live<Identity>, TlsError> {
-        self.follow(vec![chain, key], |pem| Identity::parse(&pem[0], &pem[1]), |identity| identity.expiry).await
+        self.load(vec![chain, key], |pem| Identity::parse(&pem[0], &pem[1]), |identity| identity.expiry).await
     }
 
     /// Loads a bundle of CA certificates.
@@ -105,12 +105,12 @@ impl Reloader {
     /// # Errors
     /// If it cannot be read or contains no certificate.
     pub async fn authorities(&self, bundle: Source) -> Result<Live<Authorities>, TlsError> {
-        self.follow(vec![bundle], |pem| Authorities::parse(&pem[0]), |authorities| authorities.expiry).await
+        self.load(vec![bundle], |pem| Authorities::parse(&pem[0]), |authorities| authorities.expiry).await
     }
 
     /// Loads the operating system's CA certificates, without reloading. Returns `None` if there are none.
     pub async fn system_authorities(&self) -> Option<Live<Authorities>> {
-        Some(watch::channel(blocking(Authorities::of_system).await.ok()??).1)
+        Some(watch::channel(blocking(Authorities::from_system).await.ok()??).1)
     }
 
     /// Loads any other secret, such as the gossip keys.
@@ -122,28 +122,28 @@ impl Reloader {
         source: Source,
         parse: fn(&[u8]) -> Result<T, String>,
     ) -> Result<Live<T>, TlsError> {
-        self.follow(vec![source], move |contents| parse(&contents[0]), |_| None).await
+        self.load(vec![source], move |contents| parse(&contents[0]), |_| None).await
     }
 
-    async fn follow<T: Send + Sync + 'static>(
+    async fn load<T: Send + Sync + 'static>(
         &self,
         sources: Vec<Source>,
         parse: impl Fn(&[Vec<u8>]) -> Result<T, String> + Send + 'static,
         expiry: fn(&T) -> Option<Timestamp>,
     ) -> Result<Live<T>, TlsError> {
-        let place = sources.iter().map(Source::describe).collect::<Vec<_>>().join(" and ");
+        let location = sources.iter().map(Source::describe).collect::<Vec<_>>().join(" and ");
         let has_files = sources.iter().any(|source| matches!(source, Source::File(..)));
         let metrics = self.clone();
-        let follower = Follower { place: place.clone(), sources, parse: Box::new(parse), expiry, metrics };
+        let watcher = Watcher { location: location.clone(), sources, parse: Box::new(parse), expiry, metrics };
         let first = blocking(move || {
-            let contents = follower.read();
-            follower.value(&contents).map(|value| (follower, Arc::new(contents), value))
+            let contents = watcher.read();
+            watcher.value(&contents).map(|value| (watcher, Arc::new(contents), value))
         });
-        let (follower, contents, value) =
-            first.await.map_err(|error| TlsError { place, reason: error.to_string() })??;
+        let (watcher, contents, value) =
+            first.await.map_err(|error| TlsError { location, reason: error.to_string() })??;
         let (sender, live) = watch::channel(value);
         if has_files {
-            tokio::spawn(follower.run(contents, sender));
+            tokio::spawn(watcher.run(contents, sender));
         }
         Ok(live)
     }
@@ -153,31 +153,31 @@ type Contents = Result<Vec<Vec<u8>>, TlsError>;
 type Parse<T> = Box<dyn Fn(&[Vec<u8>]) -> Result<T, String> + Send>;
 
 /// Watches the files of one value.
-struct Follower<T> {
-    place: String,
+struct Watcher<T> {
+    location: String,
     sources: Vec<Source>,
     parse: Parse<T>,
     expiry: fn(&T) -> Option<Timestamp>,
     metrics: Reloader,
 }
 
-impl<T: Send + Sync + 'static> Follower<T> {
-    /// Polls the files until all receivers are dropped. `judged` is the content that was last parsed.
-    async fn run(mut self, mut judged: Arc<Contents>, sender: watch::Sender<T>) {
-        let mut seen = Arc::clone(&judged);
+impl<T: Send + Sync + 'static> Watcher<T> {
+    /// Polls the files until all receivers are dropped. `parsed` is the content that was last parsed.
+    async fn run(mut self, mut parsed: Arc<Contents>, sender: watch::Sender<T>) {
+        let mut seen = Arc::clone(&parsed);
         while tokio::time::timeout(PERIOD, sender.closed()).await.is_err() {
             let sender = sender.clone();
-            let look = blocking(move || {
+            let poll = blocking(move || {
                 let now = Arc::new(self.read());
-                if now == seen && now != judged {
+                if now == seen && now != parsed {
                     self.replace(&now, &sender);
-                    judged = Arc::clone(&now);
+                    parsed = Arc::clone(&now);
                 }
-                (self, judged, now)
+                (self, parsed, now)
             });
             // This fails only when the runtime shuts down.
-            let Ok(next) = look.await else { return };
-            (self, judged, seen) = next;
+            let Ok(next) = poll.await else { return };
+            (self, parsed, seen) = next;
         }
     }
 
@@ -198,7 +198,7 @@ impl<T: Send + Sync + 'static> Follower<T> {
     /// Parses `contents` and records the outcome in the metrics.
     fn value(&self, contents: &Contents) -> Result<T, TlsError> {
         let value = contents.as_ref().map_err(Clone::clone).and_then(|contents| {
-            (self.parse)(contents).map_err(|reason| TlsError { place: self.place.clone(), reason })
+            (self.parse)(contents).map_err(|reason| TlsError { location: self.location.clone(), reason })
         });
         let labels = [("setting", self.sources[0].setting().to_owned())];
         self.metrics.successful.get_or_create(&labels).set(value.is_ok().into());

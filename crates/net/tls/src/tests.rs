@@ -9,7 +9,7 @@ use tokio_rustls::{TlsConnector, client, server};
 
 use crate::*;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn identity(issued: &Issued) -> Live<Identity> {
     let text = |text: &str| Source::Text("inline".to_owned(), text.to_owned());
@@ -41,13 +41,13 @@ async fn connect(client: &ClientTls, server: &ServerTls) -> Result<Ends, String>
     }
 }
 
-fn assert_outcome(outcome: Result<Ends, String>, refusal: &str, case: usize) {
-    let said = outcome.err().unwrap_or_default();
-    assert!(said.contains(refusal) && said.is_empty() == refusal.is_empty(), "case {case}: {said}");
+fn assert_outcome(outcome: Result<Ends, String>, expect_error: &str, case: usize) {
+    let error = outcome.err().unwrap_or_default();
+    assert!(error.contains(expect_error) && error.is_empty() == expect_error.is_empty(), "case {case}: {error}");
 }
 
 #[tokio::test]
-async fn callers_check_signer_and_name() {
+async fn clients_verify_issuer_and_name() {
     let (ours, other) = (Authority::new("ours").unwrap(), Authority::new("other").unwrap());
     let server = port(identity(&ours.issue(&["skald"]).unwrap()).await, None);
     let good = caller(None, trusting(&ours.pem).await);
@@ -63,13 +63,13 @@ async fn callers_check_signer_and_name() {
         (ClientTls { own: Some(server.identity.clone()), ..stranger.clone() }, ""),
         (ClientTls { own: Some(another), ..stranger }, "UnknownIssuer"),
     ];
-    for (case, (client, refusal)) in cases.into_iter().enumerate() {
-        assert_outcome(connect(&client, &server).await, refusal, case);
+    for (case, (client, expect_error)) in cases.into_iter().enumerate() {
+        assert_outcome(connect(&client, &server).await, expect_error, case);
     }
 }
 
 #[tokio::test]
-async fn ports_check_callers_as_told() {
+async fn servers_verify_clients_as_configured() {
     let (ours, other) = (Authority::new("ours").unwrap(), Authority::new("other").unwrap());
     let own = identity(&ours.issue_for(&["skald"], "serverAuth").unwrap()).await;
     let friend = identity(&ours.issue(&["friend"]).unwrap()).await;
@@ -88,13 +88,13 @@ async fn ports_check_callers_as_told() {
         (true, false, Some(&stranger), ""),
         (true, false, None, "NoCertificatesPresented"),
     ];
-    for (case, (required, verified, shown, refusal)) in cases.into_iter().enumerate() {
+    for (case, (required, verified, certificate, expect_error)) in cases.into_iter().enumerate() {
         let clients = ClientAuth { required, authorities: trusted.clone().filter(|_| verified) };
-        let (client, server) = (caller(shown.cloned(), trusted.clone()), port(own.clone(), Some(clients)));
-        assert_outcome(connect(&client, &server).await, refusal, case);
+        let (client, server) = (caller(certificate.cloned(), trusted.clone()), port(own.clone(), Some(clients)));
+        assert_outcome(connect(&client, &server).await, expect_error, case);
         // The port's own certificate is not valid for clients, so other ports would reject it.
-        let is_own = shown.is_some_and(|shown| shown.same_channel(&own));
-        assert_eq!(client.doubts(&server).is_empty(), refusal.is_empty() && !is_own, "case {case}");
+        let is_own = certificate.is_some_and(|certificate| certificate.same_channel(&own));
+        assert_eq!(client.problems(&server).is_empty(), expect_error.is_empty() && !is_own, "case {case}");
     }
 }
 
@@ -116,7 +116,7 @@ async fn bad_sources_are_named() {
 }
 
 #[tokio::test]
-async fn files_are_followed_and_a_bad_pair_changes_nothing() {
+async fn files_are_reloaded_and_a_bad_pair_is_ignored() {
     let (old, new) = (Authority::new("old").unwrap(), Authority::new("new").unwrap());
     let folder = tempfile::tempdir().unwrap();
     let (cert, key) = old.issue(&["skald"]).unwrap().write(folder.path()).unwrap();
@@ -131,9 +131,9 @@ async fn files_are_followed_and_a_bad_pair_changes_nothing() {
         all.lines().find_map(|line| line.strip_prefix(&start)).unwrap().parse().unwrap()
     };
     let file = |setting: &str, path: &std::path::Path| Source::File(setting.to_owned(), path.to_owned());
-    let mut shown = reloader.identity(file("cert", &cert), file("key", &key)).await.unwrap();
+    let mut certificate = reloader.identity(file("cert", &cert), file("key", &key)).await.unwrap();
     let mut trusted = reloader.authorities(file("ca", &bundle)).await.unwrap();
-    let (client, server) = (caller(None, Some(trusted.clone())), port(shown.clone(), None));
+    let (client, server) = (caller(None, Some(trusted.clone())), port(certificate.clone(), None));
     let (mut near, mut far) = connect(&client, &server).await.unwrap();
     let left = metric("certificate_expiry_timestamp_seconds") - jiff::Timestamp::now().as_second();
     assert!((left - i64::from(DAYS) * 86_400).abs() < 600, "{left}");
@@ -145,16 +145,16 @@ async fn files_are_followed_and_a_bad_pair_changes_nothing() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, noticed).await.unwrap();
+    tokio::time::timeout(TIMEOUT, noticed).await.unwrap();
     assert_eq!(metric("last_reload_successful"), 0);
     connect(&client, &server).await.unwrap();
 
     fs::write(&key, &next.key).unwrap();
-    tokio::time::timeout(PATIENCE, shown.changed()).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, certificate.changed()).await.unwrap().unwrap();
     assert_eq!((metric("last_reload_successful"), metric("reload_failures_total")), (1, 1));
     assert_outcome(connect(&client, &server).await, "UnknownIssuer", 0);
     fs::write(&bundle, &new.pem).unwrap();
-    tokio::time::timeout(PATIENCE, trusted.changed()).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, trusted.changed()).await.unwrap().unwrap();
     connect(&client, &server).await.unwrap();
 
     // The first connection still works after its certificate and CA were replaced.

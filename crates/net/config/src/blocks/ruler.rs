@@ -112,7 +112,7 @@ mod tests {
     use super::RulerConfig;
 
     #[test]
-    fn whose_rules_are_evaluated() {
+    fn enabled_and_disabled_tenants() {
         for (enabled, disabled, expect) in [("", "", "ab"), ("a", "", "a"), ("", "a", "b"), ("ab", "b", "a")] {
             let names = |text: &str| text.chars().map(String::from).collect();
             let config = RulerConfig {

@@ -72,7 +72,7 @@ pub(crate) fn resolve(path: &[String]) -> (Vec<String>, bool) {
 }
 
 /// Whether there is an alias below `path`, in which case the block must be traversed.
-pub(crate) fn leads_on(path: &[String]) -> bool {
+pub(crate) fn has_children(path: &[String]) -> bool {
     let prefix = format!("{}.", path.join("."));
     other_names().any(|(from, _)| from.starts_with(&prefix))
 }
@@ -94,7 +94,7 @@ mod tests {
             let known = schema::node(&schema, &ours).is_some()
                 || schema::is_entry(&ours)
                 || foreign::find(&ours).is_some()
-                || foreign::leads_on(&ours);
+                || foreign::has_children(&ours);
             assert!(renamed && known, "{from} -> {}", ours.join("."));
         }
     }

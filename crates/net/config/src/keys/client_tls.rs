@@ -36,10 +36,10 @@ pub(super) const ALIASES: &[(&str, &str)] = clients![
 pub(crate) fn merge(leaves: &mut Vec<Leaf>, problems: &mut Vec<Problem>) {
     let is_of_client = |leaf: &Leaf| leaf.renamed && leaf.path[0] == "cluster_tls";
     let client = |leaf: &Leaf| leaf.written.rsplit_once('.').map_or("", |(block, _)| block).to_owned();
-    let (said, rest): (Vec<Leaf>, Vec<Leaf>) = std::mem::take(leaves).into_iter().partition(is_of_client);
+    let (from_clients, rest): (Vec<Leaf>, Vec<Leaf>) = std::mem::take(leaves).into_iter().partition(is_of_client);
     // A flag overrides the same key in the file.
     let mut last: Vec<Leaf> = Vec::new();
-    for leaf in said {
+    for leaf in from_clients {
         last.retain(|other| other.written != leaf.written);
         last.push(leaf);
     }
@@ -51,9 +51,9 @@ pub(crate) fn merge(leaves: &mut Vec<Leaf>, problems: &mut Vec<Problem>) {
             None => leaves.push(leaf),
             Some(other) if other.value == leaf.value || rest.iter().any(|own| own.path == leaf.path) => {}
             Some(other) => {
-                let (first, home) = (&other.written, leaf.path.join("."));
-                let text = format!("{} differs from {first}, and all calls share one: set {home}", leaf.written);
-                problems.push(Problem::new(leaf.place, text));
+                let (first, canonical) = (&other.written, leaf.path.join("."));
+                let text = format!("{} differs from {first}, and all calls share one: set {canonical}", leaf.written);
+                problems.push(Problem::new(leaf.location, text));
             }
         }
     }

@@ -26,7 +26,7 @@ pub(crate) struct Foreign {
     pub(crate) text: &'static str,
     pub(crate) weight: Weight,
     /// Values that match Skald's behaviour anyway.
-    same: &'static [&'static str],
+    supported_values: &'static [&'static str],
 }
 
 /// The severity of ignoring a key.
@@ -55,8 +55,13 @@ pub enum When {
     ClearGossip,
 }
 
-const fn entry(path: &'static str, text: &'static str, weight: Weight, same: &'static [&'static str]) -> Foreign {
-    Foreign { path, text, weight, same }
+const fn entry(
+    path: &'static str,
+    text: &'static str,
+    weight: Weight,
+    supported_values: &'static [&'static str],
+) -> Foreign {
+    Foreign { path, text, weight, supported_values }
 }
 
 const fn harmless(path: &'static str, text: &'static str) -> Foreign {
@@ -74,22 +79,22 @@ const fn dangerous(path: &'static str, when: When, text: &'static str) -> Foreig
 
 impl Foreign {
     /// Sets the values that match Skald's behaviour.
-    const fn unless(self, same: &'static [&'static str]) -> Self {
-        Self { same, ..self }
+    const fn unless(self, supported_values: &'static [&'static str]) -> Self {
+        Self { supported_values, ..self }
     }
 
     /// Whether `value` requests behaviour that Skald lacks.
-    pub(crate) fn is_missed(&self, value: &Value) -> bool {
+    pub(crate) fn is_unsupported(&self, value: &Value) -> bool {
         let text = match value {
             Value::Null => return false,
             Value::String(text) => text.clone(),
             Value::Bool(value) => value.to_string(),
             Value::Number(number) => number.to_string(),
-            Value::Sequence(values) => return values.iter().any(|value| self.is_missed(value)),
-            Value::Mapping(mapping) => return mapping.values().any(|value| self.is_missed(value)),
-            Value::Tagged(tagged) => return self.is_missed(&tagged.value),
+            Value::Sequence(values) => return values.iter().any(|value| self.is_unsupported(value)),
+            Value::Mapping(mapping) => return mapping.values().any(|value| self.is_unsupported(value)),
+            Value::Tagged(tagged) => return self.is_unsupported(&tagged.value),
         };
-        !text.is_empty() && !self.same.contains(&text.as_str())
+        !text.is_empty() && !self.supported_values.contains(&text.as_str())
     }
 
     /// Whether the key configures an unsupported object store.
@@ -105,7 +110,7 @@ impl Foreign {
     /// Whether this entry covers the key at `path`.
     fn covers(&self, path: &str) -> bool {
         match self.path.strip_suffix('*') {
-            Some(beginning) => path.starts_with(beginning),
+            Some(prefix) => path.starts_with(prefix),
             None => path.strip_prefix(self.path).is_some_and(|rest| rest.is_empty() || rest.starts_with('.')),
         }
     }
@@ -144,7 +149,7 @@ pub(crate) fn find(path: &[String]) -> Option<&'static Foreign> {
 }
 
 /// Whether there is an entry below `path`.
-pub(crate) fn leads_on(path: &[String]) -> bool {
+pub(crate) fn has_children(path: &[String]) -> bool {
     let prefix = format!("{}.", path.join("."));
     all().any(|entry| entry.path.starts_with(&prefix))
 }

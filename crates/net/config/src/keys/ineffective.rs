@@ -8,16 +8,16 @@ use crate::{
 /// An occurrence of a key without effect, in a file or a flag.
 pub(crate) struct Ineffective {
     pub(crate) entry: &'static Foreign,
-    pub(crate) place: String,
+    pub(crate) location: String,
     /// The path as written.
     pub(crate) written: String,
     /// Whether the value requests behaviour that Skald lacks.
-    pub(crate) missed: bool,
+    pub(crate) unsupported: bool,
 }
 
 /// The facts that decide whether a dangerous key prevents startup.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Situation {
+pub(crate) struct Context {
     /// A supported setting selects the object store.
     pub(crate) has_store: bool,
     /// `memberlist.join_members` is empty.
@@ -27,52 +27,52 @@ pub(crate) struct Situation {
     /// Gossip is encrypted.
     pub(crate) has_gossip_keys: bool,
     /// The process has all roles.
-    pub(crate) is_complete: bool,
+    pub(crate) has_all_roles: bool,
 }
 
 /// Keys without effect, grouped by outcome.
 #[derive(Debug, Default)]
-pub(crate) struct Verdict {
+pub(crate) struct Findings {
     pub(crate) problems: Vec<Problem>,
     pub(crate) warnings: Vec<Problem>,
     pub(crate) harmless: Vec<Problem>,
 }
 
 /// Groups `keys` by outcome.
-pub(crate) fn judge(keys: &[Ineffective], situation: Situation) -> Verdict {
-    let mut verdict = Verdict::default();
-    let mut warned: Vec<&Foreign> = Vec::new();
-    for key in keys.iter().filter(|key| key.missed) {
+pub(crate) fn classify(keys: &[Ineffective], context: Context) -> Findings {
+    let mut findings = Findings::default();
+    let mut reported: Vec<&Foreign> = Vec::new();
+    for key in keys.iter().filter(|key| key.unsupported) {
         let Foreign { text, weight, .. } = key.entry;
-        let problem = |text: String| Problem::new(key.place.clone(), text);
+        let problem = |text: String| Problem::new(key.location.clone(), text);
         // Report a block only once, however many of its keys are set.
-        let is_known = warned.iter().any(|entry| std::ptr::eq(*entry, key.entry));
+        let is_reported = reported.iter().any(|entry| std::ptr::eq(*entry, key.entry));
         match weight {
-            Weight::Dangerous(When::NoStore) | Weight::Replaced if is_known => {}
-            Weight::Dangerous(when) if when.holds(situation) => {
-                warned.push(key.entry);
-                verdict.problems.push(problem(format!("{} cannot be honoured: {text}{}", key.written, when.remark())));
+            Weight::Dangerous(When::NoStore) | Weight::Replaced if is_reported => {}
+            Weight::Dangerous(when) if when.applies(context) => {
+                reported.push(key.entry);
+                findings.problems.push(problem(format!("{} cannot be honoured: {text}{}", key.written, when.remark())));
             }
             Weight::Harmless | Weight::Dangerous(_) => {
-                verdict.harmless.push(problem(format!("{}: {text}", key.written)));
+                findings.harmless.push(problem(format!("{}: {text}", key.written)));
             }
             Weight::Replaced => {
-                warned.push(key.entry);
-                verdict.warnings.push(problem(format!("{} has no effect: {text}", key.written)));
+                reported.push(key.entry);
+                findings.warnings.push(problem(format!("{} has no effect: {text}", key.written)));
             }
         }
     }
-    verdict
+    findings
 }
 
 impl When {
-    fn holds(self, situation: Situation) -> bool {
+    fn applies(self, context: Context) -> bool {
         match self {
             Self::Always => true,
-            Self::ClearGossip => !situation.has_gossip_keys,
-            Self::NoStore => !situation.has_store,
-            Self::Alone => situation.is_alone && !situation.has_own_ring,
-            Self::Incomplete => situation.is_alone && !situation.is_complete,
+            Self::ClearGossip => !context.has_gossip_keys,
+            Self::NoStore => !context.has_store,
+            Self::Alone => context.is_alone && !context.has_own_ring,
+            Self::Incomplete => context.is_alone && !context.has_all_roles,
         }
     }
 

@@ -9,7 +9,7 @@ pub(crate) struct Leaf {
     /// The value, coerced to the setting's type.
     pub(crate) value: Value,
     /// The line or flag that sets it.
-    pub(crate) place: String,
+    pub(crate) location: String,
     /// The path as written.
     pub(crate) written: String,
     /// Whether it was set through an alias.

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use crate::work;
+use crate::steps;
 
 /// An index of the line numbers of all keys in a text.
 pub(crate) struct Lines<'a> {
@@ -14,16 +14,16 @@ pub(crate) struct Lines<'a> {
     /// The first line (1-based) of each key, by its number.
     first: Vec<usize>,
     /// Keys repeated within a block, as name, first line and line of the repetition.
-    twice: Vec<(&'a str, usize, usize)>,
+    duplicates: Vec<(&'a str, usize, usize)>,
 }
 
 impl<'a> Lines<'a> {
     pub(crate) fn new(text: &'a str) -> Self {
-        let mut this = Self { keys: HashMap::new(), first: vec![0], twice: Vec::new() };
+        let mut this = Self { keys: HashMap::new(), first: vec![0], duplicates: Vec::new() };
         // Indentation and number of the keys that enclose the current line.
         let mut stack: Vec<(usize, usize)> = Vec::new();
         for (i, line) in text.lines().enumerate() {
-            work::count(1);
+            steps::count(1);
             let mut content = line.trim_start();
             if content.is_empty() || content.starts_with('#') {
                 continue;
@@ -49,7 +49,7 @@ impl<'a> Lines<'a> {
             if number == this.first.len() {
                 this.first.push(i + 1);
             } else {
-                this.twice.push((key, this.first[number], i + 1));
+                this.duplicates.push((key, this.first[number], i + 1));
             }
             stack.push((indent, number));
         }
@@ -57,15 +57,15 @@ impl<'a> Lines<'a> {
     }
 
     /// The two lines on which `key` occurs within one block, if found.
-    pub(crate) fn twice(&self, key: &str) -> Option<(usize, usize)> {
-        self.twice.iter().find(|(name, ..)| *name == key).map(|(_, first, again)| (*first, *again))
+    pub(crate) fn duplicate(&self, key: &str) -> Option<(usize, usize)> {
+        self.duplicates.iter().find(|(name, ..)| *name == key).map(|(_, first, again)| (*first, *again))
     }
 
     /// The line (1-based) of the key at `path`, or of its deepest ancestor that was found. 0 if there is none.
     pub(crate) fn line_of(&self, path: &[String]) -> usize {
         let mut number = 0;
         for key in path {
-            work::count(1);
+            steps::count(1);
             match self.keys.get(&(number, key.as_str())) {
                 Some(next) => number = *next,
                 None => break,
@@ -108,11 +108,11 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_stand_twice() {
+    fn duplicate_keys() {
         let text = "a:\n  b: 1\nc:\n  - b: 1\n    d: 2\n  - b: 2\n    d: 3\ne:\n- b: 1\n- b: 2\na:\n  d: 4\n  b: 5\n";
         let lines = Lines::new(text);
         for (key, expect) in [("a", Some((1, 11))), ("b", Some((2, 13))), ("c", None), ("d", None)] {
-            assert_eq!(lines.twice(key), expect, "{key}");
+            assert_eq!(lines.duplicate(key), expect, "{key}");
         }
     }
 }

@@ -20,16 +20,16 @@ pub(crate) fn settings(url: &str) -> Result<Option<Vec<(&'static str, String)>>,
         None if url.is_empty() => return Ok(Some(Vec::new())),
         _ => return Err(FORM),
     };
-    let (login, place) = rest.rsplit_once('@').map_or(("", rest), |(login, place)| (login, place));
-    let (host, bucket) = place.split_once('/').unwrap_or((place, ""));
+    let (login, location) = rest.rsplit_once('@').map_or(("", rest), |(login, location)| (login, location));
+    let (host, bucket) = location.split_once('/').unwrap_or((location, ""));
     let (key, secret) = login.split_once(':').unwrap_or((login, ""));
     // A region contains neither a dot nor a colon.
-    let home = match host.contains(['.', ':']) {
+    let host_setting = match host.contains(['.', ':']) {
         true => ("endpoint", endpoint(scheme, host)),
         false => ("region", host.to_owned()),
     };
     let all = [
-        home,
+        host_setting,
         ("bucketnames", bucket.trim_end_matches('/').to_owned()),
         ("access_key_id", unescape(key)),
         ("secret_access_key", unescape(secret)),

@@ -6,7 +6,7 @@ use crate::Config;
 
 /// Serializes `config` to a tree, in which mappings are blocks and all other values are settings.
 pub(crate) fn of(config: &Config) -> Value {
-    yaml_serde::to_value(config).expect("the configuration holds nothing YAML cannot express")
+    yaml_serde::to_value(config).expect("the configuration is representable in YAML")
 }
 
 /// Settings whose value is a mapping, either with user-chosen names or replaced as a whole.
@@ -73,7 +73,7 @@ pub(crate) fn leaves(schema: &Value) -> Vec<String> {
 
 /// Coerces `value` to the type of `default`, accepting the forms that people and Go's YAML use: `yes` for true, a bare
 /// number for a string, and a comma-separated string for a list.
-pub(crate) fn shaped(value: Value, default: &Value) -> Value {
+pub(crate) fn coerce(value: Value, default: &Value) -> Value {
     match (default, value) {
         (Value::Bool(_), Value::String(text)) => match text.as_str() {
             "yes" | "Yes" | "YES" | "on" | "On" | "ON" | "true" => Value::Bool(true),
@@ -89,7 +89,7 @@ pub(crate) fn shaped(value: Value, default: &Value) -> Value {
         // A key without a value counts as unset, also inside a setting.
         (_, Value::Mapping(mapping)) => {
             let set = mapping.into_iter().filter(|(_, value)| !value.is_null());
-            Value::Mapping(set.map(|(key, value)| (key, shaped(value, &Value::Null))).collect())
+            Value::Mapping(set.map(|(key, value)| (key, coerce(value, &Value::Null))).collect())
         }
         (_, value) => value,
     }

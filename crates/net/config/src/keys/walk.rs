@@ -40,7 +40,7 @@ impl<'a> Walk<'a> {
             Value::Null => return,
             _ => {
                 let text = format!("{} is a block of settings, not a value", name(written));
-                self.problems.push(Problem::new(self.place(written), text));
+                self.problems.push(Problem::new(self.location(written), text));
                 return;
             }
         };
@@ -59,16 +59,16 @@ impl<'a> Walk<'a> {
         let (ours, renamed) = aliases::resolve(path);
         if let Some(store) = &self.named_store {
             if store.written == written {
-                let home = store.home();
-                return self.block(written, &home, value);
+                let canonical = store.canonical();
+                return self.block(written, &canonical, value);
             }
             if store.written.starts_with(written) {
                 return self.block(written, &ours, value);
             }
-            if store.home() == ours {
-                let (entry, place) = (&foreign::UNNAMED_STORE, self.place(written));
-                let missed = entry.is_missed(&value);
-                self.ineffective.push(Ineffective { entry, place, written: written.join("."), missed });
+            if store.canonical() == ours {
+                let (entry, location) = (&foreign::UNNAMED_STORE, self.location(written));
+                let unsupported = entry.is_unsupported(&value);
+                self.ineffective.push(Ineffective { entry, location, written: written.join("."), unsupported });
                 return;
             }
         }
@@ -76,16 +76,16 @@ impl<'a> Walk<'a> {
             Some(node) if schema::is_block(&ours, node) => self.block(written, &ours, value),
             Some(default) => {
                 if !value.is_null() {
-                    let value = schema::shaped(value, default);
-                    let place = self.place(written);
-                    self.leaves.push(Leaf { path: ours, value, place, written: written.join("."), renamed });
+                    let value = schema::coerce(value, default);
+                    let location = self.location(written);
+                    self.leaves.push(Leaf { path: ours, value, location, written: written.join("."), renamed });
                 }
             }
             None if schema::is_entry(&ours) => {
                 if !value.is_null() {
-                    let value = schema::shaped(value, &Value::Null);
-                    let place = self.place(written);
-                    self.leaves.push(Leaf { path: ours, value, place, written: written.join("."), renamed });
+                    let value = schema::coerce(value, &Value::Null);
+                    let location = self.location(written);
+                    self.leaves.push(Leaf { path: ours, value, location, written: written.join("."), renamed });
                 }
             }
             None => self.not_ours(written, &ours, value),
@@ -93,7 +93,7 @@ impl<'a> Walk<'a> {
     }
 
     fn not_ours(&mut self, written: &[String], ours: &[String], value: Value) {
-        match from_url(self.schema, written, ours, &value, &self.place(written)) {
+        match from_url(self.schema, written, ours, &value, &self.location(written)) {
             Ok(None) => {}
             // Prepend them, so that explicit keys override the URL.
             Ok(Some(leaves)) => {
@@ -102,24 +102,24 @@ impl<'a> Walk<'a> {
             }
             Err(problem) => return self.problems.push(problem),
         }
-        let has_known_children = aliases::leads_on(ours) || foreign::leads_on(ours);
+        let has_known_children = aliases::has_children(ours) || foreign::has_children(ours);
         if value.is_mapping() && has_known_children {
             return self.block(written, ours, value);
         }
         if let Some(entry) = foreign::find(ours) {
-            let (place, missed) = (self.place(written), entry.is_missed(&value));
-            self.ineffective.push(Ineffective { entry, place, written: written.join("."), missed });
+            let (location, unsupported) = (self.location(written), entry.is_unsupported(&value));
+            self.ineffective.push(Ineffective { entry, location, written: written.join("."), unsupported });
             return;
         }
         if value.is_null() && has_known_children {
             return;
         }
         let text = unknown(self.schema, written, ours);
-        self.problems.push(Problem::new(self.place(written), text));
+        self.problems.push(Problem::new(self.location(written), text));
     }
 
     /// The location of the key at `written`, for messages.
-    pub(crate) fn place(&self, written: &[String]) -> String {
+    pub(crate) fn location(&self, written: &[String]) -> String {
         match self.lines.line_of(written) {
             0 => self.file.to_owned(),
             line => format!("{} line {line}", self.file),
@@ -136,15 +136,15 @@ pub(crate) fn from_url(
     written: &[String],
     ours: &[String],
     value: &Value,
-    place: &str,
+    location: &str,
 ) -> Result<Option<Vec<Leaf>>, Problem> {
     let Some(url) = value.as_str().filter(|_| ours == ["storage_config", "s3", "s3"]) else { return Ok(None) };
     let settings =
-        s3_url::settings(url).map_err(|text| Problem::new(place, format!("{} {text}", written.join("."))))?;
+        s3_url::settings(url).map_err(|text| Problem::new(location, format!("{} {text}", written.join("."))))?;
     let leaf = |(key, value): (&str, String)| {
         let path = child(&ours[..2], key);
-        let value = schema::shaped(Value::from(value), schema::node(schema, &path).unwrap_or(&Value::Null));
-        Leaf { path, value, place: place.to_owned(), written: written.join("."), renamed: true }
+        let value = schema::coerce(Value::from(value), schema::node(schema, &path).unwrap_or(&Value::Null));
+        Leaf { path, value, location: location.to_owned(), written: written.join("."), renamed: true }
     };
     Ok(settings.map(|settings| settings.into_iter().map(leaf).collect()))
 }

@@ -81,7 +81,7 @@ impl Config {
                 "frontend.tail_proxy_url begins with http://, which queriers with server.http_tls_config refuse",
             ),
         ];
-        hints.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| text).collect()
+        hints.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text).collect()
     }
 }
 

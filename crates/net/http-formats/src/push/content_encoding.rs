@@ -21,15 +21,15 @@ const SNAPPY_FRAMES: &[u8] = b"\xff\x06\x00\x00sNaPpY";
 ///
 /// # Errors
 /// If an encoding is unknown, a limit is exceeded, or the compressed data is corrupt.
-pub(super) fn undo(encodings: &str, body: Bytes, max: usize) -> Result<Bytes, PushBodyError> {
+pub(super) fn decode(encodings: &str, body: Bytes, max: usize) -> Result<Bytes, PushBodyError> {
     let names = || encodings.split(',').map(str::trim).filter(|name| !name.is_empty());
     if names().count() > ENCODINGS_MAX {
         return Err(PushBodyError::invalid(format!("more than {ENCODINGS_MAX} encodings in Content-Encoding")));
     }
-    names().rev().try_fold(body, |body, name| undo_one(name, body, max))
+    names().rev().try_fold(body, |body, name| decode_one(name, body, max))
 }
 
-fn undo_one(name: &str, body: Bytes, max: usize) -> Result<Bytes, PushBodyError> {
+fn decode_one(name: &str, body: Bytes, max: usize) -> Result<Bytes, PushBodyError> {
     let is = |names: &[&str]| names.iter().any(|known| name.eq_ignore_ascii_case(known));
     if is(&["identity", "snappy"]) {
         Ok(body)
@@ -76,7 +76,7 @@ pub(super) fn looks_like_json(body: &[u8]) -> bool {
 }
 
 /// Decompresses snappy in block or framed format.
-pub(super) fn unsnap(body: &[u8], max: usize) -> Result<Bytes, PushBodyError> {
+pub(super) fn decompress_snappy(body: &[u8], max: usize) -> Result<Bytes, PushBodyError> {
     if body.starts_with(SNAPPY_FRAMES) {
         return inflate(snap::read::FrameDecoder::new(body), max);
     }
@@ -154,24 +154,24 @@ mod tests {
             ("gzip,zstd", &both),
             (" GZIP , identity, zstd ", &both),
         ] {
-            assert_eq!(undo(names, Bytes::copy_from_slice(body), 100).as_deref(), Ok(TEXT), "{names}");
+            assert_eq!(decode(names, Bytes::copy_from_slice(body), 100).as_deref(), Ok(TEXT), "{names}");
             if body != TEXT {
                 // Truncated deflate data may decode without error. The inner format then detects the truncation.
-                let cut = undo(names, Bytes::copy_from_slice(&body[..body.len() / 2]), 100);
+                let cut = decode(names, Bytes::copy_from_slice(&body[..body.len() / 2]), 100);
                 assert!(cut.is_err() || cut.is_ok_and(|text| text.len() < TEXT.len()), "{names}");
-                let too_large = undo(names, Bytes::copy_from_slice(body), TEXT.len() - 1);
+                let too_large = decode(names, Bytes::copy_from_slice(body), TEXT.len() - 1);
                 assert!(matches!(too_large, Err(PushBodyError::TooLarge { .. })), "{names}");
             }
         }
-        assert_eq!(undo("gzip", twice.into(), 200).as_deref(), Ok(&[TEXT, TEXT].concat()[..]), "members in a row");
+        assert_eq!(decode("gzip", twice.into(), 200).as_deref(), Ok(&[TEXT, TEXT].concat()[..]), "members in a row");
         for (names, part) in [("br", "\"br\" not supported: use gzip"), ("gzip,gzip,gzip,gzip", "more than 3")] {
-            let error = undo(names, Bytes::new(), 1).expect_err("refused").to_string();
+            let error = decode(names, Bytes::new(), 1).expect_err("refused").to_string();
             assert!(error.contains(part), "{error}");
         }
     }
 
     #[test]
-    fn json_is_told_from_snappy() {
+    fn json_is_distinguished_from_snappy() {
         let text = format!("{{\"a\":\"{}\"}}", "x".repeat(115));
         let block = snap::raw::Encoder::new().compress_vec(text.as_bytes()).expect("small");
         assert_eq!((text.len(), block[0]), (123, b'{'), "the length of the text stands first");
@@ -186,6 +186,6 @@ mod tests {
         ] {
             assert_eq!(looks_like_json(body), is_json, "{:?}", String::from_utf8_lossy(body));
         }
-        assert_eq!(unsnap(&block, 200).as_deref(), Ok(text.as_bytes()));
+        assert_eq!(decompress_snappy(&block, 200).as_deref(), Ok(text.as_bytes()));
     }
 }

@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_what_is_right() {
+    fn reads_well_formed_bodies() {
         let cases = [
             (r#"{"streams":[{"stream":{"a":"b"},"values":[["1","x"],["2","y",{"k":"v"}]]}]}"#, "{a=b} 1:x[] 2:y[k=v]"),
             (r#"{"streams":[{"values":[null,["1","x",null]],"stream":{"a":"b"},"more":[1]}],"z":{}}"#, "{a=b} 1:x[]"),

@@ -5,16 +5,16 @@ use skald_model::Timestamp;
 
 use super::{
     Pair, PushBodyError, PushEntry, PushStream,
-    form::{Others, shown},
-    json_lenient::{Form, into_bytes},
+    json_lenient::{Dialect, into_bytes},
     label_text::stream_labels,
     reader::{Kind, Reader},
+    unexpected::{UnexpectedMembers, truncated},
 };
 
 /// `/api/prom/push`.
 pub(super) struct Legacy;
 
-impl Form for Legacy {
+impl Dialect for Legacy {
     const LABELS: &'static str = "labels";
     const ENTRIES: &'static str = "entries";
     const EXAMPLE: &'static str =
@@ -25,20 +25,20 @@ impl Form for Legacy {
     }
 
     fn entry<'a>(reader: &mut Reader<'a>, stream: &mut PushStream<'a>) -> Result<(), PushBodyError> {
-        let (mut timestamp, mut line, mut others) = (None, None, Others::default());
+        let (mut timestamp, mut line, mut unexpected) = (None, None, UnexpectedMembers::default());
         reader.members(|reader, name| {
             match &*name {
                 "ts" | "timestamp" => timestamp = Some(time(reader)?),
                 "line" if reader.kind()? != Kind::Null => line = Some(reader.any_text()?),
                 _ => {
-                    others.add(&name);
+                    unexpected.add(&name);
                     reader.skip()?;
                 }
             }
             Ok(())
         })?;
         let (Some(timestamp), Some(line)) = (timestamp, line) else {
-            return Err(PushBodyError::Invalid(others.instead_of("\"ts\" and \"line\"")));
+            return Err(PushBodyError::Invalid(unexpected.message("\"ts\" and \"line\"")));
         };
         stream.entries.push(PushEntry { timestamp, line: into_bytes(line), metadata: 0..0, shared: 0..0 });
         Ok(())
@@ -48,7 +48,7 @@ impl Form for Legacy {
 fn time(reader: &mut Reader<'_>) -> Result<Timestamp, PushBodyError> {
     let text = reader.any_text()?;
     instant(&text).ok_or_else(|| {
-        let text = shown(&text);
+        let text = truncated(&text);
         PushBodyError::invalid(format!("timestamp {text:?} is not in RFC 3339, such as 2026-01-31T09:00:00.123456789Z"))
     })
 }
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_and_what_is_said() {
+    fn accepted_entries_and_messages() {
         let cases = [
             (
                 r#"{"streams":[{"labels":"{a=\"b\"}","entries":[{"ts":"2020-01-01T00:00:00.5Z","line":"x"}]}]}"#,

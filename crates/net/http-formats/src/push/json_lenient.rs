@@ -9,12 +9,12 @@ use skald_model::Timestamp;
 
 use super::{
     Pair, PushBody, PushBodyError, PushEntry, PushStream, Unread,
-    form::{Others, shown},
     reader::{Kind, Reader},
+    unexpected::{UnexpectedMembers, truncated},
 };
 
 /// The parts that differ between the two endpoints' formats.
-pub(super) trait Form {
+pub(super) trait Dialect {
     /// Names of a stream's members.
     const LABELS: &'static str;
     const ENTRIES: &'static str;
@@ -31,17 +31,17 @@ pub(super) trait Form {
 ///
 /// # Errors
 /// If the body is not JSON, or has no `streams`.
-pub(super) fn parse<F: Form>(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError> {
-    let nothing = |came: String| PushBodyError::NothingFound(format!("no streams to ingest: {came}"));
+pub(super) fn parse<F: Dialect>(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError> {
+    let nothing = |found_text: String| PushBodyError::NothingFound(format!("no streams to ingest: {found_text}"));
     let mut reader = Reader::new(bytes);
     let kind = reader.kind()?;
     if kind != Kind::Object {
         return Err(nothing(format!("expected {}, found {kind}", F::EXAMPLE)));
     }
-    let (mut body, mut others, mut found) = (PushBody::default(), Others::default(), false);
+    let (mut body, mut unexpected, mut found) = (PushBody::default(), UnexpectedMembers::default(), false);
     reader.members(|reader, name| {
         if name != "streams" {
-            others.add(&name);
+            unexpected.add(&name);
             return reader.skip().map(drop);
         }
         found = true;
@@ -58,46 +58,46 @@ pub(super) fn parse<F: Form>(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError
     reader.end()?;
     match found {
         true => Ok(body),
-        false => Err(nothing(others.instead_of(F::EXAMPLE))),
+        false => Err(nothing(unexpected.message(F::EXAMPLE))),
     }
 }
 
 /// Reads a stream into `body`, or records the failure.
-fn stream<'a, F: Form>(reader: &mut Reader<'a>, index: usize, body: &mut PushBody<'a>) -> Result<(), PushBodyError> {
+fn stream<'a, F: Dialect>(reader: &mut Reader<'a>, index: usize, body: &mut PushBody<'a>) -> Result<(), PushBodyError> {
     if reader.kind()? == Kind::Null {
         return reader.skip().map(drop);
     }
-    let place = format!("streams[{index}]");
+    let path = format!("streams[{index}]");
     let (mut stream, mut unread) = (PushStream::default(), Unread::default());
-    match reader.attempt(|reader| members::<F>(reader, &place, &mut stream, &mut unread))? {
+    match reader.read_or_skip(|reader| members::<F>(reader, &path, &mut stream, &mut unread))? {
         Ok(()) => {
             body.unread.append(unread);
             body.streams.push(stream);
         }
         // A stream without labels is dropped with all its entries.
-        Err(lost) => {
+        Err(unreadable) => {
             let entries = (stream.entries.len() as u64 + unread.entries).max(1);
-            body.unread.add(entries, || place, &lost);
+            body.unread.add(entries, || path, &unreadable);
         }
     }
     Ok(())
 }
 
-fn members<'a, F: Form>(
+fn members<'a, F: Dialect>(
     reader: &mut Reader<'a>,
-    place: &str,
+    path: &str,
     stream: &mut PushStream<'a>,
     unread: &mut Unread,
 ) -> Result<(), PushBodyError> {
-    let (mut others, mut found, mut labels) = (Others::default(), false, None);
+    let (mut unexpected, mut found, mut labels) = (UnexpectedMembers::default(), false, None);
     reader.members(|reader, name| {
         if name == F::LABELS {
             // Defer an error in the labels, so that the entries after them are still counted.
-            labels = Some(reader.attempt(F::labels)?.map_err(|lost| lost.error));
+            labels = Some(reader.read_or_skip(F::labels)?.map_err(|unreadable| unreadable.error));
             return Ok(());
         }
         if name != F::ENTRIES {
-            others.add(&name);
+            unexpected.add(&name);
             return reader.skip().map(drop);
         }
         found = true;
@@ -105,29 +105,29 @@ fn members<'a, F: Form>(
             return reader.skip().map(drop);
         }
         let mut index = 0;
-        let list = reader.attempt(|reader| {
+        let list = reader.read_or_skip(|reader| {
             reader.items(|reader| {
                 index += 1;
-                entry::<F>(reader, || format!("{place}.{}[{}]", F::ENTRIES, index - 1), stream, unread)
+                entry::<F>(reader, || format!("{path}.{}[{}]", F::ENTRIES, index - 1), stream, unread)
             })
         })?;
         // The entries before the error are kept.
-        if let Err(lost) = list {
-            unread.add(1, || format!("{place}.{}", F::ENTRIES), &lost);
+        if let Err(unreadable) = list {
+            unread.add(1, || format!("{path}.{}", F::ENTRIES), &unreadable);
         }
         Ok(())
     })?;
-    if !found || (labels.is_none() && !others.is_empty()) {
-        return Err(PushBodyError::Invalid(others.instead_of(&format!("{:?} and {:?}", F::LABELS, F::ENTRIES))));
+    if !found || (labels.is_none() && !unexpected.is_empty()) {
+        return Err(PushBodyError::Invalid(unexpected.message(&format!("{:?} and {:?}", F::LABELS, F::ENTRIES))));
     }
     stream.labels = labels.unwrap_or(Ok(Vec::new()))?;
     Ok(())
 }
 
 /// Reads an entry into `stream`, or records the failure.
-fn entry<'a, F: Form>(
+fn entry<'a, F: Dialect>(
     reader: &mut Reader<'a>,
-    place: impl FnOnce() -> String,
+    path: impl FnOnce() -> String,
     stream: &mut PushStream<'a>,
     unread: &mut Unread,
 ) -> Result<(), PushBodyError> {
@@ -135,9 +135,9 @@ fn entry<'a, F: Form>(
         return reader.skip().map(drop);
     }
     let metadata = stream.metadata.len();
-    if let Err(lost) = reader.attempt(|reader| F::entry(reader, stream))? {
+    if let Err(unreadable) = reader.read_or_skip(|reader| F::entry(reader, stream))? {
         stream.metadata.truncate(metadata);
-        unread.add(1, place, &lost);
+        unread.add(1, path, &unreadable);
     }
     Ok(())
 }
@@ -145,7 +145,7 @@ fn entry<'a, F: Form>(
 /// `/loki/api/v1/push`.
 pub(super) struct V1;
 
-impl Form for V1 {
+impl Dialect for V1 {
     const LABELS: &'static str = "stream";
     const ENTRIES: &'static str = "values";
     const EXAMPLE: &'static str = r#"{"streams":[{"stream":{"app":"x"},"values":[["<Unix nanoseconds>","<line>"]]}]}"#;
@@ -199,7 +199,7 @@ fn nanoseconds(reader: &mut Reader<'_>) -> Result<Timestamp, PushBodyError> {
     if let (Kind::Text, Ok(nanos)) = (kind, text.parse()) {
         return Ok(Timestamp(nanos));
     }
-    let text = shown(&text);
+    let text = truncated(&text);
     let text = if kind == Kind::Text { format!("{text:?}") } else { text };
     Err(PushBodyError::invalid(format!(
         "timestamp {text} is not a string of Unix nanoseconds, such as \"1700000000000000000\""
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_costs_its_entry() {
+    fn an_error_drops_its_entry() {
         let time = |text: &str| {
             format!("timestamp {text} is not a string of Unix nanoseconds, such as \"1700000000000000000\"")
         };
@@ -302,16 +302,16 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_in_the_labels_costs_their_stream() {
+    fn an_error_in_the_labels_drops_their_stream() {
         let text = br#"{"streams":[{"stream":"app","values":[["1","x"],["2","y"]]},{"stream":{"a":"M\xfc"},"values":[["3","z"]]}]}"#;
-        let (taken, said) = outcome(text);
-        assert_eq!(taken, "a=M\\xfc; 3:z");
-        assert_eq!(said, "streams[0]: the labels in \"stream\" must be an object, and are a string");
+        let (accepted, message) = outcome(text);
+        assert_eq!(accepted, "a=M\\xfc; 3:z");
+        assert_eq!(message, "streams[0]: the labels in \"stream\" must be an object, and are a string");
         assert_eq!(parse::<V1>(text).map(|body| body.unread.entries), Ok(2));
     }
 
     #[test]
-    fn other_bodies_are_named() {
+    fn other_formats_are_described() {
         for (text, part) in [
             ("{}", "no streams to ingest: expected {\"streams\":[{\"stream\":{\"app\":\"x\"}"),
             ("[]", "found an array"),
@@ -327,8 +327,8 @@ mod tests {
             ),
             ("{\"streams\":[", "EOF while parsing JSON"),
         ] {
-            let (taken, said) = outcome(text.as_bytes());
-            assert!(taken.is_empty() && said.contains(part), "{text}: {taken} {said}");
+            let (accepted, message) = outcome(text.as_bytes());
+            assert!(accepted.is_empty() && message.contains(part), "{text}: {accepted} {message}");
         }
         for text in [r#"{"streams":[]}"#, r#"{"streams":null}"#, r#"{"streams":[{"stream":{},"values":null}]}"#] {
             assert_eq!(outcome(text.as_bytes()), Default::default(), "{text}");

@@ -6,12 +6,12 @@ use super::{Pair, PushBodyError};
 
 /// A syntax error in a label set. It is formatted like the errors of Prometheus's parser.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("1:{column}: parse error: {what}")]
+#[error("1:{column}: parse error: {message}")]
 pub struct LabelTextError {
     /// The 1-based byte offset at which parsing stopped.
     pub column: usize,
     /// Description of the error.
-    pub what: String,
+    pub message: String,
 }
 
 /// Parses `text` into pairs, in order. Values are borrowed unless they contain escapes. A trailing comma is allowed,
@@ -20,32 +20,32 @@ pub struct LabelTextError {
 /// # Errors
 /// At the first unexpected byte.
 pub fn parse_label_text(text: &str) -> Result<Vec<Pair<'_>>, LabelTextError> {
-    let mut p = Parser { text, at: 0 };
+    let mut parser = Parser { text, at: 0 };
     let mut pairs = Vec::new();
-    p.blanks();
-    p.expect(b'{')?;
+    parser.skip_whitespace();
+    parser.expect(b'{')?;
     loop {
-        p.blanks();
-        if p.peek() == Some(b'}') {
-            p.at += 1;
+        parser.skip_whitespace();
+        if parser.peek() == Some(b'}') {
+            parser.at += 1;
             break;
         }
-        let name = p.name()?;
-        p.blanks();
-        p.expect(b'=')?;
-        p.blanks();
-        let value = p.quoted()?;
+        let name = parser.name()?;
+        parser.skip_whitespace();
+        parser.expect(b'=')?;
+        parser.skip_whitespace();
+        let value = parser.quoted()?;
         pairs.push((name, value));
-        p.blanks();
-        match p.peek() {
-            Some(b',') => p.at += 1,
+        parser.skip_whitespace();
+        match parser.peek() {
+            Some(b',') => parser.at += 1,
             Some(b'}') => {}
-            _ => return Err(p.unexpected("\",\" or \"}\"")),
+            _ => return Err(parser.unexpected("\",\" or \"}\"")),
         }
     }
-    p.blanks();
-    if p.at < text.len() {
-        return Err(p.unexpected("end of input"));
+    parser.skip_whitespace();
+    if parser.at < text.len() {
+        return Err(parser.unexpected("end of input"));
     }
     Ok(pairs)
 }
@@ -70,7 +70,7 @@ impl<'a> Parser<'a> {
         self.text.as_bytes().get(self.at).copied()
     }
 
-    fn blanks(&mut self) {
+    fn skip_whitespace(&mut self) {
         while self.peek().is_some_and(|b| b.is_ascii_whitespace()) {
             self.at += 1;
         }
@@ -81,7 +81,7 @@ impl<'a> Parser<'a> {
             Some(c) => format!("unexpected {c:?}, expected {expected}"),
             None => format!("unexpected end of input, expected {expected}"),
         };
-        LabelTextError { column: self.at + 1, what: found }
+        LabelTextError { column: self.at + 1, message: found }
     }
 
     fn expect(&mut self, byte: u8) -> Result<(), LabelTextError> {
@@ -115,9 +115,9 @@ impl<'a> Parser<'a> {
         };
         let open = self.at;
         let rest = &self.text.as_bytes()[open + 1..];
-        let unterminated = || LabelTextError { column: open + 1, what: "unterminated quoted string".into() };
+        let unterminated = || LabelTextError { column: open + 1, message: "unterminated quoted string".into() };
         if quote == b'`' {
-            let len = memchr_in(rest, b'`').ok_or_else(unterminated)?;
+            let len = find_byte(rest, b'`').ok_or_else(unterminated)?;
             self.at = open + len + 2;
             return Ok(Cow::Borrowed(&self.text[open + 1..open + 1 + len]));
         }
@@ -141,11 +141,11 @@ impl<'a> Parser<'a> {
         }
         unescape(raw)
             .map(Cow::Owned)
-            .ok_or_else(|| LabelTextError { column: open + 1, what: "invalid syntax in quoted string".into() })
+            .ok_or_else(|| LabelTextError { column: open + 1, message: "invalid syntax in quoted string".into() })
     }
 }
 
-fn memchr_in(bytes: &[u8], byte: u8) -> Option<usize> {
+fn find_byte(bytes: &[u8], byte: u8) -> Option<usize> {
     bytes.iter().position(|&b| b == byte)
 }
 
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses() {
+    fn rejects() {
         for (text, column) in [
             ("", 1),
             ("{", 2),

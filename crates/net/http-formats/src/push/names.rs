@@ -10,7 +10,7 @@ use skald_model::is_label_name;
 use super::Pair;
 
 /// Up to this many names are compared pairwise. Longer lists use a hash set.
-const COMPARED_MAX: usize = 128;
+const PAIRWISE_MAX: usize = 128;
 
 /// Sanitizes a stream label's name. Invalid characters become `_`, and a leading digit gets the prefix `key_`.
 fn label_name(name: &str) -> Cow<'_, str> {
@@ -95,13 +95,13 @@ pub(super) fn name_metadata<'s, 'a: 's>(
     for (name, value) in pairs.clone() {
         let (name, hash) = metadata_name(name);
         let (word, bit) = (usize::from(hash / 64), 1 << (hash % 64));
-        let perhaps = seen[word] & bit != 0;
+        let maybe_seen = seen[word] & bit != 0;
         seen[word] |= bit;
-        repeated |= perhaps && (out.len() > COMPARED_MAX || out.iter().any(|(known, _)| *known == name));
+        repeated |= maybe_seen && (out.len() > PAIRWISE_MAX || out.iter().any(|(known, _)| *known == name));
         out.push((name, value));
     }
     if repeated {
-        let named = pairs.zip(&*out).map(|((spelled, _), (name, value))| (&**spelled, &**name, *value));
+        let named = pairs.zip(&*out).map(|((original, _), (name, value))| (&**original, &**name, *value));
         let pairs = distinct(named).into_iter();
         *out = pairs.map(|(i, name)| (name.map_or_else(|| out[i].0.clone(), Cow::Owned), out[i].1)).collect();
     }
@@ -110,9 +110,9 @@ pub(super) fn name_metadata<'s, 'a: 's>(
 /// Gives a stream's labels unique names, by the same rules as [`name_metadata`].
 pub(super) fn name_labels<'a>(labels: &[Pair<'a>]) -> Vec<Pair<'a>> {
     let names: Vec<_> = labels.iter().map(|(name, _)| label_name(name)).collect();
-    let repeated = names.len() > COMPARED_MAX || names.iter().enumerate().any(|(i, name)| names[..i].contains(name));
+    let repeated = names.len() > PAIRWISE_MAX || names.iter().enumerate().any(|(i, name)| names[..i].contains(name));
     let kept = match repeated {
-        true => distinct(labels.iter().zip(&names).map(|((spelled, value), name)| (&**spelled, &**name, &**value))),
+        true => distinct(labels.iter().zip(&names).map(|((original, value), name)| (&**original, &**name, &**value))),
         false => (0..names.len()).map(|i| (i, None)).collect(),
     };
     let name = |(i, renamed): (usize, Option<String>)| match (renamed, &names[i]) {
@@ -128,14 +128,14 @@ pub(super) fn name_labels<'a>(labels: &[Pair<'a>]) -> Vec<Pair<'a>> {
 fn distinct<'a>(pairs: impl Iterator<Item = (&'a str, &'a str, &'a str)>) -> Vec<(usize, Option<String>)> {
     // A pair with an empty value counts as absent, so it does not occupy a name.
     let mut pairs: Vec<_> = pairs.enumerate().filter(|(_, (.., value))| !value.is_empty()).collect();
-    pairs.sort_by_key(|&(_, (spelled, name, _))| (spelled != name, spelled));
+    pairs.sort_by_key(|&(_, (original, name, _))| (original != name, original));
     let mut names: HashSet<Cow<'a, str>> = pairs.iter().map(|&(_, (_, name, _))| name.into()).collect();
-    let (mut known, mut times, mut out) = (HashSet::new(), HashMap::new(), Vec::new());
+    let (mut known, mut counts, mut out) = (HashSet::new(), HashMap::new(), Vec::new());
     for (i, (_, name, value)) in pairs {
         if !known.insert((name, value)) {
             continue;
         }
-        let number = times.entry(name).or_insert(0);
+        let number = counts.entry(name).or_insert(0);
         *number += 1;
         let mut renamed = None;
         while *number > 1 {
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn very_many_names_are_told_apart_at_once() {
+    fn many_collisions_are_resolved_quickly() {
         let texts: Vec<_> = (0..20_000).map(|i| (format!("a{}b{}", ["", "."][i % 2], i / 4), i.to_string())).collect();
         let pairs: Vec<Pair<'_>> = texts.iter().map(|(n, v)| (n.into(), v.into())).collect();
         let mut out = Vec::new();

@@ -6,7 +6,6 @@
 //! Format: <https://opentelemetry.io/docs/specs/otlp/>; mapping:
 //! <https://grafana.com/docs/loki/latest/send-data/otel/>.
 
-mod answer;
 mod grpc;
 mod identifier;
 mod json;
@@ -14,16 +13,17 @@ mod json_lenient;
 mod mapping;
 mod numbers;
 mod protobuf;
+mod response;
 #[cfg(test)]
 mod tests;
 mod value;
 
 use std::borrow::Cow;
 
-pub use answer::OtlpEncoding;
 pub use grpc::OtlpOverGrpc;
 pub(super) use json::parse as parse_json;
 pub(super) use protobuf::parse as parse_protobuf;
+pub use response::OtlpEncoding;
 
 use value::Value;
 
@@ -40,9 +40,9 @@ struct Scope<'a> {
 }
 
 /// Formats the path of a resource, scope or record from its indexes, outermost first.
-fn place(numbers: &[usize]) -> String {
-    let levels = ["resourceLogs", "scopeLogs", "logRecords"].iter().zip(numbers);
-    levels.map(|(name, number)| format!("{name}[{number}]")).collect::<Vec<_>>().join(".")
+fn path(indexes: &[usize]) -> String {
+    let levels = ["resourceLogs", "scopeLogs", "logRecords"].iter().zip(indexes);
+    levels.map(|(name, index)| format!("{name}[{index}]")).collect::<Vec<_>>().join(".")
 }
 
 /// One log record. As in OTLP, zero and empty values mean "not set".

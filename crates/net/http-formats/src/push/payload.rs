@@ -7,7 +7,7 @@ use skald_model::Timestamp;
 
 use super::{
     PushApi, PushBody, PushBodyError,
-    content_encoding::{is_snappy_around_text, looks_like_json, undo, unsnap},
+    content_encoding::{decode, decompress_snappy, is_snappy_around_text, looks_like_json},
     json, json_legacy, json_lenient, otlp, protobuf,
 };
 
@@ -69,10 +69,11 @@ impl Payload {
             _ => Format::Protobuf,
         };
         let max = limits.decompressed_bytes_max;
-        let inflated = undo(content_encoding, body, max)?;
+        let inflated = decode(content_encoding, body, max)?;
         let bytes = match format {
-            Format::Protobuf => unsnap(&inflated, max).map_err(|error| no_snappy(error, content_type, &inflated))?,
-            _ if is_snappy_around_text(content_encoding, &inflated) => unsnap(&inflated, max)?,
+            Format::Protobuf => decompress_snappy(&inflated, max)
+                .map_err(|error| explain_snappy_error(error, content_type, &inflated))?,
+            _ if is_snappy_around_text(content_encoding, &inflated) => decompress_snappy(&inflated, max)?,
             _ => inflated,
         };
         Ok(Self { bytes, format })
@@ -127,7 +128,7 @@ fn media_type(content_type: &str) -> Result<String, PushBodyError> {
 }
 
 /// Explains a body that is not snappy although its media type implies that. Usually it is JSON with the wrong header.
-fn no_snappy(error: PushBodyError, content_type: &str, body: &[u8]) -> PushBodyError {
+fn explain_snappy_error(error: PushBodyError, content_type: &str, body: &[u8]) -> PushBodyError {
     match error {
         PushBodyError::Invalid(_) if looks_like_json(body) => PushBodyError::invalid(format!(
             "Content-Type \"{content_type}\" means protobuf within snappy, but the body is JSON: send it with \
@@ -151,15 +152,15 @@ mod tests {
     const JSON: &str = r#"{"streams":[{"stream":{"a":"b"},"values":[["1","x"]]}]}"#;
 
     fn gzip(bytes: &[u8]) -> Vec<u8> {
-        let mut e = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-        e.write_all(bytes).expect("in memory");
-        e.finish().expect("in memory")
+        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        encoder.write_all(bytes).expect("in memory");
+        encoder.finish().expect("in memory")
     }
 
     fn deflate(bytes: &[u8]) -> Vec<u8> {
-        let mut e = flate2::write::DeflateEncoder::new(Vec::new(), flate2::Compression::fast());
-        e.write_all(bytes).expect("in memory");
-        e.finish().expect("in memory")
+        let mut encoder = flate2::write::DeflateEncoder::new(Vec::new(), flate2::Compression::fast());
+        encoder.write_all(bytes).expect("in memory");
+        encoder.finish().expect("in memory")
     }
 
     fn snappy(bytes: &[u8]) -> Vec<u8> {
@@ -176,9 +177,10 @@ mod tests {
     }
 
     fn outcome_of(api: PushApi, content_type: &str, encoding: &str, body: Vec<u8>) -> Result<usize, String> {
-        let payload = Payload::open(api, content_type, encoding, body.into(), LIMITS).map_err(|e| e.to_string())?;
+        let payload =
+            Payload::open(api, content_type, encoding, body.into(), LIMITS).map_err(|error| error.to_string())?;
         let parsed = payload.parse(&Limits::default(), Timestamp(0));
-        parsed.map(|b| b.streams.len()).map_err(|e| e.to_string())
+        parsed.map(|b| b.streams.len()).map_err(|error| error.to_string())
     }
 
     fn outcome(content_type: &str, encoding: &str, body: Vec<u8>) -> Result<usize, String> {

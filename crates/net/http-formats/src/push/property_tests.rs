@@ -16,9 +16,9 @@ enum Step {
 }
 
 /// The paths of all values in `value`, starting with the root.
-fn places(value: &Value) -> Vec<Vec<Step>> {
+fn paths(value: &Value) -> Vec<Vec<Step>> {
     let below = |step: Step, value: &Value| {
-        places(value).into_iter().map(move |place| [vec![step.clone()], place].concat()).collect::<Vec<_>>()
+        paths(value).into_iter().map(move |path| [vec![step.clone()], path].concat()).collect::<Vec<_>>()
     };
     let mut out = vec![Vec::new()];
     match value {
@@ -31,8 +31,8 @@ fn places(value: &Value) -> Vec<Vec<Step>> {
     out
 }
 
-fn at<'v>(value: &'v mut Value, place: &[Step]) -> &'v mut Value {
-    place.iter().fold(value, |value, step| match step {
+fn at<'v>(value: &'v mut Value, path: &[Step]) -> &'v mut Value {
+    path.iter().fold(value, |value, step| match step {
         Step::Member(name) => &mut value[name],
         Step::Item(i) => &mut value[i],
     })
@@ -59,10 +59,10 @@ fn values() -> Vec<Value> {
 /// Puts every value at every path of `body`, and checks that all unaffected `entries` survive. `needed` tests whether
 /// an entry depends on a path outside it.
 fn check(parse: Parse, body: &Value, entries: &[(Vec<Step>, String)], needed: impl Fn(&[Step], &[Step]) -> bool) {
-    for place in places(body) {
+    for path in paths(body) {
         for value in values() {
             let mut changed = body.clone();
-            *at(&mut changed, &place) = value.clone();
+            *at(&mut changed, &path) = value.clone();
             let text = changed.to_string();
             let parsed = parse(text.as_bytes());
             let lines: Vec<_> = match &parsed {
@@ -70,8 +70,8 @@ fn check(parse: Parse, body: &Value, entries: &[(Vec<Step>, String)], needed: im
                 Err(_) => Vec::new(),
             };
             for (entry, line) in entries {
-                let own = place.starts_with(entry) || entry.starts_with(&place) || needed(&place, entry);
-                assert!(own || lines.contains(&line.as_bytes()), "{line} is lost by {value} at {place:?}: {parsed:?}");
+                let own = path.starts_with(entry) || entry.starts_with(&path) || needed(&path, entry);
+                assert!(own || lines.contains(&line.as_bytes()), "{line} is lost by {value} at {path:?}: {parsed:?}");
             }
         }
     }
@@ -79,16 +79,16 @@ fn check(parse: Parse, body: &Value, entries: &[(Vec<Step>, String)], needed: im
 
 /// The paths of the items of every `list` in `body`, with their numbered lines.
 fn entries(body: &Value, list: &str) -> Vec<(Vec<Step>, String)> {
-    let is_entry = |place: &Vec<Step>| match &place[..] {
+    let is_entry = |path: &Vec<Step>| match &path[..] {
         [.., Step::Member(name), Step::Item(_)] => name == list,
         _ => false,
     };
-    let places = places(body).into_iter().filter(is_entry);
-    places.enumerate().map(|(i, place)| (place, format!("line {i}"))).collect()
+    let paths = paths(body).into_iter().filter(is_entry);
+    paths.enumerate().map(|(i, path)| (path, format!("line {i}"))).collect()
 }
 
 #[test]
-fn of_the_push_api() {
+fn push_api() {
     let stream = |first: usize| {
         let entry = |i: usize| json!(["1700000000000000000", format!("line {i}"), { "a": "b", "c": "d" }]);
         json!({ "stream": { "app": "x", "env": "y" }, "values": [entry(first), entry(first + 1), entry(first + 2)] })
@@ -97,12 +97,12 @@ fn of_the_push_api() {
     let entries = entries(&body, "values");
     assert_eq!(entries.len(), 6);
     // A stream whose labels are not an object is dropped.
-    let labels = |place: &[Step], entry: &[Step]| place.len() == 3 && place[..2] == entry[..2];
+    let labels = |path: &[Step], entry: &[Step]| path.len() == 3 && path[..2] == entry[..2];
     check(json::parse, &body, &entries, labels);
 }
 
 #[test]
-fn of_the_old_path() {
+fn legacy_push_api() {
     let stream = |first: usize| {
         let entry = |i: usize| json!({ "ts": "2026-01-31T09:00:00Z", "line": format!("line {i}") });
         json!({ "labels": "{app=\"x\"}", "entries": [entry(first), entry(first + 1)] })
@@ -110,12 +110,12 @@ fn of_the_old_path() {
     let body = json!({ "streams": [stream(0), stream(2)] });
     let entries = entries(&body, "entries");
     assert_eq!(entries.len(), 4);
-    let labels = |place: &[Step], entry: &[Step]| place.len() == 3 && place[..2] == entry[..2];
+    let labels = |path: &[Step], entry: &[Step]| path.len() == 3 && path[..2] == entry[..2];
     check(json_lenient::parse::<json_legacy::Legacy>, &body, &entries, labels);
 }
 
 #[test]
-fn of_opentelemetry() {
+fn opentelemetry() {
     let attributes = || {
         let map = json!({ "kvlistValue": { "values": [{ "key": "k", "value": { "boolValue": true } }] } });
         json!([{ "key": "service.name", "value": { "stringValue": "x" } }, { "key": "m", "value": map }])

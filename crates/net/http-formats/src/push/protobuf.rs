@@ -12,7 +12,7 @@ use super::{
     fields::{Fields, Value},
     label_text::stream_labels,
     reader::lossy,
-    unread::Lost,
+    unread::Unreadable,
 };
 
 /// Longer label sets are rejected before parsing. The limit is Loki's.
@@ -54,7 +54,7 @@ fn stream<'a>(bytes: &'a [u8], index: usize, body: &mut PushBody<'a>) -> Result<
         // A stream without labels is dropped with all its entries.
         Err(error) => {
             let entries = (stream.entries.len() as u64 + unread.entries).max(1);
-            body.unread.add(entries, || format!("streams[{index}]"), &Lost { error, bytes: bytes.len() });
+            body.unread.add(entries, || format!("streams[{index}]"), &Unreadable { error, bytes: bytes.len() });
         }
     }
     Ok(())
@@ -76,8 +76,8 @@ fn read_stream<'a>(
                 let metadata = out.metadata.len();
                 if let Err(error) = entry(bytes, out) {
                     out.metadata.truncate(metadata);
-                    let place = || format!("streams[{index}].entries[{entries}]");
-                    unread.add(1, place, &Lost { error, bytes: bytes.len() });
+                    let path = || format!("streams[{index}].entries[{entries}]");
+                    unread.add(1, path, &Unreadable { error, bytes: bytes.len() });
                 }
                 entries += 1;
             }
@@ -201,24 +201,24 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_costs_its_entry_or_its_stream() {
+    fn an_error_drops_its_entry_or_its_stream() {
         let mut request = sample();
         request.streams.push(request.streams[0].clone());
         request.streams[0].labels = "{app=}".into();
         request.streams[1].entries[0].timestamp = Some(prost_types::Timestamp { seconds: 1_700_000_000_000, nanos: 5 });
-        let (lines, said) = outcome(&request.encode_to_vec());
+        let (lines, message) = outcome(&request.encode_to_vec());
         assert_eq!(lines, ["[]"]);
         let expect = "streams[0]: couldn't parse labels: 1:6: parse error: unexpected '}', expected string\n\
                       streams[1].entries[0]: timestamp of 1700000000000 seconds and 5 nanoseconds is out of range: \
                       are these milliseconds?";
-        assert_eq!(said, expect);
+        assert_eq!(message, expect);
         let body = request.encode_to_vec();
         assert_eq!(parse(&body).map(|body| body.unread.entries), Ok(3));
     }
 
     /// Lines keep invalid UTF-8, but metadata names and values do not.
     #[test]
-    fn foreign_bytes() {
+    fn invalid_utf8() {
         let mut bytes = sample().encode_to_vec();
         for (known, foreign) in
             [(&b"one"[..], &b"\xfcn\xff"[..]), (b"\x01k\x12", b"\x01\xe9\x12"), (b"\x01v", b"\x01\xe4")]
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn other_messages_are_named() {
+    fn other_messages_are_described() {
         let none = (Vec::new(), String::new());
         assert_eq!(outcome(b""), none);
         // A string in field 2.

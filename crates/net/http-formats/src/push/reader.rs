@@ -6,7 +6,7 @@
 
 use std::{borrow::Cow, fmt};
 
-use super::{PushBodyError, unread::Lost};
+use super::{PushBodyError, unread::Unreadable};
 
 /// A cursor in a JSON text.
 #[derive(Clone)]
@@ -119,10 +119,10 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// If the end of the value cannot be found.
-    pub(super) fn attempt<T>(
+    pub(super) fn read_or_skip<T>(
         &mut self,
         read: impl FnOnce(&mut Self) -> Result<T, PushBodyError>,
-    ) -> Result<Result<T, Lost>, PushBodyError> {
+    ) -> Result<Result<T, Unreadable>, PushBodyError> {
         let mut ahead = self.clone();
         let error = match read(&mut ahead) {
             Ok(value) => {
@@ -131,7 +131,7 @@ impl<'a> Reader<'a> {
             }
             Err(error) => error,
         };
-        Ok(Err(Lost { error, bytes: self.skip()?.len() }))
+        Ok(Err(Unreadable { error, bytes: self.skip()?.len() }))
     }
 
     /// The bytes between the earlier cursor `start` and this one.
@@ -155,16 +155,16 @@ impl<'a> Reader<'a> {
     }
 
     fn take(&mut self, byte: u8) -> bool {
-        let there = self.peek() == Some(byte);
-        self.at += usize::from(there);
-        there
+        let is_next = self.peek() == Some(byte);
+        self.at += usize::from(is_next);
+        is_next
     }
 
     /// Consumes the first byte of a value of the expected kind.
-    fn open(&mut self, wanted: Kind) -> Result<(), PushBodyError> {
+    fn open(&mut self, expected: Kind) -> Result<(), PushBodyError> {
         let kind = self.kind()?;
-        if kind != wanted {
-            return Err(PushBodyError::invalid(format!("expected {wanted}, found {kind}")));
+        if kind != expected {
+            return Err(PushBodyError::invalid(format!("expected {expected}, found {kind}")));
         }
         self.at += 1;
         Ok(())
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_json_is_named() {
+    fn syntax_errors_are_described() {
         for (text, expect) in [
             ("", "EOF while parsing JSON: expected a JSON value at byte 0"),
             ("{", "EOF while parsing JSON: expected a closing bracket at byte 1"),
@@ -344,23 +344,23 @@ mod tests {
     }
 
     #[test]
-    fn a_value_of_another_form_is_passed_over() {
+    fn a_value_of_the_wrong_shape_is_skipped() {
         let text = "\u{feff}[\"a\", {\"x\" 1}, [[[\"b\"]]] \"c\", ]";
-        let (mut read, mut lost) = (Vec::new(), Vec::new());
+        let (mut read, mut unreadable) = (Vec::new(), Vec::new());
         let mut reader = Reader::new(text.as_bytes());
         let outcome = reader.items(|reader| {
-            match reader.attempt(Reader::text)? {
+            match reader.read_or_skip(Reader::text)? {
                 Ok(text) => read.push(text),
-                Err(value) => lost.push(value.bytes),
+                Err(value) => unreadable.push(value.bytes),
             }
             Ok(())
         });
         assert_eq!((outcome, reader.end()), (Ok(()), Ok(())));
-        assert_eq!((read, lost), (vec!["a".into(), "c".into()], vec![7, 9]));
+        assert_eq!((read, unreadable), (vec!["a".into(), "c".into()], vec![7, 9]));
     }
 
     #[test]
-    fn depth_costs_no_stack() {
+    fn skipping_does_not_recurse() {
         let deep = "[".repeat(1 << 20) + &"]".repeat(1 << 20);
         assert_eq!(Reader::new(deep.as_bytes()).skip().map(<[u8]>::len), Ok(deep.len()));
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use super::PushBodyError;
 
 /// Number of errors that a response describes. Further ones are only counted.
-const FAULTS_MAX: usize = 10;
+const ERRORS_MAX: usize = 10;
 
 /// The entries that could not be read. Its `Display` output is for the client, and lists the first errors by path.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -14,14 +14,14 @@ pub struct Unread {
     pub entries: u64,
     /// Their size in the body, in bytes.
     pub bytes: u64,
-    faults: Vec<String>,
-    /// Number of errors beyond [`FAULTS_MAX`].
+    errors: Vec<String>,
+    /// Number of errors beyond [`ERRORS_MAX`].
     more: u64,
 }
 
 /// A value that could not be read.
 #[derive(Debug)]
-pub(super) struct Lost {
+pub(super) struct Unreadable {
     pub(super) error: PushBodyError,
     /// Its size in the body, in bytes.
     pub(super) bytes: usize,
@@ -32,11 +32,11 @@ impl Unread {
     pub const REASON: &'static str = "unreadable_entry";
 
     /// Records `entries` unreadable entries at the given path.
-    pub(super) fn add(&mut self, entries: u64, place: impl FnOnce() -> String, lost: &Lost) {
+    pub(super) fn add(&mut self, entries: u64, path: impl FnOnce() -> String, unreadable: &Unreadable) {
         self.entries += entries;
-        self.bytes += lost.bytes as u64;
-        match self.faults.len() < FAULTS_MAX {
-            true => self.faults.push(format!("{}: {}", place(), lost.error)),
+        self.bytes += unreadable.bytes as u64;
+        match self.errors.len() < ERRORS_MAX {
+            true => self.errors.push(format!("{}: {}", path(), unreadable.error)),
             false => self.more += 1,
         }
     }
@@ -46,20 +46,20 @@ impl Unread {
         self.entries += other.entries;
         self.bytes += other.bytes;
         self.more += other.more;
-        let room = FAULTS_MAX - self.faults.len();
-        self.more += other.faults.len().saturating_sub(room) as u64;
-        self.faults.extend(other.faults.into_iter().take(room));
+        let room = ERRORS_MAX - self.errors.len();
+        self.more += other.errors.len().saturating_sub(room) as u64;
+        self.errors.extend(other.errors.into_iter().take(room));
     }
 
     /// Whether all entries were readable.
     pub fn is_empty(&self) -> bool {
-        self.faults.is_empty()
+        self.errors.is_empty()
     }
 }
 
 impl fmt::Display for Unread {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.faults.join("\n"))?;
+        f.write_str(&self.errors.join("\n"))?;
         match self.more {
             0 => Ok(()),
             more => write!(f, "\nand {more} more that cannot be read"),
@@ -72,13 +72,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_faults_are_counted() {
+    fn excess_errors_are_counted() {
         let mut all = Unread::default();
         for stream in 0..4 {
             let mut unread = Unread::default();
             for entry in 0..3 {
-                let lost = Lost { error: PushBodyError::invalid("odd"), bytes: 5 };
-                unread.add(2, || format!("[{stream}][{entry}]"), &lost);
+                let unreadable = Unreadable { error: PushBodyError::invalid("odd"), bytes: 5 };
+                unread.add(2, || format!("[{stream}][{entry}]"), &unreadable);
             }
             all.append(unread);
         }

@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use skald_config::Config;
 
-use super::{Addresses, Machine, everywhere, parse};
+use super::{Addresses, Machine, parse, wildcard};
 
 /// Returns the listen addresses and warnings. `is_own` tests whether this machine can listen on an address.
 pub(super) fn choose(
@@ -17,11 +17,11 @@ pub(super) fn choose(
     is_own: impl Fn(IpAddr) -> bool,
 ) -> Result<(Addresses, Vec<String>), String> {
     let optional = |key, text: &str| (!text.is_empty()).then(|| parse(key, text)).transpose();
-    let all = everywhere(config, machine);
+    let all = wildcard(config, machine);
     let http = optional("server.http_listen_address", &config.server.http_listen_address)?.unwrap_or(all);
-    let told = optional("common.instance_addr", &config.common.instance_addr)?;
-    let is_local = match told {
-        Some(told) => told.is_loopback(),
+    let advertised = optional("common.instance_addr", &config.common.instance_addr)?;
+    let is_local = match advertised {
+        Some(advertised) => advertised.is_loopback(),
         None => config.memberlist.join_members.iter().all(|member| is_loopback(member)),
     };
     let check = |text: &str| {
@@ -40,7 +40,7 @@ pub(super) fn choose(
             ip if ip.is_unspecified() => Ok(ip),
             ip if ip.is_loopback() && !is_local => Err("members on other machines could not reach it"),
             // An advertised address that is not local is assumed to be translated (NAT).
-            ip if told.is_some_and(|told| told != ip && is_own(told)) => {
+            ip if advertised.is_some_and(|advertised| advertised != ip && is_own(advertised)) => {
                 Err("members are sent to common.instance_addr")
             }
             ip => Ok(ip),
@@ -73,9 +73,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_used_unless_they_cannot_serve() {
+    fn unusable_addresses_are_ignored_with_a_warning() {
         // (HTTP address, configured address, common.instance_addr, member, expected address, expected warning)
-        for (http, wanted, told, member, expect, warning) in [
+        for (http, configured, advertised, member, expect, warning) in [
             ("10.0.0.2", "", "", "peer", "10.0.0.2", ""),
             ("", "10.9.0.2", "", "peer", "10.9.0.2", ""),
             ("", "10.9.0.2", "192.0.2.7", "peer", "10.9.0.2", ""),
@@ -93,13 +93,13 @@ mod tests {
             let list = |text: &str| text.split_terminator(',').map(str::to_owned).collect();
             let mut config = Config::default();
             config.server.http_listen_address = http.to_owned();
-            config.server.grpc_listen_address = wanted.to_owned();
-            config.common.instance_addr = told.to_owned();
-            config.memberlist.bind_addr = list(wanted);
+            config.server.grpc_listen_address = configured.to_owned();
+            config.common.instance_addr = advertised.to_owned();
+            config.memberlist.bind_addr = list(configured);
             config.memberlist.join_members = list(member);
             let is_own = |ip| ip != IpAddr::from([192, 0, 2, 7]);
             let (got, warnings) = choose(&config, &Machine::default(), is_own).unwrap();
-            let case = format!("{http} {wanted} {told} {member}: {warnings:?}");
+            let case = format!("{http} {configured} {advertised} {member}: {warnings:?}");
             assert_eq!(got.grpc.to_string(), expect, "{case}");
             assert_eq!(got.gossip, if member.is_empty() { got.http } else { got.grpc }, "{case}");
             assert_eq!(warnings.len(), if warning.is_empty() { 0 } else { 2 }, "{case}");

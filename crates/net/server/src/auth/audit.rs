@@ -23,18 +23,18 @@ use crate::{ApiError, ORG_ID, tenant::Grant};
 const TEXT_BYTES_MAX: usize = 8 << 10;
 
 /// Status logged when the client disconnects, as in nginx and Loki.
-const CLIENT_GONE: u16 = 499;
+const CLIENT_CLOSED_REQUEST: u16 = 499;
 
 /// Request extension through which a handler adds details to the request's audit line.
 #[derive(Clone, Default)]
 pub struct Audit {
-    asked: Arc<Mutex<Asked>>,
+    recorded: Arc<Mutex<Parameters>>,
     /// Bytes of lines that the request has read.
     pub bytes: Arc<AtomicU64>,
 }
 
 #[derive(Default)]
-struct Asked {
+struct Parameters {
     query: String,
     start: String,
     end: String,
@@ -43,21 +43,21 @@ struct Asked {
 impl Audit {
     /// Records the query parameters. If `query`, `start` or `end` is repeated, the first value is used.
     pub fn note<N: AsRef<str>, V: AsRef<str>>(&self, parameters: impl IntoIterator<Item = (N, V)>) {
-        let (mut asked, mut others) = (Asked::default(), String::new());
+        let (mut recorded, mut others) = (Parameters::default(), String::new());
         for (name, value) in parameters {
-            let value = cut(value.as_ref());
+            let value = truncate(value.as_ref());
             match name.as_ref() {
-                "query" if asked.query.is_empty() => value.clone_into(&mut asked.query),
-                "start" if asked.start.is_empty() => value.clone_into(&mut asked.start),
-                "end" | "time" if asked.end.is_empty() => value.clone_into(&mut asked.end),
+                "query" if recorded.query.is_empty() => value.clone_into(&mut recorded.query),
+                "start" if recorded.start.is_empty() => value.clone_into(&mut recorded.start),
+                "end" | "time" if recorded.end.is_empty() => value.clone_into(&mut recorded.end),
                 name @ ("match" | "match[]" | "regexp" | "request_id") if others.len() < TEXT_BYTES_MAX => {
                     others.extend([" ", name, "=", value]);
                 }
                 _ => {}
             }
         }
-        asked.query = format!("{}{others}", asked.query).trim_start().to_owned();
-        *self.asked.lock() = asked;
+        recorded.query = format!("{}{others}", recorded.query).trim_start().to_owned();
+        *self.recorded.lock() = recorded;
     }
 }
 
@@ -69,7 +69,7 @@ pub(super) struct Line {
     method: Method,
     path: String,
     audit: Audit,
-    begun: Instant,
+    started: Instant,
     status: u16,
 }
 
@@ -95,38 +95,40 @@ impl Line {
         }
         let tenant = match grant {
             Ok(Grant::Tenants(reach)) => reach.iter().map(|(id, _)| id.as_str()).collect::<Vec<_>>().join("|"),
-            _ => cut(parts.headers.get(ORG_ID).and_then(|value| value.to_str().ok()).unwrap_or_default()).to_owned(),
+            _ => {
+                truncate(parts.headers.get(ORG_ID).and_then(|value| value.to_str().ok()).unwrap_or_default()).to_owned()
+            }
         };
         let audit = Audit::default();
         let decoded = |text: &str| percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned();
         let pairs = parts.uri.query().unwrap_or_default().split('&').filter_map(|pair| pair.split_once('='));
         audit.note(pairs.map(|(name, value)| (decoded(name), decoded(value))));
-        let (user, method, path) = (Arc::clone(user), parts.method.clone(), cut(path).to_owned());
-        Some(Self { user, client, tenant, method, path, audit, begun: Instant::now(), status: CLIENT_GONE })
+        let (user, method, path) = (Arc::clone(user), parts.method.clone(), truncate(path).to_owned());
+        Some(Self { user, client, tenant, method, path, audit, started: Instant::now(), status: CLIENT_CLOSED_REQUEST })
     }
 
     pub(super) fn audit(&self) -> Audit {
         self.audit.clone()
     }
 
-    pub(super) fn answered(&mut self, status: StatusCode) {
+    pub(super) fn set_status(&mut self, status: StatusCode) {
         self.status = status.as_u16();
     }
 }
 
 impl Drop for Line {
     fn drop(&mut self) {
-        let asked = self.audit.asked.lock();
+        let recorded = self.audit.recorded.lock();
         tracing::info!(
             user = self.user.name(),
             tenant = self.tenant,
             client = self.client.map(tracing::field::display),
             method = self.method.as_str(),
             path = self.path,
-            query = asked.query,
-            start = asked.start,
-            end = asked.end,
-            ms = self.begun.elapsed().as_millis() as u64,
+            query = recorded.query,
+            start = recorded.start,
+            end = recorded.end,
+            ms = self.started.elapsed().as_millis() as u64,
             bytes = self.audit.bytes.load(Ordering::Relaxed),
             status = self.status,
             "audit"
@@ -134,6 +136,6 @@ impl Drop for Line {
     }
 }
 
-fn cut(text: &str) -> &str {
+fn truncate(text: &str) -> &str {
     &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]
 }

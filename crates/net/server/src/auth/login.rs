@@ -29,7 +29,7 @@ use crate::{MetricRegistry, Metrics};
 pub const RULER_TOKEN: &str = "x-skald-ruler-token";
 
 /// Delay of the response to wrong credentials. It slows down clients that retry immediately.
-const FAILURE_PAUSE: Duration = Duration::from_millis(250);
+const FAILURE_DELAY: Duration = Duration::from_millis(250);
 
 /// At most one failed login is logged per period. The metric counts all of them.
 const LOG_PERIOD: Duration = Duration::from_secs(1);
@@ -65,7 +65,7 @@ pub struct Logins {
     ruler: Arc<User>,
     is_ruler: OnceLock<IsRuler>,
     failures: Family<[(&'static str, &'static str); 1], Counter>,
-    logged: Mutex<Option<Instant>>,
+    last_logged: Mutex<Option<Instant>>,
 }
 
 impl Logins {
@@ -94,7 +94,7 @@ impl Logins {
             ruler: Arc::new(User::ruler()),
             is_ruler: OnceLock::new(),
             failures,
-            logged: Mutex::default(),
+            last_logged: Mutex::default(),
         });
         if !config.users_file.as_os_str().is_empty() {
             let mut file = Source::file(USERS_FILE, &config.users_file, &loaded);
@@ -112,9 +112,9 @@ impl Logins {
         Ok(Some(logins))
     }
 
-    /// Accepts rulers whose [`RulerToken::hash`] satisfies `known`.
-    pub fn admit_rulers(&self, known: impl Fn(&Digest) -> bool + Send + Sync + 'static) {
-        self.is_ruler.get_or_init(|| Box::new(known));
+    /// Accepts rulers whose [`RulerToken::hash`] satisfies `is_valid`.
+    pub fn admit_rulers(&self, is_valid: impl Fn(&Digest) -> bool + Send + Sync + 'static) {
+        self.is_ruler.get_or_init(|| Box::new(is_valid));
     }
 
     /// Whether `user` is the built-in ruler user. Compares identity, because another user may have the same name.
@@ -129,8 +129,8 @@ impl Logins {
         client: Option<IpAddr>,
         is_cross_site: bool,
     ) -> Result<Arc<User>, Denial> {
-        if let (Some(token), Some(known)) = (headers.get(RULER_TOKEN), self.is_ruler.get())
-            && known(&TokenHash::of(token.as_bytes()).0)
+        if let (Some(token), Some(is_valid)) = (headers.get(RULER_TOKEN), self.is_ruler.get())
+            && is_valid(&TokenHash::of(token.as_bytes()).0)
         {
             return Ok(Arc::clone(&self.ruler));
         }
@@ -179,16 +179,16 @@ impl Logins {
             if self.may_log() {
                 tracing::warn!(client = client.map(tracing::field::display), error = %denial, "login failed");
             }
-            sleep(FAILURE_PAUSE).await;
+            sleep(FAILURE_DELAY).await;
         }
         denial.into_response()
     }
 
     fn may_log(&self) -> bool {
-        let mut logged = self.logged.lock();
-        let is_due = logged.is_none_or(|at| at.elapsed() >= LOG_PERIOD);
+        let mut last_logged = self.last_logged.lock();
+        let is_due = last_logged.is_none_or(|at| at.elapsed() >= LOG_PERIOD);
         if is_due {
-            *logged = Some(Instant::now());
+            *last_logged = Some(Instant::now());
         }
         is_due
     }

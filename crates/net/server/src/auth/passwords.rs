@@ -24,35 +24,35 @@ const LANES: usize = 64;
 const WAITING_MAX: usize = 256;
 
 /// Timeout for waiting in a lane. It is shorter than an agent's request timeout.
-const WAIT_MAX: Duration = Duration::from_secs(8);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// After a wrong password, hashing pauses for this multiple of the time it took. Guesses thus get a quarter of a core.
-const REST_FACTOR: u32 = 3;
+const PAUSE_FACTOR: u32 = 3;
 
 pub(super) struct Passwords {
-    prints: Fingerprints,
+    fingerprints: Fingerprints,
     /// Verified logins, keyed together with the client's address.
-    right_here: Recent<()>,
-    right: Recent<()>,
+    verified_by_address: Recent<()>,
+    verified: Recent<()>,
     /// A separate cache, so that guesses cannot evict verified logins.
-    wrong: Recent<()>,
+    rejected: Recent<()>,
     lanes: [Lane; LANES],
     hashing: Mutex<()>,
 }
 
 struct Lane {
-    places: Semaphore,
-    turn: Arc<Mutex<()>>,
+    slots: Semaphore,
+    lock: Arc<Mutex<()>>,
 }
 
 impl Default for Passwords {
     fn default() -> Self {
         Self {
-            prints: Fingerprints::new(rand::random()),
-            right_here: Recent::default(),
-            right: Recent::default(),
-            wrong: Recent::default(),
-            lanes: std::array::from_fn(|_| Lane { places: Semaphore::new(WAITING_MAX), turn: Arc::default() }),
+            fingerprints: Fingerprints::new(rand::random()),
+            verified_by_address: Recent::default(),
+            verified: Recent::default(),
+            rejected: Recent::default(),
+            lanes: std::array::from_fn(|_| Lane { slots: Semaphore::new(WAITING_MAX), lock: Arc::default() }),
             hashing: Mutex::default(),
         }
     }
@@ -67,24 +67,25 @@ impl Passwords {
         password: &[u8],
         client: Option<IpAddr>,
     ) -> Result<Arc<User>, Denial> {
-        let found = users.password_of(name, &self.prints.of(&[name.as_bytes()]));
+        let found = users.password_of(name, &self.fingerprints.of(&[name.as_bytes()]));
         let (hash, user) = found.filter(|_| password.len() <= PASSWORD_BYTES_MAX).ok_or(Denial::Password)?;
         // The key includes the stored hash, so that changing a password invalidates the cached result.
-        let login = self.prints.of(&[name.as_bytes(), password, hash.as_str().as_bytes(), &[u8::from(user.is_some())]]);
+        let login =
+            self.fingerprints.of(&[name.as_bytes(), password, hash.as_str().as_bytes(), &[u8::from(user.is_some())]]);
         let network = network(client);
-        let here = self.prints.of(&[&login, &network]);
-        if self.right_here.get(&here).is_none() {
-            if self.wrong.get(&login).is_some() {
+        let login_at_address = self.fingerprints.of(&[&login, &network]);
+        if self.verified_by_address.get(&login_at_address).is_none() {
+            if self.rejected.get(&login).is_some() {
                 return Err(Denial::Password);
             }
             self.verify(self.lane(&network), login, hash, password, user.is_some()).await?;
-            self.right_here.put(here, ());
+            self.verified_by_address.put(login_at_address, ());
         }
         user.cloned().ok_or(Denial::Password)
     }
 
     fn lane(&self, network: &[u8]) -> &Lane {
-        &self.lanes[usize::from(self.prints.of(&[network])[0]) % LANES]
+        &self.lanes[usize::from(self.fingerprints.of(&[network])[0]) % LANES]
     }
 
     async fn verify(
@@ -95,27 +96,27 @@ impl Passwords {
         password: &[u8],
         is_user: bool,
     ) -> Result<(), Denial> {
-        let _place = lane.places.try_acquire().map_err(|_| Denial::Busy)?;
-        let turn = timeout(WAIT_MAX, Arc::clone(&lane.turn).lock_owned()).await.map_err(|_| Denial::Busy)?;
+        let _slot = lane.slots.try_acquire().map_err(|_| Denial::Busy)?;
+        let lock = timeout(QUEUE_TIMEOUT, Arc::clone(&lane.lock).lock_owned()).await.map_err(|_| Denial::Busy)?;
         let (this, hash, password) = (Arc::clone(self), hash.clone(), password.to_vec());
         // Spawned, so that a client cannot free its lane or skip the pause by disconnecting.
         let verdict = tokio::spawn(async move {
-            let _turn = turn;
-            if let Some(known) = this.known(&login) {
-                return Some(known);
+            let _lock = lock;
+            if let Some(cached) = this.cached(&login) {
+                return Some(cached);
             }
             let _hashing = this.hashing.lock().await;
             // Another lane may have verified the same login in the meantime.
-            if let Some(known) = this.known(&login) {
-                return Some(known);
+            if let Some(cached) = this.cached(&login) {
+                return Some(cached);
             }
-            let begun = Instant::now();
-            let is_right = blocking(move || hash.matches(&password)).await.ok()? && is_user;
-            (if is_right { &this.right } else { &this.wrong }).put(login, ());
-            if !is_right {
-                sleep(begun.elapsed() * REST_FACTOR).await;
+            let started = Instant::now();
+            let is_valid = blocking(move || hash.matches(&password)).await.ok()? && is_user;
+            (if is_valid { &this.verified } else { &this.rejected }).put(login, ());
+            if !is_valid {
+                sleep(started.elapsed() * PAUSE_FACTOR).await;
             }
-            Some(is_right)
+            Some(is_valid)
         });
         match verdict.await {
             Ok(Some(true)) => Ok(()),
@@ -124,8 +125,8 @@ impl Passwords {
         }
     }
 
-    fn known(&self, login: &Digest) -> Option<bool> {
-        self.right.get(login).map(|()| true).or_else(|| self.wrong.get(login).map(|()| false))
+    fn cached(&self, login: &Digest) -> Option<bool> {
+        self.verified.get(login).map(|()| true).or_else(|| self.rejected.get(login).map(|()| false))
     }
 }
 
@@ -150,40 +151,40 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_full_lane_holds_up_neither_verified_logins_nor_other_lanes() {
+    async fn a_full_lane_blocks_neither_verified_logins_nor_other_lanes() {
         let (passwords, users) = (Arc::<Passwords>::default(), users("right"));
         let address = |n: u8| Some(IpAddr::from([127, 0, 0, n]));
         let lane = |n| passwords.lane(&network(address(n)));
         let (passwords, users) = (&passwords, &users);
-        let ask = |name: &'static str, password: &'static str, n| async move {
+        let log_in = |name: &'static str, password: &'static str, n| async move {
             passwords.user(users, name, password.as_bytes(), address(n)).await.map(|user| user.name().to_owned())
         };
-        assert_eq!(ask("a", "right", 1).await, Ok("a".to_owned()));
-        assert_eq!(ask("a", "wrong", 1).await, Err(Denial::Password));
+        assert_eq!(log_in("a", "right", 1).await, Ok("a".to_owned()));
+        assert_eq!(log_in("a", "wrong", 1).await, Err(Denial::Password));
         // An unknown name is checked against the hash of "a", and still fails.
-        assert_eq!(ask("b", "right", 1).await, Err(Denial::Password));
+        assert_eq!(log_in("b", "right", 1).await, Err(Denial::Password));
 
         let _hashing = passwords.hashing.lock().await;
-        let _full = lane(1).places.try_acquire_many(WAITING_MAX as u32).unwrap();
-        assert_eq!(ask("a", "right", 1).now_or_never(), Some(Ok("a".to_owned())));
-        assert_eq!(ask("a", "wrong", 1).now_or_never(), Some(Err(Denial::Password)));
-        assert_eq!(ask("b", "right", 1).now_or_never(), Some(Err(Denial::Password)));
-        assert_eq!(ask("a", "guess", 1).await, Err(Denial::Busy));
+        let _full = lane(1).slots.try_acquire_many(WAITING_MAX as u32).unwrap();
+        assert_eq!(log_in("a", "right", 1).now_or_never(), Some(Ok("a".to_owned())));
+        assert_eq!(log_in("a", "wrong", 1).now_or_never(), Some(Err(Denial::Password)));
+        assert_eq!(log_in("b", "right", 1).now_or_never(), Some(Err(Denial::Password)));
+        assert_eq!(log_in("a", "guess", 1).await, Err(Denial::Busy));
         let elsewhere = (2..=255).find(|n| !std::ptr::eq(lane(*n), lane(1))).unwrap();
         // From a new address whose lane is full, the right password gets the same response as a guess.
-        let full = lane(elsewhere).places.try_acquire_many(WAITING_MAX as u32).unwrap();
-        assert_eq!(ask("a", "right", elsewhere).await, Err(Denial::Busy));
+        let full = lane(elsewhere).slots.try_acquire_many(WAITING_MAX as u32).unwrap();
+        assert_eq!(log_in("a", "right", elsewhere).await, Err(Denial::Busy));
         drop(full);
-        assert_eq!(ask("a", "right", elsewhere).await, Ok("a".to_owned()));
+        assert_eq!(log_in("a", "right", elsewhere).await, Ok("a".to_owned()));
     }
 
     #[tokio::test]
-    async fn a_changed_password_is_not_remembered() {
+    async fn changing_a_password_invalidates_the_cache() {
         let (passwords, before, after) = (Arc::<Passwords>::default(), users("old"), users("new"));
-        for (users, password, is_right) in
+        for (users, password, is_valid) in
             [(&before, "old", true), (&before, "new", false), (&after, "old", false), (&after, "new", true)]
         {
-            assert_eq!(passwords.user(users, "a", password.as_bytes(), None).await.is_ok(), is_right, "{password}");
+            assert_eq!(passwords.user(users, "a", password.as_bytes(), None).await.is_ok(), is_valid, "{password}");
         }
     }
 }

@@ -25,16 +25,16 @@ use super::{
 const URL_PERIOD: Duration = Duration::from_secs(300);
 
 /// Minimum interval between fetches caused by tokens, since any client can send a token with an unknown key.
-const FETCH_PAUSE: Duration = Duration::from_secs(5);
+const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(5);
 
 /// Limit on concurrent signature checks, and the timeout for waiting for one.
 const CHECKS_MAX: usize = 1;
-const WAIT_MAX: Duration = Duration::from_secs(8);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(super) struct Provider {
     rules: jwt::Provider,
     /// `None` until the first successful fetch.
-    current: ArcSwapOption<Current>,
+    current: ArcSwapOption<KeySet>,
     /// The source of the keys, and the time of the last reload caused by a token.
     source: Mutex<(Source, Option<Instant>)>,
     checks: Arc<Semaphore>,
@@ -42,7 +42,7 @@ pub(super) struct Provider {
 }
 
 /// A key set with its cache of verified tokens. Replacing the keys discards the cache.
-struct Current {
+struct KeySet {
     keys: Keys,
     /// The user of each token, and its expiry in seconds since the epoch.
     verified: Recent<(Arc<User>, f64)>,
@@ -77,7 +77,7 @@ impl Provider {
         };
         let provider = Arc::new(Self {
             rules: jwt::Provider { issuer, audience, name_claim, tenants_claim, rights_claim, selectors_claim },
-            current: ArcSwapOption::new(keys.map(Current::new)),
+            current: ArcSwapOption::new(keys.map(KeySet::new)),
             source: Mutex::new((source, None)),
             checks: Arc::new(Semaphore::new(CHECKS_MAX)),
             clock: Clock::system(),
@@ -94,7 +94,7 @@ impl Provider {
 
     async fn reload(&self, source: &mut Source) {
         if let Some(keys) = source.reload(Keys::parse).await {
-            self.current.store(Some(Current::new(keys)));
+            self.current.store(Some(KeySet::new(keys)));
         }
     }
 
@@ -102,7 +102,7 @@ impl Provider {
     pub(super) async fn user(self: &Arc<Self>, token: &str) -> Result<Arc<User>, Denial> {
         match self.check(token).await {
             Err(Denial::NoKeys | Denial::Jwt(JwtError::UnknownKey)) => {
-                timeout(WAIT_MAX, self.look_for_keys()).await.map_err(|_| Denial::Busy)?;
+                timeout(QUEUE_TIMEOUT, self.refresh_keys()).await.map_err(|_| Denial::Busy)?;
                 self.check(token).await
             }
             outcome => outcome,
@@ -110,14 +110,14 @@ impl Provider {
     }
 
     /// Reloads the keys, unless that happened recently. Tokens that arrive during a fetch wait for it.
-    async fn look_for_keys(self: &Arc<Self>) {
+    async fn refresh_keys(self: &Arc<Self>) {
         let mut guard = self.source.lock().await;
-        let (source, looked) = &mut *guard;
-        if looked.is_none_or(|at| at.elapsed() >= FETCH_PAUSE) {
+        let (source, last_refresh) = &mut *guard;
+        if last_refresh.is_none_or(|at| at.elapsed() >= FETCH_INTERVAL_MIN) {
             // Set before and after, because the client may disconnect, or the fetch may outlast the pause.
-            *looked = Some(Instant::now());
+            *last_refresh = Some(Instant::now());
             self.reload(source).await;
-            *looked = Some(Instant::now());
+            *last_refresh = Some(Instant::now());
         }
     }
 
@@ -127,7 +127,8 @@ impl Provider {
         if let Some((user, until_secs)) = current.verified.get(&hash) {
             return if now_secs < until_secs { Ok(user) } else { Err(Denial::Jwt(JwtError::Expired)) };
         }
-        let permit = timeout(WAIT_MAX, Arc::clone(&self.checks).acquire_owned()).await.map_err(|_| Denial::Busy)?;
+        let permit =
+            timeout(QUEUE_TIMEOUT, Arc::clone(&self.checks).acquire_owned()).await.map_err(|_| Denial::Busy)?;
         let (this, token) = (Arc::clone(self), token.to_owned());
         let check = move || {
             let _permit = permit;
@@ -140,7 +141,7 @@ impl Provider {
     }
 }
 
-impl Current {
+impl KeySet {
     fn new(keys: Keys) -> Arc<Self> {
         Arc::new(Self { keys, verified: Recent::default() })
     }

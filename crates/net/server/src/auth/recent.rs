@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_in_use_stay_and_others_go() {
+    fn unused_entries_are_evicted() {
         let (recent, key) = (Recent::default(), |n: usize| TokenHash::of(&n.to_le_bytes()).0);
         for n in 0..5 * GENERATION_MAX {
             recent.put(key(n), n);

@@ -22,11 +22,11 @@ const JWKS_URL: &str = "auth.jwt.jwks_url";
 pub(super) const FILE_PERIOD: Duration = Duration::from_secs(1);
 
 /// A changed file must stay the same for this long. A half-written entry may be valid but lack its selectors.
-const SETTLE: Duration = Duration::from_millis(200);
+const SETTLE_DELAY: Duration = Duration::from_millis(200);
 
 /// Size limits. The file limit allows tens of thousands of users. A key set takes a few kilobytes.
 const FILE_BYTES_MAX: u64 = 16 << 20;
-const ANSWER_BYTES_MAX: usize = 1 << 20;
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -67,7 +67,7 @@ impl Source {
     /// Loads the initial content.
     pub(super) async fn load<T: Send + 'static>(&mut self, parse: Parse<T>) -> Result<T, String> {
         let text = self.origin.read().await;
-        self.take(text, parse).await
+        self.parse(text, parse).await
     }
 
     /// Returns the content if it has changed and is valid.
@@ -77,16 +77,16 @@ impl Source {
             return None;
         }
         if let Origin::File(_) = self.origin {
-            tokio::time::sleep(SETTLE).await;
+            tokio::time::sleep(SETTLE_DELAY).await;
             if self.origin.read().await != text {
                 return None;
             }
         }
-        let content = self.take(text, parse).await;
+        let content = self.parse(text, parse).await;
         content.inspect_err(|error| tracing::error!(error, "not reloaded, what was read before goes on holding")).ok()
     }
 
-    async fn take<T: Send + 'static>(&mut self, text: Result<String, String>, parse: Parse<T>) -> Result<T, String> {
+    async fn parse<T: Send + 'static>(&mut self, text: Result<String, String>, parse: Parse<T>) -> Result<T, String> {
         let copy = text.clone();
         let content = blocking(move || parse(&copy?)).await.unwrap_or_else(|error| Err(error.to_string()));
         self.last = Some(text);
@@ -136,15 +136,15 @@ fn read(path: &Path) -> Result<String, String> {
 
 async fn fetch(client: &reqwest::Client, url: &str) -> Result<String, String> {
     let failed = |error: reqwest::Error| causes(&error.without_url());
-    let mut answer = client.get(url).send().await.map_err(failed)?;
-    if !answer.status().is_success() {
-        return Err(format!("the answer is {}", answer.status()));
+    let mut response = client.get(url).send().await.map_err(failed)?;
+    if !response.status().is_success() {
+        return Err(format!("the answer is {}", response.status()));
     }
     let mut body = Vec::new();
-    while let Some(chunk) = answer.chunk().await.map_err(failed)? {
+    while let Some(chunk) = response.chunk().await.map_err(failed)? {
         body.extend_from_slice(&chunk);
-        if body.len() > ANSWER_BYTES_MAX {
-            return Err(format!("the answer has more than {ANSWER_BYTES_MAX} bytes"));
+        if body.len() > RESPONSE_BYTES_MAX {
+            return Err(format!("the answer has more than {RESPONSE_BYTES_MAX} bytes"));
         }
     }
     String::from_utf8(body).map_err(|_| "the answer is not UTF-8".to_owned())

@@ -49,19 +49,19 @@ impl Fixture {
 }
 
 /// Sends the request and returns the status and body.
-async fn answer(request: RequestBuilder) -> String {
+async fn send(request: RequestBuilder) -> String {
     let response = request.send().await.unwrap();
     format!("{} {}", response.status().as_u16(), response.text().await.unwrap())
 }
 
-async fn until(mut holds: impl AsyncFnMut() -> bool) {
-    let looking = async {
-        let mut looks = tokio::time::interval(Duration::from_millis(50));
-        while !holds().await {
-            looks.tick().await;
+async fn until(mut condition: impl AsyncFnMut() -> bool) {
+    let polling = async {
+        let mut ticks = tokio::time::interval(Duration::from_millis(50));
+        while !condition().await {
+            ticks.tick().await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), looking).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(60), polling).await.unwrap();
 }
 
 /// A user whose token is its name.
@@ -115,9 +115,9 @@ async fn requests_need_a_user_with_the_right_and_the_tenant() {
         (as_ruler("/loki/api/v1/query", &RulerToken::random().header), "401 "),
     ];
     for (request, expect) in cases {
-        let what = format!("{request:?}");
-        let got = answer(request).await;
-        assert!(got.starts_with(expect), "{what}: {got}");
+        let description = format!("{request:?}");
+        let got = send(request).await;
+        assert!(got.starts_with(expect), "{description}: {got}");
     }
     assert!(query().send().await.unwrap().headers()["www-authenticate"].to_str().unwrap().starts_with("Basic "));
     assert!(fixture.metrics.encode().contains("skald_auth_failures_total{reason=\"password\"} 2"));
@@ -131,15 +131,16 @@ async fn the_file_is_read_again_and_a_broken_one_changes_nothing() {
     assert!(start().await.err().unwrap().starts_with("auth.users_file: "));
     write("old");
     let fixture = start().await.unwrap();
-    let passes = async |name| answer(fixture.get("/loki/api/v1/query").bearer_auth(name)).await.starts_with("200");
-    let says = |value| fixture.metrics.encode().contains(&format!("successful{{setting=\"auth.users_file\"}} {value}"));
+    let passes = async |name| send(fixture.get("/loki/api/v1/query").bearer_auth(name)).await.starts_with("200");
+    let has_status =
+        |value| fixture.metrics.encode().contains(&format!("successful{{setting=\"auth.users_file\"}} {value}"));
 
     fs::write(&file, "users: [").unwrap();
-    until(async || says(0)).await;
+    until(async || has_status(0)).await;
     assert!(passes("old").await);
     write("new");
     until(async || passes("new").await).await;
-    assert!(says(1) && !passes("old").await);
+    assert!(has_status(1) && !passes("old").await);
 }
 
 /// Generates an Ed25519 key. Returns its key set and a function that signs tokens with it.
@@ -157,38 +158,38 @@ fn key(id: &'static str) -> (String, impl Fn(&str, i64) -> String) {
 
 #[tokio::test]
 async fn tokens_of_a_provider_follow_its_keys() {
-    let ((first, sign), (second, sign_anew)) = (key("1"), key("2"));
+    let ((first, sign), (second, sign_second)) = (key("1"), key("2"));
     // The provider's response and its request count.
     let provider = Arc::new(Mutex::new(("away".to_owned(), 0)));
     let state = Arc::clone(&provider);
     let keys = Router::new().fallback(async move || {
-        let (answer, asked) = &mut *state.lock();
-        *asked += 1;
-        answer.clone()
+        let (response, requests) = &mut *state.lock();
+        *requests += 1;
+        response.clone()
     });
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/keys", listener.local_addr().unwrap());
     tokio::spawn(async move { axum::serve(listener, keys).await });
     let jwt = skald_config::JwtConfig { issuer: "i".into(), audience: "a".into(), jwks_url: url, ..Default::default() };
     let start = async || Fixture::start(|config| config.auth.jwt = jwt.clone()).await.unwrap();
-    let ask = async |fixture: &Fixture, token: String| {
-        answer(fixture.get("/loki/api/v1/query").header(crate::ORG_ID, "t").bearer_auth(token)).await
+    let query = async |fixture: &Fixture, token: String| {
+        send(fixture.get("/loki/api/v1/query").header(crate::ORG_ID, "t").bearer_auth(token)).await
     };
 
     // Agents keep their lines after a 503.
-    assert!(ask(&start().await, sign("t", 600)).await.starts_with("503 the keys of auth.jwt.jwks_url"));
+    assert!(query(&start().await, sign("t", 600)).await.starts_with("503 the keys of auth.jwt.jwks_url"));
     provider.lock().0 = first;
     let fixture = start().await;
     until(async || fixture.metrics.encode().contains("successful{setting=\"auth.jwt.jwks_url\"} 1")).await;
-    let known = sign("t", 600);
-    assert_eq!(ask(&fixture, known.clone()).await, "200 t{}");
-    assert_eq!(ask(&fixture, sign("t", -600)).await, "401 the token has expired\n");
-    assert_eq!(ask(&fixture, sign("u", 600)).await, "403 the user \"s\" has no access to the tenant \"t\"\n");
+    let first_token = sign("t", 600);
+    assert_eq!(query(&fixture, first_token.clone()).await, "200 t{}");
+    assert_eq!(query(&fixture, sign("t", -600)).await, "401 the token has expired\n");
+    assert_eq!(query(&fixture, sign("u", 600)).await, "403 the user \"s\" has no access to the tenant \"t\"\n");
 
     *provider.lock() = (second, 0);
-    assert_eq!(ask(&fixture, sign_anew("t", 600)).await, "200 t{}");
-    for refused in futures::future::join_all((0..20).map(|_| ask(&fixture, known.clone()))).await {
-        assert!(refused.starts_with("401 the token is signed with a key that is not"), "{refused}");
+    assert_eq!(query(&fixture, sign_second("t", 600)).await, "200 t{}");
+    for rejected in futures::future::join_all((0..20).map(|_| query(&fixture, first_token.clone()))).await {
+        assert!(rejected.starts_with("401 the token is signed with a key that is not"), "{rejected}");
     }
     assert!((1..5).contains(&provider.lock().1), "tokens with unknown keys cause few fetches");
 }
@@ -205,5 +206,5 @@ async fn keys_may_be_in_a_file() {
     fs::write(&file, set).unwrap();
     assert_eq!(verify_auth(&auth), Ok(()));
     let fixture = Fixture::start(|config| config.auth = auth).await.unwrap();
-    assert_eq!(answer(fixture.get("/loki/api/v1/query").bearer_auth(sign("t", 600))).await, "200 t{}");
+    assert_eq!(send(fixture.get("/loki/api/v1/query").bearer_auth(sign("t", 600))).await, "200 t{}");
 }

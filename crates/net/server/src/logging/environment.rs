@@ -58,30 +58,30 @@ struct Reader<'a> {
 }
 
 /// Name and value of a variable that is set.
-type Set = (String, String);
+type Variable = (String, String);
 
 impl Reader<'_> {
     /// Reads a variable. An empty value counts as unset.
-    fn get(&self, name: &str) -> Option<Set> {
+    fn get(&self, name: &str) -> Option<Variable> {
         let value = (self.variable)(name)?.trim().to_owned();
         (!value.is_empty()).then(|| (name.to_owned(), value))
     }
 
     /// Reads an exporter setting. The variable for traces overrides the general one.
-    fn exporter(&self, name: &str) -> Option<Set> {
+    fn exporter(&self, name: &str) -> Option<Variable> {
         self.get(&format!("OTEL_EXPORTER_OTLP_TRACES_{name}"))
             .or_else(|| self.get(&format!("OTEL_EXPORTER_OTLP_{name}")))
     }
 
-    fn warn(&mut self, (name, value): &Set, reason: &str) {
+    fn warn(&mut self, (name, value): &Variable, reason: &str) {
         self.warnings.push(format!("{name}='{}' is not used: {reason}", mask_urls(value)));
     }
 
-    fn is_true(&mut self, set: Option<Set>) -> bool {
-        let Some(set) = set else { return false };
-        let is_true = set.1.eq_ignore_ascii_case("true");
-        if !is_true && !set.1.eq_ignore_ascii_case("false") {
-            self.warn(&set, "it must be true or false");
+    fn is_true(&mut self, setting: Option<Variable>) -> bool {
+        let Some(setting) = setting else { return false };
+        let is_true = setting.1.eq_ignore_ascii_case("true");
+        if !is_true && !setting.1.eq_ignore_ascii_case("false") {
+            self.warn(&setting, "it must be true or false");
         }
         is_true
     }
@@ -100,12 +100,12 @@ impl Reader<'_> {
         let Some(endpoint) = self.exporter("ENDPOINT") else {
             // An explicit `otlp` exporter without an endpoint uses the specification's default collector.
             exporter.filter(|(_, value)| value == "otlp")?;
-            return self.to(&(String::new(), LOCAL_COLLECTOR.to_owned()));
+            return self.export_to(&(String::new(), LOCAL_COLLECTOR.to_owned()));
         };
-        self.to(&endpoint)
+        self.export_to(&endpoint)
     }
 
-    fn to(&mut self, endpoint: &Set) -> Option<Export> {
+    fn export_to(&mut self, endpoint: &Variable) -> Option<Export> {
         let mut url = endpoint.1.clone();
         if !url.contains("://") {
             let insecure = self.exporter("INSECURE");
@@ -125,8 +125,8 @@ impl Reader<'_> {
             true => format!("{}/v1/traces", url.trim_end_matches('/')).parse().ok()?,
             false => uri,
         };
-        let path = |set: Option<Set>| set.map(|(_, value)| PathBuf::from(value));
-        let attributes = self.get("OTEL_RESOURCE_ATTRIBUTES").map(|set| self.pairs(&set)).unwrap_or_default();
+        let path = |setting: Option<Variable>| setting.map(|(_, value)| PathBuf::from(value));
+        let attributes = self.get("OTEL_RESOURCE_ATTRIBUTES").map(|setting| self.pairs(&setting)).unwrap_or_default();
         let named = attributes.iter().find(|(name, _)| name == "service.name").map(|(_, value)| value.clone());
         Some(Export {
             protocol,
@@ -144,15 +144,18 @@ impl Reader<'_> {
 
     /// The configured protocol. The default is gRPC, unless the endpoint has the HTTP port or a path.
     fn protocol(&mut self, endpoint: &Uri) -> Protocol {
-        let set = self.exporter("PROTOCOL");
-        match set.as_ref().map(|(_, value)| value.to_ascii_lowercase()).as_deref() {
+        let setting = self.exporter("PROTOCOL");
+        match setting.as_ref().map(|(_, value)| value.to_ascii_lowercase()).as_deref() {
             Some("grpc") => return Protocol::Grpc,
             Some("http/protobuf") => return Protocol::Http,
             Some("http/json") => {
-                self.warn(&set.unwrap_or_default(), "http/protobuf is spoken, which the same collectors understand");
+                self.warn(
+                    &setting.unwrap_or_default(),
+                    "http/protobuf is spoken, which the same collectors understand",
+                );
                 return Protocol::Http;
             }
-            Some(_) => self.warn(&set.unwrap_or_default(), "it must be grpc or http/protobuf"),
+            Some(_) => self.warn(&setting.unwrap_or_default(), "it must be grpc or http/protobuf"),
             None => {}
         }
         let http = endpoint.port_u16() == Some(HTTP_PORT) || !matches!(endpoint.path(), "" | "/");
@@ -160,45 +163,47 @@ impl Reader<'_> {
     }
 
     fn compression(&mut self) -> Option<Compression> {
-        let set = self.exporter("COMPRESSION")?;
-        let is_gzip = set.1.eq_ignore_ascii_case("gzip");
-        if !is_gzip && !set.1.eq_ignore_ascii_case("none") {
-            self.warn(&set, "it must be gzip or none");
+        let setting = self.exporter("COMPRESSION")?;
+        let is_gzip = setting.1.eq_ignore_ascii_case("gzip");
+        if !is_gzip && !setting.1.eq_ignore_ascii_case("none") {
+            self.warn(&setting, "it must be gzip or none");
         }
         is_gzip.then_some(Compression::Gzip)
     }
 
     fn timeout(&mut self) -> Duration {
-        let Some(set) = self.exporter("TIMEOUT") else { return TIMEOUT };
-        match set.1.parse::<u32>() {
+        let Some(setting) = self.exporter("TIMEOUT") else { return TIMEOUT };
+        match setting.1.parse::<u32>() {
             // Zero means no timeout.
             Ok(0) => Duration::from_millis(u32::MAX.into()),
             Ok(millis) => Duration::from_millis(millis.into()),
             Err(_) => {
-                self.warn(&set, "it must be a number of milliseconds");
+                self.warn(&setting, "it must be a number of milliseconds");
                 TIMEOUT
             }
         }
     }
 
     fn headers(&mut self) -> Vec<(HeaderName, HeaderValue)> {
-        let Some(set) = self.exporter("HEADERS") else { return Vec::new() };
+        let Some(setting) = self.exporter("HEADERS") else { return Vec::new() };
         let mut headers = Vec::new();
-        for (name, value) in self.pairs(&set) {
+        for (name, value) in self.pairs(&setting) {
             match (name.parse(), HeaderValue::from_str(&value)) {
                 (Ok(name), Ok(mut value)) => {
                     value.set_sensitive(true);
                     headers.push((name, value));
                 }
                 // The warning omits the value, which may be a password.
-                _ => self.warnings.push(format!("{}: '{name}' is no header, or has a value that none can have", set.0)),
+                _ => self
+                    .warnings
+                    .push(format!("{}: '{name}' is no header, or has a value that none can have", setting.0)),
             }
         }
         headers
     }
 
     /// Parses a list such as `a=1,b=2`, whose values are percent-encoded.
-    fn pairs(&mut self, (name, list): &Set) -> Vec<(String, String)> {
+    fn pairs(&mut self, (name, list): &Variable) -> Vec<(String, String)> {
         let mut pairs = Vec::new();
         for (i, pair) in list.split(',').map(str::trim).filter(|pair| !pair.is_empty()).enumerate() {
             let decoded = |text: &str| percent_decode_str(text.trim()).decode_utf8().map(|text| text.into_owned());
@@ -211,27 +216,27 @@ impl Reader<'_> {
     }
 
     fn sampler(&mut self) -> Sampler {
-        let by_parent = |root| Sampler::ParentBased(Box::new(root));
-        let Some(set) = self.get("OTEL_TRACES_SAMPLER") else { return by_parent(Sampler::AlwaysOn) };
-        match set.1.as_str() {
+        let parent_based = |root| Sampler::ParentBased(Box::new(root));
+        let Some(setting) = self.get("OTEL_TRACES_SAMPLER") else { return parent_based(Sampler::AlwaysOn) };
+        match setting.1.as_str() {
             "always_on" => Sampler::AlwaysOn,
             "always_off" => Sampler::AlwaysOff,
             "traceidratio" => Sampler::TraceIdRatioBased(self.ratio()),
-            "parentbased_always_on" => by_parent(Sampler::AlwaysOn),
-            "parentbased_always_off" => by_parent(Sampler::AlwaysOff),
-            "parentbased_traceidratio" => by_parent(Sampler::TraceIdRatioBased(self.ratio())),
+            "parentbased_always_on" => parent_based(Sampler::AlwaysOn),
+            "parentbased_always_off" => parent_based(Sampler::AlwaysOff),
+            "parentbased_traceidratio" => parent_based(Sampler::TraceIdRatioBased(self.ratio())),
             _ => {
-                self.warn(&set, "there is no such sampler here, parentbased_always_on is used");
-                by_parent(Sampler::AlwaysOn)
+                self.warn(&setting, "there is no such sampler here, parentbased_always_on is used");
+                parent_based(Sampler::AlwaysOn)
             }
         }
     }
 
     fn ratio(&mut self) -> f64 {
-        let Some(set) = self.get("OTEL_TRACES_SAMPLER_ARG") else { return 1.0 };
-        let ratio = set.1.parse().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
+        let Some(setting) = self.get("OTEL_TRACES_SAMPLER_ARG") else { return 1.0 };
+        let ratio = setting.1.parse().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
         if ratio.is_none() {
-            self.warn(&set, "it must be a number between 0 and 1; all traces are exported");
+            self.warn(&setting, "it must be a number between 0 and 1; all traces are exported");
         }
         ratio.unwrap_or(1.0)
     }

@@ -113,7 +113,7 @@ fn push_logfmt(out: &mut String, value: &str) {
 
 /// Appends `value` as a JSON string. Logfmt uses the same quoting.
 fn push_json(out: &mut String, value: &str) {
-    out.push_str(&serde_json::to_string(value).expect("a text is valid JSON"));
+    out.push_str(&serde_json::to_string(value).expect("strings always serialize"));
 }
 
 #[cfg(test)]

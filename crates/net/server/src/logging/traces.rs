@@ -85,13 +85,13 @@ fn over_grpc(export: &Export) -> Result<SpanExporter, String> {
 fn over_http(export: &Export) -> Result<SpanExporter, String> {
     // Following a redirect would lose the spans, because the client repeats the request as an empty GET.
     let mut client = reqwest::Client::builder().timeout(export.timeout).redirect(Policy::none());
-    let refused = |error: reqwest::Error| format!("certificates: {error}");
+    let invalid = |error: reqwest::Error| format!("certificates: {error}");
     if let Some(path) = &export.certificate {
-        client = client.tls_certs_only(reqwest::Certificate::from_pem_bundle(&read(path)?).map_err(refused)?);
+        client = client.tls_certs_only(reqwest::Certificate::from_pem_bundle(&read(path)?).map_err(invalid)?);
     }
     if let Some((certificate, key)) = &export.identity {
         let pem = [read(certificate)?, read(key)?].join(&b'\n');
-        client = client.identity(reqwest::Identity::from_pem(&pem).map_err(refused)?);
+        client = client.identity(reqwest::Identity::from_pem(&pem).map_err(invalid)?);
     }
     let headers =
         export.headers.iter().filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.into())));
@@ -101,7 +101,7 @@ fn over_http(export: &Export) -> Result<SpanExporter, String> {
         .with_endpoint(export.endpoint.to_string())
         .with_timeout(export.timeout)
         .with_headers(headers.collect())
-        .with_http_client(client.build().map_err(refused)?);
+        .with_http_client(client.build().map_err(invalid)?);
     if let Some(compression) = export.compression {
         builder = builder.with_compression(compression);
     }
@@ -127,7 +127,7 @@ impl opentelemetry_sdk::trace::SpanExporter for OnRuntime {
     }
 
     fn set_resource(&mut self, resource: &Resource) {
-        let exporter = Arc::get_mut(&mut self.exporter).expect("nothing is sent before there is a resource");
+        let exporter = Arc::get_mut(&mut self.exporter).expect("the resource is set before the first export");
         exporter.set_resource(resource);
     }
 }
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn certificates_that_are_none_are_named() {
+    async fn unreadable_certificates_are_named() {
         let _ = rustls::crypto::ring::default_provider().install_default();
         for protocol in ["grpc", "http/protobuf"] {
             let (export, _) = environment::read(|name| match name {
@@ -269,8 +269,8 @@ mod tests {
                 "OTEL_EXPORTER_OTLP_CERTIFICATE" => Some("/nowhere/ca.pem".to_owned()),
                 _ => None,
             });
-            let refused = Traces::start(&export.unwrap()).err().unwrap();
-            assert!(refused.starts_with("/nowhere/ca.pem: "), "{refused}");
+            let invalid = Traces::start(&export.unwrap()).err().unwrap();
+            assert!(invalid.starts_with("/nowhere/ca.pem: "), "{invalid}");
         }
     }
 }

@@ -63,8 +63,8 @@ impl AzureConfig {
     /// Messages about contradictory or missing settings.
     pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
-        let mut check = |holds: bool, text: &str| {
-            if !holds {
+        let mut check = |ok: bool, text: &str| {
+            if !ok {
                 problems.push(format!("storage_config.azure{text}"));
             }
         };

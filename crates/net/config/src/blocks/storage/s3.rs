@@ -101,14 +101,14 @@ impl S3Config {
             (".secret_access_key", secret),
             (".session_token", self.session_token.reveal()),
         ] {
-            check(!is_unfilled(value), setting, &format!(" {UNFILLED}"));
+            check(!is_unexpanded(value), setting, &format!(" {UNEXPANDED}"));
             // A password may contain any character except control characters.
             let clean = !value.contains(char::is_control);
             check(clean, setting, " holds a line break or another character that no key has");
         }
         let class = &self.storage_class;
-        let known = class.bytes().all(|b| b.is_ascii_uppercase() || b.is_ascii_digit() || b == b'_');
-        check(known, ".storage_class", " must be a name such as STANDARD_IA");
+        let is_valid = class.bytes().all(|b| b.is_ascii_uppercase() || b.is_ascii_digit() || b == b'_');
+        check(is_valid, ".storage_class", " must be a name such as STANDARD_IA");
         let text = format!(" '{class}' is an archive, whose objects cannot be read at once");
         check(!ARCHIVES.contains(&class.as_str()), ".storage_class", &text);
         self.sse.check(&mut check);
@@ -118,10 +118,10 @@ impl S3Config {
 }
 
 /// Message about an unexpanded variable in a setting.
-const UNFILLED: &str = "holds a variable that nobody filled in: -config.expand-env=true does";
+const UNEXPANDED: &str = "holds a variable that nobody filled in: -config.expand-env=true does";
 
 /// Whether `text` contains an unexpanded variable.
-fn is_unfilled(text: &str) -> bool {
+fn is_unexpanded(text: &str) -> bool {
     text.contains("${")
 }
 
@@ -131,7 +131,7 @@ fn is_name(text: &str) -> bool {
 }
 
 fn not_a_name(text: &str) -> &'static str {
-    if is_unfilled(text) { UNFILLED } else { "may hold letters, digits, dots, dashes and underscores" }
+    if is_unexpanded(text) { UNEXPANDED } else { "may hold letters, digits, dots, dashes and underscores" }
 }
 
 #[cfg(test)]

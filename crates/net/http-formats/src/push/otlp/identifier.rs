@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use base64::Engine;
 
 use super::value::ANY_BASE64;
-use crate::push::{PushBodyError, form::shown};
+use crate::push::{PushBodyError, unexpected::truncated};
 
 /// The kind of an ID.
 #[derive(Clone, Copy)]
@@ -57,7 +57,7 @@ impl Identifier {
                 return self.of_text(Cow::Owned(digits.to_owned()));
             }
         }
-        Err(self.unknown(&format!("{:?}", shown(&text))))
+        Err(self.unknown(&format!("{:?}", truncated(&text))))
     }
 
     fn digits(self, text: &str) -> Option<Digits> {

@@ -16,11 +16,11 @@ use skald_model::Timestamp;
 use super::{Scope, mapping::Mapping};
 use crate::push::{
     PushBody, PushBodyError,
-    form::Others,
     reader::{Kind, Reader},
-    unread::Lost,
+    unexpected::UnexpectedMembers,
+    unread::Unreadable,
 };
-use fields::{described, record};
+use fields::{description, record};
 use walk::each;
 
 const EXAMPLE: &str = r#"{"resourceLogs":[{"scopeLogs":[{"logRecords":[…]}]}]}"#;
@@ -34,17 +34,17 @@ const RECORDS: [&str; 2] = ["logRecords", "log_records"];
 /// # Errors
 /// If the body is not JSON, or has other members instead of `resourceLogs`.
 pub(super) fn parse<'a>(bytes: &'a [u8], limits: &Limits, now: Timestamp) -> Result<PushBody<'a>, PushBodyError> {
-    let nothing = |came: String| PushBodyError::NothingFound(format!("no logs to ingest: {came}"));
+    let nothing = |found_text: String| PushBodyError::NothingFound(format!("no logs to ingest: {found_text}"));
     let mut mapping = Mapping::new(limits, now);
     let mut reader = Reader::new(bytes);
     let kind = reader.kind()?;
     if kind != Kind::Object {
         return Err(nothing(format!("expected {EXAMPLE}, found {kind}")));
     }
-    let (mut others, mut found) = (Others::default(), false);
+    let (mut unexpected, mut found) = (UnexpectedMembers::default(), false);
     reader.members(|reader, name| {
         if !["resourceLogs", "resource_logs"].contains(&&*name) {
-            others.add(&name);
+            unexpected.add(&name);
             return reader.skip().map(drop);
         }
         found = true;
@@ -55,9 +55,9 @@ pub(super) fn parse<'a>(bytes: &'a [u8], limits: &Limits, now: Timestamp) -> Res
     })?;
     reader.end()?;
     // `{}` is an export without logs, because protobuf's JSON mapping omits empty lists.
-    match found || others.is_empty() {
+    match found || unexpected.is_empty() {
         true => Ok(mapping.finish()),
-        false => Err(nothing(others.instead_of(EXAMPLE))),
+        false => Err(nothing(unexpected.message(EXAMPLE))),
     }
 }
 
@@ -67,13 +67,13 @@ fn resource_logs<'a>(
     mapping: &mut Mapping<'a, '_>,
 ) -> Result<(), PushBodyError> {
     let start = reader.clone();
-    let lists = reader.attempt(|reader| {
+    let lists = reader.read_or_skip(|reader| {
         let (resource, lists) = level(reader, "resource", SCOPES)?;
-        mapping.resource(resource.map_or(Ok(Scope::default()), described)?.attributes)?;
+        mapping.resource(resource.map_or(Ok(Scope::default()), description)?.attributes)?;
         Ok(lists)
     })?;
     match lists {
-        Err(lost) => mapping.refuse(records(start, &[SCOPES, RECORDS]), &[index], &lost),
+        Err(unreadable) => mapping.reject(count_records(start, &[SCOPES, RECORDS]), &[index], &unreadable),
         Ok(lists) => lists.into_iter().for_each(|mut list| {
             let read = each(&mut list, |reader, scope| scope_logs(reader, [index, scope], mapping));
             end_of_list(read, &[index], mapping);
@@ -88,17 +88,17 @@ fn scope_logs<'a>(
     mapping: &mut Mapping<'a, '_>,
 ) -> Result<(), PushBodyError> {
     let start = reader.clone();
-    let lists = reader.attempt(|reader| {
+    let lists = reader.read_or_skip(|reader| {
         let (scope, lists) = level(reader, "scope", RECORDS)?;
-        mapping.scope(scope.map_or(Ok(Scope::default()), described)?)?;
+        mapping.scope(scope.map_or(Ok(Scope::default()), description)?)?;
         Ok(lists)
     })?;
     match lists {
-        Err(lost) => mapping.refuse(records(start, &[RECORDS]), &[resource, scope], &lost),
+        Err(unreadable) => mapping.reject(count_records(start, &[RECORDS]), &[resource, scope], &unreadable),
         Ok(lists) => lists.into_iter().for_each(|mut list| {
             let read = each(&mut list, |reader, index| {
-                if let Err(lost) = reader.attempt(|reader| mapping.record(record(reader)?))? {
-                    mapping.refuse(1, &[resource, scope, index], &lost);
+                if let Err(unreadable) = reader.read_or_skip(|reader| mapping.record(record(reader)?))? {
+                    mapping.reject(1, &[resource, scope, index], &unreadable);
                 }
                 Ok(())
             });
@@ -109,9 +109,9 @@ fn scope_logs<'a>(
 }
 
 /// Records an error between the items of a list. The rest of the list is lost, since its items cannot be separated.
-fn end_of_list(read: Result<(), PushBodyError>, numbers: &[usize], mapping: &mut Mapping<'_, '_>) {
+fn end_of_list(read: Result<(), PushBodyError>, indexes: &[usize], mapping: &mut Mapping<'_, '_>) {
     if let Err(error) = read {
-        mapping.refuse(1, numbers, &Lost { error, bytes: 0 });
+        mapping.reject(1, indexes, &Unreadable { error, bytes: 0 });
     }
 }
 
@@ -119,27 +119,27 @@ fn end_of_list(read: Result<(), PushBodyError>, numbers: &[usize], mapping: &mut
 /// description must be read first.
 fn level<'a>(
     reader: &mut Reader<'a>,
-    description: &str,
+    description_name: &str,
     list: [&str; 2],
 ) -> Result<(Option<Reader<'a>>, Vec<Reader<'a>>), PushBodyError> {
-    let (mut described, mut lists, mut others) = (None, Vec::new(), Others::default());
+    let (mut description, mut lists, mut unexpected) = (None, Vec::new(), UnexpectedMembers::default());
     reader.members(|reader, name| {
         match &*name {
-            name if name == description => described = Some(reader.clone()),
+            name if name == description_name => description = Some(reader.clone()),
             name if list.contains(&name) => lists.push(reader.clone()),
             "schemaUrl" | "schema_url" => {}
-            name => others.add(name),
+            name => unexpected.add(name),
         }
         reader.skip().map(drop)
     })?;
-    match lists.is_empty() && !others.is_empty() {
-        true => Err(PushBodyError::Invalid(others.instead_of(&format!("{:?}", list[0])))),
-        false => Ok((described, lists)),
+    match lists.is_empty() && !unexpected.is_empty() {
+        true => Err(PushBodyError::Invalid(unexpected.message(&format!("{:?}", list[0])))),
+        false => Ok((description, lists)),
     }
 }
 
 /// Counts the records below an object. Returns at least one.
-fn records(reader: Reader<'_>, levels: &[[&str; 2]]) -> u64 {
+fn count_records(reader: Reader<'_>, levels: &[[&str; 2]]) -> u64 {
     fn count(mut reader: Reader<'_>, levels: &[[&str; 2]]) -> u64 {
         let Some((names, below)) = levels.split_first() else { return 1 };
         let mut records = 0;

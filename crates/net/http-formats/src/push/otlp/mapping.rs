@@ -9,9 +9,10 @@ use std::{borrow::Cow, collections::HashMap, ops::Range};
 use skald_limits::{AttributeAction, Limits};
 use skald_model::{SERVICE_NAME_LABEL, Timestamp};
 
-use super::{Attributes, Record, Scope, Value, place};
+use super::{Attributes, Record, Scope, Value, path};
 use crate::push::{
-    Pair, PushBody, PushBodyError, PushEntry, PushStream, json_lenient::into_bytes, names::name_labels, unread::Lost,
+    Pair, PushBody, PushBodyError, PushEntry, PushStream, json_lenient::into_bytes, names::name_labels,
+    unread::Unreadable,
 };
 
 /// Service name of resources without an index label.
@@ -181,9 +182,9 @@ impl<'a, 'l> Mapping<'a, 'l> {
         Ok(())
     }
 
-    /// Records that `records` records at the path `numbers` were rejected.
-    pub(super) fn refuse(&mut self, records: u64, numbers: &[usize], lost: &Lost) {
-        self.body.unread.add(records, || place(numbers), lost);
+    /// Counts `records` rejected records at the path `indexes`.
+    pub(super) fn reject(&mut self, records: u64, indexes: &[usize], unreadable: &Unreadable) {
+        self.body.unread.add(records, || path(indexes), unreadable);
     }
 
     /// Returns the finished body.
@@ -197,14 +198,14 @@ impl<'a, 'l> Mapping<'a, 'l> {
 
     /// Finds or creates the stream for a record with its own `labels`, and adds the scope's shared metadata to it.
     fn target(&mut self, labels: Vec<Pair<'a>>) -> Result<Target, PushBodyError> {
-        let known = match labels.is_empty() {
+        let existing = match labels.is_empty() {
             true => self.plain.clone(),
             false => self.labelled.get(&labels).cloned(),
         };
-        if let Some(target) = known.as_ref().filter(|target| target.scope == self.scope) {
+        if let Some(target) = existing.as_ref().filter(|target| target.scope == self.scope) {
             return Ok(target.clone());
         }
-        let stream = match known {
+        let stream = match existing {
             Some(target) => target.stream,
             None => {
                 self.growth.add_pairs(&self.labels)?;

@@ -10,7 +10,7 @@ use crate::push::{
     PushBody, PushBodyError,
     fields::{Fields, Value as Field},
     reader::lossy,
-    unread::Lost,
+    unread::Unreadable,
 };
 
 /// Limit on nested lists and maps, since each level uses stack.
@@ -46,7 +46,7 @@ fn resource_logs<'a>(bytes: &'a [u8], index: usize, mapping: &mut Mapping<'a, '_
     // Fields may come in any order, and the resource is needed first.
     if let Err(error) = attributes_of(bytes, 1, 1).and_then(|attributes| mapping.resource(attributes)) {
         let scopes = messages(bytes).map(|scope| messages(scope).count() as u64).sum::<u64>();
-        return mapping.refuse(scopes.max(1), &[index], &Lost { error, bytes: bytes.len() });
+        return mapping.reject(scopes.max(1), &[index], &Unreadable { error, bytes: bytes.len() });
     }
     let (mut fields, mut scopes) = (Fields::new(bytes), 0);
     loop {
@@ -57,7 +57,7 @@ fn resource_logs<'a>(bytes: &'a [u8], index: usize, mapping: &mut Mapping<'a, '_
             }
             Ok(Some(_)) => {}
             Ok(None) => return,
-            Err(error) => return mapping.refuse(1, &[index], &Lost { error, bytes: 0 }),
+            Err(error) => return mapping.reject(1, &[index], &Unreadable { error, bytes: 0 }),
         }
     }
 }
@@ -94,20 +94,20 @@ fn attributes_of(bytes: &[u8], message: u64, attributes: u64) -> Result<Attribut
 fn scope_logs<'a>(bytes: &'a [u8], [resource, scope]: [usize; 2], mapping: &mut Mapping<'a, '_>) {
     if let Err(error) = scope_of(bytes).and_then(|scope| mapping.scope(scope)) {
         let records = messages(bytes).count() as u64;
-        return mapping.refuse(records.max(1), &[resource, scope], &Lost { error, bytes: bytes.len() });
+        return mapping.reject(records.max(1), &[resource, scope], &Unreadable { error, bytes: bytes.len() });
     }
     let (mut fields, mut records) = (Fields::new(bytes), 0);
     loop {
         match fields.next() {
             Ok(Some((2, Field::Bytes(bytes)))) => {
                 if let Err(error) = record(bytes).and_then(|record| mapping.record(record)) {
-                    mapping.refuse(1, &[resource, scope, records], &Lost { error, bytes: bytes.len() });
+                    mapping.reject(1, &[resource, scope, records], &Unreadable { error, bytes: bytes.len() });
                 }
                 records += 1;
             }
             Ok(Some(_)) => {}
             Ok(None) => return,
-            Err(error) => return mapping.refuse(1, &[resource, scope], &Lost { error, bytes: 0 }),
+            Err(error) => return mapping.reject(1, &[resource, scope], &Unreadable { error, bytes: 0 }),
         }
     }
 }

@@ -243,7 +243,7 @@ fn both(limits: &Limits) -> String {
 }
 
 #[test]
-fn every_field_has_its_place() {
+fn every_field_is_mapped() {
     let expect = r#"{service_name=shop,k8s_pod_name=shop-1}
 5 "it broke" observed_timestamp=7,severity_number=17,severity_text=Error,dropped_attributes_count=2,flags=1,trace_id=abababababababababababababababab,event_name=crash,http.method=GET,http_status=500,http_ok=false,event_name=own,host.name=n1,team=a,scope_name=lib,scope_version=1.2,scope_dropped_attributes_count=3
 9 "[1.5,null]" host.name=n1,team=a,scope_name=lib,scope_version=1.2,scope_dropped_attributes_count=3
@@ -279,7 +279,7 @@ fn both_readers_of_json_find_the_same_values() {
 }
 
 #[test]
-fn the_tenant_says_which_attributes_are_labels() {
+fn limits_select_the_index_labels() {
     let rule = |action, names: &[&str]| AttributeRule {
         action,
         attributes: names.iter().map(|&name| name.to_owned()).collect(),
@@ -342,16 +342,16 @@ fn index_labels_keep_all_values() {
 }
 
 #[test]
-fn a_fault_costs_its_record() {
+fn an_error_drops_its_record() {
     let record = |line: &str| pb::LogRecord { body: value(Kind::Text(line.into())), ..Default::default() };
     let mut deep = pb::AnyValue { kind: None };
     for _ in 0..200 {
         deep = pb::AnyValue { kind: Some(Kind::List(pb::List { values: vec![deep] })) };
     }
     let deep = pb::LogRecord { body: Some(deep), ..Default::default() };
-    let lost = pb::LogRecord { trace_id: vec![7; 5], ..Default::default() };
+    let unreadable = pb::LogRecord { trace_id: vec![7; 5], ..Default::default() };
     let digits = pb::LogRecord { span_id: b"00F067AA0BA902B7".to_vec(), ..record("b") };
-    let body = of_records(vec![record("a"), deep, lost, digits]);
+    let body = of_records(vec![record("a"), deep, unreadable, digits]);
     let expect = r#"{service_name=unknown_service}
 100 "a" 
 100 "b" span_id=00f067aa0ba902b7
@@ -361,7 +361,7 @@ resourceLogs[0].scopeLogs[0].logRecords[2]: trace ID "\u{7}\u{7}\u{7}\u{7}\u{7}"
 }
 
 #[test]
-fn bytes_that_are_no_text() {
+fn invalid_utf8_is_replaced() {
     let attributes = vec![text("KEY", "VALUE")];
     let mut body =
         of_records(vec![pb::LogRecord { body: value(Kind::Text("LINE".into())), attributes, ..Default::default() }]);
@@ -374,7 +374,7 @@ fn bytes_that_are_no_text() {
 }
 
 #[test]
-fn other_messages_are_named() {
+fn other_messages_are_described() {
     let span_or_metric = [b"\x0a\x0a\x12\x08\x12\x06", &b"\x0a\x04name"[..]].concat();
     for (body, expect) in [
         (&b""[..], ""),
@@ -394,8 +394,8 @@ fn growth_is_bounded() {
     let values = (0..2000).map(|_| text("k", "")).collect();
     let wide = pair(&"n".repeat(100_000), Kind::Map(pb::Map { values }));
     let wide = of_records(vec![pb::LogRecord { attributes: vec![wide], ..Default::default() }]);
-    let said = shape(parse_protobuf(&wide, &Limits::default(), NOW));
-    assert!(said.starts_with("resourceLogs[0].scopeLogs[0].logRecords[0]: too many copies"), "{said}");
+    let message = shape(parse_protobuf(&wide, &Limits::default(), NOW));
+    assert!(message.starts_with("resourceLogs[0].scopeLogs[0].logRecords[0]: too many copies"), "{message}");
 }
 
 #[test]

@@ -103,7 +103,7 @@ pub(super) fn base64(text: Cow<'_, str>) -> Cow<'_, str> {
 }
 
 fn quote(text: &str, out: &mut String) {
-    out.push_str(&serde_json::to_string(text).expect("every text has a JSON form"));
+    out.push_str(&serde_json::to_string(text).expect("strings always serialize"));
 }
 
 /// Formats a number as JavaScript does: shortest digits, with an exponent only for very large or small values.

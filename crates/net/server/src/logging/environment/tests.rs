@@ -9,7 +9,7 @@ fn read_words(words: &str) -> (Option<Export>, Vec<String>) {
 }
 
 #[test]
-fn where_traces_go() {
+fn endpoint_and_protocol() {
     // (variables, expected protocol and URL, or empty for no export)
     for (words, expect) in [
         ("", ""),
@@ -36,7 +36,7 @@ fn where_traces_go() {
 }
 
 #[test]
-fn what_cannot_be_used_is_a_warning() {
+fn unusable_values_cause_a_warning() {
     // (variables besides the endpoint, part of the only warning)
     for (words, expect) in [
         ("SDK_DISABLED=1", "OTEL_SDK_DISABLED='1' is not used: it must be true or false"),

@@ -2,46 +2,46 @@
 
 use std::net::Ipv6Addr;
 
-use super::{UNFILLED, is_unfilled};
+use super::{UNEXPANDED, is_unexpanded};
 
 /// Converts `text`, a URL or `host:port`, to a URL. A missing scheme means HTTP if `plain` is set, otherwise HTTPS.
 pub(super) fn url(text: &str, plain: bool) -> Result<String, String> {
     let (scheme, rest) = text.split_once("://").unwrap_or((if plain { "http" } else { "https" }, text));
-    let (place, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
     if rest.contains('@') {
         // The message must not quote the keys.
         return Err("holds keys: they belong into access_key_id and secret_access_key".to_owned());
     }
-    let fault = if is_unfilled(text) {
-        Some(UNFILLED)
+    let problem = if is_unexpanded(text) {
+        Some(UNEXPANDED)
     } else if !matches!(scheme, "http" | "https") {
         Some("has a scheme other than http and https")
     } else if !path.bytes().all(|b| b.is_ascii_graphic() && !matches!(b, b'?' | b'#')) {
         Some("has a path that no URL can have")
     } else {
-        place_fault(place)
+        authority_problem(authority)
     };
-    match fault {
-        Some(fault) => Err(format!("'{text}' {fault}")),
+    match problem {
+        Some(problem) => Err(format!("'{text}' {problem}")),
         None => Ok(format!("{scheme}://{}", rest.trim_end_matches('/'))),
     }
 }
 
 /// The problem with `host:port`, if any.
-fn place_fault(place: &str) -> Option<&'static str> {
-    let (host, port) = match place.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+fn authority_problem(authority: &str) -> Option<&'static str> {
+    let (host, port) = match authority.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
         Some((host, port)) if host.parse::<Ipv6Addr>().is_ok() => ("", port.strip_prefix(':').or(Some(port))),
         Some(_) => return Some("has no valid IPv6 address between its brackets"),
-        None => place.split_once(':').map_or((place, None), |(host, port)| (host, Some(port))),
+        None => authority.split_once(':').map_or((authority, None), |(host, port)| (host, Some(port))),
     };
-    let is_bracketed = place.starts_with('[');
-    let named = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
+    let is_bracketed = authority.starts_with('[');
+    let is_host_byte = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
     let port = port.filter(|port| !(is_bracketed && port.is_empty()));
     if !is_bracketed && host.is_empty() {
         Some("names no host")
     } else if port.is_some_and(|port| port.contains(':')) {
         Some("has too many colons; an IPv6 address stands between brackets")
-    } else if !host.bytes().all(named) {
+    } else if !host.bytes().all(is_host_byte) {
         Some("has a host with a character that no name has")
     } else if port.is_some_and(|port| !matches!(port.parse::<u16>(), Ok(1..))) {
         Some("has no valid port")

@@ -57,7 +57,7 @@ impl S3EncryptionConfig {
     pub(super) fn check(&self, check: &mut impl FnMut(bool, &str, &str)) {
         let kms = self.kind == S3EncryptionType::Kms;
         check(!kms || !self.kms_key_id.is_empty(), ".sse.kms_key_id", " must be set for the type SSE-KMS");
-        let clean = self.kms_key_id.bytes().all(|b| b.is_ascii_graphic()) && !super::is_unfilled(&self.kms_key_id);
+        let clean = self.kms_key_id.bytes().all(|b| b.is_ascii_graphic()) && !super::is_unexpanded(&self.kms_key_id);
         check(clean, ".sse.kms_key_id", " is no key's name");
     }
 }

@@ -8,17 +8,17 @@ use super::{
 };
 use crate::push::{
     PushBodyError,
-    form::shown,
     otlp::{
         Record, Scope,
         identifier::Identifier,
         numbers::{severity, whole_number},
     },
     reader::{Kind, Reader},
+    unexpected::truncated,
 };
 
 /// Reads a scope, or a resource, which has a subset of a scope's members.
-pub(super) fn described(mut reader: Reader<'_>) -> Result<Scope<'_>, PushBodyError> {
+pub(super) fn description(mut reader: Reader<'_>) -> Result<Scope<'_>, PushBodyError> {
     let mut out = Scope::default();
     if reader.kind()? != Kind::Object {
         out.attributes = attributes(&mut reader, 0)?;
@@ -30,7 +30,7 @@ pub(super) fn described(mut reader: Reader<'_>) -> Result<Scope<'_>, PushBodyErr
             "version" => out.version = reader.any_text()?,
             "attributes" => out.attributes = attributes(reader, 0)?,
             "droppedAttributesCount" | "dropped_attributes_count" => {
-                out.dropped_attributes = reader.attempt(|reader| number(reader, name))?.unwrap_or_default();
+                out.dropped_attributes = reader.read_or_skip(|reader| number(reader, name))?.unwrap_or_default();
             }
             _ => return Ok(false),
         }
@@ -41,7 +41,7 @@ pub(super) fn described(mut reader: Reader<'_>) -> Result<Scope<'_>, PushBodyErr
 
 pub(super) fn record<'a>(reader: &mut Reader<'a>) -> Result<Record<'a>, PushBodyError> {
     let mut out = Record::default();
-    let others = members(reader, |reader, name| {
+    let unexpected = members(reader, |reader, name| {
         match name {
             "timeUnixNano" | "time_unix_nano" => out.time_ns = nanoseconds(reader, name)?,
             "observedTimeUnixNano" | "observed_time_unix_nano" => out.observed_ns = nanoseconds(reader, name)?,
@@ -58,9 +58,9 @@ pub(super) fn record<'a>(reader: &mut Reader<'a>) -> Result<Record<'a>, PushBody
         }
         Ok(true)
     })?;
-    match others {
-        Some(others) => {
-            Err(PushBodyError::Invalid(others.instead_of("a log record with \"timeUnixNano\" and \"body\"")))
+    match unexpected {
+        Some(unexpected) => {
+            Err(PushBodyError::Invalid(unexpected.message("a log record with \"timeUnixNano\" and \"body\"")))
         }
         None => Ok(out),
     }
@@ -69,7 +69,7 @@ pub(super) fn record<'a>(reader: &mut Reader<'a>) -> Result<Record<'a>, PushBody
 fn nanoseconds(reader: &mut Reader<'_>, name: &str) -> Result<u64, PushBodyError> {
     let text = reader.any_text()?;
     whole_number(&text).and_then(|number| number.try_into().ok()).ok_or_else(|| {
-        PushBodyError::invalid(format!("{name} {:?} is not a number of nanoseconds since 1970", shown(&text)))
+        PushBodyError::invalid(format!("{name} {:?} is not a number of nanoseconds since 1970", truncated(&text)))
     })
 }
 
@@ -77,14 +77,14 @@ fn number(reader: &mut Reader<'_>, name: &str) -> Result<u32, PushBodyError> {
     let text = reader.any_text()?;
     whole_number(&text)
         .and_then(|number| number.try_into().ok())
-        .ok_or_else(|| PushBodyError::invalid(format!("{name} {:?} is not a number of 32 bits", shown(&text))))
+        .ok_or_else(|| PushBodyError::invalid(format!("{name} {:?} is not a number of 32 bits", truncated(&text))))
 }
 
 fn severity_number(reader: &mut Reader<'_>) -> Result<i32, PushBodyError> {
     let text = reader.any_text()?;
     severity(&text)
         .or_else(|| whole_number(&text)?.try_into().ok())
-        .ok_or_else(|| PushBodyError::invalid(format!("severityNumber {:?} is not known", shown(&text))))
+        .ok_or_else(|| PushBodyError::invalid(format!("severityNumber {:?} is not known", truncated(&text))))
 }
 
 /// Reads an ID given as a string or as a list of bytes.

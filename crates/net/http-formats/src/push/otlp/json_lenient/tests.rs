@@ -80,7 +80,7 @@ fn fields_and_attributes_of_every_form() {
 }
 
 #[test]
-fn a_fault_costs_its_record() {
+fn an_error_drops_its_record() {
     for (record, error) in [
         ("5", "expected an object, found a number"),
         (
@@ -98,14 +98,14 @@ fn a_fault_costs_its_record() {
         (r#"{"body":{"stringValue":"a "b" c"}}"#, "malformed JSON: expected"),
     ] {
         let good = |line: &str| format!(r#"{{"timeUnixNano":5,"body":{{"stringValue":"{line}"}}}}"#);
-        let (taken, said) = of_records(&format!("{},{record},{}", good("a"), good("b")));
-        assert_eq!(taken, "5:a; 5:b", "{record}");
-        assert!(said.starts_with(&format!("resourceLogs[0].scopeLogs[0].logRecords[1]: {error}")), "{said}");
+        let (accepted, message) = of_records(&format!("{},{record},{}", good("a"), good("b")));
+        assert_eq!(accepted, "5:a; 5:b", "{record}");
+        assert!(message.starts_with(&format!("resourceLogs[0].scopeLogs[0].logRecords[1]: {error}")), "{message}");
     }
 }
 
 #[test]
-fn other_bodies_are_named() {
+fn other_formats_are_described() {
     for (text, part) in [
         (r#"{"logs":[]}"#, "no logs to ingest: expected {\"resourceLogs\":["),
         ("[]", "found an array"),
@@ -116,8 +116,8 @@ fn other_bodies_are_named() {
         (r#"{"resourceLogs":[{"scopeLogs":[{"logs":[]}]}]}"#, "resourceLogs[0].scopeLogs[0]: expected \"logRecords\""),
         (r#"{"resourceLogs":[{"scopeLogs":5}]}"#, "resourceLogs[0]: "),
     ] {
-        let (taken, said) = outcome(text);
-        assert!(taken.is_empty() && said.contains(part), "{text}: {taken} {said}");
+        let (accepted, message) = outcome(text);
+        assert!(accepted.is_empty() && message.contains(part), "{text}: {accepted} {message}");
     }
     for text in [
         "{}",
@@ -133,6 +133,6 @@ fn other_bodies_are_named() {
 #[test]
 fn depth_is_bounded() {
     let deep = r#"{"arrayValue":[{"kvlistValue":{"a":"#.repeat(2000) + "1" + &"}}]}".repeat(2000);
-    let (taken, said) = of_records(&format!(r#"{{"timeUnixNano":5,"body":{deep}}}"#));
-    assert!(taken.len() > deep.len() && said.is_empty(), "{said}");
+    let (accepted, message) = of_records(&format!(r#"{{"timeUnixNano":5,"body":{deep}}}"#));
+    assert!(accepted.len() > deep.len() && message.is_empty(), "{message}");
 }

@@ -35,7 +35,7 @@ fn attribute<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<(Cow<'a, str>,
         return Ok((key, Value::Text(reader.any_text()?)));
     }
     let start = reader.clone();
-    let others = members(reader, |reader, name| {
+    let unexpected = members(reader, |reader, name| {
         match name {
             "key" => key = reader.any_text()?,
             "value" => value = any_value(reader, depth)?,
@@ -43,7 +43,7 @@ fn attribute<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<(Cow<'a, str>,
         }
         Ok(true)
     })?;
-    Ok((key, if others.is_some() { Value::Text(lossy(reader.since(&start))) } else { value }))
+    Ok((key, if unexpected.is_some() { Value::Text(lossy(reader.since(&start))) } else { value }))
 }
 
 /// Reads a value keyed by its type. A plain value, or an object without a known type, becomes text.
@@ -54,7 +54,7 @@ pub(super) fn any_value<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<Val
         _ => return reader.any_text().map(Value::Text),
     }
     let (start, mut out) = (reader.clone(), Value::Empty);
-    let others = members(reader, |reader, name| {
+    let unexpected = members(reader, |reader, name| {
         out = match name {
             "stringValue" | "string_value" => Value::Text(reader.any_text()?),
             "boolValue" | "bool_value" => typed(reader, |text| text.parse().ok().map(Value::Bool))?,
@@ -69,7 +69,7 @@ pub(super) fn any_value<'a>(reader: &mut Reader<'a>, depth: usize) -> Result<Val
         };
         Ok(true)
     })?;
-    Ok(if others.is_some() { Value::Text(lossy(reader.since(&start))) } else { out })
+    Ok(if unexpected.is_some() { Value::Text(lossy(reader.since(&start))) } else { out })
 }
 
 /// Converts a string or number with `read`, and keeps it as text if that fails.

@@ -2,8 +2,8 @@
 
 use crate::push::{
     PushBodyError,
-    form::Others,
     reader::{Kind, Reader},
+    unexpected::UnexpectedMembers,
 };
 
 /// Calls `read` with each non-null item and its index. `null` counts as an empty array.
@@ -40,11 +40,11 @@ pub(super) fn one_or_more<'a>(
 pub(super) fn members<'a>(
     reader: &mut Reader<'a>,
     mut read: impl FnMut(&mut Reader<'a>, &str) -> Result<bool, PushBodyError>,
-) -> Result<Option<Others>, PushBodyError> {
+) -> Result<Option<UnexpectedMembers>, PushBodyError> {
     if reader.kind()? == Kind::Null {
         return reader.skip().map(|_| None);
     }
-    let (mut others, mut known) = (Others::default(), false);
+    let (mut unexpected, mut known) = (UnexpectedMembers::default(), false);
     reader.members(|reader, name| {
         if reader.kind()? == Kind::Null {
             return reader.skip().map(drop);
@@ -53,8 +53,8 @@ pub(super) fn members<'a>(
             known = true;
             return Ok(());
         }
-        others.add(&name);
+        unexpected.add(&name);
         reader.skip().map(drop)
     })?;
-    Ok((!known && !others.is_empty()).then_some(others))
+    Ok((!known && !unexpected.is_empty()).then_some(unexpected))
 }

@@ -81,9 +81,9 @@ mod tests {
     use super::OtlpEncoding::{self, Json, Protobuf};
 
     #[test]
-    fn answers() {
+    fn responses() {
         let partial = br#"{"partialSuccess":{"errorMessage":"no","rejectedLogRecords":"2"}}"#;
-        for (answer, expect) in [
+        for (response, expect) in [
             (Protobuf.success(), &b""[..]),
             (Json.success(), b"{}"),
             (Protobuf.partial_success(2, "no"), b"\x0a\x06\x08\x02\x12\x02no"),
@@ -91,7 +91,7 @@ mod tests {
             (Protobuf.failure("no"), b"\x12\x02no"),
             (Json.failure("no"), br#"{"message":"no"}"#),
         ] {
-            assert_eq!(answer, expect);
+            assert_eq!(response, expect);
         }
         for (content_type, encoding) in [("application/json; charset=utf-8", Json), ("text/plain", Protobuf)] {
             assert_eq!(OtlpEncoding::of(content_type), encoding);

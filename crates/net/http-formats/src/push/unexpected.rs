@@ -7,7 +7,7 @@ const SHOWN_MAX: usize = 5;
 const SHOWN_CHARS_MAX: usize = 40;
 
 /// Hints for member names that belong to other known formats.
-const KNOWN: [(&str, &str); 9] = [
+const HINTS: [(&str, &str); 9] = [
     ("resourceLogs", "logs of OpenTelemetry go to /otlp/v1/logs"),
     ("resource_logs", "logs of OpenTelemetry go to /otlp/v1/logs"),
     ("resourceSpans", "these are traces, and only logs are taken"),
@@ -21,12 +21,12 @@ const KNOWN: [(&str, &str); 9] = [
 
 /// The names of an object's unexpected members.
 #[derive(Default)]
-pub(super) struct Others {
+pub(super) struct UnexpectedMembers {
     names: Vec<String>,
     more: bool,
 }
 
-impl Others {
+impl UnexpectedMembers {
     pub(super) fn add(&mut self, name: &str) {
         match self.names.len() < SHOWN_MAX {
             true => self.names.push(name.chars().take(SHOWN_CHARS_MAX).collect()),
@@ -39,7 +39,7 @@ impl Others {
     }
 
     /// Formats a message that contrasts `expected` with the members found.
-    pub(super) fn instead_of(&self, expected: &str) -> String {
+    pub(super) fn message(&self, expected: &str) -> String {
         let mut out = format!("expected {expected}, found ");
         out.push_str(if self.names.is_empty() { "an object without it" } else { "an object with " });
         for (i, name) in self.names.iter().enumerate() {
@@ -48,16 +48,16 @@ impl Others {
         if self.more {
             out.push_str(" and more");
         }
-        let meaning = self.names.iter().find_map(|name| KNOWN.iter().find(|(known, _)| known == name));
-        if let Some((_, meaning)) = meaning {
-            let _ = write!(out, ": {meaning}");
+        let hint = self.names.iter().find_map(|name| HINTS.iter().find(|(known, _)| known == name));
+        if let Some((_, hint)) = hint {
+            let _ = write!(out, ": {hint}");
         }
         out
     }
 }
 
 /// Truncates `value` for use in a message.
-pub(super) fn shown(value: &str) -> String {
+pub(super) fn truncated(value: &str) -> String {
     let mut out: String = value.chars().take(SHOWN_CHARS_MAX).collect();
     if out.len() < value.len() {
         out.push('…');
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn says_what_came() {
+    fn lists_the_members_found() {
         for (names, expect) in [
             (&[][..], "expected \"a\", found an object without it"),
             (&["b", "c\n"], r#"expected "a", found an object with "b", "c\n""#),
@@ -80,10 +80,10 @@ mod tests {
                 r#"expected "a", found an object with "x", "resourceSpans": these are traces, and only logs are taken"#,
             ),
         ] {
-            let mut others = Others::default();
-            names.iter().for_each(|name| others.add(name));
-            assert_eq!(others.instead_of("\"a\""), expect);
+            let mut unexpected = UnexpectedMembers::default();
+            names.iter().for_each(|name| unexpected.add(name));
+            assert_eq!(unexpected.message("\"a\""), expect);
         }
-        assert_eq!(shown(&"é".repeat(41)), "é".repeat(40) + "…");
+        assert_eq!(truncated(&"é".repeat(41)), "é".repeat(40) + "…");
     }
 }

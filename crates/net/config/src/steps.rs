@@ -19,7 +19,7 @@ pub(crate) fn count(steps: usize) {
 
 /// The number of steps that `run` takes on this thread.
 #[cfg(test)]
-pub(crate) fn of(run: impl FnOnce()) -> usize {
+pub(crate) fn measure(run: impl FnOnce()) -> usize {
     let before = STEPS.get();
     run();
     STEPS.get() - before

@@ -111,7 +111,7 @@ fn files_for_one_process_start() {
 }
 
 #[test]
-fn keys_that_matter_and_cannot_be_honoured_are_refused() {
+fn dangerous_keys_are_rejected() {
     const OTHERS: &str = "\nmemberlist: {join_members: [a]}";
     let store = |name: &str, block: &str| {
         format!("schema_config:\n  configs: [{{object_store: {name}}}]\nstorage_config:\n  {block}")
@@ -161,7 +161,7 @@ fn keys_that_matter_and_cannot_be_honoured_are_refused() {
 }
 
 #[test]
-fn the_same_keys_are_harmless_where_nothing_comes_of_them() {
+fn dangerous_keys_are_harmless_unless_their_condition_applies() {
     for (flags, file) in [
         ("", "common: {ring: {kvstore: {store: consul}}}\nmemberlist: {join_members: [a]}"),
         ("", "frontend_worker: {frontend_address: 'f:9095'}"),
@@ -181,7 +181,7 @@ fn the_same_keys_are_harmless_where_nothing_comes_of_them() {
 }
 
 #[test]
-fn replaced_keys_are_warnings_with_what_to_set() {
+fn replaced_keys_warn_with_their_replacement() {
     let cases = [
         ("", "limits_config:\n  retention_period: 744h", "c.yaml line 2: limits_config.retention_period and"),
         ("", "ruler_storage: {backend: s3, s3: {region: eu}}", ""),
@@ -259,7 +259,7 @@ fn flags_alone_choose_the_store() {
 }
 
 #[test]
-fn what_other_keys_of_lokis_say_holds() {
+fn aliases_and_named_stores_take_effect() {
     for (file, path, expect) in [
         ("limits_config: {per_tenant_override_config: /o.yaml}", "runtime_config.file", "/o.yaml"),
         ("chunk_store_config: {max_look_back_period: 24h}", "limits_config.max_query_lookback", "1d"),
