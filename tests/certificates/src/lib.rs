@@ -13,6 +13,21 @@ use tempfile::TempDir;
 /// The days for which certificates are valid.
 pub const DAYS: u32 = 30;
 
+/// A minimal configuration for `openssl ca` that keeps the extensions of a request.
+const CA_CONFIG: &str = "\
+[ca]
+default_ca = authority
+[authority]
+database = index
+new_certs_dir = .
+rand_serial = yes
+default_md = sha256
+copy_extensions = copy
+policy = policy
+[policy]
+commonName = supplied
+";
+
 /// A certificate authority.
 pub struct Authority {
     folder: TempDir,
@@ -49,6 +64,25 @@ impl Authority {
         let extensions = ["basicConstraints=critical,CA:FALSE", &format!("extendedKeyUsage={usage}"), &names];
         let folder = tempfile::tempdir().context("a folder for a certificate")?;
         request(folder.path(), "skald", &extensions, Some(self.folder.path()))
+    }
+
+    /// Like [`Authority::issue`], but the certificate was valid only on 1 January 2020.
+    pub fn issue_expired(&self, names: &[&str]) -> Result<Issued> {
+        let Issued { cert, key } = self.issue(names)?;
+        let folder = tempfile::tempdir().context("a folder for a certificate")?;
+        for (name, content) in [("cert", cert.as_str()), ("key", &key), ("ca.cnf", CA_CONFIG), ("index", "")] {
+            fs::write(folder.path().join(name), content).context("a file for openssl")?;
+        }
+        // Before OpenSSL 3.4, only `openssl ca` can set past dates. It signs requests, so convert the certificate.
+        let mut to_request = Command::new("openssl");
+        to_request.current_dir(folder.path()).args(["x509", "-x509toreq", "-copy_extensions", "copy"]);
+        run(to_request.args(["-in", "cert", "-key", "key", "-out", "request"]))?;
+
+        let mut sign = Command::new("openssl");
+        sign.current_dir(folder.path()).args(["ca", "-batch", "-notext", "-config", "ca.cnf", "-in", "request"]);
+        sign.args(["-startdate", "200101000000Z", "-enddate", "200102000000Z"]);
+        sign.arg("-cert").arg(self.folder.path().join("cert")).arg("-keyfile").arg(self.folder.path().join("key"));
+        Ok(Issued { cert: run(&mut sign)?, key })
     }
 }
 

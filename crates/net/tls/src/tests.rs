@@ -99,6 +99,29 @@ async fn servers_verify_clients_as_configured() {
 }
 
 #[tokio::test]
+async fn expired_certificates_are_rejected() {
+    let authority = Authority::new("ours").unwrap();
+    let trusted = trusting(&authority.pem).await;
+    let (valid, expired) = (authority.issue(&["skald"]).unwrap(), authority.issue_expired(&["skald"]).unwrap());
+    // A port always accepts its own certificate, so clients get a different one.
+    let valid_client = authority.issue(&["client"]).unwrap();
+    // (server certificate, client certificate, expected error, expected startup warning)
+    let cases = [
+        (&valid, &valid_client, "", ""),
+        (&expired, &valid_client, "InvalidCertificate(Expired", "callers refuse the port's certificate"),
+        (&valid, &expired, "InvalidCertificate(Expired", "the port refuses callers' certificates"),
+    ];
+    for (case, (server_cert, client_cert, expect_error, warning)) in cases.into_iter().enumerate() {
+        let clients = ClientAuth { required: true, authorities: trusted.clone() };
+        let server = port(identity(server_cert).await, Some(clients));
+        let client = caller(Some(identity(client_cert).await), trusted.clone());
+        assert_outcome(connect(&client, &server).await, expect_error, case);
+        let problems = client.problems(&server).concat();
+        assert!(problems.starts_with(warning) && problems.is_empty() == warning.is_empty(), "case {case}: {problems}");
+    }
+}
+
+#[tokio::test]
 async fn bad_sources_are_named() {
     let authority = Authority::new("ours").unwrap();
     let (a, b) = (authority.issue(&["a"]).unwrap(), authority.issue(&["b"]).unwrap());
