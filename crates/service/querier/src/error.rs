@@ -1,7 +1,9 @@
 //! How a task fails, by what is done about it.
 
 use skald_blob::BlobError;
+use skald_logql::{ParseError, QueryError, StatusClass};
 use skald_segment::SegmentError;
+use skald_server::GivenUp;
 use skald_wire::{RpcError, pb};
 
 /// Why a task, or one attempt at it, came to no end.
@@ -91,5 +93,27 @@ impl From<BlobError> for Failure {
 impl From<SegmentError> for Failure {
     fn from(error: SegmentError) -> Self {
         Self::internal(error.to_string())
+    }
+}
+
+impl From<GivenUp> for Failure {
+    fn from(_: GivenUp) -> Self {
+        Self::Cancelled
+    }
+}
+
+impl From<ParseError> for Failure {
+    fn from(error: ParseError) -> Self {
+        Self::bad_request(error.to_string())
+    }
+}
+
+impl From<QueryError> for Failure {
+    fn from(error: QueryError) -> Self {
+        match error.status_class() {
+            StatusClass::BadRequest | StatusClass::Limit => Self::bad_request(error.to_string()),
+            StatusClass::Busy => Self::busy(error.to_string()),
+            StatusClass::Internal => Self::internal(error.to_string()),
+        }
     }
 }

@@ -14,10 +14,11 @@ use skald_server::Workers;
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 
 use crate::{
+    attempt::{Attempt, budget},
     cluster::Cluster,
     counters::Counters,
     error::Failure,
-    exec::{self, Attempt},
+    exec,
     fetch::Fetcher,
     metrics::Metrics,
 };
@@ -117,7 +118,7 @@ impl Executor {
             cluster: self.cluster.clone(),
             fetcher: self.fetcher.clone(),
             workers: self.workers.clone(),
-            budget: exec::budget(&limits, &self.memory),
+            budget: budget(&limits, &self.memory),
             limits,
             tenant: tenant.clone(),
             counters: counters.clone(),

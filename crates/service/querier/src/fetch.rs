@@ -15,9 +15,10 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
     counters::{Counters, add},
+    cpu::on_thread,
     error::Failure,
-    exec::on_thread,
 };
+
 use filter_blocks::FilterBlocks;
 
 /// Parts of text filters closer than this are fetched together: they are small, and somebody waits for them before

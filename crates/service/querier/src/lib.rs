@@ -9,15 +9,17 @@
 //! fail the task, an answer is never silently partial; nothing blocks the runtime's threads; memory is
 //! bounded by limits and numbers of sections, not by rows.
 //! Not here: splitting, limits of requests, the read API (`query-frontend`).
-mod ask;
+mod attempt;
 mod cluster;
 mod copies;
 mod counters;
 mod counts;
+mod cpu;
 mod error;
 mod exec;
 mod executor;
 mod fetch;
+mod ingesters;
 mod metrics;
 mod prune;
 mod section;
@@ -26,6 +28,7 @@ mod source;
 mod tail;
 #[cfg(test)]
 mod tests;
+mod view;
 mod window;
 mod worker;
 

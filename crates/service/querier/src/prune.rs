@@ -13,9 +13,10 @@ use skald_segment::{Columns, FilterPlan, PageRead, ReadPlan, SectionIndex, plan_
 use skald_server::Turn;
 
 use crate::{
+    attempt::Attempt,
     counters::{Timer, add},
+    cpu::on_thread,
     error::Failure,
-    exec::{Attempt, on_thread},
     section::{Section, Selected},
 };
 

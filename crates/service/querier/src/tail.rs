@@ -35,10 +35,12 @@ use skald_runtime::Clock;
 use skald_server::{ApiError, Bounded, RequestScope, TailEnd, wants_categorized_labels};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{exec::on_thread, executor::Executor};
-pub(crate) use feed::{Feed, Reach};
+use crate::{cpu::on_thread, executor::Executor};
+
 use request::TailParams;
 use session::Session;
+
+pub(crate) use feed::{Feed, Reach};
 
 /// What all tails share.
 pub(crate) struct TailHub {

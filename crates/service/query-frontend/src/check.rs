@@ -3,7 +3,7 @@
 use skald_limits::Limits;
 use skald_logql::{Expr, LogExpr, Matcher, syntax::duration::format_prometheus};
 
-use crate::QueryError;
+use crate::error::QueryError;
 
 /// Matchers in one selector, as in Loki: each is compared with every stream.
 const MATCHERS_MAX: usize = 1000;

@@ -8,14 +8,18 @@ use skald_logql::{Expr, LogExpr};
 use skald_model::Direction;
 
 use crate::{
-    QueryError, check, detected,
-    engine::{Engine, StreamUses},
+    check,
+    context::Request,
+    detected,
+    engine::Engine,
+    error::{QueryError, unexpected},
     explain::explain,
     largest,
     request::{FieldsRequest, InstantRequest, RangeRequest, StreamsRequest},
-    response::{self, Stats, StreamsBody},
+    response::{self, StreamsBody},
     sending::Answer,
-    tasks::{self, Request},
+    stats::Stats,
+    streams::StreamUses,
     volume::VolumeRequest,
 };
 
@@ -138,7 +142,7 @@ async fn parsed(
 async fn lines_query(engine: &Engine, call: &Call, text: &str) -> Result<LogExpr, QueryError> {
     let text = text.to_owned();
     let parse = move || Ok(Expr::Log(skald_logql::parse_log_selector(&text)?));
-    let Expr::Log(expr) = parsed(engine, call, parse).await? else { return Err(tasks::unexpected()) };
+    let Expr::Log(expr) = parsed(engine, call, parse).await? else { return Err(unexpected()) };
     Ok(expr)
 }
 

@@ -109,3 +109,8 @@ impl From<pb::TaskError> for QueryError {
         Self { status, message: error.message }
     }
 }
+
+/// The outcome does not fit the task: a querier of another version, or a bug.
+pub(crate) fn unexpected() -> QueryError {
+    QueryError::internal("a task ended with the outcome of another kind of task")
+}

@@ -11,7 +11,7 @@ use skald_logql::{
 use skald_model::LineCondition;
 use skald_wire::pb;
 
-use crate::{QueryError, response::Stats};
+use crate::{error::QueryError, stats::Stats};
 
 /// The account of a query that cost `stats`, for a user with these `bounds`.
 ///

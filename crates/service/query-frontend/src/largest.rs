@@ -7,7 +7,7 @@ use axum::http::HeaderMap;
 use skald_limits::Limits;
 use skald_wire::keep_largest;
 
-use crate::{QueryError, merge::Series, tasks::Request};
+use crate::{context::Request, error::QueryError, merge::Series};
 
 /// The header in which Grafana says what a query is for: `name=value,name=value`.
 const QUERY_TAGS: &str = "x-query-tags";

@@ -18,13 +18,18 @@
 //! When the client goes away the request's future is dropped, and with it every task of the query.
 mod cache;
 mod check;
+mod context;
 mod detected;
 mod endpoints;
 mod engine;
 mod error;
 mod explain;
+mod join;
 mod largest;
+mod log_query;
 mod merge;
+mod metric_instant;
+mod metric_range;
 mod metrics;
 mod patterns;
 mod request;
@@ -37,17 +42,17 @@ mod service;
 mod shards;
 mod spacing;
 mod split;
-mod steps;
+mod stats;
+mod streams;
 mod survey;
 mod tail;
 mod tasks;
-mod tenants;
+mod tenant_label;
 #[cfg(test)]
 mod tests;
 mod tree;
 mod turns;
 mod volume;
 
-use error::QueryError;
 pub use service::{QueryFrontend, QueryFrontendParts};
 pub use tasks::Schedulers;

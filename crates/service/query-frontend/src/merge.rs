@@ -9,7 +9,7 @@ use skald_logql::LogEntries;
 use skald_model::Labels;
 use skald_wire::{labels_from_bytes, pb};
 
-use crate::{QueryError, spacing::Spacing};
+use crate::{error::QueryError, spacing::Spacing};
 
 /// A label set as queriers send it.
 pub(crate) fn label_set(bytes: &[u8]) -> Result<Labels, QueryError> {

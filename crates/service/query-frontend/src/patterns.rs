@@ -12,7 +12,7 @@ use std::time::Instant;
 
 use skald_logql::LogExpr;
 
-use crate::{QueryError, engine::Engine, request::RangeRequest, tasks::Request, tree};
+use crate::{context::Request, engine::Engine, error::QueryError, request::RangeRequest, tree};
 
 /// The shortest step: times are whole seconds.
 const SECOND_NS: i64 = 1_000_000_000;

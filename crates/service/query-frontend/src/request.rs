@@ -7,7 +7,7 @@ use skald_http_formats::params::{self, Params};
 use skald_logql::syntax::quote;
 use skald_model::Direction;
 
-use crate::QueryError;
+use crate::error::QueryError;
 
 const SECOND_NS: i64 = 1_000_000_000;
 

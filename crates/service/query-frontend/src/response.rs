@@ -13,12 +13,14 @@ mod streams;
 
 use skald_http_formats::json;
 
+use crate::stats::Stats;
+
 pub(crate) use detected::{detected_fields_body, detected_labels_body, detected_values_body, drilldown_limits_body};
 pub(crate) use legacy::{legacy_labels_body, legacy_streams_body};
 pub(crate) use metadata::{format_query_body, index_stats_body, labels_body, series_body};
 pub(crate) use metric::{matrix_body, scalar_body, vector_body, volume_body};
 pub(crate) use patterns::patterns_body;
-pub(crate) use stats::Stats;
+
 pub(crate) use streams::StreamsBody;
 
 /// How a query's `data` begins: `result_type` as Loki names it.

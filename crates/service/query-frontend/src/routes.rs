@@ -15,20 +15,33 @@ use axum::{
 };
 use bytes::Bytes;
 use skald_access::User;
+use skald_config::LimitsHandle;
 use skald_http_formats::params::Params;
 use skald_logql::Budget;
-use skald_memory::{Part, Shortage};
+use skald_memory::{Memory, Part, Shortage};
+use skald_runtime::Clock;
 use skald_server::{ApiError, Audit, FORM_BYTES_MAX, Tenants, current_request_id, wants_categorized_labels};
 use tokio::sync::Semaphore;
 
 use crate::{
-    QueryError,
+    context::Request,
     endpoints::{self, Call, Endpoint},
+    engine::Engine,
+    error::QueryError,
     largest,
+    running::Running,
     scope::Scope,
-    service::Shared,
-    tasks::Request,
 };
+
+/// What the routes see.
+pub(crate) struct Shared {
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) limits: LimitsHandle,
+    pub(crate) memory: Memory,
+    pub(crate) clock: Clock,
+    pub(crate) log_queries_longer_than: Duration,
+    pub(crate) running: Arc<Running>,
+}
 
 type App = State<Arc<Shared>>;
 

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use skald_server::{ApiError, escaped, status_page, wants_page};
 use tokio_util::sync::CancellationToken;
 
-use crate::QueryError;
+use crate::error::QueryError;
 
 /// Of a longer query this much is shown.
 const TEXT_BYTES_MAX: usize = 2000;

@@ -16,7 +16,7 @@ use skald_logql::Expr;
 use skald_model::TenantId;
 use skald_wire::pb::{self, query_task::Task};
 
-use crate::{QueryError, tenants::TenantLabel};
+use crate::{error::QueryError, tenant_label::TenantLabel};
 
 /// Rewritten queries that one request keeps for each tenant; most requests have one query, in many tasks.
 const REWRITTEN_MAX: usize = 16;

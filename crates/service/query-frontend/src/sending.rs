@@ -87,7 +87,7 @@ mod tests {
     use skald_model::Direction;
 
     use super::*;
-    use crate::{response::Stats, tests::answer};
+    use crate::{stats::Stats, tests::answer};
 
     #[tokio::test]
     async fn behind_the_end_of_a_long_answer_is_nothing() {

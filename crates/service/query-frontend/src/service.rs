@@ -13,8 +13,8 @@ use skald_server::Workers;
 use crate::{
     engine::Engine,
     metrics::Metrics,
-    routes,
-    running::{self, Running},
+    routes::{self, Shared},
+    running,
     tail::{self, TailProxy},
     tasks::{Schedulers, Tasks},
 };
@@ -52,16 +52,6 @@ pub struct QueryFrontendParts<'a> {
 pub struct QueryFrontend {
     shared: Arc<Shared>,
     tails: Arc<TailProxy>,
-}
-
-/// What the routes see.
-pub(crate) struct Shared {
-    pub(crate) engine: Arc<Engine>,
-    pub(crate) limits: LimitsHandle,
-    pub(crate) memory: Memory,
-    pub(crate) clock: Clock,
-    pub(crate) log_queries_longer_than: Duration,
-    pub(crate) running: Arc<Running>,
 }
 
 impl QueryFrontend {

@@ -14,12 +14,12 @@ use skald_model::Timestamp;
 use skald_wire::pb;
 
 use crate::{
-    QueryError,
+    context::Request,
     engine::Engine,
+    error::{QueryError, unexpected},
     largest,
     merge::label_set,
-    response::Stats,
-    tasks::{Request, unexpected},
+    stats::Stats,
 };
 
 /// What a task for some steps comes back with.
@@ -27,11 +27,6 @@ pub(crate) enum StepsAnswer {
     Result(pb::MetricOutcome),
     /// Nothing was read; tasks over these shards are to be run instead.
     TooLarge(Vec<pb::StreamRange>),
-}
-
-/// What one task may read; 0: no bound.
-pub(crate) fn bytes_max(request: &Request) -> u64 {
-    request.limits.tsdb_max_bytes_per_shard.bytes()
 }
 
 /// What all leaves of a query share.
@@ -53,7 +48,7 @@ impl Engine {
         task: pb::MetricTask,
         stats: &mut Stats,
     ) -> Result<pb::MetricOutcome, QueryError> {
-        let task = pb::MetricTask { bytes_max: bytes_max(request), ..task };
+        let task = pb::MetricTask { bytes_max: request.task_bytes_max(), ..task };
         match self.metric_task_once(request, task.clone(), stats).await? {
             StepsAnswer::Result(outcome) => Ok(outcome),
             StepsAnswer::TooLarge(shards) => self.divided(request, task, shards, stats).await,

@@ -5,11 +5,11 @@ use skald_model::Direction;
 use skald_wire::pb::{self, survey_task::Question};
 
 use crate::{
-    QueryError,
+    context::Request,
     engine::Engine,
+    error::{QueryError, unexpected},
     request::RangeRequest,
     split::{self, LogSplit},
-    tasks::{Request, unexpected},
 };
 
 /// The shortest part: a window of storage, so that no page is read for two tasks.

@@ -23,6 +23,7 @@ use futures::StreamExt;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use skald_access::Bound;
 use skald_http_formats::params::Params;
+use skald_runtime::blocking;
 use skald_server::{
     ApiError, Bounded, Dialer, Duplex, ORG_ID, REQUEST_ID, TRACEPARENT, TailEnd, current_request_id,
     current_traceparent,
@@ -150,7 +151,7 @@ async fn bounded_path(uri: Uri, bound: Bound) -> Result<String, String> {
             |(name, value)| format!("{}={}", utf8_percent_encode(name, ESCAPED), utf8_percent_encode(value, ESCAPED));
         Ok(format!("{}?{}", uri.path(), pairs.map(pair).collect::<Vec<_>>().join("&")))
     };
-    tokio::task::spawn_blocking(rewrite).await.map_err(|error| error.to_string())?
+    blocking(rewrite).await.map_err(|error| error.to_string())?
 }
 
 /// Opens a tail at a querier; the answer for the client when that cannot be done.

@@ -1,27 +1,22 @@
 //! Tasks through the scheduler: which scheduler, how often, how long.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
 use futures::future::try_join_all;
-use skald_limits::Limits;
-use skald_logql::Budget;
 use skald_model::TenantId;
 use skald_server::Workers;
 use skald_wire::{RpcError, api::SchedulerApi, pb};
-use tokio::sync::Semaphore;
 
 use crate::{
-    QueryError,
+    context::Request,
+    error::{QueryError, unexpected},
+    join,
     metrics::Metrics,
-    response::Stats,
-    scope::{self, Rewritten, Scope, Source},
-    tenants,
+    scope::{self, Rewritten, Source},
+    stats::Stats,
     turns::Turns,
 };
 
@@ -44,54 +39,6 @@ pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Sen
 
 /// The outcome of a task, and its cost.
 type Done = (pb::task_outcome::Outcome, pb::TaskStats);
-
-/// What all tasks of one request have in common.
-#[derive(Clone)]
-pub(crate) struct Request {
-    pub(crate) scope: Scope,
-    pub(crate) limits: Arc<Limits>,
-    /// For logs and traces.
-    pub(crate) id: String,
-    /// When the client's patience ends.
-    pub(crate) deadline: Instant,
-    /// The client wants no cached result.
-    pub(crate) no_cache: bool,
-    /// True when the largest series are wanted, rather than an error, of more than the tenant's queries may have.
-    pub(crate) wants_largest: bool,
-    /// The memory that the outcomes of the tasks take, and then the answer made of them.
-    pub(crate) memory: Budget,
-    /// Bytes that the tasks of the request have read so far.
-    pub(crate) bytes_read: Arc<AtomicU64>,
-    /// Tasks that may be at work at once (`max_query_parallelism`), and a slot for each.
-    pub(crate) parallelism: usize,
-    pub(crate) slots: Arc<Semaphore>,
-}
-
-impl Request {
-    /// Series that an answer may be made of; 0: any number.
-    pub(crate) fn series_max(&self) -> u32 {
-        if self.wants_largest { 0 } else { self.limits.max_query_series }
-    }
-
-    /// Says that of what was charged since `before` bytes were in use only `kept` bytes are left. Nothing else of the
-    /// request may have run meanwhile.
-    ///
-    /// # Errors
-    /// The process has no memory for these.
-    pub(crate) fn memory_since(&self, before: u64, kept: usize) -> Result<(), QueryError> {
-        self.memory.release(self.memory.used().saturating_sub(before) as usize);
-        Ok(self.memory.charge(kept)?)
-    }
-
-    /// Adds what a task has read.
-    ///
-    /// # Errors
-    /// When all tasks together have read more than the tenant's queries may.
-    fn count_bytes(&self, bytes: u64) -> Result<(), QueryError> {
-        let sum = self.bytes_read.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
-        self.limits.refuses_query_bytes(sum).map_or(Ok(()), |text| Err(QueryError::bad_request(text)))
-    }
-}
 
 /// Sends tasks to schedulers in turn.
 pub(crate) struct Tasks {
@@ -121,7 +68,7 @@ impl Tasks {
             };
         }
         let mut own = task.clone();
-        tenants::ask_for_labels(&mut own);
+        join::ask_for_labels(&mut own);
         let parts = try_join_all((0..sources.len()).map(|source| self.run_for(request, source, own.clone()))).await?;
         let (mut stats, mut charged, mut outcomes) = (Stats::default(), 0, Vec::new());
         for (query, (outcome, cost)) in parts.into_iter().flatten() {
@@ -129,7 +76,7 @@ impl Tasks {
             charged += bytes_of(&outcome);
             outcomes.push((query, outcome));
         }
-        let outcome = self.work(move || tenants::join(&task, outcomes)).await?;
+        let outcome = self.work(move || join::join(&task, outcomes)).await?;
         request.memory.release(charged);
         request.memory.charge(bytes_of(&outcome))?;
         Ok((outcome, stats.tasks))
@@ -254,9 +201,4 @@ fn outcome(
         Some(outcome) => Ok((outcome, stats)),
         None => Err(QueryError::internal("a task ended without an outcome")),
     }
-}
-
-/// The outcome does not fit the task: a querier of another version, or a bug.
-pub(crate) fn unexpected() -> QueryError {
-    QueryError::internal("a task ended with the outcome of another kind of task")
 }

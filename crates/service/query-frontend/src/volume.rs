@@ -3,18 +3,25 @@
 //! Volumes are counts of bytes over the time between two points of the answer, so queriers take them from
 //! the indexes like any other count. Structured metadata takes no part: a volume belongs to streams.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{HashMap, HashSet},
+    time::Instant,
+};
 
+use futures::{StreamExt, TryStreamExt, stream};
 use skald_http_formats::params::Params;
 use skald_logql::Matcher;
 use skald_model::{Labels, LabelsBuilder};
 use skald_wire::pb;
 
 use crate::{
-    QueryError,
+    context::Request,
+    engine::Engine,
+    error::{QueryError, unexpected},
     merge::{Series, label_set},
     request,
-    split::StepSplit,
+    split::{self, StepSplit},
+    stats::Stats,
 };
 
 const MILLISECOND_NS: i64 = 1_000_000;
@@ -193,6 +200,42 @@ fn name_alone(name: &str) -> Labels {
     let mut builder = LabelsBuilder::new();
     builder.push_even_empty(name, "");
     builder.build()
+}
+
+impl Engine {
+    /// Bytes of lines by label.
+    pub(crate) async fn volume(
+        &self,
+        request: &Request,
+        wanted: &VolumeRequest,
+    ) -> Result<(Vec<Series>, Stats), QueryError> {
+        let started = Instant::now();
+        let interval_ns = request.limits.split_queries_by_interval.as_nanos();
+        let tasks = wanted.points().into_iter().flat_map(|points| {
+            let query = wanted.query(points.range_ns);
+            let splits = split::step_splits(points.steps, points.step_ns, interval_ns, points.range_ns);
+            splits.into_iter().map(move |StepSplit { start_ns, end_ns }| {
+                let (query, step_ns) = (query.clone(), points.step_ns);
+                pb::MetricTask { query, start_ns, end_ns, step_ns, without_metadata: true, ..Default::default() }
+            })
+        });
+        let run = tasks.map(|task| self.tasks.run(request, pb::query_task::Task::Metric(task)));
+        let run: Vec<_> = run.collect();
+        let mut stats = Stats { splits: run.len() as u64, ..Stats::default() };
+        let mut answers = stream::iter(run).buffered(request.parallelism);
+        let mut outcomes = Vec::new();
+        while let Some((outcome, task)) = answers.try_next().await? {
+            let pb::task_outcome::Outcome::Metric(outcome) = outcome else { return Err(unexpected()) };
+            stats.add(&task);
+            outcomes.push(outcome);
+        }
+        let volumes = wanted.clone();
+        let series = self.work(move || volumes.merge(outcomes, SERIES_MAX)).await?;
+        stats.warnings.extend(wanted.warning(&series));
+        stats.entries = series.len() as u64;
+        self.close(&mut stats, started);
+        Ok((series, stats))
+    }
 }
 
 #[cfg(test)]

@@ -8,9 +8,11 @@ use skald_retention::Visible;
 use skald_segment::{ColumnPage, PageRead};
 use skald_server::Turn;
 
-use super::{Attempt, count, on_thread, scan::Scan};
+use super::scan::Scan;
 use crate::{
+    attempt::{Attempt, count},
     counters::Timer,
+    cpu::on_thread,
     error::Failure,
     prune::Left,
     source::{Chain, Content, FetchedPage, Piece},

@@ -7,14 +7,13 @@ use skald_model::{CommitVector, Timestamp};
 use skald_wire::pb;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::Attempt;
-use crate::{ask, error::Failure, section};
+use crate::{attempt::Attempt, error::Failure, ingesters, section};
 
 /// The fingerprint is a hash of the log positions that added rows to the sections in the range. So it changes with
 /// every commit of rows there, and when retention or a delete request hides some of them; it stays when sections
 /// are only rewritten.
 pub(crate) async fn freshness(a: &Attempt, selection: &pb::Selection) -> Result<pb::FreshnessOutcome, Failure> {
-    let asked = ask::bounds(&a.cluster, &a.counters, &a.tenant).await?;
+    let asked = ingesters::bounds(&a.cluster, &a.counters, &a.tenant).await?;
     let (from, to) = (selection.from_ns, selection.to_ns);
     let Some(cut) = a.retention.cut(Timestamp(from), Timestamp(to), a.now) else {
         // Rows of the range expire with every moment.

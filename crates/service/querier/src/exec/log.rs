@@ -6,7 +6,9 @@
 
 mod columns;
 mod decode;
+mod horizon;
 mod pieces;
+mod query;
 mod read;
 
 use std::sync::Arc;
@@ -18,19 +20,23 @@ use skald_retention::Visible;
 use skald_server::Turn;
 use skald_wire::pb;
 
-use super::{Attempt, on_thread, selector, takes_every_row};
+use super::{selector, takes_every_row};
 use crate::{
-    ask::{self, IngesterRows},
+    attempt::Attempt,
     copies::after,
+    cpu::on_thread,
     error::Failure,
+    ingesters::{self, IngesterRows},
     prune::Needles,
     section::{self, Listed},
     source::decode_part,
     window::{self, Span},
 };
+
 use columns::ColumnFilter;
-use pieces::Horizon;
-use read::{Evaluation, Query};
+use horizon::Horizon;
+use query::Query;
+use read::Evaluation;
 
 /// Answers of up to so many rows are bounded by timestamps before lines are decoded: these are held twice.
 const PROMISED_MAX: u64 = 10_000;
@@ -53,7 +59,7 @@ pub(crate) async fn log(a: &Attempt, task: &pb::LogTask) -> Result<pb::LogOutcom
         return Ok(pb::LogOutcome::default());
     }
     let asked =
-        ask::rows(&a.cluster, &a.counters, &a.tenant, &a.excluded, &rows_request(a, task, &expr, range)).await?;
+        ingesters::rows(&a.cluster, &a.counters, &a.tenant, &a.excluded, &rows_request(a, task, &expr, range)).await?;
     let mut sent = Vec::with_capacity(asked.answers.len());
     for (instance, rows) in asked.answers {
         sent.push(collect(a, &instance.id, rows).await?);

@@ -5,8 +5,8 @@ use skald_model::{StreamRange, Timestamp};
 use skald_server::Turn;
 use skald_wire::pb;
 
-use super::{Attempt, on_thread, range, scan};
-use crate::{counters::Timer, error::Failure};
+use super::{range, scan};
+use crate::{attempt::Attempt, counters::Timer, cpu::on_thread, error::Failure};
 
 /// Runs a metric task.
 pub(crate) async fn metric(a: &Attempt, task: &pb::MetricTask) -> Result<pb::MetricOutcome, Failure> {

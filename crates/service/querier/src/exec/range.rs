@@ -14,13 +14,15 @@ use skald_segment::{Columns, RowSource, merge};
 use skald_server::Turn;
 use skald_wire::pb;
 
-use super::{Attempt, fields, on_thread, scan::Scan, shards};
+use super::{fields, scan::Scan, shards};
 use crate::{
-    ask::{self, IngesterRows},
+    attempt::Attempt,
     copies,
     counters::{Timer, add},
     counts,
+    cpu::on_thread,
     error::Failure,
+    ingesters::{self, IngesterRows},
     prune::{self, Left, Part, parts},
     section::{self, Selected},
     source::{Chain, Content, Fetching, Source},
@@ -48,7 +50,7 @@ pub(super) async fn read(
     scan.need.from = from;
     scan.deleted_by_line = visible.needs_lines(from, to);
     scan.deleted_by_metadata = visible.needs_metadata(from, to);
-    let asked = ask::rows(&a.cluster, &a.counters, &a.tenant, &a.excluded, &scan.request(a)).await?;
+    let asked = ingesters::rows(&a.cluster, &a.counters, &a.tenant, &a.excluded, &scan.request(a)).await?;
     let matchers = &scan.need.selector.matchers;
     let refs = a.view((from.0, to.0), matchers, &asked.need).await?.sections;
     let considered = refs.len();

@@ -9,8 +9,15 @@ use skald_segment::{Columns, LinesWanted, MetadataWanted};
 use skald_server::Turn;
 use skald_wire::pb;
 
-use super::{Attempt, count, in_pieces, takes_every_row};
-use crate::{counters::Timer, error::Failure, prune::Needles, source::Content};
+use super::takes_every_row;
+use crate::{
+    attempt::{Attempt, count},
+    counters::Timer,
+    cpu::in_pieces,
+    error::Failure,
+    prune::Needles,
+    source::Content,
+};
 
 /// Range selectors that read the same rows.
 pub(super) struct Scan {

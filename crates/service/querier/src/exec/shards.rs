@@ -14,14 +14,14 @@ use skald_server::Turn;
 use skald_wire::pb;
 
 use super::{
-    Attempt,
     fields::COLUMNS_GAIN,
-    on_thread,
     scan::Scan,
     streams::{Size, share},
 };
 use crate::{
+    attempt::Attempt,
     counts,
+    cpu::on_thread,
     error::Failure,
     prune::{self, Part},
     section::Selected,

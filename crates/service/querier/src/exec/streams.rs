@@ -16,11 +16,13 @@ use skald_ring::Instance;
 use skald_server::Turn;
 use skald_wire::{labels_from_bytes, labels_to_bytes, pb};
 
-use super::{Attempt, on_thread, selector};
+use super::selector;
 use crate::{
-    ask,
+    attempt::Attempt,
     counters::add,
+    cpu::on_thread,
     error::Failure,
+    ingesters,
     section::{self, Section},
 };
 
@@ -114,7 +116,7 @@ async fn places(a: &Attempt, selection: &pb::Selection) -> Result<Places, Failur
         to_ns: to,
         labels: selection.labels.clone().map(|labels| pb::LabelsWanted { seen_from_ns, ..labels }),
     };
-    let asked = ask::streams(&a.cluster, &a.counters, &a.tenant, &wanted).await?;
+    let asked = ingesters::streams(&a.cluster, &a.counters, &a.tenant, &wanted).await?;
     let range = (from.max(visible.earliest().0), to);
     let refs = section::entries(a.view(range, &matchers, &asked.need).await?.sections)?;
     let sections = section::load(&a.fetcher, &a.counters, &a.tenant, refs, &matchers, &StreamRange::all()).await?;

@@ -14,8 +14,7 @@ use skald_model::Rows;
 use skald_segment::ColumnPage;
 use skald_wire::pb::{self, survey_task::Question};
 
-use super::{Attempt, on_thread};
-use crate::error::Failure;
+use crate::{attempt::Attempt, cpu::on_thread, error::Failure};
 
 /// A consumer of lines, each of which stands for `weight` lines.
 trait Survey: Send + 'static {

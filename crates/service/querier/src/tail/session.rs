@@ -23,7 +23,7 @@ use super::{
     replay,
     request::TailParams,
 };
-use crate::{error::Failure, exec::on_thread};
+use crate::{cpu::on_thread, error::Failure};
 
 /// Pings keep proxies from closing a quiet tail.
 const PING_PERIOD: Duration = Duration::from_secs(1);

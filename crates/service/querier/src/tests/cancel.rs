@@ -17,9 +17,11 @@ use super::{
     log_task,
 };
 use crate::{
+    attempt::Attempt,
     counters::Counters,
+    cpu,
     error::Failure,
-    exec::{self, Attempt},
+    exec,
     source::{FETCHES_AHEAD, PIECES_AHEAD},
 };
 
@@ -120,9 +122,9 @@ async fn many_rows_are_left_in_the_middle() {
     let (end, ended) = oneshot::channel();
     let (leave, left) = std::sync::mpsc::channel();
     let workers = Workers::new(1);
-    let work = exec::on_thread(&workers, move |turn| {
+    let work = cpu::on_thread(&workers, move |turn| {
         let (mut begin, mut pushed) = (Some(begin), 0);
-        let evaluated = exec::in_pieces(&rows, turn, |rows| {
+        let evaluated = cpu::in_pieces(&rows, turn, |rows| {
             pushed += rows.len();
             if let Some(begin) = begin.take() {
                 begin.send(()).unwrap();
@@ -147,7 +149,7 @@ async fn work_on_a_thread_hears_that_nobody_waits_for_it() {
     let (begin, begun) = oneshot::channel();
     let (end, ended) = oneshot::channel();
     let workers = Workers::new(1);
-    let work = exec::on_thread(&workers, move |turn| {
+    let work = cpu::on_thread(&workers, move |turn| {
         begin.send(()).unwrap();
         while turn.check().is_ok() {
             std::thread::yield_now();

@@ -6,7 +6,7 @@ use skald_logql::LogExpr;
 use skald_patterns::fields::{Field, Fields, Kind, PARSERS};
 use skald_wire::pb::{self, survey_task::Question};
 
-use crate::{QueryError, engine::Engine, request::FieldsRequest, survey, tasks::Request};
+use crate::{context::Request, engine::Engine, error::QueryError, request::FieldsRequest, survey};
 
 const SAMPLED: &str = "not every line of the range was read: fields may have more values; a shorter range has all";
 const NEWEST_ONLY: &str = "only the newest lines were read: a querier or query scheduler is of an earlier version";

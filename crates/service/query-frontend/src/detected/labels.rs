@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::engine::StreamUses;
+use crate::streams::StreamUses;
 
 /// Labels that are shown whatever their values: people look for them.
 const ALWAYS: [&str; 4] = ["cluster", "namespace", "instance", "pod"];

@@ -6,12 +6,12 @@ use skald_model::Direction;
 
 use super::SECOND_NS;
 use crate::{
-    QueryError,
+    context::Request,
     engine::Engine,
+    error::{QueryError, unexpected},
     request::{RangeRequest, StreamsRequest},
-    response::Stats,
     split::{LogSplit, log_splits},
-    tasks::{Request, unexpected},
+    stats::Stats,
 };
 
 /// Lines that are looked at: a second's work, and enough to see a pattern that one line in a thousand has.

@@ -9,7 +9,7 @@ use skald_server::Turn;
 use skald_wire::pb::{self, survey_task::Question};
 
 use super::{PatternSeries, Patterns, SECOND_NS, sample::whole_steps};
-use crate::{QueryError, engine::Engine, request::RangeRequest, survey, tasks::Request};
+use crate::{context::Request, engine::Engine, error::QueryError, request::RangeRequest, survey};
 
 /// Examples that patterns are made of, and those that all tasks send together.
 const EXAMPLES: usize = 10_000;

@@ -6,7 +6,8 @@ use skald_http_formats::json;
 use skald_logql::LogEntries;
 use skald_model::Direction;
 
-use super::{Stats, streams::grouped};
+use super::streams::grouped;
+use crate::stats::Stats;
 
 /// Log entries: labels as text, times as RFC 3339.
 pub(crate) fn legacy_streams_body(parts: &[LogEntries], direction: Direction, stats: &Stats) -> Vec<u8> {

@@ -3,8 +3,8 @@
 use skald_http_formats::json;
 use skald_logql::format_value;
 
-use super::{Stats, close_data, open_data};
-use crate::merge::Series;
+use super::{close_data, open_data};
+use crate::{merge::Series, stats::Stats};
 
 /// Series over time, in the order given.
 pub(crate) fn matrix_body(series: &[Series], stats: &Stats) -> Vec<u8> {

@@ -5,29 +5,7 @@ use std::time::Duration;
 use skald_http_formats::json;
 use skald_wire::pb;
 
-/// Sums over all tasks of a query.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Stats {
-    pub(crate) tasks: pb::TaskStats,
-    /// Tasks that were run.
-    pub(crate) subqueries: u64,
-    /// Parts the query was cut into along time.
-    pub(crate) splits: u64,
-    /// Ranges of streams that were run apart because a part was too large for one querier.
-    pub(crate) shards: u64,
-    /// Entries or samples returned.
-    pub(crate) entries: u64,
-    /// From the arrival of the request to its last task.
-    pub(crate) elapsed: Duration,
-    /// Cached results asked for, found, and stored.
-    pub(crate) cache_requested: u64,
-    pub(crate) cache_found: u64,
-    pub(crate) cache_stored: u64,
-    /// How the query was run, for people; empty: nobody asked. Not part of Loki's block.
-    pub(crate) explanation: String,
-    /// Warnings to the client; they stand beside Loki's block.
-    pub(crate) warnings: Vec<String>,
-}
+use crate::stats::Stats;
 
 /// Caches that Loki has and we have not.
 const UNUSED_CACHES: [&str; 7] =
@@ -46,38 +24,6 @@ fn write_cache(out: &mut Vec<u8>, name: &str, cache: &pb::CacheUse) {
     );
 }
 
-fn add_cache(sum: &mut Option<pb::CacheUse>, more: Option<pb::CacheUse>) {
-    let (sum, more) = (sum.get_or_insert_default(), more.unwrap_or_default());
-    sum.requests += more.requests;
-    sum.requested += more.requested;
-    sum.found += more.found;
-    sum.stored += more.stored;
-    sum.found_bytes += more.found_bytes;
-    sum.stored_bytes += more.stored_bytes;
-}
-
-fn add_times(sum: &mut Option<pb::TaskTimes>, more: Option<pb::TaskTimes>) {
-    let (sum, more) = (sum.get_or_insert_default(), more.unwrap_or_default());
-    sum.ingesters += more.ingesters;
-    sum.view += more.view;
-    sum.indexes += more.indexes;
-    sum.filters += more.filters;
-    sum.fetch += more.fetch;
-    sum.decode += more.decode;
-    sum.merge += more.merge;
-    sum.evaluate += more.evaluate;
-}
-
-/// Adds rows step by step; tasks of one query have the same steps.
-fn add_pipelines(sum: &mut Vec<pb::PipelineRows>, more: &[pb::PipelineRows]) {
-    for pipeline in more {
-        match sum.iter_mut().find(|known| known.selector == pipeline.selector) {
-            Some(known) => known.rows.iter_mut().zip(&pipeline.rows).for_each(|(sum, more)| *sum += more),
-            None => sum.push(pipeline.clone()),
-        }
-    }
-}
-
 const DATAOBJ_ZERO: &str = "{\"prePredicateDecompressedRows\":0,\"prePredicateDecompressedBytes\":0,\
                             \"prePredicateDecompressedStructuredMetadataBytes\":0,\"postPredicateRows\":0,\
                             \"postPredicateDecompressedBytes\":0,\
@@ -86,51 +32,6 @@ const DATAOBJ_ZERO: &str = "{\"prePredicateDecompressedRows\":0,\"prePredicateDe
                             \"totalRowsAvailable\":0,\"totalPageDownloadTime\":0,\"wireBytesTransferred\":0}";
 
 impl Stats {
-    /// Adds one task's counts.
-    pub(crate) fn add(&mut self, task: &pb::TaskStats) {
-        let t = &mut self.tasks;
-        t.rows += task.rows;
-        t.bytes += task.bytes;
-        t.rows_after_filter += task.rows_after_filter;
-        t.metadata_bytes += task.metadata_bytes;
-        t.sections += task.sections;
-        t.pages_read += task.pages_read;
-        t.pages_skipped += task.pages_skipped;
-        t.pages_skipped_by_text += task.pages_skipped_by_text;
-        t.rows_counted += task.rows_counted;
-        t.sections_skipped += task.sections_skipped;
-        t.pages_skipped_by_time += task.pages_skipped_by_time;
-        t.pages_skipped_by_labels += task.pages_skipped_by_labels;
-        t.pages_skipped_by_statistics += task.pages_skipped_by_statistics;
-        t.duplicates += task.duplicates;
-        // The same ingesters are asked by every task.
-        t.ingesters = t.ingesters.max(task.ingesters);
-        t.ingester_rows += task.ingester_rows;
-        t.fetched_memory_bytes += task.fetched_memory_bytes;
-        t.fetched_disk_bytes += task.fetched_disk_bytes;
-        t.fetched_redis_bytes += task.fetched_redis_bytes;
-        t.fetched_bucket_bytes += task.fetched_bucket_bytes;
-        t.bucket_requests += task.bucket_requests;
-        t.queue_ns += task.queue_ns;
-        t.exec_ns += task.exec_ns;
-        add_cache(&mut t.page_cache, task.page_cache);
-        add_cache(&mut t.index_cache, task.index_cache);
-        add_times(&mut t.times, task.times);
-        add_pipelines(&mut t.pipelines, &task.pipelines);
-        self.subqueries += 1;
-    }
-
-    /// Adds another part of the same query.
-    pub(crate) fn merge(&mut self, other: &Self) {
-        let subqueries = self.subqueries + other.subqueries;
-        self.add(&other.tasks);
-        self.subqueries = subqueries;
-        self.shards += other.shards;
-        self.cache_requested += other.cache_requested;
-        self.cache_found += other.cache_found;
-        self.cache_stored += other.cache_stored;
-    }
-
     /// Appends the block.
     pub(super) fn write(&self, out: &mut Vec<u8>) {
         let t = &self.tasks;

@@ -10,7 +10,8 @@ use skald_http_formats::json;
 use skald_logql::{LogEntries, LogEntry};
 use skald_model::{Direction, write_pairs};
 
-use super::{Stats, close_data, open_data};
+use super::{close_data, open_data};
+use crate::stats::Stats;
 
 /// Bytes after which a piece of a body is handed on.
 const PIECE_BYTES: usize = 256 << 10;

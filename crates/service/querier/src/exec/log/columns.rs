@@ -8,7 +8,7 @@ use skald_logql::{FieldPlan, FieldQuery, LogExpr, Pipeline};
 use skald_model::{LineCondition, Rows, Timestamp};
 use skald_segment::{ColumnPage, Selection};
 
-use super::pieces::Horizon;
+use super::horizon::Horizon;
 use crate::{error::Failure, source::FetchedPage};
 
 /// The filters of a query, where they need no whole lines.

@@ -5,11 +5,13 @@ use std::sync::Arc;
 use skald_model::{LineCondition, Rows};
 use skald_segment::PageRead;
 
-use super::{columns::Candidates, read::Query};
+use super::{columns::Candidates, query::Query};
 use crate::{
+    attempt::count,
     counters::{Timer, add},
+    cpu::on_thread,
     error::Failure,
-    exec::{count, fields::count_selected, on_thread, takes_every_row},
+    exec::{fields::count_selected, takes_every_row},
     source::FetchedPage,
     window::Span,
 };

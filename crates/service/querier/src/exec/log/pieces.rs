@@ -4,97 +4,23 @@
 //! all rows of a stretch of time are merged, because which copy comes first decides about the order of rows with equal
 //! timestamps.
 
-use std::{
-    cmp::Reverse,
-    collections::VecDeque,
-    sync::{
-        Arc,
-        atomic::{AtomicI64, Ordering},
-    },
-};
+use std::{cmp::Reverse, collections::VecDeque, sync::Arc};
 
-use parking_lot::Mutex;
 use skald_model::{Direction, LineCondition, Rows, TimeSet, Timestamp};
 use skald_segment::{Columns, PageRead};
 use skald_wire::pb;
 
-use super::read::Query;
+use super::query::Query;
 use crate::{
     copies::{self, after},
+    cpu::on_thread,
     error::Failure,
-    exec::{on_thread, takes_every_row},
+    exec::takes_every_row,
     prune::{self, Part},
     section::Selected,
     source::next_fetch,
     window::{self, Span},
 };
-
-/// How far a query still reads: what lies behind the last row of a full answer cannot enter it.
-pub(super) struct Horizon {
-    direction: Direction,
-    last: AtomicI64,
-    limit: usize,
-    /// The best timestamps that were promised, at most `limit`, turned so that the worst of them is the greatest.
-    promised: Mutex<Vec<i64>>,
-}
-
-impl Horizon {
-    /// Of an answer with at most `limit` rows.
-    pub(super) fn new(direction: Direction, limit: usize) -> Self {
-        let last = match direction {
-            Direction::Forward => i64::MAX,
-            Direction::Backward => i64::MIN,
-        };
-        Self { direction, last: AtomicI64::new(last), limit, promised: Mutex::default() }
-    }
-
-    /// True when all of `span` lies behind it.
-    pub(super) fn hides(&self, span: Span) -> bool {
-        let last = self.last.load(Ordering::Relaxed);
-        match self.direction {
-            Direction::Forward => span.0 > last,
-            Direction::Backward => span.1 <= last,
-        }
-    }
-
-    /// True when a row with this timestamp can still enter the answer.
-    pub(super) fn shows(&self, timestamp: i64) -> bool {
-        self.direction.compare(timestamp, self.last.load(Ordering::Relaxed)).is_le()
-    }
-
-    /// Moves it nearer, if `last` is.
-    pub(super) fn set(&self, last: Timestamp) {
-        match self.direction {
-            Direction::Forward => self.last.fetch_min(last.0, Ordering::Relaxed),
-            Direction::Backward => self.last.fetch_max(last.0, Ordering::Relaxed),
-        };
-    }
-
-    /// Takes note of rows that will be read, each once, and can all be part of the answer. Those that would fill it say
-    /// how far to read before any of their lines is decoded.
-    pub(super) fn promise(&self, timestamps: &[i64]) {
-        let turned = |timestamp: i64| match self.direction {
-            Direction::Forward => timestamp,
-            Direction::Backward => !timestamp,
-        };
-        let mut best = self.promised.lock();
-        best.extend(timestamps.iter().map(|&timestamp| turned(timestamp)));
-        if (1..=best.len()).contains(&self.limit) {
-            let worst = *best.select_nth_unstable(self.limit - 1).1;
-            best.truncate(self.limit);
-            self.set(Timestamp(turned(worst)));
-        }
-    }
-
-    /// The instants before it.
-    pub(super) fn visible(&self) -> TimeSet {
-        let last = Timestamp(self.last.load(Ordering::Relaxed));
-        TimeSet::union([match self.direction {
-            Direction::Forward => (Timestamp::MIN, after(last)),
-            Direction::Backward => (last, Timestamp::MAX),
-        }])
-    }
-}
 
 /// What is read together, and when its rows are.
 pub(super) struct Piece {
@@ -202,32 +128,4 @@ fn matching_rows(selected: &Selected, (from, to): Span) -> u64 {
         return 0;
     }
     selected.streams().filter(|s| s.tmin.0 < to && s.tmax.0 >= from).map(|s| s.rows).sum()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_would_fill_an_answer_bounds_it() {
-        // Timestamps that are promised one page after the other, and the last one that can still enter 3 rows.
-        let cases: [(Direction, &[&[i64]], i64); 5] = [
-            (Direction::Backward, &[&[1, 2]], i64::MIN),
-            (Direction::Backward, &[&[1, 2], &[5]], 1),
-            (Direction::Backward, &[&[1, 2, 3, 4], &[3, 9]], 3),
-            (Direction::Forward, &[&[4, 5], &[]], i64::MAX),
-            (Direction::Forward, &[&[4, 5, 6, 7], &[1, 9]], 5),
-        ];
-        for (direction, pages, last) in cases {
-            let horizon = Horizon::new(direction, 3);
-            pages.iter().for_each(|page| horizon.promise(page));
-            assert_eq!(horizon.last.load(Ordering::Relaxed), last, "{pages:?}");
-            let (before, behind) = match direction {
-                Direction::Forward => (last.saturating_sub(1), last.saturating_add(1)),
-                Direction::Backward => (last.saturating_add(1), last.saturating_sub(1)),
-            };
-            let sees = |instant: i64| horizon.visible().overlaps(Timestamp(instant), Timestamp(instant));
-            assert!(sees(last) && sees(before) && (behind == last || !sees(behind)), "{pages:?}");
-        }
-    }
 }

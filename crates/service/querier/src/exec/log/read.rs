@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
-use skald_logql::{LogEvaluator, LogExpr};
+use skald_logql::LogEvaluator;
 use skald_model::{Rows, StreamRange, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_segment::{Columns, RowSource, merge};
@@ -12,15 +12,17 @@ use skald_server::Turn;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    columns::{Candidates, ColumnFilter},
+    columns::Candidates,
     decode::Decoded,
-    pieces::{Content, Horizon, Piece},
+    pieces::{Content, Piece},
+    query::Query,
 };
 use crate::{
     counters::{Timer, add},
+    cpu::{in_pieces, on_thread},
     error::Failure,
-    exec::{Attempt, count, in_pieces, on_thread, takes_every_row},
-    prune::{self, Needles},
+    exec::takes_every_row,
+    prune,
     section::{self, Listed, Selected},
     source::{self, Fetching, PIECES_AHEAD, Source},
     window::Span,
@@ -41,22 +43,6 @@ enum Begun {
     /// A merge of some time whose pages are on their way. The fetching lives until it is done: dropping it earlier would cancel
     /// it.
     Merge(Vec<Source>, TimeSet, Fetching),
-}
-
-/// What is the same for all pieces of a query.
-pub(super) struct Query {
-    pub(super) a: Attempt,
-    pub(super) expr: Arc<LogExpr>,
-    pub(super) needles: Arc<Needles>,
-    pub(super) limit: u64,
-    /// See [`pb::LogTask`].
-    pub(super) bytes_max: u64,
-    /// Of each ingester that has any.
-    pub(super) in_memory: Vec<Rows>,
-    pub(super) horizon: Horizon,
-    /// True when rows that pass the filters may move the horizon before they are evaluated: none of them is hidden.
-    pub(super) may_promise: bool,
-    pub(super) filter: Option<ColumnFilter>,
 }
 
 impl Query {
@@ -178,11 +164,6 @@ impl Query {
                 .await
             }
         }
-    }
-
-    /// Counts rows as processed.
-    pub(super) fn count(&self, rows: &Rows) -> Result<(), Failure> {
-        count(&self.a.counters, &self.a.limits, rows.len() as u64, rows.raw_bytes(), rows.metadata.value_bytes() as u64)
     }
 
     fn push(&self, rows: Rows, evaluation: &mut Evaluation, turn: &Turn) -> Result<(), Failure> {

@@ -14,10 +14,12 @@ use skald_wire::pb;
 
 use super::{Survey, choose};
 use crate::{
-    ask::{self, IngesterRows},
+    attempt::Attempt,
     copies,
+    cpu::{ROWS_AT_ONCE, on_thread},
     error::Failure,
-    exec::{Attempt, ROWS_AT_ONCE, on_thread, selector, takes_every_row},
+    exec::{selector, takes_every_row},
+    ingesters::{self, IngesterRows},
     prune::{self, Left, Needles, parts},
     section::{self, Selected},
     source::{Chain, Content, Fetching, Piece, Source},
@@ -94,7 +96,7 @@ async fn places(
         metadata: true,
         ..Default::default()
     };
-    let asked = ask::rows(&a.cluster, &a.counters, &a.tenant, &a.excluded, &request).await?;
+    let asked = ingesters::rows(&a.cluster, &a.counters, &a.tenant, &a.excluded, &request).await?;
     let listed = section::entries(a.view((from.0, to.0), &expr.matchers, &asked.need).await?.sections)?;
     let (considered, all) = (listed.len(), StreamRange::all());
     let sections = section::load(&a.fetcher, &a.counters, &a.tenant, listed, &expr.matchers, &all).await?;

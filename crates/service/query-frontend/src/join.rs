@@ -10,12 +10,11 @@ use skald_wire::{
 };
 use xxhash_rust::xxh3::Xxh3;
 
-use super::{ORIGINAL, TENANT, TenantLabel};
 use crate::{
-    QueryError,
+    error::{QueryError, unexpected},
     merge::{label_set, log_entries},
     scope::Rewritten,
-    tasks::unexpected,
+    tenant_label::{ORIGINAL, TENANT, TenantLabel},
 };
 
 /// One tenant's outcome, with the query that it was asked, if the task has one.

@@ -3,8 +3,6 @@
 //! Queriers never see the label `__tenant_id__`: it is taken out of the query here, and put on what comes back. So it can
 //! be selected and grouped by, but stages of a pipeline do not see it, as in Loki.
 
-mod join;
-
 use skald_logql::{
     Expr, MatchOp, Matcher, MetricExpr,
     plan::Distribution,
@@ -12,20 +10,18 @@ use skald_logql::{
 };
 use skald_model::{Labels, TenantId};
 
-pub(crate) use join::{ask_for_labels, join};
-
-use crate::QueryError;
+use crate::error::QueryError;
 
 /// The label with the tenant, and the new name of a label of that name that a stream has itself.
-const TENANT: &str = "__tenant_id__";
-const ORIGINAL: &str = "original___tenant_id__";
+pub(crate) const TENANT: &str = "__tenant_id__";
+pub(crate) const ORIGINAL: &str = "original___tenant_id__";
 
 /// The labelling of one tenant's streams or series.
 pub(crate) struct TenantLabel {
     /// The value of the label; `None` where the query aggregates it away.
-    value: Option<String>,
+    pub(crate) value: Option<String>,
     /// True for `absent_over_time`, which holds where it holds for every tenant.
-    is_absence: bool,
+    pub(crate) is_absence: bool,
 }
 
 impl TenantLabel {
@@ -69,7 +65,7 @@ impl TenantLabel {
         Ok(selected?.then_some(label))
     }
 
-    fn put_on(&self, labels: &Labels) -> Labels {
+    pub(crate) fn put_on(&self, labels: &Labels) -> Labels {
         let own = labels.iter().map(|(name, value)| (if name == TENANT { ORIGINAL } else { name }, value));
         let value = self.value.as_deref().filter(|value| !value.is_empty());
         Labels::from_all_pairs(own.chain(value.map(|value| (TENANT, value))))

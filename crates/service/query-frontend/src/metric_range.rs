@@ -11,16 +11,16 @@ use skald_logql::MetricExpr;
 use skald_wire::pb;
 
 use crate::{
-    QueryError,
     cache::{self, Extent, Extents, QueryHash},
+    context::Request,
     engine::Engine,
+    error::{QueryError, unexpected},
     largest,
     merge::{MetricMerge, Order, Series},
     request::RangeRequest,
-    response::Stats,
-    shards::{StepsAnswer, bytes_max},
+    shards::StepsAnswer,
     split::{self, StepSplit},
-    tasks::{Request, unexpected},
+    stats::Stats,
     tree,
 };
 
@@ -196,7 +196,7 @@ impl Engine {
         };
         if let [first, .., last] = gaps[..] {
             let all = StepSplit { start_ns: first.start_ns, end_ns: last.end_ns };
-            let bytes_max = match bytes_max(request) {
+            let bytes_max = match request.task_bytes_max() {
                 0 => TOGETHER_BYTES_MAX,
                 max => max.min(TOGETHER_BYTES_MAX),
             };

@@ -1,0 +1,36 @@
+//! A compiled log query, shared by the steps that plan, decode and evaluate it.
+
+use std::sync::Arc;
+
+use skald_logql::LogExpr;
+use skald_model::Rows;
+
+use super::{columns::ColumnFilter, horizon::Horizon};
+use crate::{
+    attempt::{Attempt, count},
+    error::Failure,
+    prune::Needles,
+};
+
+/// What is the same for all pieces of a query.
+pub(super) struct Query {
+    pub(super) a: Attempt,
+    pub(super) expr: Arc<LogExpr>,
+    pub(super) needles: Arc<Needles>,
+    pub(super) limit: u64,
+    /// See [`pb::LogTask`].
+    pub(super) bytes_max: u64,
+    /// Of each ingester that has any.
+    pub(super) in_memory: Vec<Rows>,
+    pub(super) horizon: Horizon,
+    /// True when rows that pass the filters may move the horizon before they are evaluated: none of them is hidden.
+    pub(super) may_promise: bool,
+    pub(super) filter: Option<ColumnFilter>,
+}
+
+impl Query {
+    /// Counts rows as processed.
+    pub(super) fn count(&self, rows: &Rows) -> Result<(), Failure> {
+        count(&self.a.counters, &self.a.limits, rows.len() as u64, rows.raw_bytes(), rows.metadata.value_bytes() as u64)
+    }
+}

@@ -1,0 +1,74 @@
+//! The second step of every read: a view of the catalog from an index gateway.
+//!
+//! The view must cover the log positions that the ingesters reported in the first step (`ingesters`).
+
+use std::{sync::Arc, time::Duration};
+
+use futures::{StreamExt, stream::FuturesUnordered};
+use skald_logql::{Matcher, only_values};
+use skald_model::{CommitVector, TenantId};
+use skald_wire::{RpcError, api::GatewayApi, pb};
+
+use crate::{
+    cluster::Cluster,
+    counters::{Counters, Timer},
+    error::Failure,
+};
+
+/// How long an index gateway has the question to itself; then another one is asked as well.
+const GATEWAY_PATIENCE: Duration = Duration::from_secs(1);
+
+/// The sections that may hold rows of `tenant` in `from_ns..to_ns` and streams that pass `matchers`, in a view that
+/// covers `need`, and what of the tenant's rows was deleted by request.
+///
+/// # Errors
+/// When no gateway can give such a view.
+pub(crate) async fn fetch(
+    cluster: &Cluster,
+    counters: &Counters,
+    tenant: &TenantId,
+    (from_ns, to_ns): (i64, i64),
+    matchers: &[Matcher],
+    need: &CommitVector,
+) -> Result<pb::ViewAnswer, Failure> {
+    let _timer = Timer::start(&counters.times.view);
+    // Values that each section is asked for: more of them hardly leave out more sections.
+    const LABELS_MAX: usize = 16;
+    let label = |m: &Matcher| only_values(m).map(|values| pb::LabelValues { name: m.name().to_owned(), values });
+    let request = pb::ViewRequest {
+        tenant: tenant.as_str().to_owned(),
+        from_ns,
+        to_ns,
+        need: Some(pb::CommitVector::from(need)),
+        labels: matchers.iter().filter_map(label).take(LABELS_MAX).collect(),
+    };
+    let ask = |gateway: Arc<dyn GatewayApi>| {
+        let request = request.clone();
+        async move { gateway.view(request).await }
+    };
+    let mut last = RpcError::Unavailable("no index gateway is registered".into());
+    let mut others = cluster.gateways().into_iter();
+    let mut asked: FuturesUnordered<_> = others.next().map(ask).into_iter().collect();
+    while !asked.is_empty() {
+        tokio::select! {
+            Some(answer) = asked.next() => {
+                match answer {
+                    Ok(answer) => {
+                        let covers = answer.covers.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default();
+                        if covers.covers(need) {
+                            return Ok(answer);
+                        }
+                        last = RpcError::Unavailable("an index gateway gave a view older than needed".into());
+                    }
+                    Err(error) => last = error,
+                }
+                tracing::debug!(error = %last, "index gateway gave no view, trying the next");
+            }
+            () = tokio::time::sleep(GATEWAY_PATIENCE), if others.len() > 0 => {
+                tracing::debug!("index gateway takes long, asking the next as well");
+            }
+        }
+        asked.extend(others.next().map(ask));
+    }
+    Err(Failure::from(last))
+}

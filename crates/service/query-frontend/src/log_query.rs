@@ -1,0 +1,199 @@
+//! Log queries: split by time and run in the query's direction until the limit is reached.
+
+use std::time::Instant;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use skald_logql::{LogEntries, LogExpr};
+use skald_model::Direction;
+use skald_wire::pb;
+
+use crate::{
+    context::Request,
+    engine::Engine,
+    error::{QueryError, unexpected},
+    merge::{LogMerge, log_entries},
+    request::RangeRequest,
+    spacing::Spacing,
+    split::{self, LogSplit},
+    stats::Stats,
+    tree,
+};
+
+/// Lines in one page of a query with an interval, or its limit if that is larger: enough to find several
+/// entries with one task when lines are rare, few enough to hold in memory.
+const SPACED_PAGE: u64 = 1000;
+
+/// What a log task over several parts may read where the tenant has no such bound.
+const LOG_BYTES_MAX: u64 = 600 << 20;
+
+/// A part of a log query for one querier.
+struct LogTask {
+    split: LogSplit,
+    limit: u64,
+    /// See [`pb::LogTask`].
+    bytes_max: u64,
+}
+
+/// What comes back of it.
+enum LogAnswer {
+    Entries(LogEntries),
+    /// Nothing was read; it would be so many bytes.
+    TooLarge(u64),
+}
+
+impl LogAnswer {
+    /// The entries of a task that nothing is too large for.
+    fn entries(self) -> Result<LogEntries, QueryError> {
+        match self {
+            Self::Entries(entries) => Ok(entries),
+            Self::TooLarge(_) => Err(unexpected()),
+        }
+    }
+}
+
+impl Engine {
+    /// Log entries, the first ones in the query's direction.
+    pub(crate) async fn log(
+        &self,
+        request: &Request,
+        range: &RangeRequest,
+        expr: &LogExpr,
+    ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
+        let started = Instant::now();
+        self.check_size(request, vec![tree::log_selection(expr, range.start_ns, range.end_ns)]).await?;
+        let interval_ns = request.limits.split_queries_by_interval.as_nanos();
+        if range.interval_ns > 0 {
+            let splits = split::log_splits(range.start_ns, range.end_ns, interval_ns, range.direction);
+            return self.spaced_log(request, range, splits, started).await;
+        }
+        let long_ns = split::together(interval_ns, split::DAY_NS);
+        let mut splits = split::log_splits(range.start_ns, range.end_ns, long_ns, range.direction);
+        let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
+        self.metrics.partitions.inc_by(stats.splits);
+        // Without a filter the first part very likely fills the limit; with one, nobody knows.
+        let mut parallel = if expr.stages.is_empty() { 1 } else { request.parallelism };
+        let mut merge = LogMerge::new(range.limit);
+        while !splits.is_empty() && !merge.is_full() {
+            let later = splits.split_off(parallel.min(splits.len()));
+            let now = std::mem::replace(&mut splits, later);
+            let parts = now.into_iter().map(|split| self.log_part(request, range, split, interval_ns));
+            let mut parts = stream::iter(parts).buffered(parallel);
+            // Once the limit is reached, nobody waits for the parts behind it.
+            while !merge.is_full()
+                && let Some((entries, part)) = parts.try_next().await?
+            {
+                entries.into_iter().for_each(|entries| merge.add(entries));
+                stats.merge(&part);
+                stats.splits += part.splits;
+            }
+            parallel = (parallel * 2).min(request.parallelism);
+        }
+        stats.entries = merge.count() as u64;
+        self.close(&mut stats, started);
+        Ok((merge.finish(), stats))
+    }
+
+    /// Log entries that are an interval apart: page after page, since which line comes next depends on the
+    /// one before it. A page begins an interval after the last entry found, so each finds at least one more,
+    /// and nothing grows with the number of lines between them.
+    async fn spaced_log(
+        &self,
+        request: &Request,
+        range: &RangeRequest,
+        splits: Vec<LogSplit>,
+        started: Instant,
+    ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
+        let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
+        self.metrics.partitions.inc_by(stats.splits);
+        let page = range.limit.max(SPACED_PAGE);
+        let mut spacing = Spacing::new(range.direction, range.interval_ns);
+        let mut merge = LogMerge::new(range.limit);
+        for split in splits {
+            while let Some(rest) = spacing.rest(split)
+                && !merge.is_full()
+            {
+                let task = LogTask { split: rest, limit: page, bytes_max: 0 };
+                let before = request.memory.used();
+                let entries = self.log_task(request, range, task, &mut stats).await?.entries()?;
+                let (found, kept) = merge.add_spaced(entries, &mut spacing);
+                request.memory_since(before, kept)?;
+                if found < page {
+                    break;
+                }
+            }
+        }
+        stats.entries = merge.count() as u64;
+        self.close(&mut stats, started);
+        Ok((merge.finish(), stats))
+    }
+
+    /// The entries of one part of a log query: by one task or, where that would have to read too much, by several. A
+    /// part between two cuts is always one task.
+    async fn log_part(
+        &self,
+        request: &Request,
+        range: &RangeRequest,
+        split: LogSplit,
+        interval_ns: i64,
+    ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
+        let mut stats = Stats::default();
+        let is_short = split::log_splits(split.from_ns, split.to_ns, interval_ns, range.direction).len() == 1;
+        let bytes_max = match request.task_bytes_max() {
+            _ if is_short => 0,
+            0 => LOG_BYTES_MAX,
+            max => max,
+        };
+        let task = LogTask { split, limit: range.limit, bytes_max };
+        let bytes = match self.log_task(request, range, task, &mut stats).await? {
+            LogAnswer::Entries(entries) => return Ok((vec![entries], stats)),
+            LogAnswer::TooLarge(bytes) => bytes,
+        };
+        let length_ns = split.to_ns.saturating_sub(split.from_ns);
+        let part_ns = length_ns / i64::try_from(bytes.div_ceil(bytes_max.max(1))).unwrap_or(i64::MAX).max(1);
+        let splits =
+            split::log_splits(split.from_ns, split.to_ns, split::together(interval_ns, part_ns), range.direction);
+        stats.splits = splits.len() as u64 - 1;
+        self.metrics.partitions.inc_by(stats.splits);
+        let parts = splits.into_iter().map(async |split| {
+            let mut stats = Stats::default();
+            let task = LogTask { split, limit: range.limit, bytes_max: 0 };
+            Ok::<_, QueryError>((self.log_task(request, range, task, &mut stats).await?.entries()?, stats))
+        });
+        let mut parts = stream::iter(parts).buffered(request.parallelism);
+        let (mut found, mut count) = (Vec::new(), 0);
+        while count < range.limit
+            && let Some((entries, part)) = parts.try_next().await?
+        {
+            count += entries.len() as u64;
+            found.push(entries);
+            stats.merge(&part);
+        }
+        Ok((found, stats))
+    }
+
+    async fn log_task(
+        &self,
+        request: &Request,
+        range: &RangeRequest,
+        LogTask { split, limit, bytes_max }: LogTask,
+        stats: &mut Stats,
+    ) -> Result<LogAnswer, QueryError> {
+        let task = pb::LogTask {
+            query: range.query.clone(),
+            from_ns: split.from_ns,
+            to_ns: split.to_ns,
+            limit,
+            backward: range.direction == Direction::Backward,
+            bytes_max,
+        };
+        let (outcome, cost) = self.tasks.run(request, pb::query_task::Task::Log(task)).await?;
+        stats.add(&cost);
+        match outcome {
+            pb::task_outcome::Outcome::Log(outcome) => {
+                self.work(move || log_entries(&outcome)).await.map(LogAnswer::Entries)
+            }
+            pb::task_outcome::Outcome::Shards(shards) => Ok(LogAnswer::TooLarge(shards.bytes)),
+            _ => Err(unexpected()),
+        }
+    }
+}

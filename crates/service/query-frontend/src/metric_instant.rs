@@ -1,0 +1,49 @@
+//! Instant metric queries.
+
+use std::time::Instant;
+
+use skald_logql::MetricExpr;
+use skald_wire::pb;
+
+use crate::{
+    context::Request,
+    engine::Engine,
+    error::QueryError,
+    largest,
+    merge::{MetricMerge, Order, Series},
+    stats::Stats,
+    tree,
+};
+
+impl Engine {
+    /// Series at one instant, and whether the query is a single number.
+    pub(crate) async fn metric_instant(
+        &self,
+        request: &Request,
+        query: &str,
+        time_ns: i64,
+        expr: &MetricExpr,
+    ) -> Result<(Vec<Series>, bool, Stats), QueryError> {
+        let started = Instant::now();
+        self.check_size(request, tree::metric_selections(expr, time_ns, time_ns)).await?;
+        let mut stats = Stats { splits: 1, ..Stats::default() };
+        let (query, start_ns, end_ns) = (query.to_owned(), time_ns, time_ns);
+        let task = pb::MetricTask { query, start_ns, end_ns, ..pb::MetricTask::default() };
+        let outcome = self.metric_task(request, task, &mut stats).await?;
+        let mut merge = MetricMerge::new(request.series_max());
+        let order = if tree::keeps_order(expr) { Order::AsTheyCame } else { Order::Labels };
+        let wanted = request.clone();
+        let merge = move || {
+            merge.add(outcome)?;
+            let scalar = merge.scalar;
+            let mut series = merge.finish(order);
+            let warning = largest::keep(&wanted, &mut series);
+            Ok((series, scalar, warning))
+        };
+        let (series, scalar, warning) = self.work(merge).await?;
+        stats.warnings.extend(warning);
+        stats.entries = series.len() as u64;
+        self.close(&mut stats, started);
+        Ok((series, scalar, stats))
+    }
+}

@@ -1,0 +1,95 @@
+//! Queries that read only indexes: streams, labels, and the size estimate of another query.
+
+use std::collections::BTreeMap;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use skald_model::{LabelTexts, Labels};
+use skald_wire::pb;
+
+use crate::{
+    context::Request,
+    engine::Engine,
+    error::{QueryError, unexpected},
+    merge::label_set,
+    request::StreamsRequest,
+    tree,
+};
+
+/// Of each stream its rows and bytes.
+pub(crate) type StreamUses = BTreeMap<Labels, (u64, u64)>;
+
+impl Engine {
+    /// The streams that match any of the selectors, and how many pieces they lie in.
+    pub(crate) async fn streams(
+        &self,
+        request: &Request,
+        wanted: &StreamsRequest,
+    ) -> Result<(StreamUses, u64), QueryError> {
+        let outcomes = self.selected(request, selections(wanted).collect()).await?;
+        self.work(move || {
+            let pieces = outcomes.iter().map(|outcome| outcome.chunks).sum();
+            let streams = outcomes.into_iter().flat_map(|outcome| outcome.streams);
+            let uses = streams.map(|stream| Ok((label_set(&stream.labels)?, (stream.rows, stream.bytes))));
+            Ok((uses.collect::<Result<StreamUses, QueryError>>()?, pieces))
+        })
+        .await
+    }
+
+    /// The names of the labels of these streams, or with `name` the values of that one; sorted.
+    pub(crate) async fn labels(
+        &self,
+        request: &Request,
+        wanted: &StreamsRequest,
+        name: &str,
+    ) -> Result<Vec<String>, QueryError> {
+        let labels = Some(pb::LabelsWanted { name: name.to_owned(), seen_from_ns: 0 });
+        let selections = selections(wanted).map(|selection| pb::Selection { labels: labels.clone(), ..selection });
+        let outcomes = self.selected(request, selections.collect()).await?;
+        let mut texts = LabelTexts::of(name);
+        self.work(move || {
+            for outcome in outcomes {
+                outcome.labels.iter().for_each(|text| texts.add_text(text));
+                // A querier that does not know this kind of request sends streams instead.
+                for stream in &outcome.streams {
+                    texts.add(&label_set(&stream.labels)?);
+                }
+            }
+            Ok(texts.into_sorted())
+        })
+        .await
+    }
+
+    /// Refuses a query that would read more than the tenant's queries may, as far as the index can tell.
+    pub(crate) async fn check_size(&self, request: &Request, selections: Vec<pb::Selection>) -> Result<(), QueryError> {
+        if request.limits.max_query_bytes_read.bytes() == 0 {
+            return Ok(());
+        }
+        let outcomes = self.selected(request, selections).await?;
+        let streams = outcomes.iter().flat_map(|outcome| &outcome.streams);
+        let bytes = streams.fold(0u64, |sum, stream| sum.saturating_add(stream.bytes));
+        request.limits.refuses_query_bytes(bytes).map_or(Ok(()), |text| Err(QueryError::bad_request(text)))
+    }
+
+    /// The streams of each selection.
+    async fn selected(
+        &self,
+        request: &Request,
+        selections: Vec<pb::Selection>,
+    ) -> Result<Vec<pb::StreamsOutcome>, QueryError> {
+        let run = |selection| self.tasks.run(request, pb::query_task::Task::Streams(selection));
+        let mut running = stream::iter(selections.into_iter().map(run)).buffered(request.parallelism);
+        let mut found = Vec::new();
+        while let Some((outcome, _)) = running.try_next().await? {
+            let pb::task_outcome::Outcome::Streams(outcome) = outcome else { return Err(unexpected()) };
+            found.push(outcome);
+        }
+        Ok(found)
+    }
+}
+
+/// The selections to ask queriers for, one for each selector.
+fn selections(wanted: &StreamsRequest) -> impl Iterator<Item = pb::Selection> {
+    let selectors = if wanted.selectors.is_empty() { vec!["{}".to_owned()] } else { wanted.selectors.clone() };
+    let (start_ns, end_ns) = (wanted.start_ns, wanted.end_ns);
+    selectors.into_iter().map(move |selector| tree::selection(selector, start_ns, end_ns))
+}
