@@ -12,6 +12,7 @@
 pub mod api;
 mod convert;
 mod error;
+pub mod task;
 
 pub use convert::{keep_largest, labels_from_bytes, labels_to_bytes};
 pub use error::RpcError;

@@ -11,7 +11,10 @@ use skald_memory::Memory;
 use skald_model::{TenantId, Timestamp};
 use skald_retention::Retention;
 use skald_server::Workers;
-use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
+use skald_wire::{
+    pb::{self, task_outcome::Outcome},
+    task::{self, Task},
+};
 
 use crate::{
     attempt::{Attempt, budget},
@@ -48,12 +51,23 @@ pub(crate) struct Executor {
 }
 
 impl Executor {
-    /// Runs a task to its end; failures are part of the outcome. Dropping the future stops the work.
+    /// Decodes and runs the task of a request. Failures are part of the outcome. Dropping the future cancels the task.
     pub(crate) async fn execute(&self, request: pb::ExecuteRequest) -> pb::TaskOutcome {
+        match task::decode(request) {
+            Ok((tenant, task)) => self.run(&tenant, &task).await,
+            Err(error) => {
+                let outcome = Outcome::Error(Failure::from(error).into_task_error());
+                pb::TaskOutcome { outcome: Some(outcome), stats: Some(Counters::default().to_stats()) }
+            }
+        }
+    }
+
+    /// Runs a typed task and records its metrics.
+    pub(crate) async fn run(&self, tenant: &TenantId, task: &Task) -> pb::TaskOutcome {
         let counters = Arc::new(Counters::default());
         self.metrics.inflight.inc();
         let _inflight = Inflight(&self.metrics);
-        let outcome = self.run(&request, &counters).await;
+        let outcome = self.run_with_retries(tenant, task, &counters).await;
         let stats = counters.to_stats();
         self.metrics.observe(&stats);
         let outcome = outcome.unwrap_or_else(|failure| {
@@ -62,7 +76,7 @@ impl Executor {
             }
             let error = failure.into_task_error();
             if error.status >= 500 {
-                tracing::warn!(tenant = %request.tenant, error = %error.message, "task failed");
+                tracing::warn!(%tenant, error = %error.message, "task failed");
             }
             Outcome::Error(error)
         });
@@ -70,15 +84,17 @@ impl Executor {
     }
 
     /// Attempts a task until it succeeds or there is no sense in trying again.
-    async fn run(&self, request: &pb::ExecuteRequest, counters: &Arc<Counters>) -> Result<Outcome, Failure> {
-        let tenant = TenantId::new(&request.tenant).map_err(|error| Failure::bad_request(error.to_string()))?;
-        let task = request.task.as_ref().and_then(|t| t.task.as_ref());
-        let task = task.ok_or_else(|| Failure::bad_request(skald_wire::UNKNOWN_TASK))?;
+    async fn run_with_retries(
+        &self,
+        tenant: &TenantId,
+        task: &Task,
+        counters: &Arc<Counters>,
+    ) -> Result<Outcome, Failure> {
         let mut excluded: HashSet<String> = HashSet::new();
         let mut unlimited = false;
         let mut attempt = 1;
         loop {
-            let current = self.attempt(&tenant, counters, &excluded, unlimited)?;
+            let current = self.attempt(tenant, counters, &excluded, unlimited)?;
             let result = tokio::select! {
                 result = run_once(&current, task) => result,
                 failure = current.memory_ran_out() => Err(failure),
@@ -92,7 +108,7 @@ impl Executor {
             match failure {
                 // Only a view tells what was deleted, so the first query after a delete request begins without it.
                 Failure::Deleted(deletions) => {
-                    self.remember(&tenant, deletions);
+                    self.remember(tenant, deletions);
                     continue;
                 }
                 Failure::IngesterLost { id, .. } => _ = excluded.insert(id),
@@ -164,8 +180,8 @@ async fn run_once(a: &Attempt, task: &Task) -> Result<Outcome, Failure> {
         Task::Metric(task) => exec::metric(a, task).await.map(Outcome::Metric),
         Task::Leaf(task) => exec::leaf(a, task).await.map(Outcome::Metric),
         Task::Survey(task) => exec::survey(a, task).await.map(Outcome::Survey),
-        Task::Streams(selection) => exec::streams(a, selection).await.map(Outcome::Streams),
-        Task::Freshness(selection) => exec::freshness(a, selection).await.map(Outcome::Freshness),
+        Task::Streams(task) => exec::streams(a, task).await.map(Outcome::Streams),
+        Task::Freshness(task) => exec::freshness(a, task).await.map(Outcome::Freshness),
     }
 }
 

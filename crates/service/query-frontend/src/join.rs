@@ -3,112 +3,105 @@
 use std::{collections::BTreeSet, hash::Hasher, sync::Arc};
 
 use skald_logql::LogEntries;
-use skald_model::Direction;
 use skald_wire::{
-    labels_to_bytes,
-    pb::{self, query_task::Task, task_outcome::Outcome},
+    labels_to_bytes, pb,
+    task::{Listing, LogTask},
 };
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::{
     error::{QueryError, unexpected},
     merge::{label_set, log_entries},
+    output::Limited,
     scope::Rewritten,
     tenant_label::{ORIGINAL, TENANT, TenantLabel},
 };
 
-/// One tenant's outcome, with the query that it was asked, if the task has one.
-type Part = (Option<Arc<Rewritten>>, Outcome);
+/// Output of a task for one tenant, with the rewritten query if the task has one.
+pub(crate) type Part<T> = (Option<Arc<Rewritten>>, T);
 
-/// Makes a task that asks for the values of a label ask for what one tenant knows of them.
-pub(crate) fn ask_for_labels(task: &mut Task) {
-    if let Task::Streams(pb::Selection { labels: Some(wanted), .. }) = task {
-        match wanted.name.as_str() {
-            // Any name shows that the tenant has streams.
-            TENANT => wanted.name.clear(),
-            ORIGINAL => TENANT.clone_into(&mut wanted.name),
-            _ => {}
-        }
+/// Translates a listing of a multi-tenant request into the listing to request from each tenant.
+pub(crate) fn listing_per_tenant(listing: &Listing) -> Listing {
+    match listing.label_name() {
+        // Any label name proves that the tenant has streams.
+        Some(TENANT) => Listing::LabelNames,
+        Some(ORIGINAL) => Listing::LabelValues(TENANT.to_owned()),
+        _ => listing.clone(),
     }
 }
 
-/// The outcome of `task` over the tenants of `parts`, which may be none.
-pub(crate) fn join(task: &Task, parts: Vec<Part>) -> Result<Outcome, QueryError> {
-    if let Some(shards) = shards(&parts) {
-        return Ok(Outcome::Shards(shards));
-    }
-    // The query and the outcome of each tenant, all of one kind.
-    macro_rules! all {
-        ($kind:ident) => {
-            parts.into_iter().map(|part| match part {
-                (query, Outcome::$kind(outcome)) => Ok((query, outcome)),
-                _ => Err(unexpected()),
-            })
-        };
-    }
-    match task {
-        Task::Log(task) => {
-            let mut all = Vec::new();
-            for part in all!(Log) {
-                let (query, outcome) = part?;
-                let mut entries = log_entries(&outcome)?;
-                let label = label_of(&query)?;
-                entries.relabel(|labels| label.put_on(labels));
-                // A field of a line must not pass for the tenant.
-                entries.rename(TENANT, "__tenant_id___extracted");
-                all.push(entries);
-            }
-            let direction = if task.backward { Direction::Backward } else { Direction::Forward };
-            let mut entries = LogEntries::interleave(all, direction);
-            entries.truncate(usize::try_from(task.limit).unwrap_or(usize::MAX));
-            Ok(Outcome::Log(pb::LogOutcome { entries: entries.encode().into() }))
-        }
-        Task::Metric(_) | Task::Leaf(_) => {
-            let mut sum = None;
-            for part in all!(Metric) {
-                let (query, outcome) = part?;
-                sum = Some(add_series(sum, label_of(&query)?, outcome)?);
-            }
-            Ok(Outcome::Metric(sum.unwrap_or_default()))
-        }
-        Task::Streams(selection) => {
-            let mut sum = pb::StreamsOutcome::default();
-            for part in all!(Streams) {
-                let (query, outcome) = part?;
-                add_streams(&mut sum, selection, label_of(&query)?, outcome)?;
-            }
-            Ok(Outcome::Streams(sum))
-        }
-        Task::Survey(_) => {
-            let mut sum = pb::SurveyOutcome::default();
-            for part in all!(Survey) {
-                add_survey(&mut sum, part?.1);
-            }
-            Ok(Outcome::Survey(sum))
-        }
-        Task::Freshness(_) => {
-            let (mut fingerprints, mut rows_in_memory) = (Xxh3::new(), false);
-            for part in all!(Freshness) {
-                let (_, outcome) = part?;
-                fingerprints.write_u64(outcome.fingerprint);
-                rows_in_memory |= outcome.rows_in_memory;
-            }
-            Ok(Outcome::Freshness(pb::FreshnessOutcome { fingerprint: fingerprints.digest(), rows_in_memory }))
+/// Joins the outputs with `join`, unless the task is too large for some tenant. Then it is divided for all tenants,
+/// which works because the shards of any tenant cover all possible streams.
+pub(crate) fn limited<T>(
+    parts: Vec<Part<Limited<T>>>,
+    join: impl FnOnce(Vec<Part<T>>) -> Result<T, QueryError>,
+) -> Result<Limited<T>, QueryError> {
+    let (mut complete, mut too_large) = (Vec::new(), Vec::new());
+    for (query, output) in parts {
+        match output {
+            Limited::Complete(output) => complete.push((query, output)),
+            Limited::TooLarge(size) => too_large.push(size),
         }
     }
+    match too_large.into_iter().max_by_key(|size| (size.shards.len(), size.bytes)) {
+        Some(largest) => Ok(Limited::TooLarge(largest)),
+        None => join(complete).map(Limited::Complete),
+    }
+}
+
+pub(crate) fn logs(task: &LogTask, parts: Vec<Part<pb::LogOutcome>>) -> Result<pb::LogOutcome, QueryError> {
+    let mut all = Vec::new();
+    for (query, outcome) in parts {
+        let mut entries = log_entries(&outcome)?;
+        let label = label_of(&query)?;
+        entries.relabel(|labels| label.put_on(labels));
+        // A field of a line must not be mistaken for the tenant label.
+        entries.rename(TENANT, "__tenant_id___extracted");
+        all.push(entries);
+    }
+    let mut entries = LogEntries::interleave(all, task.direction);
+    entries.truncate(usize::try_from(task.limit).unwrap_or(usize::MAX));
+    Ok(pb::LogOutcome { entries: entries.encode().into() })
+}
+
+pub(crate) fn metrics(parts: Vec<Part<pb::MetricOutcome>>) -> Result<pb::MetricOutcome, QueryError> {
+    let mut sum = None;
+    for (query, outcome) in parts {
+        sum = Some(add_series(sum, label_of(&query)?, outcome)?);
+    }
+    Ok(sum.unwrap_or_default())
+}
+
+pub(crate) fn streams(
+    listing: &Listing,
+    parts: Vec<Part<pb::StreamsOutcome>>,
+) -> Result<pb::StreamsOutcome, QueryError> {
+    let mut sum = pb::StreamsOutcome::default();
+    for (query, outcome) in parts {
+        add_streams(&mut sum, listing, label_of(&query)?, outcome)?;
+    }
+    Ok(sum)
+}
+
+pub(crate) fn surveys(parts: Vec<Part<pb::SurveyOutcome>>) -> pb::SurveyOutcome {
+    let mut sum = pb::SurveyOutcome::default();
+    for (_, outcome) in parts {
+        add_survey(&mut sum, outcome);
+    }
+    sum
+}
+
+pub(crate) fn freshness(parts: &[Part<pb::FreshnessOutcome>]) -> pb::FreshnessOutcome {
+    let (mut fingerprints, mut rows_in_memory) = (Xxh3::new(), false);
+    for (_, outcome) in parts {
+        fingerprints.write_u64(outcome.fingerprint);
+        rows_in_memory |= outcome.rows_in_memory;
+    }
+    pb::FreshnessOutcome { fingerprint: fingerprints.digest(), rows_in_memory }
 }
 
 fn label_of(query: &Option<Arc<Rewritten>>) -> Result<&TenantLabel, QueryError> {
     query.as_ref().and_then(|query| query.label.as_ref()).ok_or_else(unexpected)
-}
-
-/// A task that is too large for one tenant is divided for all. Any tenant's ranges cover all streams there can be.
-fn shards(parts: &[Part]) -> Option<pb::ShardsOutcome> {
-    let all = parts.iter().filter_map(|(_, outcome)| match outcome {
-        Outcome::Shards(shards) => Some(shards),
-        _ => None,
-    });
-    all.max_by_key(|shards| (shards.streams.len(), shards.bytes)).cloned()
 }
 
 /// Series that lose the tenant's label may then be equal; they are merged like those of shards.
@@ -137,7 +130,7 @@ fn add_series(
 
 fn add_streams(
     sum: &mut pb::StreamsOutcome,
-    selection: &pb::Selection,
+    listing: &Listing,
     label: &TenantLabel,
     more: pb::StreamsOutcome,
 ) -> Result<(), QueryError> {
@@ -146,7 +139,7 @@ fn add_streams(
         let labels = labels_to_bytes(&label.put_on(&label_set(&stream.labels)?));
         sum.streams.push(pb::StreamUse { labels, ..stream });
     }
-    match selection.labels.as_ref().map(|wanted| wanted.name.as_str()) {
+    match listing.label_name() {
         _ if more.labels.is_empty() => {}
         Some("") => {
             let names = more.labels.into_iter().map(|name| if name == TENANT { ORIGINAL.to_owned() } else { name });

@@ -31,6 +31,7 @@ mod merge;
 mod metric_instant;
 mod metric_range;
 mod metrics;
+mod output;
 mod patterns;
 mod request;
 mod response;
@@ -46,6 +47,7 @@ mod stats;
 mod streams;
 mod survey;
 mod tail;
+mod task_kind;
 mod tasks;
 mod tenant_label;
 #[cfg(test)]

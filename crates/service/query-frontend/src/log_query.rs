@@ -4,14 +4,14 @@ use std::time::Instant;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{LogEntries, LogExpr};
-use skald_model::Direction;
-use skald_wire::pb;
+use skald_wire::task::{LogTask, TimeRange};
 
 use crate::{
     context::Request,
     engine::Engine,
-    error::{QueryError, unexpected},
+    error::QueryError,
     merge::{LogMerge, log_entries},
+    output::Limited,
     request::RangeRequest,
     spacing::Spacing,
     split::{self, LogSplit},
@@ -25,31 +25,6 @@ const SPACED_PAGE: u64 = 1000;
 
 /// What a log task over several parts may read where the tenant has no such bound.
 const LOG_BYTES_MAX: u64 = 600 << 20;
-
-/// A part of a log query for one querier.
-struct LogTask {
-    split: LogSplit,
-    limit: u64,
-    /// See [`pb::LogTask`].
-    bytes_max: u64,
-}
-
-/// What comes back of it.
-enum LogAnswer {
-    Entries(LogEntries),
-    /// Nothing was read; it would be so many bytes.
-    TooLarge(u64),
-}
-
-impl LogAnswer {
-    /// The entries of a task that nothing is too large for.
-    fn entries(self) -> Result<LogEntries, QueryError> {
-        match self {
-            Self::Entries(entries) => Ok(entries),
-            Self::TooLarge(_) => Err(unexpected()),
-        }
-    }
-}
 
 impl Engine {
     /// Log entries, the first ones in the query's direction.
@@ -112,9 +87,9 @@ impl Engine {
             while let Some(rest) = spacing.rest(split)
                 && !merge.is_full()
             {
-                let task = LogTask { split: rest, limit: page, bytes_max: 0 };
+                let task = LogTask { limit: page, ..task_for(range, rest) };
                 let before = request.memory.used();
-                let entries = self.log_task(request, range, task, &mut stats).await?.entries()?;
+                let entries = self.log_task(request, task, &mut stats).await?.complete()?;
                 let (found, kept) = merge.add_spaced(entries, &mut spacing);
                 request.memory_since(before, kept)?;
                 if found < page {
@@ -143,10 +118,10 @@ impl Engine {
             0 => LOG_BYTES_MAX,
             max => max,
         };
-        let task = LogTask { split, limit: range.limit, bytes_max };
-        let bytes = match self.log_task(request, range, task, &mut stats).await? {
-            LogAnswer::Entries(entries) => return Ok((vec![entries], stats)),
-            LogAnswer::TooLarge(bytes) => bytes,
+        let task = LogTask { bytes_max, ..task_for(range, split) };
+        let bytes = match self.log_task(request, task, &mut stats).await? {
+            Limited::Complete(entries) => return Ok((vec![entries], stats)),
+            Limited::TooLarge(size) => size.bytes,
         };
         let length_ns = split.to_ns.saturating_sub(split.from_ns);
         let part_ns = length_ns / i64::try_from(bytes.div_ceil(bytes_max.max(1))).unwrap_or(i64::MAX).max(1);
@@ -156,8 +131,8 @@ impl Engine {
         self.metrics.partitions.inc_by(stats.splits);
         let parts = splits.into_iter().map(async |split| {
             let mut stats = Stats::default();
-            let task = LogTask { split, limit: range.limit, bytes_max: 0 };
-            Ok::<_, QueryError>((self.log_task(request, range, task, &mut stats).await?.entries()?, stats))
+            let task = task_for(range, split);
+            Ok::<_, QueryError>((self.log_task(request, task, &mut stats).await?.complete()?, stats))
         });
         let mut parts = stream::iter(parts).buffered(request.parallelism);
         let (mut found, mut count) = (Vec::new(), 0);
@@ -174,26 +149,25 @@ impl Engine {
     async fn log_task(
         &self,
         request: &Request,
-        range: &RangeRequest,
-        LogTask { split, limit, bytes_max }: LogTask,
+        task: LogTask,
         stats: &mut Stats,
-    ) -> Result<LogAnswer, QueryError> {
-        let task = pb::LogTask {
-            query: range.query.clone(),
-            from_ns: split.from_ns,
-            to_ns: split.to_ns,
-            limit,
-            backward: range.direction == Direction::Backward,
-            bytes_max,
-        };
-        let (outcome, cost) = self.tasks.run(request, pb::query_task::Task::Log(task)).await?;
+    ) -> Result<Limited<LogEntries>, QueryError> {
+        let (output, cost) = self.tasks.run(request, task).await?;
         stats.add(&cost);
-        match outcome {
-            pb::task_outcome::Outcome::Log(outcome) => {
-                self.work(move || log_entries(&outcome)).await.map(LogAnswer::Entries)
-            }
-            pb::task_outcome::Outcome::Shards(shards) => Ok(LogAnswer::TooLarge(shards.bytes)),
-            _ => Err(unexpected()),
+        match output {
+            Limited::Complete(outcome) => self.work(move || log_entries(&outcome)).await.map(Limited::Complete),
+            Limited::TooLarge(size) => Ok(Limited::TooLarge(size)),
         }
+    }
+}
+
+/// Builds the task for one split of a query, without a read limit.
+fn task_for(range: &RangeRequest, split: LogSplit) -> LogTask {
+    LogTask {
+        query: range.query.clone(),
+        range: TimeRange::from_ns(split.from_ns, split.to_ns),
+        limit: range.limit,
+        direction: range.direction,
+        bytes_max: 0,
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use skald_logql::MetricExpr;
-use skald_wire::pb;
+use skald_wire::task::MetricTask;
 
 use crate::{
     context::Request,
@@ -27,8 +27,7 @@ impl Engine {
         let started = Instant::now();
         self.check_size(request, tree::metric_selections(expr, time_ns, time_ns)).await?;
         let mut stats = Stats { splits: 1, ..Stats::default() };
-        let (query, start_ns, end_ns) = (query.to_owned(), time_ns, time_ns);
-        let task = pb::MetricTask { query, start_ns, end_ns, ..pb::MetricTask::default() };
+        let task = MetricTask::new(query.to_owned(), time_ns, time_ns, 0);
         let outcome = self.metric_task(request, task, &mut stats).await?;
         let mut merge = MetricMerge::new(request.series_max());
         let order = if tree::keeps_order(expr) { Order::AsTheyCame } else { Order::Labels };

@@ -8,17 +8,21 @@ use std::{sync::Arc, time::Instant};
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_cache::Cache;
 use skald_logql::MetricExpr;
-use skald_wire::pb;
+use skald_model::Timestamp;
+use skald_wire::{
+    pb,
+    task::{FreshnessTask, MetricTask},
+};
 
 use crate::{
     cache::{self, Extent, Extents, QueryHash},
     context::Request,
     engine::Engine,
-    error::{QueryError, unexpected},
+    error::QueryError,
     largest,
     merge::{MetricMerge, Order, Series},
+    output::Limited,
     request::RangeRequest,
-    shards::StepsAnswer,
     split::{self, StepSplit},
     stats::Stats,
     tree,
@@ -171,14 +175,10 @@ impl Engine {
         let cut_ns = split.start_ns.div_euclid(interval_ns).saturating_mul(interval_ns);
         let from_ns = cut_ns.saturating_sub(before);
         let to_ns = cut_ns.saturating_add(interval_ns).saturating_add(after);
-        let selection = tree::selection("{}".into(), from_ns, to_ns);
-        match self.tasks.run(request, pb::query_task::Task::Freshness(selection)).await? {
-            (pb::task_outcome::Outcome::Freshness(fresh), task) => {
-                stats.add(&task);
-                Ok((!fresh.rows_in_memory).then_some(fresh.fingerprint))
-            }
-            _ => Err(unexpected()),
-        }
+        let task = FreshnessTask { from: Timestamp(from_ns), to: Timestamp(to_ns) };
+        let (freshness, cost) = self.tasks.run(request, task).await?;
+        stats.add(&cost);
+        Ok((!freshness.rows_in_memory).then_some(freshness.fingerprint))
     }
 
     /// Results for steps that follow one another: by one task, or where that would be too much for it, by one or more for
@@ -190,18 +190,15 @@ impl Engine {
         gaps: Vec<StepSplit>,
     ) -> Result<(Vec<(StepSplit, pb::MetricOutcome)>, Stats), QueryError> {
         let mut stats = Stats::default();
-        let task = |StepSplit { start_ns, end_ns }| {
-            let query = range.query.clone();
-            pb::MetricTask { query, start_ns, end_ns, step_ns: range.step_ns, ..pb::MetricTask::default() }
-        };
+        let task = |steps: StepSplit| MetricTask::new(range.query.clone(), steps.start_ns, steps.end_ns, range.step_ns);
         if let [first, .., last] = gaps[..] {
             let all = StepSplit { start_ns: first.start_ns, end_ns: last.end_ns };
             let bytes_max = match request.task_bytes_max() {
                 0 => TOGETHER_BYTES_MAX,
                 max => max.min(TOGETHER_BYTES_MAX),
             };
-            let task = pb::MetricTask { divisible: true, bytes_max, ..task(all) };
-            if let StepsAnswer::Result(result) = self.metric_task_once(request, task, &mut stats).await? {
+            let task = MetricTask { divisible: true, bytes_max, ..task(all) };
+            if let Limited::Complete(result) = self.metric_task_once(request, task, &mut stats).await? {
                 return Ok((vec![(all, result)], stats));
             }
         }

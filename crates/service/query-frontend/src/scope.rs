@@ -14,7 +14,7 @@ use skald_config::LimitsHandle;
 use skald_limits::Limits;
 use skald_logql::Expr;
 use skald_model::TenantId;
-use skald_wire::pb::{self, query_task::Task};
+use skald_wire::pb;
 
 use crate::{error::QueryError, tenant_label::TenantLabel};
 
@@ -106,18 +106,6 @@ impl Scope {
             rewritten.insert(query.to_owned(), made.clone());
         }
         Ok(made)
-    }
-}
-
-/// The LogQL of a task; `None` for one that reads no streams.
-pub(crate) fn query_of(task: &mut Task) -> Option<&mut String> {
-    match task {
-        Task::Log(task) => Some(&mut task.query),
-        Task::Metric(task) => Some(&mut task.query),
-        Task::Leaf(task) => Some(&mut task.metric.get_or_insert_default().query),
-        Task::Survey(task) => Some(&mut task.query),
-        Task::Streams(selection) => Some(&mut selection.matchers),
-        Task::Freshness(_) => None,
     }
 }
 

@@ -10,8 +10,11 @@ use skald_logql::{
     Budget, Expr, MetricParams, MetricResult, Series,
     plan::{Distribution, Merge, MergedLeaf},
 };
-use skald_model::Timestamp;
-use skald_wire::pb;
+use skald_model::StreamRange;
+use skald_wire::{
+    pb,
+    task::{LeafTask, MetricTask},
+};
 
 use crate::{
     context::Request,
@@ -19,21 +22,15 @@ use crate::{
     error::{QueryError, unexpected},
     largest,
     merge::label_set,
+    output::{Limited, TooLarge},
     stats::Stats,
 };
-
-/// What a task for some steps comes back with.
-pub(crate) enum StepsAnswer {
-    Result(pb::MetricOutcome),
-    /// Nothing was read; tasks over these shards are to be run instead.
-    TooLarge(Vec<pb::StreamRange>),
-}
 
 /// What all leaves of a query share.
 struct Divided<'a> {
     request: &'a Request,
     /// The task that was too large.
-    task: pb::MetricTask,
+    task: MetricTask,
     distribution: Distribution,
     params: MetricParams,
     /// For the answers of shards until they are merged.
@@ -45,13 +42,13 @@ impl Engine {
     pub(crate) async fn metric_task(
         &self,
         request: &Request,
-        task: pb::MetricTask,
+        task: MetricTask,
         stats: &mut Stats,
     ) -> Result<pb::MetricOutcome, QueryError> {
-        let task = pb::MetricTask { bytes_max: request.task_bytes_max(), ..task };
+        let task = MetricTask { bytes_max: request.task_bytes_max(), ..task };
         match self.metric_task_once(request, task.clone(), stats).await? {
-            StepsAnswer::Result(outcome) => Ok(outcome),
-            StepsAnswer::TooLarge(shards) => self.divided(request, task, shards, stats).await,
+            Limited::Complete(outcome) => Ok(outcome),
+            Limited::TooLarge(size) => self.divided(request, task, size.shards, stats).await,
         }
     }
 
@@ -59,30 +56,25 @@ impl Engine {
     pub(crate) async fn metric_task_once(
         &self,
         request: &Request,
-        task: pb::MetricTask,
+        task: MetricTask,
         stats: &mut Stats,
-    ) -> Result<StepsAnswer, QueryError> {
+    ) -> Result<Limited<pb::MetricOutcome>, QueryError> {
         // A querier reads one tenant, so it can evaluate no more than the leaves.
         if request.scope.is_several() {
-            return Ok(StepsAnswer::TooLarge(Vec::new()));
+            return Ok(Limited::TooLarge(TooLarge { shards: Vec::new(), bytes: 0 }));
         }
         let largest = if request.wants_largest { largest::of_each_part(&request.limits) } else { 0 };
-        let task = pb::query_task::Task::Metric(pb::MetricTask { largest, ..task });
-        let (outcome, cost) = self.tasks.run(request, task).await?;
+        let (output, cost) = self.tasks.run(request, MetricTask { largest, ..task }).await?;
         stats.add(&cost);
-        match outcome {
-            pb::task_outcome::Outcome::Metric(outcome) => Ok(StepsAnswer::Result(outcome)),
-            pb::task_outcome::Outcome::Shards(shards) => Ok(StepsAnswer::TooLarge(shards.streams)),
-            _ => Err(unexpected()),
-        }
+        Ok(output)
     }
 
     /// Runs a task that was too large; `shards` are those of its first leaf, where they are known.
     async fn divided(
         &self,
         request: &Request,
-        task: pb::MetricTask,
-        shards: Vec<pb::StreamRange>,
+        task: MetricTask,
+        shards: Vec<StreamRange>,
         stats: &mut Stats,
     ) -> Result<pb::MetricOutcome, QueryError> {
         let query = task.query.clone();
@@ -93,8 +85,8 @@ impl Engine {
         let divided = Divided {
             distribution: self.work(cut).await?,
             params: MetricParams {
-                start: Timestamp(task.start_ns),
-                end: Timestamp(task.end_ns),
+                start: task.start,
+                end: task.end,
                 step_ns: task.step_ns,
                 max_series: match request.series_max() {
                     0 => usize::MAX,
@@ -126,15 +118,18 @@ impl Engine {
         &self,
         divided: &Divided<'_>,
         leaf: usize,
-        shards: Option<Vec<pb::StreamRange>>,
+        shards: Option<Vec<StreamRange>>,
     ) -> Result<(MergedLeaf, Stats), QueryError> {
         let mut stats = Stats::default();
         if divided.distribution.leaves()[leaf].merge != Merge::Whole {
             let shards = match shards {
                 Some(shards) => shards,
-                None => match self.leaf_task(divided, leaf, None, divided.task.bytes_max, &mut stats).await? {
-                    LeafAnswer::Result(result) => return Ok((self.merged_alone(divided, leaf, result).await?, stats)),
-                    LeafAnswer::TooLarge(shards) => shards,
+                None => match self
+                    .leaf_task(divided, leaf, StreamRange::all(), divided.task.bytes_max, &mut stats)
+                    .await?
+                {
+                    Limited::Complete(result) => return Ok((self.merged_alone(divided, leaf, result).await?, stats)),
+                    Limited::TooLarge(size) => size.shards,
                 },
             };
             if let Some(merged) = self.sharded(divided, leaf, shards, &mut stats).await? {
@@ -142,7 +137,7 @@ impl Engine {
             }
             // Two shards have lines of one series, and the aggregation needs all of them at once.
         }
-        let result = self.leaf_task(divided, leaf, None, 0, &mut stats).await?.result()?;
+        let result = self.leaf_task(divided, leaf, StreamRange::all(), 0, &mut stats).await?.complete()?;
         Ok((self.merged_alone(divided, leaf, result).await?, stats))
     }
 
@@ -151,14 +146,14 @@ impl Engine {
         &self,
         divided: &Divided<'_>,
         leaf: usize,
-        shards: Vec<pb::StreamRange>,
+        shards: Vec<StreamRange>,
         stats: &mut Stats,
     ) -> Result<Option<MergedLeaf>, QueryError> {
         stats.shards = shards.len() as u64;
         self.metrics.shards.inc_by(stats.shards);
         let parts = try_join_all(shards.into_iter().map(|shard| async {
             let mut stats = Stats::default();
-            let result = self.leaf_task(divided, leaf, Some(shard), 0, &mut stats).await?.result()?;
+            let result = self.leaf_task(divided, leaf, shard, 0, &mut stats).await?.complete()?;
             Ok::<_, QueryError>((result, stats))
         }));
         let mut results = Vec::new();
@@ -196,41 +191,22 @@ impl Engine {
         &self,
         divided: &Divided<'_>,
         leaf: usize,
-        streams: Option<pb::StreamRange>,
+        streams: StreamRange,
         bytes_max: u64,
         stats: &mut Stats,
-    ) -> Result<LeafAnswer, QueryError> {
+    ) -> Result<Limited<MetricResult>, QueryError> {
         let query = divided.distribution.leaves()[leaf].expr.to_string();
-        let metric = pb::MetricTask { query, bytes_max, ..divided.task };
-        let task = pb::query_task::Task::Leaf(pb::LeafTask { metric: Some(metric), streams });
-        let (outcome, cost) = self.tasks.run(divided.request, task).await?;
+        let metric = MetricTask { query, bytes_max, ..divided.task };
+        let (output, cost) = self.tasks.run(divided.request, LeafTask { metric, streams }).await?;
         stats.add(&cost);
-        match outcome {
-            pb::task_outcome::Outcome::Metric(outcome) => {
+        match output {
+            Limited::Complete(outcome) => {
                 let points: usize = outcome.series.iter().map(|series| series.values.len()).sum();
                 let labels: usize = outcome.series.iter().map(|series| series.labels.len()).sum();
                 divided.budget.charge(points * size_of::<(i64, f64)>() + labels)?;
-                self.work(move || result(outcome)).await.map(LeafAnswer::Result)
+                self.work(move || result(outcome)).await.map(Limited::Complete)
             }
-            pb::task_outcome::Outcome::Shards(shards) => Ok(LeafAnswer::TooLarge(shards.streams)),
-            _ => Err(unexpected()),
-        }
-    }
-}
-
-/// What a task of a leaf comes back with.
-enum LeafAnswer {
-    Result(MetricResult),
-    /// Nothing was read; tasks over these shards are to be run instead.
-    TooLarge(Vec<pb::StreamRange>),
-}
-
-impl LeafAnswer {
-    /// The result of a task that nothing is too large for.
-    fn result(self) -> Result<MetricResult, QueryError> {
-        match self {
-            Self::Result(result) => Ok(result),
-            Self::TooLarge(_) => Err(unexpected()),
+            Limited::TooLarge(size) => Ok(Limited::TooLarge(size)),
         }
     }
 }

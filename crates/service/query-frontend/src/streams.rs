@@ -4,16 +4,12 @@ use std::collections::BTreeMap;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_model::{LabelTexts, Labels};
-use skald_wire::pb;
-
-use crate::{
-    context::Request,
-    engine::Engine,
-    error::{QueryError, unexpected},
-    merge::label_set,
-    request::StreamsRequest,
-    tree,
+use skald_wire::{
+    pb,
+    task::{Listing, StreamsTask, TimeRange},
 };
+
+use crate::{context::Request, engine::Engine, error::QueryError, merge::label_set, request::StreamsRequest};
 
 /// Of each stream its rows and bytes.
 pub(crate) type StreamUses = BTreeMap<Labels, (u64, u64)>;
@@ -25,7 +21,7 @@ impl Engine {
         request: &Request,
         wanted: &StreamsRequest,
     ) -> Result<(StreamUses, u64), QueryError> {
-        let outcomes = self.selected(request, selections(wanted).collect()).await?;
+        let outcomes = self.selected(request, selections(wanted, &Listing::Streams)).await?;
         self.work(move || {
             let pieces = outcomes.iter().map(|outcome| outcome.chunks).sum();
             let streams = outcomes.into_iter().flat_map(|outcome| outcome.streams);
@@ -42,9 +38,7 @@ impl Engine {
         wanted: &StreamsRequest,
         name: &str,
     ) -> Result<Vec<String>, QueryError> {
-        let labels = Some(pb::LabelsWanted { name: name.to_owned(), seen_from_ns: 0 });
-        let selections = selections(wanted).map(|selection| pb::Selection { labels: labels.clone(), ..selection });
-        let outcomes = self.selected(request, selections.collect()).await?;
+        let outcomes = self.selected(request, selections(wanted, &Listing::labels(name.to_owned()))).await?;
         let mut texts = LabelTexts::of(name);
         self.work(move || {
             for outcome in outcomes {
@@ -60,7 +54,7 @@ impl Engine {
     }
 
     /// Refuses a query that would read more than the tenant's queries may, as far as the index can tell.
-    pub(crate) async fn check_size(&self, request: &Request, selections: Vec<pb::Selection>) -> Result<(), QueryError> {
+    pub(crate) async fn check_size(&self, request: &Request, selections: Vec<StreamsTask>) -> Result<(), QueryError> {
         if request.limits.max_query_bytes_read.bytes() == 0 {
             return Ok(());
         }
@@ -74,13 +68,12 @@ impl Engine {
     async fn selected(
         &self,
         request: &Request,
-        selections: Vec<pb::Selection>,
+        selections: Vec<StreamsTask>,
     ) -> Result<Vec<pb::StreamsOutcome>, QueryError> {
-        let run = |selection| self.tasks.run(request, pb::query_task::Task::Streams(selection));
+        let run = |selection| self.tasks.run(request, selection);
         let mut running = stream::iter(selections.into_iter().map(run)).buffered(request.parallelism);
         let mut found = Vec::new();
         while let Some((outcome, _)) = running.try_next().await? {
-            let pb::task_outcome::Outcome::Streams(outcome) = outcome else { return Err(unexpected()) };
             found.push(outcome);
         }
         Ok(found)
@@ -88,8 +81,8 @@ impl Engine {
 }
 
 /// The selections to ask queriers for, one for each selector.
-fn selections(wanted: &StreamsRequest) -> impl Iterator<Item = pb::Selection> {
+fn selections(wanted: &StreamsRequest, listing: &Listing) -> Vec<StreamsTask> {
     let selectors = if wanted.selectors.is_empty() { vec!["{}".to_owned()] } else { wanted.selectors.clone() };
-    let (start_ns, end_ns) = (wanted.start_ns, wanted.end_ns);
-    selectors.into_iter().map(move |selector| tree::selection(selector, start_ns, end_ns))
+    let range = TimeRange::from_ns(wanted.start_ns, wanted.end_ns);
+    selectors.into_iter().map(|selector| StreamsTask { selector, range, listing: listing.clone() }).collect()
 }

@@ -2,12 +2,15 @@
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_model::Direction;
-use skald_wire::pb::{self, survey_task::Question};
+use skald_wire::{
+    pb,
+    task::{SurveyKind, SurveyTask, TimeRange},
+};
 
 use crate::{
     context::Request,
     engine::Engine,
-    error::{QueryError, unexpected},
+    error::QueryError,
     request::RangeRequest,
     split::{self, LogSplit},
 };
@@ -41,20 +44,19 @@ impl Engine {
         request: &Request,
         query: &str,
         parts: &[Part],
-        question: Question,
+        kind: SurveyKind,
     ) -> Result<Option<Vec<pb::SurveyOutcome>>, QueryError> {
         let run = |&(LogSplit { from_ns, to_ns }, bytes_max): &Part| {
-            let task =
-                pb::SurveyTask { query: query.to_owned(), from_ns, to_ns, bytes_max, question: Some(question.clone()) };
-            self.tasks.run(request, pb::query_task::Task::Survey(task))
+            let range = TimeRange::from_ns(from_ns, to_ns);
+            self.tasks.run(request, SurveyTask { query: query.to_owned(), range, bytes_max, kind: kind.clone() })
         };
         let tasks: Vec<_> = parts.iter().map(run).collect();
         self.metrics.partitions.inc_by(tasks.len() as u64);
         let (mut running, mut outcomes) = (stream::iter(tasks).buffered(request.parallelism), Vec::new());
         loop {
             match running.try_next().await {
-                Ok(Some((pb::task_outcome::Outcome::Survey(outcome), _))) => outcomes.push(outcome),
-                Ok(Some(_)) => return Err(unexpected()),
+                Ok(Some((outcome, _))) => outcomes.push(outcome),
+
                 Ok(None) => return Ok(Some(outcomes)),
                 Err(error) if error.message == skald_wire::UNKNOWN_TASK => return Ok(None),
                 Err(error) => return Err(error),

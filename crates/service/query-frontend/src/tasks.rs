@@ -8,15 +8,16 @@ use std::{
 use futures::future::try_join_all;
 use skald_model::TenantId;
 use skald_server::Workers;
-use skald_wire::{RpcError, api::SchedulerApi, pb};
+use skald_wire::{RpcError, api::SchedulerApi, pb, task::Task};
 
 use crate::{
     context::Request,
     error::{QueryError, unexpected},
-    join,
     metrics::Metrics,
+    output::TaskOutput,
     scope::{self, Rewritten, Source},
     stats::Stats,
+    task_kind::TaskKind,
     turns::Turns,
 };
 
@@ -38,7 +39,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
 
 /// The outcome of a task, and its cost.
-type Done = (pb::task_outcome::Outcome, pb::TaskStats);
+type Done<T> = (<T as TaskKind>::Output, pb::TaskStats);
 
 /// Sends tasks to schedulers in turn.
 pub(crate) struct Tasks {
@@ -59,7 +60,7 @@ impl Tasks {
     ///
     /// # Errors
     /// The task's own error, or why it could not be run.
-    pub(crate) async fn run(&self, request: &Request, task: pb::query_task::Task) -> Result<Done, QueryError> {
+    pub(crate) async fn run<T: TaskKind>(&self, request: &Request, task: T) -> Result<Done<T>, QueryError> {
         let sources = request.scope.sources();
         if let [only] = sources {
             return match only.bound.is_open() {
@@ -67,30 +68,29 @@ impl Tasks {
                 false => self.run_for(request, 0, task).await?.map(|(_, done)| done).ok_or_else(unexpected),
             };
         }
-        let mut own = task.clone();
-        join::ask_for_labels(&mut own);
+        let own = task.per_tenant();
         let parts = try_join_all((0..sources.len()).map(|source| self.run_for(request, source, own.clone()))).await?;
         let (mut stats, mut charged, mut outcomes) = (Stats::default(), 0, Vec::new());
         for (query, (outcome, cost)) in parts.into_iter().flatten() {
             stats.add(&cost);
-            charged += bytes_of(&outcome);
+            charged += outcome.memory_bytes();
             outcomes.push((query, outcome));
         }
-        let outcome = self.work(move || join::join(&task, outcomes)).await?;
+        let outcome = self.work(move || task.join(outcomes)).await?;
         request.memory.release(charged);
-        request.memory.charge(bytes_of(&outcome))?;
+        request.memory.charge(outcome.memory_bytes())?;
         Ok((outcome, stats.tasks))
     }
 
     /// Runs a task for the tenant with this number, within its bound; `None` where the query leaves the tenant out.
-    async fn run_for(
+    async fn run_for<T: TaskKind>(
         &self,
         request: &Request,
         number: usize,
-        mut task: pb::query_task::Task,
-    ) -> Result<Option<(Option<Arc<Rewritten>>, Done)>, QueryError> {
+        mut task: T,
+    ) -> Result<Option<(Option<Arc<Rewritten>>, Done<T>)>, QueryError> {
         let mut query = None;
-        if let Some(text) = scope::query_of(&mut task) {
+        if let Some(text) = task.query_mut() {
             let (scope, asked) = (request.scope.clone(), std::mem::take(text));
             let Some(rewritten) = self.work(move || scope.rewrite(number, &asked)).await? else { return Ok(None) };
             text.clone_from(&rewritten.text);
@@ -111,21 +111,22 @@ impl Tasks {
     }
 
     /// Sends a task as it is.
-    async fn send(&self, request: &Request, source: &Source, task: pb::query_task::Task) -> Result<Done, QueryError> {
+    async fn send<T: TaskKind>(&self, request: &Request, source: &Source, task: T) -> Result<Done<T>, QueryError> {
         let _slot = request.slots.acquire().await.map_err(|error| QueryError::internal(error.to_string()))?;
         let mut attempt = 0;
         loop {
             let (address, scheduler) = self.scheduler(request.deadline).await?;
-            let answer = scheduler.execute(execute(request, &source.tenant, task.clone())?).await;
+            let answer = scheduler.execute(execute(request, &source.tenant, task.clone().into_task())?).await;
             if let Err(RpcError::Unavailable(_)) = &answer {
                 self.turns.note_failure(address, Instant::now());
             }
             let error = match outcome(answer) {
-                Ok(outcome) => {
-                    source.bytes_read.fetch_add(outcome.1.bytes, Ordering::Relaxed);
-                    request.count_bytes(outcome.1.bytes)?;
-                    request.memory.charge(bytes_of(&outcome.0))?;
-                    return Ok(outcome);
+                Ok((outcome, stats)) => {
+                    source.bytes_read.fetch_add(stats.bytes, Ordering::Relaxed);
+                    request.count_bytes(stats.bytes)?;
+                    let output = T::Output::from_outcome(outcome)?;
+                    request.memory.charge(output.memory_bytes())?;
+                    return Ok((output, stats));
                 }
                 Err(error) => error,
             };
@@ -157,33 +158,15 @@ impl Tasks {
     }
 }
 
-/// About how much memory an outcome takes.
-fn bytes_of(outcome: &pb::task_outcome::Outcome) -> usize {
-    use pb::task_outcome::Outcome;
-    match outcome {
-        Outcome::Log(outcome) => outcome.entries.len(),
-        Outcome::Metric(outcome) => {
-            let points = |series: &pb::MetricSeries| series.values.len() * size_of::<(i64, f64)>();
-            outcome.series.iter().map(|s| size_of_val(s) + s.labels.len() + points(s)).sum()
-        }
-        Outcome::Streams(outcome) => {
-            let texts = outcome.labels.iter().map(|text| size_of_val(text) + text.len()).sum::<usize>();
-            texts + outcome.streams.iter().map(|s| size_of_val(s) + s.labels.len()).sum::<usize>()
-        }
-        Outcome::Survey(outcome) => prost::Message::encoded_len(outcome),
-        Outcome::Shards(_) | Outcome::Freshness(_) | Outcome::Error(_) => 0,
-    }
-}
-
 /// The message for one attempt at a task.
-fn execute(request: &Request, tenant: &TenantId, task: pb::query_task::Task) -> Result<pb::ExecuteRequest, QueryError> {
+fn execute(request: &Request, tenant: &TenantId, task: Task) -> Result<pb::ExecuteRequest, QueryError> {
     let left = request.deadline.saturating_duration_since(Instant::now());
     if left.is_zero() {
         return Err(QueryError::timed_out());
     }
     Ok(pb::ExecuteRequest {
         tenant: tenant.as_str().to_owned(),
-        task: Some(pb::QueryTask { task: Some(task) }),
+        task: Some(task.into()),
         request_id: request.id.clone(),
         timeout_ms: (left.as_millis() as u64).max(1),
         traceparent: skald_server::current_traceparent().map_or_else(String::new, |t| t.to_string()),

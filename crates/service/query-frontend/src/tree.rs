@@ -3,30 +3,28 @@
 use std::collections::HashSet;
 
 use skald_logql::{LogExpr, MetricExpr, syntax::ast::VectorOp};
-use skald_wire::pb;
+use skald_wire::task::{Listing, StreamsTask, TimeRange};
 
 /// The streams and the time that a log query reads.
-pub(crate) fn log_selection(expr: &LogExpr, from_ns: i64, to_ns: i64) -> pb::Selection {
+pub(crate) fn log_selection(expr: &LogExpr, from_ns: i64, to_ns: i64) -> StreamsTask {
     let matchers: Vec<String> = expr.matchers.iter().map(ToString::to_string).collect();
-    // Equal ends mean exactly this instant.
-    let to_ns = to_ns.max(from_ns.saturating_add(1));
-    selection(format!("{{{}}}", matchers.join(",")), from_ns, to_ns)
-}
-
-/// A selection for a task, which names the tenant itself.
-pub(crate) fn selection(matchers: String, from_ns: i64, to_ns: i64) -> pb::Selection {
-    pb::Selection { tenant: String::new(), matchers, from_ns, to_ns, labels: None }
+    let (from, to) = TimeRange::from_ns(from_ns, to_ns).half_open();
+    StreamsTask {
+        selector: format!("{{{}}}", matchers.join(",")),
+        range: TimeRange { from, to },
+        listing: Listing::Streams,
+    }
 }
 
 /// As [`log_selection`] for each range selector of a metric query, between its first and its last step; equal ones
 /// once.
-pub(crate) fn metric_selections(expr: &MetricExpr, start_ns: i64, end_ns: i64) -> Vec<pb::Selection> {
+pub(crate) fn metric_selections(expr: &MetricExpr, start_ns: i64, end_ns: i64) -> Vec<StreamsTask> {
     let (mut selections, mut known) = (Vec::new(), HashSet::new());
     expr.for_each_range(&mut |r| {
         let shift = |t: i64| t.saturating_sub(r.range.offset_ns);
         let from_ns = shift(start_ns).saturating_sub(r.range.range_ns);
         let selection = log_selection(&r.range.selector, from_ns, shift(end_ns).saturating_add(1));
-        if known.insert((selection.matchers.clone(), selection.from_ns, selection.to_ns)) {
+        if known.insert((selection.selector.clone(), selection.range)) {
             selections.push(selection);
         }
     });

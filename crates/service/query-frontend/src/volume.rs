@@ -12,12 +12,12 @@ use futures::{StreamExt, TryStreamExt, stream};
 use skald_http_formats::params::Params;
 use skald_logql::Matcher;
 use skald_model::{Labels, LabelsBuilder};
-use skald_wire::pb;
+use skald_wire::{pb, task::MetricTask};
 
 use crate::{
     context::Request,
     engine::Engine,
-    error::{QueryError, unexpected},
+    error::QueryError,
     merge::{Series, label_set},
     request,
     split::{self, StepSplit},
@@ -214,20 +214,19 @@ impl Engine {
         let tasks = wanted.points().into_iter().flat_map(|points| {
             let query = wanted.query(points.range_ns);
             let splits = split::step_splits(points.steps, points.step_ns, interval_ns, points.range_ns);
-            splits.into_iter().map(move |StepSplit { start_ns, end_ns }| {
-                let (query, step_ns) = (query.clone(), points.step_ns);
-                pb::MetricTask { query, start_ns, end_ns, step_ns, without_metadata: true, ..Default::default() }
+            splits.into_iter().map(move |StepSplit { start_ns, end_ns }| MetricTask {
+                without_metadata: true,
+                ..MetricTask::new(query.clone(), start_ns, end_ns, points.step_ns)
             })
         });
-        let run = tasks.map(|task| self.tasks.run(request, pb::query_task::Task::Metric(task)));
+        let run = tasks.map(|task| self.tasks.run(request, task));
         let run: Vec<_> = run.collect();
         let mut stats = Stats { splits: run.len() as u64, ..Stats::default() };
         let mut answers = stream::iter(run).buffered(request.parallelism);
         let mut outcomes = Vec::new();
         while let Some((outcome, task)) = answers.try_next().await? {
-            let pb::task_outcome::Outcome::Metric(outcome) = outcome else { return Err(unexpected()) };
             stats.add(&task);
-            outcomes.push(outcome);
+            outcomes.push(outcome.complete()?);
         }
         let volumes = wanted.clone();
         let series = self.work(move || volumes.merge(outcomes, SERIES_MAX)).await?;

@@ -3,8 +3,8 @@
 
 use std::{collections::BTreeSet, hash::Hasher};
 
-use skald_model::{CommitVector, Timestamp};
-use skald_wire::pb;
+use skald_model::CommitVector;
+use skald_wire::{pb, task::FreshnessTask};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::{attempt::Attempt, error::Failure, ingesters, section};
@@ -12,10 +12,10 @@ use crate::{attempt::Attempt, error::Failure, ingesters, section};
 /// The fingerprint is a hash of the log positions that added rows to the sections in the range. So it changes with
 /// every commit of rows there, and when retention or a delete request hides some of them; it stays when sections
 /// are only rewritten.
-pub(crate) async fn freshness(a: &Attempt, selection: &pb::Selection) -> Result<pb::FreshnessOutcome, Failure> {
+pub(crate) async fn freshness(a: &Attempt, task: &FreshnessTask) -> Result<pb::FreshnessOutcome, Failure> {
     let asked = ingesters::bounds(&a.cluster, &a.counters, &a.tenant).await?;
-    let (from, to) = (selection.from_ns, selection.to_ns);
-    let Some(cut) = a.retention.cut(Timestamp(from), Timestamp(to), a.now) else {
+    let (from, to) = (task.from.0, task.to.0);
+    let Some(cut) = a.retention.cut(task.from, task.to, a.now) else {
         // Rows of the range expire with every moment.
         return Ok(pb::FreshnessOutcome { fingerprint: 0, rows_in_memory: true });
     };

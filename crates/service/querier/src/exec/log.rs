@@ -18,7 +18,7 @@ use skald_logql::{LogEvaluator, LogExpr, LogParams};
 use skald_model::{Direction, Rows, Timestamp};
 use skald_retention::Visible;
 use skald_server::Turn;
-use skald_wire::pb;
+use skald_wire::{pb, task::LogTask};
 
 use super::{selector, takes_every_row};
 use crate::{
@@ -45,16 +45,15 @@ const PROMISED_MAX: u64 = 10_000;
 ///
 /// # Errors
 /// [`Failure::TooLarge`] when it may have to read more than its `bytes_max`.
-pub(crate) async fn log(a: &Attempt, task: &pb::LogTask) -> Result<pb::LogOutcome, Failure> {
-    let direction = if task.backward { Direction::Backward } else { Direction::Forward };
+pub(crate) async fn log(a: &Attempt, task: &LogTask) -> Result<pb::LogOutcome, Failure> {
     let (text, attempt) = (task.query.clone(), a.clone());
     let parse = move |_: &Turn| {
         // The frontend has checked the query against the tenant's limits.
         Ok((Arc::new(skald_logql::parse_log_selector_allow_empty(&text)?), attempt.visible()?))
     };
     let (expr, visible) = on_thread(&a.workers, parse).await?;
-    // Equal ends mean exactly this instant.
-    let range = (task.from_ns.max(visible.earliest().0), task.to_ns.max(task.from_ns.saturating_add(1)));
+    let (from, to) = task.range.half_open();
+    let range = (from.max(visible.earliest()).0, to.0);
     if range.0 >= range.1 {
         return Ok(pb::LogOutcome::default());
     }
@@ -68,11 +67,11 @@ pub(crate) async fn log(a: &Attempt, task: &pb::LogTask) -> Result<pb::LogOutcom
     let params = LogParams {
         start: Timestamp(range.0),
         end: Timestamp(range.1),
-        direction,
+        direction: task.direction,
         limit: usize::try_from(task.limit).unwrap_or(usize::MAX),
         interval_ns: 0,
     };
-    let steps = steps(&expr, range, listed, direction);
+    let steps = steps(&expr, range, listed, task.direction);
     let (attempt, limit, bytes_max) = (a.clone(), task.limit, task.bytes_max);
     let begin = move |turn: &Turn| begin(attempt, expr, params, (limit, bytes_max), sent, visible, turn);
     let (query, mut evaluation) = on_thread(&a.workers, begin).await?;
@@ -136,7 +135,7 @@ fn begin(
     Ok((Arc::new(query), Evaluation { evaluator, visible }))
 }
 
-fn rows_request(a: &Attempt, task: &pb::LogTask, expr: &LogExpr, range: Span) -> pb::QueryRows {
+fn rows_request(a: &Attempt, task: &LogTask, expr: &LogExpr, range: Span) -> pb::QueryRows {
     let selection = pb::Selection {
         tenant: a.tenant.as_str().to_owned(),
         matchers: selector(&expr.matchers),
@@ -148,7 +147,7 @@ fn rows_request(a: &Attempt, task: &pb::LogTask, expr: &LogExpr, range: Span) ->
         selection: Some(selection),
         query: task.query.clone(),
         limit: if a.unlimited { 0 } else { task.limit },
-        backward: task.backward,
+        backward: task.direction == Direction::Backward,
         lines: true,
         metadata: true,
         streams: None,

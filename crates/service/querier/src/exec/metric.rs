@@ -3,13 +3,16 @@
 use skald_logql::{Expr, MetricEvaluator, MetricParams, MetricResult};
 use skald_model::{StreamRange, Timestamp};
 use skald_server::Turn;
-use skald_wire::pb;
+use skald_wire::{
+    pb,
+    task::{LeafTask, MetricTask},
+};
 
 use super::{range, scan};
 use crate::{attempt::Attempt, counters::Timer, cpu::on_thread, error::Failure};
 
 /// Runs a metric task.
-pub(crate) async fn metric(a: &Attempt, task: &pb::MetricTask) -> Result<pb::MetricOutcome, Failure> {
+pub(crate) async fn metric(a: &Attempt, task: &MetricTask) -> Result<pb::MetricOutcome, Failure> {
     let largest = task.largest as usize;
     let max_series = match a.limits.max_query_series as usize {
         // Volumes have a limit of their own, for what is left of them in the end.
@@ -28,14 +31,13 @@ pub(crate) async fn metric(a: &Attempt, task: &pb::MetricTask) -> Result<pb::Met
 }
 
 /// Runs a part of a metric query over some of the streams.
-pub(crate) async fn leaf(a: &Attempt, task: &pb::LeafTask) -> Result<pb::MetricOutcome, Failure> {
-    let streams = task.streams.as_ref().map_or_else(|| Ok(StreamRange::all()), StreamRange::try_from)?;
-    run(a, &task.metric.clone().unwrap_or_default(), &streams, usize::MAX).await
+pub(crate) async fn leaf(a: &Attempt, task: &LeafTask) -> Result<pb::MetricOutcome, Failure> {
+    run(a, &task.metric, &task.streams, usize::MAX).await
 }
 
 async fn run(
     a: &Attempt,
-    task: &pb::MetricTask,
+    task: &MetricTask,
     streams: &StreamRange,
     max_series: usize,
 ) -> Result<pb::MetricOutcome, Failure> {
@@ -46,12 +48,7 @@ async fn run(
         if matches!(expr, Expr::Log(_)) {
             return Err(Failure::bad_request("a metric task with a log query"));
         }
-        let params = MetricParams {
-            start: Timestamp(asked.start_ns),
-            end: Timestamp(asked.end_ns),
-            step_ns: asked.step_ns,
-            max_series,
-        };
+        let params = MetricParams { start: asked.start, end: asked.end, step_ns: asked.step_ns, max_series };
         let mut evaluator = MetricEvaluator::new(&expr, params)?.with_budget(&attempt.budget);
         evaluator.set_now(Timestamp(attempt.cluster.clock.now_ns()));
         let scans = scan::scans(evaluator.needs(), &streams, asked.without_metadata);

@@ -12,7 +12,7 @@ use skald_logql::MetricEvaluator;
 use skald_model::{TimeSet, Timestamp};
 use skald_segment::{Columns, RowSource, merge};
 use skald_server::Turn;
-use skald_wire::pb;
+use skald_wire::{pb, task::MetricTask};
 
 use super::{fields, scan::Scan, shards};
 use crate::{
@@ -38,7 +38,7 @@ const SECTIONS_AHEAD: usize = 8;
 pub(super) async fn read(
     a: &Attempt,
     mut scan: Scan,
-    task: &pb::MetricTask,
+    task: &MetricTask,
     evaluator: MetricEvaluator,
 ) -> Result<MetricEvaluator, Failure> {
     let attempt = a.clone();

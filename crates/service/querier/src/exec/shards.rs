@@ -11,7 +11,7 @@ use skald_model::{Labels, StreamRange, TimeSet};
 use skald_retention::Visible;
 use skald_segment::{Columns, Level, PageRead};
 use skald_server::Turn;
-use skald_wire::pb;
+use skald_wire::task::MetricTask;
 
 use super::{
     fields::COLUMNS_GAIN,
@@ -39,7 +39,7 @@ pub(super) async fn divide(
     a: &Attempt,
     scan: &Arc<Scan>,
     sections: &Arc<Vec<Selected>>,
-    task: &pb::MetricTask,
+    task: &MetricTask,
 ) -> Result<Option<Vec<StreamRange>>, Failure> {
     let bytes_max = task.bytes_max;
     let gain = if task.divisible && scan.fields.is_some() && scan.need.needs_lines { COLUMNS_GAIN } else { 1 };

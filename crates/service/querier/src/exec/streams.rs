@@ -10,11 +10,11 @@ mod labels;
 use std::{collections::BTreeMap, sync::Arc};
 
 use skald_logql::Matcher;
-use skald_model::{Labels, StreamRange};
+use skald_model::{Labels, StreamRange, Timestamp};
 use skald_retention::Visible;
 use skald_ring::Instance;
 use skald_server::Turn;
-use skald_wire::{labels_from_bytes, labels_to_bytes, pb};
+use skald_wire::{labels_from_bytes, labels_to_bytes, pb, task::StreamsTask};
 
 use super::selector;
 use crate::{
@@ -95,18 +95,18 @@ struct Places {
 }
 
 /// Collects the streams of the selection, or the labels of them that it asks for.
-pub(crate) async fn streams(a: &Attempt, selection: &pb::Selection) -> Result<pb::StreamsOutcome, Failure> {
-    let places = places(a, selection).await?;
-    match selection.labels.clone() {
-        Some(labels) => on_thread(&a.workers, move |turn| labels::collect(places, &labels.name, turn)).await,
+pub(crate) async fn streams(a: &Attempt, task: &StreamsTask) -> Result<pb::StreamsOutcome, Failure> {
+    let places = places(a, task).await?;
+    match task.listing.label_name().map(str::to_owned) {
+        Some(name) => on_thread(&a.workers, move |turn| labels::collect(places, &name, turn)).await,
         None => on_thread(&a.workers, move |turn| collect(places, turn)).await,
     }
 }
 
-async fn places(a: &Attempt, selection: &pb::Selection) -> Result<Places, Failure> {
-    let text = selection.matchers.clone();
+async fn places(a: &Attempt, task: &StreamsTask) -> Result<Places, Failure> {
+    let text = task.selector.clone();
     let matchers = on_thread(&a.workers, move |_| Ok(skald_logql::parse_matchers_allow_empty(&text)?)).await?;
-    let (from, to) = (selection.from_ns, selection.to_ns.max(selection.from_ns.saturating_add(1)));
+    let (Timestamp(from), Timestamp(to)) = task.range.half_open();
     let visible = a.visible()?;
     let seen_from_ns = visible.seen_by_all().0;
     let wanted = pb::Selection {
@@ -114,7 +114,7 @@ async fn places(a: &Attempt, selection: &pb::Selection) -> Result<Places, Failur
         matchers: selector(&matchers),
         from_ns: from,
         to_ns: to,
-        labels: selection.labels.clone().map(|labels| pb::LabelsWanted { seen_from_ns, ..labels }),
+        labels: task.listing.label_name().map(|name| pb::LabelsWanted { name: name.to_owned(), seen_from_ns }),
     };
     let asked = ingesters::streams(&a.cluster, &a.counters, &a.tenant, &wanted).await?;
     let range = (from.max(visible.earliest().0), to);

@@ -12,7 +12,10 @@ mod tally;
 use skald_logql::LogEntries;
 use skald_model::Rows;
 use skald_segment::ColumnPage;
-use skald_wire::pb::{self, survey_task::Question};
+use skald_wire::{
+    pb,
+    task::{SurveyKind, SurveyTask},
+};
 
 use crate::{attempt::Attempt, cpu::on_thread, error::Failure};
 
@@ -33,13 +36,15 @@ trait Survey: Send + 'static {
 }
 
 /// Runs a survey task.
-pub(crate) async fn survey(a: &Attempt, task: &pb::SurveyTask) -> Result<pb::SurveyOutcome, Failure> {
-    match task.question.clone().ok_or_else(|| Failure::bad_request(skald_wire::UNKNOWN_TASK))? {
-        Question::Fields(wanted) => read::read(a, task, collect::FieldSurvey::new(wanted, task.bytes_max)).await,
-        Question::Examples(limit) => read::read(a, task, collect::ExampleSurvey::new(limit, task.bytes_max)).await,
-        Question::Counts(wanted) => {
-            let (range, budget) = (read::range(task), a.budget.clone());
-            let tally = on_thread(&a.workers, move |_| tally::Tally::new(&wanted, range, &budget)).await?;
+pub(crate) async fn survey(a: &Attempt, task: &SurveyTask) -> Result<pb::SurveyOutcome, Failure> {
+    match task.kind.clone() {
+        SurveyKind::Fields { name, limit } => {
+            read::read(a, task, collect::FieldSurvey::new(name, limit, task.bytes_max)).await
+        }
+        SurveyKind::Examples { limit } => read::read(a, task, collect::ExampleSurvey::new(limit, task.bytes_max)).await,
+        SurveyKind::Counts { patterns, step_ns } => {
+            let (range, budget) = (task.range.half_open(), a.budget.clone());
+            let tally = on_thread(&a.workers, move |_| tally::Tally::new(&patterns, step_ns, range, &budget)).await?;
             read::read(a, task, tally).await
         }
     }

@@ -3,8 +3,11 @@
 use std::time::{Duration, Instant};
 
 use skald_logql::LogEntries;
-use skald_model::TenantId;
-use skald_wire::pb;
+use skald_model::{Direction, TenantId};
+use skald_wire::{
+    pb,
+    task::{LogTask, Task, TimeRange},
+};
 
 use super::{TailHub, request::TailParams};
 
@@ -40,23 +43,16 @@ fn is_passing(error: &pb::TaskError) -> bool {
 }
 
 async fn read(hub: &TailHub, tenant: &TenantId, params: &TailParams) -> Result<LogEntries, pb::TaskError> {
-    let task = pb::LogTask {
+    let end_ns = hub.clock.now_ns().saturating_add(AHEAD_NS).max(params.start_ns);
+    let task = Task::Log(LogTask {
         query: params.query.clone(),
-        from_ns: params.start_ns,
-        to_ns: hub.clock.now_ns().saturating_add(AHEAD_NS).max(params.start_ns),
+        range: TimeRange::from_ns(params.start_ns, end_ns),
         limit: params.limit,
-        backward: false,
+        direction: Direction::Forward,
         bytes_max: 0,
-    };
-    let request = pb::ExecuteRequest {
-        tenant: tenant.as_str().to_owned(),
-        task: Some(pb::QueryTask { task: Some(pb::query_task::Task::Log(task)) }),
-        request_id: String::new(),
-        timeout_ms: 0,
-        traceparent: String::new(),
-    };
+    });
     let internal = |message: &str| pb::TaskError { status: 500, message: message.to_owned() };
-    match hub.executor.execute(request).await.outcome {
+    match hub.executor.run(tenant, &task).await.outcome {
         Some(pb::task_outcome::Outcome::Log(outcome)) => {
             LogEntries::decode(&outcome.entries).ok_or_else(|| internal("malformed log entries"))
         }

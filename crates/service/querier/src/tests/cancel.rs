@@ -59,13 +59,13 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
     type Run = fn(Attempt) -> BoxFuture<'static, ()>;
     let log: Run = |a| {
         let task = pb::LogTask { query: "{app=\"a\"} |= \"never\"".into(), ..log_task(false, 10) };
-        async move { assert!(exec::log(&a, &task).await.is_err()) }.boxed()
+        async move { assert!(exec::log(&a, &task.into()).await.is_err()) }.boxed()
     };
     let metric: Run = |a| {
         let query = "sum(count_over_time({app=\"a\"} |= \"never\" [4h]))".into();
         let end_ns = WINDOW + 14_400 * SECOND;
         let task = pb::MetricTask { query, start_ns: end_ns, end_ns, ..Default::default() };
-        async move { assert!(exec::metric(&a, &task).await.is_err()) }.boxed()
+        async move { assert!(exec::metric(&a, &task.into()).await.is_err()) }.boxed()
     };
     let rows = many_rows();
     // The call for stored bytes that is never answered (the index comes with the first one, pages from then on), and how
@@ -176,7 +176,7 @@ async fn sections_that_are_read_and_planned_at_a_time_do_not_wait_for_one_anothe
     let end_ns = WINDOW + 400 * 600 * SECOND;
     let query = "sum(count_over_time({app=\"a\"} |= \"line\" [100h]))".to_owned();
     let task = pb::MetricTask { query, start_ns: end_ns, end_ns, ..Default::default() };
-    let outcome = tokio::time::timeout(std::time::Duration::from_secs(30), exec::metric(&a, &task)).await;
+    let outcome = tokio::time::timeout(std::time::Duration::from_secs(30), exec::metric(&a, &task.into())).await;
     let outcome = outcome.expect("the query ends").unwrap();
     assert_eq!(outcome.series[0].values, [400.0]);
 }

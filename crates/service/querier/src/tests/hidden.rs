@@ -57,7 +57,7 @@ async fn expired_rows_are_hidden_exactly_at_the_limit() {
     let since = WINDOW + 7_000 * SECOND;
     let kept = |row: &(String, i64, String)| row.1 >= since && !row.0.contains('c');
     let left: Vec<_> = expected(&rows).into_iter().filter(kept).collect();
-    let outcome = exec::log(&attempt, &log_task(false, 5_000)).await.unwrap();
+    let outcome = exec::log(&attempt, &log_task(false, 5_000).into()).await.unwrap();
     let mut shown = fakes::shown(outcome);
     shown.sort();
     assert_eq!(shown, left);
@@ -68,10 +68,10 @@ async fn expired_rows_are_hidden_exactly_at_the_limit() {
         to_ns: WINDOW + 14_400 * SECOND,
         labels: None,
     };
-    let streams = exec::streams(&attempt, &selection).await.unwrap().streams;
+    let streams = exec::streams(&attempt, &selection.clone().into()).await.unwrap().streams;
     assert_eq!(streams.len(), 2, "a stream whose rows have all expired is not listed");
     let labels = Some(pb::LabelsWanted { name: "app".into(), seen_from_ns: 0 });
-    let values = exec::streams(&attempt, &pb::Selection { labels, ..selection.clone() }).await.unwrap().labels;
+    let values = exec::streams(&attempt, &pb::Selection { labels, ..selection.clone() }.into()).await.unwrap().labels;
     assert_eq!(values, ["a", "b"], "nor are its labels");
-    assert!(exec::freshness(&attempt, &selection).await.unwrap().rows_in_memory, "answers there are not kept");
+    assert!(exec::freshness(&attempt, &selection.into()).await.unwrap().rows_in_memory, "answers there are not kept");
 }

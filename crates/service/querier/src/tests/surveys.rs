@@ -194,7 +194,11 @@ async fn deleted_and_expired_rows_show_nowhere() {
                 let mut attempt = attempt(&world);
                 (attempt.retention, attempt.now) =
                     (Retention::new(&limits).unwrap(), Timestamp(time(oldest) + 86_400 * SECOND));
-                assert_eq!(shows(exec::survey(&attempt, task).await.unwrap()), is_shown, "{task:?}");
+                assert_eq!(
+                    shows(exec::survey(&attempt, &task.clone().try_into().unwrap()).await.unwrap()),
+                    is_shown,
+                    "{task:?}"
+                );
             }
         }
         world.delete("{app=\"b\"} |= \"secret\"", time(SECRET), time(SECRET));

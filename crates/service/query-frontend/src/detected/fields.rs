@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use skald_logql::LogExpr;
 use skald_patterns::fields::{Field, Fields, Kind, PARSERS};
-use skald_wire::pb::{self, survey_task::Question};
+use skald_wire::task::SurveyKind;
 
 use crate::{context::Request, engine::Engine, error::QueryError, request::FieldsRequest, survey};
 
@@ -34,8 +34,8 @@ impl Engine {
         let outcomes = if stats.entries < lines.limit {
             Some(Vec::new())
         } else {
-            let question = Question::Fields(pb::FieldsWanted { name: name.clone(), limit });
-            self.survey(request, &lines.query, &survey::parts(&lines), question).await?
+            let kind = SurveyKind::Fields { name: name.clone(), limit };
+            self.survey(request, &lines.query, &survey::parts(&lines), kind).await?
         };
         let warning = match &outcomes {
             Some(outcomes) => outcomes.iter().any(|outcome| outcome.sampled).then_some(SAMPLED),

@@ -6,7 +6,7 @@ use skald_logql::{LogEntries, LogExpr};
 use skald_model::Direction;
 use skald_patterns::{Examples, Line};
 use skald_server::Turn;
-use skald_wire::pb::{self, survey_task::Question};
+use skald_wire::{pb, task::SurveyKind};
 
 use super::{PatternSeries, Patterns, SECOND_NS, sample::whole_steps};
 use crate::{context::Request, engine::Engine, error::QueryError, request::RangeRequest, survey};
@@ -33,8 +33,8 @@ impl Engine {
         expr: &LogExpr,
     ) -> Result<Option<Patterns>, QueryError> {
         let (mut parts, before) = (survey::parts(range), request.memory.used());
-        let question = Question::Examples(EXAMPLES.min(EXAMPLES_SENT / parts.len().max(1)) as u32);
-        let Some(outcomes) = self.survey(request, &range.query, &parts, question).await? else { return Ok(None) };
+        let kind = SurveyKind::Examples { limit: EXAMPLES.min(EXAMPLES_SENT / parts.len().max(1)) as u32 };
+        let Some(outcomes) = self.survey(request, &range.query, &parts, kind).await? else { return Ok(None) };
         let all = outcomes.iter().map(|outcome| outcome.stored_bytes).sum::<u64>().max(1) as f64;
         for ((_, bytes_max), outcome) in parts.iter_mut().zip(&outcomes) {
             let share = COUNTED_BYTES as f64 * outcome.stored_bytes as f64 / all;
@@ -56,8 +56,8 @@ impl Engine {
         }
         let step_ns = whole_steps(range.step_ns, SECOND_NS);
         let texts = patterns.iter().map(|(text, _)| text.clone()).collect();
-        let question = Question::Counts(pb::CountsWanted { patterns: texts, step_ns });
-        let Some(outcomes) = self.survey(request, &range.query, &parts, question).await? else { return Ok(None) };
+        let kind = SurveyKind::Counts { patterns: texts, step_ns };
+        let Some(outcomes) = self.survey(request, &range.query, &parts, kind).await? else { return Ok(None) };
         self.work(move || Ok(Some(add_up(patterns, &outcomes, step_ns)))).await
     }
 }

@@ -1,12 +1,14 @@
 //! Queries that queriers find too large.
 
+use skald_model::StreamRange;
+
 use super::*;
 
 /// Two shards, in which the one series has the values 1 and 2; over all streams it has 9.
 fn divided(task: &Task) -> Result<Outcome, RpcError> {
-    let middle = app();
-    let range = |from: &bytes::Bytes, to: &bytes::Bytes| pb::StreamRange { from: from.clone(), to: to.clone() };
-    let (first, second) = (range(&bytes::Bytes::new(), &middle), range(&middle, &bytes::Bytes::new()));
+    let middle = Labels::from_pairs([("app", "x")]);
+    let first = pb::StreamRange::from(&StreamRange { from: Labels::empty(), to: Some(middle.clone()) });
+    let second = pb::StreamRange::from(&StreamRange { from: middle, to: None });
     let shards = || Ok(Outcome::Shards(pb::ShardsOutcome { streams: vec![first.clone(), second.clone()], bytes: 0 }));
     let (metric, streams) = match task {
         Task::Metric(metric) => (metric, None),

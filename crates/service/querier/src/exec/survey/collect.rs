@@ -63,8 +63,8 @@ pub(super) struct FieldSurvey {
 }
 
 impl FieldSurvey {
-    pub(super) fn new(wanted: pb::FieldsWanted, bytes_max: u64) -> Self {
-        let fields = Fields::new(wanted.name, usize::try_from(wanted.limit).unwrap_or(usize::MAX));
+    pub(super) fn new(name: Option<String>, limit: u64, bytes_max: u64) -> Self {
+        let fields = Fields::new(name, usize::try_from(limit).unwrap_or(usize::MAX));
         Self { fields, restored: Thinning::new(bytes_max), parsed: Thinning::new(bytes_max) }
     }
 }

@@ -10,7 +10,7 @@ use skald_model::{Direction, Rows, StreamRange, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_segment::{Columns, PageRead, RowSource, merge};
 use skald_server::Turn;
-use skald_wire::pb;
+use skald_wire::{pb, task::SurveyTask};
 
 use super::{Survey, choose};
 use crate::{
@@ -32,11 +32,6 @@ const PAGES_MAX: u64 = 1 << 14;
 /// Ingesters whose memory may each cost as much as all pages, where rows are not counted; more of them share that.
 const INGESTERS_IN_FULL: u64 = 3;
 
-/// The time of a task. Equal ends mean exactly this instant.
-pub(super) fn range(task: &pb::SurveyTask) -> (Timestamp, Timestamp) {
-    (Timestamp(task.from_ns), Timestamp(task.to_ns.max(task.from_ns.saturating_add(1))))
-}
-
 /// A survey under way.
 struct Reader<S> {
     a: Attempt,
@@ -51,12 +46,8 @@ struct Reader<S> {
 }
 
 /// Reads the rows of `task` into `survey`.
-pub(super) async fn read<S: Survey>(
-    a: &Attempt,
-    task: &pb::SurveyTask,
-    survey: S,
-) -> Result<pb::SurveyOutcome, Failure> {
-    let (attempt, text, (from, to)) = (a.clone(), task.query.clone(), range(task));
+pub(super) async fn read<S: Survey>(a: &Attempt, task: &SurveyTask, survey: S) -> Result<pb::SurveyOutcome, Failure> {
+    let (attempt, text, (from, to)) = (a.clone(), task.query.clone(), task.range.half_open());
     let begin = move |_: &Turn| {
         let (expr, visible) = (Arc::new(skald_logql::parse_log_selector_allow_empty(&text)?), attempt.visible()?);
         let (needles, range) = (Arc::new(Needles::of(&expr)), (from.max(visible.earliest()), to));

@@ -23,19 +23,21 @@ pub(super) struct Tally {
 
 impl Tally {
     pub(super) fn new(
-        wanted: &pb::CountsWanted,
+        patterns: &[String],
+        step_ns: i64,
         (from, to): (Timestamp, Timestamp),
         budget: &Budget,
     ) -> Result<Self, Failure> {
-        let step_ns = wanted.step_ns.max(1);
+        let step_ns = step_ns.max(1);
         let first = from.0.div_euclid(step_ns);
         let steps = to.0.div_euclid(step_ns).abs_diff(first).saturating_add(1);
-        if steps > STEPS_MAX || wanted.patterns.len() > PATTERNS_MAX {
+        if steps > STEPS_MAX || patterns.len() > PATTERNS_MAX {
             return Err(Failure::bad_request("too many patterns or steps to count"));
         }
-        budget.charge(wanted.patterns.len() * steps as usize * size_of::<f64>())?;
-        let patterns = PatternSet::new(&wanted.patterns).map_err(Failure::bad_request)?;
-        Ok(Self { patterns, step_ns, first, counts: vec![vec![0.0; steps as usize]; wanted.patterns.len()] })
+        budget.charge(patterns.len() * steps as usize * size_of::<f64>())?;
+        let counts = vec![vec![0.0; steps as usize]; patterns.len()];
+        let patterns = PatternSet::new(patterns).map_err(Failure::bad_request)?;
+        Ok(Self { patterns, step_ns, first, counts })
     }
 
     fn step(&self, timestamp: i64) -> usize {

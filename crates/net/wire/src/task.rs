@@ -1,0 +1,272 @@
+//! Typed query tasks, shared by the frontend and the querier.
+//!
+//! The frontend builds a [`Task`] and converts it to its protobuf message when it sends it. The querier validates the
+//! message once, in [`decode()`], and all later code takes the typed values.
+
+mod decode;
+mod encode;
+
+use skald_model::{Direction, StreamRange, Timestamp};
+
+pub use decode::decode;
+
+/// A unit of query work for one querier and one tenant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Task {
+    /// Lines of a log query.
+    Log(LogTask),
+    /// Steps of a metric query.
+    Metric(MetricTask),
+    /// One leaf of a sharded metric query.
+    Leaf(LeafTask),
+    /// Streams or their labels.
+    Streams(StreamsTask),
+    /// Validation of cached results.
+    Freshness(FreshnessTask),
+    /// Fields, example lines or pattern counts.
+    Survey(SurveyTask),
+}
+
+/// Time range of a task: `from <= t < to`, or the single instant `from` if both are equal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct TimeRange {
+    /// Inclusive start.
+    pub from: Timestamp,
+    /// Exclusive end.
+    pub to: Timestamp,
+}
+
+impl TimeRange {
+    /// Creates a range from nanoseconds since the epoch.
+    pub fn from_ns(from_ns: i64, to_ns: i64) -> Self {
+        Self { from: Timestamp(from_ns), to: Timestamp(to_ns) }
+    }
+
+    /// Returns the inclusive start and the exclusive end. A single instant becomes a range of one nanosecond.
+    pub fn half_open(self) -> (Timestamp, Timestamp) {
+        (self.from, self.to.max(self.from.saturating_add(1)))
+    }
+}
+
+/// Task that finds the first lines of a log query in its direction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogTask {
+    /// LogQL log query.
+    pub query: String,
+    /// Time range to search.
+    pub range: TimeRange,
+    /// Maximum number of entries.
+    pub limit: u64,
+    /// Order of the entries.
+    pub direction: Direction,
+    /// Read limit in bytes of lines; 0 means no limit. A larger task is not run and returns its size instead.
+    pub bytes_max: u64,
+}
+
+/// Task that evaluates a metric query at the steps `start`, `start + step_ns` and so on, up to `end`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MetricTask {
+    /// LogQL metric query.
+    pub query: String,
+    /// First step.
+    pub start: Timestamp,
+    /// Inclusive end of the steps.
+    pub end: Timestamp,
+    /// Time between steps; 0 evaluates `start` only.
+    pub step_ns: i64,
+    /// Read limit in bytes; 0 means no limit. A larger task returns shards, unless its streams cannot be divided.
+    pub bytes_max: u64,
+    /// Whether series get stream labels only, without structured metadata.
+    pub without_metadata: bool,
+    /// Whether the frontend can split the task by time. If so, a task that is too large need not return any shards.
+    pub divisible: bool,
+    /// Number of series to keep, chosen by largest values. With 0, exceeding the tenant's series limit is an error.
+    pub largest: u32,
+}
+
+impl MetricTask {
+    /// Creates a task with no read limit and no options. Times are nanoseconds since the epoch.
+    pub fn new(query: String, start_ns: i64, end_ns: i64, step_ns: i64) -> Self {
+        let (start, end) = (Timestamp(start_ns), Timestamp(end_ns));
+        Self { query, start, end, step_ns, bytes_max: 0, without_metadata: false, divisible: false, largest: 0 }
+    }
+}
+
+/// Task that evaluates one leaf of a metric query. The frontend merges the results, so no series limit applies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LeafTask {
+    /// The leaf's expression and steps.
+    pub metric: MetricTask,
+    /// Shard of the streams to read.
+    pub streams: StreamRange,
+}
+
+/// Task that lists the matching streams or their labels.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StreamsTask {
+    /// LogQL stream selector; `{}` matches every stream.
+    pub selector: String,
+    /// Time range in which a stream must have rows.
+    pub range: TimeRange,
+    /// Content of the result.
+    pub listing: Listing,
+}
+
+/// Content of the result of a [`StreamsTask`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Listing {
+    /// Streams with their sizes.
+    Streams,
+    /// Names of the streams' labels.
+    LabelNames,
+    /// Values of the label with this name.
+    LabelValues(String),
+}
+
+impl Listing {
+    /// Lists the values of the label `name`, or all label names if `name` is empty.
+    pub fn labels(name: String) -> Self {
+        if name.is_empty() { Self::LabelNames } else { Self::LabelValues(name) }
+    }
+
+    /// Inverse of [`Listing::labels`]; `None` for [`Listing::Streams`].
+    pub fn label_name(&self) -> Option<&str> {
+        match self {
+            Self::Streams => None,
+            Self::LabelNames => Some(""),
+            Self::LabelValues(name) => Some(name),
+        }
+    }
+}
+
+/// Task that fingerprints all of a tenant's rows in a time range, to check whether cached results are still valid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FreshnessTask {
+    /// Inclusive start.
+    pub from: Timestamp,
+    /// Exclusive end.
+    pub to: Timestamp,
+}
+
+/// Task that summarises the lines of a log query.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SurveyTask {
+    /// LogQL log query.
+    pub query: String,
+    /// Time range to read.
+    pub range: TimeRange,
+    /// Read limit in bytes of stored lines, above which the querier samples. Lines in columns count as a fraction.
+    pub bytes_max: u64,
+    /// Kind of summary.
+    pub kind: SurveyKind,
+}
+
+/// Kind of summary that a [`SurveyTask`] computes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SurveyKind {
+    /// Fields of the lines.
+    Fields {
+        /// If set, only this field is returned, with its values.
+        name: Option<String>,
+        /// Maximum number of fields, or of values of the named field.
+        limit: u64,
+    },
+    /// Representative lines.
+    Examples {
+        /// Maximum number of lines.
+        limit: u32,
+    },
+    /// Number of lines for each pattern and step.
+    Counts {
+        /// Patterns in the syntax of the `|>` filter, unquoted.
+        patterns: Vec<String>,
+        /// Length of a step.
+        step_ns: i64,
+    },
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_model::Labels;
+
+    use super::*;
+    use crate::{
+        RpcError, UNKNOWN_TASK,
+        pb::{self, query_task::Task as Message},
+    };
+
+    fn decoded(tenant: &str, task: Option<Message>) -> Result<Task, RpcError> {
+        let task = Some(pb::QueryTask { task });
+        decode(pb::ExecuteRequest { tenant: tenant.into(), task, ..Default::default() }).map(|(_, task)| task)
+    }
+
+    fn check(task: Task, message: Message) {
+        assert_eq!(pb::QueryTask::from(task.clone()).task.as_ref(), Some(&message));
+        assert_eq!(decoded("t", Some(message)), Ok(task));
+    }
+
+    #[test]
+    fn log_and_metric_tasks_match_their_messages() {
+        for (direction, backward) in [(Direction::Forward, false), (Direction::Backward, true)] {
+            let task =
+                LogTask { query: "q".into(), range: TimeRange::from_ns(1, 1), limit: 3, direction, bytes_max: 4 };
+            let message = pb::LogTask { query: "q".into(), from_ns: 1, to_ns: 1, limit: 3, backward, bytes_max: 4 };
+            check(Task::Log(task), Message::Log(message));
+        }
+        let metric = MetricTask { bytes_max: 4, divisible: true, largest: 5, ..MetricTask::new("q".into(), 1, 2, 3) };
+        let message = pb::MetricTask {
+            query: "q".into(),
+            start_ns: 1,
+            end_ns: 2,
+            step_ns: 3,
+            bytes_max: 4,
+            without_metadata: false,
+            divisible: true,
+            largest: 5,
+        };
+        check(Task::Metric(metric.clone()), Message::Metric(message.clone()));
+        let shard = StreamRange { from: Labels::from_pairs([("app", "a")]), to: None };
+        for (encoded, streams) in [(None, StreamRange::all()), (Some((&shard).into()), shard)] {
+            let leaf = pb::LeafTask { metric: Some(message.clone()), streams: encoded };
+            check(Task::Leaf(LeafTask { metric: metric.clone(), streams }), Message::Leaf(leaf));
+        }
+    }
+
+    #[test]
+    fn other_tasks_match_their_messages() {
+        use pb::survey_task::Question;
+        let range = TimeRange::from_ns(1, 2);
+        let all = pb::Selection { matchers: "{}".into(), from_ns: 1, to_ns: 2, ..Default::default() };
+        check(Task::Freshness(FreshnessTask { from: range.from, to: range.to }), Message::Freshness(all.clone()));
+        for (listing, name) in
+            [(Listing::Streams, None), (Listing::LabelNames, Some("")), (Listing::LabelValues("a".into()), Some("a"))]
+        {
+            let labels = name.map(|name| pb::LabelsWanted { name: name.into(), seen_from_ns: 0 });
+            let task = StreamsTask { selector: "{}".into(), range, listing };
+            check(Task::Streams(task), Message::Streams(pb::Selection { labels, ..all.clone() }));
+        }
+        for (kind, question) in [
+            (SurveyKind::Fields { name: None, limit: 4 }, Question::Fields(pb::FieldsWanted { name: None, limit: 4 })),
+            (SurveyKind::Examples { limit: 4 }, Question::Examples(4)),
+            (
+                SurveyKind::Counts { patterns: vec!["p".into()], step_ns: 4 },
+                Question::Counts(pb::CountsWanted { patterns: vec!["p".into()], step_ns: 4 }),
+            ),
+        ] {
+            let message =
+                pb::SurveyTask { query: "q".into(), from_ns: 1, to_ns: 2, bytes_max: 3, question: Some(question) };
+            check(Task::Survey(SurveyTask { query: "q".into(), range, bytes_max: 3, kind }), Message::Survey(message));
+        }
+    }
+
+    #[test]
+    fn malformed_requests_are_rejected() {
+        let unknown = Err(RpcError::Invalid(UNKNOWN_TASK.into()));
+        assert_eq!(decoded("t", None), unknown);
+        assert_eq!(decoded("t", Some(Message::Survey(pb::SurveyTask::default()))), unknown);
+        assert!(matches!(decoded("", Some(Message::Log(pb::LogTask::default()))), Err(RpcError::Invalid(_))));
+        let streams = Some(pb::StreamRange { from: vec![9].into(), ..Default::default() });
+        let leaf = Message::Leaf(pb::LeafTask { metric: None, streams });
+        assert_eq!(decoded("t", Some(leaf)), Err(RpcError::Invalid("malformed labels".into())));
+    }
+}

@@ -1,0 +1,91 @@
+//! Conversion of messages to typed tasks.
+
+use skald_model::{Direction, StreamRange, TenantId, Timestamp};
+
+use super::{
+    FreshnessTask, LeafTask, Listing, LogTask, MetricTask, StreamsTask, SurveyKind, SurveyTask, Task, TimeRange,
+};
+use crate::{
+    RpcError, UNKNOWN_TASK,
+    pb::{self, query_task::Task as Message, survey_task::Question},
+};
+
+/// Validates a request and returns its tenant and task. LogQL stays text, because parsing it is CPU-bound work.
+///
+/// # Errors
+/// [`RpcError::Invalid`] for a malformed tenant or shard, and with the text [`UNKNOWN_TASK`] for a kind of task or
+/// survey that this version does not support.
+pub fn decode(request: pb::ExecuteRequest) -> Result<(TenantId, Task), RpcError> {
+    let tenant = TenantId::new(&request.tenant).map_err(|error| RpcError::Invalid(error.to_string()))?;
+    let task = match request.task.and_then(|task| task.task).ok_or_else(unknown_task)? {
+        Message::Log(task) => Task::Log(task.into()),
+        Message::Metric(task) => Task::Metric(task.into()),
+        Message::Leaf(task) => Task::Leaf(task.try_into()?),
+        Message::Streams(selection) => Task::Streams(selection.into()),
+        Message::Freshness(selection) => Task::Freshness(selection.into()),
+        Message::Survey(task) => Task::Survey(task.try_into()?),
+    };
+    Ok((tenant, task))
+}
+
+fn unknown_task() -> RpcError {
+    RpcError::Invalid(UNKNOWN_TASK.into())
+}
+
+impl From<pb::LogTask> for LogTask {
+    fn from(message: pb::LogTask) -> Self {
+        let pb::LogTask { query, from_ns, to_ns, limit, backward, bytes_max } = message;
+        let direction = if backward { Direction::Backward } else { Direction::Forward };
+        Self { query, range: TimeRange::from_ns(from_ns, to_ns), limit, direction, bytes_max }
+    }
+}
+
+impl From<pb::MetricTask> for MetricTask {
+    fn from(message: pb::MetricTask) -> Self {
+        let pb::MetricTask { query, start_ns, end_ns, step_ns, bytes_max, without_metadata, divisible, largest } =
+            message;
+        Self { bytes_max, without_metadata, divisible, largest, ..Self::new(query, start_ns, end_ns, step_ns) }
+    }
+}
+
+impl TryFrom<pb::LeafTask> for LeafTask {
+    type Error = RpcError;
+
+    fn try_from(message: pb::LeafTask) -> Result<Self, RpcError> {
+        let streams = match &message.streams {
+            Some(shard) => shard.try_into()?,
+            None => StreamRange::all(),
+        };
+        Ok(Self { metric: message.metric.unwrap_or_default().into(), streams })
+    }
+}
+
+impl From<pb::Selection> for StreamsTask {
+    fn from(message: pb::Selection) -> Self {
+        Self {
+            selector: message.matchers,
+            range: TimeRange::from_ns(message.from_ns, message.to_ns),
+            listing: message.labels.map_or(Listing::Streams, |labels| Listing::labels(labels.name)),
+        }
+    }
+}
+
+impl From<pb::Selection> for FreshnessTask {
+    fn from(message: pb::Selection) -> Self {
+        Self { from: Timestamp(message.from_ns), to: Timestamp(message.to_ns) }
+    }
+}
+
+impl TryFrom<pb::SurveyTask> for SurveyTask {
+    type Error = RpcError;
+
+    fn try_from(message: pb::SurveyTask) -> Result<Self, RpcError> {
+        let pb::SurveyTask { query, from_ns, to_ns, bytes_max, question } = message;
+        let kind = match question.ok_or_else(unknown_task)? {
+            Question::Fields(pb::FieldsWanted { name, limit }) => SurveyKind::Fields { name, limit },
+            Question::Examples(limit) => SurveyKind::Examples { limit },
+            Question::Counts(pb::CountsWanted { patterns, step_ns }) => SurveyKind::Counts { patterns, step_ns },
+        };
+        Ok(Self { query, range: TimeRange::from_ns(from_ns, to_ns), bytes_max, kind })
+    }
+}

@@ -1,0 +1,57 @@
+//! Conversion of typed tasks to messages.
+
+use skald_model::{Direction, StreamRange};
+
+use super::{FreshnessTask, LeafTask, LogTask, MetricTask, StreamsTask, SurveyKind, SurveyTask, Task};
+use crate::pb::{self, query_task::Task as Message, survey_task::Question};
+
+impl From<Task> for pb::QueryTask {
+    fn from(task: Task) -> Self {
+        let message = match task {
+            Task::Log(task) => Message::Log(log(task)),
+            Task::Metric(task) => Message::Metric(metric(task)),
+            Task::Leaf(task) => Message::Leaf(leaf(task)),
+            Task::Streams(task) => Message::Streams(streams(task)),
+            Task::Freshness(task) => Message::Freshness(freshness(task)),
+            Task::Survey(task) => Message::Survey(survey(task)),
+        };
+        Self { task: Some(message) }
+    }
+}
+
+fn log(task: LogTask) -> pb::LogTask {
+    let LogTask { query, range, limit, direction, bytes_max } = task;
+    let backward = direction == Direction::Backward;
+    pb::LogTask { query, from_ns: range.from.0, to_ns: range.to.0, limit, backward, bytes_max }
+}
+
+fn metric(task: MetricTask) -> pb::MetricTask {
+    let MetricTask { query, start, end, step_ns, bytes_max, without_metadata, divisible, largest } = task;
+    pb::MetricTask { query, start_ns: start.0, end_ns: end.0, step_ns, bytes_max, without_metadata, divisible, largest }
+}
+
+fn leaf(task: LeafTask) -> pb::LeafTask {
+    let streams = (task.streams != StreamRange::all()).then(|| (&task.streams).into());
+    pb::LeafTask { metric: Some(metric(task.metric)), streams }
+}
+
+// The tenant of a selection stays empty, because the enclosing request carries it.
+fn streams(task: StreamsTask) -> pb::Selection {
+    let StreamsTask { selector, range, listing } = task;
+    let labels = listing.label_name().map(|name| pb::LabelsWanted { name: name.to_owned(), seen_from_ns: 0 });
+    pb::Selection { tenant: String::new(), matchers: selector, from_ns: range.from.0, to_ns: range.to.0, labels }
+}
+
+fn freshness(FreshnessTask { from, to }: FreshnessTask) -> pb::Selection {
+    pb::Selection { tenant: String::new(), matchers: "{}".into(), from_ns: from.0, to_ns: to.0, labels: None }
+}
+
+fn survey(task: SurveyTask) -> pb::SurveyTask {
+    let SurveyTask { query, range, bytes_max, kind } = task;
+    let question = match kind {
+        SurveyKind::Fields { name, limit } => Question::Fields(pb::FieldsWanted { name, limit }),
+        SurveyKind::Examples { limit } => Question::Examples(limit),
+        SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsWanted { patterns, step_ns }),
+    };
+    pb::SurveyTask { query, from_ns: range.from.0, to_ns: range.to.0, bytes_max, question: Some(question) }
+}

@@ -1,0 +1,116 @@
+//! Typed outputs of tasks. Each response of a querier is converted here, once.
+
+use skald_model::StreamRange;
+use skald_wire::pb::{self, task_outcome::Outcome};
+
+use crate::error::{QueryError, unexpected};
+
+/// Output of one kind of task.
+pub(crate) trait TaskOutput: Sized + Send + 'static {
+    /// Converts the outcome of a successful task.
+    ///
+    /// # Errors
+    /// If the outcome is malformed or belongs to another kind of task.
+    fn from_outcome(outcome: Outcome) -> Result<Self, QueryError>;
+
+    /// Approximate size in memory.
+    fn memory_bytes(&self) -> usize;
+}
+
+/// Output of a task with a read limit.
+pub(crate) enum Limited<T> {
+    Complete(T),
+    TooLarge(TooLarge),
+}
+
+/// Response to a task that would exceed its read limit. The querier has read no rows.
+pub(crate) struct TooLarge {
+    /// Shards into which to divide a metric task. May be empty if the task can be split by time.
+    pub(crate) shards: Vec<StreamRange>,
+    /// Estimated bytes of lines that a log task would read.
+    pub(crate) bytes: u64,
+}
+
+impl<T> Limited<T> {
+    /// Returns the output of a task that was sent without a read limit.
+    pub(crate) fn complete(self) -> Result<T, QueryError> {
+        match self {
+            Self::Complete(output) => Ok(output),
+            Self::TooLarge(_) => Err(unexpected()),
+        }
+    }
+}
+
+impl<T: TaskOutput> TaskOutput for Limited<T> {
+    fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
+        let Outcome::Shards(pb::ShardsOutcome { streams, bytes }) = outcome else {
+            return T::from_outcome(outcome).map(Self::Complete);
+        };
+        let shards = streams.iter().map(StreamRange::try_from).collect::<Result<_, _>>()?;
+        Ok(Self::TooLarge(TooLarge { shards, bytes }))
+    }
+
+    fn memory_bytes(&self) -> usize {
+        match self {
+            Self::Complete(output) => output.memory_bytes(),
+            Self::TooLarge(_) => 0,
+        }
+    }
+}
+
+impl TaskOutput for pb::LogOutcome {
+    fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
+        let Outcome::Log(output) = outcome else { return Err(unexpected()) };
+        Ok(output)
+    }
+
+    fn memory_bytes(&self) -> usize {
+        self.entries.len()
+    }
+}
+
+impl TaskOutput for pb::MetricOutcome {
+    fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
+        let Outcome::Metric(output) = outcome else { return Err(unexpected()) };
+        Ok(output)
+    }
+
+    fn memory_bytes(&self) -> usize {
+        let points = |series: &pb::MetricSeries| series.values.len() * size_of::<(i64, f64)>();
+        self.series.iter().map(|series| size_of_val(series) + series.labels.len() + points(series)).sum()
+    }
+}
+
+impl TaskOutput for pb::StreamsOutcome {
+    fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
+        let Outcome::Streams(output) = outcome else { return Err(unexpected()) };
+        Ok(output)
+    }
+
+    fn memory_bytes(&self) -> usize {
+        let texts = self.labels.iter().map(|text| size_of_val(text) + text.len()).sum::<usize>();
+        texts + self.streams.iter().map(|stream| size_of_val(stream) + stream.labels.len()).sum::<usize>()
+    }
+}
+
+impl TaskOutput for pb::SurveyOutcome {
+    fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
+        let Outcome::Survey(output) = outcome else { return Err(unexpected()) };
+        Ok(output)
+    }
+
+    fn memory_bytes(&self) -> usize {
+        prost::Message::encoded_len(self)
+    }
+}
+
+impl TaskOutput for pb::FreshnessOutcome {
+    fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
+        let Outcome::Freshness(output) = outcome else { return Err(unexpected()) };
+        Ok(output)
+    }
+
+    fn memory_bytes(&self) -> usize {
+        0
+    }
+}

@@ -1,0 +1,130 @@
+//! The kinds of task, each with the type of its output.
+
+use skald_wire::{
+    pb,
+    task::{FreshnessTask, LeafTask, LogTask, MetricTask, StreamsTask, SurveyTask, Task},
+};
+
+use crate::{
+    error::QueryError,
+    join::{self, Part},
+    output::{Limited, TaskOutput},
+};
+
+/// A kind of task that [`Tasks::run`](crate::tasks::Tasks::run) can run.
+pub(crate) trait TaskKind: Clone + Send + Sync + 'static {
+    type Output: TaskOutput;
+
+    fn into_task(self) -> Task;
+
+    /// Returns the task's LogQL, or `None` if it selects no streams.
+    fn query_mut(&mut self) -> Option<&mut String>;
+
+    /// Returns the task to run for each tenant of a multi-tenant request.
+    fn per_tenant(&self) -> Self {
+        self.clone()
+    }
+
+    /// Joins the outputs of all tenants of a multi-tenant request. `parts` may be empty.
+    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError>;
+}
+
+impl TaskKind for LogTask {
+    type Output = Limited<pb::LogOutcome>;
+
+    fn into_task(self) -> Task {
+        Task::Log(self)
+    }
+
+    fn query_mut(&mut self) -> Option<&mut String> {
+        Some(&mut self.query)
+    }
+
+    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+        join::limited(parts, |parts| join::logs(self, parts))
+    }
+}
+
+impl TaskKind for MetricTask {
+    type Output = Limited<pb::MetricOutcome>;
+
+    fn into_task(self) -> Task {
+        Task::Metric(self)
+    }
+
+    fn query_mut(&mut self) -> Option<&mut String> {
+        Some(&mut self.query)
+    }
+
+    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+        join::limited(parts, join::metrics)
+    }
+}
+
+impl TaskKind for LeafTask {
+    type Output = Limited<pb::MetricOutcome>;
+
+    fn into_task(self) -> Task {
+        Task::Leaf(self)
+    }
+
+    fn query_mut(&mut self) -> Option<&mut String> {
+        Some(&mut self.metric.query)
+    }
+
+    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+        join::limited(parts, join::metrics)
+    }
+}
+
+impl TaskKind for StreamsTask {
+    type Output = pb::StreamsOutcome;
+
+    fn into_task(self) -> Task {
+        Task::Streams(self)
+    }
+
+    fn query_mut(&mut self) -> Option<&mut String> {
+        Some(&mut self.selector)
+    }
+
+    fn per_tenant(&self) -> Self {
+        Self { selector: self.selector.clone(), range: self.range, listing: join::listing_per_tenant(&self.listing) }
+    }
+
+    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+        join::streams(&self.listing, parts)
+    }
+}
+
+impl TaskKind for FreshnessTask {
+    type Output = pb::FreshnessOutcome;
+
+    fn into_task(self) -> Task {
+        Task::Freshness(self)
+    }
+
+    fn query_mut(&mut self) -> Option<&mut String> {
+        None
+    }
+
+    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+        Ok(join::freshness(&parts))
+    }
+}
+
+impl TaskKind for SurveyTask {
+    type Output = pb::SurveyOutcome;
+
+    fn into_task(self) -> Task {
+        Task::Survey(self)
+    }
+
+    fn query_mut(&mut self) -> Option<&mut String> {
+        Some(&mut self.query)
+    }
+
+    fn join(&self, parts: Vec<Part<Self::Output>>) -> Result<Self::Output, QueryError> {
+        Ok(join::surveys(parts))
+    }
+}
