@@ -97,10 +97,10 @@ mod tests {
                 .map(|(values, i)| pb::MetricSeries::new(&Labels::empty(), values.iter().map(|value| (i, *value))));
             let mut outcome = pb::MetricOutcome { scalar: false, series: series.collect() };
             outcome.keep_largest(max);
-            let place = |series: &pb::MetricSeries| {
+            let position_of = |series: &pb::MetricSeries| {
                 values.iter().position(|v| format!("{v:?}") == format!("{:?}", series.values))
             };
-            assert_eq!(outcome.series.iter().filter_map(place).collect::<Vec<_>>(), expect);
+            assert_eq!(outcome.series.iter().filter_map(position_of).collect::<Vec<_>>(), expect);
         }
     }
 }

@@ -49,13 +49,13 @@ impl Attempt {
     ///
     /// # Errors
     /// When the process has no memory for them.
-    pub(crate) fn room_for(&self, bytes: u64) -> Result<(), Failure> {
-        let held = self.budget.share().map_or(Ok(()), |share| share.hold(self.budget.used() + bytes));
-        held.map_err(|shortage| Failure::busy(shortage.to_string()))
+    pub(crate) fn reserve(&self, bytes: u64) -> Result<(), Failure> {
+        let result = self.budget.share().map_or(Ok(()), |share| share.hold(self.budget.used() + bytes));
+        result.map_err(|shortage| Failure::busy(shortage.to_string()))
     }
 
     /// Waits until the process has no memory for the attempt beside others, and says so.
-    pub(crate) async fn memory_ran_out(&self) -> Failure {
+    pub(crate) async fn out_of_memory(&self) -> Failure {
         match self.budget.share() {
             Some(share) => Failure::busy(share.ended().await.to_string()),
             None => std::future::pending().await,
@@ -67,7 +67,9 @@ impl Attempt {
     /// # Errors
     /// When a delete request cannot be understood: what it means must not be shown.
     pub(crate) fn visible(&self) -> Result<Visible, Failure> {
-        let deletion = |d: &pb::Deletion| Deletion::new(&d.query, Timestamp(d.from_ns), Timestamp(d.through_ns));
+        let deletion = |deletion: &pb::Deletion| {
+            Deletion::new(&deletion.query, Timestamp(deletion.from_ns), Timestamp(deletion.through_ns))
+        };
         let deletions = self.deletions.iter().map(deletion).collect::<Result<_, _>>();
         let deletions = deletions.map_err(|error| Failure::internal(format!("delete request: {error}")))?;
         Ok(Visible::new(self.retention.clone(), self.now, deletions))
@@ -84,12 +86,12 @@ impl Attempt {
         matchers: &[Matcher],
         need: &CommitVector,
     ) -> Result<pb::ViewAnswer, Failure> {
-        let answer = view::fetch(&self.cluster, &self.counters, &self.tenant, (from, to), matchers, need).await?;
-        if answer.deletions != *self.deletions {
-            return Err(Failure::Deleted(answer.deletions));
+        let view = view::fetch(&self.cluster, &self.counters, &self.tenant, (from, to), matchers, need).await?;
+        if view.deletions != *self.deletions {
+            return Err(Failure::Deleted(view.deletions));
         }
-        add(&self.counters.sections_skipped, answer.skipped);
-        Ok(answer)
+        add(&self.counters.sections_skipped, view.skipped);
+        Ok(view)
     }
 }
 

@@ -109,7 +109,7 @@ pub(crate) struct CacheUse {
 
 impl CacheUse {
     /// Counts one request for `keys`.
-    pub(crate) fn asked(&self, keys: u64) {
+    pub(crate) fn requested(&self, keys: u64) {
         add(&self.requests, 1);
         add(&self.requested, keys);
     }

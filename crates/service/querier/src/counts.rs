@@ -15,7 +15,7 @@ use skald_model::{Labels, Rows, RowsBuilder, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_segment::{Histogram, SectionIndex, StreamMeta};
 
-use minutes::{Fate, Minutes, Question};
+use minutes::{CountQuery, Handling, Minutes};
 
 /// What a section's index says of a query.
 #[derive(Debug, Default)]
@@ -29,12 +29,12 @@ pub(crate) struct SectionCounts {
 }
 
 /// True when everything that the query looks at is in the index of the section.
-pub(crate) fn answers(index: &SectionIndex, need: &RangeNeed) -> bool {
-    let other = |key: &str| key != Histogram::LEVEL_KEY && looks_at(need, key);
+pub(crate) fn can_count(index: &SectionIndex, need: &RangeNeed) -> bool {
+    let other = |key: &str| key != Histogram::LEVEL_KEY && uses_label(need, key);
     need.takes_counts && !(need.needs_metadata && index.metadata_keys().iter().any(|key| other(key)))
 }
 
-fn looks_at(need: &RangeNeed, label: &str) -> bool {
+fn uses_label(need: &RangeNeed, label: &str) -> bool {
     need.labels.as_ref().is_none_or(|used| used.iter().any(|used| **used == *label))
 }
 
@@ -42,16 +42,16 @@ fn looks_at(need: &RangeNeed, label: &str) -> bool {
 pub(crate) fn share_read(
     index: &SectionIndex,
     need: &RangeNeed,
-    wanted: &[bool],
+    is_selected: &[bool],
     times: &TimeSet,
     visible: &Visible,
 ) -> f64 {
-    if !answers(index, need) {
+    if !can_count(index, need) {
         return 1.0;
     }
-    let Some(minutes) = Minutes::new(index, wanted, &Question { need, times, visible }) else { return 1.0 };
-    let read = minutes.list.iter().filter(|fate| **fate == Fate::Read).count();
-    let used = minutes.list.iter().filter(|fate| **fate != Fate::Unused).count();
+    let Some(minutes) = Minutes::new(index, is_selected, &CountQuery { need, times, visible }) else { return 1.0 };
+    let read = minutes.list.iter().filter(|handling| **handling == Handling::Read).count();
+    let used = minutes.list.iter().filter(|handling| **handling != Handling::Unused).count();
     read as f64 / used.max(1) as f64
 }
 
@@ -61,41 +61,41 @@ pub(crate) fn count(
     index: &SectionIndex,
     histogram: impl FnOnce() -> Option<Arc<Histogram>>,
     need: &RangeNeed,
-    wanted: &[bool],
+    is_selected: &[bool],
     times: &TimeSet,
     visible: &Visible,
 ) -> SectionCounts {
-    let question = Question { need, times, visible };
-    let Some(mut minutes) = Minutes::new(index, wanted, &question) else {
-        return SectionCounts { rest: vec![(wanted.to_vec(), times.clone())], ..SectionCounts::default() };
+    let query = CountQuery { need, times, visible };
+    let Some(mut minutes) = Minutes::new(index, is_selected, &query) else {
+        return SectionCounts { rest: vec![(is_selected.to_vec(), times.clone())], ..SectionCounts::default() };
     };
-    let by_level = need.needs_metadata && looks_at(need, Histogram::LEVEL_KEY);
+    let by_level = need.needs_metadata && uses_label(need, Histogram::LEVEL_KEY);
     // The table of streams has no levels, and bytes of lines only together with those of metadata.
     let in_table = !by_level && (!need.needs_lines || index.metadata_keys().is_empty());
-    let mut fate = |(stream, wanted): (&StreamMeta, &bool)| match wanted {
-        false => Fate::Unused,
-        true if in_table => minutes.of_stream(&question, stream),
-        true => Fate::Read,
+    let mut handling = |(stream, is_selected): (&StreamMeta, &bool)| match is_selected {
+        false => Handling::Unused,
+        true if in_table => minutes.of_stream(&query, stream),
+        true => Handling::Read,
     };
-    let fates: Vec<Fate> = index.streams().iter().zip(wanted).map(&mut fate).collect();
-    let histogram = if fates.contains(&Fate::Read) { histogram() } else { None };
+    let handlings: Vec<Handling> = index.streams().iter().zip(is_selected).map(&mut handling).collect();
+    let histogram = if handlings.contains(&Handling::Read) { histogram() } else { None };
     let levels = histogram.as_ref().filter(|_| by_level).map_or(&[][..], |histogram| histogram.levels());
     let mut sums = Sums::new(&minutes, levels);
-    let (mut in_part, mut whole) = (vec![false; wanted.len()], vec![false; wanted.len()]);
+    let (mut in_part, mut whole) = (vec![false; is_selected.len()], vec![false; is_selected.len()]);
     let mut cut = vec![false; minutes.list.len()];
-    for group in 0..histogram.as_ref().map_or(fates.len(), |histogram| histogram.groups()) {
+    for group in 0..histogram.as_ref().map_or(handlings.len(), |histogram| histogram.groups()) {
         let streams = histogram.as_ref().map_or(group..group + 1, |histogram| {
             let streams = histogram.streams_of(group);
             streams.start as usize..streams.end as usize
         });
-        let cells = histogram.as_ref().filter(|_| fates[streams.clone()].contains(&Fate::Read));
-        let Some(histogram) = cells.filter(|_| alike(index, need, wanted, streams.clone())) else {
+        let cells = histogram.as_ref().filter(|_| handlings[streams.clone()].contains(&Handling::Read));
+        let Some(histogram) = cells.filter(|_| is_uniform(index, need, is_selected, streams.clone())) else {
             for stream in streams {
                 let meta = &index.streams()[stream];
-                match fates[stream] {
-                    Fate::Unused => {}
-                    Fate::Read => whole[stream] = true,
-                    Fate::Counted(steps) => {
+                match handlings[stream] {
+                    Handling::Unused => {}
+                    Handling::Read => whole[stream] = true,
+                    Handling::Counted(steps) => {
                         sums.begin(need, &meta.labels);
                         sums.add(steps, 0, RowCounts { rows: meta.rows, line_bytes: meta.raw_bytes });
                     }
@@ -107,12 +107,12 @@ pub(crate) fn count(
         for cell in histogram.cells(group) {
             let at = minutes.number(cell.until);
             match minutes.list[at] {
-                Fate::Unused => {}
-                Fate::Read => {
+                Handling::Unused => {}
+                Handling::Read => {
                     cut[at] = true;
                     in_part[streams.clone()].fill(true);
                 }
-                Fate::Counted(steps) => {
+                Handling::Counted(steps) => {
                     sums.add(steps, cell.level, RowCounts { rows: cell.rows, line_bytes: cell.line_bytes });
                 }
             }
@@ -126,17 +126,17 @@ pub(crate) fn count(
 }
 
 /// Whether the query cannot tell two streams apart.
-fn same(need: &RangeNeed, a: &Labels, b: &Labels) -> bool {
+fn same_labels(need: &RangeNeed, a: &Labels, b: &Labels) -> bool {
     need.labels.as_ref().is_some_and(|used| used.iter().all(|name| a.get(name) == b.get(name)))
 }
 
 /// True when all streams of a group are wanted and the query cannot tell them apart.
-fn alike(index: &SectionIndex, need: &RangeNeed, wanted: &[bool], streams: Range<usize>) -> bool {
+fn is_uniform(index: &SectionIndex, need: &RangeNeed, is_selected: &[bool], streams: Range<usize>) -> bool {
     if streams.len() == 1 {
         return true;
     }
     let (of_group, first) = (&index.streams()[streams.clone()], &index.streams()[streams.start].labels);
-    !wanted[streams].contains(&false) && of_group.iter().all(|stream| same(need, &stream.labels, first))
+    !is_selected[streams].contains(&false) && of_group.iter().all(|stream| same_labels(need, &stream.labels, first))
 }
 
 /// Adds up what is known of streams that follow one another and are alike to the query.
@@ -171,8 +171,8 @@ impl<'a> Sums<'a> {
     /// What is added from here on is of streams with `labels`. Streams are sorted by service, so those that a query puts
     /// together mostly follow one another.
     fn begin(&mut self, need: &RangeNeed, labels: &'a Labels) {
-        if self.labels.is_some_and(|last| !same(need, last, labels)) {
-            self.put();
+        if self.labels.is_some_and(|last| !same_labels(need, last, labels)) {
+            self.emit();
         }
         self.labels = Some(labels);
     }
@@ -191,7 +191,7 @@ impl<'a> Sums<'a> {
     }
 
     /// Makes rows of the sums, which begin anew.
-    fn put(&mut self) {
+    fn emit(&mut self) {
         let Some(labels) = self.labels else { return };
         self.used.sort_unstable();
         for at in self.used.drain(..) {
@@ -203,7 +203,7 @@ impl<'a> Sums<'a> {
     }
 
     fn finish(mut self) -> (Rows, Vec<RowCounts>) {
-        self.put();
+        self.emit();
         (self.rows.finish(), self.counts)
     }
 }

@@ -97,7 +97,7 @@ impl Executor {
             let current = self.attempt(tenant, counters, &excluded, unlimited)?;
             let result = tokio::select! {
                 result = run_once(&current, task) => result,
-                failure = current.memory_ran_out() => Err(failure),
+                failure = current.out_of_memory() => Err(failure),
             };
             let failure = match result {
                 Err(failure) if attempt < ATTEMPTS_MAX => failure,
@@ -151,37 +151,37 @@ impl Executor {
         if !self.retention_enabled {
             return Ok(Retention::forever());
         }
-        let mut known = self.retentions.lock();
-        if let Some((of, retention)) = known.get(tenant)
-            && Arc::ptr_eq(of, limits)
+        let mut cache = self.retentions.lock();
+        if let Some((cached_limits, retention)) = cache.get(tenant)
+            && Arc::ptr_eq(cached_limits, limits)
         {
             return Ok(retention.clone());
         }
         let retention = Retention::new(limits).map_err(|error| Failure::internal(error.to_string()))?;
         if !limits.retention_stream.is_empty() {
-            known.insert(tenant.clone(), (limits.clone(), retention.clone()));
+            cache.insert(tenant.clone(), (limits.clone(), retention.clone()));
         }
         Ok(retention)
     }
 
     fn remember(&self, tenant: &TenantId, deletions: Vec<pb::Deletion>) {
-        let mut known = self.deletions.lock();
+        let mut cache = self.deletions.lock();
         if deletions.is_empty() {
-            known.remove(tenant);
+            cache.remove(tenant);
         } else {
-            known.insert(tenant.clone(), Arc::new(deletions));
+            cache.insert(tenant.clone(), Arc::new(deletions));
         }
     }
 }
 
-async fn run_once(a: &Attempt, task: &Task) -> Result<Outcome, Failure> {
+async fn run_once(attempt: &Attempt, task: &Task) -> Result<Outcome, Failure> {
     match task {
-        Task::Log(task) => exec::log(a, task).await.map(Outcome::Log),
-        Task::Metric(task) => exec::metric(a, task).await.map(Outcome::Metric),
-        Task::Leaf(task) => exec::leaf(a, task).await.map(Outcome::Metric),
-        Task::Survey(task) => exec::survey(a, task).await.map(Outcome::Survey),
-        Task::Streams(task) => exec::streams(a, task).await.map(Outcome::Streams),
-        Task::Freshness(task) => exec::freshness(a, task).await.map(Outcome::Freshness),
+        Task::Log(task) => exec::log(attempt, task).await.map(Outcome::Log),
+        Task::Metric(task) => exec::metric(attempt, task).await.map(Outcome::Metric),
+        Task::Leaf(task) => exec::leaf(attempt, task).await.map(Outcome::Metric),
+        Task::Survey(task) => exec::survey(attempt, task).await.map(Outcome::Survey),
+        Task::Streams(task) => exec::streams(attempt, task).await.map(Outcome::Streams),
+        Task::Freshness(task) => exec::freshness(attempt, task).await.map(Outcome::Freshness),
     }
 }
 

@@ -26,7 +26,7 @@ use filter_blocks::FilterBlocks;
 const FILTER_GAP_BYTES: u64 = 1 << 20;
 
 /// Filters of so many sections are read at a time; sections that share a turn only wait for one another.
-const FILTER_TURNS: usize = 256;
+const FILTER_LOCKS: usize = 256;
 
 /// Memory of decoded indexes: those of some 15 GB of lines. Most queries ask for what others asked for a moment ago,
 /// and decoding takes longer than looking.
@@ -47,7 +47,7 @@ pub(crate) struct Fetcher {
     /// Index regions that lie side by side are fetched together. What is fetched is kept in `indexes` one by one.
     neighbours: Arc<ReadThrough<BlobError>>,
     decoded: quick_cache::sync::Cache<String, Arc<SectionIndex>, ByMemory>,
-    filter_turns: [Mutex<()>; FILTER_TURNS],
+    filter_locks: [Mutex<()>; FILTER_LOCKS],
 }
 
 #[derive(Clone)]
@@ -71,7 +71,7 @@ impl Fetcher {
             neighbours: Arc::new(ReadThrough::new(Arc::new(TieredCache::new(Vec::new())))),
             decoded,
             cache,
-            filter_turns: [const { Mutex::const_new(()) }; FILTER_TURNS],
+            filter_locks: [const { Mutex::const_new(()) }; FILTER_LOCKS],
         }
     }
 
@@ -86,16 +86,16 @@ impl Fetcher {
         around: Range<u64>,
     ) -> Result<Arc<SectionIndex>, Failure> {
         let key = cache_key("index", tenant.as_str(), object, &part(&entry.index));
-        let mut known = true;
+        let mut was_cached = true;
         let decode = async {
-            known = false;
+            was_cached = false;
             let bytes = self.index_bytes(counters, &key, object, entry.index.clone(), around).await?;
             let entry = entry.clone();
             on_thread(&self.workers, move |_| Ok(Arc::new(SectionIndex::decode(&entry, &bytes)?))).await
         };
         let index = self.decoded.get_or_insert_async(key.as_str(), decode).await?;
-        if known {
-            counters.index_cache.asked(1);
+        if was_cached {
+            counters.index_cache.requested(1);
             counters.found(&counters.index_cache, "memory", entry.index.end - entry.index.start);
         }
         Ok(index)
@@ -113,19 +113,19 @@ impl Fetcher {
         let (object, counters_of_fetch) = (object.to_owned(), counters.clone());
         let read = self.indexes.get_or_fetch(key, async move {
             let within = (region.start - around.start) as usize..(region.end - around.start) as usize;
-            let together = format!("{object}/{}", part(&around));
+            let joined_key = format!("{object}/{}", part(&around));
             let fetch = async move {
                 let bytes = store.get_range(&object, around).await?;
                 add(&counters_of_fetch.bucket_bytes, bytes.len() as u64);
                 add(&counters_of_fetch.bucket_requests, 1);
                 Ok(bytes)
             };
-            let (bytes, _) = neighbours.get_or_fetch(&together, fetch).await?;
+            let (bytes, _) = neighbours.get_or_fetch(&joined_key, fetch).await?;
             // A part of what was fetched would keep all of it in the cache's memory.
             Ok(if within.len() == bytes.len() { bytes } else { Bytes::copy_from_slice(&bytes[within]) })
         });
         let (bytes, tier) = read.await?;
-        counters.index_cache.asked(1);
+        counters.index_cache.requested(1);
         match tier {
             Some(tier) => counters.found(&counters.index_cache, tier, bytes.len() as u64),
             None => counters.index_cache.stored(bytes.len() as u64),
@@ -144,22 +144,22 @@ impl Fetcher {
     ) -> Result<Vec<Bytes>, Failure> {
         let keys: Vec<String> =
             ranges.iter().map(|range| cache_key("page", tenant.as_str(), object, &part(range))).collect();
-        counters.page_cache.asked(keys.len() as u64);
+        counters.page_cache.requested(keys.len() as u64);
         let cached = self.cache.get_many(&keys).await;
         for hit in cached.iter().flatten() {
             counters.found(&counters.page_cache, hit.tier, hit.value.len() as u64);
         }
         let mut found: Vec<Option<Bytes>> = cached.into_iter().map(|hit| Some(hit?.value)).collect();
         let missing: Vec<usize> = (0..ranges.len()).filter(|&i| found[i].is_none()).collect();
-        let wanted: Vec<Range<u64>> = missing.iter().map(|&i| ranges[i].clone()).collect();
-        let requests = join_ranges(&wanted, RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
+        let needed: Vec<Range<u64>> = missing.iter().map(|&i| ranges[i].clone()).collect();
+        let requests = join_ranges(&needed, RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
         let fetched = self.read(counters, object, &requests).await?;
-        for (i, bytes) in missing.into_iter().zip(slice_joined(&wanted, &requests, &fetched)) {
+        for (i, bytes) in missing.into_iter().zip(slice_joined(&needed, &requests, &fetched)) {
             counters.page_cache.stored(bytes.len() as u64);
             // A part of a joined range would keep all of it in the cache's memory.
-            let alone = if wanted.len() == 1 { bytes } else { Bytes::copy_from_slice(&bytes) };
-            self.cache.put(&keys[i], alone.clone()).await;
-            found[i] = Some(alone);
+            let owned = if needed.len() == 1 { bytes } else { Bytes::copy_from_slice(&bytes) };
+            self.cache.put(&keys[i], owned.clone()).await;
+            found[i] = Some(owned);
         }
         found
             .into_iter()
@@ -179,15 +179,15 @@ impl Fetcher {
         ranges: &[Range<u64>],
     ) -> Result<Vec<Bytes>, Failure> {
         let blocks = FilterBlocks::new(area.clone());
-        let turn = xxh3_64_with_seed(object.as_bytes(), area.start) as usize % FILTER_TURNS;
-        let _turn = self.filter_turns[turn].lock().await;
-        let wanted = blocks.of(ranges);
+        let lock = xxh3_64_with_seed(object.as_bytes(), area.start) as usize % FILTER_LOCKS;
+        let _guard = self.filter_locks[lock].lock().await;
+        let needed = blocks.of(ranges);
         let key = |range: &Range<u64>| cache_key("filter", tenant.as_str(), object, &part(range));
-        let keys: Vec<String> = wanted.iter().map(key).collect();
-        counters.page_cache.asked(keys.len() as u64);
+        let keys: Vec<String> = needed.iter().map(key).collect();
+        counters.page_cache.requested(keys.len() as u64);
         let mut found = BTreeMap::new();
         let mut missing = Vec::new();
-        for (block, hit) in wanted.into_iter().zip(self.cache.get_many(&keys).await) {
+        for (block, hit) in needed.into_iter().zip(self.cache.get_many(&keys).await) {
             match hit {
                 Some(hit) => {
                     counters.found(&counters.page_cache, hit.tier, hit.value.len() as u64);
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_next_needle_finds_what_was_fetched_between() {
+    async fn later_search_reuses_blocks_fetched_in_gaps() {
         let fetcher = fetcher().await;
         let (requests, bytes) = filters(&fetcher, &[1000..1001, 600_000..600_001]).await;
         assert!(requests == 1 && (599_000..620_000).contains(&bytes), "{bytes}");

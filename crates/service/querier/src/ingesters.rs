@@ -24,18 +24,18 @@ use crate::{
 
 /// How long an ingester may take to begin its answer: it has only memory to look at, so past this it
 /// is as good as gone, and waiting longer only delays what the others have said.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The same for one whose heartbeats have stopped: it gets a chance, but nobody waits for it.
-const SILENT_TIMEOUT: Duration = Duration::from_millis(500);
+const UNHEALTHY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The same for those without whom the answer is complete, from the moment it is. What only they hold are rows whose
 /// push failed and will be repeated, so an ingester that was cut off a moment ago delays nobody for long.
-const SPARE_TIMEOUT: Duration = Duration::from_secs(1);
+const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Answers of all ingesters that gave one, and what the catalog view must cover.
-pub(crate) struct Asked<T> {
-    pub(crate) answers: Vec<(Arc<Instance>, T)>,
+pub(crate) struct Responses<T> {
+    pub(crate) by_ingester: Vec<(Arc<Instance>, T)>,
     pub(crate) need: CommitVector,
 }
 
@@ -64,13 +64,13 @@ impl IngesterRows {
 ///
 /// # Errors
 /// When more fail to answer than the replication makes up for.
-async fn ask_all<T, F>(
+async fn call_all<T, F>(
     cluster: &Cluster,
     counters: &Counters,
     tenant: &TenantId,
     excluded: &HashSet<String>,
     call: impl Fn(Arc<dyn IngesterApi>) -> F,
-) -> Result<Asked<T>, Failure>
+) -> Result<Responses<T>, Failure>
 where
     T: Send + 'static,
     F: Future<Output = Result<(Option<pb::CommitVector>, T), RpcError>> + Send + 'static,
@@ -87,33 +87,34 @@ where
             calls.push(async move { (member, Err(RpcError::Unavailable("went away".into()))) }.boxed());
             continue;
         }
-        let patience = if member.healthy { ANSWER_TIMEOUT } else { SILENT_TIMEOUT };
-        let answer = call((cluster.ingesters)(&member.instance.addr));
-        let answer = async move {
-            let answer = tokio::time::timeout(patience, answer).await;
-            let answer = answer.unwrap_or_else(|_| Err(RpcError::Deadline(format!("no answer within {patience:?}"))));
-            (member, answer)
+        let timeout = if member.healthy { RESPONSE_TIMEOUT } else { UNHEALTHY_TIMEOUT };
+        let response = call((cluster.ingesters)(&member.instance.addr));
+        let response = async move {
+            let response = tokio::time::timeout(timeout, response).await;
+            let response =
+                response.unwrap_or_else(|_| Err(RpcError::Deadline(format!("no answer within {timeout:?}"))));
+            (member, response)
         };
-        calls.push(answer.boxed());
+        calls.push(response.boxed());
     }
-    let mut answers = Vec::new();
-    let mut silent: Vec<&Member> = set.members.iter().collect();
-    let (mut failure, mut complete) = (String::new(), None::<Instant>);
+    let mut responses = Vec::new();
+    let mut pending: Vec<&Member> = set.members.iter().collect();
+    let (mut failure, mut quorum_at) = (String::new(), None::<Instant>);
     loop {
-        let next = match complete {
+        let next = match quorum_at {
             None => calls.next().await,
-            Some(since) => match tokio::time::timeout_at(since + SPARE_TIMEOUT, calls.next()).await {
+            Some(since) => match tokio::time::timeout_at(since + STRAGGLER_TIMEOUT, calls.next()).await {
                 Ok(next) => next,
                 Err(_) => break,
             },
         };
-        let Some((member, answer)) = next else { break };
+        let Some((member, response)) = next else { break };
         let Instance { id, zone, .. } = &*member.instance;
-        silent.retain(|other| other.instance.id != *id);
-        let progress = match answer {
-            Ok((said, answer)) => {
-                need.merge(&said.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default());
-                answers.push((member.instance.clone(), answer));
+        pending.retain(|other| other.instance.id != *id);
+        let progress = match response {
+            Ok((positions, response)) => {
+                need.merge(&positions.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default());
+                responses.push((member.instance.clone(), response));
                 if member.lost_rows { tracker.incomplete(zone) } else { tracker.success() }
             }
             // It understood and refused: so would the others.
@@ -126,19 +127,19 @@ where
         };
         if progress == Progress::Lost {
             let lost = set.members.iter().filter(|member| member.lost_rows).map(|member| &*member.instance.id);
-            return Err(Failure::internal(too_few(&failure, &lost.collect::<Vec<_>>())));
+            return Err(Failure::internal(quorum_error(&failure, &lost.collect::<Vec<_>>())));
         }
-        if complete.is_none() && tracker.survives(silent.iter().map(|member| &*member.instance.zone)) {
-            complete = Some(Instant::now());
+        if quorum_at.is_none() && tracker.survives(pending.iter().map(|member| &*member.instance.zone)) {
+            quorum_at = Some(Instant::now());
         }
     }
-    add(&counters.ingesters, answers.len() as u64);
-    answers.sort_by(|a, b| a.0.id.cmp(&b.0.id));
-    Ok(Asked { answers, need })
+    add(&counters.ingesters, responses.len() as u64);
+    responses.sort_by(|a, b| a.0.id.cmp(&b.0.id));
+    Ok(Responses { by_ingester: responses, need })
 }
 
 /// Why a read is not complete: the last `failure`, and who answered without the log it had.
-fn too_few(failure: &str, lost: &[&str]) -> String {
+fn quorum_error(failure: &str, lost: &[&str]) -> String {
     let mut text = format!("too many ingesters failed to answer, the last one {failure}");
     if !lost.is_empty() {
         text += "; those that are silent may have the last copies of what was lost with the disk of ";
@@ -154,8 +155,8 @@ pub(crate) async fn rows(
     tenant: &TenantId,
     excluded: &HashSet<String>,
     request: &pb::QueryRows,
-) -> Result<Asked<IngesterRows>, Failure> {
-    ask_all(cluster, counters, tenant, excluded, |api| {
+) -> Result<Responses<IngesterRows>, Failure> {
+    call_all(cluster, counters, tenant, excluded, |api| {
         let request = request.clone();
         async move {
             let mut rest = api.query(request).await?;
@@ -174,12 +175,12 @@ pub(crate) async fn streams(
     counters: &Counters,
     tenant: &TenantId,
     selection: &pb::Selection,
-) -> Result<Asked<pb::StreamsAnswer>, Failure> {
-    ask_all(cluster, counters, tenant, &HashSet::new(), |api| {
+) -> Result<Responses<pb::StreamsAnswer>, Failure> {
+    call_all(cluster, counters, tenant, &HashSet::new(), |api| {
         let selection = selection.clone();
         async move {
-            let mut answer = api.streams(selection).await?;
-            Ok((answer.need.take(), answer))
+            let mut response = api.streams(selection).await?;
+            Ok((response.need.take(), response))
         }
     })
     .await
@@ -190,12 +191,12 @@ pub(crate) async fn bounds(
     cluster: &Cluster,
     counters: &Counters,
     tenant: &TenantId,
-) -> Result<Asked<Option<(i64, i64)>>, Failure> {
-    ask_all(cluster, counters, tenant, &HashSet::new(), |api| {
+) -> Result<Responses<Option<(i64, i64)>>, Failure> {
+    call_all(cluster, counters, tenant, &HashSet::new(), |api| {
         let request = pb::BoundsRequest { tenant: tenant.as_str().to_owned() };
         async move {
-            let answer = api.bounds(request).await?;
-            Ok((answer.need, answer.any.then_some((answer.min_ns, answer.max_ns))))
+            let response = api.bounds(request).await?;
+            Ok((response.need, response.any.then_some((response.min_ns, response.max_ns))))
         }
     })
     .await

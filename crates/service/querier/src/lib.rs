@@ -11,10 +11,10 @@
 //! Not here: splitting, limits of requests, the read API (`query-frontend`).
 mod attempt;
 mod cluster;
-mod copies;
 mod counters;
 mod counts;
 mod cpu;
+mod duplicates;
 mod error;
 mod exec;
 mod executor;
@@ -28,8 +28,8 @@ mod source;
 mod tail;
 #[cfg(test)]
 mod tests;
+mod time_spans;
 mod view;
-mod window;
 mod worker;
 
 pub use cluster::Cluster;

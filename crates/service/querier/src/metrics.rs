@@ -21,19 +21,19 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    pub(crate) fn new(r: &mut Registry, slots: u32) -> Self {
-        let concurrency: Gauge = r.metric("loki_querier_worker_concurrency", "Tasks taken at a time");
+    pub(crate) fn new(registry: &mut Registry, slots: u32) -> Self {
+        let concurrency: Gauge = registry.metric("loki_querier_worker_concurrency", "Tasks taken at a time");
         concurrency.set(slots.into());
         let fetched_bytes = "Stored bytes read, by where they were found: a tier of the cache, or the bucket";
         Self {
-            inflight: r.metric("loki_querier_worker_inflight_queries", "Tasks at work"),
-            tail_active: r.metric("loki_querier_tail_active", "Live tails"),
-            redone: r.metric("loki_querier_tasks_redone", "Attempts begun again: object or ingester gone"),
-            bytes: r.metric("loki_logql_querystats_bytes_processed", "Bytes of rows evaluated"),
-            pages: r.metric("loki_logql_querystats_downloaded_chunk", "Pages read"),
-            duplicates: r.metric("loki_logql_querystats_duplicates", "Copies of rows dropped"),
-            ingester_rows: r.metric("loki_logql_querystats_ingester_sent_lines", "Rows sent by ingesters"),
-            fetched_bytes: r.metric("loki_querier_fetched_bytes", fetched_bytes),
+            inflight: registry.metric("loki_querier_worker_inflight_queries", "Tasks at work"),
+            tail_active: registry.metric("loki_querier_tail_active", "Live tails"),
+            redone: registry.metric("loki_querier_tasks_redone", "Attempts begun again: object or ingester gone"),
+            bytes: registry.metric("loki_logql_querystats_bytes_processed", "Bytes of rows evaluated"),
+            pages: registry.metric("loki_logql_querystats_downloaded_chunk", "Pages read"),
+            duplicates: registry.metric("loki_logql_querystats_duplicates", "Copies of rows dropped"),
+            ingester_rows: registry.metric("loki_logql_querystats_ingester_sent_lines", "Rows sent by ingesters"),
+            fetched_bytes: registry.metric("loki_querier_fetched_bytes", fetched_bytes),
         }
     }
 

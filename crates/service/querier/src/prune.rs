@@ -27,7 +27,7 @@ const SECTIONS_AT_ONCE: usize = 16;
 const VALUES_MAX: usize = 16;
 
 /// Conditions that the stages of a query put on stored rows. Derived once and asked of each section.
-pub(crate) struct Needles {
+pub(crate) struct PageFilter {
     /// Conditions on lines.
     conditions: LineConditions,
     /// Matchers of values that rows have as metadata or as labels of their stream.
@@ -38,18 +38,20 @@ pub(crate) struct Needles {
 #[derive(Clone)]
 pub(crate) struct Part<'a> {
     pub(crate) section: &'a Section,
-    pub(crate) wanted: Vec<bool>,
+    pub(crate) is_selected: Vec<bool>,
     pub(crate) times: TimeSet,
 }
 
 /// The parts of `sections` that may have rows in `times`.
 pub(crate) fn parts<'a>(sections: &'a [Selected], times: &TimeSet) -> Vec<Part<'a>> {
     let overlapping = sections.iter().filter(|s| times.overlaps(s.section.entry.tmin, s.section.entry.tmax));
-    overlapping.map(|s| Part { section: &s.section, wanted: s.wanted.clone(), times: times.clone() }).collect()
+    overlapping
+        .map(|s| Part { section: &s.section, is_selected: s.is_selected.clone(), times: times.clone() })
+        .collect()
 }
 
 /// The part of a section that is left to read.
-pub(crate) struct Left<'a> {
+pub(crate) struct Remaining<'a> {
     pub(crate) section: &'a Section,
     pub(crate) pages: Vec<PageRead>,
     /// What a line that is kept contains.
@@ -79,58 +81,61 @@ struct Planned {
 
 /// For each part the pages that may hold a line which the stages of a query keep. Counts the others as skipped.
 pub(crate) async fn pages<'a>(
-    a: &Attempt,
-    needles: &Arc<Needles>,
+    attempt: &Attempt,
+    page_filter: &Arc<PageFilter>,
     parts: Vec<Part<'a>>,
     columns: &Columns,
-) -> Result<Vec<Left<'a>>, Failure> {
-    let left = passing(a, needles, parts, columns).await?;
-    for Left { skipped, .. } in &left {
-        add(&a.counters.pages_skipped_by_time, skipped.by_time as u64);
-        add(&a.counters.pages_skipped_by_labels, skipped.by_labels as u64);
-        add(&a.counters.pages_skipped_by_statistics, skipped.by_statistics as u64);
-        add(&a.counters.pages_skipped_by_text, skipped.by_text as u64);
+) -> Result<Vec<Remaining<'a>>, Failure> {
+    let remaining = passing(attempt, page_filter, parts, columns).await?;
+    for Remaining { skipped, .. } in &remaining {
+        add(&attempt.counters.pages_skipped_by_time, skipped.by_time as u64);
+        add(&attempt.counters.pages_skipped_by_labels, skipped.by_labels as u64);
+        add(&attempt.counters.pages_skipped_by_statistics, skipped.by_statistics as u64);
+        add(&attempt.counters.pages_skipped_by_text, skipped.by_text as u64);
     }
-    Ok(left)
+    Ok(remaining)
 }
 
 /// As [`pages`], without counting: for planning, when nothing is read yet.
 pub(crate) async fn passing<'a>(
-    a: &Attempt,
-    needles: &Arc<Needles>,
+    attempt: &Attempt,
+    page_filter: &Arc<PageFilter>,
     parts: Vec<Part<'a>>,
     columns: &Columns,
-) -> Result<Vec<Left<'a>>, Failure> {
-    let _timer = Timer::start(&a.counters.times.filters);
-    let asked: Vec<_> = parts.into_iter().map(|part| ask(a, needles, part, columns)).collect();
-    stream::iter(asked).buffered(SECTIONS_AT_ONCE).try_collect().await
+) -> Result<Vec<Remaining<'a>>, Failure> {
+    let _timer = Timer::start(&attempt.counters.times.filters);
+    let pruned: Vec<_> = parts.into_iter().map(|part| prune_part(attempt, page_filter, part, columns)).collect();
+    stream::iter(pruned).buffered(SECTIONS_AT_ONCE).try_collect().await
 }
 
-async fn ask<'a>(
-    a: &Attempt,
-    needles: &Arc<Needles>,
-    Part { section, wanted, times }: Part<'a>,
+async fn prune_part<'a>(
+    attempt: &Attempt,
+    page_filter: &Arc<PageFilter>,
+    Part { section, is_selected, times }: Part<'a>,
     columns: &Columns,
-) -> Result<Left<'a>, Failure> {
-    let (index, needles, columns) = (section.index.clone(), needles.clone(), columns.clone());
-    let plan = move |_: &Turn| Ok(needles.plan(&index, plan_streams(&index, &wanted, &times, &columns)));
-    let Planned { mut pages, condition, planned_bytes, mut skipped, filters } = on_thread(&a.workers, plan).await?;
+) -> Result<Remaining<'a>, Failure> {
+    let (index, page_filter, columns) = (section.index.clone(), page_filter.clone(), columns.clone());
+    let plan = move |_: &Turn| Ok(page_filter.plan(&index, plan_streams(&index, &is_selected, &times, &columns)));
+    let Planned { mut pages, condition, planned_bytes, mut skipped, filters } =
+        on_thread(&attempt.workers, plan).await?;
     if let Some(filters) = filters {
-        let fetched: Vec<Bytes> =
-            a.fetcher.filters(&a.counters, &a.tenant, &section.object, &filters.area, &filters.ranges).await?;
-        let answer = on_thread(&a.workers, move |_| Ok(filters.answer(&fetched))).await?;
-        for fault in &answer.faults {
-            tracing::warn!(tenant = %a.tenant, object = %section.object, %fault, "damaged text filter");
+        let fetched: Vec<Bytes> = attempt
+            .fetcher
+            .filters(&attempt.counters, &attempt.tenant, &section.object, &filters.area, &filters.ranges)
+            .await?;
+        let verdict = on_thread(&attempt.workers, move |_| Ok(filters.answer(&fetched))).await?;
+        for fault in &verdict.faults {
+            tracing::warn!(tenant = %attempt.tenant, object = %section.object, %fault, "damaged text filter");
         }
         let considered = pages.len();
-        let mut passes = answer.passes.into_iter();
+        let mut passes = verdict.passes.into_iter();
         pages.retain(|_| passes.next().unwrap_or(true));
         skipped.by_text = considered - pages.len();
     }
-    Ok(Left { section, pages, condition, planned_bytes, skipped })
+    Ok(Remaining { section, pages, condition, planned_bytes, skipped })
 }
 
-impl Needles {
+impl PageFilter {
     /// The conditions of `expr`.
     pub(crate) fn of(expr: &LogExpr) -> Self {
         let values = required_values(expr).into_iter().take(VALUES_MAX).cloned().collect();
@@ -167,6 +172,6 @@ impl Needles {
     /// The condition on lines of a section. Its streams and its metadata tell which labels need not come from the line.
     fn condition(&self, index: &SectionIndex) -> LineCondition {
         let names = || index.labels().names().iter().chain(index.metadata_keys());
-        self.conditions.given(&|name| names().any(|known| **known == *name))
+        self.conditions.given(&|name| names().any(|other| **other == *name))
     }
 }

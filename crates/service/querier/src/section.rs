@@ -33,14 +33,14 @@ pub(crate) struct Section {
 pub(crate) struct Selected {
     pub(crate) section: Section,
     /// For each of its streams: whether the query asks for it.
-    pub(crate) wanted: Vec<bool>,
+    pub(crate) is_selected: Vec<bool>,
 }
 
 impl Selected {
     /// The streams asked for.
     pub(crate) fn streams(&self) -> impl Iterator<Item = &StreamMeta> {
-        let streams = self.section.index.streams().iter().zip(&self.wanted);
-        streams.filter(|(_, wanted)| **wanted).map(|(stream, _)| stream)
+        let streams = self.section.index.streams().iter().zip(&self.is_selected);
+        streams.filter(|(_, is_selected)| **is_selected).map(|(stream, _)| stream)
     }
 }
 
@@ -58,11 +58,11 @@ pub(crate) fn select(
     let tests: Vec<LabelTest<'_>> = values.iter().map(|(name, test)| (*name, test as _)).collect();
     let select = |section: Section| {
         turn.check()?;
-        let mut wanted = section.index.labels().select(&tests);
-        for (wanted, stream) in wanted.iter_mut().zip(section.index.streams()) {
-            *wanted = *wanted && range.contains(&stream.labels);
+        let mut is_selected = section.index.labels().select(&tests);
+        for (is_selected, stream) in is_selected.iter_mut().zip(section.index.streams()) {
+            *is_selected = *is_selected && range.contains(&stream.labels);
         }
-        Ok(wanted.contains(&true).then_some(Selected { section, wanted }))
+        Ok(is_selected.contains(&true).then_some(Selected { section, is_selected }))
     };
     sections.into_iter().map(select).filter_map(Result::transpose).collect()
 }
@@ -79,9 +79,9 @@ pub(crate) type Listed = (pb::SectionRef, SectionEntry);
 /// The sections of a view.
 pub(crate) fn entries(refs: Vec<pb::SectionRef>) -> Result<Vec<Listed>, Failure> {
     refs.into_iter()
-        .map(|r| {
-            let entry = SectionEntry::decode(&r.entry)?;
-            Ok((r, entry))
+        .map(|reference| {
+            let entry = SectionEntry::decode(&reference.entry)?;
+            Ok((reference, entry))
         })
         .collect()
 }
@@ -104,7 +104,7 @@ const INDEXED_BYTES_MAX: u64 = 8 << 30;
 
 /// # Errors
 /// [`Failure::TooLarge`] when too many of the `listed` sections may hold streams of `range` that pass all matchers.
-pub(crate) fn refuse_many(listed: &[Listed], matchers: &[Matcher], range: &StreamRange) -> Result<(), Failure> {
+pub(crate) fn check_index_size(listed: &[Listed], matchers: &[Matcher], range: &StreamRange) -> Result<(), Failure> {
     let opened = listed.iter().filter(|(_, entry)| may_hold(entry, matchers, range));
     let bytes = opened.map(|(_, entry)| entry.raw_bytes).sum();
     match bytes > INDEXED_BYTES_MAX {
@@ -126,13 +126,13 @@ pub(crate) async fn load(
     let _timer = Timer::start(&counters.times.indexes);
     let listed: Vec<Listed> = listed.into_iter().filter(|(_, entry)| may_hold(entry, matchers, range)).collect();
     let around = neighbours(&listed);
-    let load_one = |((r, entry), around): (Listed, Range<u64>)| async move {
+    let load_one = |((reference, entry), around): (Listed, Range<u64>)| async move {
         // A section of another tenant would be a fault of the gateway; nobody must ever see its rows.
         if entry.key.tenant != *tenant {
             return Err(Failure::internal("a view held a section of another tenant"));
         }
-        let index = fetcher.index(counters, tenant, &r.object, &entry, around).await?;
-        Ok(Section { object: r.object.into(), entry, index, unfolded: r.unfolded })
+        let index = fetcher.index(counters, tenant, &reference.object, &entry, around).await?;
+        Ok(Section { object: reference.object.into(), entry, index, unfolded: reference.unfolded })
     };
     stream::iter(listed.into_iter().zip(around).map(load_one)).buffered(INDEXES_AT_ONCE).try_collect().await
 }
@@ -140,15 +140,15 @@ pub(crate) async fn load(
 /// For each section the bytes of its object that hold its index region and those near it that are listed as well.
 fn neighbours(listed: &[Listed]) -> Vec<Range<u64>> {
     let mut objects: HashMap<&str, Vec<Range<u64>>> = HashMap::new();
-    for (r, entry) in listed {
-        objects.entry(&r.object).or_default().push(entry.index.clone());
+    for (reference, entry) in listed {
+        objects.entry(&reference.object).or_default().push(entry.index.clone());
     }
     for regions in objects.values_mut() {
         *regions = join_ranges(regions, RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
     }
-    let around = |(r, entry): &Listed| {
+    let around = |(reference, entry): &Listed| {
         let holds = |range: &&Range<u64>| range.start <= entry.index.start && entry.index.end <= range.end;
-        objects[&*r.object].iter().find(holds).unwrap_or(&entry.index).clone()
+        objects[&*reference.object].iter().find(holds).unwrap_or(&entry.index).clone()
     };
     listed.iter().map(around).collect()
 }

@@ -93,6 +93,6 @@ impl Querier {
         {
             tracing::error!(%error, "the querier's worker failed");
         }
-        self.tails.ended().await;
+        self.tails.drain().await;
     }
 }

@@ -40,7 +40,7 @@ use crate::{cpu::on_thread, executor::Executor};
 use request::TailParams;
 use session::Session;
 
-pub(crate) use feed::{Feed, Reach};
+pub(crate) use feed::{Connectivity, Feed};
 
 /// What all tails share.
 pub(crate) struct TailHub {
@@ -53,7 +53,7 @@ pub(crate) struct TailHub {
 }
 
 /// How long a client may take to read the rest of a tail that ends, and a stopping querier waits for its clients.
-const GOODBYE_PATIENCE: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl TailHub {
     pub(crate) fn new(
@@ -66,9 +66,9 @@ impl TailHub {
     }
 
     /// Waits for the tails that the shutdown token has ended.
-    pub(crate) async fn ended(&self) {
+    pub(crate) async fn drain(&self) {
         self.tails.close();
-        if tokio::time::timeout(GOODBYE_PATIENCE, self.tails.wait()).await.is_err() {
+        if tokio::time::timeout(CLOSE_TIMEOUT, self.tails.wait()).await.is_err() {
             tracing::debug!("clients of live tails did not take their last lines");
         }
     }
@@ -77,7 +77,7 @@ impl TailHub {
     ///
     /// # Errors
     /// The reason for the close frame, when it has too many.
-    fn enter(self: &Arc<Self>, tenant: &TenantId) -> Result<Seat, String> {
+    fn acquire(self: &Arc<Self>, tenant: &TenantId) -> Result<TailPermit, String> {
         let max = self.executor.cluster.limits.for_tenant(tenant).max_concurrent_tail_requests;
         let mut active = self.active.lock();
         let count = active.entry(tenant.clone()).or_insert(0);
@@ -90,17 +90,17 @@ impl TailHub {
         }
         *count += 1;
         self.executor.metrics.tail_active.inc();
-        Ok(Seat { hub: self.clone(), tenant: tenant.clone() })
+        Ok(TailPermit { hub: self.clone(), tenant: tenant.clone() })
     }
 }
 
 /// One active tail.
-struct Seat {
+struct TailPermit {
     hub: Arc<TailHub>,
     tenant: TenantId,
 }
 
-impl Drop for Seat {
+impl Drop for TailPermit {
     fn drop(&mut self) {
         let mut active = self.hub.active.lock();
         if let Some(count) = active.get_mut(&self.tenant) {
@@ -141,10 +141,10 @@ async fn tail(
     if hub.shutdown.is_cancelled() {
         return ApiError::query(StatusCode::SERVICE_UNAVAILABLE, "server is shutting down").into_response();
     }
-    let seat = hub.enter(&tenant);
+    let permit = hub.acquire(&tenant);
     let mut feed = Feed::new(hub.executor.cluster.clone(), tenant.clone(), params.query.clone());
     // Connected before the replay is asked for, or lines between the two would be missed.
-    if seat.is_ok() && feed.refresh().await == Reach::Nobody {
+    if permit.is_ok() && feed.refresh().await == Connectivity::Disconnected {
         // Refused here, for clients try that again.
         let text = "no ingester can be reached for the live tail, try again in a moment";
         return ApiError::query(StatusCode::SERVICE_UNAVAILABLE, text).into_response();
@@ -155,8 +155,8 @@ async fn tail(
     let (scope, counted) = (RequestScope::current(), hub.tails.token());
     let serve = async move |mut socket: WebSocket| {
         let _counted = counted;
-        match seat {
-            Ok(_seat) => Session::new(&hub, tenant, params, categorize, feed).run(socket).await,
+        match permit {
+            Ok(_permit) => Session::new(&hub, tenant, params, categorize, feed).run(socket).await,
             // The limit is told after the upgrade: clients show the reason of a close frame, not of a refused upgrade.
             Err(reason) => TailEnd::told(&reason).say(&mut socket).await,
         }

@@ -17,7 +17,7 @@ use skald_memory::Part;
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 use tokio::time::Instant;
 
-use fakes::{Place, Row, SECOND, WINDOW, World, row};
+use fakes::{Location, Row, SECOND, WINDOW, World, row};
 
 /// A log task over two windows.
 fn log_task(backward: bool, limit: u64) -> pb::LogTask {
@@ -50,18 +50,18 @@ async fn error(world: &World, task: Task) -> (u32, String) {
 }
 
 /// Rows of a few streams over two windows, each with its copies wherever `place` says.
-fn rows(place: impl Fn(usize) -> Vec<Place>) -> Vec<(Row, Vec<Place>)> {
+fn rows(location: impl Fn(usize) -> Vec<Location>) -> Vec<(Row, Vec<Location>)> {
     let spread = |i: usize| {
         // Every fifth timestamp is shared; lines repeat at other times.
         let time = WINDOW + (i as i64 / 5 * 5 % 1_400) * 10 * SECOND;
         row(["a", "b", "c"][i % 3], time, i as u64, &format!("line {}", i % 50 + i / 700 * 1000))
     };
-    (0..1_400).map(|i| (spread(i), place(i))).collect()
+    (0..1_400).map(|i| (spread(i), location(i))).collect()
 }
 
 /// Where the copies of a row may be while it moves from memory to a folded segment.
-fn journey(i: usize) -> Vec<Place> {
-    use Place::{Flushed, Folded, Memory};
+fn mixed_locations(i: usize) -> Vec<Location> {
+    use Location::{Flushed, Folded, Memory};
     match i % 7 {
         0 => vec![Memory(0), Memory(1), Memory(2)],
         1 => vec![Flushed(0), Memory(1), Memory(2)],
@@ -73,7 +73,7 @@ fn journey(i: usize) -> Vec<Place> {
     }
 }
 
-fn expected(rows: &[(Row, Vec<Place>)]) -> Vec<(String, i64, String)> {
+fn expected(rows: &[(Row, Vec<Location>)]) -> Vec<(String, i64, String)> {
     let mut all: Vec<_> =
         rows.iter().map(|(r, _)| (r.app.clone(), r.time, String::from_utf8(r.line.clone()).unwrap())).collect();
     all.sort();
@@ -81,8 +81,8 @@ fn expected(rows: &[(Row, Vec<Place>)]) -> Vec<(String, i64, String)> {
 }
 
 #[tokio::test]
-async fn every_row_comes_once_wherever_its_copies_are() {
-    let rows = rows(journey);
+async fn rows_are_deduplicated_across_all_locations() {
+    let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
     for backward in [false, true] {
         let mut got = lines(&world, log_task(backward, 5_000)).await;
@@ -95,14 +95,14 @@ async fn every_row_comes_once_wherever_its_copies_are() {
 
 #[tokio::test]
 async fn folded_rows_are_counted_from_the_columns_needed() {
-    let rows = rows(|_| vec![Place::Folded]);
+    let rows = rows(|_| vec![Location::Folded]);
     let world = World::new(&rows).await;
     assert_eq!(count(&world).await, 1_400.0);
 }
 
 #[tokio::test]
 async fn a_limit_takes_the_first_rows_of_the_direction() {
-    let rows = rows(journey);
+    let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
     for backward in [false, true] {
         let mut times: Vec<i64> = rows.iter().map(|(r, _)| r.time).collect();
@@ -122,26 +122,28 @@ async fn a_limit_takes_the_first_rows_of_the_direction() {
 #[tokio::test]
 async fn equal_timestamps_keep_the_order_of_arrival() {
     // A thousand lines at one time; a metadata pair on some, which splits the streams of the answer.
-    for places in
-        [[Place::Memory(0), Place::Memory(2)], [Place::Flushed(1), Place::Memory(0)], [Place::Folded, Place::Folded]]
-    {
+    for locations in [
+        [Location::Memory(0), Location::Memory(2)],
+        [Location::Flushed(1), Location::Memory(0)],
+        [Location::Folded, Location::Folded],
+    ] {
         let rows: Vec<_> = (0..1_000u64)
-            .map(|i| (row("a", WINDOW + SECOND, 7_000 + i, &format!("{i:04}")), places.to_vec()))
+            .map(|i| (row("a", WINDOW + SECOND, 7_000 + i, &format!("{i:04}")), locations.to_vec()))
             .collect();
         let world = World::new(&rows).await;
         let mut expect: Vec<String> = (0..1_000).map(|i| format!("{i:04}")).collect();
         for backward in [false, true] {
             let got: Vec<String> =
                 lines(&world, log_task(backward, 5_000)).await.into_iter().map(|(_, _, line)| line).collect();
-            assert_eq!(got, expect, "{places:?} backward {backward}");
+            assert_eq!(got, expect, "{locations:?} backward {backward}");
             expect.reverse();
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_silent_ingester_of_three_delays_nobody_for_long() {
-    let rows = rows(|i| vec![Place::Memory(i % 3), Place::Memory((i + 1) % 3)]);
+async fn one_hanging_ingester_of_three_adds_little_delay() {
+    let rows = rows(|i| vec![Location::Memory(i % 3), Location::Memory((i + 1) % 3)]);
     let world = World::new(&rows).await;
     world.hang(1);
     let start = Instant::now();
@@ -152,8 +154,8 @@ async fn one_silent_ingester_of_three_delays_nobody_for_long() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_gateway_delays_nobody_for_long() {
-    let world = World::new(&rows(|_| vec![Place::Folded])).await;
+async fn hanging_gateway_adds_little_delay() {
+    let world = World::new(&rows(|_| vec![Location::Folded])).await;
     world.gateway_hangs_once();
     let start = Instant::now();
     assert_eq!(lines(&world, log_task(true, 5_000)).await.len(), 1_400);
@@ -161,12 +163,12 @@ async fn a_silent_gateway_delays_nobody_for_long() {
 }
 
 #[tokio::test]
-async fn one_dead_ingester_of_three_is_made_up_for_two_are_not() {
+async fn one_dead_ingester_of_three_is_tolerated_but_not_two() {
     let rows = rows(|i| {
         let copies = [
-            [Place::Memory(0), Place::Memory(1)],
-            [Place::Memory(1), Place::Memory(2)],
-            [Place::Memory(2), Place::Memory(0)],
+            [Location::Memory(0), Location::Memory(1)],
+            [Location::Memory(1), Location::Memory(2)],
+            [Location::Memory(2), Location::Memory(0)],
         ];
         copies[i % 3].to_vec()
     });
@@ -182,7 +184,7 @@ async fn one_dead_ingester_of_three_is_made_up_for_two_are_not() {
 
 #[tokio::test]
 async fn an_ingester_lost_in_the_middle_is_left_out_once() {
-    let rows = rows(|_| vec![Place::Memory(0), Place::Memory(1), Place::Memory(2)]);
+    let rows = rows(|_| vec![Location::Memory(0), Location::Memory(1), Location::Memory(2)]);
     let world = World::new(&rows).await;
     world.break_answers(1);
     assert_eq!(count(&world).await, 1_400.0);
@@ -193,7 +195,7 @@ async fn an_ingester_lost_in_the_middle_is_left_out_once() {
 
 #[tokio::test]
 async fn a_vanished_object_means_a_new_view() {
-    let rows = rows(|_| vec![Place::Folded]);
+    let rows = rows(|_| vec![Location::Folded]);
     let world = World::new(&rows).await;
     world.answer_once_with_vanished_object();
     assert_eq!(count(&world).await, 1_400.0);
@@ -204,8 +206,8 @@ async fn a_vanished_object_means_a_new_view() {
 }
 
 #[tokio::test]
-async fn a_gateway_that_lags_is_brought_up_by_the_need() {
-    let rows = rows(|_| vec![Place::Flushed(0), Place::Flushed(1)]);
+async fn lagging_gateway_catches_up_to_the_commit_vector() {
+    let rows = rows(|_| vec![Location::Flushed(0), Location::Flushed(1)]);
     let world = World::new(&rows).await;
     // Without a need that names them, the gateway shows no flushed objects.
     world.gateway_lags();
@@ -230,10 +232,10 @@ async fn freshness_follows_commits_and_memory() {
             other => panic!("not a freshness outcome: {other:?}"),
         }
     }
-    let flushed = World::new(&rows(|_| vec![Place::Flushed(0)])).await;
-    let folded = World::new(&rows(|_| vec![Place::Folded])).await;
-    let both = World::new(&rows(|_| vec![Place::Flushed(0), Place::Flushed(1)])).await;
-    let memory = World::new(&rows(|_| vec![Place::Memory(1)])).await;
+    let flushed = World::new(&rows(|_| vec![Location::Flushed(0)])).await;
+    let folded = World::new(&rows(|_| vec![Location::Folded])).await;
+    let both = World::new(&rows(|_| vec![Location::Flushed(0), Location::Flushed(1)])).await;
+    let memory = World::new(&rows(|_| vec![Location::Memory(1)])).await;
     assert!(!fresh(&flushed).await.1);
     // The folded segment comes from the first writer's object.
     assert_eq!(fresh(&flushed).await, fresh(&folded).await);
@@ -248,11 +250,11 @@ async fn freshness_follows_commits_and_memory() {
 }
 
 #[tokio::test]
-async fn streams_are_exact_and_copies_count_once() {
+async fn streams_are_exact_and_duplicates_count_once() {
     let rows = rows(|i| match i % 3 {
-        0 => vec![Place::Memory(0), Place::Memory(1), Place::Memory(2)],
-        1 => vec![Place::Flushed(0), Place::Flushed(1), Place::Flushed(2)],
-        _ => vec![Place::Folded],
+        0 => vec![Location::Memory(0), Location::Memory(1), Location::Memory(2)],
+        1 => vec![Location::Flushed(0), Location::Flushed(1), Location::Flushed(2)],
+        _ => vec![Location::Folded],
     });
     let world = World::new(&rows).await;
     let selection = |matchers: &str| pb::Selection {
@@ -281,13 +283,13 @@ async fn streams_are_exact_and_copies_count_once() {
 
 #[tokio::test]
 async fn other_tenants_see_nothing() {
-    let world = World::new(&rows(|_| vec![Place::Folded])).await;
+    let world = World::new(&rows(|_| vec![Location::Folded])).await;
     assert_eq!(fakes::shown_of(world.run_as("other", Task::Log(log_task(false, 100))).await), []);
 }
 
 #[tokio::test]
 async fn stored_bytes_are_fetched_once() {
-    let world = World::new(&rows(|_| vec![Place::Folded])).await;
+    let world = World::new(&rows(|_| vec![Location::Folded])).await;
     let first = world.stats(Task::Log(log_task(false, 5_000))).await;
     let second = world.stats(Task::Log(log_task(false, 5_000))).await;
     assert!(first.fetched_bucket_bytes > 0 && first.pages_read > 2, "{first:?}");
@@ -301,7 +303,7 @@ async fn the_latest_lines_are_in_few_pages() {
     const STREAMS: i64 = 50;
     let burst = |at: i64| {
         let app = format!("app-{:02}", at * 7 % STREAMS);
-        (0..25).map(move |i| (row(&app, WINDOW + (at * 10 * 25 + i) * SECOND / 25, 0, "x"), vec![Place::Folded]))
+        (0..25).map(move |i| (row(&app, WINDOW + (at * 10 * 25 + i) * SECOND / 25, 0, "x"), vec![Location::Folded]))
     };
     let rows: Vec<_> = (0..STREAMS * 12).flat_map(burst).collect();
     let world = World::new(&rows).await;
@@ -329,8 +331,8 @@ async fn text_filters_spare_pages_and_lose_no_line() {
     let names = ["alpha", "kappa", "gamma", "delta", "epsilon", "omicron"];
     // A page each: larger than what a page of the test holds, and so large that its words are few for its size.
     let line = |name: &str| format!("{name} has happened; ").repeat(600);
-    let rows: Vec<(Row, Vec<Place>)> = (0..6)
-        .map(|i| (row("a", WINDOW + i as i64 * SECOND, i as u64, &line(names[i])), vec![Place::Folded]))
+    let rows: Vec<(Row, Vec<Location>)> = (0..6)
+        .map(|i| (row("a", WINDOW + i as i64 * SECOND, i as u64, &line(names[i])), vec![Location::Folded]))
         .collect();
     let world = World::new(&rows).await;
     for (i, name) in names.iter().enumerate() {
@@ -351,7 +353,7 @@ async fn text_filters_spare_pages_and_lose_no_line() {
 /// The fake ingesters know no shards and send all their rows, as those of an older version would.
 #[tokio::test]
 async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
-    let world = World::new(&rows(journey)).await;
+    let world = World::new(&rows(mixed_locations)).await;
     let end_ns = WINDOW + 14_400 * SECOND - 1;
     let query = "sum by (app) (bytes_over_time({app=~\".+\"} |= \"line\" [4h]))".to_owned();
     let task =
@@ -376,10 +378,10 @@ async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
 }
 
 #[tokio::test]
-async fn what_text_filters_exclude_does_not_make_a_task_large() {
+async fn pruned_pages_do_not_count_towards_task_size() {
     // Lines of a page each.
     let line = |name: &str| format!("{name} has happened; ").repeat(400);
-    let stored = |app, name| (row(app, WINDOW, 0, &line(name)), vec![Place::Folded]);
+    let stored = |app, name| (row(app, WINDOW, 0, &line(name)), vec![Location::Folded]);
     let world = World::new(&[stored("a", "alpha"), stored("b", "kappa")]).await;
     let end_ns = WINDOW + 14_400 * SECOND - 1;
     for (text, divided) in [("happened", true), ("alpha has", false)] {
@@ -400,14 +402,14 @@ async fn a_query_beyond_its_memory_fails_alone() {
         assert_eq!(status, 400, "{message}");
         assert!(message.contains("memory (max_query_memory)"), "{message}");
     };
-    let world = World::new(&rows(journey)).await;
-    let held = Task::Log(log_task(true, 5_000));
+    let world = World::new(&rows(mixed_locations)).await;
+    let log_query = Task::Log(log_task(true, 5_000));
     let end_ns = WINDOW + 14_400 * SECOND - 1;
     let query = "count_over_time({app=~\".+\"} | pattern \"line <n>\" [4h])".to_owned();
     let series = Task::Metric(pb::MetricTask { query, start_ns: end_ns, end_ns, ..Default::default() });
     allow(&world, ByteSize(50_000));
     let (of_lines, of_series, counted) =
-        tokio::join!(error(&world, held), error(&world, series.clone()), count(&world));
+        tokio::join!(error(&world, log_query), error(&world, series.clone()), count(&world));
     beyond(of_lines);
     beyond(of_series);
     assert_eq!(counted, 1_400.0);
@@ -423,8 +425,8 @@ async fn a_query_beyond_its_memory_fails_alone() {
 
     // One line is asked for, but all that an ingester sends is held until the answer is made.
     let long = "long ".repeat(400);
-    for (place, fits) in [(Place::Memory(0), false), (Place::Folded, true)] {
-        let rows: Vec<_> = (0..100).map(|i| (row("a", WINDOW + i * SECOND, i as u64, &long), vec![place])).collect();
+    for (location, fits) in [(Location::Memory(0), false), (Location::Folded, true)] {
+        let rows: Vec<_> = (0..100).map(|i| (row("a", WINDOW + i * SECOND, i as u64, &long), vec![location])).collect();
         let world = World::new(&rows).await;
         allow(&world, ByteSize(50_000));
         match fits {
@@ -435,7 +437,7 @@ async fn a_query_beyond_its_memory_fails_alone() {
 }
 
 #[tokio::test]
-async fn queries_at_fault_are_told_so() {
+async fn invalid_queries_return_400() {
     let world = World::new(&[]).await;
     let task = pb::LogTask { query: "{app=".into(), ..log_task(false, 1) };
     assert_eq!(error(&world, Task::Log(task)).await.0, 400);

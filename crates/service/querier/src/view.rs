@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// How long an index gateway has the question to itself; then another one is asked as well.
-const GATEWAY_PATIENCE: Duration = Duration::from_secs(1);
+const HEDGE_DELAY: Duration = Duration::from_secs(1);
 
 /// The sections that may hold rows of `tenant` in `from_ns..to_ns` and streams that pass `matchers`, in a view that
 /// covers `need`, and what of the tenant's rows was deleted by request.
@@ -34,7 +34,9 @@ pub(crate) async fn fetch(
     let _timer = Timer::start(&counters.times.view);
     // Values that each section is asked for: more of them hardly leave out more sections.
     const LABELS_MAX: usize = 16;
-    let label = |m: &Matcher| only_values(m).map(|values| pb::LabelValues { name: m.name().to_owned(), values });
+    let label = |matcher: &Matcher| {
+        only_values(matcher).map(|values| pb::LabelValues { name: matcher.name().to_owned(), values })
+    };
     let request = pb::ViewRequest {
         tenant: tenant.as_str().to_owned(),
         from_ns,
@@ -42,33 +44,33 @@ pub(crate) async fn fetch(
         need: Some(pb::CommitVector::from(need)),
         labels: matchers.iter().filter_map(label).take(LABELS_MAX).collect(),
     };
-    let ask = |gateway: Arc<dyn GatewayApi>| {
+    let call = |gateway: Arc<dyn GatewayApi>| {
         let request = request.clone();
         async move { gateway.view(request).await }
     };
-    let mut last = RpcError::Unavailable("no index gateway is registered".into());
+    let mut last_error = RpcError::Unavailable("no index gateway is registered".into());
     let mut others = cluster.gateways().into_iter();
-    let mut asked: FuturesUnordered<_> = others.next().map(ask).into_iter().collect();
-    while !asked.is_empty() {
+    let mut pending: FuturesUnordered<_> = others.next().map(call).into_iter().collect();
+    while !pending.is_empty() {
         tokio::select! {
-            Some(answer) = asked.next() => {
-                match answer {
-                    Ok(answer) => {
-                        let covers = answer.covers.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default();
+            Some(response) = pending.next() => {
+                match response {
+                    Ok(response) => {
+                        let covers = response.covers.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default();
                         if covers.covers(need) {
-                            return Ok(answer);
+                            return Ok(response);
                         }
-                        last = RpcError::Unavailable("an index gateway gave a view older than needed".into());
+                        last_error = RpcError::Unavailable("an index gateway gave a view older than needed".into());
                     }
-                    Err(error) => last = error,
+                    Err(error) => last_error = error,
                 }
-                tracing::debug!(error = %last, "index gateway gave no view, trying the next");
+                tracing::debug!(error = %last_error, "index gateway gave no view, trying the next");
             }
-            () = tokio::time::sleep(GATEWAY_PATIENCE), if others.len() > 0 => {
+            () = tokio::time::sleep(HEDGE_DELAY), if others.len() > 0 => {
                 tracing::debug!("index gateway takes long, asking the next as well");
             }
         }
-        asked.extend(others.next().map(ask));
+        pending.extend(others.next().map(call));
     }
-    Err(Failure::from(last))
+    Err(Failure::from(last_error))
 }

@@ -27,7 +27,7 @@ const SCHEDULERS_PERIOD: Duration = Duration::from_millis(500);
 const RECONNECT_PAUSE: Duration = Duration::from_millis(300);
 
 /// How long a scheduler may take to end its stream after the last outcome was sent.
-const GOODBYE_PATIENCE: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Keeps one connection to each scheduler until `shutdown`.
 pub(crate) async fn run(executor: Arc<Executor>, schedulers: Schedulers, slots: u32, shutdown: CancellationToken) {
@@ -84,12 +84,12 @@ async fn session(
 ) -> Result<(), skald_wire::RpcError> {
     // One outcome for each slot, and the two announcements.
     let (sender, receiver) = mpsc::channel(slots as usize + 2);
-    let say = async |message| {
+    let send = async |message| {
         // When the scheduler is gone the stream of its messages ends as well.
         let _ = sender.send(Ok(pb::WorkerMessage { message: Some(message) })).await;
     };
     let ready = |slots| worker_message::Message::Ready(pb::WorkerReady { querier: executor.id.clone(), slots });
-    say(ready(slots)).await;
+    send(ready(slots)).await;
     let mut incoming = scheduler.work(ReceiverStream::new(receiver).boxed()).await?;
     let mut tasks: JoinSet<(u64, pb::TaskOutcome)> = JoinSet::new();
     let mut handles = HashMap::new();
@@ -115,7 +115,7 @@ async fn session(
                         if let Some(task) = handles.remove(&cancel.id) {
                             task.abort();
                             let done = pb::TaskDone { id: cancel.id, outcome: Some(pb::TaskOutcome::default()) };
-                            say(worker_message::Message::Done(done)).await;
+                            send(worker_message::Message::Done(done)).await;
                         }
                     }
                     None => {}
@@ -126,19 +126,19 @@ async fn session(
                 if let Ok((id, outcome)) = done
                     && handles.remove(&id).is_some()
                 {
-                    say(worker_message::Message::Done(pb::TaskDone { id, outcome: Some(outcome) })).await;
+                    send(worker_message::Message::Done(pb::TaskDone { id, outcome: Some(outcome) })).await;
                 }
             }
             () = stop.cancelled(), if !leaving => {
                 leaving = true;
-                say(ready(0)).await;
+                send(ready(0)).await;
             }
         }
     }
     // The scheduler ends its stream once it has read ours to the end: the last outcomes have arrived then.
     drop(sender);
     let ended = async { while incoming.next().await.is_some() {} };
-    if tokio::time::timeout(GOODBYE_PATIENCE, ended).await.is_err() {
+    if tokio::time::timeout(CLOSE_TIMEOUT, ended).await.is_err() {
         tracing::debug!("query scheduler did not say goodbye");
     }
     Ok(())

@@ -16,7 +16,7 @@ use crate::{error::QueryError, scope::Scope};
 
 /// What all tasks of one request have in common.
 #[derive(Clone)]
-pub(crate) struct Request {
+pub(crate) struct RequestContext {
     pub(crate) scope: Scope,
     pub(crate) limits: Arc<Limits>,
     /// For logs and traces.
@@ -36,7 +36,7 @@ pub(crate) struct Request {
     pub(crate) slots: Arc<Semaphore>,
 }
 
-impl Request {
+impl RequestContext {
     /// Series that an answer may be made of; 0: any number.
     pub(crate) fn series_max(&self) -> u32 {
         if self.wants_largest { 0 } else { self.limits.max_query_series }
@@ -52,7 +52,7 @@ impl Request {
     ///
     /// # Errors
     /// The process has no memory for these.
-    pub(crate) fn memory_since(&self, before: u64, kept: usize) -> Result<(), QueryError> {
+    pub(crate) fn release_since(&self, before: u64, kept: usize) -> Result<(), QueryError> {
         self.memory.release(self.memory.used().saturating_sub(before) as usize);
         Ok(self.memory.charge(kept)?)
     }

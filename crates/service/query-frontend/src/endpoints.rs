@@ -9,17 +9,17 @@ use skald_model::Direction;
 
 use crate::{
     check,
-    context::Request,
+    context::RequestContext,
     detected,
     engine::Engine,
-    error::{QueryError, unexpected},
+    error::{QueryError, unexpected_outcome},
     explain::explain,
     largest,
     request::{FieldsRequest, InstantRequest, RangeRequest, StreamsRequest},
     response::{self, StreamsBody},
-    sending::Answer,
+    sending::ResponseBody,
     stats::Stats,
-    streams::StreamUses,
+    streams::StreamSizes,
     volume::VolumeRequest,
 };
 
@@ -47,7 +47,7 @@ pub(crate) enum Endpoint {
 
 /// What every endpoint may look at.
 pub(crate) struct Call {
-    pub(crate) request: Request,
+    pub(crate) request: RequestContext,
     pub(crate) params: Params,
     pub(crate) now_ns: i64,
     /// The client sent `X-Loki-Response-Encoding-Flags: categorize-labels`.
@@ -58,19 +58,19 @@ pub(crate) struct Call {
 
 impl Call {
     /// The user's bounds, where an account of how the query was run is asked for.
-    fn explains(&self) -> Option<Vec<String>> {
+    fn explain_bounds(&self) -> Option<Vec<String>> {
         (self.params.get("explain") == "true").then(|| self.request.scope.bounds())
     }
 
     /// The request to repeat for the largest series, where Logs Drilldown asked for more than it may have.
-    fn largest_instead<T>(&self, answer: &Result<T, QueryError>) -> Option<Request> {
-        let error = answer.as_ref().err().filter(|_| self.is_drilldown)?;
+    fn largest_instead<T>(&self, result: &Result<T, QueryError>) -> Option<RequestContext> {
+        let error = result.as_ref().err().filter(|_| self.is_drilldown)?;
         largest::instead(&self.request, error)
     }
 }
 
 /// Answers one request.
-pub(crate) async fn answer(engine: Arc<Engine>, endpoint: Endpoint, call: Call) -> Result<Answer, QueryError> {
+pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) -> Result<ResponseBody, QueryError> {
     let body = match endpoint {
         Endpoint::Query => instant(&engine, &call).await,
         Endpoint::QueryRange => return range(&engine, &call).await,
@@ -80,18 +80,18 @@ pub(crate) async fn answer(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
         Endpoint::LegacyLabels => labels(&engine, &call, None, response::legacy_labels_body).await,
         Endpoint::LegacyLabelValues(name) => labels(&engine, &call, Some(name), response::legacy_labels_body).await,
         Endpoint::Series => {
-            let wanted = StreamsRequest::parse_series(&call.params, call.now_ns)?;
-            let (uses, _) = streams(&engine, &call, wanted).await?;
+            let parameters = StreamsRequest::parse_series(&call.params, call.now_ns)?;
+            let (uses, _) = streams(&engine, &call, parameters).await?;
             encode(&engine, move || Ok(response::series_body(uses.keys()))).await
         }
         Endpoint::IndexStats => {
-            let wanted = StreamsRequest::parse(&call.params, call.now_ns)?;
-            let (uses, pieces) = streams(&engine, &call, wanted).await?;
+            let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
+            let (uses, pieces) = streams(&engine, &call, parameters).await?;
             encode(&engine, move || Ok(response::index_stats_body(&uses, pieces))).await
         }
         Endpoint::DetectedLabels => {
-            let wanted = StreamsRequest::parse(&call.params, call.now_ns)?;
-            let (uses, _) = streams(&engine, &call, wanted).await?;
+            let parameters = StreamsRequest::parse(&call.params, call.now_ns)?;
+            let (uses, _) = streams(&engine, &call, parameters).await?;
             encode(&engine, move || Ok(response::detected_labels_body(&detected::labels(&uses)))).await
         }
         Endpoint::DetectedFields => fields(&engine, &call, None, response::detected_fields_body).await,
@@ -101,7 +101,7 @@ pub(crate) async fn answer(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
         Endpoint::Volume => volume(&engine, &call, false).await,
         Endpoint::VolumeRange => volume(&engine, &call, true).await,
     };
-    body.map(Answer::Whole)
+    body.map(ResponseBody::Whole)
 }
 
 /// The fields of a selection, or the values of the field `name`, as `body` writes them.
@@ -118,8 +118,8 @@ async fn fields(
     let Some((start_ns, end_ns)) = check::time_range(lines.start_ns, lines.end_ns, call.now_ns, limits)? else {
         return Ok(body(&Default::default()).into());
     };
-    let wanted = FieldsRequest { lines: RangeRequest { start_ns, end_ns, ..lines }, limit };
-    let found = engine.fields(&call.request, wanted, &expr, name).await?;
+    let parameters = FieldsRequest { lines: RangeRequest { start_ns, end_ns, ..lines }, limit };
+    let found = engine.fields(&call.request, parameters, &expr, name).await?;
     encode(engine, move || Ok(body(&found))).await
 }
 
@@ -142,7 +142,7 @@ async fn parsed(
 async fn lines_query(engine: &Engine, call: &Call, text: &str) -> Result<LogExpr, QueryError> {
     let text = text.to_owned();
     let parse = move || Ok(Expr::Log(skald_logql::parse_log_selector(&text)?));
-    let Expr::Log(expr) = parsed(engine, call, parse).await? else { return Err(unexpected()) };
+    let Expr::Log(expr) = parsed(engine, call, parse).await? else { return Err(unexpected_outcome()) };
     Ok(expr)
 }
 
@@ -152,7 +152,7 @@ async fn query(engine: &Engine, call: &Call, text: &str) -> Result<Expr, QueryEr
     parsed(engine, call, move || Ok(skald_logql::parse(&text)?)).await
 }
 
-async fn range(engine: &Engine, call: &Call) -> Result<Answer, QueryError> {
+async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, QueryError> {
     let range = RangeRequest::parse(&call.params, call.now_ns)?;
     let expr = query(engine, call, &range.query).await?;
     let limits = &call.request.limits;
@@ -161,7 +161,7 @@ async fn range(engine: &Engine, call: &Call) -> Result<Answer, QueryError> {
     }
     let times = check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)?;
     let range = times.map(|(start_ns, end_ns)| RangeRequest { start_ns, end_ns, ..range.clone() });
-    let explains = call.explains();
+    let explain_bounds = call.explain_bounds();
     match &expr {
         Expr::Log(log) => {
             let (parts, mut stats) = match &range {
@@ -171,36 +171,40 @@ async fn range(engine: &Engine, call: &Call) -> Result<Answer, QueryError> {
             let direction = range.map_or(Direction::Backward, |r| r.direction);
             let categorize = call.categorize;
             let write = move || {
-                explained(explains, &expr, &mut stats)?;
+                add_explanation(explain_bounds, &expr, &mut stats)?;
                 let mut body = StreamsBody::new(parts, direction, categorize, stats);
                 let first = body.next().unwrap_or_default();
-                Ok(if body.is_written() { Answer::Whole(first.into()) } else { Answer::Lines(first, Box::new(body)) })
+                Ok(if body.is_written() {
+                    ResponseBody::Whole(first.into())
+                } else {
+                    ResponseBody::Lines(first, Box::new(body))
+                })
             };
             engine.work(write).await
         }
         Expr::Metric(metric) => {
             let (series, mut stats) = match &range {
                 Some(range) => {
-                    let mut answer = engine.metric_range(&call.request, range, metric).await;
-                    if let Some(request) = call.largest_instead(&answer) {
-                        answer = engine.metric_range(&request, range, metric).await;
+                    let mut result = engine.metric_range(&call.request, range, metric).await;
+                    if let Some(request) = call.largest_instead(&result) {
+                        result = engine.metric_range(&request, range, metric).await;
                     }
-                    answer?
+                    result?
                 }
                 None => Default::default(),
             };
             let write = move || {
-                explained(explains, &expr, &mut stats)?;
+                add_explanation(explain_bounds, &expr, &mut stats)?;
                 Ok(response::matrix_body(&series, &stats))
             };
-            encode(engine, write).await.map(Answer::Whole)
+            encode(engine, write).await.map(ResponseBody::Whole)
         }
     }
 }
 
 /// Adds an account of how the query was run to its statistics, where that is `wanted`.
-fn explained(wanted: Option<Vec<String>>, expr: &Expr, stats: &mut Stats) -> Result<(), QueryError> {
-    if let Some(bounds) = wanted {
+fn add_explanation(bounds: Option<Vec<String>>, expr: &Expr, stats: &mut Stats) -> Result<(), QueryError> {
+    if let Some(bounds) = bounds {
         stats.explanation = explain(expr, stats, &bounds)?;
     }
     Ok(())
@@ -218,14 +222,14 @@ async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
     if check::time_range(time_ns, time_ns, call.now_ns, &call.request.limits)?.is_none() {
         return Ok(response::vector_body(&[], &Stats::default()).into());
     }
-    let mut answer = engine.metric_instant(&call.request, &instant.query, time_ns, metric).await;
-    if let Some(request) = call.largest_instead(&answer) {
-        answer = engine.metric_instant(&request, &instant.query, time_ns, metric).await;
+    let mut result = engine.metric_instant(&call.request, &instant.query, time_ns, metric).await;
+    if let Some(request) = call.largest_instead(&result) {
+        result = engine.metric_instant(&request, &instant.query, time_ns, metric).await;
     }
-    let (series, scalar, mut stats) = answer?;
-    let explains = call.explains();
+    let (series, scalar, mut stats) = result?;
+    let explain_bounds = call.explain_bounds();
     encode(engine, move || {
-        explained(explains, &expr, &mut stats)?;
+        add_explanation(explain_bounds, &expr, &mut stats)?;
         Ok(match series.first().and_then(|s| s.samples.first()) {
             Some(&(millis, value)) if scalar => response::scalar_body(millis, value, &stats),
             _ => response::vector_body(&series, &stats),
@@ -268,9 +272,9 @@ async fn patterns(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
 async fn volume(engine: &Engine, call: &Call, over_time: bool) -> Result<Bytes, QueryError> {
     let limits = &call.request.limits;
     let (params, now_ns) = (call.params.clone(), call.now_ns);
-    let wanted = engine.work(move || VolumeRequest::parse(&params, now_ns, over_time)).await?;
-    let (series, stats) = match check::time_range(wanted.start_ns, wanted.end_ns, call.now_ns, limits)? {
-        Some((start_ns, end_ns)) => engine.volume(&call.request, &wanted.between(start_ns, end_ns)).await?,
+    let parameters = engine.work(move || VolumeRequest::parse(&params, now_ns, over_time)).await?;
+    let (series, stats) = match check::time_range(parameters.start_ns, parameters.end_ns, call.now_ns, limits)? {
+        Some((start_ns, end_ns)) => engine.volume(&call.request, &parameters.between(start_ns, end_ns)).await?,
         None => Default::default(),
     };
     encode(engine, move || Ok(response::volume_body(&series, &stats))).await
@@ -283,31 +287,35 @@ async fn labels(
     name: Option<String>,
     body: fn(&BTreeSet<&str>) -> Vec<u8>,
 ) -> Result<Bytes, QueryError> {
-    let texts = match asked(engine, call, StreamsRequest::parse(&call.params, call.now_ns)?).await? {
-        Some(wanted) => engine.labels(&call.request, &wanted, &name.unwrap_or_default()).await?,
+    let texts = match checked_streams_request(engine, call, StreamsRequest::parse(&call.params, call.now_ns)?).await? {
+        Some(parameters) => engine.labels(&call.request, &parameters, &name.unwrap_or_default()).await?,
         None => Vec::new(),
     };
     encode(engine, move || Ok(body(&texts.iter().map(String::as_str).collect()))).await
 }
 
-async fn streams(engine: &Engine, call: &Call, wanted: StreamsRequest) -> Result<(StreamUses, u64), QueryError> {
-    match asked(engine, call, wanted).await? {
-        Some(wanted) => engine.streams(&call.request, &wanted).await,
+async fn streams(engine: &Engine, call: &Call, parameters: StreamsRequest) -> Result<(StreamSizes, u64), QueryError> {
+    match checked_streams_request(engine, call, parameters).await? {
+        Some(parameters) => engine.streams(&call.request, &parameters).await,
         None => Ok(Default::default()),
     }
 }
 
 /// `wanted` as far as the tenant may ask; `None` where nothing is left.
-async fn asked(engine: &Engine, call: &Call, wanted: StreamsRequest) -> Result<Option<StreamsRequest>, QueryError> {
+async fn checked_streams_request(
+    engine: &Engine,
+    call: &Call,
+    parameters: StreamsRequest,
+) -> Result<Option<StreamsRequest>, QueryError> {
     let check = move || {
-        for selector in &wanted.selectors {
+        for selector in &parameters.selectors {
             skald_logql::parse_matchers_allow_empty(selector)?;
         }
-        Ok(wanted)
+        Ok(parameters)
     };
-    let wanted = engine.work(check).await?;
-    let times = check::time_range(wanted.start_ns, wanted.end_ns, call.now_ns, &call.request.limits)?;
-    Ok(times.map(|(start_ns, end_ns)| StreamsRequest { start_ns, end_ns, ..wanted }))
+    let parameters = engine.work(check).await?;
+    let times = check::time_range(parameters.start_ns, parameters.end_ns, call.now_ns, &call.request.limits)?;
+    Ok(times.map(|(start_ns, end_ns)| StreamsRequest { start_ns, end_ns, ..parameters }))
 }
 
 /// Writes a body off the runtime's threads: it may be many megabytes.

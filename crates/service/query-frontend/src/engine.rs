@@ -28,11 +28,11 @@ impl Engine {
         &self,
         work: impl FnOnce() -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, QueryError> {
-        self.work_in_turns(move |_| work()).await
+        self.work_cancellable(move |_| work()).await
     }
 
     /// The same for work of more than some milliseconds, which asks whether to go on.
-    pub(crate) async fn work_in_turns<T: Send + 'static>(
+    pub(crate) async fn work_cancellable<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Turn) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, QueryError> {

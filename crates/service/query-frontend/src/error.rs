@@ -111,6 +111,6 @@ impl From<pb::TaskError> for QueryError {
 }
 
 /// The outcome does not fit the task: a querier of another version, or a bug.
-pub(crate) fn unexpected() -> QueryError {
+pub(crate) fn unexpected_outcome() -> QueryError {
     QueryError::internal("a task ended with the outcome of another kind of task")
 }

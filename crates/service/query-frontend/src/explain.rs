@@ -30,8 +30,8 @@ pub(crate) fn explain(expr: &Expr, stats: &Stats, bounds: &[String]) -> Result<S
     }
     out.push("Cost".to_owned());
     // Pages hold hidden streams as well, so they are not counted for a user with a bound.
-    let is_known = |(name, _): &(&str, String)| bounds.is_empty() || !matches!(*name, "pages" | "fetched");
-    out.extend(cost(stats).into_iter().filter(is_known).map(|(name, text)| format!("  {name:<9}{text}")));
+    let is_visible = |(name, _): &(&str, String)| bounds.is_empty() || !matches!(*name, "pages" | "fetched");
+    out.extend(cost(stats).into_iter().filter(is_visible).map(|(name, text)| format!("  {name:<9}{text}")));
     out.push(String::new());
     Ok(out.join("\n"))
 }
@@ -81,7 +81,7 @@ fn describe(Step { text, kind }: &Step) -> String {
 
 /// What was spent, by what it was spent on.
 fn cost(stats: &Stats) -> Vec<(&'static str, String)> {
-    let t = &stats.tasks;
+    let tasks = &stats.tasks;
     let mut lines = vec![(
         "time",
         format!(
@@ -89,8 +89,8 @@ fn cost(stats: &Stats) -> Vec<(&'static str, String)> {
             time(stats.elapsed.as_nanos() as u64),
             count(stats.splits, "part of the time range", "parts of the time range"),
             count(stats.subqueries, "task", "tasks"),
-            time(t.queue_ns),
-            time(t.exec_ns),
+            time(tasks.queue_ns),
+            time(tasks.exec_ns),
         ),
     )];
     if stats.shards > 0 {
@@ -101,7 +101,7 @@ fn cost(stats: &Stats) -> Vec<(&'static str, String)> {
         lines.push(("cached", text));
     }
     let pb::TaskTimes { ingesters, view, indexes, filters, fetch, decode, merge, evaluate } =
-        t.times.unwrap_or_default();
+        tasks.times.unwrap_or_default();
     let work = [
         ("asking ingesters", ingesters),
         ("catalog", view),
@@ -113,29 +113,33 @@ fn cost(stats: &Stats) -> Vec<(&'static str, String)> {
         ("stages and aggregation", evaluate),
     ];
     lines.push(("work", list(work.iter().filter(|(_, ns)| *ns > 0).map(|(name, ns)| format!("{name} {}", time(*ns))))));
-    let from_memory = format!("{} of them from {}", t.ingester_rows, count(t.ingesters, "ingester", "ingesters"));
-    lines.push(("rows", format!("{} with {}, {from_memory}; {} copies dropped", t.rows, bytes(t.bytes), t.duplicates)));
-    if t.rows_counted > 0 {
-        lines.push(("counted", format!("{} rows in indexes, which were not read", t.rows_counted)));
+    let from_memory =
+        format!("{} of them from {}", tasks.ingester_rows, count(tasks.ingesters, "ingester", "ingesters"));
+    lines.push((
+        "rows",
+        format!("{} with {}, {from_memory}; {} copies dropped", tasks.rows, bytes(tasks.bytes), tasks.duplicates),
+    ));
+    if tasks.rows_counted > 0 {
+        lines.push(("counted", format!("{} rows in indexes, which were not read", tasks.rows_counted)));
     }
     lines.push((
         "pages",
         format!(
             "{} read, {} skipped ({} of them by text filters) in {}",
-            t.pages_read,
-            t.pages_skipped,
-            t.pages_skipped_by_text,
-            count(t.sections, "section", "sections"),
+            tasks.pages_read,
+            tasks.pages_skipped,
+            tasks.pages_skipped_by_text,
+            count(tasks.sections, "section", "sections"),
         ),
     ));
     let tiers = [
-        ("memory", t.fetched_memory_bytes),
-        ("disk", t.fetched_disk_bytes),
-        ("Redis", t.fetched_redis_bytes),
-        ("the bucket", t.fetched_bucket_bytes),
+        ("memory", tasks.fetched_memory_bytes),
+        ("disk", tasks.fetched_disk_bytes),
+        ("Redis", tasks.fetched_redis_bytes),
+        ("the bucket", tasks.fetched_bucket_bytes),
     ];
     let from = list(tiers.iter().map(|(name, n)| format!("{} from {name}", bytes(*n))));
-    lines.push(("fetched", format!("{from} in {}", count(t.bucket_requests, "request", "requests"))));
+    lines.push(("fetched", format!("{from} in {}", count(tasks.bucket_requests, "request", "requests"))));
     lines.push(("result", count(stats.entries, "line or series", "lines or series")));
     lines
 }

@@ -10,7 +10,7 @@ use skald_wire::{
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::{
-    error::{QueryError, unexpected},
+    error::{QueryError, unexpected_outcome},
     merge::{label_set, log_entries},
     output::Limited,
     scope::Rewritten,
@@ -101,7 +101,7 @@ pub(crate) fn freshness(parts: &[Part<pb::FreshnessOutcome>]) -> pb::FreshnessOu
 }
 
 fn label_of(query: &Option<Arc<Rewritten>>) -> Result<&TenantLabel, QueryError> {
-    query.as_ref().and_then(|query| query.label.as_ref()).ok_or_else(unexpected)
+    query.as_ref().and_then(|query| query.label.as_ref()).ok_or_else(unexpected_outcome)
 }
 
 /// Series that lose the tenant's label may then be equal; they are merged like those of shards.

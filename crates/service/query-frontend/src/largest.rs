@@ -7,7 +7,7 @@ use axum::http::HeaderMap;
 use skald_limits::Limits;
 use skald_wire::keep_largest;
 
-use crate::{context::Request, error::QueryError, merge::Series};
+use crate::{context::RequestContext, error::QueryError, merge::Series};
 
 /// The header in which Grafana says what a query is for: `name=value,name=value`.
 const QUERY_TAGS: &str = "x-query-tags";
@@ -27,9 +27,9 @@ pub(crate) fn is_drilldown(headers: &HeaderMap) -> bool {
 }
 
 /// The request to repeat for the largest series, where a query failed for having too many.
-pub(crate) fn instead(request: &Request, error: &QueryError) -> Option<Request> {
+pub(crate) fn instead(request: &RequestContext, error: &QueryError) -> Option<RequestContext> {
     // A result that is cut must not be cached for requests that want all series.
-    (error.is_series_limit()).then(|| Request { wants_largest: true, no_cache: true, ..request.clone() })
+    (error.is_series_limit()).then(|| RequestContext { wants_largest: true, no_cache: true, ..request.clone() })
 }
 
 /// Series that a task returns.
@@ -38,7 +38,7 @@ pub(crate) fn of_each_part(limits: &Limits) -> u32 {
 }
 
 /// Keeps the largest series, if the request wants them, and says so.
-pub(crate) fn keep(request: &Request, series: &mut Vec<Series>) -> Option<String> {
+pub(crate) fn keep(request: &RequestContext, series: &mut Vec<Series>) -> Option<String> {
     let max = request.limits.max_query_series as usize;
     if !request.wants_largest || series.len() <= max {
         return None;
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn drilldown_is_known_by_its_tag() {
+    fn drilldown_is_recognised_by_its_tag() {
         let table = [
             ("Source=grafana-lokiexplore-app", true),
             ("a=b, source=Grafana-LokiExplore-App ,c", true),

@@ -35,6 +35,7 @@ mod output;
 mod patterns;
 mod request;
 mod response;
+mod round_robin;
 mod routes;
 mod running;
 mod scope;
@@ -53,7 +54,6 @@ mod tenant_label;
 #[cfg(test)]
 mod tests;
 mod tree;
-mod turns;
 mod volume;
 
 pub use service::{QueryFrontend, QueryFrontendParts};

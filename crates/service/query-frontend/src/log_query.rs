@@ -7,7 +7,7 @@ use skald_logql::{LogEntries, LogExpr};
 use skald_wire::task::{LogTask, TimeRange};
 
 use crate::{
-    context::Request,
+    context::RequestContext,
     engine::Engine,
     error::QueryError,
     merge::{LogMerge, log_entries},
@@ -30,7 +30,7 @@ impl Engine {
     /// Log entries, the first ones in the query's direction.
     pub(crate) async fn log(
         &self,
-        request: &Request,
+        request: &RequestContext,
         range: &RangeRequest,
         expr: &LogExpr,
     ) -> Result<(Vec<LogEntries>, Stats), QueryError> {
@@ -41,7 +41,7 @@ impl Engine {
             let splits = split::log_splits(range.start_ns, range.end_ns, interval_ns, range.direction);
             return self.spaced_log(request, range, splits, started).await;
         }
-        let long_ns = split::together(interval_ns, split::DAY_NS);
+        let long_ns = split::long_interval(interval_ns, split::DAY_NS);
         let mut splits = split::log_splits(range.start_ns, range.end_ns, long_ns, range.direction);
         let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
         self.metrics.partitions.inc_by(stats.splits);
@@ -73,7 +73,7 @@ impl Engine {
     /// and nothing grows with the number of lines between them.
     async fn spaced_log(
         &self,
-        request: &Request,
+        request: &RequestContext,
         range: &RangeRequest,
         splits: Vec<LogSplit>,
         started: Instant,
@@ -91,7 +91,7 @@ impl Engine {
                 let before = request.memory.used();
                 let entries = self.log_task(request, task, &mut stats).await?.complete()?;
                 let (found, kept) = merge.add_spaced(entries, &mut spacing);
-                request.memory_since(before, kept)?;
+                request.release_since(before, kept)?;
                 if found < page {
                     break;
                 }
@@ -106,7 +106,7 @@ impl Engine {
     /// part between two cuts is always one task.
     async fn log_part(
         &self,
-        request: &Request,
+        request: &RequestContext,
         range: &RangeRequest,
         split: LogSplit,
         interval_ns: i64,
@@ -126,7 +126,7 @@ impl Engine {
         let length_ns = split.to_ns.saturating_sub(split.from_ns);
         let part_ns = length_ns / i64::try_from(bytes.div_ceil(bytes_max.max(1))).unwrap_or(i64::MAX).max(1);
         let splits =
-            split::log_splits(split.from_ns, split.to_ns, split::together(interval_ns, part_ns), range.direction);
+            split::log_splits(split.from_ns, split.to_ns, split::long_interval(interval_ns, part_ns), range.direction);
         stats.splits = splits.len() as u64 - 1;
         self.metrics.partitions.inc_by(stats.splits);
         let parts = splits.into_iter().map(async |split| {
@@ -148,7 +148,7 @@ impl Engine {
 
     async fn log_task(
         &self,
-        request: &Request,
+        request: &RequestContext,
         task: LogTask,
         stats: &mut Stats,
     ) -> Result<Limited<LogEntries>, QueryError> {

@@ -88,7 +88,7 @@ pub(crate) struct Series {
 /// How the series of an answer follow one another, as Loki has it: Grafana colours them in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Order {
-    AsTheyCame,
+    Unchanged,
     /// By labels, pair by pair; a set that begins another one comes before it. That of an instant.
     Labels,
     /// By the text of their labels, where it comes behind. That of a range.
@@ -132,7 +132,7 @@ impl MetricMerge {
         // Equal series of one part stand one after the other.
         self.series.iter_mut().for_each(|series| series.samples.sort_by_key(|&(millis, _)| millis));
         match order {
-            Order::AsTheyCame => {}
+            Order::Unchanged => {}
             Order::Labels => self.series.sort_by(|a, b| a.labels.iter().cmp(b.labels.iter())),
             Order::Text => self.series.sort_by_cached_key(|series| series.labels.to_string()),
         }
@@ -196,12 +196,12 @@ mod tests {
             let mut merge = MetricMerge::new(0);
             let series = sets.iter().map(|labels| pb::MetricSeries::new(labels, [(1, 1.0)]));
             merge.add(pb::MetricOutcome { scalar: false, series: series.rev().collect() }).unwrap();
-            let place = |s: Series| sets.iter().position(|labels| *labels == s.labels).unwrap();
-            merge.finish(order).into_iter().map(place).collect::<Vec<_>>()
+            let position = |s: Series| sets.iter().position(|labels| *labels == s.labels).unwrap();
+            merge.finish(order).into_iter().map(position).collect::<Vec<_>>()
         };
         assert_eq!(order_of(Order::Labels), [0, 1, 2]);
         assert_eq!(order_of(Order::Text), [1, 0, 2]);
-        assert_eq!(order_of(Order::AsTheyCame), [2, 1, 0]);
+        assert_eq!(order_of(Order::Unchanged), [2, 1, 0]);
     }
 
     #[test]
@@ -215,7 +215,7 @@ mod tests {
         };
         let (a, b) = ((app("a"), vec![(2, 5.0)]), (app("b"), vec![(1, 1.0), (2, 2.0)]));
         assert_eq!(merged(2, Order::Text), Ok(vec![a.clone(), b.clone()]));
-        assert_eq!(merged(0, Order::AsTheyCame), Ok(vec![b, a]));
+        assert_eq!(merged(0, Order::Unchanged), Ok(vec![b, a]));
         let equal = metric(&[("c", &[(1, 1.0), (2, 2.0)]), ("c", &[(1, 7.0), (2, 8.0)])]);
         let mut merge = MetricMerge::new(1);
         merge.add(equal).unwrap();

@@ -6,7 +6,7 @@ use skald_logql::MetricExpr;
 use skald_wire::task::MetricTask;
 
 use crate::{
-    context::Request,
+    context::RequestContext,
     engine::Engine,
     error::QueryError,
     largest,
@@ -19,7 +19,7 @@ impl Engine {
     /// Series at one instant, and whether the query is a single number.
     pub(crate) async fn metric_instant(
         &self,
-        request: &Request,
+        request: &RequestContext,
         query: &str,
         time_ns: i64,
         expr: &MetricExpr,
@@ -30,13 +30,13 @@ impl Engine {
         let task = MetricTask::new(query.to_owned(), time_ns, time_ns, 0);
         let outcome = self.metric_task(request, task, &mut stats).await?;
         let mut merge = MetricMerge::new(request.series_max());
-        let order = if tree::keeps_order(expr) { Order::AsTheyCame } else { Order::Labels };
-        let wanted = request.clone();
+        let order = if tree::keeps_order(expr) { Order::Unchanged } else { Order::Labels };
+        let context = request.clone();
         let merge = move || {
             merge.add(outcome)?;
             let scalar = merge.scalar;
             let mut series = merge.finish(order);
-            let warning = largest::keep(&wanted, &mut series);
+            let warning = largest::keep(&context, &mut series);
             Ok((series, scalar, warning))
         };
         let (series, scalar, warning) = self.work(merge).await?;

@@ -16,7 +16,7 @@ use skald_wire::{
 
 use crate::{
     cache::{self, Extent, Extents, QueryHash},
-    context::Request,
+    context::RequestContext,
     engine::Engine,
     error::QueryError,
     largest,
@@ -30,13 +30,13 @@ use crate::{
 
 /// Parts are computed together where no more than this has to be read for them: some ten milliseconds of one querier.
 /// What takes longer is left to several.
-const TOGETHER_BYTES_MAX: u64 = 32 << 20;
+const COMBINED_BYTES_MAX: u64 = 32 << 20;
 
 /// What is known of one part of a query before anything is computed.
 struct Part {
     /// Where its results may be kept; `None` while they may change unseen.
     entry: Option<Entry>,
-    known: Vec<Extent>,
+    cached: Vec<Extent>,
     /// Steps to compute.
     gaps: Vec<StepSplit>,
 }
@@ -53,7 +53,7 @@ impl Engine {
     /// Series over time.
     pub(crate) async fn metric_range(
         &self,
-        request: &Request,
+        request: &RequestContext,
         range: &RangeRequest,
         expr: &MetricExpr,
     ) -> Result<(Vec<Series>, Stats), QueryError> {
@@ -71,19 +71,19 @@ impl Engine {
         let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
         self.metrics.partitions.inc_by(stats.splits);
         let query = QueryHash::of(&request.scope.cached_as(&range.query));
-        let look = |split| self.look_up(request, (query, range.step_ns), expr, interval_ns, split);
-        let mut looks = stream::iter(splits.into_iter().map(look)).buffered(request.parallelism);
+        let lookup = |split| self.look_up(request, (query, range.step_ns), expr, interval_ns, split);
+        let mut lookups = stream::iter(splits.into_iter().map(lookup)).buffered(request.parallelism);
         let mut parts = Vec::new();
-        while let Some((part, cost)) = looks.try_next().await? {
+        while let Some((part, cost)) = lookups.try_next().await? {
             stats.merge(&cost);
             parts.push(part);
         }
-        drop(looks);
+        drop(lookups);
 
-        let known: Vec<Extent> = parts.iter_mut().flat_map(|part| std::mem::take(&mut part.known)).collect();
+        let cached: Vec<Extent> = parts.iter_mut().flat_map(|part| std::mem::take(&mut part.cached)).collect();
         let mut merge = MetricMerge::new(request.series_max());
         let add = move || {
-            known.into_iter().try_for_each(|extent| merge.add(extent.result))?;
+            cached.into_iter().try_for_each(|extent| merge.add(extent.result))?;
             Ok(merge)
         };
         let mut merge = self.work(add).await?;
@@ -93,22 +93,22 @@ impl Engine {
         while let Some((results, cost)) = computed.try_next().await? {
             stats.merge(&cost);
             let step_ns = range.step_ns;
-            let take_in = move || {
+            let store = move || {
                 for (steps, result) in results {
-                    parts.iter_mut().for_each(|part| part.take_in(steps, &result, step_ns));
+                    parts.iter_mut().for_each(|part| part.store(steps, &result, step_ns));
                     merge.add(result)?;
                 }
                 Ok((parts, merge))
             };
-            (parts, merge) = self.work(take_in).await?;
+            (parts, merge) = self.work(store).await?;
         }
         drop(computed);
-        let wanted = request.clone();
+        let context = request.clone();
         let finish = move || {
             let computed = parts.into_iter().filter(|part| !part.gaps.is_empty()).filter_map(|part| part.entry);
             let entries: Vec<_> = computed.map(|entry| (entry.key, entry.extents.encode())).collect();
             let mut series = merge.finish(Order::Text);
-            let warning = largest::keep(&wanted, &mut series);
+            let warning = largest::keep(&context, &mut series);
             Ok((series, entries, warning))
         };
         let (series, entries, warning) = self.work(finish).await?;
@@ -127,45 +127,45 @@ impl Engine {
     /// What the cache has of a part, as far as it cannot have changed.
     async fn look_up(
         &self,
-        request: &Request,
+        request: &RequestContext,
         (query, step_ns): (QueryHash, i64),
         expr: &MetricExpr,
         interval_ns: i64,
         split: StepSplit,
     ) -> Result<(Part, Stats), QueryError> {
         let mut stats = Stats::default();
-        let unknown = Part { entry: None, known: Vec::new(), gaps: vec![split] };
+        let uncached = Part { entry: None, cached: Vec::new(), gaps: vec![split] };
         let cache: Option<&Arc<dyn Cache>> = self.cache.as_ref().filter(|_| interval_ns > 0 && !request.no_cache);
-        let Some(cache) = cache else { return Ok((unknown, stats)) };
+        let Some(cache) = cache else { return Ok((uncached, stats)) };
         // Asked before anything is computed: a commit in between makes the extent stale, never wrong.
         let Some(fingerprint) = self.fingerprint(request, expr, interval_ns, split, &mut stats).await? else {
             self.metrics.cache_misses.inc();
-            return Ok((unknown, stats));
+            return Ok((uncached, stats));
         };
         stats.cache_requested = 1;
         let key = cache::key(&request.scope.sources()[0].tenant, query, step_ns, interval_ns, split);
-        let (extents, known, gaps) = match cache.get(&key).await {
+        let (extents, cached, gaps) = match cache.get(&key).await {
             None => (Extents::default(), Vec::new(), vec![split]),
             Some(stored) => {
-                let look = move || {
+                let lookup = move || {
                     let mut extents = Extents::decode(&stored);
                     extents.retain_fresh(fingerprint);
-                    let (known, gaps) = extents.lookup(split, step_ns);
-                    Ok((extents, known, gaps))
+                    let (cached, gaps) = extents.lookup(split, step_ns);
+                    Ok((extents, cached, gaps))
                 };
-                self.work(look).await?
+                self.work(lookup).await?
             }
         };
-        stats.cache_found = u64::from(!known.is_empty());
+        stats.cache_found = u64::from(!cached.is_empty());
         let counter = if gaps.is_empty() { &self.metrics.cache_hits } else { &self.metrics.cache_misses };
         counter.inc();
-        Ok((Part { entry: Some(Entry { key, fingerprint, extents }), known, gaps }, stats))
+        Ok((Part { entry: Some(Entry { key, fingerprint, extents }), cached, gaps }, stats))
     }
 
     /// The state of everything a part between two cuts reads; `None` while it may change unseen.
     async fn fingerprint(
         &self,
-        request: &Request,
+        request: &RequestContext,
         expr: &MetricExpr,
         interval_ns: i64,
         split: StepSplit,
@@ -185,7 +185,7 @@ impl Engine {
     /// each of them.
     async fn compute(
         &self,
-        request: &Request,
+        request: &RequestContext,
         range: &RangeRequest,
         gaps: Vec<StepSplit>,
     ) -> Result<(Vec<(StepSplit, pb::MetricOutcome)>, Stats), QueryError> {
@@ -194,8 +194,8 @@ impl Engine {
         if let [first, .., last] = gaps[..] {
             let all = StepSplit { start_ns: first.start_ns, end_ns: last.end_ns };
             let bytes_max = match request.task_bytes_max() {
-                0 => TOGETHER_BYTES_MAX,
-                max => max.min(TOGETHER_BYTES_MAX),
+                0 => COMBINED_BYTES_MAX,
+                max => max.min(COMBINED_BYTES_MAX),
             };
             let task = MetricTask { divisible: true, bytes_max, ..task(all) };
             if let Limited::Complete(result) = self.metric_task_once(request, task, &mut stats).await? {
@@ -219,7 +219,7 @@ impl Engine {
 
 impl Part {
     /// Keeps what `result`, which covers `steps`, says of the part.
-    fn take_in(&mut self, steps: StepSplit, result: &pb::MetricOutcome, step_ns: i64) {
+    fn store(&mut self, steps: StepSplit, result: &pb::MetricOutcome, step_ns: i64) {
         let Some(Entry { fingerprint, extents, .. }) = &mut self.entry else { return };
         let covered = self.gaps.iter().filter(|gap| steps.start_ns <= gap.start_ns && gap.end_ns <= steps.end_ns);
         for &gap in covered {

@@ -27,25 +27,26 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    pub(crate) fn new(r: &mut Registry) -> Self {
+    pub(crate) fn new(registry: &mut Registry) -> Self {
         let shards = "Ranges of streams that large metric queries were divided into";
         let queue_seconds = Histogram::new([0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10.0, 60.0]);
         Self {
-            retries: r.metric("loki_query_frontend_retries", "Tasks tried again after a failure"),
-            partitions: r.metric("loki_query_frontend_partitions", "Parts that queries were cut into along time"),
-            shards: r.metric("loki_query_frontend_shards", shards),
-            cache_hits: r
+            retries: registry.metric("loki_query_frontend_retries", "Tasks tried again after a failure"),
+            partitions: registry
+                .metric("loki_query_frontend_partitions", "Parts that queries were cut into along time"),
+            shards: registry.metric("loki_query_frontend_shards", shards),
+            cache_hits: registry
                 .metric("loki_query_frontend_result_cache_hits", "Parts answered from the results cache alone"),
-            cache_misses: r
+            cache_misses: registry
                 .metric("loki_query_frontend_result_cache_misses", "Parts that were computed, wholly or partly"),
-            cancelled: r.metric("loki_query_frontend_cancelled_requests", "Requests whose client went away"),
-            queue_seconds: r.add(
+            cancelled: registry.metric("loki_query_frontend_cancelled_requests", "Requests whose client went away"),
+            queue_seconds: registry.add(
                 "loki_query_frontend_queue_duration_seconds",
                 "How long a query's tasks waited, in sum",
                 queue_seconds,
             ),
-            queries: r.metric("loki_query_frontend_queries", "Queries that were answered or refused"),
-            bytes_read: r.metric("skald_query_frontend_bytes_read", "Bytes of lines that queries have read"),
+            queries: registry.metric("loki_query_frontend_queries", "Queries that were answered or refused"),
+            bytes_read: registry.metric("skald_query_frontend_bytes_read", "Bytes of lines that queries have read"),
         }
     }
 

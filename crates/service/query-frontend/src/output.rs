@@ -3,7 +3,7 @@
 use skald_model::StreamRange;
 use skald_wire::pb::{self, task_outcome::Outcome};
 
-use crate::error::{QueryError, unexpected};
+use crate::error::{QueryError, unexpected_outcome};
 
 /// Output of one kind of task.
 pub(crate) trait TaskOutput: Sized + Send + 'static {
@@ -36,7 +36,7 @@ impl<T> Limited<T> {
     pub(crate) fn complete(self) -> Result<T, QueryError> {
         match self {
             Self::Complete(output) => Ok(output),
-            Self::TooLarge(_) => Err(unexpected()),
+            Self::TooLarge(_) => Err(unexpected_outcome()),
         }
     }
 }
@@ -60,7 +60,7 @@ impl<T: TaskOutput> TaskOutput for Limited<T> {
 
 impl TaskOutput for pb::LogOutcome {
     fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
-        let Outcome::Log(output) = outcome else { return Err(unexpected()) };
+        let Outcome::Log(output) = outcome else { return Err(unexpected_outcome()) };
         Ok(output)
     }
 
@@ -71,7 +71,7 @@ impl TaskOutput for pb::LogOutcome {
 
 impl TaskOutput for pb::MetricOutcome {
     fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
-        let Outcome::Metric(output) = outcome else { return Err(unexpected()) };
+        let Outcome::Metric(output) = outcome else { return Err(unexpected_outcome()) };
         Ok(output)
     }
 
@@ -83,7 +83,7 @@ impl TaskOutput for pb::MetricOutcome {
 
 impl TaskOutput for pb::StreamsOutcome {
     fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
-        let Outcome::Streams(output) = outcome else { return Err(unexpected()) };
+        let Outcome::Streams(output) = outcome else { return Err(unexpected_outcome()) };
         Ok(output)
     }
 
@@ -95,7 +95,7 @@ impl TaskOutput for pb::StreamsOutcome {
 
 impl TaskOutput for pb::SurveyOutcome {
     fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
-        let Outcome::Survey(output) = outcome else { return Err(unexpected()) };
+        let Outcome::Survey(output) = outcome else { return Err(unexpected_outcome()) };
         Ok(output)
     }
 
@@ -106,7 +106,7 @@ impl TaskOutput for pb::SurveyOutcome {
 
 impl TaskOutput for pb::FreshnessOutcome {
     fn from_outcome(outcome: Outcome) -> Result<Self, QueryError> {
-        let Outcome::Freshness(output) = outcome else { return Err(unexpected()) };
+        let Outcome::Freshness(output) = outcome else { return Err(unexpected_outcome()) };
         Ok(output)
     }
 

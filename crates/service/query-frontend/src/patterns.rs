@@ -12,7 +12,7 @@ use std::time::Instant;
 
 use skald_logql::LogExpr;
 
-use crate::{context::Request, engine::Engine, error::QueryError, request::RangeRequest, tree};
+use crate::{context::RequestContext, engine::Engine, error::QueryError, request::RangeRequest, tree};
 
 /// The shortest step: times are whole seconds.
 const SECOND_NS: i64 = 1_000_000_000;
@@ -47,7 +47,7 @@ impl Engine {
     /// The patterns of the lines that a log query finds.
     pub(crate) async fn patterns(
         &self,
-        request: &Request,
+        request: &RequestContext,
         range: &RangeRequest,
         expr: &LogExpr,
     ) -> Result<Patterns, QueryError> {
@@ -56,10 +56,10 @@ impl Engine {
         if let Some(patterns) = self.surveyed(request, range, expr).await? {
             return Ok(patterns);
         }
-        request.memory_since(before, 0)?;
+        request.release_since(before, 0)?;
         let started = Instant::now();
         let (sample, mut stats) = self.sample(request, range, expr).await?;
         self.close(&mut stats, started);
-        self.work_in_turns(move |turn| Ok(count::count(&sample, turn)?)).await
+        self.work_cancellable(move |turn| Ok(count::count(&sample, turn)?)).await
     }
 }

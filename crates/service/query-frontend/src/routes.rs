@@ -24,7 +24,7 @@ use skald_server::{ApiError, Audit, FORM_BYTES_MAX, Tenants, current_request_id,
 use tokio::sync::Semaphore;
 
 use crate::{
-    context::Request,
+    context::RequestContext,
     endpoints::{self, Call, Endpoint},
     engine::Engine,
     error::QueryError,
@@ -91,12 +91,12 @@ fn read_named(endpoint: fn(String) -> Endpoint) -> MethodRouter<Arc<Shared>> {
 
 async fn serve(shared: Arc<Shared>, scope: Scope, endpoint: Endpoint, request: HttpRequest<Body>) -> Response {
     // Dropped without an answer, it counts a client that went away.
-    let mut unanswered = Unanswered { shared: shared.clone(), armed: true };
-    let answer = serve_inner(&shared, scope, endpoint, request).await;
-    unanswered.armed = false;
-    match answer {
+    let mut cancel_guard = CancelGuard { shared: shared.clone(), armed: true };
+    let result = serve_inner(&shared, scope, endpoint, request).await;
+    cancel_guard.armed = false;
+    match result {
         Ok(body) => json(StatusCode::OK, body),
-        Err(error) => refusal(error).into_response(),
+        Err(error) => rejection(error).into_response(),
     }
 }
 
@@ -117,7 +117,7 @@ async fn serve_inner(
     let memory = Budget::within(shared.memory.share(Part::Queries), u64::MAX);
     let cache_control = parts.headers.get(header::CACHE_CONTROL).and_then(|v| v.to_str().ok()).unwrap_or("");
     let call = Call {
-        request: Request {
+        request: RequestContext {
             parallelism,
             slots: Arc::new(Semaphore::new(parallelism)),
             scope: scope.clone(),
@@ -139,23 +139,23 @@ async fn serve_inner(
     let bytes_read = Arc::clone(&call.request.bytes_read);
     let listed = shared.running.list(&tenant, user, parts.uri.path(), call.params.get("query"), &bytes_read);
     let started = Instant::now();
-    let answering = async {
-        let answer = endpoints::answer(shared.engine.clone(), endpoint.clone(), call).await?;
-        Ok::<_, QueryError>(answer.into_body(memory.clone(), &shared.engine.workers))
+    let handling = async {
+        let result = endpoints::handle(shared.engine.clone(), endpoint.clone(), call).await?;
+        Ok::<_, QueryError>(result.into_body(memory.clone(), &shared.engine.workers))
     };
-    let answer = tokio::select! {
-        answer = tokio::time::timeout(timeout, answering) => answer.unwrap_or_else(|_| Err(QueryError::timed_out())),
+    let result = tokio::select! {
+        result = tokio::time::timeout(timeout, handling) => result.unwrap_or_else(|_| Err(QueryError::timed_out())),
         error = listed.cancelled() => Err(error),
-        shortage = ran_out(&memory) => Err(QueryError::busy(shortage.to_string())),
+        shortage = out_of_memory(&memory) => Err(QueryError::busy(shortage.to_string())),
     };
-    let answer = answer.map_err(|error| error.after(query_timeout));
+    let result = result.map_err(|error| error.after(query_timeout));
     scope.sources().iter().for_each(|source| shared.engine.metrics.ended(&source.tenant, &source.bytes_read));
-    log(shared.log_queries_longer_than, &endpoint, &id, &tenant, started.elapsed(), &answer);
-    answer
+    log(shared.log_queries_longer_than, &endpoint, &id, &tenant, started.elapsed(), &result);
+    result
 }
 
 /// Waits until the process has no memory for the request beside others.
-async fn ran_out(memory: &Budget) -> Shortage {
+async fn out_of_memory(memory: &Budget) -> Shortage {
     match memory.share() {
         Some(share) => share.ended().await,
         None => std::future::pending().await,
@@ -168,10 +168,10 @@ fn log(
     request_id: &str,
     tenant: &str,
     took: Duration,
-    answer: &Result<Body, QueryError>,
+    result: &Result<Body, QueryError>,
 ) {
     let ms = took.as_millis() as u64;
-    match answer {
+    match result {
         Err(error) if error.status >= 500 => {
             tracing::error!(?endpoint, request_id, %tenant, ms, status = error.status, %error, "query failed");
         }
@@ -183,12 +183,12 @@ fn log(
 }
 
 /// Counts requests whose future is dropped: that is how a client that goes away is seen.
-struct Unanswered {
+struct CancelGuard {
     shared: Arc<Shared>,
     armed: bool,
 }
 
-impl Drop for Unanswered {
+impl Drop for CancelGuard {
     fn drop(&mut self) {
         if self.armed {
             self.shared.engine.metrics.cancelled.inc();
@@ -225,7 +225,7 @@ async fn format_query(State(shared): App, request: HttpRequest<Body>) -> Respons
     };
     match formatted.await {
         Ok((status, body)) => json(StatusCode::from_u16(status).unwrap_or(StatusCode::OK), body),
-        Err(error) => refusal(error).into_response(),
+        Err(error) => rejection(error).into_response(),
     }
 }
 
@@ -234,7 +234,7 @@ fn json(status: StatusCode, body: impl Into<Body>) -> Response {
     (status, [(header::CONTENT_TYPE, content_type)], body.into()).into_response()
 }
 
-fn refusal(error: QueryError) -> ApiError {
+fn rejection(error: QueryError) -> ApiError {
     let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     ApiError::query(status, error.message)
 }

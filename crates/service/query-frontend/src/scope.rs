@@ -53,7 +53,7 @@ impl Scope {
         &self.0
     }
 
-    pub(crate) fn is_several(&self) -> bool {
+    pub(crate) fn is_multi_tenant(&self) -> bool {
         self.0.len() > 1
     }
 
@@ -89,23 +89,23 @@ impl Scope {
     /// `query` for the tenant with this number; `None` where its matchers leave that tenant out. Heavy, the first time.
     pub(crate) fn rewrite(&self, source: usize, query: &str) -> Result<Option<Arc<Rewritten>>, QueryError> {
         let Source { tenant, bound, rewritten, .. } = &self.0[source];
-        if let Some(known) = rewritten.lock().get(query) {
-            return Ok(known.clone());
+        if let Some(cached) = rewritten.lock().get(query) {
+            return Ok(cached.clone());
         }
         let mut expr = skald_logql::parse_allow_empty(query)?;
         let texts = |expr: &Expr| expr.selectors().iter().map(ToString::to_string).collect::<Vec<_>>();
-        let asked = texts(&expr);
-        let label = if self.is_several() { TenantLabel::take(&mut expr, tenant)? } else { None };
-        let made = (label.is_some() || !self.is_several()).then(|| {
+        let original = texts(&expr);
+        let label = if self.is_multi_tenant() { TenantLabel::take(&mut expr, tenant)? } else { None };
+        let result = (label.is_some() || !self.is_multi_tenant()).then(|| {
             bound.apply(&mut expr);
-            let selectors = texts(&expr).into_iter().zip(asked).collect();
+            let selectors = texts(&expr).into_iter().zip(original).collect();
             Arc::new(Rewritten { text: expr.to_string(), selectors, label })
         });
         let mut rewritten = rewritten.lock();
         if rewritten.len() < REWRITTEN_MAX {
-            rewritten.insert(query.to_owned(), made.clone());
+            rewritten.insert(query.to_owned(), result.clone());
         }
-        Ok(made)
+        Ok(result)
     }
 }
 
@@ -113,8 +113,8 @@ impl Rewritten {
     /// Files the counted rows under the selectors as they were asked.
     pub(crate) fn restore(&self, stats: &mut pb::TaskStats) {
         for rows in &mut stats.pipelines {
-            if let Some((_, asked)) = self.selectors.iter().find(|(sent, _)| *sent == rows.selector) {
-                rows.selector.clone_from(asked);
+            if let Some((_, original)) = self.selectors.iter().find(|(sent, _)| *sent == rows.selector) {
+                rows.selector.clone_from(original);
             }
         }
     }
@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tenants_and_bounds_are_cached_apart() {
+    fn cache_keys_differ_by_tenant_and_bound() {
         let scope = |tenants: &[(&str, &str)]| {
             let source =
                 |(id, bound): &(&str, &str)| (TenantId::new(id).unwrap(), Bound::parse(bound).unwrap_or_default());

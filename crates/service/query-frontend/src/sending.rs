@@ -13,19 +13,19 @@ use crate::response::StreamsBody;
 
 /// How long a client may take nothing of a long answer, as in Loki (`server.http_server_write_timeout`). Its lines stay in
 /// memory until then.
-const STALL_MAX: Duration = Duration::from_secs(30);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Pieces that are ready while the client still reads another.
 const PIECES_AHEAD: usize = 1;
 
 /// The body of an answer.
-pub(crate) enum Answer {
+pub(crate) enum ResponseBody {
     Whole(Bytes),
     /// The first piece of log lines, and the others.
     Lines(Vec<u8>, Box<StreamsBody>),
 }
 
-impl Answer {
+impl ResponseBody {
     /// The body as it is sent. It counts in `memory` until the client has it; all else of the request is gone.
     pub(crate) fn into_body(self, memory: Budget, workers: &Workers) -> Body {
         if let Some(share) = memory.share() {
@@ -36,7 +36,7 @@ impl Answer {
                 if let Some(share) = memory.share() {
                     share.note(bytes.len() as u64);
                 }
-                Body::from(Bytes::from_owner(Held(bytes, memory)))
+                Body::from(Bytes::from_owner(ChargedBytes(bytes, memory)))
             }
             Self::Lines(first, rest) => in_pieces(first, rest, memory, workers.clone()),
         }
@@ -44,9 +44,9 @@ impl Answer {
 }
 
 /// Bytes that count until they are dropped.
-struct Held(Bytes, #[expect(dead_code, reason = "it is dropped with them")] Budget);
+struct ChargedBytes(Bytes, #[expect(dead_code, reason = "it is dropped with them")] Budget);
 
-impl AsRef<[u8]> for Held {
+impl AsRef<[u8]> for ChargedBytes {
     fn as_ref(&self) -> &[u8] {
         &self.0
     }
@@ -59,9 +59,9 @@ fn in_pieces(first: Vec<u8>, mut rest: Box<StreamsBody>, memory: Budget, workers
     tokio::spawn(async move {
         let _memory = memory;
         let mut piece = Some(first);
-        while let Ok(Ok(place)) = tokio::time::timeout(STALL_MAX, sender.reserve()).await {
+        while let Ok(Ok(permit)) = tokio::time::timeout(WRITE_TIMEOUT, sender.reserve()).await {
             let is_end = piece.is_none();
-            place.send(piece);
+            permit.send(piece);
             if is_end {
                 return;
             }
@@ -90,7 +90,7 @@ mod tests {
     use crate::{stats::Stats, tests::answer};
 
     #[tokio::test]
-    async fn behind_the_end_of_a_long_answer_is_nothing() {
+    async fn long_body_can_be_polled_after_its_end() {
         let line = "x".repeat(1 << 20);
         let rows: Vec<(&str, i64, &str, &[_])> = (0..4).rev().map(|t| ("x", t, line.as_str(), &[] as &[_])).collect();
         let parts = vec![answer("{app=\"x\"}", Direction::Backward, &rows)];

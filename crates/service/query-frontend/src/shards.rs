@@ -17,9 +17,9 @@ use skald_wire::{
 };
 
 use crate::{
-    context::Request,
+    context::RequestContext,
     engine::Engine,
-    error::{QueryError, unexpected},
+    error::{QueryError, unexpected_outcome},
     largest,
     merge::label_set,
     output::{Limited, TooLarge},
@@ -27,8 +27,8 @@ use crate::{
 };
 
 /// What all leaves of a query share.
-struct Divided<'a> {
-    request: &'a Request,
+struct ShardedQuery<'a> {
+    request: &'a RequestContext,
     /// The task that was too large.
     task: MetricTask,
     distribution: Distribution,
@@ -41,26 +41,26 @@ impl Engine {
     /// Some steps of a metric query, by one task or, where that would be too much for it, by many.
     pub(crate) async fn metric_task(
         &self,
-        request: &Request,
+        request: &RequestContext,
         task: MetricTask,
         stats: &mut Stats,
     ) -> Result<pb::MetricOutcome, QueryError> {
         let task = MetricTask { bytes_max: request.task_bytes_max(), ..task };
         match self.metric_task_once(request, task.clone(), stats).await? {
             Limited::Complete(outcome) => Ok(outcome),
-            Limited::TooLarge(size) => self.divided(request, task, size.shards, stats).await,
+            Limited::TooLarge(size) => self.run_sharded(request, task, size.shards, stats).await,
         }
     }
 
     /// Some steps of a metric query by one task, if that is not more than it may read.
     pub(crate) async fn metric_task_once(
         &self,
-        request: &Request,
+        request: &RequestContext,
         task: MetricTask,
         stats: &mut Stats,
     ) -> Result<Limited<pb::MetricOutcome>, QueryError> {
         // A querier reads one tenant, so it can evaluate no more than the leaves.
-        if request.scope.is_several() {
+        if request.scope.is_multi_tenant() {
             return Ok(Limited::TooLarge(TooLarge { shards: Vec::new(), bytes: 0 }));
         }
         let largest = if request.wants_largest { largest::of_each_part(&request.limits) } else { 0 };
@@ -70,9 +70,9 @@ impl Engine {
     }
 
     /// Runs a task that was too large; `shards` are those of its first leaf, where they are known.
-    async fn divided(
+    async fn run_sharded(
         &self,
-        request: &Request,
+        request: &RequestContext,
         task: MetricTask,
         shards: Vec<StreamRange>,
         stats: &mut Stats,
@@ -80,9 +80,9 @@ impl Engine {
         let query = task.query.clone();
         let cut = move || match skald_logql::parse(&query)? {
             Expr::Metric(expr) => Ok(Distribution::of(&expr)),
-            Expr::Log(_) => Err(unexpected()),
+            Expr::Log(_) => Err(unexpected_outcome()),
         };
-        let divided = Divided {
+        let sharded = ShardedQuery {
             distribution: self.work(cut).await?,
             params: MetricParams {
                 start: task.start,
@@ -100,51 +100,51 @@ impl Engine {
             request,
             task,
         };
-        let leaves = divided.distribution.leaves().len();
+        let leaves = sharded.distribution.leaves().len();
         // With several leaves nobody knows which one the shards are meant for.
         let shards = (leaves == 1 && !shards.is_empty()).then_some(shards);
-        let answers = try_join_all((0..leaves).map(|leaf| self.leaf(&divided, leaf, shards.clone()))).await?;
+        let results = try_join_all((0..leaves).map(|leaf| self.leaf(&sharded, leaf, shards.clone()))).await?;
         let mut merged = Vec::with_capacity(leaves);
-        for (answer, cost) in answers {
+        for (result, cost) in results {
             stats.merge(&cost);
-            merged.push(answer);
+            merged.push(result);
         }
-        let Divided { distribution, params, .. } = divided;
+        let ShardedQuery { distribution, params, .. } = sharded;
         self.work(move || Ok(outcome(distribution.combine(&params, merged)?))).await
     }
 
     /// Runs one leaf: as one task where that is small enough, else over shards of its streams if it can be merged.
     async fn leaf(
         &self,
-        divided: &Divided<'_>,
+        sharded: &ShardedQuery<'_>,
         leaf: usize,
         shards: Option<Vec<StreamRange>>,
     ) -> Result<(MergedLeaf, Stats), QueryError> {
         let mut stats = Stats::default();
-        if divided.distribution.leaves()[leaf].merge != Merge::Whole {
+        if sharded.distribution.leaves()[leaf].merge != Merge::Whole {
             let shards = match shards {
                 Some(shards) => shards,
                 None => match self
-                    .leaf_task(divided, leaf, StreamRange::all(), divided.task.bytes_max, &mut stats)
+                    .leaf_task(sharded, leaf, StreamRange::all(), sharded.task.bytes_max, &mut stats)
                     .await?
                 {
-                    Limited::Complete(result) => return Ok((self.merged_alone(divided, leaf, result).await?, stats)),
+                    Limited::Complete(result) => return Ok((self.merged_alone(sharded, leaf, result).await?, stats)),
                     Limited::TooLarge(size) => size.shards,
                 },
             };
-            if let Some(merged) = self.sharded(divided, leaf, shards, &mut stats).await? {
+            if let Some(merged) = self.run_shards(sharded, leaf, shards, &mut stats).await? {
                 return Ok((merged, stats));
             }
             // Two shards have lines of one series, and the aggregation needs all of them at once.
         }
-        let result = self.leaf_task(divided, leaf, StreamRange::all(), 0, &mut stats).await?.complete()?;
-        Ok((self.merged_alone(divided, leaf, result).await?, stats))
+        let result = self.leaf_task(sharded, leaf, StreamRange::all(), 0, &mut stats).await?.complete()?;
+        Ok((self.merged_alone(sharded, leaf, result).await?, stats))
     }
 
     /// Runs a leaf over shards; `None` when their answers cannot be merged.
-    async fn sharded(
+    async fn run_shards(
         &self,
-        divided: &Divided<'_>,
+        sharded: &ShardedQuery<'_>,
         leaf: usize,
         shards: Vec<StreamRange>,
         stats: &mut Stats,
@@ -153,7 +153,7 @@ impl Engine {
         self.metrics.shards.inc_by(stats.shards);
         let parts = try_join_all(shards.into_iter().map(|shard| async {
             let mut stats = Stats::default();
-            let result = self.leaf_task(divided, leaf, shard, 0, &mut stats).await?.complete()?;
+            let result = self.leaf_task(sharded, leaf, shard, 0, &mut stats).await?.complete()?;
             Ok::<_, QueryError>((result, stats))
         }));
         let mut results = Vec::new();
@@ -161,49 +161,49 @@ impl Engine {
             stats.merge(&cost);
             results.push(result);
         }
-        self.merged(divided, leaf, results).await
+        self.merged(sharded, leaf, results).await
     }
 
     /// One result from those of all shards; `None` when they cannot be merged.
     async fn merged(
         &self,
-        divided: &Divided<'_>,
+        sharded: &ShardedQuery<'_>,
         leaf: usize,
         results: Vec<MetricResult>,
     ) -> Result<Option<MergedLeaf>, QueryError> {
-        let (distribution, params) = (divided.distribution.clone(), divided.params);
+        let (distribution, params) = (sharded.distribution.clone(), sharded.params);
         self.work(move || Ok(distribution.merge(leaf, &params, results)?)).await
     }
 
     /// The only result there is, in the form of merged ones.
     async fn merged_alone(
         &self,
-        divided: &Divided<'_>,
+        sharded: &ShardedQuery<'_>,
         leaf: usize,
         result: MetricResult,
     ) -> Result<MergedLeaf, QueryError> {
-        self.merged(divided, leaf, vec![result]).await?.ok_or_else(unexpected)
+        self.merged(sharded, leaf, vec![result]).await?.ok_or_else(unexpected_outcome)
     }
 
     /// One task of a leaf, over some of its streams or all; too large where it reads more than `bytes_max` (0: no
     /// bound).
     async fn leaf_task(
         &self,
-        divided: &Divided<'_>,
+        sharded: &ShardedQuery<'_>,
         leaf: usize,
         streams: StreamRange,
         bytes_max: u64,
         stats: &mut Stats,
     ) -> Result<Limited<MetricResult>, QueryError> {
-        let query = divided.distribution.leaves()[leaf].expr.to_string();
-        let metric = MetricTask { query, bytes_max, ..divided.task };
-        let (output, cost) = self.tasks.run(divided.request, LeafTask { metric, streams }).await?;
+        let query = sharded.distribution.leaves()[leaf].expr.to_string();
+        let metric = MetricTask { query, bytes_max, ..sharded.task };
+        let (output, cost) = self.tasks.run(sharded.request, LeafTask { metric, streams }).await?;
         stats.add(&cost);
         match output {
             Limited::Complete(outcome) => {
                 let points: usize = outcome.series.iter().map(|series| series.values.len()).sum();
                 let labels: usize = outcome.series.iter().map(|series| series.labels.len()).sum();
-                divided.budget.charge(points * size_of::<(i64, f64)>() + labels)?;
+                sharded.budget.charge(points * size_of::<(i64, f64)>() + labels)?;
                 self.work(move || result(outcome)).await.map(Limited::Complete)
             }
             Limited::TooLarge(size) => Ok(Limited::TooLarge(size)),

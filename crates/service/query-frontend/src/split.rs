@@ -24,11 +24,11 @@ pub(crate) const DAY_NS: i64 = 24 * 3600 * 1_000_000_000;
 
 /// How many parts between two cuts may go together: with the usual hour between them, cuts lie where storage ends its
 /// windows, so that no page is read for two tasks.
-const TOGETHER: [i64; 4] = [24, 8, 4, 2];
+const INTERVAL_FACTORS: [i64; 4] = [24, 8, 4, 2];
 
 /// An interval of at most `long_ns`, but never less than one `interval_ns`, whose cuts lie on cuts of the latter.
-pub(crate) fn together(interval_ns: i64, long_ns: i64) -> i64 {
-    let parts = TOGETHER.into_iter().find(|parts| interval_ns.saturating_mul(*parts) <= long_ns);
+pub(crate) fn long_interval(interval_ns: i64, long_ns: i64) -> i64 {
+    let parts = INTERVAL_FACTORS.into_iter().find(|parts| interval_ns.saturating_mul(*parts) <= long_ns);
     interval_ns * parts.unwrap_or(1)
 }
 
@@ -133,7 +133,7 @@ mod tests {
         for (interval, long, expect) in
             [(1, 24, 24), (1, 20, 8), (1, 3, 2), (1, 1, 1), (1, 0, 1), (30, 24, 30), (0, 24, 0)]
         {
-            assert_eq!(together(interval, long), expect, "{interval} {long}");
+            assert_eq!(long_interval(interval, long), expect, "{interval} {long}");
         }
     }
 

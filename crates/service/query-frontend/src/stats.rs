@@ -31,35 +31,35 @@ pub(crate) struct Stats {
 impl Stats {
     /// Adds one task's counts.
     pub(crate) fn add(&mut self, task: &pb::TaskStats) {
-        let t = &mut self.tasks;
-        t.rows += task.rows;
-        t.bytes += task.bytes;
-        t.rows_after_filter += task.rows_after_filter;
-        t.metadata_bytes += task.metadata_bytes;
-        t.sections += task.sections;
-        t.pages_read += task.pages_read;
-        t.pages_skipped += task.pages_skipped;
-        t.pages_skipped_by_text += task.pages_skipped_by_text;
-        t.rows_counted += task.rows_counted;
-        t.sections_skipped += task.sections_skipped;
-        t.pages_skipped_by_time += task.pages_skipped_by_time;
-        t.pages_skipped_by_labels += task.pages_skipped_by_labels;
-        t.pages_skipped_by_statistics += task.pages_skipped_by_statistics;
-        t.duplicates += task.duplicates;
+        let sum = &mut self.tasks;
+        sum.rows += task.rows;
+        sum.bytes += task.bytes;
+        sum.rows_after_filter += task.rows_after_filter;
+        sum.metadata_bytes += task.metadata_bytes;
+        sum.sections += task.sections;
+        sum.pages_read += task.pages_read;
+        sum.pages_skipped += task.pages_skipped;
+        sum.pages_skipped_by_text += task.pages_skipped_by_text;
+        sum.rows_counted += task.rows_counted;
+        sum.sections_skipped += task.sections_skipped;
+        sum.pages_skipped_by_time += task.pages_skipped_by_time;
+        sum.pages_skipped_by_labels += task.pages_skipped_by_labels;
+        sum.pages_skipped_by_statistics += task.pages_skipped_by_statistics;
+        sum.duplicates += task.duplicates;
         // The same ingesters are asked by every task.
-        t.ingesters = t.ingesters.max(task.ingesters);
-        t.ingester_rows += task.ingester_rows;
-        t.fetched_memory_bytes += task.fetched_memory_bytes;
-        t.fetched_disk_bytes += task.fetched_disk_bytes;
-        t.fetched_redis_bytes += task.fetched_redis_bytes;
-        t.fetched_bucket_bytes += task.fetched_bucket_bytes;
-        t.bucket_requests += task.bucket_requests;
-        t.queue_ns += task.queue_ns;
-        t.exec_ns += task.exec_ns;
-        add_cache(&mut t.page_cache, task.page_cache);
-        add_cache(&mut t.index_cache, task.index_cache);
-        add_times(&mut t.times, task.times);
-        add_pipelines(&mut t.pipelines, &task.pipelines);
+        sum.ingesters = sum.ingesters.max(task.ingesters);
+        sum.ingester_rows += task.ingester_rows;
+        sum.fetched_memory_bytes += task.fetched_memory_bytes;
+        sum.fetched_disk_bytes += task.fetched_disk_bytes;
+        sum.fetched_redis_bytes += task.fetched_redis_bytes;
+        sum.fetched_bucket_bytes += task.fetched_bucket_bytes;
+        sum.bucket_requests += task.bucket_requests;
+        sum.queue_ns += task.queue_ns;
+        sum.exec_ns += task.exec_ns;
+        add_cache(&mut sum.page_cache, task.page_cache);
+        add_cache(&mut sum.index_cache, task.index_cache);
+        add_times(&mut sum.times, task.times);
+        add_pipelines(&mut sum.pipelines, &task.pipelines);
         self.subqueries += 1;
     }
 
@@ -100,8 +100,8 @@ fn add_times(sum: &mut Option<pb::TaskTimes>, more: Option<pb::TaskTimes>) {
 /// Adds rows step by step; tasks of one query have the same steps.
 fn add_pipelines(sum: &mut Vec<pb::PipelineRows>, more: &[pb::PipelineRows]) {
     for pipeline in more {
-        match sum.iter_mut().find(|known| known.selector == pipeline.selector) {
-            Some(known) => known.rows.iter_mut().zip(&pipeline.rows).for_each(|(sum, more)| *sum += more),
+        match sum.iter_mut().find(|existing| existing.selector == pipeline.selector) {
+            Some(existing) => existing.rows.iter_mut().zip(&pipeline.rows).for_each(|(total, more)| *total += more),
             None => sum.push(pipeline.clone()),
         }
     }

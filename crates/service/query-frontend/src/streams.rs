@@ -9,24 +9,24 @@ use skald_wire::{
     task::{Listing, StreamsTask, TimeRange},
 };
 
-use crate::{context::Request, engine::Engine, error::QueryError, merge::label_set, request::StreamsRequest};
+use crate::{context::RequestContext, engine::Engine, error::QueryError, merge::label_set, request::StreamsRequest};
 
 /// Of each stream its rows and bytes.
-pub(crate) type StreamUses = BTreeMap<Labels, (u64, u64)>;
+pub(crate) type StreamSizes = BTreeMap<Labels, (u64, u64)>;
 
 impl Engine {
     /// The streams that match any of the selectors, and how many pieces they lie in.
     pub(crate) async fn streams(
         &self,
-        request: &Request,
-        wanted: &StreamsRequest,
-    ) -> Result<(StreamUses, u64), QueryError> {
-        let outcomes = self.selected(request, selections(wanted, &Listing::Streams)).await?;
+        request: &RequestContext,
+        parameters: &StreamsRequest,
+    ) -> Result<(StreamSizes, u64), QueryError> {
+        let outcomes = self.selected(request, selections(parameters, &Listing::Streams)).await?;
         self.work(move || {
             let pieces = outcomes.iter().map(|outcome| outcome.chunks).sum();
             let streams = outcomes.into_iter().flat_map(|outcome| outcome.streams);
             let uses = streams.map(|stream| Ok((label_set(&stream.labels)?, (stream.rows, stream.bytes))));
-            Ok((uses.collect::<Result<StreamUses, QueryError>>()?, pieces))
+            Ok((uses.collect::<Result<StreamSizes, QueryError>>()?, pieces))
         })
         .await
     }
@@ -34,11 +34,11 @@ impl Engine {
     /// The names of the labels of these streams, or with `name` the values of that one; sorted.
     pub(crate) async fn labels(
         &self,
-        request: &Request,
-        wanted: &StreamsRequest,
+        request: &RequestContext,
+        parameters: &StreamsRequest,
         name: &str,
     ) -> Result<Vec<String>, QueryError> {
-        let outcomes = self.selected(request, selections(wanted, &Listing::labels(name.to_owned()))).await?;
+        let outcomes = self.selected(request, selections(parameters, &Listing::labels(name.to_owned()))).await?;
         let mut texts = LabelTexts::of(name);
         self.work(move || {
             for outcome in outcomes {
@@ -54,7 +54,11 @@ impl Engine {
     }
 
     /// Refuses a query that would read more than the tenant's queries may, as far as the index can tell.
-    pub(crate) async fn check_size(&self, request: &Request, selections: Vec<StreamsTask>) -> Result<(), QueryError> {
+    pub(crate) async fn check_size(
+        &self,
+        request: &RequestContext,
+        selections: Vec<StreamsTask>,
+    ) -> Result<(), QueryError> {
         if request.limits.max_query_bytes_read.bytes() == 0 {
             return Ok(());
         }
@@ -67,7 +71,7 @@ impl Engine {
     /// The streams of each selection.
     async fn selected(
         &self,
-        request: &Request,
+        request: &RequestContext,
         selections: Vec<StreamsTask>,
     ) -> Result<Vec<pb::StreamsOutcome>, QueryError> {
         let run = |selection| self.tasks.run(request, selection);
@@ -81,8 +85,8 @@ impl Engine {
 }
 
 /// The selections to ask queriers for, one for each selector.
-fn selections(wanted: &StreamsRequest, listing: &Listing) -> Vec<StreamsTask> {
-    let selectors = if wanted.selectors.is_empty() { vec!["{}".to_owned()] } else { wanted.selectors.clone() };
-    let range = TimeRange::from_ns(wanted.start_ns, wanted.end_ns);
+fn selections(parameters: &StreamsRequest, listing: &Listing) -> Vec<StreamsTask> {
+    let selectors = if parameters.selectors.is_empty() { vec!["{}".to_owned()] } else { parameters.selectors.clone() };
+    let range = TimeRange::from_ns(parameters.start_ns, parameters.end_ns);
     selectors.into_iter().map(|selector| StreamsTask { selector, range, listing: listing.clone() }).collect()
 }

@@ -8,7 +8,7 @@ use skald_wire::{
 };
 
 use crate::{
-    context::Request,
+    context::RequestContext,
     engine::Engine,
     error::QueryError,
     request::RangeRequest,
@@ -41,7 +41,7 @@ impl Engine {
     /// The outcome of each part; `None` where a querier or scheduler is of a version without surveys.
     pub(crate) async fn survey(
         &self,
-        request: &Request,
+        request: &RequestContext,
         query: &str,
         parts: &[Part],
         kind: SurveyKind,

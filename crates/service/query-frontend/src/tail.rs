@@ -42,7 +42,7 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
 /// How long a stopping frontend waits for its clients to take their last lines.
-const GOODBYE_PATIENCE: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Headers of the request that are about its own connection; the others go on to the querier.
 const CONNECTION_HEADERS: [HeaderName; 13] = [
@@ -87,7 +87,7 @@ impl TailProxy {
     pub(crate) async fn shutdown(&self) {
         self.shutdown.cancel();
         self.tails.close();
-        if tokio::time::timeout(GOODBYE_PATIENCE, self.tails.wait()).await.is_err() {
+        if tokio::time::timeout(CLOSE_TIMEOUT, self.tails.wait()).await.is_err() {
             tracing::debug!("clients of live tails did not take their last lines");
         }
     }
@@ -127,7 +127,7 @@ async fn tail(
     }
     let querier = match dial(&proxy.dialer, &format!("{queriers}{path}"), &headers).await {
         Ok(querier) => querier,
-        Err(refusal) => return refusal,
+        Err(rejection) => return rejection,
     };
     let (shutdown, counted) = (proxy.shutdown.clone(), proxy.tails.token());
     upgrade.on_upgrade(move |client| async move {
@@ -179,13 +179,13 @@ async fn dial(dialer: &Dialer, url: &str, headers: &HeaderMap) -> Result<Querier
     match tokio::time::timeout(DIAL_TIMEOUT, dialled).await {
         Ok(Ok((querier, _))) => Ok(querier),
         // What the querier refuses, it refuses for the client.
-        Ok(Err(tungstenite::Error::Http(answer))) => {
-            let (parts, body) = answer.into_parts();
-            let mut refusal = (parts.status, body.unwrap_or_default()).into_response();
+        Ok(Err(tungstenite::Error::Http(response))) => {
+            let (parts, body) = response.into_parts();
+            let mut rejection = (parts.status, body.unwrap_or_default()).into_response();
             if let Some(content_type) = parts.headers.get(header::CONTENT_TYPE) {
-                refusal.headers_mut().insert(header::CONTENT_TYPE, content_type.clone());
+                rejection.headers_mut().insert(header::CONTENT_TYPE, content_type.clone());
             }
-            Err(refusal)
+            Err(rejection)
         }
         Ok(Err(error)) => Err(unreachable(&error)),
         Err(_) => Err(unreachable(&format!("no answer within {DIAL_TIMEOUT:?}"))),

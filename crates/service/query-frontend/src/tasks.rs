@@ -11,29 +11,29 @@ use skald_server::Workers;
 use skald_wire::{RpcError, api::SchedulerApi, pb, task::Task};
 
 use crate::{
-    context::Request,
-    error::{QueryError, unexpected},
+    context::RequestContext,
+    error::{QueryError, unexpected_outcome},
     metrics::Metrics,
     output::TaskOutput,
+    round_robin::RoundRobin,
     scope::{self, Rewritten, Source},
     stats::Stats,
     task_kind::TaskKind,
-    turns::Turns,
 };
 
 /// How long a task waits for a scheduler when there is none. One that is replaced by a rollout is back by then,
 /// and a client that waits this long still learns the reason.
-const SCHEDULER_PATIENCE: Duration = Duration::from_secs(30);
+const SCHEDULER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Said when that was in vain.
 const NO_SCHEDULER: &str = "no query scheduler is connected; is one running, and does it see this ring?";
 
 /// Between two looks at which schedulers there are.
-const SCHEDULER_LOOK: Duration = Duration::from_millis(50);
+const SCHEDULER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The pause before a task's first retry; before the second it is twice as long, and so on, so that the usual
 /// five retries outlast the news of a process that has just gone.
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The schedulers that live at the moment, with their addresses. Asked for every task, so it must be cheap.
 pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
@@ -44,7 +44,7 @@ type Done<T> = (<T as TaskKind>::Output, pb::TaskStats);
 /// Sends tasks to schedulers in turn.
 pub(crate) struct Tasks {
     schedulers: Schedulers,
-    turns: Turns,
+    round_robin: RoundRobin,
     retries_max: u32,
     workers: Workers,
     metrics: Arc<Metrics>,
@@ -53,23 +53,24 @@ pub(crate) struct Tasks {
 impl Tasks {
     /// A task that failed on our side is tried again up to `retries_max` times.
     pub(crate) fn new(schedulers: Schedulers, retries_max: u32, workers: Workers, metrics: Arc<Metrics>) -> Self {
-        Self { schedulers, turns: Turns::default(), retries_max, workers, metrics }
+        Self { schedulers, round_robin: RoundRobin::default(), retries_max, workers, metrics }
     }
 
     /// Runs a task to its end, within the request's scope. Dropping the future cancels it.
     ///
     /// # Errors
     /// The task's own error, or why it could not be run.
-    pub(crate) async fn run<T: TaskKind>(&self, request: &Request, task: T) -> Result<Done<T>, QueryError> {
+    pub(crate) async fn run<T: TaskKind>(&self, request: &RequestContext, task: T) -> Result<Done<T>, QueryError> {
         let sources = request.scope.sources();
         if let [only] = sources {
             return match only.bound.is_open() {
                 true => self.send(request, only, task).await,
-                false => self.run_for(request, 0, task).await?.map(|(_, done)| done).ok_or_else(unexpected),
+                false => self.run_for(request, 0, task).await?.map(|(_, done)| done).ok_or_else(unexpected_outcome),
             };
         }
-        let own = task.per_tenant();
-        let parts = try_join_all((0..sources.len()).map(|source| self.run_for(request, source, own.clone()))).await?;
+        let per_tenant = task.per_tenant();
+        let parts =
+            try_join_all((0..sources.len()).map(|source| self.run_for(request, source, per_tenant.clone()))).await?;
         let (mut stats, mut charged, mut outcomes) = (Stats::default(), 0, Vec::new());
         for (query, (outcome, cost)) in parts.into_iter().flatten() {
             stats.add(&cost);
@@ -85,14 +86,14 @@ impl Tasks {
     /// Runs a task for the tenant with this number, within its bound; `None` where the query leaves the tenant out.
     async fn run_for<T: TaskKind>(
         &self,
-        request: &Request,
+        request: &RequestContext,
         number: usize,
         mut task: T,
     ) -> Result<Option<(Option<Arc<Rewritten>>, Done<T>)>, QueryError> {
         let mut query = None;
         if let Some(text) = task.query_mut() {
-            let (scope, asked) = (request.scope.clone(), std::mem::take(text));
-            let Some(rewritten) = self.work(move || scope.rewrite(number, &asked)).await? else { return Ok(None) };
+            let (scope, original) = (request.scope.clone(), std::mem::take(text));
+            let Some(rewritten) = self.work(move || scope.rewrite(number, &original)).await? else { return Ok(None) };
             text.clone_from(&rewritten.text);
             query = Some(rewritten);
         }
@@ -111,16 +112,21 @@ impl Tasks {
     }
 
     /// Sends a task as it is.
-    async fn send<T: TaskKind>(&self, request: &Request, source: &Source, task: T) -> Result<Done<T>, QueryError> {
+    async fn send<T: TaskKind>(
+        &self,
+        request: &RequestContext,
+        source: &Source,
+        task: T,
+    ) -> Result<Done<T>, QueryError> {
         let _slot = request.slots.acquire().await.map_err(|error| QueryError::internal(error.to_string()))?;
         let mut attempt = 0;
         loop {
             let (address, scheduler) = self.scheduler(request.deadline).await?;
-            let answer = scheduler.execute(execute(request, &source.tenant, task.clone().into_task())?).await;
-            if let Err(RpcError::Unavailable(_)) = &answer {
-                self.turns.note_failure(address, Instant::now());
+            let response = scheduler.execute(to_message(request, &source.tenant, task.clone().into_task())?).await;
+            if let Err(RpcError::Unavailable(_)) = &response {
+                self.round_robin.note_failure(address, Instant::now());
             }
-            let error = match outcome(answer) {
+            let error = match check_response(response) {
                 Ok((outcome, stats)) => {
                     source.bytes_read.fetch_add(stats.bytes, Ordering::Relaxed);
                     request.count_bytes(stats.bytes)?;
@@ -136,48 +142,48 @@ impl Tasks {
             attempt += 1;
             self.metrics.retries.inc();
             tracing::debug!(request_id = %request.id, tenant = %source.tenant, attempt, %error, "task is tried again");
-            tokio::time::sleep(RETRY_PAUSE * attempt).await;
+            tokio::time::sleep(RETRY_DELAY * attempt).await;
         }
     }
 
     /// The next scheduler in turn, as soon as there is one.
     async fn scheduler(&self, deadline: Instant) -> Result<(String, Arc<dyn SchedulerApi>), QueryError> {
         // Half of what is left, so that the reason arrives before the time is up.
-        let left = deadline.saturating_duration_since(Instant::now()) / 2;
-        let patience = Instant::now() + left.min(SCHEDULER_PATIENCE);
+        let remaining = deadline.saturating_duration_since(Instant::now()) / 2;
+        let give_up_at = Instant::now() + remaining.min(SCHEDULER_TIMEOUT);
         loop {
             let now = Instant::now();
-            if let Some(next) = self.turns.take((self.schedulers)(), now) {
+            if let Some(next) = self.round_robin.pick((self.schedulers)(), now) {
                 return Ok(next);
             }
-            if now >= patience {
+            if now >= give_up_at {
                 return Err(QueryError { status: 503, message: NO_SCHEDULER.into() });
             }
-            tokio::time::sleep(SCHEDULER_LOOK).await;
+            tokio::time::sleep(SCHEDULER_POLL_INTERVAL).await;
         }
     }
 }
 
 /// The message for one attempt at a task.
-fn execute(request: &Request, tenant: &TenantId, task: Task) -> Result<pb::ExecuteRequest, QueryError> {
-    let left = request.deadline.saturating_duration_since(Instant::now());
-    if left.is_zero() {
+fn to_message(request: &RequestContext, tenant: &TenantId, task: Task) -> Result<pb::ExecuteRequest, QueryError> {
+    let remaining = request.deadline.saturating_duration_since(Instant::now());
+    if remaining.is_zero() {
         return Err(QueryError::timed_out());
     }
     Ok(pb::ExecuteRequest {
         tenant: tenant.as_str().to_owned(),
         task: Some(task.into()),
         request_id: request.id.clone(),
-        timeout_ms: (left.as_millis() as u64).max(1),
+        timeout_ms: (remaining.as_millis() as u64).max(1),
         traceparent: skald_server::current_traceparent().map_or_else(String::new, |t| t.to_string()),
     })
 }
 
 /// What came of it.
-fn outcome(
-    answer: Result<pb::TaskOutcome, RpcError>,
+fn check_response(
+    response: Result<pb::TaskOutcome, RpcError>,
 ) -> Result<(pb::task_outcome::Outcome, pb::TaskStats), QueryError> {
-    let outcome = answer?;
+    let outcome = response?;
     let stats = outcome.stats.unwrap_or_default();
     match outcome.outcome {
         Some(pb::task_outcome::Outcome::Error(error)) => Err(error.into()),

@@ -98,7 +98,7 @@ mod tests {
     #[test]
     fn the_label_leaves_the_query_and_comes_back_on_results() {
         let stored = Labels::from_pairs([(TENANT, "own")]);
-        let (kept, gone) =
+        let (kept, dropped) =
             (r#"{__tenant_id__="a", original___tenant_id__="own"}"#, r#"{original___tenant_id__="own"}"#);
         for (query, expect) in [
             (r#"{__tenant_id__=~"a|b", x="y"}"#, Some((r#"{x="y"}"#, kept))),
@@ -106,10 +106,10 @@ mod tests {
             (r#"{original___tenant_id__="own"}"#, Some((r#"{__tenant_id__="own"}"#, kept))),
             (r#"sum by (__tenant_id__, x) (rate({x="y"}[1m]))"#, Some((r#"sum by (x) (rate({x="y"}[1m]))"#, kept))),
             (r#"sum without (x) (rate({x="y"}[1m]))"#, Some((r#"sum without (x) (rate({x="y"}[1m]))"#, kept))),
-            (r#"sum(rate({x="y"}[1m]))"#, Some((r#"sum(rate({x="y"}[1m]))"#, gone))),
+            (r#"sum(rate({x="y"}[1m]))"#, Some((r#"sum(rate({x="y"}[1m]))"#, dropped))),
             (
                 r#"absent_over_time({__tenant_id__!="a"}[1m])"#,
-                Some((r#"absent_over_time({__no_tenant__!~".*"}[1m])"#, gone)),
+                Some((r#"absent_over_time({__no_tenant__!~".*"}[1m])"#, dropped)),
             ),
         ] {
             let tree = |text| skald_logql::parse_allow_empty(text).unwrap();

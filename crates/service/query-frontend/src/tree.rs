@@ -19,12 +19,12 @@ pub(crate) fn log_selection(expr: &LogExpr, from_ns: i64, to_ns: i64) -> Streams
 /// As [`log_selection`] for each range selector of a metric query, between its first and its last step; equal ones
 /// once.
 pub(crate) fn metric_selections(expr: &MetricExpr, start_ns: i64, end_ns: i64) -> Vec<StreamsTask> {
-    let (mut selections, mut known) = (Vec::new(), HashSet::new());
-    expr.for_each_range(&mut |r| {
-        let shift = |t: i64| t.saturating_sub(r.range.offset_ns);
-        let from_ns = shift(start_ns).saturating_sub(r.range.range_ns);
-        let selection = log_selection(&r.range.selector, from_ns, shift(end_ns).saturating_add(1));
-        if known.insert((selection.selector.clone(), selection.range)) {
+    let (mut selections, mut seen) = (Vec::new(), HashSet::new());
+    expr.for_each_range(&mut |aggregation| {
+        let shift = |t: i64| t.saturating_sub(aggregation.range.offset_ns);
+        let from_ns = shift(start_ns).saturating_sub(aggregation.range.range_ns);
+        let selection = log_selection(&aggregation.range.selector, from_ns, shift(end_ns).saturating_add(1));
+        if seen.insert((selection.selector.clone(), selection.range)) {
             selections.push(selection);
         }
     });
@@ -46,7 +46,7 @@ pub(crate) fn keeps_order(expr: &MetricExpr) -> bool {
 /// The longest range of a metric query, in nanoseconds.
 pub(crate) fn longest_range(expr: &MetricExpr) -> i64 {
     let mut longest = 0;
-    expr.for_each_range(&mut |r| longest = longest.max(r.range.range_ns));
+    expr.for_each_range(&mut |aggregation| longest = longest.max(aggregation.range.range_ns));
     longest
 }
 
@@ -54,9 +54,9 @@ pub(crate) fn longest_range(expr: &MetricExpr) -> i64 {
 /// range, more with offsets.
 pub(crate) fn reach(expr: &MetricExpr) -> (i64, i64) {
     let (mut before, mut after) = (0i64, 0i64);
-    expr.for_each_range(&mut |r| {
-        before = before.max(r.range.range_ns.saturating_add(r.range.offset_ns));
-        after = after.max(r.range.offset_ns.saturating_neg());
+    expr.for_each_range(&mut |aggregation| {
+        before = before.max(aggregation.range.range_ns.saturating_add(aggregation.range.offset_ns));
+        after = after.max(aggregation.range.offset_ns.saturating_neg());
     });
     (before, after)
 }

@@ -15,7 +15,7 @@ use skald_model::{Labels, LabelsBuilder};
 use skald_wire::{pb, task::MetricTask};
 
 use crate::{
-    context::Request,
+    context::RequestContext,
     engine::Engine,
     error::QueryError,
     merge::{Series, label_set},
@@ -93,7 +93,7 @@ impl VolumeRequest {
     pub(crate) fn query(&self, range_ns: i64) -> String {
         let of_matchers = self.matchers.iter().map(Matcher::name);
         // A stream without a label that is asked for has no volume there.
-        let missing = self.targets.iter().filter(|name| !of_matchers.clone().any(|known| known == **name));
+        let missing = self.targets.iter().filter(|name| !of_matchers.clone().any(|other| other == **name));
         let matchers =
             self.matchers.iter().map(ToString::to_string).chain(missing.map(|name| format!("{name}=~\".+\"")));
         let selector = matchers.collect::<Vec<_>>().join(",");
@@ -206,13 +206,13 @@ impl Engine {
     /// Bytes of lines by label.
     pub(crate) async fn volume(
         &self,
-        request: &Request,
-        wanted: &VolumeRequest,
+        request: &RequestContext,
+        parameters: &VolumeRequest,
     ) -> Result<(Vec<Series>, Stats), QueryError> {
         let started = Instant::now();
         let interval_ns = request.limits.split_queries_by_interval.as_nanos();
-        let tasks = wanted.points().into_iter().flat_map(|points| {
-            let query = wanted.query(points.range_ns);
+        let tasks = parameters.points().into_iter().flat_map(|points| {
+            let query = parameters.query(points.range_ns);
             let splits = split::step_splits(points.steps, points.step_ns, interval_ns, points.range_ns);
             splits.into_iter().map(move |StepSplit { start_ns, end_ns }| MetricTask {
                 without_metadata: true,
@@ -222,15 +222,15 @@ impl Engine {
         let run = tasks.map(|task| self.tasks.run(request, task));
         let run: Vec<_> = run.collect();
         let mut stats = Stats { splits: run.len() as u64, ..Stats::default() };
-        let mut answers = stream::iter(run).buffered(request.parallelism);
+        let mut outputs = stream::iter(run).buffered(request.parallelism);
         let mut outcomes = Vec::new();
-        while let Some((outcome, task)) = answers.try_next().await? {
+        while let Some((outcome, task)) = outputs.try_next().await? {
             stats.add(&task);
             outcomes.push(outcome.complete()?);
         }
-        let volumes = wanted.clone();
+        let volumes = parameters.clone();
         let series = self.work(move || volumes.merge(outcomes, SERIES_MAX)).await?;
-        stats.warnings.extend(wanted.warning(&series));
+        stats.warnings.extend(parameters.warning(&series));
         stats.entries = series.len() as u64;
         self.close(&mut stats, started);
         Ok((series, stats))
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_refused() {
+    fn invalid_parameters_are_rejected() {
         let table = [
             ("query={}&limit=-1", "limit must be a positive value"),
             ("query={}&limit=x", "strconv.Atoi: parsing \"x\": invalid syntax"),

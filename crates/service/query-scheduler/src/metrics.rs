@@ -34,13 +34,21 @@ impl Metrics {
             queriers: Gauge::default(),
             requeued: Counter::default(),
         };
-        let r = registry.sub_registry_with_prefix("loki_query_scheduler");
-        r.register("queue_length", "Tasks waiting", metrics.queue_length.clone());
-        r.register("discarded_requests", "Tasks refused because a tenant's queue was full", metrics.discarded.clone());
-        r.register("inflight_requests", "Tasks waiting or at a querier", metrics.inflight.clone());
-        r.register("queue_duration_seconds", "How long tasks waited for a querier", metrics.queue_seconds.clone());
-        r.register("connected_querier_clients", "Queriers connected", metrics.queriers.clone());
-        r.register("requeued_requests", "Tasks given to another querier", metrics.requeued.clone());
+        let registry = registry.sub_registry_with_prefix("loki_query_scheduler");
+        registry.register("queue_length", "Tasks waiting", metrics.queue_length.clone());
+        registry.register(
+            "discarded_requests",
+            "Tasks refused because a tenant's queue was full",
+            metrics.discarded.clone(),
+        );
+        registry.register("inflight_requests", "Tasks waiting or at a querier", metrics.inflight.clone());
+        registry.register(
+            "queue_duration_seconds",
+            "How long tasks waited for a querier",
+            metrics.queue_seconds.clone(),
+        );
+        registry.register("connected_querier_clients", "Queriers connected", metrics.queriers.clone());
+        registry.register("requeued_requests", "Tasks given to another querier", metrics.requeued.clone());
         metrics
     }
 }

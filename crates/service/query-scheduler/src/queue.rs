@@ -11,7 +11,7 @@ use std::{
 pub(crate) struct FairQueue<T> {
     tenants: HashMap<Arc<str>, BTreeMap<u64, T>>,
     /// Tenants that have tasks, each once; the first one is served next.
-    turns: VecDeque<Arc<str>>,
+    rotation: VecDeque<Arc<str>>,
     tasks_per_tenant_max: usize,
     len: usize,
 }
@@ -19,31 +19,31 @@ pub(crate) struct FairQueue<T> {
 /// The tenant already waits for as many tasks as it may, which is this many.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("too many outstanding requests: {0} parts of the tenant's queries wait already, which is the limit")]
-pub(crate) struct TooMany(pub(crate) usize);
+pub(crate) struct QueueFull(pub(crate) usize);
 
 impl<T> FairQueue<T> {
     /// Nobody waits; no tenant may have more than `tasks_per_tenant_max` tasks waiting.
     pub(crate) fn new(tasks_per_tenant_max: usize) -> Self {
-        Self { tenants: HashMap::new(), turns: VecDeque::new(), tasks_per_tenant_max, len: 0 }
+        Self { tenants: HashMap::new(), rotation: VecDeque::new(), tasks_per_tenant_max, len: 0 }
     }
 
     /// Adds a task of `tenant`.
     ///
     /// # Errors
     /// When the tenant's queue is full.
-    pub(crate) fn push(&mut self, tenant: &Arc<str>, number: u64, task: T) -> Result<(), TooMany> {
+    pub(crate) fn push(&mut self, tenant: &Arc<str>, number: u64, task: T) -> Result<(), QueueFull> {
         if self.len_of(tenant) >= self.tasks_per_tenant_max {
-            return Err(TooMany(self.tasks_per_tenant_max));
+            return Err(QueueFull(self.tasks_per_tenant_max));
         }
-        self.put_back(tenant, number, task);
+        self.requeue(tenant, number, task);
         Ok(())
     }
 
     /// Adds a task that had left the queue, whatever the bound: it was admitted once.
-    pub(crate) fn put_back(&mut self, tenant: &Arc<str>, number: u64, task: T) {
+    pub(crate) fn requeue(&mut self, tenant: &Arc<str>, number: u64, task: T) {
         let tasks = self.tenants.entry(tenant.clone()).or_default();
         if tasks.is_empty() {
-            self.turns.push_back(tenant.clone());
+            self.rotation.push_back(tenant.clone());
         }
         if tasks.insert(number, task).is_none() {
             self.len += 1;
@@ -52,14 +52,14 @@ impl<T> FairQueue<T> {
 
     /// Takes the next task: the oldest one of the tenant whose turn it is.
     pub(crate) fn pop(&mut self) -> Option<(Arc<str>, u64, T)> {
-        let tenant = self.turns.pop_front()?;
-        let tasks = self.tenants.get_mut(&tenant).expect("tenants in turns have tasks");
-        let (number, task) = tasks.pop_first().expect("tenants in turns have tasks");
+        let tenant = self.rotation.pop_front()?;
+        let tasks = self.tenants.get_mut(&tenant).expect("tenants in the rotation have tasks");
+        let (number, task) = tasks.pop_first().expect("tenants in the rotation have tasks");
         self.len -= 1;
         if tasks.is_empty() {
             self.tenants.remove(&tenant);
         } else {
-            self.turns.push_back(tenant.clone());
+            self.rotation.push_back(tenant.clone());
         }
         Some((tenant, number, task))
     }
@@ -71,14 +71,14 @@ impl<T> FairQueue<T> {
         self.len -= 1;
         if tasks.is_empty() {
             self.tenants.remove(tenant);
-            self.turns.retain(|t| &**t != tenant);
+            self.rotation.retain(|t| &**t != tenant);
         }
         Some(task)
     }
 
     /// Takes everything out.
     pub(crate) fn drain(&mut self) -> Vec<T> {
-        self.turns.clear();
+        self.rotation.clear();
         self.len = 0;
         self.tenants.drain().flat_map(|(_, tasks)| tasks.into_values()).collect()
     }
@@ -135,11 +135,11 @@ mod tests {
         let mut queue = FairQueue::new(2);
         queue.push(&a, 1, ()).unwrap();
         queue.push(&a, 2, ()).unwrap();
-        assert_eq!(queue.push(&a, 3, ()), Err(TooMany(2)));
+        assert_eq!(queue.push(&a, 3, ()), Err(QueueFull(2)));
         queue.push(&b, 4, ()).unwrap();
         let (tenant, number, ()) = queue.pop().unwrap();
         queue.push(&a, 5, ()).unwrap();
-        queue.put_back(&tenant, number, ());
+        queue.requeue(&tenant, number, ());
         assert_eq!((queue.len_of("a"), queue.len()), (3, 4));
         assert_eq!(queue.pop().unwrap().1, 4, "b has its turn");
         assert_eq!(queue.pop().unwrap().1, 1, "put back to its old place");

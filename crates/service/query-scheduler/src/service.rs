@@ -35,7 +35,7 @@ pub struct QuerySchedulerParts<'a> {
 pub struct QueryScheduler {
     state: Arc<Mutex<State>>,
     /// Rung whenever a task has left the scheduler: shutdown waits for the last one.
-    left: Arc<Notify>,
+    task_ended: Arc<Notify>,
     stopped: CancellationToken,
 }
 
@@ -45,24 +45,24 @@ impl QueryScheduler {
         let state = State::new(parts.max_outstanding_requests_per_tenant, Metrics::new(parts.registry));
         Arc::new(Self {
             state: Arc::new(Mutex::new(state)),
-            left: Arc::new(Notify::new()),
+            task_ended: Arc::new(Notify::new()),
             stopped: CancellationToken::new(),
         })
     }
 
     /// Refuses new tasks, waits at most `patience` for those under way, then ends all streams.
-    pub async fn shutdown(&self, patience: Duration) {
+    pub async fn shutdown(&self, timeout: Duration) {
         self.state.lock().close();
         let drained = async {
             loop {
-                let left = self.left.notified();
+                let task_ended = self.task_ended.notified();
                 if self.state.lock().is_idle() {
                     return;
                 }
-                left.await;
+                task_ended.await;
             }
         };
-        if tokio::time::timeout(patience, drained).await.is_err() {
+        if tokio::time::timeout(timeout, drained).await.is_err() {
             tracing::warn!("query scheduler stops with tasks under way");
         }
         self.state.lock().abandon();
@@ -71,27 +71,27 @@ impl QueryScheduler {
 }
 
 /// Takes a task out when its caller stops waiting, for whatever reason.
-struct GiveUp {
+struct CancelGuard {
     state: Arc<Mutex<State>>,
-    left: Arc<Notify>,
+    task_ended: Arc<Notify>,
     tenant: String,
     number: u64,
 }
 
-impl Drop for GiveUp {
+impl Drop for CancelGuard {
     fn drop(&mut self) {
-        self.state.lock().give_up(&self.tenant, self.number);
-        self.left.notify_waiters();
+        self.state.lock().cancel(&self.tenant, self.number);
+        self.task_ended.notify_waiters();
     }
 }
 
 #[async_trait]
 impl SchedulerApi for QueryScheduler {
     async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
-        let (answer, outcome) = oneshot::channel();
+        let (response, outcome) = oneshot::channel();
         let (tenant, timeout_ms) = (request.tenant.clone(), request.timeout_ms);
-        let number = self.state.lock().add(request, answer, Instant::now())?;
-        let _guard = GiveUp { state: self.state.clone(), left: self.left.clone(), tenant, number };
+        let number = self.state.lock().add(request, response, Instant::now())?;
+        let _guard = CancelGuard { state: self.state.clone(), task_ended: self.task_ended.clone(), tenant, number };
         let outcome = async {
             outcome.await.unwrap_or_else(|_| Err(RpcError::Unavailable("the query scheduler is stopping".into())))
         };
@@ -108,7 +108,7 @@ impl SchedulerApi for QueryScheduler {
     ) -> Result<RpcStream<pb::SchedulerMessage>, RpcError> {
         let (sender, receiver) = mpsc::channel(MESSAGES_MAX);
         let worker = self.state.lock().connect(sender.clone())?;
-        let (state, left, stopped) = (self.state.clone(), self.left.clone(), self.stopped.clone());
+        let (state, task_ended, stopped) = (self.state.clone(), self.task_ended.clone(), self.stopped.clone());
         // Ends when the querier does (either stream) or the scheduler stops; then nothing is left behind.
         tokio::spawn(async move {
             loop {
@@ -126,7 +126,7 @@ impl SchedulerApi for QueryScheduler {
                 }
             }
             state.lock().disconnect(worker, Instant::now());
-            left.notify_waiters();
+            task_ended.notify_waiters();
         });
         Ok(ReceiverStream::new(receiver).map(Ok).boxed())
     }
@@ -168,21 +168,21 @@ mod tests {
             let (messages, receiver) = mpsc::channel(16);
             let incoming = scheduler.work(ReceiverStream::new(receiver).boxed()).await.unwrap();
             let querier = Self { messages, incoming };
-            querier.say(worker_message::Message::Ready(pb::WorkerReady { querier: "q".into(), slots })).await;
+            querier.send(worker_message::Message::Ready(pb::WorkerReady { querier: "q".into(), slots })).await;
             querier
         }
 
-        async fn say(&self, message: worker_message::Message) {
+        async fn send(&self, message: worker_message::Message) {
             self.messages.send(Ok(pb::WorkerMessage { message: Some(message) })).await.unwrap();
         }
 
-        async fn hear(&mut self) -> scheduler_message::Message {
+        async fn receive(&mut self) -> scheduler_message::Message {
             self.incoming.next().await.unwrap().unwrap().message.unwrap()
         }
 
         /// The next message, which starts a task: its number and request id.
         async fn task(&mut self) -> (u64, String) {
-            match self.hear().await {
+            match self.receive().await {
                 scheduler_message::Message::Start(start) => (start.id, start.request.unwrap().request_id),
                 other => panic!("not a start: {other:?}"),
             }
@@ -190,7 +190,7 @@ mod tests {
 
         async fn finish(&self, id: u64) {
             let outcome = Some(pb::TaskOutcome::default());
-            self.say(worker_message::Message::Done(pb::TaskDone { id, outcome })).await;
+            self.send(worker_message::Message::Done(pb::TaskDone { id, outcome })).await;
         }
     }
 
@@ -218,7 +218,7 @@ mod tests {
         assert!(futures::poll!(&mut second).is_pending());
         let (id, _) = querier.task().await;
         drop(first);
-        assert_eq!(querier.hear().await, scheduler_message::Message::Cancel(pb::TaskCancel { id }));
+        assert_eq!(querier.receive().await, scheduler_message::Message::Cancel(pb::TaskCancel { id }));
         // The slot is free once the querier says so.
         querier.finish(id).await;
         let (id, name) = querier.task().await;
@@ -243,19 +243,19 @@ mod tests {
         let call = tokio::spawn(async move { frontend.execute(request("a")).await });
         let (id, _) = querier.task().await;
         call.abort();
-        assert_eq!(querier.hear().await, scheduler_message::Message::Cancel(pb::TaskCancel { id }));
+        assert_eq!(querier.receive().await, scheduler_message::Message::Cancel(pb::TaskCancel { id }));
     }
 
     #[tokio::test]
-    async fn a_full_queue_refuses() {
+    async fn full_queue_rejects_tasks() {
         let scheduler = scheduler();
         let mut waiting = [request("a"), request("b")].map(|r| Box::pin(scheduler.execute(r)));
         for caller in &mut waiting {
             assert!(futures::poll!(caller).is_pending());
         }
-        let refused = scheduler.execute(request("c")).await;
+        let rejected = scheduler.execute(request("c")).await;
         assert_eq!(
-            refused,
+            rejected,
             Err(RpcError::Exhausted(
                 "too many outstanding requests: 2 parts of the tenant's queries wait already, which is the limit"
                     .into()
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn shutdown_drains_and_then_refuses() {
+    async fn shutdown_drains_and_rejects_new_tasks() {
         let scheduler = scheduler();
         let mut querier = Querier::connect(&*scheduler, 1).await;
         let mut caller = Box::pin(scheduler.execute(request("a")));

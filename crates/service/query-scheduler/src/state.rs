@@ -27,13 +27,13 @@ pub(crate) const SLOTS_MAX: u32 = 1024;
 /// Messages to a querier that it has not read yet: one start and one cancel for each slot.
 pub(crate) const MESSAGES_MAX: usize = 2 * SLOTS_MAX as usize;
 
-pub(crate) type Answer = Result<pb::TaskOutcome, RpcError>;
+pub(crate) type Response = Result<pb::TaskOutcome, RpcError>;
 
 /// A task on its way.
 #[derive(Debug)]
 struct Task {
     request: pb::ExecuteRequest,
-    answer: oneshot::Sender<Answer>,
+    response: oneshot::Sender<Response>,
     queued_at: Instant,
     deadline: Option<Instant>,
     /// Queriers that have vanished with it.
@@ -89,7 +89,7 @@ impl State {
     pub(crate) fn add(
         &mut self,
         request: pb::ExecuteRequest,
-        answer: oneshot::Sender<Answer>,
+        response: oneshot::Sender<Response>,
         now: Instant,
     ) -> Result<u64, RpcError> {
         if self.closing {
@@ -99,18 +99,18 @@ impl State {
         let deadline = (request.timeout_ms > 0).then(|| now + Duration::from_millis(request.timeout_ms));
         self.last_number += 1;
         let number = self.last_number;
-        let task = Task { request, answer, queued_at: now, deadline, lost: 0 };
+        let task = Task { request, response, queued_at: now, deadline, lost: 0 };
         if let Err(full) = self.queue.push(&tenant, number, task) {
             self.metrics.discarded.get_or_create(&user(&tenant)).inc();
             return Err(RpcError::Exhausted(full.to_string()));
         }
-        self.measure(&tenant);
+        self.update_gauges(&tenant);
         self.dispatch(now);
         Ok(number)
     }
 
     /// Nobody waits for the task any more.
-    pub(crate) fn give_up(&mut self, tenant: &str, number: u64) {
+    pub(crate) fn cancel(&mut self, tenant: &str, number: u64) {
         if self.queue.remove(tenant, number).is_none()
             && let Some(running) = self.running.remove(&number)
             && let Some(worker) = self.workers.get(&running.worker)
@@ -119,7 +119,7 @@ impl State {
             // A full or closed channel means that the querier is stuck or gone; its end frees everything.
             let _ = worker.messages.try_send(pb::SchedulerMessage { message: Some(cancel) });
         }
-        self.measure(tenant);
+        self.update_gauges(tenant);
     }
 
     /// A querier has connected; it gets nothing before it says that it is ready.
@@ -151,28 +151,29 @@ impl State {
         {
             let missing = || RpcError::Internal("querier sent an empty outcome".into());
             // The receiver may be gone: then its guard has not run yet.
-            let _ = task.answer.send(done.outcome.ok_or_else(missing));
-            self.measure(&tenant);
+            let _ = task.response.send(done.outcome.ok_or_else(missing));
+            self.update_gauges(&tenant);
         }
         self.dispatch(now);
     }
 
     /// A querier is gone: its tasks go to others, at their old places in the queue.
     pub(crate) fn disconnect(&mut self, worker: u64, now: Instant) {
-        let Some(gone) = self.workers.remove(&worker) else { return };
+        let Some(removed) = self.workers.remove(&worker) else { return };
         self.metrics.queriers.set(self.workers.len() as i64);
-        for number in gone.busy {
+        for number in removed.busy {
             let Some(Running { tenant, mut task, .. }) = self.running.remove(&number) else { continue };
             task.lost += 1;
             if task.lost >= ATTEMPTS_MAX || self.closing {
-                tracing::warn!(querier = %gone.name, %tenant, queriers = task.lost, "task given up: its querier vanished");
-                let _ =
-                    task.answer.send(Err(RpcError::Unavailable("the querier working on this query went away".into())));
+                tracing::warn!(querier = %removed.name, %tenant, queriers = task.lost, "task given up: its querier vanished");
+                let _ = task
+                    .response
+                    .send(Err(RpcError::Unavailable("the querier working on this query went away".into())));
             } else {
                 self.metrics.requeued.inc();
-                self.queue.put_back(&tenant, number, task);
+                self.queue.requeue(&tenant, number, task);
             }
-            self.measure(&tenant);
+            self.update_gauges(&tenant);
         }
         self.dispatch(now);
     }
@@ -191,10 +192,10 @@ impl State {
     pub(crate) fn abandon(&mut self) {
         let stopping = || Err(RpcError::Unavailable("the query scheduler is stopping".into()));
         for task in self.queue.drain() {
-            let _ = task.answer.send(stopping());
+            let _ = task.response.send(stopping());
         }
         for (_, running) in self.running.drain() {
-            let _ = running.task.answer.send(stopping());
+            let _ = running.task.response.send(stopping());
         }
         self.workers.clear();
         self.metrics.queriers.set(0);
@@ -204,8 +205,8 @@ impl State {
     /// Gives queued tasks to free queriers, the freest one first.
     fn dispatch(&mut self, now: Instant) {
         while !self.queue.is_empty() {
-            let freest = self.workers.iter().filter(|(_, w)| w.free() > 0 && !w.messages.is_closed());
-            let Some((&id, _)) = freest.max_by_key(|(_, w)| w.free()) else { return };
+            let freest = self.workers.iter().filter(|(_, worker)| worker.free() > 0 && !worker.messages.is_closed());
+            let Some((&id, _)) = freest.max_by_key(|(_, worker)| worker.free()) else { return };
             let Some((tenant, number, mut task)) = self.queue.pop() else { return };
             let waited = now.saturating_duration_since(task.queued_at);
             if let Some(deadline) = task.deadline {
@@ -215,7 +216,7 @@ impl State {
             let start =
                 pb::TaskStart { id: number, request: Some(task.request.clone()), queued_ns: waited.as_nanos() as u64 };
             let message = pb::SchedulerMessage { message: Some(pb::scheduler_message::Message::Start(start)) };
-            let worker = self.workers.get_mut(&id).expect("found above");
+            let worker = self.workers.get_mut(&id).expect("the worker was selected from this map");
             if worker.messages.try_send(message).is_ok() {
                 worker.busy.insert(number);
                 self.metrics.queue_seconds.observe(waited.as_secs_f64());
@@ -223,13 +224,13 @@ impl State {
             } else {
                 // It does not read or has just gone: nothing more for it, the task waits for another.
                 worker.slots = 0;
-                self.queue.put_back(&tenant, number, task);
+                self.queue.requeue(&tenant, number, task);
             }
-            self.measure(&tenant);
+            self.update_gauges(&tenant);
         }
     }
 
-    fn measure(&self, tenant: &str) {
+    fn update_gauges(&self, tenant: &str) {
         let waiting = self.queue.len_of(tenant) as i64;
         if waiting == 0 {
             // An idle tenant is no series: there may be very many of them.

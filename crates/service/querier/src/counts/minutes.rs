@@ -12,7 +12,7 @@ const MINUTES_MAX: i64 = 1 << 18;
 
 /// What becomes of rows that lie side by side in time.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Fate {
+pub(super) enum Handling {
     /// They are counted with all others that have this number: a place in [`Minutes::instants`].
     Counted(usize),
     Read,
@@ -21,7 +21,7 @@ pub(super) enum Fate {
 }
 
 /// What a query asks for of a section, and when.
-pub(super) struct Question<'a> {
+pub(super) struct CountQuery<'a> {
     pub(super) need: &'a RangeNeed,
     pub(super) times: &'a TimeSet,
     pub(super) visible: &'a Visible,
@@ -30,17 +30,19 @@ pub(super) struct Question<'a> {
 /// The minutes of a section in which wanted streams have rows.
 pub(super) struct Minutes {
     first: Timestamp,
-    pub(super) list: Vec<Fate>,
+    pub(super) list: Vec<Handling>,
     /// An instant of each group of rows that are counted together.
     pub(super) instants: Vec<Timestamp>,
     /// Places in `instants` by the number of their steps.
-    places: HashMap<usize, usize>,
+    groups: HashMap<usize, usize>,
 }
 
 impl Minutes {
     /// `None` when they are too many, or no stream is wanted.
-    pub(super) fn new(index: &SectionIndex, wanted: &[bool], question: &Question<'_>) -> Option<Self> {
-        let streams = || index.streams().iter().zip(wanted).filter(|(_, wanted)| **wanted).map(|(stream, _)| stream);
+    pub(super) fn new(index: &SectionIndex, is_selected: &[bool], query: &CountQuery<'_>) -> Option<Self> {
+        let streams = || {
+            index.streams().iter().zip(is_selected).filter(|(_, is_selected)| **is_selected).map(|(stream, _)| stream)
+        };
         let (tmin, tmax) = (streams().map(|s| s.tmin).min()?, streams().map(|s| s.tmax).max()?);
         let (first, last) = (Histogram::minute(tmin), Histogram::minute(tmax));
         let count = last.0.checked_sub(first.0)? / Histogram::INTERVAL_NS + 1;
@@ -48,36 +50,41 @@ impl Minutes {
             return None;
         }
         let list = Vec::with_capacity(count as usize);
-        let mut minutes = Self { first, list, instants: Vec::new(), places: HashMap::new() };
+        let mut minutes = Self { first, list, instants: Vec::new(), groups: HashMap::new() };
         for at in 0..count as usize {
             let (from, to) = minutes.stretch(at);
             // A minute that is cut before the first row or behind the last one is whole.
-            let fate = minutes.fate(question, from.max(tmin), Timestamp(to.0.saturating_sub(1)).min(tmax));
-            minutes.list.push(fate);
+            let handling = minutes.handling(query, from.max(tmin), Timestamp(to.0.saturating_sub(1)).min(tmax));
+            minutes.list.push(handling);
         }
         Some(minutes)
     }
 
     /// What becomes of all rows of a stream together; [`Fate::Read`] where that differs among them.
-    pub(super) fn of_stream(&mut self, question: &Question<'_>, stream: &StreamMeta) -> Fate {
-        self.fate(question, stream.tmin, stream.tmax)
+    pub(super) fn of_stream(&mut self, query: &CountQuery<'_>, stream: &StreamMeta) -> Handling {
+        self.handling(query, stream.tmin, stream.tmax)
     }
 
     /// What becomes of rows from `first` to `last`.
-    fn fate(&mut self, Question { need, times, visible }: &Question<'_>, first: Timestamp, last: Timestamp) -> Fate {
+    fn handling(
+        &mut self,
+        CountQuery { need, times, visible }: &CountQuery<'_>,
+        first: Timestamp,
+        last: Timestamp,
+    ) -> Handling {
         let end = Timestamp(last.0.saturating_add(1));
         match need.counted(Timestamp(first.0.saturating_sub(1)), last) {
-            _ if !times.overlaps(first, last) => Fate::Unused,
-            Counted::Nowhere => Fate::Unused,
+            _ if !times.overlaps(first, last) => Handling::Unused,
+            Counted::Nowhere => Handling::Unused,
             Counted::Together(steps) if times.contains(first, end) && visible.shows_all(first, end) => {
                 let next = self.instants.len();
-                let place = *self.places.entry(steps).or_insert(next);
-                if place == next {
+                let group = *self.groups.entry(steps).or_insert(next);
+                if group == next {
                     self.instants.push(last);
                 }
-                Fate::Counted(place)
+                Handling::Counted(group)
             }
-            _ => Fate::Read,
+            _ => Handling::Read,
         }
     }
 

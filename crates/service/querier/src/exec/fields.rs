@@ -14,7 +14,7 @@ use crate::{
     counters::Timer,
     cpu::on_thread,
     error::Failure,
-    prune::Left,
+    prune::Remaining,
     source::{Chain, Content, FetchedPage, Piece},
 };
 
@@ -28,9 +28,9 @@ pub(super) fn is_all_visible(page: &PageRead, visible: &Visible) -> bool {
 }
 
 /// Counts the selected rows of a page as processed, with their share of its lines.
-pub(super) fn count_selected(a: &Attempt, page: &PageRead, columns: &ColumnPage<'_>) -> Result<(), Failure> {
+pub(super) fn count_selected(attempt: &Attempt, page: &PageRead, columns: &ColumnPage<'_>) -> Result<(), Failure> {
     let (rows, (all, bytes)) = (columns.selection.len() as u64, page.size());
-    count(&a.counters, &a.limits, rows, bytes * rows / all.max(1), 0)
+    count(&attempt.counters, &attempt.limits, rows, bytes * rows / all.max(1), 0)
 }
 
 /// A reader for each range selector of the scan; none where one of them needs whole lines.
@@ -39,14 +39,14 @@ fn readers(scan: &Scan) -> Result<Vec<FieldQuery>, Failure> {
 }
 
 /// Narrows the pages of `sections` to the columns that [`evaluate`] reads.
-pub(super) async fn narrow(a: &Attempt, scan: &Arc<Scan>, sections: &mut [Left<'_>]) -> Result<(), Failure> {
+pub(super) async fn narrow(attempt: &Attempt, scan: &Arc<Scan>, sections: &mut [Remaining<'_>]) -> Result<(), Failure> {
     if scan.fields.is_none() || !scan.need.needs_lines {
         return Ok(());
     }
     let mut pages: Vec<_> = sections.iter_mut().map(|section| std::mem::take(&mut section.pages)).collect();
-    let (scan, attempt) = (scan.clone(), a.clone());
-    let narrowed = on_thread(&a.workers, move |turn| {
-        let (visible, mut readers) = (attempt.visible()?, readers(&scan)?);
+    let (scan, owned_attempt) = (scan.clone(), attempt.clone());
+    let narrowed = on_thread(&attempt.workers, move |turn| {
+        let (visible, mut readers) = (owned_attempt.visible()?, readers(&scan)?);
         for page in pages.iter_mut().flatten().filter(|page| is_all_visible(page, &visible)) {
             turn.check()?;
             page.narrow_to_fields(&mut readers);
@@ -60,26 +60,26 @@ pub(super) async fn narrow(a: &Attempt, scan: &Arc<Scan>, sections: &mut [Left<'
 
 /// Evaluates all rows of `chain`: in groups where that is possible, else line by line.
 pub(super) async fn evaluate(
-    a: &Attempt,
+    attempt: &Attempt,
     scan: &Arc<Scan>,
     mut chain: Chain,
     mut evaluator: MetricEvaluator,
 ) -> Result<MetricEvaluator, Failure> {
-    let (scan, attempt) = (scan.clone(), a.clone());
-    on_thread(&a.workers, move |turn| {
-        let (a, mut visible, mut readers) = (&attempt, attempt.visible()?, readers(&scan)?);
-        while let Some(piece) = a.counters.times.reading(|| chain.next_piece())? {
+    let (scan, owned_attempt) = (scan.clone(), attempt.clone());
+    on_thread(&attempt.workers, move |turn| {
+        let (attempt, mut visible, mut readers) = (&owned_attempt, owned_attempt.visible()?, readers(&scan)?);
+        while let Some(piece) = attempt.counters.times.reading(|| chain.next_piece())? {
             let rows = match piece {
                 Piece::Rows(rows) => rows,
                 Piece::Page(page) => {
                     let may_group = !readers.is_empty() && is_all_visible(&page.page, &visible);
-                    if may_group && push_groups(a, &scan, turn, &page, &mut readers, &mut evaluator)? {
+                    if may_group && push_groups(attempt, &scan, turn, &page, &mut readers, &mut evaluator)? {
                         continue;
                     }
-                    page.decode(&a.counters)?
+                    page.decode(&attempt.counters)?
                 }
             };
-            scan.push(a, turn, (rows, Content::Whole), &mut visible, &mut evaluator)?;
+            scan.push(attempt, turn, (rows, Content::Whole), &mut visible, &mut evaluator)?;
         }
         Ok(evaluator)
     })
@@ -88,16 +88,16 @@ pub(super) async fn evaluate(
 
 /// False where the lines of the page are text.
 fn push_groups(
-    a: &Attempt,
+    attempt: &Attempt,
     scan: &Scan,
     turn: &Turn,
     page: &FetchedPage,
     readers: &mut [FieldQuery],
     evaluator: &mut MetricEvaluator,
 ) -> Result<bool, Failure> {
-    let opening = Timer::start(&a.counters.times.decode);
+    let opening = Timer::start(&attempt.counters.times.decode);
     let Some(mut columns) = page.page.open(&page.fetched)? else { return Ok(false) };
-    count_selected(a, &page.page, &columns)?;
+    count_selected(attempt, &page.page, &columns)?;
     if scan.need.has_gaps() {
         // A row between windows must not fail the query.
         columns.selection.retain(|_, timestamp| scan.need.is_in_window(timestamp));
@@ -105,10 +105,10 @@ fn push_groups(
     drop(opening);
     for (&index, reader) in scan.indexes.iter().zip(readers) {
         turn.check()?;
-        let grouping = Timer::start(&a.counters.times.decode);
+        let grouping = Timer::start(&attempt.counters.times.decode);
         let mut rows = columns.groups(&page.condition, reader)?;
         drop(grouping);
-        let _timer = Timer::start(&a.counters.times.evaluate);
+        let _timer = Timer::start(&attempt.counters.times.evaluate);
         rows.examples = scan.for_evaluator(rows.examples, Content::Whole);
         evaluator.push_groups(index, &rows)?;
     }

@@ -12,15 +12,15 @@ use crate::{attempt::Attempt, error::Failure, ingesters, section};
 /// The fingerprint is a hash of the log positions that added rows to the sections in the range. So it changes with
 /// every commit of rows there, and when retention or a delete request hides some of them; it stays when sections
 /// are only rewritten.
-pub(crate) async fn freshness(a: &Attempt, task: &FreshnessTask) -> Result<pb::FreshnessOutcome, Failure> {
-    let asked = ingesters::bounds(&a.cluster, &a.counters, &a.tenant).await?;
+pub(crate) async fn freshness(attempt: &Attempt, task: &FreshnessTask) -> Result<pb::FreshnessOutcome, Failure> {
+    let responses = ingesters::bounds(&attempt.cluster, &attempt.counters, &attempt.tenant).await?;
     let (from, to) = (task.from.0, task.to.0);
-    let Some(cut) = a.retention.cut(task.from, task.to, a.now) else {
+    let Some(cut) = attempt.retention.cut(task.from, task.to, attempt.now) else {
         // Rows of the range expire with every moment.
         return Ok(pb::FreshnessOutcome { fingerprint: 0, rows_in_memory: true });
     };
-    let rows_in_memory = asked.answers.iter().any(|(_, b)| b.is_some_and(|(min, max)| min < to && max >= from));
-    let view = a.view((from, to), &[], &asked.need).await?;
+    let rows_in_memory = responses.by_ingester.iter().any(|(_, b)| b.is_some_and(|(min, max)| min < to && max >= from));
+    let view = attempt.view((from, to), &[], &responses.need).await?;
     let mut sources = CommitVector::new();
     for (_, entry) in section::entries(view.sections)? {
         sources.merge(&entry.sources);
@@ -28,7 +28,7 @@ pub(crate) async fn freshness(a: &Attempt, task: &FreshnessTask) -> Result<pb::F
     let mut hasher = Xxh3::new();
     hasher.write_u64(cut);
     // What a delete request hides stays hidden once it is done.
-    let pending = a.deletions.iter().filter(|d| d.from_ns < to && d.through_ns >= from).map(|d| d.number);
+    let pending = attempt.deletions.iter().filter(|d| d.from_ns < to && d.through_ns >= from).map(|d| d.number);
     let deletions: BTreeSet<u64> = pending.chain(view.deleted).collect();
     deletions.into_iter().for_each(|number| hasher.write_u64(number));
     for (writer, seq) in sources.iter() {

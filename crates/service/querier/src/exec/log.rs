@@ -23,14 +23,14 @@ use skald_wire::{pb, task::LogTask};
 use super::{selector, takes_every_row};
 use crate::{
     attempt::Attempt,
-    copies::after,
     cpu::on_thread,
+    duplicates::after,
     error::Failure,
     ingesters::{self, IngesterRows},
-    prune::Needles,
+    prune::PageFilter,
     section::{self, Listed},
     source::decode_part,
-    window::{self, Span},
+    time_spans::{self, Span},
 };
 
 use columns::ColumnFilter;
@@ -39,31 +39,37 @@ use query::Query;
 use read::Evaluation;
 
 /// Answers of up to so many rows are bounded by timestamps before lines are decoded: these are held twice.
-const PROMISED_MAX: u64 = 10_000;
+const EARLY_BOUND_ROWS_MAX: u64 = 10_000;
 
 /// Runs a log task.
 ///
 /// # Errors
 /// [`Failure::TooLarge`] when it may have to read more than its `bytes_max`.
-pub(crate) async fn log(a: &Attempt, task: &LogTask) -> Result<pb::LogOutcome, Failure> {
-    let (text, attempt) = (task.query.clone(), a.clone());
+pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutcome, Failure> {
+    let (text, owned_attempt) = (task.query.clone(), attempt.clone());
     let parse = move |_: &Turn| {
         // The frontend has checked the query against the tenant's limits.
-        Ok((Arc::new(skald_logql::parse_log_selector_allow_empty(&text)?), attempt.visible()?))
+        Ok((Arc::new(skald_logql::parse_log_selector_allow_empty(&text)?), owned_attempt.visible()?))
     };
-    let (expr, visible) = on_thread(&a.workers, parse).await?;
+    let (expr, visible) = on_thread(&attempt.workers, parse).await?;
     let (from, to) = task.range.half_open();
     let range = (from.max(visible.earliest()).0, to.0);
     if range.0 >= range.1 {
         return Ok(pb::LogOutcome::default());
     }
-    let asked =
-        ingesters::rows(&a.cluster, &a.counters, &a.tenant, &a.excluded, &rows_request(a, task, &expr, range)).await?;
-    let mut sent = Vec::with_capacity(asked.answers.len());
-    for (instance, rows) in asked.answers {
-        sent.push(collect(a, &instance.id, rows).await?);
+    let responses = ingesters::rows(
+        &attempt.cluster,
+        &attempt.counters,
+        &attempt.tenant,
+        &attempt.excluded,
+        &rows_request(attempt, task, &expr, range),
+    )
+    .await?;
+    let mut sent = Vec::with_capacity(responses.by_ingester.len());
+    for (instance, rows) in responses.by_ingester {
+        sent.push(collect_rows(attempt, &instance.id, rows).await?);
     }
-    let listed = section::entries(a.view(range, &expr.matchers, &asked.need).await?.sections)?;
+    let listed = section::entries(attempt.view(range, &expr.matchers, &responses.need).await?.sections)?;
     let params = LogParams {
         start: Timestamp(range.0),
         end: Timestamp(range.1),
@@ -72,31 +78,31 @@ pub(crate) async fn log(a: &Attempt, task: &LogTask) -> Result<pb::LogOutcome, F
         interval_ns: 0,
     };
     let steps = steps(&expr, range, listed, task.direction);
-    let (attempt, limit, bytes_max) = (a.clone(), task.limit, task.bytes_max);
-    let begin = move |turn: &Turn| begin(attempt, expr, params, (limit, bytes_max), sent, visible, turn);
-    let (query, mut evaluation) = on_thread(&a.workers, begin).await?;
+    let (owned_attempt, limit, bytes_max) = (attempt.clone(), task.limit, task.bytes_max);
+    let compile = move |turn: &Turn| compile(owned_attempt, expr, params, (limit, bytes_max), sent, visible, turn);
+    let (query, mut evaluation) = on_thread(&attempt.workers, compile).await?;
     for (span, listed) in steps {
-        if query.horizon.hides(span) {
+        if query.horizon.excludes(span) {
             break;
         }
         evaluation = query.read(span, listed, evaluation).await?;
     }
     let finish = move |_: &Turn| {
         let Evaluation { evaluator, .. } = evaluation;
-        query.a.counters.pipeline(query.expr.to_string(), evaluator.rows_left());
+        query.attempt.counters.pipeline(query.expr.to_string(), evaluator.rows_left());
         let entries = evaluator.finish();
         // While they are encoded, the entries are in memory twice.
-        query.a.room_for(2 * entries.bytes() as u64)?;
+        query.attempt.reserve(2 * entries.bytes() as u64)?;
         let entries = entries.encode();
-        query.a.budget.charge(entries.len())?;
+        query.attempt.budget.charge(entries.len())?;
         Ok(pb::LogOutcome { entries: entries.into() })
     };
-    on_thread(&a.workers, finish).await
+    on_thread(&attempt.workers, finish).await
 }
 
 /// Compiles a query, and keeps of the rows that each ingester `sent` those that may be seen.
-fn begin(
-    a: Attempt,
+fn compile(
+    attempt: Attempt,
     expr: Arc<LogExpr>,
     params: LogParams,
     (limit, bytes_max): (u64, u64),
@@ -111,33 +117,33 @@ fn begin(
         let sent = rows.len();
         let rows = visible.keep(rows)?;
         // Rows that may be seen may lie behind those that were hidden.
-        if rows.len() < sent && !a.unlimited && sent as u64 >= limit {
+        if rows.len() < sent && !attempt.unlimited && sent as u64 >= limit {
             return Err(Failure::Hidden);
         }
         if !rows.is_empty() {
             in_memory.push(rows);
         }
     }
-    let mut evaluator = LogEvaluator::new(&expr, params)?.with_budget(&a.budget);
-    evaluator.set_now(Timestamp(a.cluster.clock.now_ns()));
-    let may_promise = limit <= PROMISED_MAX && visible.shows_all(params.start, params.end);
+    let mut evaluator = LogEvaluator::new(&expr, params)?.with_budget(&attempt.budget);
+    evaluator.set_now(Timestamp(attempt.cluster.clock.now_ns()));
+    let may_bound_early = limit <= EARLY_BOUND_ROWS_MAX && visible.shows_all(params.start, params.end);
     let query = Query {
-        needles: Arc::new(Needles::of(&expr)),
+        page_filter: Arc::new(PageFilter::of(&expr)),
         filter: ColumnFilter::of(&expr),
-        a,
+        attempt,
         expr,
         limit,
         bytes_max,
         in_memory,
         horizon: Horizon::new(params.direction, params.limit),
-        may_promise,
+        may_bound_early,
     };
     Ok((Arc::new(query), Evaluation { evaluator, visible }))
 }
 
-fn rows_request(a: &Attempt, task: &LogTask, expr: &LogExpr, range: Span) -> pb::QueryRows {
+fn rows_request(attempt: &Attempt, task: &LogTask, expr: &LogExpr, range: Span) -> pb::QueryRows {
     let selection = pb::Selection {
-        tenant: a.tenant.as_str().to_owned(),
+        tenant: attempt.tenant.as_str().to_owned(),
         matchers: selector(&expr.matchers),
         from_ns: range.0,
         to_ns: range.1,
@@ -146,7 +152,7 @@ fn rows_request(a: &Attempt, task: &LogTask, expr: &LogExpr, range: Span) -> pb:
     pb::QueryRows {
         selection: Some(selection),
         query: task.query.clone(),
-        limit: if a.unlimited { 0 } else { task.limit },
+        limit: if attempt.unlimited { 0 } else { task.limit },
         backward: task.direction == Direction::Backward,
         lines: true,
         metadata: true,
@@ -155,12 +161,12 @@ fn rows_request(a: &Attempt, task: &LogTask, expr: &LogExpr, range: Span) -> pb:
 }
 
 /// All rows of one ingester; the limit travelled with the request.
-async fn collect(a: &Attempt, id: &str, rows: IngesterRows) -> Result<Vec<Rows>, Failure> {
+async fn collect_rows(attempt: &Attempt, id: &str, rows: IngesterRows) -> Result<Vec<Rows>, Failure> {
     let mut parts = Vec::new();
     let mut messages = futures::stream::iter([Ok(rows.first)]).chain(rows.rest);
     while let Some(message) = messages.next().await {
-        let part = decode_part(&a.counters, id, message)?;
-        a.budget.charge(part.heap_bytes())?;
+        let part = decode_part(&attempt.counters, id, message)?;
+        attempt.budget.charge(part.heap_bytes())?;
         parts.push(part);
     }
     Ok(parts)
@@ -175,7 +181,7 @@ fn steps(expr: &LogExpr, range: Span, mut listed: Vec<Listed>, direction: Direct
         return vec![(range, listed)];
     }
     let times = listed.iter().map(|(_, entry)| (entry.tmin.0, after(entry.tmax).0));
-    let mut spans = window::spans(range, times, direction);
+    let mut spans = time_spans::split(range, times, direction);
     let (mut steps, mut count) = (Vec::new(), 1);
     while !spans.is_empty() {
         let later = spans.split_off(count.min(spans.len()));

@@ -12,18 +12,18 @@ use super::{range, scan};
 use crate::{attempt::Attempt, counters::Timer, cpu::on_thread, error::Failure};
 
 /// Runs a metric task.
-pub(crate) async fn metric(a: &Attempt, task: &MetricTask) -> Result<pb::MetricOutcome, Failure> {
+pub(crate) async fn metric(attempt: &Attempt, task: &MetricTask) -> Result<pb::MetricOutcome, Failure> {
     let largest = task.largest as usize;
-    let max_series = match a.limits.max_query_series as usize {
+    let max_series = match attempt.limits.max_query_series as usize {
         // Volumes have a limit of their own, for what is left of them in the end.
         max if max > 0 && largest == 0 && !task.without_metadata => max,
         _ => usize::MAX,
     };
-    let mut outcome = run(a, task, &StreamRange::all(), max_series).await?;
+    let mut outcome = run(attempt, task, &StreamRange::all(), max_series).await?;
     if largest == 0 || outcome.series.len() <= largest {
         return Ok(outcome);
     }
-    on_thread(&a.workers, move |_| {
+    on_thread(&attempt.workers, move |_| {
         outcome.keep_largest(largest);
         Ok(outcome)
     })
@@ -31,34 +31,35 @@ pub(crate) async fn metric(a: &Attempt, task: &MetricTask) -> Result<pb::MetricO
 }
 
 /// Runs a part of a metric query over some of the streams.
-pub(crate) async fn leaf(a: &Attempt, task: &LeafTask) -> Result<pb::MetricOutcome, Failure> {
-    run(a, &task.metric, &task.streams, usize::MAX).await
+pub(crate) async fn leaf(attempt: &Attempt, task: &LeafTask) -> Result<pb::MetricOutcome, Failure> {
+    run(attempt, &task.metric, &task.streams, usize::MAX).await
 }
 
 async fn run(
-    a: &Attempt,
+    attempt: &Attempt,
     task: &MetricTask,
     streams: &StreamRange,
     max_series: usize,
 ) -> Result<pb::MetricOutcome, Failure> {
-    let (attempt, asked, streams) = (a.clone(), task.clone(), streams.clone());
+    let (owned_attempt, owned_task, streams) = (attempt.clone(), task.clone(), streams.clone());
     let begin = move |_: &Turn| {
         // The frontend has checked the query against the tenant's limits.
-        let expr = skald_logql::parse_allow_empty(&asked.query)?;
+        let expr = skald_logql::parse_allow_empty(&owned_task.query)?;
         if matches!(expr, Expr::Log(_)) {
             return Err(Failure::bad_request("a metric task with a log query"));
         }
-        let params = MetricParams { start: asked.start, end: asked.end, step_ns: asked.step_ns, max_series };
-        let mut evaluator = MetricEvaluator::new(&expr, params)?.with_budget(&attempt.budget);
-        evaluator.set_now(Timestamp(attempt.cluster.clock.now_ns()));
-        let scans = scan::scans(evaluator.needs(), &streams, asked.without_metadata);
+        let params =
+            MetricParams { start: owned_task.start, end: owned_task.end, step_ns: owned_task.step_ns, max_series };
+        let mut evaluator = MetricEvaluator::new(&expr, params)?.with_budget(&owned_attempt.budget);
+        evaluator.set_now(Timestamp(owned_attempt.cluster.clock.now_ns()));
+        let scans = scan::scans(evaluator.needs(), &streams, owned_task.without_metadata);
         Ok((evaluator, scans))
     };
-    let (mut evaluator, scans) = on_thread(&a.workers, begin).await?;
+    let (mut evaluator, scans) = on_thread(&attempt.workers, begin).await?;
     for scan in scans {
-        evaluator = range::read(a, scan, task, evaluator).await?;
+        evaluator = range::read(attempt, scan, task, evaluator).await?;
     }
-    let counters = a.counters.clone();
+    let counters = attempt.counters.clone();
     let finish = move |_: &Turn| {
         for need in evaluator.needs() {
             counters.pipeline(need.selector.to_string(), evaluator.rows_left(need.index));
@@ -66,7 +67,7 @@ async fn run(
         let _timer = Timer::start(&counters.times.evaluate);
         Ok(outcome(evaluator.finish()?))
     };
-    on_thread(&a.workers, finish).await
+    on_thread(&attempt.workers, finish).await
 }
 
 fn outcome(result: MetricResult) -> pb::MetricOutcome {

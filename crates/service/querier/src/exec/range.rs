@@ -17,13 +17,13 @@ use skald_wire::{pb, task::MetricTask};
 use super::{fields, scan::Scan, shards};
 use crate::{
     attempt::Attempt,
-    copies,
     counters::{Timer, add},
     counts,
     cpu::on_thread,
+    duplicates,
     error::Failure,
     ingesters::{self, IngesterRows},
-    prune::{self, Left, Part, parts},
+    prune::{self, Part, Remaining, parts},
     section::{self, Selected},
     source::{Chain, Content, Fetching, Source},
 };
@@ -36,13 +36,13 @@ const SECTIONS_AHEAD: usize = 8;
 /// # Errors
 /// [`Failure::TooLarge`] when that is more than the task may read and can be divided.
 pub(super) async fn read(
-    a: &Attempt,
+    attempt: &Attempt,
     mut scan: Scan,
     task: &MetricTask,
     evaluator: MetricEvaluator,
 ) -> Result<MetricEvaluator, Failure> {
-    let attempt = a.clone();
-    let visible = on_thread(&a.workers, move |_| attempt.visible()).await?;
+    let owned_attempt = attempt.clone();
+    let visible = on_thread(&attempt.workers, move |_| owned_attempt.visible()).await?;
     let (from, to) = (scan.need.from.max(visible.earliest()), scan.need.to);
     if from >= to {
         return Ok(evaluator);
@@ -50,54 +50,62 @@ pub(super) async fn read(
     scan.need.from = from;
     scan.deleted_by_line = visible.needs_lines(from, to);
     scan.deleted_by_metadata = visible.needs_metadata(from, to);
-    let asked = ingesters::rows(&a.cluster, &a.counters, &a.tenant, &a.excluded, &scan.request(a)).await?;
+    let responses = ingesters::rows(
+        &attempt.cluster,
+        &attempt.counters,
+        &attempt.tenant,
+        &attempt.excluded,
+        &scan.request(attempt),
+    )
+    .await?;
     let matchers = &scan.need.selector.matchers;
-    let refs = a.view((from.0, to.0), matchers, &asked.need).await?.sections;
+    let refs = attempt.view((from.0, to.0), matchers, &responses.need).await?.sections;
     let considered = refs.len();
     let refs = section::entries(refs)?;
     if task.divisible {
-        section::refuse_many(&refs, matchers, &scan.streams)?;
+        section::check_index_size(&refs, matchers, &scan.streams)?;
     }
-    let sections = section::load(&a.fetcher, &a.counters, &a.tenant, refs, matchers, &scan.streams).await?;
+    let sections =
+        section::load(&attempt.fetcher, &attempt.counters, &attempt.tenant, refs, matchers, &scan.streams).await?;
     let scan = Arc::new(scan);
     let selecting = scan.clone();
     let select =
         move |turn: &Turn| section::select(sections, &selecting.need.selector.matchers, &selecting.streams, turn);
-    let sections = Arc::new(on_thread(&a.workers, select).await?);
+    let sections = Arc::new(on_thread(&attempt.workers, select).await?);
     if task.bytes_max > 0
-        && let Some(shards) = shards::divide(a, &scan, &sections, task).await?
+        && let Some(shards) = shards::divide(attempt, &scan, &sections, task).await?
         && (task.divisible || shards.len() > 1)
     {
         let streams = shards.iter().map(Into::into).collect();
         return Err(Failure::TooLarge(pb::ShardsOutcome { streams, bytes: 0 }));
     }
-    section::count(&a.counters, considered, &sections);
+    section::count(&attempt.counters, considered, &sections);
 
     let range = TimeSet::union([(from, to)]);
-    let (mut in_memory, mut held) = (Vec::new(), Vec::new());
-    for (instance, mut rows) in asked.answers {
+    let (mut in_memory, mut memory_times) = (Vec::new(), Vec::new());
+    for (instance, mut rows) in responses.by_ingester {
         let empty = rows.is_empty().await;
         if !empty.map_err(|e| Failure::IngesterLost { id: instance.id.clone(), reason: e.to_string() })? {
             // An ingester of an older version does not say where its rows lie.
             let times = if rows.times.is_empty() { &range } else { &rows.times };
-            held.extend_from_slice(times.stretches());
+            memory_times.extend_from_slice(times.stretches());
             in_memory.push((instance.id.clone(), rows));
         }
     }
     let all = sections.clone();
     let plan = move |_: &Turn| {
-        let held = TimeSet::union(held);
-        let shared = copies::shared(&all, &held).intersection(&range);
+        let memory_times = TimeSet::union(memory_times);
+        let shared = duplicates::possible_times(&all, &memory_times).intersection(&range);
         // Rows of an ingester come stream by stream over the whole time, so with them it is one merge.
         let (with_memory, others): (Vec<_>, Vec<_>) =
-            shared.stretches().iter().partition(|(from, to)| held.overlaps(*from, Timestamp(to.0 - 1)));
-        let merges = copies::merges(&all, &TimeSet::union(others));
+            shared.stretches().iter().partition(|(from, to)| memory_times.overlaps(*from, Timestamp(to.0 - 1)));
+        let merges = duplicates::merge_batches(&all, &TimeSet::union(others));
         Ok((range.without(&shared), TimeSet::union(with_memory), merges))
     };
-    let (alone, with_memory, merges) = on_thread(&a.workers, plan).await?;
+    let (unique_times, with_memory, merges) = on_thread(&attempt.workers, plan).await?;
 
-    let reader = Reader { a, scan };
-    let evaluator = reader.without_copies(&sections, &alone, evaluator).await?;
+    let reader = Reader { attempt, scan };
+    let evaluator = reader.unique(&sections, &unique_times, evaluator).await?;
     let mut evaluator = reader.merged(&sections, &with_memory, in_memory, evaluator).await?;
     for times in merges {
         evaluator = reader.merged(&sections, &times, Vec::new(), evaluator).await?;
@@ -107,13 +115,13 @@ pub(super) async fn read(
 
 /// What all ways of reading share.
 struct Reader<'a> {
-    a: &'a Attempt,
+    attempt: &'a Attempt,
     scan: Arc<Scan>,
 }
 
 impl Reader<'_> {
     /// Rows of all sections in `times`, none of which has a copy.
-    async fn without_copies(
+    async fn unique(
         &self,
         sections: &[Selected],
         times: &TimeSet,
@@ -121,24 +129,24 @@ impl Reader<'_> {
     ) -> Result<MetricEvaluator, Failure> {
         let (parts, mut evaluator) = self.counted(parts(sections, times), evaluator).await?;
         let columns = self.scan.columns();
-        let begin = async |parts: &[Part<'_>]| {
-            let mut fetching = Fetching::new(Content::Whole, &self.a.workers);
-            let mut left = prune::pages(self.a, &self.scan.needles, parts.to_vec(), &columns).await?;
-            fields::narrow(self.a, &self.scan, &mut left).await?;
-            let sources = self.sources(&mut fetching, left);
+        let prefetch = async |parts: &[Part<'_>]| {
+            let mut fetching = Fetching::new(Content::Whole, &self.attempt.workers);
+            let mut remaining = prune::pages(self.attempt, &self.scan.page_filter, parts.to_vec(), &columns).await?;
+            fields::narrow(self.attempt, &self.scan, &mut remaining).await?;
+            let sources = self.sources(&mut fetching, remaining);
             Ok::<_, Failure>((fetching, sources))
         };
         let mut chunks = parts.chunks(SECTIONS_AHEAD / 2);
-        let mut begin_next = async || match chunks.next() {
-            Some(parts) => begin(parts).await.map(Some),
+        let mut prefetch_next = async || match chunks.next() {
+            Some(parts) => prefetch(parts).await.map(Some),
             None => Ok(None),
         };
-        let mut begun = begin_next().await?;
+        let mut prefetched = prefetch_next().await?;
         // The fetching lives until the thread is done: dropping it earlier would cancel the reading.
-        while let Some((_fetching, sources)) = begun {
-            let evaluated = fields::evaluate(self.a, &self.scan, Chain::new(sources), evaluator);
+        while let Some((_fetching, sources)) = prefetched {
+            let evaluated = fields::evaluate(self.attempt, &self.scan, Chain::new(sources), evaluator);
             // Both are polled, so that the next ones arrive meanwhile, and hold nothing that others wait for.
-            (evaluator, begun) = tokio::try_join!(evaluated, begin_next())?;
+            (evaluator, prefetched) = tokio::try_join!(evaluated, prefetch_next())?;
         }
         Ok(evaluator)
     }
@@ -149,18 +157,19 @@ impl Reader<'_> {
         parts: Vec<Part<'s>>,
         mut evaluator: MetricEvaluator,
     ) -> Result<(Vec<Part<'s>>, MetricEvaluator), Failure> {
-        let answers = |part: &Part<'_>| counts::answers(&part.section.index, &self.scan.need);
-        let (countable, mut left): (Vec<_>, Vec<_>) = parts.into_iter().partition(answers);
+        let is_countable = |part: &Part<'_>| counts::can_count(&part.section.index, &self.scan.need);
+        let (countable, mut remaining): (Vec<_>, Vec<_>) = parts.into_iter().partition(is_countable);
         if countable.is_empty() {
-            return Ok((left, evaluator));
+            return Ok((remaining, evaluator));
         }
-        let work: Vec<_> = countable.iter().map(|p| (p.section.clone(), p.wanted.clone(), p.times.clone())).collect();
-        let (scan, a) = (self.scan.clone(), self.a.clone());
-        let counted = on_thread(&self.a.workers, move |turn| {
-            let (counters, visible) = (&a.counters, a.visible()?);
+        let work: Vec<_> =
+            countable.iter().map(|p| (p.section.clone(), p.is_selected.clone(), p.times.clone())).collect();
+        let (scan, attempt) = (self.scan.clone(), self.attempt.clone());
+        let counted = on_thread(&self.attempt.workers, move |turn| {
+            let (counters, visible) = (&attempt.counters, attempt.visible()?);
             let _timer = Timer::start(&counters.times.evaluate);
             let mut rest = Vec::with_capacity(work.len());
-            for (section, wanted, times) in work {
+            for (section, is_selected, times) in work {
                 turn.check()?;
                 let histogram = || {
                     section.index.histogram().unwrap_or_else(|fault| {
@@ -168,7 +177,7 @@ impl Reader<'_> {
                         None
                     })
                 };
-                let counted = counts::count(&section.index, histogram, &scan.need, &wanted, &times, &visible);
+                let counted = counts::count(&section.index, histogram, &scan.need, &is_selected, &times, &visible);
                 add(&counters.rows_counted, counted.counts.iter().map(|counts| counts.rows).sum());
                 for &index in &scan.indexes {
                     evaluator.push_counts(index, &counted.rows, &counted.counts)?;
@@ -179,9 +188,13 @@ impl Reader<'_> {
         });
         let (rest, evaluator) = counted.await?;
         for (part, rest) in countable.into_iter().zip(rest) {
-            left.extend(rest.into_iter().map(|(wanted, times)| Part { section: part.section, wanted, times }));
+            remaining.extend(rest.into_iter().map(|(is_selected, times)| Part {
+                section: part.section,
+                is_selected,
+                times,
+            }));
         }
-        Ok((left, evaluator))
+        Ok((remaining, evaluator))
     }
 
     /// Rows of sections and ingesters in `times`, copies dropped.
@@ -192,31 +205,34 @@ impl Reader<'_> {
         in_memory: Vec<(String, IngesterRows)>,
         mut evaluator: MetricEvaluator,
     ) -> Result<MetricEvaluator, Failure> {
-        let mut fetching = Fetching::new(self.scan.compared(), &self.a.workers);
-        let left = prune::pages(self.a, &self.scan.needles, parts(sections, times), &Columns::ALL).await?;
-        let mut sources = self.sources(&mut fetching, left);
+        let mut fetching = Fetching::new(self.scan.compared(), &self.attempt.workers);
+        let remaining =
+            prune::pages(self.attempt, &self.scan.page_filter, parts(sections, times), &Columns::ALL).await?;
+        let mut sources = self.sources(&mut fetching, remaining);
         for (id, rows) in in_memory {
-            sources.push(fetching.ingester(&self.a.counters, &id, rows));
+            sources.push(fetching.ingester(&self.attempt.counters, &id, rows));
         }
         if sources.is_empty() {
             return Ok(evaluator);
         }
-        let (scan, a) = (self.scan.clone(), self.a.clone());
-        on_thread(&self.a.workers, move |turn| {
-            let (mut merged, mut visible) = (merge(sources), a.visible()?);
-            while let Some(rows) = a.counters.times.reading(|| merged.next())? {
-                scan.push(&a, turn, (rows, scan.compared()), &mut visible, &mut evaluator)?;
+        let (scan, attempt) = (self.scan.clone(), self.attempt.clone());
+        on_thread(&self.attempt.workers, move |turn| {
+            let (mut merged, mut visible) = (merge(sources), attempt.visible()?);
+            while let Some(rows) = attempt.counters.times.reading(|| merged.next())? {
+                scan.push(&attempt, turn, (rows, scan.compared()), &mut visible, &mut evaluator)?;
             }
-            add(&a.counters.duplicates, merged.stats().duplicates);
+            add(&attempt.counters.duplicates, merged.stats().duplicates);
             Ok(evaluator)
         })
         .await
     }
 
     /// Begins to fetch the pages that are left.
-    fn sources(&self, fetching: &mut Fetching, left: Vec<Left<'_>>) -> Vec<Source> {
-        let a = self.a;
-        let left = left.into_iter().filter(|left| !left.pages.is_empty());
-        left.map(|left| fetching.section(&a.fetcher, &a.counters, &a.tenant, left)).collect()
+    fn sources(&self, fetching: &mut Fetching, remaining: Vec<Remaining<'_>>) -> Vec<Source> {
+        let attempt = self.attempt;
+        let remaining = remaining.into_iter().filter(|remaining| !remaining.pages.is_empty());
+        remaining
+            .map(|remaining| fetching.section(&attempt.fetcher, &attempt.counters, &attempt.tenant, remaining))
+            .collect()
     }
 }

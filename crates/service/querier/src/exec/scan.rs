@@ -15,7 +15,7 @@ use crate::{
     counters::Timer,
     cpu::in_pieces,
     error::Failure,
-    prune::Needles,
+    prune::PageFilter,
     source::Content,
 };
 
@@ -24,7 +24,7 @@ pub(super) struct Scan {
     /// The needs of all of them together.
     pub(super) need: RangeNeed,
     /// The conditions of the query's stages on stored rows.
-    pub(super) needles: Arc<Needles>,
+    pub(super) page_filter: Arc<PageFilter>,
     /// The numbers of all of them.
     pub(super) indexes: Vec<usize>,
     /// The fields that each of them reads; `None` where one needs whole lines.
@@ -40,13 +40,13 @@ pub(super) struct Scan {
 /// not become labels.
 pub(super) fn scans(needs: &[RangeNeed], streams: &StreamRange, without_metadata: bool) -> Vec<Scan> {
     let mut scans: Vec<Scan> = Vec::new();
-    let mut places = HashMap::new();
+    let mut positions = HashMap::new();
     for need in needs {
-        let place = *places.entry((need.selector.to_string(), need.from, need.to)).or_insert(scans.len());
-        let Some(scan) = scans.get_mut(place) else {
+        let position = *positions.entry((need.selector.to_string(), need.from, need.to)).or_insert(scans.len());
+        let Some(scan) = scans.get_mut(position) else {
             scans.push(Scan {
                 need: need.clone(),
-                needles: Arc::new(Needles::of(&need.selector)),
+                page_filter: Arc::new(PageFilter::of(&need.selector)),
                 indexes: vec![need.index],
                 fields: need.fields.clone().map(|plan| vec![plan]),
                 streams: streams.clone(),
@@ -122,10 +122,10 @@ impl Scan {
         rows
     }
 
-    pub(super) fn request(&self, a: &Attempt) -> pb::QueryRows {
+    pub(super) fn request(&self, attempt: &Attempt) -> pb::QueryRows {
         let selector = &self.need.selector;
         let selection = pb::Selection {
-            tenant: a.tenant.as_str().to_owned(),
+            tenant: attempt.tenant.as_str().to_owned(),
             matchers: super::selector(&selector.matchers),
             from_ns: self.need.from.0,
             to_ns: self.need.to.0,
@@ -145,7 +145,7 @@ impl Scan {
     /// Gives rows that hold `content` to the evaluator, those that may be seen.
     pub(super) fn push(
         &self,
-        a: &Attempt,
+        attempt: &Attempt,
         turn: &Turn,
         (rows, content): (Rows, Content),
         visible: &mut Visible,
@@ -157,8 +157,8 @@ impl Scan {
             Content::Whole => (rows.lines.buffer().len() as u64, rows.metadata.value_bytes() as u64),
             Content::Stubs { .. } => rows.stubbed_bytes(),
         };
-        count(&a.counters, &a.limits, rows.len() as u64, lines + metadata, metadata)?;
-        let _timer = Timer::start(&a.counters.times.evaluate);
+        count(&attempt.counters, &attempt.limits, rows.len() as u64, lines + metadata, metadata)?;
+        let _timer = Timer::start(&attempt.counters.times.evaluate);
         let rows = self.for_evaluator(visible.keep(rows)?, content);
         if rows.is_empty() {
             return Ok(());

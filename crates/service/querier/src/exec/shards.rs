@@ -36,16 +36,16 @@ const SHARDS_MAX: u64 = 256;
 /// The shards in which the streams of `scan` are to be read, a single one where they cannot be divided; `None` where
 /// at most the `bytes_max` of the task have to be read.
 pub(super) async fn divide(
-    a: &Attempt,
+    attempt: &Attempt,
     scan: &Arc<Scan>,
     sections: &Arc<Vec<Selected>>,
     task: &MetricTask,
 ) -> Result<Option<Vec<StreamRange>>, Failure> {
     let bytes_max = task.bytes_max;
     let gain = if task.divisible && scan.fields.is_some() && scan.need.needs_lines { COLUMNS_GAIN } else { 1 };
-    let (attempt, scanned, all) = (a.clone(), scan.clone(), sections.clone());
+    let (owned_attempt, scanned, all) = (attempt.clone(), scan.clone(), sections.clone());
     let measure = move |turn: &Turn| {
-        let visible = attempt.visible()?;
+        let visible = owned_attempt.visible()?;
         let mut total = 0;
         let mut measured = Vec::with_capacity(all.len());
         for section in all.iter() {
@@ -56,8 +56,8 @@ pub(super) async fn divide(
         }
         Ok((total > bytes_max).then_some(measured))
     };
-    let Some(sizes) = on_thread(&a.workers, measure).await? else { return Ok(None) };
-    let passing = passing(a, scan, sections, gain).await?;
+    let Some(sizes) = on_thread(&attempt.workers, measure).await? else { return Ok(None) };
+    let passing = passing(attempt, scan, sections, gain).await?;
     let divide = move |_: &Turn| {
         let mut weights: BTreeMap<Labels, u64> = BTreeMap::new();
         for (sizes, (passing, all)) in sizes.into_iter().zip(passing) {
@@ -70,7 +70,7 @@ pub(super) async fn divide(
         let shards = total.div_ceil(bytes_max).min(SHARDS_MAX);
         Ok((total > bytes_max).then(|| StreamRange::cut(weights, shards)))
     };
-    on_thread(&a.workers, divide).await
+    on_thread(&attempt.workers, divide).await
 }
 
 /// Bytes to read of each wanted stream of a section.
@@ -80,13 +80,13 @@ fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> Vec<(Label
     let read = match section.entry.level >= Level::FOLDED {
         true => {
             let times = TimeSet::union([(need.from, need.to)]);
-            counts::share_read(&section.index, need, &selected.wanted, &times, visible)
+            counts::share_read(&section.index, need, &selected.is_selected, &times, visible)
         }
         false => 1.0,
     };
     let reads_lines = need.needs_lines && !need.only_lengths;
-    let wanted = selected.streams().filter(|s| s.tmin.0 < to && s.tmax.0 >= from);
-    let size = wanted.map(|s| {
+    let is_selected = selected.streams().filter(|s| s.tmin.0 < to && s.tmax.0 >= from);
+    let size = is_selected.map(|s| {
         let size = share(Size { rows: s.rows, bytes: s.raw_bytes }, s.tmin.0, s.tmax.0, from, to);
         let bytes = size.rows * ROW_BYTES + if reads_lines { size.bytes } else { 0 };
         (s.labels.clone(), (bytes as f64 * read) as u64)
@@ -96,11 +96,11 @@ fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> Vec<(Label
 
 /// Of each section the stored bytes of pages that text filters let pass, and of all its pages that count. Pages of
 /// columns that pass count `gain` times less.
-async fn passing(a: &Attempt, scan: &Scan, sections: &[Selected], gain: u64) -> Result<Vec<(u64, u64)>, Failure> {
+async fn passing(attempt: &Attempt, scan: &Scan, sections: &[Selected], gain: u64) -> Result<Vec<(u64, u64)>, Failure> {
     let times = TimeSet::union([(scan.need.from, scan.need.to)]);
     let parts = sections.iter();
-    let parts = parts.map(|s| Part { section: &s.section, wanted: s.wanted.clone(), times: times.clone() });
-    let passing = prune::passing(a, &scan.needles, parts.collect(), &Columns::ALL).await?;
+    let parts = parts.map(|s| Part { section: &s.section, is_selected: s.is_selected.clone(), times: times.clone() });
+    let passing = prune::passing(attempt, &scan.page_filter, parts.collect(), &Columns::ALL).await?;
     let cost = |page: &PageRead| page.bytes() / if page.has_columns() { gain } else { 1 };
-    Ok(passing.iter().map(|left| (left.pages.iter().map(cost).sum(), left.planned_bytes)).collect())
+    Ok(passing.iter().map(|remaining| (remaining.pages.iter().map(cost).sum(), remaining.planned_bytes)).collect())
 }

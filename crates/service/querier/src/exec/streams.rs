@@ -42,14 +42,14 @@ impl Size {
 
 /// What is known of one stream.
 #[derive(Default)]
-struct Use {
+struct Usage {
     /// Every row once.
     folded: Size,
     /// Per replica (a writer's log, or an ingester) what is not folded yet.
     replicas: BTreeMap<String, Size>,
 }
 
-impl Use {
+impl Usage {
     fn total(&self) -> Size {
         let fullest = self.replicas.values().max_by_key(|size| size.rows).copied().unwrap_or_default();
         let mut total = self.folded;
@@ -63,7 +63,7 @@ struct Found {
     visible: Visible,
     from: i64,
     to: i64,
-    uses: BTreeMap<Labels, Use>,
+    uses: BTreeMap<Labels, Usage>,
 }
 
 impl Found {
@@ -85,7 +85,7 @@ impl Found {
 }
 
 /// The places that may have rows of a selection.
-struct Places {
+struct Sources {
     matchers: Vec<Matcher>,
     from: i64,
     to: i64,
@@ -95,39 +95,41 @@ struct Places {
 }
 
 /// Collects the streams of the selection, or the labels of them that it asks for.
-pub(crate) async fn streams(a: &Attempt, task: &StreamsTask) -> Result<pb::StreamsOutcome, Failure> {
-    let places = places(a, task).await?;
+pub(crate) async fn streams(attempt: &Attempt, task: &StreamsTask) -> Result<pb::StreamsOutcome, Failure> {
+    let sources = load_sources(attempt, task).await?;
     match task.listing.label_name().map(str::to_owned) {
-        Some(name) => on_thread(&a.workers, move |turn| labels::collect(places, &name, turn)).await,
-        None => on_thread(&a.workers, move |turn| collect(places, turn)).await,
+        Some(name) => on_thread(&attempt.workers, move |turn| labels::list(sources, &name, turn)).await,
+        None => on_thread(&attempt.workers, move |turn| list_streams(sources, turn)).await,
     }
 }
 
-async fn places(a: &Attempt, task: &StreamsTask) -> Result<Places, Failure> {
+async fn load_sources(attempt: &Attempt, task: &StreamsTask) -> Result<Sources, Failure> {
     let text = task.selector.clone();
-    let matchers = on_thread(&a.workers, move |_| Ok(skald_logql::parse_matchers_allow_empty(&text)?)).await?;
+    let matchers = on_thread(&attempt.workers, move |_| Ok(skald_logql::parse_matchers_allow_empty(&text)?)).await?;
     let (Timestamp(from), Timestamp(to)) = task.range.half_open();
-    let visible = a.visible()?;
+    let visible = attempt.visible()?;
     let seen_from_ns = visible.seen_by_all().0;
-    let wanted = pb::Selection {
-        tenant: a.tenant.as_str().to_owned(),
+    let selection = pb::Selection {
+        tenant: attempt.tenant.as_str().to_owned(),
         matchers: selector(&matchers),
         from_ns: from,
         to_ns: to,
         labels: task.listing.label_name().map(|name| pb::LabelsWanted { name: name.to_owned(), seen_from_ns }),
     };
-    let asked = ingesters::streams(&a.cluster, &a.counters, &a.tenant, &wanted).await?;
+    let responses = ingesters::streams(&attempt.cluster, &attempt.counters, &attempt.tenant, &selection).await?;
     let range = (from.max(visible.earliest().0), to);
-    let refs = section::entries(a.view(range, &matchers, &asked.need).await?.sections)?;
-    let sections = section::load(&a.fetcher, &a.counters, &a.tenant, refs, &matchers, &StreamRange::all()).await?;
-    add(&a.counters.sections, sections.len() as u64);
-    Ok(Places { matchers, from, to, visible, in_memory: asked.answers, sections })
+    let refs = section::entries(attempt.view(range, &matchers, &responses.need).await?.sections)?;
+    let sections =
+        section::load(&attempt.fetcher, &attempt.counters, &attempt.tenant, refs, &matchers, &StreamRange::all())
+            .await?;
+    add(&attempt.counters.sections, sections.len() as u64);
+    Ok(Sources { matchers, from, to, visible, in_memory: responses.by_ingester, sections })
 }
 
-fn collect(all: Places, turn: &Turn) -> Result<pb::StreamsOutcome, Failure> {
-    let Places { matchers, from, to, visible, in_memory, sections } = all;
+fn list_streams(all: Sources, turn: &Turn) -> Result<pb::StreamsOutcome, Failure> {
+    let Sources { matchers, from, to, visible, in_memory, sections } = all;
     let mut found = Found { visible, from, to, uses: BTreeMap::new() };
-    let mut places = 0;
+    let mut chunks = 0;
     for (instance, pb::StreamsAnswer { streams, .. }) in in_memory {
         // Memory and flushed objects of one ingester are one replica.
         let replica = instance.writer.as_ref().map_or_else(|| instance.id.clone(), ToString::to_string);
@@ -137,7 +139,7 @@ fn collect(all: Places, turn: &Turn) -> Result<pb::StreamsOutcome, Failure> {
             let labels = labels_from_bytes(&stream.labels)?;
             any |= found.add(Some(&replica), labels, size, stream.min_ns, stream.max_ns);
         }
-        places += u64::from(any);
+        chunks += u64::from(any);
     }
     for selected in section::select(sections, &matchers, &StreamRange::all(), turn)? {
         turn.check()?;
@@ -149,13 +151,13 @@ fn collect(all: Places, turn: &Turn) -> Result<pb::StreamsOutcome, Failure> {
             let size = Size { rows: stream.rows, bytes: stream.raw_bytes };
             any |= found.add(replica, stream.labels.clone(), size, stream.tmin.0, stream.tmax.0);
         }
-        places += u64::from(any);
+        chunks += u64::from(any);
     }
     let streams = found.uses.iter().map(|(labels, stream)| {
         let Size { rows, bytes } = stream.total();
         pb::StreamUse { labels: labels_to_bytes(labels), rows, bytes }
     });
-    Ok(pb::StreamsOutcome { streams: streams.collect(), chunks: places, labels: Vec::new() })
+    Ok(pb::StreamsOutcome { streams: streams.collect(), chunks, labels: Vec::new() })
 }
 
 /// The part of `size`, spread evenly over `min..=max`, that lies in `from..to`; at least one row.
@@ -177,7 +179,7 @@ mod tests {
     fn replicas_count_once() {
         let size = |rows| Size { rows, bytes: rows * 10 };
         let replicas = BTreeMap::from([("a".to_owned(), size(5)), ("b".to_owned(), size(7))]);
-        assert_eq!(Use { folded: size(3), replicas }.total(), size(10));
+        assert_eq!(Usage { folded: size(3), replicas }.total(), size(10));
     }
 
     #[test]

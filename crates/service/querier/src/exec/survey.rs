@@ -5,7 +5,7 @@
 //! - `collect`, `tally`: the three kinds of survey.
 
 mod choose;
-mod collect;
+mod detect;
 mod read;
 mod tally;
 
@@ -36,16 +36,19 @@ trait Survey: Send + 'static {
 }
 
 /// Runs a survey task.
-pub(crate) async fn survey(a: &Attempt, task: &SurveyTask) -> Result<pb::SurveyOutcome, Failure> {
+pub(crate) async fn survey(attempt: &Attempt, task: &SurveyTask) -> Result<pb::SurveyOutcome, Failure> {
     match task.kind.clone() {
         SurveyKind::Fields { name, limit } => {
-            read::read(a, task, collect::FieldSurvey::new(name, limit, task.bytes_max)).await
+            read::read(attempt, task, detect::FieldSurvey::new(name, limit, task.bytes_max)).await
         }
-        SurveyKind::Examples { limit } => read::read(a, task, collect::ExampleSurvey::new(limit, task.bytes_max)).await,
+        SurveyKind::Examples { limit } => {
+            read::read(attempt, task, detect::ExampleSurvey::new(limit, task.bytes_max)).await
+        }
         SurveyKind::Counts { patterns, step_ns } => {
-            let (range, budget) = (task.range.half_open(), a.budget.clone());
-            let tally = on_thread(&a.workers, move |_| tally::Tally::new(&patterns, step_ns, range, &budget)).await?;
-            read::read(a, task, tally).await
+            let (range, budget) = (task.range.half_open(), attempt.budget.clone());
+            let tally =
+                on_thread(&attempt.workers, move |_| tally::Tally::new(&patterns, step_ns, range, &budget)).await?;
+            read::read(attempt, task, tally).await
         }
     }
 }

@@ -67,11 +67,11 @@ mod tests {
         ];
         let bytes = |range: &Range<u64>| object.slice(range.start as usize..range.end as usize);
         for (ranges, expect) in table {
-            let held = blocks.of(&ranges);
-            assert_eq!(held, expect, "{ranges:?}");
-            let held = held.iter().map(|block| (block.start, bytes(block))).collect();
+            let covering = blocks.of(&ranges);
+            assert_eq!(covering, expect, "{ranges:?}");
+            let covering = covering.iter().map(|block| (block.start, bytes(block))).collect();
             for range in &ranges {
-                assert_eq!(blocks.cut(&held, range), bytes(range), "{range:?}");
+                assert_eq!(blocks.cut(&covering, range), bytes(range), "{range:?}");
             }
         }
     }

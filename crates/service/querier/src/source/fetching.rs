@@ -16,7 +16,7 @@ use crate::{
     error::Failure,
     fetch::Fetcher,
     ingesters::IngesterRows,
-    prune::Left,
+    prune::Remaining,
 };
 
 /// Fetches and messages that wait to be read, per source: enough to overlap fetching with reading.
@@ -66,27 +66,27 @@ impl Fetching {
         fetcher: &Arc<Fetcher>,
         counters: &Arc<Counters>,
         tenant: &TenantId,
-        left: Left<'_>,
+        remaining: Remaining<'_>,
     ) -> Source {
         let (sender, items) = mpsc::channel(ITEMS_AHEAD);
-        let (fetcher, tenant, object) = (fetcher.clone(), tenant.clone(), left.section.object.clone());
-        let (task_counters, condition) = (counters.clone(), left.condition);
-        let mut pages = VecDeque::from(left.pages);
+        let (fetcher, tenant, object) = (fetcher.clone(), tenant.clone(), remaining.section.object.clone());
+        let (task_counters, condition) = (counters.clone(), remaining.condition);
+        let mut pages = VecDeque::from(remaining.pages);
         self.tasks.spawn(async move {
             let mut fetches = Vec::new();
             while let Some(first) = pages.pop_front() {
-                let mut together = vec![first];
-                next_fetch(&mut together, &mut pages);
+                let mut batch = vec![first];
+                next_fetch(&mut batch, &mut pages);
                 let (fetcher, counters, tenant, object) = (&fetcher, &task_counters, &tenant, &object);
                 fetches.push(async move {
                     let _timer = Timer::start(&counters.times.fetch);
-                    let ranges: Vec<_> = together.iter().flat_map(|p| p.ranges.iter().cloned()).collect();
+                    let ranges: Vec<_> = batch.iter().flat_map(|p| p.ranges.iter().cloned()).collect();
                     let fetched = fetcher.pages(counters, tenant, object, &ranges).await;
-                    (together, fetched)
+                    (batch, fetched)
                 });
             }
             let mut fetches = futures::stream::iter(fetches).buffered(FETCHES_AHEAD);
-            while let Some((together, fetched)) = fetches.next().await {
+            while let Some((batch, fetched)) = fetches.next().await {
                 let mut fetched = match fetched {
                     Ok(fetched) => fetched.into_iter(),
                     Err(failure) => {
@@ -95,7 +95,7 @@ impl Fetching {
                         return;
                     }
                 };
-                let pages = together.into_iter().map(|page| FetchedPage::take(page, &mut fetched, &condition));
+                let pages = batch.into_iter().map(|page| FetchedPage::take(page, &mut fetched, &condition));
                 if sender.send(Ok(Item::Pages(pages.collect()))).await.is_err() {
                     return;
                 }
@@ -141,11 +141,11 @@ pub(crate) fn decode_part(
 }
 
 /// Moves pages to those that are fetched `together`, as many as make sense.
-pub(crate) fn next_fetch(together: &mut Vec<PageRead>, pages: &mut VecDeque<PageRead>) {
+pub(crate) fn next_fetch(batch: &mut Vec<PageRead>, pages: &mut VecDeque<PageRead>) {
     let weight = |page: &PageRead| page.bytes().max(page.planned_bytes() / GAPS_FACTOR);
-    let mut bytes: u64 = together.iter().map(weight).sum();
+    let mut bytes: u64 = batch.iter().map(weight).sum();
     while let Some(page) = pages.pop_front_if(|page| bytes + weight(page) <= FETCH_BYTES) {
         bytes += weight(&page);
-        together.push(page);
+        batch.push(page);
     }
 }

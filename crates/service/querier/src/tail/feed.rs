@@ -50,13 +50,13 @@ impl Part {
 
 /// Whether rows reach us.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reach {
+pub(crate) enum Connectivity {
     /// From at least one ingester, all the time since the last look.
-    Steady,
+    Connected,
     /// Again: some may have been missed, when no ingester was connected.
-    Anew,
+    Reconnected,
     /// No ingester is connected.
-    Nobody,
+    Disconnected,
 }
 
 /// Rows as they arrive at any ingester of the read set.
@@ -79,7 +79,7 @@ impl Feed {
 
     /// Connects to ingesters of the read set that are not connected, and leaves those that are not in
     /// it any more.
-    pub(crate) async fn refresh(&mut self) -> Reach {
+    pub(crate) async fn refresh(&mut self) -> Connectivity {
         while self.tasks.try_join_next().is_some() {}
         self.connected.retain(|_, task| !task.is_finished());
         let (set, _) = self.cluster.read_set(&self.tenant);
@@ -119,9 +119,9 @@ impl Feed {
             }
         }
         match (steady, self.connected.is_empty()) {
-            (true, _) => Reach::Steady,
-            (false, false) => Reach::Anew,
-            (false, true) => Reach::Nobody,
+            (true, _) => Connectivity::Connected,
+            (false, false) => Connectivity::Reconnected,
+            (false, true) => Connectivity::Disconnected,
         }
     }
 

@@ -14,7 +14,7 @@ pub(super) fn line_hash(entry: &TailEntry) -> u64 {
 }
 
 /// The lines of the rows in the order of time. `now` is what templates take for the present.
-pub(super) fn through_pipeline(
+pub(super) fn run_pipeline(
     expr: &LogExpr,
     parts: Vec<Rows>,
     now: Timestamp,
@@ -32,11 +32,11 @@ pub(super) fn through_pipeline(
     for rows in &parts {
         evaluator.push(rows)?;
     }
-    Ok(in_time(&evaluator.finish(), categorize))
+    Ok(in_time_order(&evaluator.finish(), categorize))
 }
 
 /// What the reader will see of the entries, in the order of time.
-pub(super) fn in_time(entries: &LogEntries, categorize: bool) -> Vec<TailEntry> {
+pub(super) fn in_time_order(entries: &LogEntries, categorize: bool) -> Vec<TailEntry> {
     let mut entries: Vec<LogEntry<'_>> = entries.iter().collect();
     entries.sort_by_key(|entry| (entry.timestamp(), entry.arrival()));
     let entry = |entry: LogEntry<'_>| TailEntry {

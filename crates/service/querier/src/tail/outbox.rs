@@ -53,8 +53,11 @@ pub(super) struct Categories {
 impl TailEntry {
     /// About how much memory it takes.
     fn bytes(&self) -> usize {
-        let apart = self.categories.iter().flat_map(|apart| [&apart.stream, &apart.structured_metadata, &apart.parsed]);
-        size_of::<Self>() + self.line.len() + apart.chain([&self.labels]).map(Labels::heap_bytes).sum::<usize>()
+        let categories = self
+            .categories
+            .iter()
+            .flat_map(|categories| [&categories.stream, &categories.structured_metadata, &categories.parsed]);
+        size_of::<Self>() + self.line.len() + categories.chain([&self.labels]).map(Labels::heap_bytes).sum::<usize>()
     }
 }
 
@@ -119,16 +122,19 @@ impl Outbox {
         }
         self.waiting_bytes -= bytes;
         // Each line is a stream of its own unless the one before it has the same labels.
-        let shown = |e: &TailEntry| e.categories.as_ref().map_or(&e.labels, |apart| &apart.stream).clone();
+        let shown = |entry: &TailEntry| {
+            entry.categories.as_ref().map_or(&entry.labels, |categories| &categories.stream).clone()
+        };
         let runs = entries.chunk_by(|a, b| shown(a) == shown(b));
         json::array(&mut out, runs, |out, run| {
             out.extend_from_slice(b"{\"stream\":");
             json::labels(out, &shown(&run[0]));
             out.extend_from_slice(b",\"values\":");
-            json::array(out, run, |out, e| {
-                let apart = e.categories.as_ref();
-                let categories = apart.map(|apart| [apart.structured_metadata.iter(), apart.parsed.iter()]);
-                json::log_entry(out, e.timestamp_ns, &e.line, categories);
+            json::array(out, run, |out, entry| {
+                let categories = entry.categories.as_ref();
+                let categories =
+                    categories.map(|categories| [categories.structured_metadata.iter(), categories.parsed.iter()]);
+                json::log_entry(out, entry.timestamp_ns, &entry.line, categories);
             });
             out.push(b'}');
         });
@@ -205,7 +211,7 @@ mod tests {
     fn messages() {
         let mut outbox = Outbox::new(false);
         assert_eq!(outbox.message(), None);
-        [entry(1, "a"), entry(2, "a"), entry(3, "b")].into_iter().for_each(|e| outbox.push(e));
+        [entry(1, "a"), entry(2, "a"), entry(3, "b")].into_iter().for_each(|entry| outbox.push(entry));
         let expect = concat!(
             r#"{"streams":[{"stream":{"app":"a"},"values":[["1","\u003cx\u003e"],["2","\u003cx\u003e"]]},"#,
             r#"{"stream":{"app":"b"},"values":[["3","\u003cx\u003e"]]}]}"#,
@@ -213,10 +219,10 @@ mod tests {
         assert_eq!(outbox.message().as_deref(), Some(expect));
         assert_eq!(outbox.message(), None);
         let mut outbox = Outbox::new(true);
-        let apart = |labels: &[(&str, &str)]| Labels::from_pairs(labels.iter().copied());
+        let categories = |labels: &[(&str, &str)]| Labels::from_pairs(labels.iter().copied());
         let categories = Some(Categories {
-            stream: apart(&[("app", "a")]),
-            structured_metadata: apart(&[("t", "1")]),
+            stream: categories(&[("app", "a")]),
+            structured_metadata: categories(&[("t", "1")]),
             parsed: Labels::empty(),
         });
         outbox.push(TailEntry { categories, ..entry(1, "a") });
@@ -228,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_reader_is_told_what_it_lost() {
+    fn slow_client_gets_dropped_entries() {
         let mut outbox = Outbox::new(false);
         (0..WAITING_MAX as i64 + 2).for_each(|t| outbox.push(entry(t, "a")));
         let message = outbox.message().unwrap();
@@ -244,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_is_bounded_in_bytes() {
+    fn queue_is_bounded_in_bytes() {
         let mut outbox = Outbox::new(false);
         let long = |t| TailEntry { line: vec![b'x'; WAITING_BYTES_MAX / 3].into(), ..entry(t, "a") };
         for t in 0..50 {
@@ -259,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn copies_come_once() {
+    fn duplicates_are_dropped() {
         let rows = |lines: &[(&str, i64)]| {
             let mut builder = RowsBuilder::new();
             let labels = Labels::from_pairs([("app", "a")]);

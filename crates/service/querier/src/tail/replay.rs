@@ -15,22 +15,22 @@ use super::{TailHub, request::TailParams};
 const AHEAD_NS: i64 = 900_000_000_000;
 
 /// How long stored lines are asked for when they cannot be read: a rollout takes ingesters and gateways away for less.
-const PATIENCE: Duration = Duration::from_secs(30);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Between one attempt and the next.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The first `limit` lines from `start` on.
 ///
 /// # Errors
 /// The query's own fault at once, and everything else when it does not pass.
 pub(super) async fn stored(hub: &TailHub, tenant: &TenantId, params: &TailParams) -> Result<LogEntries, String> {
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
         match read(hub, tenant, params).await {
-            Err(error) if is_passing(&error) && begun.elapsed() < PATIENCE => {
+            Err(error) if is_transient(&error) && started.elapsed() < RETRY_TIMEOUT => {
                 tracing::debug!(%tenant, error = error.message, "the beginning of a live tail is read again");
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
             outcome => return outcome.map_err(|error| error.message),
         }
@@ -38,7 +38,7 @@ pub(super) async fn stored(hub: &TailHub, tenant: &TenantId, params: &TailParams
 }
 
 /// Whether the same query may succeed a moment later.
-fn is_passing(error: &pb::TaskError) -> bool {
+fn is_transient(error: &pb::TaskError) -> bool {
     error.status == 429 || error.status >= 500
 }
 

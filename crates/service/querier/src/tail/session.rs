@@ -16,9 +16,9 @@ use skald_server::{TailEnd, Turn};
 use tokio::{sync::mpsc, time::interval};
 
 use super::{
-    GOODBYE_PATIENCE, TailHub,
-    feed::{Dropped, Feed, Part, Reach},
-    lines::{in_time, line_hash, through_pipeline},
+    CLOSE_TIMEOUT, TailHub,
+    feed::{Connectivity, Dropped, Feed, Part},
+    lines::{in_time_order, line_hash, run_pipeline},
     outbox::{DROPPED_MAX, Outbox, Seen},
     replay,
     request::TailParams,
@@ -36,16 +36,16 @@ const REFRESH_PERIOD: Duration = Duration::from_secs(5);
 const RELEASE_PERIOD: Duration = Duration::from_millis(200);
 
 /// How long a tail waits for ingesters when none is connected: a rollout takes them away for less.
-const INGESTERS_PATIENCE: Duration = Duration::from_secs(60);
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long to wait for another replica to send a row that one has dropped.
-const DROPPED_PATIENCE: Duration = Duration::from_secs(1);
+const DROPPED_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Rows that are held back at most, over all ingesters; beyond it they are shown early.
-const HELD_ROWS_MAX: usize = 50_000;
+const BUFFERED_ROWS_MAX: usize = 50_000;
 
 /// Bytes of these.
-const HELD_BYTES_MAX: u64 = 4 << 20;
+const BUFFERED_BYTES_MAX: u64 = 4 << 20;
 
 /// Messages that are ready for the reader; what else waits does so in the outbox, where it is smaller and can be dropped.
 const MESSAGES_AHEAD: usize = 2;
@@ -58,11 +58,11 @@ pub(super) struct Session<'a> {
     categorize: bool,
     feed: Feed,
     /// Since when no ingester is connected, if none is.
-    alone_since: Option<Instant>,
+    disconnected_since: Option<Instant>,
     outbox: Outbox,
     seen: Seen,
     /// Rows and when they may be shown.
-    held: Vec<(Instant, Rows)>,
+    buffered: Vec<(Instant, Rows)>,
     /// Rows that an ingester has dropped, and when to give them up; at most [`DROPPED_MAX`].
     dropped: Vec<(Instant, Dropped)>,
     /// Hashes of what the replay showed: live rows that are the same lines are not shown again.
@@ -81,10 +81,10 @@ impl<'a> Session<'a> {
             params,
             categorize,
             feed,
-            alone_since: None,
+            disconnected_since: None,
             outbox,
             seen: Seen::default(),
-            held: Vec::new(),
+            buffered: Vec::new(),
             dropped: Vec::new(),
             replayed: HashSet::new(),
             memory,
@@ -98,7 +98,7 @@ impl<'a> Session<'a> {
         let mut writer = tokio::spawn(write(sink, outgoing));
         // Takes the sender with it, so that the writer ends with what is there.
         let end = self.serve(incoming, messages).await;
-        match tokio::time::timeout(GOODBYE_PATIENCE, &mut writer).await {
+        match tokio::time::timeout(CLOSE_TIMEOUT, &mut writer).await {
             Ok(Ok(Some(mut sink))) => end.say(&mut sink).await,
             // The client has gone.
             Ok(_) => {}
@@ -125,14 +125,14 @@ impl<'a> Session<'a> {
             // Every branch but the feed's only waits, and a part taken from the feed is held at once:
             // nothing is lost when another branch wins.
             tokio::select! {
-                Some(part) = self.feed.next() => self.hold(part),
+                Some(part) = self.feed.next() => self.buffer(part),
                 _ = releases.tick() => {
                     if let Err(failure) = self.release().await {
                         return TailEnd::told(&failure.to_string());
                     }
-                    self.give_up();
+                    self.report_dropped();
                     self.flush(&messages);
-                    self.fit();
+                    self.fit_memory();
                 }
                 _ = pings.tick() => {
                     // A full queue is a reader that has plenty to read.
@@ -158,12 +158,12 @@ impl<'a> Session<'a> {
     /// Looks after the ingesters; an end, when the tail cannot go on.
     async fn refresh(&mut self) -> Option<TailEnd> {
         match self.feed.refresh().await {
-            Reach::Steady => None,
+            Connectivity::Connected => None,
             // What was missed is stored, and a tail that begins anew begins with what is stored.
-            Reach::Anew => Some(TailEnd::Again),
-            Reach::Nobody => {
-                let since = *self.alone_since.get_or_insert_with(Instant::now);
-                (since.elapsed() > INGESTERS_PATIENCE).then(|| TailEnd::told("all ingesters closed the connection"))
+            Connectivity::Reconnected => Some(TailEnd::Again),
+            Connectivity::Disconnected => {
+                let since = *self.disconnected_since.get_or_insert_with(Instant::now);
+                (since.elapsed() > RECONNECT_TIMEOUT).then(|| TailEnd::told("all ingesters closed the connection"))
             }
         }
     }
@@ -171,7 +171,7 @@ impl<'a> Session<'a> {
     /// Shows what is stored.
     async fn replay(&mut self, messages: &mpsc::Sender<Message>) -> Result<(), String> {
         let entries = replay::stored(self.hub, &self.tenant, &self.params).await?;
-        for entry in in_time(&entries, self.categorize) {
+        for entry in in_time_order(&entries, self.categorize) {
             self.replayed.insert(line_hash(&entry));
             self.outbox.push(entry);
             self.flush(messages);
@@ -179,34 +179,34 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    fn hold(&mut self, Part { rows, dropped }: Part) {
-        let patience = Duration::from_secs(self.params.delay_secs) + DROPPED_PATIENCE;
+    fn buffer(&mut self, Part { rows, dropped }: Part) {
+        let timeout = Duration::from_secs(self.params.delay_secs) + DROPPED_TIMEOUT;
         let room = DROPPED_MAX - self.dropped.len();
-        self.dropped.extend(dropped.into_iter().take(room).map(|row| (Instant::now() + patience, row)));
+        self.dropped.extend(dropped.into_iter().take(room).map(|row| (Instant::now() + timeout, row)));
         let fresh = self.seen.fresh(&rows);
         if fresh.is_empty() {
             return;
         }
         let rows = if fresh.len() == rows.len() { rows } else { rows.gather(&fresh) };
-        self.held.push((Instant::now() + Duration::from_secs(self.params.delay_secs), rows));
+        self.buffered.push((Instant::now() + Duration::from_secs(self.params.delay_secs), rows));
     }
 
     /// Runs the pipeline over what has been held long enough.
     async fn release(&mut self) -> Result<(), Failure> {
         let now = Instant::now();
-        let rows = self.held.iter().map(|(_, rows)| rows.len()).sum::<usize>();
-        let too_many = rows > HELD_ROWS_MAX || self.held_bytes() > HELD_BYTES_MAX;
-        let due = self.held.extract_if(.., |(at, _)| too_many || *at <= now);
+        let rows = self.buffered.iter().map(|(_, rows)| rows.len()).sum::<usize>();
+        let too_many = rows > BUFFERED_ROWS_MAX || self.buffered_bytes() > BUFFERED_BYTES_MAX;
+        let due = self.buffered.extract_if(.., |(at, _)| too_many || *at <= now);
         let parts: Vec<Rows> = due.map(|(_, rows)| rows).collect();
         if parts.is_empty() {
             return Ok(());
         }
         let (expr, categorize) = (self.params.expr.clone(), self.categorize);
         let now = Timestamp(self.hub.clock.now_ns());
-        let evaluate = move |_: &Turn| through_pipeline(&expr, parts, now, categorize);
+        let evaluate = move |_: &Turn| run_pipeline(&expr, parts, now, categorize);
         for entry in on_thread(&self.hub.executor.workers, evaluate).await? {
-            let known = !self.replayed.is_empty() && self.replayed.remove(&line_hash(&entry));
-            if !known {
+            let was_replayed = !self.replayed.is_empty() && self.replayed.remove(&line_hash(&entry));
+            if !was_replayed {
                 self.outbox.push(entry);
             }
         }
@@ -214,7 +214,7 @@ impl<'a> Session<'a> {
     }
 
     /// Tells the reader of rows that no replica has sent.
-    fn give_up(&mut self) {
+    fn report_dropped(&mut self) {
         let now = Instant::now();
         for (_, row) in self.dropped.extract_if(.., |(at, _)| *at <= now) {
             // Once told, it is not shown any more, should it come after all.
@@ -224,13 +224,13 @@ impl<'a> Session<'a> {
         }
     }
 
-    fn held_bytes(&self) -> u64 {
-        self.held.iter().map(|(_, rows)| rows.raw_bytes()).sum()
+    fn buffered_bytes(&self) -> u64 {
+        self.buffered.iter().map(|(_, rows)| rows.raw_bytes()).sum()
     }
 
     /// Drops the oldest lines where the process has no memory for more.
-    fn fit(&mut self) {
-        let others = self.held_bytes() + (self.seen.bytes() + self.replayed.capacity() * size_of::<u64>()) as u64;
+    fn fit_memory(&mut self) {
+        let others = self.buffered_bytes() + (self.seen.bytes() + self.replayed.capacity() * size_of::<u64>()) as u64;
         while self.memory.hold(others + self.outbox.bytes() as u64).is_err() && self.outbox.drop_oldest() {}
     }
 

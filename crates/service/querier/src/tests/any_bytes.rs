@@ -6,8 +6,8 @@ use skald_model::Timestamp;
 use skald_wire::pb::{self, query_task::Task, task_outcome::Outcome};
 
 use super::{
-    fakes::{Place, Row, SECOND, WINDOW, World, row, to_rows},
-    journey, log_task,
+    fakes::{Location, Row, SECOND, WINDOW, World, row, to_rows},
+    log_task, mixed_locations,
 };
 
 /// Pieces of lines: words, parts of characters, other encodings, binary.
@@ -131,26 +131,26 @@ fn kept(query: &str, rows: &[Row]) -> Vec<i64> {
 #[tokio::test]
 async fn queries_find_any_bytes_wherever_they_are() {
     let rows = rows();
-    let places: [fn(usize) -> Vec<Place>; 4] =
-        [|_| vec![Place::Memory(0)], |_| vec![Place::Flushed(0)], |_| vec![Place::Folded], journey];
-    let questions = STAGES.map(|stages| {
+    let locations: [fn(usize) -> Vec<Location>; 4] =
+        [|_| vec![Location::Memory(0)], |_| vec![Location::Flushed(0)], |_| vec![Location::Folded], mixed_locations];
+    let cases = STAGES.map(|stages| {
         let query = format!("{{app=~\".+\"}} {stages}");
         let expect = kept(&query, &rows);
         assert!(!expect.is_empty() && expect.len() < rows.len(), "{stages} keeps {} rows", expect.len());
         (query, expect)
     });
     let mut skipped = 0;
-    for place in places {
-        let stored: Vec<_> = rows.iter().enumerate().map(|(i, row)| (row.clone(), place(i))).collect();
+    for location in locations {
+        let stored: Vec<_> = rows.iter().enumerate().map(|(i, row)| (row.clone(), location(i))).collect();
         let world = World::new(&stored).await;
-        for (query, expect) in &questions {
+        for (query, expect) in &cases {
             let task = pb::LogTask { query: query.clone(), ..log_task(false, 5_000) };
             let outcome = world.outcome(Task::Log(task)).await;
             let Some(Outcome::Log(answer)) = outcome.outcome else { panic!("{query}: {:?}", outcome.outcome) };
             let entries = LogEntries::decode(&answer.entries).unwrap();
             let mut found: Vec<i64> = entries.iter().map(|entry| entry.timestamp().0).collect();
             found.sort_unstable();
-            assert_eq!(found, *expect, "{query} with rows in {:?}", place(0));
+            assert_eq!(found, *expect, "{query} with rows in {:?}", location(0));
             skipped += outcome.stats.unwrap().pages_skipped_by_text;
         }
     }

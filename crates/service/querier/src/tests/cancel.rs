@@ -13,7 +13,7 @@ use skald_wire::pb;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    fakes::{Place, Row, SECOND, WINDOW, World, row},
+    fakes::{Location, Row, SECOND, WINDOW, World, row},
     log_task,
 };
 use crate::{
@@ -26,14 +26,14 @@ use crate::{
 };
 
 /// Rows whose section takes many calls to fetch: some megabytes that do not compress.
-fn many_rows() -> Vec<(Row, Vec<Place>)> {
+fn many_rows() -> Vec<(Row, Vec<Location>)> {
     let mut state = 1u64;
     let mut letter = || {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         char::from(b'A' + ((state >> 33) % 58) as u8)
     };
     let mut line = || (0..1_000).map(|_| letter()).collect::<String>();
-    (0..6_000).map(|i| (row("a", WINDOW + i * SECOND, i as u64, &line()), vec![Place::Folded])).collect()
+    (0..6_000).map(|i| (row("a", WINDOW + i * SECOND, i as u64, &line()), vec![Location::Folded])).collect()
 }
 
 pub(super) fn attempt(world: &World) -> Attempt {
@@ -57,15 +57,15 @@ pub(super) fn attempt(world: &World) -> Attempt {
 #[tokio::test]
 async fn a_task_that_is_dropped_fetches_nothing_more() {
     type Run = fn(Attempt) -> BoxFuture<'static, ()>;
-    let log: Run = |a| {
+    let log: Run = |attempt| {
         let task = pb::LogTask { query: "{app=\"a\"} |= \"never\"".into(), ..log_task(false, 10) };
-        async move { assert!(exec::log(&a, &task.into()).await.is_err()) }.boxed()
+        async move { assert!(exec::log(&attempt, &task.into()).await.is_err()) }.boxed()
     };
-    let metric: Run = |a| {
+    let metric: Run = |attempt| {
         let query = "sum(count_over_time({app=\"a\"} |= \"never\" [4h]))".into();
         let end_ns = WINDOW + 14_400 * SECOND;
         let task = pb::MetricTask { query, start_ns: end_ns, end_ns, ..Default::default() };
-        async move { assert!(exec::metric(&a, &task.into()).await.is_err()) }.boxed()
+        async move { assert!(exec::metric(&attempt, &task.into()).await.is_err()) }.boxed()
     };
     let rows = many_rows();
     // The call for stored bytes that is never answered (the index comes with the first one, pages from then on), and how
@@ -87,9 +87,9 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
             }
             .boxed()
         });
-        let a = attempt(&world);
-        let counters = a.counters.clone();
-        let mut task = run(a);
+        let attempt = attempt(&world);
+        let counters = attempt.counters.clone();
+        let mut task = run(attempt);
         tokio::select! {
             () = &mut task => panic!("{name}: the task ended"),
             _ = stuck.recv() => {}
@@ -101,12 +101,12 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
         let begun = calls.load(Ordering::Relaxed);
         drop(task);
         // Everybody who works on the task counts, so the last one has gone when nobody else can.
-        let gone = async {
+        let is_gone = async {
             while Arc::strong_count(&counters) > 1 {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(std::time::Duration::from_secs(60), gone).await.expect("the work ends");
+        tokio::time::timeout(std::time::Duration::from_secs(60), is_gone).await.expect("the work ends");
         assert!(begun < stuck_call + ahead, "{name}: {begun} fetches were begun");
         assert_eq!(calls.load(Ordering::Relaxed), begun, "{name}: nothing is fetched for a dropped task");
     }
@@ -114,7 +114,7 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
 
 /// Rows with dear stages take long: the thread looks between pieces of them as well.
 #[tokio::test]
-async fn many_rows_are_left_in_the_middle() {
+async fn cancellation_interrupts_a_large_batch() {
     let mut rows = RowsBuilder::new();
     (0..50_000).for_each(|i| rows.push(&Labels::empty(), Timestamp(i), 0, b"", []));
     let rows = rows.finish();
@@ -145,7 +145,7 @@ async fn many_rows_are_left_in_the_middle() {
 }
 
 #[tokio::test]
-async fn work_on_a_thread_hears_that_nobody_waits_for_it() {
+async fn cpu_work_observes_cancellation() {
     let (begin, begun) = oneshot::channel();
     let (end, ended) = oneshot::channel();
     let workers = Workers::new(1);
@@ -167,16 +167,16 @@ async fn work_on_a_thread_hears_that_nobody_waits_for_it() {
 /// On a machine with one core, pages of later sections are planned while those of earlier ones are read: neither may have
 /// the only turn while it waits for the other.
 #[tokio::test]
-async fn sections_that_are_read_and_planned_at_a_time_do_not_wait_for_one_another() {
+async fn reading_and_planning_do_not_deadlock_on_one_worker() {
     // Sections of two hours.
     let rows: Vec<_> =
-        (0..400).map(|i| (row("a", WINDOW + i * 600 * SECOND, 0, "line"), vec![Place::Folded])).collect();
+        (0..400).map(|i| (row("a", WINDOW + i * 600 * SECOND, 0, "line"), vec![Location::Folded])).collect();
     let world = World::new(&rows).await;
-    let a = Attempt { workers: Workers::new(1), ..attempt(&world) };
+    let attempt = Attempt { workers: Workers::new(1), ..attempt(&world) };
     let end_ns = WINDOW + 400 * 600 * SECOND;
     let query = "sum(count_over_time({app=\"a\"} |= \"line\" [100h]))".to_owned();
     let task = pb::MetricTask { query, start_ns: end_ns, end_ns, ..Default::default() };
-    let outcome = tokio::time::timeout(std::time::Duration::from_secs(30), exec::metric(&a, &task.into())).await;
+    let outcome = tokio::time::timeout(std::time::Duration::from_secs(30), exec::metric(&attempt, &task.into())).await;
     let outcome = outcome.expect("the query ends").unwrap();
     assert_eq!(outcome.series[0].values, [400.0]);
 }

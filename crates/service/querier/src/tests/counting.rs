@@ -6,30 +6,30 @@ use skald_wire::{
 };
 
 use super::{
-    fakes::{Place, Row, SECOND, WINDOW, World, row},
-    journey,
+    fakes::{Location, Row, SECOND, WINDOW, World, row},
+    mixed_locations,
 };
 
 pub(super) const MINUTE: i64 = 60 * SECOND;
 
 /// Rows of three streams over two windows; many lie at the ends of minutes or right behind them.
-fn rows(place: impl Fn(usize) -> Vec<Place>) -> Vec<(Row, Vec<Place>)> {
+fn rows(location: impl Fn(usize) -> Vec<Location>) -> Vec<(Row, Vec<Location>)> {
     let one = |i: usize| {
         let near = [0, 1, -1, 7 * SECOND, 30 * SECOND][i % 5];
         let time = WINDOW + MINUTE + (i as i64 * 7 % 230) * MINUTE + near;
         row(["a", "b", "c"][i % 3], time, i as u64, &"line".repeat(i % 7))
     };
-    (0..1_400).map(|i| (one(i), place(i))).collect()
+    (0..1_400).map(|i| (one(i), location(i))).collect()
 }
 
 /// Labels, then points as they would be shown.
-pub(super) type Answer = Vec<(String, Vec<(i64, String)>)>;
+pub(super) type SeriesPoints = Vec<(String, Vec<(i64, String)>)>;
 
-pub(super) async fn ask(
+pub(super) async fn run_query(
     world: &World,
     query: &str,
     (start_ns, end_ns, step_ns): (i64, i64, i64),
-) -> (Answer, pb::TaskStats) {
+) -> (SeriesPoints, pb::TaskStats) {
     let task = pb::MetricTask { query: query.to_owned(), start_ns, end_ns, step_ns, ..Default::default() };
     let outcome = world.outcome(Task::Metric(task)).await;
     let Some(Outcome::Metric(answer)) = outcome.outcome else { panic!("{query}: {:?}", outcome.outcome) };
@@ -54,9 +54,9 @@ const QUERIES: [&str; 9] = [
 
 #[tokio::test]
 async fn indexes_and_rows_give_the_same_numbers() {
-    let in_memory = World::new(&rows(|_| vec![Place::Memory(0)])).await;
-    let folded = World::new(&rows(|_| vec![Place::Folded])).await;
-    let everywhere = World::new(&rows(journey)).await;
+    let in_memory = World::new(&rows(|_| vec![Location::Memory(0)])).await;
+    let folded = World::new(&rows(|_| vec![Location::Folded])).await;
+    let everywhere = World::new(&rows(mixed_locations)).await;
     let end = WINDOW + 238 * MINUTE;
     let steps = [
         (end, end, 0),
@@ -68,10 +68,10 @@ async fn indexes_and_rows_give_the_same_numbers() {
     for query in QUERIES {
         for range in ["4h", "5m", "90s"] {
             let query = query.replace("RANGE", range);
-            for question in steps {
-                let (expect, _) = ask(&in_memory, &query, question).await;
+            for params in steps {
+                let (expect, _) = run_query(&in_memory, &query, params).await;
                 for world in [&folded, &everywhere] {
-                    assert_eq!(ask(world, &query, question).await.0, expect, "{query} {question:?}");
+                    assert_eq!(run_query(world, &query, params).await.0, expect, "{query} {params:?}");
                 }
             }
         }
@@ -80,18 +80,18 @@ async fn indexes_and_rows_give_the_same_numbers() {
 
 #[tokio::test]
 async fn pages_are_read_only_where_steps_cut_minutes() {
-    let world = World::new(&rows(|_| vec![Place::Folded])).await;
+    let world = World::new(&rows(|_| vec![Location::Folded])).await;
     let end = WINDOW + 235 * MINUTE;
     let query = "sum by (app, detected_level) (count_over_time({app=~\".+\"}[10m]))";
-    let (_, stats) = ask(&world, query, (WINDOW + 10 * MINUTE, end, 10 * MINUTE)).await;
+    let (_, stats) = run_query(&world, query, (WINDOW + 10 * MINUTE, end, 10 * MINUTE)).await;
     assert_eq!((stats.rows, stats.rows_counted, stats.pages_read), (0, 1_400, 0));
     // An instant query that ends behind the last row: only the minute in which it begins is read.
     let query = "sum(count_over_time({app=~\".+\"}[3h]))";
-    let (_, stats) = ask(&world, query, (end - 20 * SECOND, end - 20 * SECOND, 0)).await;
+    let (_, stats) = run_query(&world, query, (end - 20 * SECOND, end - 20 * SECOND, 0)).await;
     assert!(stats.rows > 0 && stats.rows < 20 && stats.rows_counted > 900, "{stats:?}");
     // It begins before the first row as well: nothing is read.
     let query = "sum(count_over_time({app=~\".+\"}[4h]))";
-    let (answer, stats) = ask(&world, query, (end - 20 * SECOND, end - 20 * SECOND, 0)).await;
+    let (answer, stats) = run_query(&world, query, (end - 20 * SECOND, end - 20 * SECOND, 0)).await;
     assert_eq!((stats.rows, stats.rows_counted, stats.pages_read), (0, 1_400, 0));
     assert_eq!(answer[0].1[0].1, "1400");
 }
@@ -99,9 +99,9 @@ async fn pages_are_read_only_where_steps_cut_minutes() {
 /// Whatever instants a query names, in the middle of minutes, between rows and far from them.
 #[tokio::test]
 async fn any_range_is_counted_as_its_rows_are() {
-    let in_memory = World::new(&rows(|_| vec![Place::Memory(0)])).await;
-    let folded = World::new(&rows(|_| vec![Place::Folded])).await;
-    let everywhere = World::new(&rows(journey)).await;
+    let in_memory = World::new(&rows(|_| vec![Location::Memory(0)])).await;
+    let folded = World::new(&rows(|_| vec![Location::Folded])).await;
+    let everywhere = World::new(&rows(mixed_locations)).await;
     let mut state = 7u64;
     let mut below = |bound: i64| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -113,10 +113,10 @@ async fn any_range_is_counted_as_its_rows_are() {
         let query = query.replace("RANGE", &format!("{range}s"));
         let start = WINDOW + below(260) * MINUTE + [0, 1, below(MINUTE)][below(3) as usize];
         let step = (below(40) + 1) * 31 * SECOND;
-        let question = if below(2) == 0 { (start, start, 0) } else { (start, start + below(9) * step, step) };
-        let (expect, _) = ask(&in_memory, &query, question).await;
+        let params = if below(2) == 0 { (start, start, 0) } else { (start, start + below(9) * step, step) };
+        let (expect, _) = run_query(&in_memory, &query, params).await;
         for world in [&folded, &everywhere] {
-            assert_eq!(ask(world, &query, question).await.0, expect, "{query} {question:?}");
+            assert_eq!(run_query(world, &query, params).await.0, expect, "{query} {params:?}");
         }
     }
 }

@@ -31,7 +31,7 @@ use tokio::sync::watch;
 
 use crate::{cluster::Cluster, executor::Executor, fetch::Fetcher, metrics::Metrics};
 use gateway::{FakeGateway, FakeSection};
-use ingester::{AskedBy, FakeIngester, Mode};
+use ingester::{Caller, FakeIngester, Mode};
 
 pub(super) const SECOND: i64 = 1_000_000_000;
 /// The beginning of a window of two hours.
@@ -42,7 +42,7 @@ const INGESTERS: usize = 3;
 
 /// Where a copy of a row is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Place {
+pub(super) enum Location {
     /// In the memory of an ingester.
     Memory(usize),
     /// In the flushed object of an ingester.
@@ -93,26 +93,27 @@ pub(super) struct World {
 }
 
 impl World {
-    pub(super) async fn new(rows: &[(Row, Vec<Place>)]) -> Self {
+    pub(super) async fn new(rows: &[(Row, Vec<Location>)]) -> Self {
         let store = Arc::new(MemoryStore::new());
-        let mut by_place: BTreeMap<Place, Vec<&Row>> = BTreeMap::new();
-        for (row, places) in rows {
-            places.iter().for_each(|place| by_place.entry(*place).or_default().push(row));
+        let mut by_location: BTreeMap<Location, Vec<&Row>> = BTreeMap::new();
+        for (row, locations) in rows {
+            locations.iter().for_each(|location| by_location.entry(*location).or_default().push(row));
         }
         let mut gateway = FakeGateway::default();
         let mut ingesters = Vec::new();
         for i in 0..INGESTERS {
-            let flushed = by_place.get(&Place::Flushed(i));
+            let flushed = by_location.get(&Location::Flushed(i));
             let mut need = CommitVector::new();
             if let Some(rows) = flushed {
                 need.raise(&writer(i), 1);
                 let position = Some((writer(i), 1));
                 put(&store, &mut gateway, &format!("log/w{i}/{:020}", 1), &need, Level::FLUSHED, position, rows).await;
             }
-            let memory = by_place.get(&Place::Memory(i)).map(|rows| to_rows(rows.iter().copied())).unwrap_or_default();
+            let memory =
+                by_location.get(&Location::Memory(i)).map(|rows| to_rows(rows.iter().copied())).unwrap_or_default();
             ingesters.push(Arc::new(FakeIngester::new(memory, need)));
         }
-        if let Some(rows) = by_place.get(&Place::Folded) {
+        if let Some(rows) = by_location.get(&Location::Folded) {
             let sources = [(writer(0), 1)].into_iter().collect();
             put(&store, &mut gateway, "seg/0/20231114/x", &sources, Level::FOLDED, None, rows).await;
         }
@@ -153,8 +154,8 @@ impl World {
     }
 
     /// Request id and trace context of the last query that an ingester got.
-    pub(super) fn asked_by(&self, ingester: usize) -> AskedBy {
-        self.ingesters[ingester].asked_by.lock().clone()
+    pub(super) fn last_caller(&self, ingester: usize) -> Caller {
+        self.ingesters[ingester].last_caller.lock().clone()
     }
 
     /// Waits until a hanging ingester is at `queries` queries.
@@ -189,22 +190,22 @@ impl World {
     }
 
     /// Gives a live row to everybody who tails an ingester.
-    pub(super) async fn tell(&self, ingester: usize, row: &Row) {
-        self.tell_part(ingester, pb::TailPart { rows: to_rows([row]).encode(), ..pb::TailPart::default() }).await;
+    pub(super) async fn send_live(&self, ingester: usize, row: &Row) {
+        self.send_part(ingester, pb::TailPart { rows: to_rows([row]).encode(), ..pb::TailPart::default() }).await;
     }
 
     /// Tells everybody who tails an ingester that it has dropped rows.
-    pub(super) async fn tell_dropped(&self, ingester: usize, rows: &[Row]) {
+    pub(super) async fn send_dropped(&self, ingester: usize, rows: &[Row]) {
         let dropped = rows.iter().map(|row| {
             let rows = to_rows([row]);
             let labels = labels_to_bytes(&rows.runs[0].labels);
             pb::DroppedRow { labels, timestamp_ns: row.time, row_hash: rows.row_hash(0) }
         });
         let part = pb::TailPart { rows: Bytes::new(), dropped: rows.len() as u64, dropped_rows: dropped.collect() };
-        self.tell_part(ingester, part).await;
+        self.send_part(ingester, part).await;
     }
 
-    async fn tell_part(&self, ingester: usize, part: pb::TailPart) {
+    async fn send_part(&self, ingester: usize, part: pb::TailPart) {
         let tails = self.ingesters[ingester].tails.lock().clone();
         for tail in tails {
             tail.send(Ok(part.clone())).await.unwrap();

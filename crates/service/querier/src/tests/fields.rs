@@ -3,9 +3,9 @@
 use skald_wire::pb;
 
 use super::{
-    counting::{MINUTE, ask},
-    fakes::{Place, Row, WINDOW, World, row},
-    journey, lines, log_task,
+    counting::{MINUTE, run_query},
+    fakes::{Location, Row, WINDOW, World, row},
+    lines, log_task, mixed_locations,
 };
 
 /// Lines with fields, and some that are nearly like them.
@@ -34,13 +34,13 @@ fn line(i: usize) -> (&'static str, String) {
     }
 }
 
-fn rows(place: impl Fn(usize) -> Vec<Place>) -> Vec<(Row, Vec<Place>)> {
+fn rows(location: impl Fn(usize) -> Vec<Location>) -> Vec<(Row, Vec<Location>)> {
     let one = |i: usize| {
         let (app, line) = line(i);
         let time = WINDOW + MINUTE + i as i64 * 4_321_234_567;
         Row { note: ["", "", "x"][i % 3 * (i / 3 % 2)].into(), ..row(app, time, i as u64, &line) }
     };
-    (0..2_400).map(|i| (one(i), place(i))).collect()
+    (0..2_400).map(|i| (one(i), location(i))).collect()
 }
 
 const QUERIES: [&str; 23] = [
@@ -71,9 +71,9 @@ const QUERIES: [&str; 23] = [
 
 /// The same rows in memory; and as text, as columns, and with copies in all of these.
 async fn worlds() -> (World, [World; 3]) {
-    let only = async |place: Place| World::new(&rows(|_| vec![place])).await;
-    let mixed = World::new(&rows(|i| if i < 2_000 { vec![Place::Folded] } else { journey(i) })).await;
-    (only(Place::Memory(0)).await, [only(Place::Flushed(0)).await, only(Place::Folded).await, mixed])
+    let only = async |location: Location| World::new(&rows(|_| vec![location])).await;
+    let mixed = World::new(&rows(|i| if i < 2_000 { vec![Location::Folded] } else { mixed_locations(i) })).await;
+    (only(Location::Memory(0)).await, [only(Location::Flushed(0)).await, only(Location::Folded).await, mixed])
 }
 
 #[tokio::test]
@@ -83,10 +83,10 @@ async fn columns_text_and_memory_give_the_same_answer() {
     for query in QUERIES {
         for range in ["3h", "7m", "90s"] {
             let query = query.replace("RANGE", range);
-            for question in [(end, end, 0), (WINDOW + 17, end, 10 * MINUTE)] {
-                let (expect, _) = ask(&in_memory, &query, question).await;
+            for params in [(end, end, 0), (WINDOW + 17, end, 10 * MINUTE)] {
+                let (expect, _) = run_query(&in_memory, &query, params).await;
                 for world in &others {
-                    assert_eq!(ask(world, &query, question).await.0, expect, "{query} {question:?}");
+                    assert_eq!(run_query(world, &query, params).await.0, expect, "{query} {params:?}");
                 }
             }
         }
@@ -119,6 +119,9 @@ async fn log_queries_find_the_same_lines_before_and_after_a_delete_request() {
             }
         }
         let (query, end) = (QUERIES[0].replace("RANGE", "3h"), WINDOW + 175 * MINUTE);
-        assert_eq!(ask(&others[1], &query, (end, end, 0)).await.0, ask(&in_memory, &query, (end, end, 0)).await.0);
+        assert_eq!(
+            run_query(&others[1], &query, (end, end, 0)).await.0,
+            run_query(&in_memory, &query, (end, end, 0)).await.0
+        );
     }
 }

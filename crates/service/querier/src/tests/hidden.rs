@@ -9,23 +9,23 @@ use super::{
     cancel::attempt,
     count, expected,
     fakes::{self, SECOND, WINDOW, World},
-    journey, lines, log_task, rows,
+    lines, log_task, mixed_locations, rows,
 };
 use crate::exec;
 
 #[tokio::test]
 async fn deleted_rows_are_hidden_and_the_limit_is_filled_with_others() {
-    let rows = rows(journey);
+    let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
     assert_eq!(count(&world).await, 1_400.0);
     let middle = WINDOW + 5_000 * SECOND;
     world.delete("{app=\"a\"} |= \"line 1\"", 0, i64::MAX);
     world.delete("{app=~\"b|c\"}", 0, middle);
-    let gone = |(app, time, line): &(String, i64, String)| match app.contains("\"a\"") || app == "a" {
+    let is_gone = |(app, time, line): &(String, i64, String)| match app.contains("\"a\"") || app == "a" {
         true => line.contains("line 1"),
         false => *time <= middle,
     };
-    let left: Vec<_> = expected(&rows).into_iter().filter(|row| !gone(row)).collect();
+    let left: Vec<_> = expected(&rows).into_iter().filter(|row| !is_gone(row)).collect();
     assert!(left.len() > 100 && left.len() < 1_200);
     assert_eq!(count(&world).await, left.len() as f64);
     for backward in [false, true] {
@@ -47,7 +47,7 @@ async fn deleted_rows_are_hidden_and_the_limit_is_filled_with_others() {
 
 #[tokio::test]
 async fn expired_rows_are_hidden_exactly_at_the_limit() {
-    let rows = rows(journey);
+    let rows = rows(mixed_locations);
     let world = World::new(&rows).await;
     let now = Timestamp(WINDOW + 10 * 86_400 * SECOND + 7_000 * SECOND);
     let stream = StreamRetention { selector: "{app=\"c\"}".into(), priority: 1, period: Period::days(9) };

@@ -17,7 +17,7 @@ use tokio_tungstenite::tungstenite::{Message, client::IntoClientRequest};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    fakes::{Place, SECOND, WINDOW, World, row},
+    fakes::{Location, SECOND, WINDOW, World, row},
     log_task,
 };
 use crate::{
@@ -71,17 +71,17 @@ async fn lines(socket: &mut Socket, count: usize) -> Vec<String> {
 async fn stored_lines_then_live_ones_each_once() {
     let at = |i: i64| WINDOW + i * SECOND;
     let stored =
-        [(row("a", at(1), 1, "one"), vec![Place::Folded]), (row("a", at(2), 2, "two"), vec![Place::Memory(0)])];
+        [(row("a", at(1), 1, "one"), vec![Location::Folded]), (row("a", at(2), 2, "two"), vec![Location::Memory(0)])];
     let world = World::new(&stored).await;
     let address = serve(&world).await;
     let mut socket = connect(&address, "query={app=%22a%22}&limit=10").await.unwrap();
     assert_eq!(lines(&mut socket, 2).await, ["one", "two"]);
     // The replay's last line once more, then a line from all its replicas.
     for ingester in [0, 1, 2] {
-        world.tell(ingester, &row("a", at(2), 2, "two")).await;
-        world.tell(ingester, &row("a", at(3), 3, "three")).await;
+        world.send_live(ingester, &row("a", at(2), 2, "two")).await;
+        world.send_live(ingester, &row("a", at(3), 3, "three")).await;
     }
-    world.tell(1, &row("a", at(4), 4, "four")).await;
+    world.send_live(1, &row("a", at(4), 4, "four")).await;
     assert_eq!(lines(&mut socket, 2).await, ["three", "four"]);
     socket.send(Message::Text("ignored".into())).await.unwrap();
     socket.close(None).await.unwrap();
@@ -89,30 +89,30 @@ async fn stored_lines_then_live_ones_each_once() {
 
 /// An ingester that does not answer keeps nobody from seeing the lines of the others.
 #[tokio::test]
-async fn a_silent_ingester_holds_up_no_tail() {
-    let world = World::new(&[(row("a", WINDOW, 1, "stored"), vec![Place::Folded])]).await;
+async fn hanging_ingester_does_not_block_a_tail() {
+    let world = World::new(&[(row("a", WINDOW, 1, "stored"), vec![Location::Folded])]).await;
     world.hang_tails(0);
     let address = serve(&world).await;
     let mut socket = connect(&address, "query={app=%22a%22}").await.unwrap();
     assert_eq!(lines(&mut socket, 1).await, ["stored"]);
-    world.tell(1, &row("a", WINDOW + 1, 2, "live")).await;
+    world.send_live(1, &row("a", WINDOW + 1, 2, "live")).await;
     assert_eq!(lines(&mut socket, 1).await, ["live"]);
 }
 
 /// A row that one ingester dropped and another sent is not lost; one that all dropped is, and is told once.
 #[tokio::test]
-async fn what_no_ingester_sent_is_told() {
-    let world = World::new(&[(row("a", WINDOW, 1, "stored"), vec![Place::Folded])]).await;
+async fn rows_dropped_by_all_replicas_are_reported() {
+    let world = World::new(&[(row("a", WINDOW, 1, "stored"), vec![Location::Folded])]).await;
     let address = serve(&world).await;
     // The delay is also how long another ingester may take to send what one has dropped.
     let mut socket = connect(&address, "query={app=%22a%22}&delay_for=4").await.unwrap();
     assert_eq!(lines(&mut socket, 1).await, ["stored"]);
     let (sent, lost) = (row("a", WINDOW + 1, 2, "sent"), row("a", WINDOW + 2, 3, "lost"));
     for ingester in [0, 1, 2] {
-        world.tell_dropped(ingester, &[sent.clone(), lost.clone()]).await;
+        world.send_dropped(ingester, &[sent.clone(), lost.clone()]).await;
     }
-    world.tell(1, &sent).await;
-    world.tell(1, &row("a", WINDOW + 3, 4, "last")).await;
+    world.send_live(1, &sent).await;
+    world.send_live(1, &row("a", WINDOW + 3, 4, "last")).await;
     let (mut shown, mut dropped) = (Vec::new(), Vec::new());
     while dropped.is_empty() {
         let Message::Text(text) = socket.next().await.unwrap().unwrap() else { continue };
@@ -149,7 +149,7 @@ impl SchedulerApi for FakeScheduler {
 
 #[tokio::test]
 async fn the_worker_works_and_leaves_in_order() {
-    let world = World::new(&[(row("a", WINDOW, 1, "one"), vec![Place::Folded])]).await;
+    let world = World::new(&[(row("a", WINDOW, 1, "one"), vec![Location::Folded])]).await;
     let (to_querier, incoming) = mpsc::channel(8);
     let (streams, mut accepted) = mpsc::channel(1);
     let scheduler: Arc<dyn SchedulerApi> =
@@ -158,9 +158,9 @@ async fn the_worker_works_and_leaves_in_order() {
     let schedulers: worker::Schedulers = Arc::new(move || vec![("s".to_owned(), scheduler.clone())]);
     let working = tokio::spawn(worker::run(world.executor.clone(), schedulers, 3, stop.clone()));
     let mut from_querier = accepted.recv().await.unwrap();
-    let mut hear = async || from_querier.next().await.map(|m| m.unwrap().message.unwrap());
+    let mut receive = async || from_querier.next().await.map(|m| m.unwrap().message.unwrap());
 
-    let Some(worker_message::Message::Ready(ready)) = hear().await else { panic!() };
+    let Some(worker_message::Message::Ready(ready)) = receive().await else { panic!() };
     assert_eq!((ready.querier.as_str(), ready.slots), ("querier-0", 3));
     let task = Some(pb::QueryTask { task: Some(Task::Log(log_task(false, 10))) });
     let traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
@@ -172,32 +172,32 @@ async fn the_worker_works_and_leaves_in_order() {
         traceparent: traceparent.into(),
     };
     let start = pb::TaskStart { id: 7, request: Some(request), queued_ns: 5 };
-    let say = |message| to_querier.send(Ok(pb::SchedulerMessage { message: Some(message) }));
-    say(scheduler_message::Message::Start(start)).await.unwrap();
-    let Some(worker_message::Message::Done(done)) = hear().await else { panic!() };
+    let send = |message| to_querier.send(Ok(pb::SchedulerMessage { message: Some(message) }));
+    send(scheduler_message::Message::Start(start)).await.unwrap();
+    let Some(worker_message::Message::Done(done)) = receive().await else { panic!() };
     let outcome = done.outcome.unwrap();
     assert_eq!((done.id, outcome.stats.unwrap().queue_ns), (7, 5));
     assert!(matches!(outcome.outcome, Some(pb::task_outcome::Outcome::Log(log)) if !log.entries.is_empty()));
     // What it asked of others was asked in the caller's name.
-    assert_eq!(world.asked_by(0), (Some("r-1".into()), Some(traceparent.into())));
+    assert_eq!(world.last_caller(0), (Some("r-1".into()), Some(traceparent.into())));
 
     // A cancelled task is dropped with all it asked for, and its slot is free.
     world.hang(0);
     let task = Some(pb::QueryTask { task: Some(Task::Log(log_task(false, 10))) });
     let request = pb::ExecuteRequest { tenant: "t".into(), task, ..Default::default() };
     let start = pb::TaskStart { id: 9, request: Some(request), queued_ns: 0 };
-    say(scheduler_message::Message::Start(start)).await.unwrap();
+    send(scheduler_message::Message::Start(start)).await.unwrap();
     world.until_hanging(0, 1).await;
-    say(scheduler_message::Message::Cancel(pb::TaskCancel { id: 9 })).await.unwrap();
-    assert!(matches!(hear().await, Some(worker_message::Message::Done(done)) if done.id == 9));
+    send(scheduler_message::Message::Cancel(pb::TaskCancel { id: 9 })).await.unwrap();
+    assert!(matches!(receive().await, Some(worker_message::Message::Done(done)) if done.id == 9));
     world.until_hanging(0, 0).await;
     // A task it does not have is no news.
-    say(scheduler_message::Message::Cancel(pb::TaskCancel { id: 8 })).await.unwrap();
+    send(scheduler_message::Message::Cancel(pb::TaskCancel { id: 8 })).await.unwrap();
 
     stop.cancel();
-    let Some(worker_message::Message::Ready(ready)) = hear().await else { panic!() };
+    let Some(worker_message::Message::Ready(ready)) = receive().await else { panic!() };
     assert_eq!(ready.slots, 0);
-    assert!(hear().await.is_none());
+    assert!(receive().await.is_none());
     drop(to_querier);
     working.await.unwrap();
 }

@@ -12,8 +12,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     cancel::attempt,
-    fakes::{self, Place, Row, SECOND, WINDOW, World, row},
-    journey, log_task,
+    fakes::{self, Location, Row, SECOND, WINDOW, World, row},
+    log_task, mixed_locations,
 };
 use crate::exec;
 
@@ -42,29 +42,26 @@ fn line(i: usize) -> (&'static str, String) {
     }
 }
 
-async fn world(places: impl Fn(usize) -> Vec<Place>) -> World {
+async fn world(locations: impl Fn(usize) -> Vec<Location>) -> World {
     let one = |i: usize| {
         let (app, line) = line(i);
-        (Row { note: ["", "x", "C:\\y", ""][i % 4].into(), ..row(app, time(i), i as u64, &line) }, places(i))
+        (Row { note: ["", "x", "C:\\y", ""][i % 4].into(), ..row(app, time(i), i as u64, &line) }, locations(i))
     };
     World::new(&(0..ROWS).map(one).collect::<Vec<_>>()).await
 }
 
 /// The same rows in memory, as text, as columns, and with copies in all of these.
 async fn worlds() -> [World; 4] {
-    let at = |place| world(move |_| vec![place]);
-    let moving = world(|i| if i < ROWS / 3 { vec![Place::Folded] } else { journey(if i < ROWS / 2 { 3 } else { i }) });
-    [at(Place::Memory(0)).await, at(Place::Flushed(0)).await, at(Place::Folded).await, moving.await]
+    let at = |location| world(move |_| vec![location]);
+    let moving =
+        world(
+            |i| if i < ROWS / 3 { vec![Location::Folded] } else { mixed_locations(if i < ROWS / 2 { 3 } else { i }) },
+        );
+    [at(Location::Memory(0)).await, at(Location::Flushed(0)).await, at(Location::Folded).await, moving.await]
 }
 
-fn task(query: &str, question: Question) -> pb::SurveyTask {
-    pb::SurveyTask {
-        query: query.into(),
-        from_ns: WINDOW,
-        to_ns: time(ROWS),
-        bytes_max: 1 << 30,
-        question: Some(question),
-    }
+fn task(query: &str, kind: Question) -> pb::SurveyTask {
+    pb::SurveyTask { query: query.into(), from_ns: WINDOW, to_ns: time(ROWS), bytes_max: 1 << 30, question: Some(kind) }
 }
 
 fn fields(name: Option<&str>) -> Question {
@@ -75,7 +72,7 @@ fn counts(patterns: &[&str]) -> Question {
     Question::Counts(pb::CountsWanted { patterns: patterns.iter().map(|&text| text.into()).collect(), step_ns: STEP })
 }
 
-async fn ask(world: &World, task: pb::SurveyTask) -> pb::SurveyOutcome {
+async fn run_query(world: &World, task: pb::SurveyTask) -> pb::SurveyOutcome {
     match world.run(Task::Survey(task)).await {
         Outcome::Survey(outcome) => outcome,
         other => panic!("not a survey's outcome: {other:?}"),
@@ -85,7 +82,7 @@ async fn ask(world: &World, task: pb::SurveyTask) -> pb::SurveyOutcome {
 #[tokio::test]
 async fn fields_are_the_same_wherever_rows_are() {
     let [in_memory, others @ ..] = worlds().await;
-    let found = ask(&in_memory, task("{app=\"b\"}", fields(None))).await.fields;
+    let found = run_query(&in_memory, task("{app=\"b\"}", fields(None))).await.fields;
     let shown =
         |name: &str| found.iter().find(|field| field.name == name).map(|field| (field.kind, field.least_hashes.len()));
     assert_eq!(["u", "rare", "note", "s"].map(shown), [Some((6, 3)), Some((3, 1)), Some((6, 2)), None]);
@@ -94,9 +91,9 @@ async fn fields_are_the_same_wherever_rows_are() {
             for rows in [0..ROWS, 100..117] {
                 let task =
                     pb::SurveyTask { from_ns: time(rows.start), to_ns: time(rows.end), ..task(query, fields(name)) };
-                let expect = ask(&in_memory, task.clone()).await.fields;
+                let expect = run_query(&in_memory, task.clone()).await.fields;
                 for world in &others {
-                    let outcome = ask(world, task.clone()).await;
+                    let outcome = run_query(world, task.clone()).await;
                     assert_eq!((&outcome.fields, outcome.sampled), (&expect, false), "{task:?}");
                 }
             }
@@ -112,13 +109,15 @@ async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lin
         let (bytes, took) = (n % 90_000, n % 3000);
         format!(r#"{{"at":{at},"ip":"{ip}","id":"{n:016x}","bytes":{bytes},"took":"{took}ms","odd":"\t{took}"}}"#)
     };
-    let at = async |place| {
-        World::new(&(0..ROWS).map(|i| (row("a", time(i), i as u64, &line(i)), vec![place])).collect::<Vec<_>>()).await
+    let at = async |location| {
+        World::new(&(0..ROWS).map(|i| (row("a", time(i), i as u64, &line(i)), vec![location])).collect::<Vec<_>>())
+            .await
     };
-    let (in_memory, folded) = (at(Place::Memory(0)).await, at(Place::Folded).await);
+    let (in_memory, folded) = (at(Location::Memory(0)).await, at(Location::Folded).await);
     for (name, count, values) in [(None, 6, 0), (Some("id"), 1, 2000)] {
         let task = task(ALL, Question::Fields(pb::FieldsWanted { name: name.map(str::to_owned), limit: 2000 }));
-        let (mut expect, mut found) = (ask(&in_memory, task.clone()).await.fields, ask(&folded, task).await.fields);
+        let (mut expect, mut found) =
+            (run_query(&in_memory, task.clone()).await.fields, run_query(&folded, task).await.fields);
         let of_lines = found.iter().filter(|field| !field.parsers.is_empty());
         let sizes: Vec<_> = of_lines.map(|field| (field.least_hashes.len(), field.values.len())).collect();
         assert_eq!(sizes, vec![(1024, values); count]);
@@ -144,7 +143,7 @@ async fn patterns_count_the_lines_that_their_filter_finds() {
     ];
     for world in worlds().await {
         let mut examples = Examples::new(1000);
-        for sent in ask(&world, task(ALL, Question::Examples(300))).await.examples {
+        for sent in run_query(&world, task(ALL, Question::Examples(300))).await.examples {
             examples.add(Line { text: &sent.line, group: &sent.level }, sent.priority);
         }
         let found = examples.patterns(|| Ok::<_, ()>(())).unwrap();
@@ -152,7 +151,7 @@ async fn patterns_count_the_lines_that_their_filter_finds() {
         assert!(found.contains(&"sent <_> in k=<_>"), "{found:?}");
         // Alone, a pattern gains nothing from the columns that others need.
         for patterns in [&found[..], &odd].into_iter().chain(odd.chunks(1)) {
-            let outcome = ask(&world, task(ALL, counts(patterns))).await;
+            let outcome = run_query(&world, task(ALL, counts(patterns))).await;
             assert_eq!((outcome.counts.len(), outcome.sampled), (patterns.len(), false));
             for (pattern, counts) in patterns.iter().zip(outcome.counts) {
                 let (filter, mut expect) = (PatternFilter::compile(pattern).unwrap(), BTreeMap::<i64, f64>::new());
@@ -166,16 +165,16 @@ async fn patterns_count_the_lines_that_their_filter_finds() {
 
 #[tokio::test]
 async fn heads_lead_to_rare_fields_and_values_where_few_pages_are_read() {
-    let world = world(|_| vec![Place::Folded]).await;
-    let few = |question| pb::SurveyTask { bytes_max: 700, ..task("{app=\"b\"}", question) };
+    let world = world(|_| vec![Location::Folded]).await;
+    let few = |kind| pb::SurveyTask { bytes_max: 700, ..task("{app=\"b\"}", kind) };
     let all = world.stats(Task::Survey(task("{app=\"b\"}", fields(None)))).await.pages_read;
     let read = world.stats(Task::Survey(few(fields(None)))).await.pages_read;
     assert!(read * 2 < all, "{read} of {all}");
-    assert!(ask(&world, few(fields(None))).await.fields.iter().any(|field| field.name == "rare"));
-    assert_eq!(ask(&world, few(fields(Some("u")))).await.fields[0].values, ["ada", "bob", "secret"]);
-    let examples = ask(&world, few(Question::Examples(60))).await.examples;
+    assert!(run_query(&world, few(fields(None))).await.fields.iter().any(|field| field.name == "rare"));
+    assert_eq!(run_query(&world, few(fields(Some("u")))).await.fields[0].values, ["ada", "bob", "secret"]);
+    let examples = run_query(&world, few(Question::Examples(60))).await.examples;
     assert!([SECRET, RARE].iter().all(|&i| examples.iter().any(|example| example.line == line(i).1)));
-    let scaled = ask(&world, few(counts(&["u=<_>"]))).await;
+    let scaled = run_query(&world, few(counts(&["u=<_>"]))).await;
     assert_eq!((scaled.sampled, scaled.counts[0].lines.iter().sum::<f64>().round()), (true, 2000.0));
 }
 
@@ -186,8 +185,7 @@ async fn deleted_and_expired_rows_show_nowhere() {
     };
     let stream = StreamRetention { selector: "{app=\"b\"}".into(), priority: 1, period: Period::days(1) };
     let limits = Limits { retention_period: Period::days(9), retention_stream: vec![stream], ..Limits::default() };
-    let tasks =
-        [fields(Some("u")), Question::Examples(300), counts(&["u=secret <_>"])].map(|question| task(ALL, question));
+    let tasks = [fields(Some("u")), Question::Examples(300), counts(&["u=secret <_>"])].map(|kind| task(ALL, kind));
     for world in worlds().await {
         for task in &tasks {
             for (oldest, is_shown) in [(SECRET, true), (SECRET + 1, false)] {
@@ -203,7 +201,7 @@ async fn deleted_and_expired_rows_show_nowhere() {
         }
         world.delete("{app=\"b\"} |= \"secret\"", time(SECRET), time(SECRET));
         for task in &tasks {
-            assert!(!shows(ask(&world, task.clone()).await), "{task:?}");
+            assert!(!shows(run_query(&world, task.clone()).await), "{task:?}");
         }
     }
 }
@@ -213,7 +211,7 @@ async fn an_identifier_in_metadata_is_found_in_its_page_alone() {
     let trace = |i: usize| format!("{:016x}", xxh3_64(&i.to_le_bytes()));
     // Lines that differ, so that pages cost more than their filters.
     let line = |i: usize| trace(i).bytes().map(|digit| char::from(b'g' + digit % 20)).collect::<String>().repeat(15);
-    let one = |i: usize| (Row { note: trace(i).into(), ..row("a", time(i), 0, &line(i)) }, vec![Place::Folded]);
+    let one = |i: usize| (Row { note: trace(i).into(), ..row("a", time(i), 0, &line(i)) }, vec![Location::Folded]);
     let world = World::new(&(0..1500).map(one).collect::<Vec<_>>()).await;
     let query = format!("{ALL} | note=\"{}\"", trace(1234));
     let outcome = world.outcome(Task::Log(pb::LogTask { query, ..log_task(true, 10) })).await;

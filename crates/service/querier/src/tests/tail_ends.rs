@@ -11,7 +11,7 @@ use super::{
     fakes::World,
     live::{Socket, connect, serve_until},
 };
-use crate::tail::{Feed, Reach};
+use crate::tail::{Connectivity, Feed};
 
 const LONG: Duration = Duration::from_secs(3_600);
 
@@ -36,7 +36,7 @@ async fn begun(socket: &mut Socket) {
 }
 
 #[tokio::test]
-async fn what_a_person_must_read_ends_a_tail_for_good() {
+async fn user_errors_end_a_tail_with_a_reason() {
     let world = World::new(&[]).await;
     let address = serve_until(&world, LONG, CancellationToken::new()).await;
     assert_eq!(connect(&address, "query={app=%22a%22}&delay_for=9").await.unwrap_err(), 400);
@@ -52,7 +52,7 @@ async fn what_a_person_must_read_ends_a_tail_for_good() {
 }
 
 #[tokio::test]
-async fn clients_come_back_when_nothing_is_wrong_with_the_tail() {
+async fn healthy_tails_end_so_that_clients_reconnect() {
     let world = World::new(&[]).await;
     let address = serve_until(&world, Duration::from_millis(1), CancellationToken::new()).await;
     let mut socket = connect(&address, "query={app=%22a%22}").await.unwrap();
@@ -76,15 +76,15 @@ async fn clients_come_back_when_nothing_is_wrong_with_the_tail() {
 async fn lines_of_a_time_without_ingesters_are_missed() {
     let world = World::new(&[]).await;
     let mut feed = Feed::new(world.executor.cluster.clone(), TenantId::new("t").unwrap(), "{app=\"a\"}".to_owned());
-    assert_eq!(feed.refresh().await, Reach::Anew);
+    assert_eq!(feed.refresh().await, Connectivity::Reconnected);
     world.kill(0);
-    assert_eq!(feed.refresh().await, Reach::Steady);
+    assert_eq!(feed.refresh().await, Connectivity::Connected);
     (1..3).for_each(|i| world.kill(i));
     // An end of a stream is known when its task has seen it.
-    while feed.refresh().await != Reach::Nobody {
+    while feed.refresh().await != Connectivity::Disconnected {
         tokio::task::yield_now().await;
     }
     world.revive(2);
-    assert_eq!(feed.refresh().await, Reach::Anew);
-    assert_eq!(feed.refresh().await, Reach::Steady);
+    assert_eq!(feed.refresh().await, Connectivity::Reconnected);
+    assert_eq!(feed.refresh().await, Connectivity::Connected);
 }

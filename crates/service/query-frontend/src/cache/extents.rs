@@ -50,13 +50,13 @@ impl Extents {
     }
 
     /// Splits the wanted steps into results that are known and steps to compute, both ascending.
-    pub(crate) fn lookup(&self, wanted: StepSplit, step_ns: i64) -> (Vec<Extent>, Vec<StepSplit>) {
-        let mut known = Vec::new();
+    pub(crate) fn lookup(&self, requested: StepSplit, step_ns: i64) -> (Vec<Extent>, Vec<StepSplit>) {
+        let mut cached = Vec::new();
         let mut gaps = Vec::new();
-        let mut next = wanted.start_ns;
+        let mut next = requested.start_ns;
         for extent in &self.0 {
             let start_ns = extent.steps.start_ns.max(next);
-            let end_ns = extent.steps.end_ns.min(wanted.end_ns);
+            let end_ns = extent.steps.end_ns.min(requested.end_ns);
             if start_ns > end_ns {
                 continue;
             }
@@ -64,13 +64,13 @@ impl Extents {
                 gaps.push(StepSplit { start_ns: next, end_ns: start_ns - step_ns });
             }
             let steps = StepSplit { start_ns, end_ns };
-            known.push(Extent { steps, result: cut(&extent.result, steps), ..*extent });
+            cached.push(Extent { steps, result: cut(&extent.result, steps), ..*extent });
             next = end_ns + step_ns;
         }
-        if next <= wanted.end_ns {
-            gaps.push(StepSplit { start_ns: next, end_ns: wanted.end_ns });
+        if next <= requested.end_ns {
+            gaps.push(StepSplit { start_ns: next, end_ns: requested.end_ns });
         }
-        (known, gaps)
+        (cached, gaps)
     }
 
     /// Adds computed steps; neighbours with one fingerprint become one extent. Steps that are already
@@ -131,14 +131,14 @@ pub(crate) fn cut(result: &pb::MetricOutcome, steps: StepSplit) -> pb::MetricOut
 /// Adds later samples.
 fn append(result: &mut pb::MetricOutcome, later: pb::MetricOutcome) {
     result.scalar |= later.scalar;
-    let places: HashMap<Bytes, usize> =
-        result.series.iter().enumerate().map(|(place, series)| (series.labels.clone(), place)).collect();
+    let positions: HashMap<Bytes, usize> =
+        result.series.iter().enumerate().map(|(position, series)| (series.labels.clone(), position)).collect();
     for series in later.series {
-        match places.get(&series.labels) {
-            Some(&place) => {
-                let known = &mut result.series[place];
-                known.timestamps_ms.extend(series.timestamps_ms);
-                known.values.extend(series.values);
+        match positions.get(&series.labels) {
+            Some(&position) => {
+                let existing = &mut result.series[position];
+                existing.timestamps_ms.extend(series.timestamps_ms);
+                existing.values.extend(series.values);
             }
             None => result.series.push(series),
         }
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn known_and_missing_steps() {
+    fn cached_and_missing_steps() {
         let mut extents = Extents::default();
         extents.insert(extent(100, 120, 7), 10 * MS);
         extents.insert(extent(150, 160, 7), 10 * MS);
@@ -183,9 +183,9 @@ mod tests {
             ((120, 150), &[(120, 120), (150, 150)], &[(130, 140)]),
             ((0, 50), &[], &[(0, 50)]),
         ];
-        for ((start, end), known, missing) in table {
+        for ((start, end), cached, missing) in table {
             let (got, gaps) = extents.lookup(steps(*start, *end), 10 * MS);
-            assert_eq!(in_ms(got.iter().map(|e| e.steps)), *known, "{start} {end}");
+            assert_eq!(in_ms(got.iter().map(|e| e.steps)), *cached, "{start} {end}");
             assert_eq!(in_ms(gaps), *missing, "{start} {end}");
             for extent in got {
                 let times = &extent.result.series[0].timestamps_ms;

@@ -6,7 +6,7 @@ use skald_logql::LogExpr;
 use skald_patterns::fields::{Field, Fields, Kind, PARSERS};
 use skald_wire::task::SurveyKind;
 
-use crate::{context::Request, engine::Engine, error::QueryError, request::FieldsRequest, survey};
+use crate::{context::RequestContext, engine::Engine, error::QueryError, request::FieldsRequest, survey};
 
 const SAMPLED: &str = "not every line of the range was read: fields may have more values; a shorter range has all";
 const NEWEST_ONLY: &str = "only the newest lines were read: a querier or query scheduler is of an earlier version";
@@ -24,7 +24,7 @@ impl Engine {
     /// The fields of the lines that a log query finds, or the one called `name` with its values.
     pub(crate) async fn fields(
         &self,
-        request: &Request,
+        request: &RequestContext,
         FieldsRequest { lines, limit }: FieldsRequest,
         expr: &LogExpr,
         name: Option<String>,
@@ -41,7 +41,7 @@ impl Engine {
             Some(outcomes) => outcomes.iter().any(|outcome| outcome.sampled).then_some(SAMPLED),
             None => Some(NEWEST_ONLY),
         };
-        self.work_in_turns(move |turn| {
+        self.work_cancellable(move |turn| {
             let limit = usize::try_from(limit).unwrap_or(usize::MAX);
             let mut fields = Fields::new(name, limit);
             newest.iter().try_for_each(|entries| fields.add_entries(entries, 1)).map_err(QueryError::internal)?;

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::streams::StreamUses;
+use crate::streams::StreamSizes;
 
 /// Labels that are shown whatever their values: people look for them.
 const ALWAYS: [&str; 4] = ["cluster", "namespace", "instance", "pod"];
 
 /// Names and numbers of values of the labels of `streams`, without those that only hold identifiers.
-pub(crate) fn labels(streams: &StreamUses) -> BTreeMap<&str, usize> {
+pub(crate) fn labels(streams: &StreamSizes) -> BTreeMap<&str, usize> {
     let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (name, value) in streams.keys().flat_map(|labels| labels.iter()) {
         values.entry(name).or_default().insert(value);
@@ -39,7 +39,7 @@ mod tests {
     fn identifiers_are_left_out() {
         let stream = |pairs: &[(&str, &str)]| (Labels::from_pairs(pairs.iter().copied()), (1, 1));
         let uuid = "6ba7b810-9dad-11d1-80b4-00c04fd430c8";
-        let streams = StreamUses::from([
+        let streams = StreamSizes::from([
             stream(&[("app", "a"), ("id", uuid), ("pid", "17"), ("pod", "1"), ("leader", "0")]),
             stream(&[("app", "b"), ("id", "9"), ("pid", "18"), ("leader", "1")]),
             stream(&[("app", "b"), ("mixed", "9")]),

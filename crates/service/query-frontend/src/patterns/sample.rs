@@ -6,9 +6,9 @@ use skald_model::Direction;
 
 use super::SECOND_NS;
 use crate::{
-    context::Request,
+    context::RequestContext,
     engine::Engine,
-    error::{QueryError, unexpected},
+    error::{QueryError, unexpected_outcome},
     request::{RangeRequest, StreamsRequest},
     split::{LogSplit, log_splits},
     stats::Stats,
@@ -41,7 +41,7 @@ impl Engine {
     /// The lines of a query, or some of them if they are too many.
     pub(super) async fn sample(
         &self,
-        request: &Request,
+        request: &RequestContext,
         range: &RangeRequest,
         expr: &LogExpr,
     ) -> Result<(Sample, Stats), QueryError> {
@@ -60,7 +60,7 @@ impl Engine {
                 return Ok((Sample { parts: vec![Part { entries, weight: 1.0 }], step_ns }, stats));
             }
             drop(entries);
-            request.memory_since(before, 0)?;
+            request.release_since(before, 0)?;
         }
         let length_ns = range.end_ns.saturating_sub(range.start_ns);
         let step_ns = whole_steps(length_ns / SLICES, step_ns);
@@ -88,23 +88,33 @@ impl Engine {
     }
 
     /// About how many lines and bytes the streams of a query have.
-    async fn size(&self, request: &Request, range: &RangeRequest, expr: &LogExpr) -> Result<(u64, u64), QueryError> {
+    async fn size(
+        &self,
+        request: &RequestContext,
+        range: &RangeRequest,
+        expr: &LogExpr,
+    ) -> Result<(u64, u64), QueryError> {
         let matchers: Vec<String> = expr.matchers.iter().map(Matcher::to_string).collect();
         let selectors = vec![format!("{{{}}}", matchers.join(","))];
-        let wanted = StreamsRequest { selectors, start_ns: range.start_ns, end_ns: range.end_ns };
-        let (uses, _) = self.streams(request, &wanted).await?;
+        let parameters = StreamsRequest { selectors, start_ns: range.start_ns, end_ns: range.end_ns };
+        let (uses, _) = self.streams(request, &parameters).await?;
         Ok(uses.values().fold((0, 0), |(rows, bytes), (r, b)| (rows + r, bytes + b)))
     }
 
     /// How many lines a slice of the time has.
-    async fn count(&self, request: &Request, expr: &LogExpr, slice: LogSplit) -> Result<(f64, Stats), QueryError> {
+    async fn count(
+        &self,
+        request: &RequestContext,
+        expr: &LogExpr,
+        slice: LogSplit,
+    ) -> Result<(f64, Stats), QueryError> {
         // Lines in which a stage fails count as well.
         let checked = if expr.stages.is_empty() { "" } else { " | drop __error__, __error_details__" };
         let length_ms = slice.from_ns.abs_diff(slice.to_ns).div_ceil(1_000_000);
         let query = format!("sum(count_over_time({expr}{checked}[{length_ms}ms]))");
         let text = query.clone();
         let Expr::Metric(counting) = self.work(move || Ok(skald_logql::parse(&text)?)).await? else {
-            return Err(unexpected());
+            return Err(unexpected_outcome());
         };
         let (series, _, stats) = self.metric_instant(request, &query, slice.to_ns - 1, &counting).await?;
         let lines = series.first().and_then(|series| series.samples.first()).map_or(0.0, |(_, lines)| *lines);
@@ -114,7 +124,7 @@ impl Engine {
     /// The newest lines of a slice of the time, up to a limit, standing for all that it has.
     async fn part(
         &self,
-        request: &Request,
+        request: &RequestContext,
         range: &RangeRequest,
         expr: &LogExpr,
         LogSplit { from_ns, to_ns }: LogSplit,

@@ -9,7 +9,7 @@ use skald_server::Turn;
 use skald_wire::{pb, task::SurveyKind};
 
 use super::{PatternSeries, Patterns, SECOND_NS, sample::whole_steps};
-use crate::{context::Request, engine::Engine, error::QueryError, request::RangeRequest, survey};
+use crate::{context::RequestContext, engine::Engine, error::QueryError, request::RangeRequest, survey};
 
 /// Examples that patterns are made of, and those that all tasks send together.
 const EXAMPLES: usize = 10_000;
@@ -28,7 +28,7 @@ impl Engine {
     /// The patterns of a query; `None` where a sample of its lines has to do.
     pub(super) async fn surveyed(
         &self,
-        request: &Request,
+        request: &RequestContext,
         range: &RangeRequest,
         expr: &LogExpr,
     ) -> Result<Option<Patterns>, QueryError> {
@@ -49,8 +49,8 @@ impl Engine {
             let lines = RangeRequest { limit: NEWEST, interval_ns: 0, direction: Direction::Backward, ..range.clone() };
             newest = self.log(request, &lines, expr).await?.0;
         }
-        let patterns = self.work_in_turns(move |turn| find(&outcomes, &newest, turn)).await?;
-        request.memory_since(before, 0)?;
+        let patterns = self.work_cancellable(move |turn| find(&outcomes, &newest, turn)).await?;
+        request.release_since(before, 0)?;
         if patterns.is_empty() {
             return Ok(Some(Patterns::default()));
         }

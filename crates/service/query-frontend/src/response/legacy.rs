@@ -16,8 +16,8 @@ pub(crate) fn legacy_streams_body(parts: &[LogEntries], direction: Direction, st
         out.extend_from_slice(b"{\"labels\":");
         json::string(out, labels.as_bytes());
         out.extend_from_slice(b",\"entries\":");
-        json::array(out, entries, |out, place| {
-            let entry = place.entry(parts);
+        json::array(out, entries, |out, index| {
+            let entry = index.entry(parts);
             let time = jiff::Timestamp::from_nanosecond(i128::from(entry.timestamp().0))
                 .expect("every 64-bit count of nanoseconds is a time");
             json::plain(out, format_args!("{{\"ts\":\"{time}\",\"line\":"));

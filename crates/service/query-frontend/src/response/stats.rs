@@ -34,8 +34,8 @@ const DATAOBJ_ZERO: &str = "{\"prePredicateDecompressedRows\":0,\"prePredicateDe
 impl Stats {
     /// Appends the block.
     pub(super) fn write(&self, out: &mut Vec<u8>) {
-        let t = &self.tasks;
-        let times = t.times.unwrap_or_default();
+        let tasks = &self.tasks;
+        let times = tasks.times.unwrap_or_default();
         let exec_seconds = self.elapsed.as_secs_f64();
         let per_second = |n: u64| if exec_seconds > 0.0 { (n as f64 / exec_seconds) as u64 } else { 0 };
         json::plain(
@@ -45,37 +45,37 @@ impl Stats {
                  \"totalBytesProcessed\":{},\"totalLinesProcessed\":{},\"execTime\":{},\"queueTime\":{},\
                  \"subqueries\":{},\"totalEntriesReturned\":{},\"splits\":{},\"shards\":{},\
                  \"totalPostFilterLines\":{},\"totalStructuredMetadataBytesProcessed\":{}}},",
-                per_second(t.bytes),
-                per_second(t.rows),
-                t.bytes,
-                t.rows,
+                per_second(tasks.bytes),
+                per_second(tasks.rows),
+                tasks.bytes,
+                tasks.rows,
                 exec_seconds,
-                Duration::from_nanos(t.queue_ns).as_secs_f64(),
+                Duration::from_nanos(tasks.queue_ns).as_secs_f64(),
                 self.subqueries,
                 self.entries,
                 self.splits,
                 self.shards,
-                t.rows_after_filter,
-                t.metadata_bytes,
+                tasks.rows_after_filter,
+                tasks.metadata_bytes,
             ),
         );
         out.extend_from_slice(b"\"querier\":{\"store\":");
         self.write_store(out, true);
-        let exec_time = Duration::from_nanos(t.exec_ns).as_secs_f64();
+        let exec_time = Duration::from_nanos(tasks.exec_ns).as_secs_f64();
         json::plain(out, format_args!(",\"querierExecTime\":{exec_time}}},"));
         json::plain(
             out,
             format_args!(
                 "\"ingester\":{{\"totalReached\":{},\"totalChunksMatched\":0,\"totalBatches\":0,\
                  \"totalLinesSent\":{},\"store\":",
-                t.ingesters, t.ingester_rows,
+                tasks.ingesters, tasks.ingester_rows,
             ),
         );
         self.write_store(out, false);
         out.extend_from_slice(b"},\"cache\":{");
-        write_cache(out, "chunk", &t.page_cache.unwrap_or_default());
+        write_cache(out, "chunk", &tasks.page_cache.unwrap_or_default());
         out.push(b',');
-        write_cache(out, "index", &t.index_cache.unwrap_or_default());
+        write_cache(out, "index", &tasks.index_cache.unwrap_or_default());
         out.push(b',');
         let results = pb::CacheUse {
             requests: self.cache_requested,
@@ -94,9 +94,9 @@ impl Stats {
             format_args!(
                 "}},\"index\":{{\"totalChunks\":{},\"postFilterChunks\":{},\"shardsDuration\":0,\
                  \"usedBloomFilters\":{},\"totalStreams\":0,\"chunkRefsLookupTime\":{},\"bloomFilterTime\":{}}}",
-                t.pages_read + t.pages_skipped,
-                t.pages_read,
-                t.pages_skipped_by_text > 0,
+                tasks.pages_read + tasks.pages_skipped,
+                tasks.pages_read,
+                tasks.pages_skipped_by_text > 0,
                 Duration::from_nanos(times.view + times.indexes).as_secs_f64(),
                 Duration::from_nanos(times.filters).as_secs_f64(),
             ),
@@ -111,10 +111,10 @@ impl Stats {
     /// Rows of segments go under `querier`, rows from memory under `ingester`.
     fn write_store(&self, out: &mut Vec<u8>, segments: bool) {
         let nothing = pb::TaskStats::default();
-        let t = if segments { &self.tasks } else { &nothing };
-        let times = t.times.unwrap_or_default();
+        let tasks = if segments { &self.tasks } else { &nothing };
+        let times = tasks.times.unwrap_or_default();
         let head_lines = if segments { 0 } else { self.tasks.ingester_rows };
-        let stored_lines = t.rows.saturating_sub(t.ingester_rows);
+        let stored_lines = tasks.rows.saturating_sub(tasks.ingester_rows);
         json::plain(
             out,
             format_args!(
@@ -125,14 +125,17 @@ impl Stats {
                  \"postFilterLines\":{},\"headChunkStructuredMetadataBytes\":0,\
                  \"decompressedStructuredMetadataBytes\":{}}},\"chunkRefsFetchTime\":{},\
                  \"congestionControlLatency\":0,\"pipelineWrapperFilteredLines\":0,\"dataobj\":{DATAOBJ_ZERO}}}",
-                t.pages_read + t.pages_skipped,
-                t.pages_read,
+                tasks.pages_read + tasks.pages_skipped,
+                tasks.pages_read,
                 times.fetch,
-                t.bytes,
-                t.fetched_memory_bytes + t.fetched_disk_bytes + t.fetched_redis_bytes + t.fetched_bucket_bytes,
-                t.duplicates,
-                t.rows_after_filter,
-                t.metadata_bytes,
+                tasks.bytes,
+                tasks.fetched_memory_bytes
+                    + tasks.fetched_disk_bytes
+                    + tasks.fetched_redis_bytes
+                    + tasks.fetched_bucket_bytes,
+                tasks.duplicates,
+                tasks.rows_after_filter,
+                tasks.metadata_bytes,
                 times.view + times.indexes,
             ),
         );

@@ -21,7 +21,7 @@ const PIECE_BYTES: usize = 256 << 10;
 pub(crate) struct StreamsBody {
     parts: Vec<LogEntries>,
     /// The entries that are shown as one stream, for each of these.
-    groups: Vec<Vec<Place>>,
+    groups: Vec<Vec<EntryIndex>>,
     categorize: bool,
     stats: Stats,
     next: Next,
@@ -29,9 +29,9 @@ pub(crate) struct StreamsBody {
 
 /// The place of an entry: its part, and its number there.
 #[derive(Clone, Copy)]
-pub(super) struct Place(u32, u32);
+pub(super) struct EntryIndex(u32, u32);
 
-impl Place {
+impl EntryIndex {
     pub(super) fn entry(self, parts: &[LogEntries]) -> LogEntry<'_> {
         parts[self.0 as usize].get(self.1 as usize)
     }
@@ -66,9 +66,9 @@ impl StreamsBody {
                 Next::Entry(0, 0)
             }
             Next::Entry(group, at) => match self.groups.get(group) {
-                Some(places) => {
-                    self.write_entry(out, places[at].entry(&self.parts), group, at);
-                    if at + 1 < places.len() {
+                Some(indexes) => {
+                    self.write_entry(out, indexes[at].entry(&self.parts), group, at);
+                    if at + 1 < indexes.len() {
                         Next::Entry(group, at + 1)
                     } else {
                         out.extend_from_slice(b"]}");
@@ -117,13 +117,17 @@ impl Iterator for StreamsBody {
 }
 
 /// Entries by the text of the labels under which they are shown, in the query's direction.
-pub(super) fn grouped(parts: &[LogEntries], direction: Direction, categorize: bool) -> BTreeMap<String, Vec<Place>> {
-    let mut groups: BTreeMap<String, Vec<Place>> = BTreeMap::new();
+pub(super) fn grouped(
+    parts: &[LogEntries],
+    direction: Direction,
+    categorize: bool,
+) -> BTreeMap<String, Vec<EntryIndex>> {
+    let mut groups: BTreeMap<String, Vec<EntryIndex>> = BTreeMap::new();
     let (mut text, mut before): (String, Option<LogEntry<'_>>) = Default::default();
-    let places =
-        parts.iter().zip(0..).flat_map(|(part, number)| (0..part.len() as u32).map(move |at| Place(number, at)));
-    for place in places {
-        let entry = place.entry(parts);
+    let indexes =
+        parts.iter().zip(0..).flat_map(|(part, number)| (0..part.len() as u32).map(move |at| EntryIndex(number, at)));
+    for index in indexes {
+        let entry = index.entry(parts);
         if !before.is_some_and(|before| before.same_labels(entry)) {
             text.clear();
             let written = match categorize {
@@ -134,19 +138,19 @@ pub(super) fn grouped(parts: &[LogEntries], direction: Direction, categorize: bo
         }
         before = Some(entry);
         match groups.get_mut(&text) {
-            Some(group) => group.push(place),
-            None => drop(groups.insert(text.clone(), vec![place])),
+            Some(group) => group.push(index),
+            None => drop(groups.insert(text.clone(), vec![index])),
         }
     }
-    for places in groups.values_mut() {
+    for indexes in groups.values_mut() {
         // Several stored streams may have met in one group; within one stream this changes nothing.
-        let order = |place: &Place| {
-            let entry = place.entry(parts);
+        let order = |index: &EntryIndex| {
+            let entry = index.entry(parts);
             (entry.timestamp(), entry.arrival())
         };
         match direction {
-            Direction::Forward => places.sort_by_key(order),
-            Direction::Backward => places.sort_by_key(|place| std::cmp::Reverse(order(place))),
+            Direction::Forward => indexes.sort_by_key(order),
+            Direction::Backward => indexes.sort_by_key(|index| std::cmp::Reverse(order(index))),
         }
     }
     groups

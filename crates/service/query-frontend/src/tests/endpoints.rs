@@ -9,7 +9,7 @@ async fn tasks_carry_the_request_and_its_trace() {
     let uri = "/loki/api/v1/query_range?query={app=%22x%22}&since=30m";
     let (status, body) = skald_server::with_request("r-1".into(), traceparent, world.get(uri, &[])).await;
     assert_eq!(status, 200, "{body}");
-    assert_eq!(*world.scheduler.asked_by.lock(), ("r-1".to_owned(), traceparent.to_owned()));
+    assert_eq!(*world.scheduler.last_caller.lock(), ("r-1".to_owned(), traceparent.to_owned()));
 }
 
 #[tokio::test]
@@ -91,7 +91,7 @@ async fn volumes_as_logs_drilldown_asks_for_them() {
         Ok(Outcome::Metric(pb::MetricOutcome { scalar: false, series: series.collect() }))
     };
     let world = World::new(Limits::default(), answer);
-    let of = |what: &str| format!("/loki/api/v1/index/{what}&start={}&end={NOW}", NOW - 2 * HOUR);
+    let of = |path: &str| format!("/loki/api/v1/index/{path}&start={}&end={NOW}", NOW - 2 * HOUR);
     let head = |kind: &str| format!("{{\"status\":\"success\",\"data\":{{\"resultType\":\"{kind}\",\"result\":[");
     let (now, end) = (NOW / SECOND, (NOW - HOUR) / SECOND - 1);
     let selector = "query={service_name=~%22.%2B%22}";

@@ -48,7 +48,7 @@ async fn errors_as_clients_know_them() {
 }
 
 #[tokio::test]
-async fn failures_on_our_side_are_tried_again() {
+async fn server_errors_are_retried() {
     let failures = AtomicUsize::new(0);
     let world = World::new(Limits::default(), move |task| {
         if failures.fetch_add(1, Ordering::Relaxed) < 2 {

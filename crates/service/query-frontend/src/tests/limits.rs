@@ -49,7 +49,7 @@ async fn bytes_are_added_up_over_the_query() {
 }
 
 #[tokio::test]
-async fn an_answer_counts_until_it_is_sent_and_may_have_to_go() {
+async fn response_is_charged_until_sent_and_can_be_evicted() {
     let line = "x".repeat(6 << 20);
     let rows = [("x", 1, line.as_str(), &[] as &[_])];
     let entries = answer("{app=\"x\"}", Direction::Backward, &rows).encode();

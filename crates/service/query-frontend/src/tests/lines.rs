@@ -28,7 +28,7 @@ async fn log_queries_stop_at_the_limit() {
 
 /// A day is a part. The first one is run alone, then two at a time, of which the second is not waited for.
 #[tokio::test]
-async fn parts_behind_the_limit_are_not_asked_for() {
+async fn splits_beyond_the_limit_are_not_run() {
     let world = World::new(Limits::default(), hourly);
     let (status, body) = world.get("/loki/api/v1/query_range?query={app=%22x%22}&limit=30&since=240h", &[]).await;
     assert_eq!((status, body.matches("\"l\"").count()), (200, 30), "{body}");
@@ -87,12 +87,12 @@ fn entries_that_are_left_out_take_no_memory() {
     ];
     let all = answer("{app=~\".+\"} | label_format n=app", Direction::Forward, rows);
     let shown = |entries: &LogEntries, times: u32| -> Vec<String> {
-        let wanted = entries.iter().filter(|entry| times >> entry.timestamp().0 & 1 == 1);
+        let requested = entries.iter().filter(|entry| times >> entry.timestamp().0 & 1 == 1);
         let shown = |entry: skald_logql::LogEntry<'_>| {
             let pairs: Vec<_> = entry.labels().collect();
             format!("{:?} {:?} {:?} {pairs:?}", entry.timestamp(), entry.line(), entry.stream())
         };
-        wanted.map(shown).collect()
+        requested.map(shown).collect()
     };
     for times in (0..64).step_by(2) {
         let mut left = all.clone();

@@ -59,7 +59,7 @@ async fn large_queries_are_put_together_from_shards() {
 }
 
 #[tokio::test]
-async fn answers_of_shards_are_held_within_the_budget() {
+async fn shard_results_stay_within_the_budget() {
     let limits = Limits { max_query_memory: ByteSize(40), ..Limits::default() };
     let world = World::new(limits, divided);
     let uri = "/loki/api/v1/query?query=rate({app=%22x%22}[1m])";

@@ -15,12 +15,12 @@ fn world(sampled: bool, stored_bytes: u64) -> World {
         let (day, mut outcome) =
             ((MIDNIGHT - task.from_ns) / DAY, pb::SurveyOutcome { sampled, stored_bytes, ..Default::default() });
         match task.question.as_ref().unwrap() {
-            Question::Fields(wanted) => outcome.fields.push(pb::DetectedField {
+            Question::Fields(requested) => outcome.fields.push(pb::DetectedField {
                 name: "took".into(),
                 kind: if day == 3 { 2 } else { 1 },
                 parsers: vec!["logfmt".into()],
                 least_hashes: vec![0, day as u64],
-                values: wanted.name.iter().map(|_| day.to_string()).collect(),
+                values: requested.name.iter().map(|_| day.to_string()).collect(),
                 ..Default::default()
             }),
             Question::Examples(_) => outcome.examples.push(pb::ExampleLine {
@@ -28,9 +28,9 @@ fn world(sampled: bool, stored_bytes: u64) -> World {
                 level: "warn".into(),
                 priority: day as u64,
             }),
-            Question::Counts(wanted) => {
-                let counts = pb::PatternCounts { steps: vec![task.from_ns / wanted.step_ns], lines: vec![2.0] };
-                outcome.counts = vec![counts; wanted.patterns.len()];
+            Question::Counts(requested) => {
+                let counts = pb::PatternCounts { steps: vec![task.from_ns / requested.step_ns], lines: vec![2.0] };
+                outcome.counts = vec![counts; requested.patterns.len()];
             }
         }
         Ok(Outcome::Survey(outcome))

@@ -149,7 +149,7 @@ async fn tails_end_on_either_side() {
 }
 
 #[tokio::test]
-async fn refusals_say_why() {
+async fn rejections_give_a_reason() {
     let (address, _accepted) = querier().await;
     let (proxying, _frontend) = frontend(&format!("http://{address}")).await;
     let refused = connect(&proxying, "refused").await.unwrap_err();

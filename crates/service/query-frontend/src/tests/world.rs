@@ -35,13 +35,13 @@ pub(super) struct Scheduler {
     answer: Answer,
     pub(super) tasks: Mutex<Vec<Task>>,
     /// Request id and trace context of the last task.
-    pub(super) asked_by: Mutex<(String, String)>,
+    pub(super) last_caller: Mutex<(String, String)>,
 }
 
 #[async_trait]
 impl SchedulerApi for Scheduler {
     async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError> {
-        *self.asked_by.lock() = (request.request_id, request.traceparent);
+        *self.last_caller.lock() = (request.request_id, request.traceparent);
         let task = request.task.and_then(|t| t.task).unwrap();
         self.tasks.lock().push(task.clone());
         let outcome = (self.answer)(&task)?;
@@ -71,7 +71,7 @@ impl World {
         answer: impl Fn(&Task) -> Result<Outcome, RpcError> + Send + Sync + 'static,
     ) -> Self {
         let scheduler =
-            Arc::new(Scheduler { answer: Box::new(answer), tasks: Mutex::default(), asked_by: Mutex::default() });
+            Arc::new(Scheduler { answer: Box::new(answer), tasks: Mutex::default(), last_caller: Mutex::default() });
         let api: Arc<dyn SchedulerApi> = scheduler.clone();
         let cache: Arc<dyn Cache> = Arc::new(MemoryCache::new(MemoryConfig::default()));
         let absences = Arc::new(AtomicUsize::new(0));

@@ -60,7 +60,7 @@ impl Candidates {
 
     /// Restores those that are before the horizon.
     pub(super) fn restore(mut self, horizon: &Horizon) -> Result<Rows, Failure> {
-        self.selection.retain(|_, timestamp| horizon.shows(timestamp));
+        self.selection.retain(|_, timestamp| horizon.includes(timestamp));
         if self.selection.is_empty() {
             return Ok(Rows::default());
         }

@@ -13,7 +13,7 @@ use crate::{
     error::Failure,
     exec::{fields::count_selected, takes_every_row},
     source::FetchedPage,
-    window::Span,
+    time_spans::Span,
 };
 
 /// The rows of some pages.
@@ -31,18 +31,18 @@ impl Query {
         pages: Vec<(Span, PageRead)>,
         condition: Arc<LineCondition>,
     ) -> Result<Decoded, Failure> {
-        let a = &self.a;
+        let attempt = &self.attempt;
         let ranges: Vec<_> = pages.iter().flat_map(|(_, page)| page.ranges.iter().cloned()).collect();
-        let fetching = Timer::start(&a.counters.times.fetch);
-        let mut fetched = a.fetcher.pages(&a.counters, &a.tenant, object, &ranges).await?.into_iter();
+        let fetching = Timer::start(&attempt.counters.times.fetch);
+        let mut fetched = attempt.fetcher.pages(&attempt.counters, &attempt.tenant, object, &ranges).await?.into_iter();
         drop(fetching);
         let query = self.clone();
-        on_thread(&a.workers, move |turn| {
+        on_thread(&attempt.workers, move |turn| {
             let mut decoded = Decoded::default();
             for (span, page) in pages {
                 turn.check()?;
                 let page = FetchedPage::take(page, &mut fetched, &condition);
-                if !query.horizon.hides(span) {
+                if !query.horizon.excludes(span) {
                     query.decode_page(page, &mut decoded)?;
                 }
             }
@@ -53,41 +53,41 @@ impl Query {
     }
 
     fn decode_page(&self, mut page: FetchedPage, decoded: &mut Decoded) -> Result<(), Failure> {
-        let _timer = Timer::start(&self.a.counters.times.decode);
+        let _timer = Timer::start(&self.attempt.counters.times.decode);
         page.page.narrow(&self.horizon.visible());
         let Some(mut columns) = page.page.open(&page.fetched)? else {
             decoded.rows.push(self.decode_text(page)?);
             return Ok(());
         };
-        add(&self.a.counters.pages_read, 1);
-        count_selected(&self.a, &page.page, &columns)?;
+        add(&self.attempt.counters.pages_read, 1);
+        count_selected(&self.attempt, &page.page, &columns)?;
         match &self.filter {
             Some(filter) => filter.select(&mut columns, &page.condition)?,
             None => columns.search(&page.condition)?,
         }
-        if self.filter.is_none() || !self.may_promise {
+        if self.filter.is_none() || !self.may_bound_early {
             decoded.rows.push(columns.rows()?);
         } else if !columns.selection.is_empty() {
             let selection = columns.selection;
-            self.horizon.promise(selection.timestamps());
+            self.horizon.observe(selection.timestamps());
             decoded.candidates.push(Candidates { page, selection });
         }
         Ok(())
     }
 
     fn decode_text(&self, FetchedPage { mut page, fetched, condition }: FetchedPage) -> Result<Rows, Failure> {
-        if self.may_promise && takes_every_row(&self.expr) {
+        if self.may_bound_early && takes_every_row(&self.expr) {
             let timestamps = page.timestamps(&fetched)?;
-            self.horizon.promise(&timestamps);
-            if !timestamps.into_iter().any(|timestamp| self.horizon.shows(timestamp)) {
+            self.horizon.observe(&timestamps);
+            if !timestamps.into_iter().any(|timestamp| self.horizon.includes(timestamp)) {
                 return Ok(Rows::default());
             }
             page.narrow(&self.horizon.visible());
         }
-        add(&self.a.counters.pages_read, 1);
+        add(&self.attempt.counters.pages_read, 1);
         let Some(rows) = page.decode_matching(&fetched, &condition)? else {
             let (rows, bytes) = page.size();
-            count(&self.a.counters, &self.a.limits, rows, bytes, 0)?;
+            count(&self.attempt.counters, &self.attempt.limits, rows, bytes, 0)?;
             return Ok(Rows::default());
         };
         self.count(&rows)?;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use parking_lot::Mutex;
 use skald_model::{Direction, TimeSet, Timestamp};
 
-use crate::{copies::after, window::Span};
+use crate::{duplicates::after, time_spans::Span};
 
 /// How far a query still reads: what lies behind the last row of a full answer cannot enter it.
 pub(super) struct Horizon {
@@ -13,7 +13,7 @@ pub(super) struct Horizon {
     last: AtomicI64,
     limit: usize,
     /// The best timestamps that were promised, at most `limit`, turned so that the worst of them is the greatest.
-    promised: Mutex<Vec<i64>>,
+    best_timestamps: Mutex<Vec<i64>>,
 }
 
 impl Horizon {
@@ -23,11 +23,11 @@ impl Horizon {
             Direction::Forward => i64::MAX,
             Direction::Backward => i64::MIN,
         };
-        Self { direction, last: AtomicI64::new(last), limit, promised: Mutex::default() }
+        Self { direction, last: AtomicI64::new(last), limit, best_timestamps: Mutex::default() }
     }
 
     /// True when all of `span` lies behind it.
-    pub(super) fn hides(&self, span: Span) -> bool {
+    pub(super) fn excludes(&self, span: Span) -> bool {
         let last = self.last.load(Ordering::Relaxed);
         match self.direction {
             Direction::Forward => span.0 > last,
@@ -36,7 +36,7 @@ impl Horizon {
     }
 
     /// True when a row with this timestamp can still enter the answer.
-    pub(super) fn shows(&self, timestamp: i64) -> bool {
+    pub(super) fn includes(&self, timestamp: i64) -> bool {
         self.direction.compare(timestamp, self.last.load(Ordering::Relaxed)).is_le()
     }
 
@@ -50,17 +50,17 @@ impl Horizon {
 
     /// Takes note of rows that will be read, each once, and can all be part of the answer. Those that would fill it say
     /// how far to read before any of their lines is decoded.
-    pub(super) fn promise(&self, timestamps: &[i64]) {
-        let turned = |timestamp: i64| match self.direction {
+    pub(super) fn observe(&self, timestamps: &[i64]) {
+        let rank = |timestamp: i64| match self.direction {
             Direction::Forward => timestamp,
             Direction::Backward => !timestamp,
         };
-        let mut best = self.promised.lock();
-        best.extend(timestamps.iter().map(|&timestamp| turned(timestamp)));
+        let mut best = self.best_timestamps.lock();
+        best.extend(timestamps.iter().map(|&timestamp| rank(timestamp)));
         if (1..=best.len()).contains(&self.limit) {
             let worst = *best.select_nth_unstable(self.limit - 1).1;
             best.truncate(self.limit);
-            self.set(Timestamp(turned(worst)));
+            self.set(Timestamp(rank(worst)));
         }
     }
 
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_would_fill_an_answer_bounds_it() {
+    fn observed_timestamps_bound_the_read() {
         // Timestamps that are promised one page after the other, and the last one that can still enter 3 rows.
         let cases: [(Direction, &[&[i64]], i64); 5] = [
             (Direction::Backward, &[&[1, 2]], i64::MIN),
@@ -90,7 +90,7 @@ mod tests {
         ];
         for (direction, pages, last) in cases {
             let horizon = Horizon::new(direction, 3);
-            pages.iter().for_each(|page| horizon.promise(page));
+            pages.iter().for_each(|page| horizon.observe(page));
             assert_eq!(horizon.last.load(Ordering::Relaxed), last, "{pages:?}");
             let (before, behind) = match direction {
                 Direction::Forward => (last.saturating_sub(1), last.saturating_add(1)),

@@ -12,14 +12,14 @@ use skald_wire::pb;
 
 use super::query::Query;
 use crate::{
-    copies::{self, after},
     cpu::on_thread,
+    duplicates::{self, after},
     error::Failure,
     exec::takes_every_row,
     prune::{self, Part},
     section::Selected,
     source::next_fetch,
-    window::{self, Span},
+    time_spans::{self, Span},
 };
 
 /// What is read together, and when its rows are.
@@ -36,9 +36,9 @@ pub(super) enum Content {
 }
 
 /// The times and sizes from which a plan is made.
-struct Shared {
+struct Layout {
     /// Times in which rows have no copies.
-    alone: TimeSet,
+    unique_times: TimeSet,
     /// The others.
     merged: Vec<Piece>,
     /// Bytes of lines in sections that are not folded yet.
@@ -57,30 +57,35 @@ impl Query {
         divisible: bool,
     ) -> Result<Vec<Piece>, Failure> {
         let (query, all) = (self.clone(), sections.clone());
-        let Shared { alone, merged, unfolded_bytes } =
-            on_thread(&self.a.workers, move |_| Ok(query.shared(span, &all))).await?;
+        let Layout { unique_times, merged, unfolded_bytes } =
+            on_thread(&self.attempt.workers, move |_| Ok(query.layout(span, &all))).await?;
         let parts = sections.iter();
-        let parts = parts.map(|s| Part { section: &s.section, wanted: s.wanted.clone(), times: alone.clone() });
-        let left = prune::pages(&self.a, &self.needles, parts.collect(), &Columns::ALL).await?;
-        let pages = left.iter().flat_map(|left| &left.pages).map(|page| page.size().1);
+        let parts = parts.map(|s| Part {
+            section: &s.section,
+            is_selected: s.is_selected.clone(),
+            times: unique_times.clone(),
+        });
+        let remaining = prune::pages(&self.attempt, &self.page_filter, parts.collect(), &Columns::ALL).await?;
+        let pages = remaining.iter().flat_map(|remaining| &remaining.pages).map(|page| page.size().1);
         let bytes = unfolded_bytes + pages.sum::<u64>();
         if divisible && bytes > self.bytes_max {
             return Err(Failure::TooLarge(pb::ShardsOutcome { bytes, streams: Vec::new() }));
         }
 
         let mut pieces = Vec::new();
-        for left in left {
+        for remaining in remaining {
             let time = |page: &PageRead| (page.span.0.0.max(span.0), after(page.span.1).0.min(span.1));
-            let mut pages = VecDeque::from(left.pages);
+            let mut pages = VecDeque::from(remaining.pages);
             while let Some(first) = pages.pop_front() {
                 // Where every row is taken, neighbours are mostly those of other times.
-                let mut together = vec![first];
+                let mut batch = vec![first];
                 if !takes_every_row(&self.expr) {
-                    next_fetch(&mut together, &mut pages);
+                    next_fetch(&mut batch, &mut pages);
                 }
-                let pages: Vec<(Span, PageRead)> = together.into_iter().map(|page| (time(&page), page)).collect();
-                let span = pages.iter().fold((i64::MAX, i64::MIN), |(a, b), (span, _)| (a.min(span.0), b.max(span.1)));
-                let (object, condition) = (left.section.object.clone(), left.condition.clone());
+                let pages: Vec<(Span, PageRead)> = batch.into_iter().map(|page| (time(&page), page)).collect();
+                let span =
+                    pages.iter().fold((i64::MAX, i64::MIN), |(from, to), (span, _)| (from.min(span.0), to.max(span.1)));
+                let (object, condition) = (remaining.section.object.clone(), remaining.condition.clone());
                 pieces.push(Piece { span, content: Content::Pages { object, pages, condition } });
             }
         }
@@ -93,12 +98,12 @@ impl Query {
     }
 
     /// The times in which rows may have copies, which are merged.
-    fn shared(&self, span: Span, sections: &[Selected]) -> Shared {
+    fn layout(&self, span: Span, sections: &[Selected]) -> Layout {
         let all = TimeSet::union([(Timestamp(span.0), Timestamp(span.1))]);
-        let held = self.in_memory.iter().filter_map(Rows::time_range).map(|(first, last)| (first, after(last)));
-        let shared = copies::shared(sections, &TimeSet::union(held)).intersection(&all);
+        let memory_times = self.in_memory.iter().filter_map(Rows::time_range).map(|(first, last)| (first, after(last)));
+        let shared = duplicates::possible_times(sections, &TimeSet::union(memory_times)).intersection(&all);
         let mut merged = Vec::new();
-        for times in copies::merges(sections, &shared) {
+        for times in duplicates::merge_batches(sections, &shared) {
             let (Some((from, _)), Some((_, to))) = (times.stretches().first(), times.stretches().last()) else {
                 continue;
             };
@@ -109,7 +114,7 @@ impl Query {
         }
         let unfolded = sections.iter().filter(|s| s.section.unfolded).flat_map(Selected::streams);
         let unfolded_bytes = unfolded.map(|stream| stream.raw_bytes).sum();
-        Shared { alone: all.without(&shared), merged, unfolded_bytes }
+        Layout { unique_times: all.without(&shared), merged, unfolded_bytes }
     }
 
     /// The parts in which a stretch of time is merged.
@@ -118,7 +123,7 @@ impl Query {
             return vec![span];
         }
         let rows = sections.iter().map(|section| matching_rows(section, span)).sum();
-        window::slices(span, rows, self.limit, self.horizon.direction)
+        time_spans::slices(span, rows, self.limit, self.horizon.direction)
     }
 }
 

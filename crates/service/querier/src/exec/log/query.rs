@@ -9,14 +9,14 @@ use super::{columns::ColumnFilter, horizon::Horizon};
 use crate::{
     attempt::{Attempt, count},
     error::Failure,
-    prune::Needles,
+    prune::PageFilter,
 };
 
 /// What is the same for all pieces of a query.
 pub(super) struct Query {
-    pub(super) a: Attempt,
+    pub(super) attempt: Attempt,
     pub(super) expr: Arc<LogExpr>,
-    pub(super) needles: Arc<Needles>,
+    pub(super) page_filter: Arc<PageFilter>,
     pub(super) limit: u64,
     /// See [`pb::LogTask`].
     pub(super) bytes_max: u64,
@@ -24,13 +24,19 @@ pub(super) struct Query {
     pub(super) in_memory: Vec<Rows>,
     pub(super) horizon: Horizon,
     /// True when rows that pass the filters may move the horizon before they are evaluated: none of them is hidden.
-    pub(super) may_promise: bool,
+    pub(super) may_bound_early: bool,
     pub(super) filter: Option<ColumnFilter>,
 }
 
 impl Query {
     /// Counts rows as processed.
     pub(super) fn count(&self, rows: &Rows) -> Result<(), Failure> {
-        count(&self.a.counters, &self.a.limits, rows.len() as u64, rows.raw_bytes(), rows.metadata.value_bytes() as u64)
+        count(
+            &self.attempt.counters,
+            &self.attempt.limits,
+            rows.len() as u64,
+            rows.raw_bytes(),
+            rows.metadata.value_bytes() as u64,
+        )
     }
 }

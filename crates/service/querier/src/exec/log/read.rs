@@ -25,7 +25,7 @@ use crate::{
     prune,
     section::{self, Listed, Selected},
     source::{self, Fetching, PIECES_AHEAD, Source},
-    window::Span,
+    time_spans::Span,
 };
 
 /// Memory of pages whose rows wait to be restored, since later pages may push them out of the answer.
@@ -38,7 +38,7 @@ pub(super) struct Evaluation {
 }
 
 /// What has been read.
-enum Begun {
+enum Prefetched {
     Pages(Decoded),
     /// A merge of some time whose pages are on their way. The fetching lives until it is done: dropping it earlier would cancel
     /// it.
@@ -53,66 +53,72 @@ impl Query {
         listed: Vec<Listed>,
         mut evaluation: Evaluation,
     ) -> Result<Evaluation, Failure> {
-        let (a, matchers, streams) = (&self.a, &self.expr.matchers, StreamRange::all());
+        let (attempt, matchers, streams) = (&self.attempt, &self.expr.matchers, StreamRange::all());
         let divisible = self.bytes_max > 0 && !takes_every_row(&self.expr);
         if divisible {
-            section::refuse_many(&listed, matchers, &streams)?;
+            section::check_index_size(&listed, matchers, &streams)?;
         }
         let considered = listed.len();
-        let sections = section::load(&a.fetcher, &a.counters, &a.tenant, listed, matchers, &streams).await?;
+        let sections =
+            section::load(&attempt.fetcher, &attempt.counters, &attempt.tenant, listed, matchers, &streams).await?;
         let query = self.clone();
         let select = move |turn: &Turn| section::select(sections, &query.expr.matchers, &streams, turn);
-        let sections = Arc::new(on_thread(&a.workers, select).await?);
-        section::count(&a.counters, considered, &sections);
+        let sections = Arc::new(on_thread(&attempt.workers, select).await?);
+        section::count(&attempt.counters, considered, &sections);
         let pieces = self.plan(span, &sections, divisible).await?;
         let merges = pieces.iter().any(|piece| matches!(piece.content, Content::Merged(_)));
         // The first merge is mostly enough where every row is taken.
         let ahead = if merges && takes_every_row(&self.expr) { 1 } else { PIECES_AHEAD };
-        let begin = |Piece { span, content }| {
+        let prefetch = |Piece { span, content }| {
             let (query, sections) = (self.clone(), sections.clone());
-            let begun = tokio::spawn(async move { query.begin(span, content, &sections).await });
-            let begun = AbortOnDropHandle::new(begun);
-            async move { (span, begun.await) }
+            let prefetched = tokio::spawn(async move { query.prefetch(span, content, &sections).await });
+            let prefetched = AbortOnDropHandle::new(prefetched);
+            async move { (span, prefetched.await) }
         };
-        let mut begun = stream::iter(pieces).map(begin).buffered(ahead);
+        let mut prefetched = stream::iter(pieces).map(prefetch).buffered(ahead);
         let (mut waiting, mut waiting_bytes) = (Vec::new(), 0);
-        while let Some((span, begun)) = begun.next().await {
-            if self.horizon.hides(span) {
+        while let Some((span, prefetched)) = prefetched.next().await {
+            if self.horizon.excludes(span) {
                 break;
             }
-            let mut begun = begun.map_err(|error| Failure::internal(error.to_string()))??;
-            if let Begun::Pages(Decoded { candidates, .. }) = &mut begun {
+            let mut prefetched = prefetched.map_err(|error| Failure::internal(error.to_string()))??;
+            if let Prefetched::Pages(Decoded { candidates, .. }) = &mut prefetched {
                 waiting_bytes += candidates.iter().map(Candidates::bytes).sum::<u64>();
                 waiting.append(candidates);
                 if waiting_bytes > WAITING_BYTES_MAX {
                     (*candidates, waiting_bytes) = (std::mem::take(&mut waiting), 0);
                 }
             }
-            evaluation = self.evaluate(begun, evaluation).await?;
+            evaluation = self.evaluate(prefetched, evaluation).await?;
         }
-        self.evaluate(Begun::Pages(Decoded { rows: Vec::new(), candidates: waiting }), evaluation).await
+        self.evaluate(Prefetched::Pages(Decoded { rows: Vec::new(), candidates: waiting }), evaluation).await
     }
 
-    async fn begin(self: &Arc<Self>, span: Span, content: Content, sections: &[Selected]) -> Result<Begun, Failure> {
+    async fn prefetch(
+        self: &Arc<Self>,
+        span: Span,
+        content: Content,
+        sections: &[Selected],
+    ) -> Result<Prefetched, Failure> {
         match content {
-            _ if self.horizon.hides(span) => Ok(Begun::Pages(Decoded::default())),
+            _ if self.horizon.excludes(span) => Ok(Prefetched::Pages(Decoded::default())),
             Content::Pages { object, pages, condition } => {
-                self.decode(&object, pages, condition).await.map(Begun::Pages)
+                self.decode(&object, pages, condition).await.map(Prefetched::Pages)
             }
-            Content::Merged(times) => self.begin_merge(&times, sections).await,
+            Content::Merged(times) => self.prefetch_merge(&times, sections).await,
         }
     }
 
     /// Begins to fetch what is merged of `times`.
-    async fn begin_merge(&self, times: &TimeSet, sections: &[Selected]) -> Result<Begun, Failure> {
-        let a = &self.a;
-        let (mut sources, mut fetching) = (Vec::new(), Fetching::new(source::Content::Whole, &a.workers));
-        for left in prune::pages(a, &self.needles, prune::parts(sections, times), &Columns::ALL).await? {
-            if !left.pages.is_empty() {
-                sources.push(fetching.section(&a.fetcher, &a.counters, &a.tenant, left));
+    async fn prefetch_merge(&self, times: &TimeSet, sections: &[Selected]) -> Result<Prefetched, Failure> {
+        let attempt = &self.attempt;
+        let (mut sources, mut fetching) = (Vec::new(), Fetching::new(source::Content::Whole, &attempt.workers));
+        for remaining in prune::pages(attempt, &self.page_filter, prune::parts(sections, times), &Columns::ALL).await? {
+            if !remaining.pages.is_empty() {
+                sources.push(fetching.section(&attempt.fetcher, &attempt.counters, &attempt.tenant, remaining));
             }
         }
-        Ok(Begun::Merge(sources, times.clone(), fetching))
+        Ok(Prefetched::Merge(sources, times.clone(), fetching))
     }
 
     /// The rows of ingesters in `times`.
@@ -132,14 +138,20 @@ impl Query {
     }
 
     /// Takes in what has been read, on a thread that may work.
-    async fn evaluate(self: &Arc<Self>, begun: Begun, mut evaluation: Evaluation) -> Result<Evaluation, Failure> {
+    async fn evaluate(
+        self: &Arc<Self>,
+        prefetched: Prefetched,
+        mut evaluation: Evaluation,
+    ) -> Result<Evaluation, Failure> {
         let query = self.clone();
-        match begun {
-            Begun::Pages(Decoded { rows, candidates }) if rows.is_empty() && candidates.is_empty() => Ok(evaluation),
-            Begun::Pages(Decoded { rows, candidates }) => {
-                on_thread(&self.a.workers, move |turn| {
+        match prefetched {
+            Prefetched::Pages(Decoded { rows, candidates }) if rows.is_empty() && candidates.is_empty() => {
+                Ok(evaluation)
+            }
+            Prefetched::Pages(Decoded { rows, candidates }) => {
+                on_thread(&self.attempt.workers, move |turn| {
                     let restored = candidates.into_iter().map(|candidates| {
-                        let _timer = Timer::start(&query.a.counters.times.decode);
+                        let _timer = Timer::start(&query.attempt.counters.times.decode);
                         candidates.restore(&query.horizon)
                     });
                     rows.into_iter()
@@ -150,15 +162,15 @@ impl Query {
                 })
                 .await
             }
-            Begun::Merge(mut sources, times, _fetching) => {
-                on_thread(&self.a.workers, move |turn| {
+            Prefetched::Merge(mut sources, times, _fetching) => {
+                on_thread(&self.attempt.workers, move |turn| {
                     sources.extend(query.in_memory(&times));
                     let mut merged = merge(sources);
-                    while let Some(rows) = query.a.counters.times.reading(|| merged.next())? {
+                    while let Some(rows) = query.attempt.counters.times.reading(|| merged.next())? {
                         query.count(&rows)?;
                         query.push(rows, &mut evaluation, turn)?;
                     }
-                    add(&query.a.counters.duplicates, merged.stats().duplicates);
+                    add(&query.attempt.counters.duplicates, merged.stats().duplicates);
                     Ok(evaluation)
                 })
                 .await
@@ -168,7 +180,7 @@ impl Query {
 
     fn push(&self, rows: Rows, evaluation: &mut Evaluation, turn: &Turn) -> Result<(), Failure> {
         turn.check()?;
-        let _timer = Timer::start(&self.a.counters.times.evaluate);
+        let _timer = Timer::start(&self.attempt.counters.times.evaluate);
         let rows = evaluation.visible.keep(rows)?;
         in_pieces(&rows, turn, |rows| evaluation.evaluator.push(rows))?;
         if let Some(bound) = evaluation.evaluator.bound() {

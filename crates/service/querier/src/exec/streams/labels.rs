@@ -5,30 +5,30 @@ use skald_segment::LabelTest;
 use skald_server::Turn;
 use skald_wire::{labels_from_bytes, pb};
 
-use super::Places;
+use super::Sources;
 use crate::{error::Failure, section::Section};
 
 /// The names of labels of the selected streams, or with `name` the values of that one.
-pub(super) fn collect(places: Places, name: &str, turn: &Turn) -> Result<pb::StreamsOutcome, Failure> {
+pub(super) fn list(sources: Sources, name: &str, turn: &Turn) -> Result<pb::StreamsOutcome, Failure> {
     let mut texts = LabelTexts::of(name);
-    for (_, answer) in &places.in_memory {
+    for (_, answer) in &sources.in_memory {
         answer.labels.iter().for_each(|text| texts.add_text(text));
         for stream in &answer.streams {
             let labels = labels_from_bytes(&stream.labels)?;
-            if !texts.know(&labels) && stream.max_ns >= places.visible.since(&labels).0 {
+            if !texts.know(&labels) && stream.max_ns >= sources.visible.since(&labels).0 {
                 texts.add(&labels);
             }
         }
     }
-    for section in &places.sections {
+    for section in &sources.sections {
         turn.check()?;
-        let found = section.index.labels().texts_of(&places.selected(section), name);
+        let found = section.index.labels().texts_of(&sources.selected(section), name);
         found.into_iter().for_each(|text| texts.add_text(text));
     }
     Ok(pb::StreamsOutcome { streams: Vec::new(), chunks: 0, labels: texts.into_sorted() })
 }
 
-impl Places {
+impl Sources {
     /// For each stream of a section, whether it passes the matchers and has rows in the range that may be seen.
     fn selected(&self, section: &Section) -> Vec<bool> {
         let tests: Vec<_> = self.matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value))).collect();

@@ -15,12 +15,12 @@ use skald_wire::{pb, task::SurveyTask};
 use super::{Survey, choose};
 use crate::{
     attempt::Attempt,
-    copies,
     cpu::{ROWS_AT_ONCE, on_thread},
+    duplicates,
     error::Failure,
     exec::{selector, takes_every_row},
     ingesters::{self, IngesterRows},
-    prune::{self, Left, Needles, parts},
+    prune::{self, PageFilter, Remaining, parts},
     section::{self, Selected},
     source::{Chain, Content, Fetching, Piece, Source},
 };
@@ -34,9 +34,9 @@ const INGESTERS_IN_FULL: u64 = 3;
 
 /// A survey under way.
 struct Reader<S> {
-    a: Attempt,
+    attempt: Attempt,
     expr: Arc<LogExpr>,
-    needles: Arc<Needles>,
+    page_filter: Arc<PageFilter>,
     range: (Timestamp, Timestamp),
     visible: Visible,
     survey: S,
@@ -46,40 +46,53 @@ struct Reader<S> {
 }
 
 /// Reads the rows of `task` into `survey`.
-pub(super) async fn read<S: Survey>(a: &Attempt, task: &SurveyTask, survey: S) -> Result<pb::SurveyOutcome, Failure> {
-    let (attempt, text, (from, to)) = (a.clone(), task.query.clone(), task.range.half_open());
+pub(super) async fn read<S: Survey>(
+    attempt: &Attempt,
+    task: &SurveyTask,
+    survey: S,
+) -> Result<pb::SurveyOutcome, Failure> {
+    let (owned_attempt, text, (from, to)) = (attempt.clone(), task.query.clone(), task.range.half_open());
     let begin = move |_: &Turn| {
-        let (expr, visible) = (Arc::new(skald_logql::parse_log_selector_allow_empty(&text)?), attempt.visible()?);
-        let (needles, range) = (Arc::new(Needles::of(&expr)), (from.max(visible.earliest()), to));
-        Ok(Reader { a: attempt, expr, needles, range, visible, survey, sampled: false, stored_bytes: 0 })
+        let (expr, visible) = (Arc::new(skald_logql::parse_log_selector_allow_empty(&text)?), owned_attempt.visible()?);
+        let (page_filter, range) = (Arc::new(PageFilter::of(&expr)), (from.max(visible.earliest()), to));
+        Ok(Reader {
+            attempt: owned_attempt,
+            expr,
+            page_filter,
+            range,
+            visible,
+            survey,
+            sampled: false,
+            stored_bytes: 0,
+        })
     };
-    let mut reader = on_thread(&a.workers, begin).await?;
+    let mut reader = on_thread(&attempt.workers, begin).await?;
     if reader.range.0 >= to {
         return Ok(pb::SurveyOutcome::default());
     }
-    let (sections, in_memory) = places(a, reader.expr.clone(), reader.range).await?;
-    let mut alone = TimeSet::union([reader.range]);
+    let (sections, in_memory) = load_sources(attempt, reader.expr.clone(), reader.range).await?;
+    let mut unique_times = TimeSet::union([reader.range]);
     if S::COUNTS {
-        (reader, alone) = reader.with_copies(&sections, in_memory, alone).await?;
+        (reader, unique_times) = reader.merge_duplicates(&sections, in_memory, unique_times).await?;
     } else {
         let each = task.bytes_max / INGESTERS_IN_FULL.max(in_memory.len() as u64) * INGESTERS_IN_FULL;
         for (id, rows) in in_memory {
-            let mut fetching = Fetching::new(Content::Whole, &a.workers);
-            reader = reader.drain(fetching.ingester(&a.counters, &id, rows), each).await?;
+            let mut fetching = Fetching::new(Content::Whole, &attempt.workers);
+            reader = reader.drain(fetching.ingester(&attempt.counters, &id, rows), each).await?;
         }
     }
-    let Reader { survey, sampled, stored_bytes, .. } = reader.pages(&sections, &alone, task.bytes_max).await?;
-    let outcome = on_thread(&a.workers, move |_| Ok(survey.finish())).await?;
+    let Reader { survey, sampled, stored_bytes, .. } = reader.pages(&sections, &unique_times, task.bytes_max).await?;
+    let outcome = on_thread(&attempt.workers, move |_| Ok(survey.finish())).await?;
     Ok(pb::SurveyOutcome { sampled: sampled || outcome.sampled, stored_bytes, ..outcome })
 }
 
 /// The sections and the ingesters that have rows of the query.
-async fn places(
-    a: &Attempt,
+async fn load_sources(
+    attempt: &Attempt,
     expr: Arc<LogExpr>,
     (from, to): (Timestamp, Timestamp),
 ) -> Result<(Arc<Vec<Selected>>, Vec<(String, IngesterRows)>), Failure> {
-    let (tenant, matchers) = (a.tenant.as_str().to_owned(), selector(&expr.matchers));
+    let (tenant, matchers) = (attempt.tenant.as_str().to_owned(), selector(&expr.matchers));
     let request = pb::QueryRows {
         selection: Some(pb::Selection { tenant, matchers, from_ns: from.0, to_ns: to.0, labels: None }),
         query: if takes_every_row(&expr) { String::new() } else { expr.to_string() },
@@ -87,14 +100,17 @@ async fn places(
         metadata: true,
         ..Default::default()
     };
-    let asked = ingesters::rows(&a.cluster, &a.counters, &a.tenant, &a.excluded, &request).await?;
-    let listed = section::entries(a.view((from.0, to.0), &expr.matchers, &asked.need).await?.sections)?;
+    let responses =
+        ingesters::rows(&attempt.cluster, &attempt.counters, &attempt.tenant, &attempt.excluded, &request).await?;
+    let listed = section::entries(attempt.view((from.0, to.0), &expr.matchers, &responses.need).await?.sections)?;
     let (considered, all) = (listed.len(), StreamRange::all());
-    let sections = section::load(&a.fetcher, &a.counters, &a.tenant, listed, &expr.matchers, &all).await?;
-    let sections = on_thread(&a.workers, move |turn| section::select(sections, &expr.matchers, &all, turn)).await?;
-    section::count(&a.counters, considered, &sections);
+    let sections =
+        section::load(&attempt.fetcher, &attempt.counters, &attempt.tenant, listed, &expr.matchers, &all).await?;
+    let sections =
+        on_thread(&attempt.workers, move |turn| section::select(sections, &expr.matchers, &all, turn)).await?;
+    section::count(&attempt.counters, considered, &sections);
     let mut in_memory = Vec::new();
-    for (instance, mut rows) in asked.answers {
+    for (instance, mut rows) in responses.by_ingester {
         let id = instance.id.clone();
         if !rows.is_empty().await.map_err(|e| Failure::IngesterLost { id: id.clone(), reason: e.to_string() })? {
             in_memory.push((id, rows));
@@ -103,9 +119,15 @@ async fn places(
     Ok((Arc::new(sections), in_memory))
 }
 
-fn sources<'a>(a: &Attempt, fetching: &mut Fetching, left: impl IntoIterator<Item = Left<'a>>) -> Vec<Source> {
-    let left = left.into_iter().filter(|left| !left.pages.is_empty());
-    left.map(|left| fetching.section(&a.fetcher, &a.counters, &a.tenant, left)).collect()
+fn sources<'a>(
+    attempt: &Attempt,
+    fetching: &mut Fetching,
+    remaining: impl IntoIterator<Item = Remaining<'a>>,
+) -> Vec<Source> {
+    let remaining = remaining.into_iter().filter(|remaining| !remaining.pages.is_empty());
+    remaining
+        .map(|remaining| fetching.section(&attempt.fetcher, &attempt.counters, &attempt.tenant, remaining))
+        .collect()
 }
 
 impl<S: Survey> Reader<S> {
@@ -114,39 +136,39 @@ impl<S: Survey> Reader<S> {
         mut self,
         work: impl FnOnce(&mut Self, &Turn) -> Result<T, Failure> + Send + 'static,
     ) -> Result<(Self, T), Failure> {
-        let workers = self.a.workers.clone();
+        let workers = self.attempt.workers.clone();
         on_thread(&workers, move |turn| work(&mut self, turn).map(|done| (self, done))).await
     }
 
     /// Merges all rows of `range` that may have copies. Returns the rest of the time.
-    async fn with_copies(
+    async fn merge_duplicates(
         mut self,
         sections: &Arc<Vec<Selected>>,
         mut in_memory: Vec<(String, IngesterRows)>,
         range: TimeSet,
     ) -> Result<(Self, TimeSet), Failure> {
-        let mut held = Vec::new();
+        let mut memory_times = Vec::new();
         for (_, rows) in &in_memory {
             // An ingester of an older version does not say where its rows lie.
-            held.extend_from_slice(if rows.times.is_empty() { &range } else { &rows.times }.stretches());
+            memory_times.extend_from_slice(if rows.times.is_empty() { &range } else { &rows.times }.stretches());
         }
-        let (a, all, held) = (self.a.clone(), sections.clone(), TimeSet::union(held));
+        let (attempt, all, memory_times) = (self.attempt.clone(), sections.clone(), TimeSet::union(memory_times));
         let plan = move |_: &Turn| {
-            let shared = copies::shared(&all, &held).intersection(&range);
+            let shared = duplicates::possible_times(&all, &memory_times).intersection(&range);
             // Rows of an ingester come stream by stream over the whole time, so with them it is one merge.
-            let mut merges = vec![held.intersection(&range)];
-            merges.extend(copies::merges(&all, &shared.without(&held)));
+            let mut merges = vec![memory_times.intersection(&range)];
+            merges.extend(duplicates::merge_batches(&all, &shared.without(&memory_times)));
             Ok((merges, range.without(&shared)))
         };
-        let (merges, alone) = on_thread(&a.workers, plan).await?;
+        let (merges, unique_times) = on_thread(&attempt.workers, plan).await?;
         for times in merges {
-            let left = prune::pages(&a, &self.needles, parts(sections, &times), &Columns::ALL).await?;
-            let mut fetching = Fetching::new(Content::Whole, &a.workers);
-            let mut sources = sources(&a, &mut fetching, left);
-            sources.extend(in_memory.drain(..).map(|(id, rows)| fetching.ingester(&a.counters, &id, rows)));
+            let remaining = prune::pages(&attempt, &self.page_filter, parts(sections, &times), &Columns::ALL).await?;
+            let mut fetching = Fetching::new(Content::Whole, &attempt.workers);
+            let mut sources = sources(&attempt, &mut fetching, remaining);
+            sources.extend(in_memory.drain(..).map(|(id, rows)| fetching.ingester(&attempt.counters, &id, rows)));
             self = self.drain(merge(sources), u64::MAX).await?;
         }
-        Ok((self, alone))
+        Ok((self, unique_times))
     }
 
     /// Takes the rows of `source`, up to about so many bytes.
@@ -171,16 +193,17 @@ impl<S: Survey> Reader<S> {
 
     /// Takes the pages of `times`, or as many of them as `budget` allows.
     async fn pages(self, sections: &[Selected], times: &TimeSet, budget: u64) -> Result<Self, Failure> {
-        let (a, columns) = (self.a.clone(), Columns { arrivals: false, ..Columns::ALL });
-        let mut left = prune::pages(&a, &self.needles, parts(sections, times), &columns).await?;
-        let pages = left.iter_mut().map(|left| std::mem::take(&mut left.pages)).collect();
+        let (attempt, columns) = (self.attempt.clone(), Columns { arrivals: false, ..Columns::ALL });
+        let mut remaining = prune::pages(&attempt, &self.page_filter, parts(sections, times), &columns).await?;
+        let pages = remaining.iter_mut().map(|remaining| std::mem::take(&mut remaining.pages)).collect();
         let (mut reader, (pages, weights)) = self.work(move |reader, turn| reader.choose(pages, budget, turn)).await?;
-        left.iter_mut().zip(pages).for_each(|(left, pages)| left.pages = pages);
-        left.retain(|left| !left.pages.is_empty());
+        remaining.iter_mut().zip(pages).for_each(|(remaining, pages)| remaining.pages = pages);
+        remaining.retain(|remaining| !remaining.pages.is_empty());
         let mut weights = weights.into_iter();
-        while !left.is_empty() {
-            let mut fetching = Fetching::new(Content::Whole, &a.workers);
-            let mut chain = Chain::new(sources(&a, &mut fetching, left.drain(..left.len().min(SECTIONS_AT_ONCE))));
+        while !remaining.is_empty() {
+            let mut fetching = Fetching::new(Content::Whole, &attempt.workers);
+            let mut chain =
+                Chain::new(sources(&attempt, &mut fetching, remaining.drain(..remaining.len().min(SECTIONS_AT_ONCE))));
             let read = move |reader: &mut Self, turn: &Turn| {
                 while let Some(piece) = chain.next_piece()? {
                     turn.check()?;
@@ -219,7 +242,7 @@ impl<S: Survey> Reader<S> {
     fn takes_columns(&self, page: &PageRead) -> bool {
         page.has_columns()
             && takes_every_row(&self.expr)
-            && self.visible.shows_all(page.span.0, copies::after(page.span.1))
+            && self.visible.shows_all(page.span.0, duplicates::after(page.span.1))
     }
 
     /// Offers a page as columns where that is allowed. Returns the rows that are left to take, and their weight.
@@ -233,7 +256,7 @@ impl<S: Survey> Reader<S> {
         {
             return self.survey.columns(&mut columns, weight);
         }
-        Ok((page.decode(&self.a.counters)?, weight))
+        Ok((page.decode(&self.attempt.counters)?, weight))
     }
 
     fn rows(&mut self, rows: Rows, weight: f64, turn: &Turn) -> Result<(), Failure> {
@@ -241,8 +264,8 @@ impl<S: Survey> Reader<S> {
         for first in (0..rows.len()).step_by(ROWS_AT_ONCE) {
             turn.check()?;
             let params = LogParams { start, end, direction: Direction::Forward, limit: ROWS_AT_ONCE, interval_ns: 0 };
-            let mut evaluator = LogEvaluator::new(&self.expr, params)?.with_budget(&self.a.budget);
-            evaluator.set_now(self.a.now);
+            let mut evaluator = LogEvaluator::new(&self.expr, params)?.with_budget(&self.attempt.budget);
+            evaluator.set_now(self.attempt.now);
             evaluator.push(&rows.slice(first..rows.len().min(first + ROWS_AT_ONCE)))?;
             self.survey.entries(&evaluator.finish(), weight)?;
         }

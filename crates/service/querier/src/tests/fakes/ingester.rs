@@ -32,14 +32,14 @@ pub(super) enum Mode {
     HangsTails,
 }
 
-pub(super) type AskedBy = (Option<Arc<str>>, Option<Arc<str>>);
+pub(super) type Caller = (Option<Arc<str>>, Option<Arc<str>>);
 
 pub(super) struct FakeIngester {
     rows: Rows,
     need: CommitVector,
     pub(super) mode: Mutex<Mode>,
     /// Request id and trace context of the last query.
-    pub(super) asked_by: Mutex<AskedBy>,
+    pub(super) last_caller: Mutex<Caller>,
     /// Queries that it is at, while it hangs.
     pub(super) hanging: AtomicUsize,
     /// Where live rows go once somebody tails.
@@ -53,7 +53,7 @@ impl FakeIngester {
             rows,
             need,
             mode: Mutex::new(Mode::Alive),
-            asked_by: Mutex::default(),
+            last_caller: Mutex::default(),
             hanging: AtomicUsize::new(0),
             tails: Mutex::default(),
         }
@@ -104,7 +104,7 @@ impl IngesterApi for FakeIngester {
 
     async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
         self.check()?;
-        *self.asked_by.lock() = (skald_server::current_request_id(), skald_server::current_traceparent());
+        *self.last_caller.lock() = (skald_server::current_request_id(), skald_server::current_traceparent());
         if *self.mode.lock() == Mode::Hangs {
             let _guard = Hanging::new(&self.hanging);
             return std::future::pending().await;

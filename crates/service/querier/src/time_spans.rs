@@ -9,7 +9,7 @@ use skald_model::Direction;
 pub(crate) type Span = (i64, i64);
 
 /// Cuts `range` where no section's window lies across the cut; in the query's direction.
-pub(crate) fn spans(range: Span, windows: impl IntoIterator<Item = Span>, direction: Direction) -> Vec<Span> {
+pub(crate) fn split(range: Span, windows: impl IntoIterator<Item = Span>, direction: Direction) -> Vec<Span> {
     let (from, to) = range;
     let mut windows: Vec<Span> =
         windows.into_iter().map(|(a, b)| (a.max(from), b.min(to))).filter(|(a, b)| a < b).collect();
@@ -85,10 +85,10 @@ mod tests {
             ((0, 10), &[(20, 40)], &[(0, 10)]),
         ];
         for (range, windows, expect) in table {
-            assert_eq!(spans(*range, windows.iter().copied(), Direction::Forward), *expect, "{windows:?}");
+            assert_eq!(split(*range, windows.iter().copied(), Direction::Forward), *expect, "{windows:?}");
             let mut backward = expect.to_vec();
             backward.reverse();
-            assert_eq!(spans(*range, windows.iter().copied(), Direction::Backward), backward, "{windows:?}");
+            assert_eq!(split(*range, windows.iter().copied(), Direction::Backward), backward, "{windows:?}");
         }
     }
 

@@ -12,9 +12,12 @@ use crate::section::Selected;
 
 /// Where rows of the selected streams may have copies; `memory` is where rows of ingesters lie, which may be copies of
 /// any others.
-pub(crate) fn shared(sections: &[Selected], memory: &TimeSet) -> TimeSet {
+pub(crate) fn possible_times(sections: &[Selected], memory: &TimeSet) -> TimeSet {
     let mut by_stream: HashMap<&Labels, Vec<(Stretch, usize)>> = HashMap::new();
-    for (i, section) in sections.iter().enumerate().zip(overlapping(sections)).filter(|(_, o)| *o).map(|(s, _)| s) {
+    for (i, (section, overlaps)) in sections.iter().zip(overlapping(sections)).enumerate() {
+        if !overlaps {
+            continue;
+        }
         for stream in section.streams() {
             by_stream.entry(&stream.labels).or_default().push(((stream.tmin, after(stream.tmax)), i));
         }
@@ -58,21 +61,21 @@ pub(crate) fn after(timestamp: Timestamp) -> Timestamp {
 const MERGED_AT_ONCE: usize = 32;
 
 /// Stretches of time to be merged together, so that each page is read for few merges, and none has too many sections.
-pub(crate) fn merges(sections: &[Selected], shared: &TimeSet) -> Vec<TimeSet> {
+pub(crate) fn merge_batches(sections: &[Selected], times: &TimeSet) -> Vec<TimeSet> {
     let mut merges: Vec<Vec<Stretch>> = Vec::new();
-    let mut together = vec![false; sections.len()];
-    for &(from, to) in shared.stretches() {
-        let touched = |s: &Selected| s.section.entry.overlaps(from, to);
-        let new = sections.iter().zip(&together).filter(|(s, known)| !**known && touched(s)).count();
-        let known = together.iter().filter(|known| **known).count();
+    let mut in_batch = vec![false; sections.len()];
+    for &(from, to) in times.stretches() {
+        let overlaps = |section: &Selected| section.section.entry.overlaps(from, to);
+        let new = sections.iter().zip(&in_batch).filter(|(section, included)| !**included && overlaps(section)).count();
+        let included = in_batch.iter().filter(|included| **included).count();
         match merges.last_mut() {
-            Some(last) if known + new <= MERGED_AT_ONCE => last.push((from, to)),
+            Some(last) if included + new <= MERGED_AT_ONCE => last.push((from, to)),
             _ => {
                 merges.push(vec![(from, to)]);
-                together.fill(false);
+                in_batch.fill(false);
             }
         }
-        together.iter_mut().zip(sections).for_each(|(known, s)| *known |= touched(s));
+        in_batch.iter_mut().zip(sections).for_each(|(included, section)| *included |= overlaps(section));
     }
     merges.into_iter().map(TimeSet::union).collect()
 }
