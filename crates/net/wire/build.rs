@@ -1,7 +1,8 @@
 //! Compiles `proto/` without a system `protoc`.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // Relative to the package, where cargo runs this: a build folder may serve another checkout.
+    // Cargo runs this in the package directory. The path is relative because several checkouts may share a target
+    // directory.
     let root = "../../../proto";
     println!("cargo::rerun-if-changed={root}");
     let files = ["common.proto", "ingester.proto", "gateway.proto", "query.proto", "survey.proto"];

@@ -1,8 +1,8 @@
-//! The contracts of the internal services.
+//! Contracts of the internal services.
 //!
-//! Every trait is implemented three times: by the service itself, by a gRPC client, and by test
-//! doubles. A caller holds `Arc<dyn Trait>` and cannot tell which. Cancelling a call by dropping its
-//! future leaves the outcome unknown: a push may have been stored, a task may still run for a moment.
+//! Each trait is implemented by the service itself, by a gRPC client and by test doubles. Callers hold an `Arc<dyn
+//! Trait>` and cannot tell them apart. Dropping the future of a call leaves its outcome unknown: a push may have been
+//! stored, and a task may keep running for a moment.
 
 mod gateway;
 mod ingester;
@@ -24,17 +24,17 @@ use crate::RpcError;
 /// Messages of a streaming call.
 pub type RpcStream<T> = Pin<Box<dyn Stream<Item = Result<T, RpcError>> + Send>>;
 
-/// Makes the client for an address (`host:port`); implementations keep connections and hand out clones.
+/// Returns the client for an address (`host:port`). Implementations keep their connections and return clones.
 pub type ClientFactory<T> = std::sync::Arc<dyn Fn(&str) -> std::sync::Arc<T> + Send + Sync>;
 
-/// Looks at every call of a client before it goes out: the place where the composition root has ids of
-/// requests and traces put into the metadata (`skald_server::propagate_request`).
+/// Interceptor for a client's outgoing calls. The composition root uses it to add request and trace IDs to the metadata
+/// (`skald_server::propagate_request`).
 pub type Outgoing = fn(Request<()>) -> Result<Request<()>, Status>;
 
-/// A connection whose calls pass an [`Outgoing`].
+/// A channel with an [`Outgoing`] interceptor.
 type OutgoingChannel = InterceptedService<Channel, Outgoing>;
 
-// The error is tonic's, and as large as tonic made it.
+// The interceptor signature requires tonic's large `Status`.
 #[allow(clippy::result_large_err)]
 fn unchanged(request: Request<()>) -> Result<Request<()>, Status> {
     Ok(request)

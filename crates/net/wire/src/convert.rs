@@ -1,4 +1,4 @@
-//! Between messages and the model.
+//! Conversions between messages and model types.
 
 use bytes::Bytes;
 use skald_model::{CommitVector, Labels, StreamRange, Writer, varint::Reader};
@@ -37,7 +37,7 @@ impl TryFrom<&pb::StreamRange> for StreamRange {
 }
 
 impl pb::MetricSeries {
-    /// The series of `labels` with these points: milliseconds since the epoch and value.
+    /// Creates a series from points of (milliseconds since the epoch, value).
     pub fn new(labels: &Labels, points: impl IntoIterator<Item = (i64, f64)>) -> Self {
         let (timestamps_ms, values) = points.into_iter().unzip();
         Self { labels: labels_to_bytes(labels), timestamps_ms, values }
@@ -51,7 +51,7 @@ impl pb::MetricOutcome {
     }
 }
 
-/// Keeps the `max` largest items in their order.
+/// Keeps the `max` largest items, preserving their order.
 pub fn keep_largest<T>(items: &mut Vec<T>, max: usize, size: impl Fn(&T) -> f64) {
     if items.len() <= max {
         return;
@@ -68,14 +68,14 @@ fn pb_writer(id: &str) -> Result<Writer, RpcError> {
     Writer::new(id).ok_or_else(|| RpcError::Invalid(format!("malformed writer id {id:?}")))
 }
 
-/// Labels as the bytes that messages carry.
+/// Encodes labels for a message.
 pub fn labels_to_bytes(labels: &Labels) -> Bytes {
     let mut out = Vec::new();
     labels.encode(&mut out);
     out.into()
 }
 
-/// Labels from the bytes that messages carry; no bytes are no labels.
+/// Decodes the labels of a message. Empty input is the empty label set.
 pub fn labels_from_bytes(bytes: &[u8]) -> Result<Labels, RpcError> {
     if bytes.is_empty() {
         return Ok(Labels::empty());

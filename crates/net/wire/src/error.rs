@@ -1,23 +1,23 @@
-//! Why an internal call failed: kinds that callers branch on, whatever the transport.
+//! Errors of internal calls, independent of the transport.
 
 use tonic::{Code, Status};
 
-/// The failure of an internal call. The text of every kind is meant for the final caller.
+/// Failure of an internal call. The message of every variant is written for the end user.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RpcError {
     /// The request can never succeed.
     #[error("{0}")]
     Invalid(String),
-    /// A limit was hit; trying later may help.
+    /// A limit was reached; a later retry may succeed.
     #[error("{0}")]
     Exhausted(String),
-    /// The callee is not there, is starting or stopping, or has no room; another replica may serve.
+    /// The callee is unreachable, starting, stopping or full; another replica may succeed.
     #[error("{0}")]
     Unavailable(String),
-    /// No answer within the time given; the call may have taken effect.
+    /// The call timed out, but may have taken effect.
     #[error("deadline exceeded: {0}")]
     Deadline(String),
-    /// The caller went away.
+    /// The caller cancelled the call.
     #[error("cancelled")]
     Cancelled,
     /// The callee failed.
@@ -26,7 +26,7 @@ pub enum RpcError {
 }
 
 impl RpcError {
-    /// True when the same call to another replica, or later, may succeed.
+    /// Returns whether the call may succeed later or at another replica.
     pub fn is_transient(&self) -> bool {
         matches!(self, Self::Unavailable(_) | Self::Deadline(_) | Self::Exhausted(_))
     }

@@ -1,11 +1,12 @@
-//! What processes say to one another, and the one place where both sides of a conversation meet.
+//! Messages and contracts between Skald's processes.
 //!
-//! This crate is a boundary: services never depend on services, they depend on the contracts here.
+//! This crate is a boundary: services depend on these contracts and never on each other.
 //!
-//! - [`pb`]: the messages of `proto/`, generated.
-//! - [`api`]: one trait per internal service, with a gRPC client that implements it and a server that
-//!   serves any implementation. In the all-in-one the callee itself is handed to the caller.
-//! - [`RpcError`]: why a call failed, independent of the transport.
+//! - [`pb`]: the messages generated from `proto/`.
+//! - [`api`]: one trait per internal service, with a gRPC client that implements it and a server for any
+//!   implementation. The all-in-one passes the service itself to its callers.
+//! - [`task`]: typed query tasks, and their conversion from and to messages.
+//! - [`RpcError`]: errors of calls, independent of the transport.
 //!
 //! Not here: Loki's HTTP formats (`http-formats`), HTTP statuses of the public API (`server`), placement (`ring`).
 
@@ -18,15 +19,15 @@ pub use convert::{keep_largest, labels_from_bytes, labels_to_bytes};
 pub use error::RpcError;
 
 /// Messages generated from `proto/`.
-#[allow(missing_docs, unreachable_pub, clippy::all, reason = "generated; the documentation stands in proto/")]
+#[allow(missing_docs, unreachable_pub, clippy::all, reason = "generated; the documentation is in proto/")]
 pub mod pb {
     tonic::include_proto!("skald.v1");
 }
 
-/// The largest message either side of an internal call accepts: a push of the largest body the
-/// distributor takes (100 MiB) must fit with its framing.
+/// Maximum message size on both sides of an internal call. It must fit the distributor's largest push (100 MiB) plus
+/// framing.
 pub const MESSAGE_BYTES_MAX: usize = 128 << 20;
 
-/// The error of a querier for a kind of task that it, or the scheduler before it, does not know. Frontends tell earlier
-/// versions by this text, so it never changes.
+/// Error message of a querier for a kind of task that it or its scheduler does not support. Frontends detect older
+/// versions by this text, so it must never change.
 pub const UNKNOWN_TASK: &str = "a request without a task";

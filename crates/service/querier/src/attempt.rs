@@ -21,40 +21,40 @@ use crate::{
     view,
 };
 
-/// What one attempt at a task works with.
+/// Context of one attempt at a task.
 #[derive(Clone)]
 pub(crate) struct Attempt {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) fetcher: Arc<Fetcher>,
-    /// Threads for the work of queries.
+    /// Thread pool for CPU-bound query work.
     pub(crate) workers: Workers,
     pub(crate) tenant: TenantId,
     pub(crate) limits: Arc<Limits>,
     pub(crate) counters: Arc<Counters>,
-    /// Ingesters that went away during an earlier attempt.
+    /// Ingesters that failed during an earlier attempt.
     pub(crate) excluded: Arc<HashSet<String>>,
-    /// Memory that the attempt may use.
+    /// Memory budget of the attempt.
     pub(crate) budget: Budget,
-    /// How long the tenant's rows are kept, and the moment for which that is asked.
+    /// The tenant's retention rules, and the time at which they are evaluated.
     pub(crate) retention: Retention,
     pub(crate) now: Timestamp,
-    /// What of the tenant's rows was deleted by request: what views said before this attempt.
+    /// The tenant's pending delete requests, according to the last view before this attempt.
     pub(crate) deletions: Arc<Vec<pb::Deletion>>,
-    /// Ingesters send every row of a log query: what an earlier attempt got by its limit was hidden in part.
+    /// Whether to request a log query's rows from ingesters without a limit. Set after [`Failure::Hidden`].
     pub(crate) unlimited: bool,
 }
 
 impl Attempt {
-    /// Makes room for so many bytes for a moment, beside all that is charged; the tenant's limit does not count them.
+    /// Temporarily reserves `bytes` on top of the charged memory. They do not count towards the tenant's limit.
     ///
     /// # Errors
-    /// When the process has no memory for them.
+    /// If the process is out of memory.
     pub(crate) fn reserve(&self, bytes: u64) -> Result<(), Failure> {
         let result = self.budget.share().map_or(Ok(()), |share| share.hold(self.budget.used() + bytes));
         result.map_err(|shortage| Failure::busy(shortage.to_string()))
     }
 
-    /// Waits until the process has no memory for the attempt beside others, and says so.
+    /// Waits until the attempt is evicted because the process is out of memory, and returns that failure.
     pub(crate) async fn out_of_memory(&self) -> Failure {
         match self.budget.share() {
             Some(share) => Failure::busy(share.ended().await.to_string()),
@@ -62,10 +62,10 @@ impl Attempt {
         }
     }
 
-    /// What of the tenant's rows may be seen.
+    /// Returns the filter that hides the tenant's expired and deleted rows.
     ///
     /// # Errors
-    /// When a delete request cannot be understood: what it means must not be shown.
+    /// If a delete request cannot be parsed. Ignoring it would expose deleted rows.
     pub(crate) fn visible(&self) -> Result<Visible, Failure> {
         let deletion = |deletion: &pb::Deletion| {
             Deletion::new(&deletion.query, Timestamp(deletion.from_ns), Timestamp(deletion.through_ns))
@@ -75,11 +75,11 @@ impl Attempt {
         Ok(Visible::new(self.retention.clone(), self.now, deletions))
     }
 
-    /// What the catalog says of the range and of streams that pass `matchers`, in a view that covers `need`.
+    /// Fetches a view of the time range and the streams that match `matchers`. The view covers `need`.
     ///
     /// # Errors
-    /// When no gateway can give such a view, and when it knows of other deletions than this attempt began
-    /// with: by these rows were asked for.
+    /// If no gateway can provide such a view. Also if its delete requests differ from the attempt's, because the
+    /// requests to the ingesters depended on those.
     pub(crate) async fn view(
         &self,
         (from, to): (i64, i64),
@@ -95,7 +95,7 @@ impl Attempt {
     }
 }
 
-/// The memory that one attempt at a task may use, some of the process's.
+/// Creates the memory budget of one attempt, as a share of the process's memory.
 pub(crate) fn budget(limits: &Limits, memory: &Memory) -> Budget {
     let max = match limits.max_query_memory.bytes() {
         0 => u64::MAX,
@@ -104,11 +104,11 @@ pub(crate) fn budget(limits: &Limits, memory: &Memory) -> Budget {
     Budget::within(memory.share(Part::Queries), max)
 }
 
-/// Counts rows that were merged, and refuses to read on beyond what the tenant may read. The frontend adds
-/// up tasks; this bounds one.
+/// Counts processed rows and enforces the tenant's read limit for this task. The frontend enforces it for the sum of
+/// all tasks.
 ///
 /// # Errors
-/// When the task has read more than that.
+/// If the task has exceeded the limit.
 pub(crate) fn count(counters: &Counters, limits: &Limits, rows: u64, bytes: u64, metadata: u64) -> Result<(), Failure> {
     add(&counters.rows, rows);
     add(&counters.bytes, bytes);

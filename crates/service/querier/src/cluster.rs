@@ -1,4 +1,4 @@
-//! Whom to ask: the ingesters that may hold rows of a tenant, and the index gateways.
+//! Discovery of a tenant's ingesters and of the index gateways.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,18 +9,18 @@ use skald_runtime::Clock;
 use skald_wire::api::{ClientFactory, GatewayApi, IngesterApi};
 use tokio::sync::watch;
 
-/// The other services as the querier sees them.
+/// The querier's view of the other services.
 pub struct Cluster {
     /// Gossip's state of all rings.
     pub rings: watch::Receiver<Arc<Rings>>,
-    /// The ingesters' replication, heartbeats and zones.
+    /// Replication, heartbeat and zone settings of the ingester ring.
     pub ring: RingConfig,
-    /// How long a row may stay in an ingester's memory: the longest life of a memtable, the delay of a
-    /// flush, and a margin. Ingesters that held the tenant's streams within that time are asked as well.
+    /// Maximum time that a row stays in an ingester's memory: the lifetime of a memtable, the flush delay and a margin.
+    /// Ingesters that owned the tenant's streams within this time are queried too.
     pub lookback: Duration,
-    /// Makes clients of ingesters.
+    /// Factory for ingester clients.
     pub ingesters: ClientFactory<dyn IngesterApi>,
-    /// Makes clients of index gateways.
+    /// Factory for index gateway clients.
     pub gateways: ClientFactory<dyn GatewayApi>,
     /// The tenants' limits.
     pub limits: LimitsHandle,
@@ -33,8 +33,8 @@ impl Cluster {
         u64::try_from(self.clock.now_ms()).unwrap_or(0)
     }
 
-    /// Every ingester that may hold rows of `tenant` in memory, and what ingesters that have left say
-    /// must be read from the bucket.
+    /// Returns the ingesters that may have rows of `tenant` in memory, and the final log positions of ingesters that
+    /// have left, which must be read from the bucket.
     pub(crate) fn read_set(&self, tenant: &TenantId) -> (ReadSet, CommitVector) {
         let now_ms = self.now_ms();
         let rings = self.rings.borrow().clone();
@@ -45,8 +45,8 @@ impl Cluster {
         (shard.read_set(), leaving)
     }
 
-    /// The index gateways in the order in which to try them. Each can answer everything, so the moment decides which
-    /// healthy one comes first, and those that are leaving or silent are only asked when nobody else is left.
+    /// Returns the index gateways in the order in which to try them. Any gateway can serve any request, so the current
+    /// time picks the first healthy one. Leaving and unhealthy gateways come last.
     pub(crate) fn gateways(&self) -> Vec<Arc<dyn GatewayApi>> {
         let (rings, now_ns) = (self.rings.borrow().clone(), self.clock.now_ns());
         let view = RingView::new(&rings, INDEX_GATEWAY_RING, self.now_ms(), &self.ring);

@@ -1,4 +1,4 @@
-//! What one task has cost so far; shared by the parts that work on it.
+//! Cost counters of a task, shared by all of its concurrent work.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering::Relaxed},
@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use skald_segment::PageRead;
 use skald_wire::pb;
 
-/// Counts of one task.
+/// Counters of one task.
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     pub(crate) rows: AtomicU64,
@@ -47,17 +47,17 @@ pub(crate) struct Times {
     pub(crate) indexes: AtomicU64,
     pub(crate) filters: AtomicU64,
     pub(crate) fetch: AtomicU64,
-    /// Of `rows` waiting for what is being fetched.
+    /// Part of `rows` spent waiting for fetches.
     pub(crate) wait: AtomicU64,
-    /// Of `rows` decoding.
+    /// Part of `rows` spent decoding.
     pub(crate) decode: AtomicU64,
-    /// Until the next rows are there: waiting, decoding, merging.
+    /// Time to produce rows: waiting, decoding and merging.
     pub(crate) rows: AtomicU64,
     pub(crate) evaluate: AtomicU64,
 }
 
 impl Times {
-    /// Takes the time of `next`, which brings the next rows.
+    /// Calls `next`, which produces rows, and records its duration.
     pub(crate) fn reading<T>(&self, next: impl FnOnce() -> T) -> T {
         let _timer = Timer::start(&self.rows);
         next()
@@ -78,7 +78,7 @@ impl Times {
     }
 }
 
-/// Adds the time it lives to a counter of nanoseconds.
+/// Guard that adds its lifetime in nanoseconds to a counter.
 pub(crate) struct Timer<'a> {
     counter: &'a AtomicU64,
     started: Instant,
@@ -96,7 +96,7 @@ impl Drop for Timer<'_> {
     }
 }
 
-/// Lookups of one kind of value, in all tiers together.
+/// Cache lookups of one kind of value, summed over all tiers.
 #[derive(Debug, Default)]
 pub(crate) struct CacheUse {
     requests: AtomicU64,
@@ -114,7 +114,7 @@ impl CacheUse {
         add(&self.requested, keys);
     }
 
-    /// Counts a value that came from the bucket and was put.
+    /// Counts a value that was fetched from the bucket and cached.
     pub(crate) fn stored(&self, bytes: u64) {
         add(&self.stored, 1);
         add(&self.stored_bytes, bytes);
@@ -133,7 +133,7 @@ impl CacheUse {
 }
 
 impl Counters {
-    /// Counts a value of `kind` that the cache's `tier` had.
+    /// Counts a cache hit for a value of `kind` in `tier`.
     pub(crate) fn found(&self, kind: &CacheUse, tier: &str, bytes: u64) {
         add(&kind.found, 1);
         add(&kind.found_bytes, bytes);
@@ -144,20 +144,20 @@ impl Counters {
         }
     }
 
-    /// Counts the rows of a page of which no line can be kept.
+    /// Counts the rows of a page in which no line matches.
     pub(crate) fn searched(&self, page: &PageRead) {
         let (rows, bytes) = page.size();
         add(&self.rows, rows);
         add(&self.bytes, bytes);
     }
 
-    /// Counts rows on their way through the stages of `selector`, see [`pb::PipelineRows`].
+    /// Records the row counts through the stages of `selector`, see [`pb::PipelineRows`].
     pub(crate) fn pipeline(&self, selector: String, rows: Vec<u64>) {
         add(&self.rows_after_filter, rows.last().copied().unwrap_or(0));
         self.pipelines.lock().push(pb::PipelineRows { selector, rows });
     }
 
-    /// The counts as a message; the times of the task as a whole are the worker's to add.
+    /// Converts the counters to a message. The worker fills in the queue and execution times.
     pub(crate) fn to_stats(&self) -> pb::TaskStats {
         let skipped = [
             &self.pages_skipped_by_time,

@@ -1,10 +1,10 @@
-//! Rows counted from a section's index, and what of them has to be read instead. Pure.
+//! Counting rows from a section's index instead of reading them. Pure.
 //!
-//! The table of streams has the rows of each stream, which is enough where a query counts all of them for the same steps:
-//! mostly so where it asks for one instant. Else a histogram has the rows of a group of streams by minute and level. These
-//! can be counted together where all of them count for the same steps of the query, and where nothing that the query
-//! looks at tells them apart. What a step cuts is read, and so are minutes of which some rows may have expired or been
-//! deleted: indexes know nothing of that.
+//! The stream table has the row count of each stream. It suffices if all rows of a stream belong to the same steps,
+//! which is typical of instant queries. Otherwise the histogram provides counts by group of streams, minute and level.
+//! A cell can be used if all its rows belong to the same steps and the query cannot distinguish them. Minutes that
+//! cross a step boundary must be read. So must minutes with possibly expired or deleted rows, since indexes ignore
+//! both.
 
 mod minutes;
 
@@ -17,18 +17,18 @@ use skald_segment::{Histogram, SectionIndex, StreamMeta};
 
 use minutes::{CountQuery, Handling, Minutes};
 
-/// What a section's index says of a query.
+/// Result of counting in one section's index.
 #[derive(Debug, Default)]
 pub(crate) struct SectionCounts {
-    /// Rows that were counted together, as one each.
+    /// One placeholder row for each group of rows counted together.
     pub(crate) rows: Rows,
-    /// How many rows each of `rows` stands for.
+    /// Size of the group behind each of `rows`.
     pub(crate) counts: Vec<RowCounts>,
-    /// What must be read all the same: streams, and when.
+    /// Streams and times that must still be read.
     pub(crate) rest: Vec<(Vec<bool>, TimeSet)>,
 }
 
-/// True when everything that the query looks at is in the index of the section.
+/// Returns whether the section's index has all the data that the query uses.
 pub(crate) fn can_count(index: &SectionIndex, need: &RangeNeed) -> bool {
     let other = |key: &str| key != Histogram::LEVEL_KEY && uses_label(need, key);
     need.takes_counts && !(need.needs_metadata && index.metadata_keys().iter().any(|key| other(key)))
@@ -38,7 +38,7 @@ fn uses_label(need: &RangeNeed, label: &str) -> bool {
     need.labels.as_ref().is_none_or(|used| used.iter().any(|used| **used == *label))
 }
 
-/// The part of the minutes in `times` in which rows of the `wanted` streams would be read and not counted.
+/// Returns the fraction of the minutes in `times` in which rows of the selected streams must be read, not counted.
 pub(crate) fn share_read(
     index: &SectionIndex,
     need: &RangeNeed,
@@ -55,8 +55,8 @@ pub(crate) fn share_read(
     read as f64 / used.max(1) as f64
 }
 
-/// Counts the rows of the `wanted` streams in `times`, where [`answers`] says so. The `histogram` is only asked for where
-/// streams do not count as a whole.
+/// Counts the rows of the selected streams in `times`. Requires [`can_count`]. Calls `histogram` only if some stream
+/// cannot be counted as a whole.
 pub(crate) fn count(
     index: &SectionIndex,
     histogram: impl FnOnce() -> Option<Arc<Histogram>>,
@@ -70,7 +70,7 @@ pub(crate) fn count(
         return SectionCounts { rest: vec![(is_selected.to_vec(), times.clone())], ..SectionCounts::default() };
     };
     let by_level = need.needs_metadata && uses_label(need, Histogram::LEVEL_KEY);
-    // The table of streams has no levels, and bytes of lines only together with those of metadata.
+    // The stream table has no levels, and its byte counts include metadata.
     let in_table = !by_level && (!need.needs_lines || index.metadata_keys().is_empty());
     let mut handling = |(stream, is_selected): (&StreamMeta, &bool)| match is_selected {
         false => Handling::Unused,
@@ -125,12 +125,12 @@ pub(crate) fn count(
     SectionCounts { rows, counts, rest }
 }
 
-/// Whether the query cannot tell two streams apart.
+/// Returns whether two streams agree in all labels that the query uses.
 fn same_labels(need: &RangeNeed, a: &Labels, b: &Labels) -> bool {
     need.labels.as_ref().is_some_and(|used| used.iter().all(|name| a.get(name) == b.get(name)))
 }
 
-/// True when all streams of a group are wanted and the query cannot tell them apart.
+/// Returns whether all streams of a group are selected and indistinguishable to the query.
 fn is_uniform(index: &SectionIndex, need: &RangeNeed, is_selected: &[bool], streams: Range<usize>) -> bool {
     if streams.len() == 1 {
         return true;
@@ -139,17 +139,17 @@ fn is_uniform(index: &SectionIndex, need: &RangeNeed, is_selected: &[bool], stre
     !is_selected[streams].contains(&false) && of_group.iter().all(|stream| same_labels(need, &stream.labels, first))
 }
 
-/// Adds up what is known of streams that follow one another and are alike to the query.
+/// Accumulator for the counts of consecutive streams that the query cannot distinguish.
 struct Sums<'a> {
-    /// By steps, then by level.
+    /// Indexed by group of steps, then by level.
     sums: Vec<RowCounts>,
-    /// The levels that the query tells apart; none: it does not.
+    /// Levels that the query distinguishes; empty if it ignores the level.
     levels: &'a [Arc<str>],
-    /// Of all steps an instant that counts for them.
+    /// A representative timestamp for each group of steps.
     instants: &'a [Timestamp],
-    /// Those of `sums` that are not zero.
+    /// Indexes of the non-zero `sums`.
     used: Vec<usize>,
-    /// The labels of the streams under way.
+    /// Labels of the current streams.
     labels: Option<&'a Labels>,
     rows: RowsBuilder,
     counts: Vec<RowCounts>,
@@ -168,8 +168,8 @@ impl<'a> Sums<'a> {
         }
     }
 
-    /// What is added from here on is of streams with `labels`. Streams are sorted by service, so those that a query puts
-    /// together mostly follow one another.
+    /// Switches to streams with `labels`. Streams are sorted by service, so those that a query groups together are
+    /// usually adjacent.
     fn begin(&mut self, need: &RangeNeed, labels: &'a Labels) {
         if self.labels.is_some_and(|last| !same_labels(need, last, labels)) {
             self.emit();
@@ -190,7 +190,7 @@ impl<'a> Sums<'a> {
         sum.line_bytes += counts.line_bytes;
     }
 
-    /// Makes rows of the sums, which begin anew.
+    /// Emits the sums as rows and resets them.
     fn emit(&mut self) {
         let Some(labels) = self.labels else { return };
         self.used.sort_unstable();

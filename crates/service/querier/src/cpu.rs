@@ -6,7 +6,7 @@ use skald_server::{Turn, Workers};
 
 use crate::error::Failure;
 
-/// Runs CPU work off the runtime's threads, when its turn comes; dropping the future tells the work to stop.
+/// Runs CPU-bound work on the query workers once one is free. Dropping the future cancels the work.
 pub(crate) async fn on_thread<T: Send + 'static>(
     workers: &Workers,
     work: impl FnOnce(&Turn) -> Result<T, Failure> + Send + 'static,
@@ -14,14 +14,13 @@ pub(crate) async fn on_thread<T: Send + 'static>(
     workers.run(work).await.map_err(|error| Failure::internal(error.to_string()))?
 }
 
-/// Rows that are evaluated between two looks at whether the task was given up: with expensive stages some hundred
-/// milliseconds of work.
+/// Rows evaluated between two cancellation checks. With expensive stages they take some hundred milliseconds.
 pub(crate) const ROWS_AT_ONCE: usize = 8192;
 
-/// Gives `rows` to `push` in pieces that take no long time.
+/// Passes `rows` to `push` in batches, and checks for cancellation between them.
 ///
 /// # Errors
-/// Those of `push`, and when the task was given up.
+/// If `push` fails or the task is cancelled.
 pub(crate) fn in_pieces(
     rows: &Rows,
     turn: &Turn,

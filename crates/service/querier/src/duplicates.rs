@@ -1,8 +1,8 @@
-//! Where in time a row may have copies. Pure.
+//! Time ranges in which rows may have duplicates. Pure.
 //!
-//! A copy has the stream and the timestamp of its row. So where only one section has rows of a stream, and
-//! no ingester holds any of the query, rows need not be compared: only the columns that the query looks at
-//! are read of them, or nothing at all where they are counted in the index.
+//! Duplicates share their stream and timestamp. Where only one section has rows of a stream and no ingester has rows
+//! for the query, deduplication is unnecessary. There the query reads only the columns it uses, or just counts the rows
+//! in the index.
 
 use std::collections::HashMap;
 
@@ -10,8 +10,8 @@ use skald_model::{Labels, Stretch, TimeSet, Timestamp};
 
 use crate::section::Selected;
 
-/// Where rows of the selected streams may have copies; `memory` is where rows of ingesters lie, which may be copies of
-/// any others.
+/// Returns the times at which rows of the selected streams may have duplicates. `memory` covers the rows of ingesters,
+/// which may duplicate any others.
 pub(crate) fn possible_times(sections: &[Selected], memory: &TimeSet) -> TimeSet {
     let mut by_stream: HashMap<&Labels, Vec<(Stretch, usize)>> = HashMap::new();
     for (i, (section, overlaps)) in sections.iter().zip(overlapping(sections)).enumerate() {
@@ -36,7 +36,7 @@ pub(crate) fn possible_times(sections: &[Selected], memory: &TimeSet) -> TimeSet
     TimeSet::union(found)
 }
 
-/// For each section: whether another one that may have copies of its rows overlaps it in time.
+/// Returns, for each section, whether it overlaps in time with another one that may duplicate its rows.
 fn overlapping(sections: &[Selected]) -> Vec<bool> {
     let entry = |i: usize| &sections[i].section.entry;
     let mut order: Vec<usize> = (0..sections.len()).collect();
@@ -52,15 +52,15 @@ fn overlapping(sections: &[Selected]) -> Vec<bool> {
     found
 }
 
-/// The first instant that is later.
+/// Returns the next instant after `timestamp`.
 pub(crate) fn after(timestamp: Timestamp) -> Timestamp {
     Timestamp(timestamp.0.saturating_add(1))
 }
 
-/// Sections that are merged at a time: each has a few pages in memory.
+/// Maximum number of sections in one merge. Each keeps a few pages in memory.
 const MERGED_AT_ONCE: usize = 32;
 
-/// Stretches of time to be merged together, so that each page is read for few merges, and none has too many sections.
+/// Groups `times` into merges, so that each page is read by few merges and no merge has too many sections.
 pub(crate) fn merge_batches(sections: &[Selected], times: &TimeSet) -> Vec<TimeSet> {
     let mut merges: Vec<Vec<Stretch>> = Vec::new();
     let mut in_batch = vec![false; sections.len()];

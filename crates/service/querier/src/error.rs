@@ -1,4 +1,4 @@
-//! How a task fails, by what is done about it.
+//! Failures of a task, classified by how the executor reacts to them.
 
 use skald_blob::BlobError;
 use skald_logql::{ParseError, QueryError, StatusClass};
@@ -6,21 +6,21 @@ use skald_segment::SegmentError;
 use skald_server::GivenUp;
 use skald_wire::{RpcError, pb};
 
-/// Why a task, or one attempt at it, came to no end.
+/// Failure of a task or of one attempt at it.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub(crate) enum Failure {
-    /// Final: an HTTP status and the text for the client.
+    /// An error that is returned to the client without another attempt.
     #[error("{message}")]
     Final {
         /// HTTP status.
         status: u16,
-        /// For the client.
+        /// Message for the client.
         message: String,
     },
-    /// An object of the view is gone: the view is older than the garbage collection. A new one helps.
+    /// Garbage collection has removed an object of the view. A new view fixes this.
     #[error("{0}")]
     Stale(String),
-    /// An ingester went away in the middle of its answer. Without it, the rest may still be enough.
+    /// An ingester failed in the middle of its response. The others may still form a quorum.
     #[error("ingester {id} went away: {reason}")]
     IngesterLost {
         /// Its instance id.
@@ -28,37 +28,37 @@ pub(crate) enum Failure {
         /// The error of its stream.
         reason: String,
     },
-    /// An ingester sent as many rows as it was asked for, and some of them may not be seen any more.
+    /// An ingester's response reached the row limit, but some of its rows are expired or deleted.
     #[error("an ingester's limited answer held rows that have expired or were deleted")]
     Hidden,
-    /// The catalog knows of other deletions than rows were asked for by.
+    /// The catalog's delete requests differ from those with which the attempt started.
     #[error("{} deletions are under way", .0.len())]
     Deleted(Vec<pb::Deletion>),
-    /// The task is more than one querier should do: what is to be run instead.
+    /// The task is too large for one querier. Contains its size or shards.
     #[error("too large for one task")]
     TooLarge(pb::ShardsOutcome),
-    /// Nobody waits for the outcome.
+    /// The caller has cancelled the task.
     #[error("cancelled")]
     Cancelled,
 }
 
 impl Failure {
-    /// 400: the query is at fault.
+    /// 400: the query is invalid.
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
         Self::Final { status: 400, message: message.into() }
     }
 
-    /// 429: the process is busy with other queries, or has no memory beside them.
+    /// 429: other queries are using the process's capacity or memory.
     pub(crate) fn busy(message: impl Into<String>) -> Self {
         Self::Final { status: 429, message: message.into() }
     }
 
-    /// 500: we are.
+    /// 500: server error.
     pub(crate) fn internal(message: impl Into<String>) -> Self {
         Self::Final { status: 500, message: message.into() }
     }
 
-    /// As the outcome of a task.
+    /// Converts the failure to the error of a task's outcome.
     pub(crate) fn into_task_error(self) -> pb::TaskError {
         match self {
             Self::Final { status, message } => pb::TaskError { status: status.into(), message },

@@ -1,4 +1,4 @@
-//! What a task does, one file per kind.
+//! Execution of tasks, one module per kind.
 
 mod fields;
 mod freshness;
@@ -18,13 +18,13 @@ pub(crate) use survey::survey;
 
 use skald_logql::{LogExpr, Matcher};
 
-/// A selector as the text that travels in requests.
+/// Formats matchers as a selector for a request.
 fn selector(matchers: &[Matcher]) -> String {
     let matchers: Vec<String> = matchers.iter().map(Matcher::to_string).collect();
     format!("{{{}}}", matchers.join(","))
 }
 
-/// True when every row of the selection is part of the answer.
+/// Returns whether every row of the selected streams matches the query.
 fn takes_every_row(expr: &LogExpr) -> bool {
     expr.stages.is_empty()
 }

@@ -1,4 +1,4 @@
-//! A task from its request to its outcome, tried again where that may help.
+//! Runs a task from request to outcome, with retries.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -26,24 +26,23 @@ use crate::{
     metrics::Metrics,
 };
 
-/// Attempts at one task. A view may name objects that are folded away meanwhile, an ingester may stop in the middle
-/// of its answer; both are rare, so a task that fails this often fails for another reason.
+/// Maximum number of attempts at a task. Retries cover objects that were folded away and ingesters that failed during a
+/// response. Both are rare, so repeated failures have another cause.
 const ATTEMPTS_MAX: u32 = 4;
 
-/// Runs query tasks, whoever brings them: schedulers, and live tails for the lines that are stored already.
+/// Runs query tasks for schedulers, and for live tails that replay stored lines.
 pub(crate) struct Executor {
-    /// The querier's name in logs of schedulers.
+    /// The querier's name in the schedulers' logs.
     pub(crate) id: String,
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) fetcher: Arc<Fetcher>,
     pub(crate) workers: Workers,
-    /// Whether the tenants' retention periods hold.
+    /// Whether the tenants' retention periods are enforced.
     pub(crate) retention_enabled: bool,
-    /// Of each tenant the delete requests that are not done yet, as the last view said; tenants without any are
-    /// left out.
+    /// Pending delete requests by tenant, from the last view. Tenants without any have no entry.
     pub(crate) deletions: Mutex<HashMap<TenantId, Arc<Vec<pb::Deletion>>>>,
-    /// Retention of the tenants that have rules for it, with the limits it was made of: to make it of a thousand rules
-    /// takes longer than most queries.
+    /// Compiled retention of the tenants with stream rules, and the limits it was built from. Compiling a thousand
+    /// rules takes longer than most queries.
     pub(crate) retentions: Mutex<HashMap<TenantId, (Arc<Limits>, Retention)>>,
     /// The memory budget of the process.
     pub(crate) memory: Memory,
@@ -83,7 +82,7 @@ impl Executor {
         pb::TaskOutcome { outcome: Some(outcome), stats: Some(stats) }
     }
 
-    /// Attempts a task until it succeeds or there is no sense in trying again.
+    /// Attempts a task until it succeeds, fails permanently or runs out of attempts.
     async fn run_with_retries(
         &self,
         tenant: &TenantId,
@@ -106,7 +105,7 @@ impl Executor {
             attempt += 1;
             let reason = failure.to_string();
             match failure {
-                // Only a view tells what was deleted, so the first query after a delete request begins without it.
+                // Delete requests arrive only with a view, so the first query after a new one must restart.
                 Failure::Deleted(deletions) => {
                     self.remember(tenant, deletions);
                     continue;
@@ -146,7 +145,7 @@ impl Executor {
         })
     }
 
-    /// How long the tenant's rows are kept, as `limits` say.
+    /// Returns the tenant's retention rules for `limits`.
     fn retention(&self, tenant: &TenantId, limits: &Arc<Limits>) -> Result<Retention, Failure> {
         if !self.retention_enabled {
             return Ok(Retention::forever());

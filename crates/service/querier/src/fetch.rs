@@ -1,4 +1,4 @@
-//! Stored bytes: from the cache, else from the bucket and then into the cache.
+//! Read-through cache for the indexes, pages and text filters in the bucket.
 
 mod filter_blocks;
 
@@ -21,19 +21,19 @@ use crate::{
 
 use filter_blocks::FilterBlocks;
 
-/// Parts of text filters closer than this are fetched together: they are small, and somebody waits for them before
-/// the first page is read, so that a request (some 20 ms) costs more than the bytes between.
+/// Ranges of text filters closer than this are fetched together. They are small and delay the first page, so another
+/// request (about 20 ms) costs more than the bytes in the gap.
 const FILTER_GAP_BYTES: u64 = 1 << 20;
 
-/// Filters of so many sections are read at a time; sections that share a turn only wait for one another.
+/// Number of striped locks for reading filters. Sections that share a lock merely wait for each other.
 const FILTER_LOCKS: usize = 256;
 
-/// Memory of decoded indexes: those of some 15 GB of lines. Most queries ask for what others asked for a moment ago,
-/// and decoding takes longer than looking.
+/// Memory limit for decoded indexes, enough for about 15 GB of lines. Most queries use recently used indexes, and
+/// decoding an index takes longer than searching it.
 const DECODED_BYTES_MAX: u64 = 64 << 20;
-/// Decoded indexes take at most this part of the process's memory.
+/// Decoded indexes take at most this fraction of the process's memory.
 const DECODED_PART: u64 = 16;
-/// Sizes the table of decoded indexes.
+/// Estimated number of decoded indexes, for sizing the cache.
 const DECODED_ESTIMATE: usize = 1024;
 
 /// Reads ranges of immutable objects through the cache.
@@ -42,9 +42,9 @@ pub(crate) struct Fetcher {
     cache: Arc<dyn Cache>,
     /// Threads that decode indexes.
     workers: Workers,
-    /// Index regions are asked for by many tasks at once: one of them fetches.
+    /// Deduplicates concurrent fetches of an index region, which many tasks request at once.
     indexes: ReadThrough<BlobError>,
-    /// Index regions that lie side by side are fetched together. What is fetched is kept in `indexes` one by one.
+    /// Deduplicates joined fetches of adjacent index regions. `indexes` caches the regions individually.
     neighbours: Arc<ReadThrough<BlobError>>,
     decoded: quick_cache::sync::Cache<String, Arc<SectionIndex>, ByMemory>,
     filter_locks: [Mutex<()>; FILTER_LOCKS],
@@ -60,7 +60,7 @@ impl quick_cache::Weighter<String, Arc<SectionIndex>> for ByMemory {
 }
 
 impl Fetcher {
-    /// A reader for a process that may use `memory` bytes.
+    /// Creates a fetcher for a process that may use `memory` bytes.
     pub(crate) fn new(store: Arc<dyn BlobStore>, cache: Arc<dyn Cache>, memory: u64, workers: Workers) -> Self {
         let decoded_max = DECODED_BYTES_MAX.min(memory / DECODED_PART);
         let decoded = quick_cache::sync::Cache::with_weighter(DECODED_ESTIMATE, decoded_max, ByMemory);
@@ -75,8 +75,8 @@ impl Fetcher {
         }
     }
 
-    /// The index of a section. However many ask for it at a time, one of them fetches and decodes it. `around` are the
-    /// bytes to fetch if it is not known: its region, and those of others that are wanted as well.
+    /// Returns the index of a section. Concurrent callers share one fetch and decode. `around` is the range to fetch on
+    /// a miss: the section's index region and adjacent ones that are also needed.
     pub(crate) async fn index(
         &self,
         counters: &Arc<Counters>,
@@ -121,7 +121,7 @@ impl Fetcher {
                 Ok(bytes)
             };
             let (bytes, _) = neighbours.get_or_fetch(&joined_key, fetch).await?;
-            // A part of what was fetched would keep all of it in the cache's memory.
+            // Copy, because a cached slice would keep the whole buffer alive.
             Ok(if within.len() == bytes.len() { bytes } else { Bytes::copy_from_slice(&bytes[within]) })
         });
         let (bytes, tier) = read.await?;
@@ -133,8 +133,7 @@ impl Fetcher {
         Ok(bytes)
     }
 
-    /// Parts of pages, in the order asked for; what the cache lacks is fetched with as few requests as
-    /// make sense.
+    /// Returns `ranges` of pages in the requested order. Cache misses close to each other are fetched together.
     pub(crate) async fn pages(
         &self,
         counters: &Counters,
@@ -156,7 +155,7 @@ impl Fetcher {
         let fetched = self.read(counters, object, &requests).await?;
         for (i, bytes) in missing.into_iter().zip(slice_joined(&needed, &requests, &fetched)) {
             counters.page_cache.stored(bytes.len() as u64);
-            // A part of a joined range would keep all of it in the cache's memory.
+            // Copy, because a cached slice would keep the whole buffer alive.
             let owned = if needed.len() == 1 { bytes } else { Bytes::copy_from_slice(&bytes) };
             self.cache.put(&keys[i], owned.clone()).await;
             found[i] = Some(owned);
@@ -167,9 +166,9 @@ impl Fetcher {
             .collect()
     }
 
-    /// `ranges` of the text filters of a section, which lie at `area`. What is fetched on the way is kept as well, so
-    /// that the next needle finds its ranges. The parts of a query ask for the same ones at once: the first one fetches
-    /// them.
+    /// Returns `ranges` of a section's text filters, which occupy `area`. Blocks fetched in the gaps are cached too,
+    /// for later searches. The tasks of a query request the same ranges concurrently, so a lock lets only the first
+    /// fetch.
     pub(crate) async fn filters(
         &self,
         counters: &Counters,
@@ -200,7 +199,7 @@ impl Fetcher {
         for (request, bytes) in requests.iter().zip(self.read(counters, object, &requests).await?) {
             for block in blocks.of(std::slice::from_ref(request)) {
                 let within = (block.start - request.start) as usize..(block.end - request.start) as usize;
-                // A part of what was read would keep all of it in the cache's memory.
+                // Copy, because a cached slice would keep the whole buffer alive.
                 let bytes = Bytes::copy_from_slice(&bytes[within]);
                 counters.page_cache.stored(bytes.len() as u64);
                 self.cache.put(&key(&block), bytes.clone()).await;
@@ -233,7 +232,7 @@ mod tests {
 
     use super::*;
 
-    /// Of an object of 1 MB whose filters lie from 1000 on: the ranges' bytes, and what was read of the bucket.
+    /// Checks `ranges` of a 1 MB object whose filters start at 1000. Returns the bucket requests and bytes read.
     async fn filters(fetcher: &Fetcher, ranges: &[Range<u64>]) -> (u64, u64) {
         let (counters, tenant) = (Counters::default(), TenantId::new("t").unwrap());
         let found = fetcher.filters(&counters, &tenant, "o", &(1000..1 << 20), ranges).await.unwrap();
@@ -250,7 +249,7 @@ mod tests {
     async fn fetcher() -> Fetcher {
         let store = FaultStore::new(Arc::new(MemoryStore::new()), 1);
         store.put("o", object()).await.unwrap();
-        // Others go on before an answer comes.
+        // Let other futures run before each response.
         store.set_hook(|_, _| tokio::task::yield_now().boxed());
         let cache = Arc::new(MemoryCache::new(MemoryConfig::default()));
         Fetcher::new(Arc::new(store), cache, u64::MAX, Workers::new(2))

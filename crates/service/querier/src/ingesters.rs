@@ -1,8 +1,8 @@
-//! The first two steps of every read: the ingesters, then a view of the catalog that covers what they said.
+//! The first step of every read: requests to the ingesters. The second step is a view of the catalog (`view`).
 //!
-//! The order is what makes an answer complete. One message of an ingester says both which rows it still holds and
-//! up to where its log is in the bucket. So rows that left its memory before are in the view, and rows that leave
-//! it later are in its answer.
+//! This order makes a result complete. One message from an ingester reports both its rows in memory and the position up
+//! to which its log is in the bucket. Rows flushed before that message are in the view, and rows flushed after it are
+//! in the response.
 
 use std::{collections::HashSet, future::Future, sync::Arc, time::Duration};
 
@@ -22,33 +22,33 @@ use crate::{
     error::Failure,
 };
 
-/// How long an ingester may take to begin its answer: it has only memory to look at, so past this it
-/// is as good as gone, and waiting longer only delays what the others have said.
+/// Timeout for an ingester's first response. Ingesters read only memory, so a slower one has probably failed, and
+/// waiting would only delay the result.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The same for one whose heartbeats have stopped: it gets a chance, but nobody waits for it.
+/// Timeout for an ingester whose heartbeats have stopped. It is still tried, but only briefly.
 const UNHEALTHY_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The same for those without whom the answer is complete, from the moment it is. What only they hold are rows whose
-/// push failed and will be repeated, so an ingester that was cut off a moment ago delays nobody for long.
+/// Time to wait for the remaining ingesters once a quorum has responded. Rows that only they have belong to failed
+/// pushes, which clients retry. The short wait limits the delay from an ingester that has just become unreachable.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Answers of all ingesters that gave one, and what the catalog view must cover.
+/// Responses of the ingesters, and the log positions that the catalog view must cover.
 pub(crate) struct Responses<T> {
     pub(crate) by_ingester: Vec<(Arc<Instance>, T)>,
     pub(crate) need: CommitVector,
 }
 
-/// The rows of one ingester: those of its first message, and the messages to come.
+/// Rows of one ingester: its first message and the stream of the remaining ones.
 pub(crate) struct IngesterRows {
     pub(crate) first: pb::QueryRowsPart,
-    /// Where in time they lie: nowhere else.
+    /// Time ranges that contain all of its rows.
     pub(crate) times: TimeSet,
     pub(crate) rest: RpcStream<pb::QueryRowsPart>,
 }
 
 impl IngesterRows {
-    /// True when it has sent all it had, and that was nothing. Reads on until that is known.
+    /// Returns whether the ingester has no rows. Reads messages until the first row or the end of the stream.
     pub(crate) async fn is_empty(&mut self) -> Result<bool, RpcError> {
         while self.first.rows.is_empty() {
             match self.rest.next().await {
@@ -60,10 +60,10 @@ impl IngesterRows {
     }
 }
 
-/// Asks all ingesters that may hold rows of `tenant` at once. `excluded` ones count as failed.
+/// Concurrently calls all ingesters that may have rows of `tenant`. Those in `excluded` count as failed.
 ///
 /// # Errors
-/// When more fail to answer than the replication makes up for.
+/// If more ingesters fail than the replication factor tolerates.
 async fn call_all<T, F>(
     cluster: &Cluster,
     counters: &Counters,
@@ -117,7 +117,7 @@ where
                 responses.push((member.instance.clone(), response));
                 if member.lost_rows { tracker.incomplete(zone) } else { tracker.success() }
             }
-            // It understood and refused: so would the others.
+            // The request is invalid, so the other ingesters would reject it too.
             Err(error @ RpcError::Invalid(_)) => return Err(error.into()),
             Err(error) => {
                 tracing::debug!(ingester = %id, %error, "ingester did not answer");
@@ -138,7 +138,7 @@ where
     Ok(Responses { by_ingester: responses, need })
 }
 
-/// Why a read is not complete: the last `failure`, and who answered without the log it had.
+/// Describes a missed quorum: the last `failure`, and the ingesters that have `lost` their log.
 fn quorum_error(failure: &str, lost: &[&str]) -> String {
     let mut text = format!("too many ingesters failed to answer, the last one {failure}");
     if !lost.is_empty() {
@@ -148,7 +148,7 @@ fn quorum_error(failure: &str, lost: &[&str]) -> String {
     text
 }
 
-/// Rows in memory.
+/// Requests the rows in memory.
 pub(crate) async fn rows(
     cluster: &Cluster,
     counters: &Counters,
@@ -169,7 +169,7 @@ pub(crate) async fn rows(
     .await
 }
 
-/// Streams in memory, or the labels of them that the selection asks for.
+/// Requests the streams in memory, or their labels if the selection says so.
 pub(crate) async fn streams(
     cluster: &Cluster,
     counters: &Counters,
@@ -186,7 +186,7 @@ pub(crate) async fn streams(
     .await
 }
 
-/// The time range of rows in memory.
+/// Requests the time range of the rows in memory.
 pub(crate) async fn bounds(
     cluster: &Cluster,
     counters: &Counters,

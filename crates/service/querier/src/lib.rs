@@ -1,14 +1,26 @@
 //! The querier: runs query tasks over ingesters and segments.
 //!
-//! The way of a task: `worker` takes it from a scheduler; `executor` runs it, again if an object or an
-//! ingester goes away meanwhile; `ask` asks the ingesters and then for a view of the catalog that
-//! covers what they said; `section` and `fetch` read indexes and pages through the cache; `exec` has one
-//! file per kind of task, which merge everything without copies and evaluate it. `tail` serves live tails.
+//! The path of a task:
 //!
-//! Invariants: ingesters are asked before the catalog; more failures than the replication makes up for
-//! fail the task, an answer is never silently partial; nothing blocks the runtime's threads; memory is
-//! bounded by limits and numbers of sections, not by rows.
-//! Not here: splitting, limits of requests, the read API (`query-frontend`).
+//! - `worker` receives it from a scheduler.
+//! - `executor` decodes it to a typed task and runs it. Each try is an `attempt`, repeated if an object or an ingester
+//!   disappears.
+//! - `exec` has one module per kind of task, which reads, deduplicates and evaluates rows on the `cpu` workers.
+//! - `ingesters` queries the ingesters, then `view` fetches a catalog view that covers their log positions.
+//! - `section` loads indexes, `prune` excludes pages, and `source` streams the others, all through the caches in
+//!   `fetch`.
+//! - `duplicates`, `counts` and `time_spans` plan the reading (pure).
+//!
+//! `tail` serves live tails.
+//!
+//! Invariants:
+//!
+//! - Ingesters are queried before the catalog.
+//! - A task fails if more ingesters fail than replication tolerates. A result is never silently partial.
+//! - Nothing blocks the runtime's threads.
+//! - Memory is bounded by limits and the number of sections, not by the number of rows.
+//!
+//! Not here: splitting, request limits, the read API (`query-frontend`).
 mod attempt;
 mod cluster;
 mod counters;

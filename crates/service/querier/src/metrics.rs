@@ -1,4 +1,4 @@
-//! What the querier counts, under the names Loki's dashboards know.
+//! Metrics of the querier, named for Loki's dashboards.
 
 use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},

@@ -1,7 +1,7 @@
-//! What is read of sections: the pages with wanted streams and times, without those that hold no wanted row, as the
-//! ranges of their metadata values and their filters of lines and of metadata show.
+//! Page pruning: selects the pages of a section that may contain matching rows.
 //!
-//! The pages of a damaged filter are read: answers never depend on filters.
+//! Pages are excluded by stream, time, the ranges of their metadata values, and their text filters for lines and
+//! metadata. If a filter is damaged its pages are read, so results never depend on filters.
 
 use std::sync::Arc;
 
@@ -20,21 +20,21 @@ use crate::{
     section::{Section, Selected},
 };
 
-/// Sections whose filters are asked at a time by one task: hides the bucket's latency.
+/// Number of sections whose filters one task reads concurrently, to hide the bucket's latency.
 const SECTIONS_AT_ONCE: usize = 16;
 
-/// Metadata values that every page is asked for: more of them hardly leave out more pages.
+/// Maximum number of metadata values to check per page. More would hardly exclude more pages.
 const VALUES_MAX: usize = 16;
 
-/// Conditions that the stages of a query put on stored rows. Derived once and asked of each section.
+/// Conditions that a query's stages put on stored rows. Derived once and applied to each section.
 pub(crate) struct PageFilter {
     /// Conditions on lines.
     conditions: LineConditions,
-    /// Matchers of values that rows have as metadata or as labels of their stream.
+    /// Required values, which a row may have as metadata or as stream labels.
     values: Vec<Matcher>,
 }
 
-/// Streams of a section, and when.
+/// Selected streams and times of a section.
 #[derive(Clone)]
 pub(crate) struct Part<'a> {
     pub(crate) section: &'a Section,
@@ -50,18 +50,18 @@ pub(crate) fn parts<'a>(sections: &'a [Selected], times: &TimeSet) -> Vec<Part<'
         .collect()
 }
 
-/// The part of a section that is left to read.
+/// The pages of a section that remain after pruning.
 pub(crate) struct Remaining<'a> {
     pub(crate) section: &'a Section,
     pub(crate) pages: Vec<PageRead>,
-    /// What a line that is kept contains.
+    /// Condition that every matching line meets.
     pub(crate) condition: Arc<LineCondition>,
-    /// Stored bytes of all pages with wanted streams and times.
+    /// Stored bytes of all pages with selected streams and times.
     pub(crate) planned_bytes: u64,
     skipped: Skipped,
 }
 
-/// How many pages were left out, by what showed that they hold nothing.
+/// Number of skipped pages, by reason.
 #[derive(Clone, Copy)]
 struct Skipped {
     by_time: usize,
@@ -70,7 +70,7 @@ struct Skipped {
     by_text: usize,
 }
 
-/// What a section's index tells, before its text filters are read.
+/// Result of pruning with a section's index, before its text filters are read.
 struct Planned {
     pages: Vec<PageRead>,
     condition: Arc<LineCondition>,
@@ -79,7 +79,7 @@ struct Planned {
     filters: Option<FilterPlan>,
 }
 
-/// For each part the pages that may hold a line which the stages of a query keep. Counts the others as skipped.
+/// Returns the pages of each part that may contain a matching line. Counts the others as skipped.
 pub(crate) async fn pages<'a>(
     attempt: &Attempt,
     page_filter: &Arc<PageFilter>,
@@ -96,7 +96,7 @@ pub(crate) async fn pages<'a>(
     Ok(remaining)
 }
 
-/// As [`pages`], without counting: for planning, when nothing is read yet.
+/// Like [`pages`], but does not update the skip counters. Used for size estimates.
 pub(crate) async fn passing<'a>(
     attempt: &Attempt,
     page_filter: &Arc<PageFilter>,
@@ -136,13 +136,13 @@ async fn prune_part<'a>(
 }
 
 impl PageFilter {
-    /// The conditions of `expr`.
+    /// Derives the conditions of `expr`.
     pub(crate) fn of(expr: &LogExpr) -> Self {
         let values = required_values(expr).into_iter().take(VALUES_MAX).cloned().collect();
         Self { conditions: LineConditions::of(expr), values }
     }
 
-    /// The pages of a section that its index alone leaves, and what to read of its text filters.
+    /// Prunes pages with the index alone, and plans the reads of the text filters.
     fn plan(&self, index: &SectionIndex, read: ReadPlan) -> Planned {
         let planned = read.pages.len();
         let planned_bytes = read.pages.iter().map(PageRead::bytes).sum();
@@ -162,14 +162,14 @@ impl PageFilter {
         Planned { pages, condition, planned_bytes, skipped, filters }
     }
 
-    /// The metadata keys and values that wanted rows of a section have.
+    /// Returns the metadata keys and values that matching rows of a section must have.
     fn metadata(&self, index: &SectionIndex) -> Vec<(&str, &str)> {
-        // Where streams have a label of that name, rows may have the value without metadata.
+        // If a stream label has the same name, rows can match without the metadata.
         let is_label = |name: &str| index.labels().names().iter().any(|label| **label == *name);
         self.values.iter().map(|value| (value.name(), value.value())).filter(|(name, _)| !is_label(name)).collect()
     }
 
-    /// The condition on lines of a section. Its streams and its metadata tell which labels need not come from the line.
+    /// Returns the line condition for a section. Labels that its streams or metadata have need not come from the line.
     fn condition(&self, index: &SectionIndex) -> LineCondition {
         let names = || index.labels().names().iter().chain(index.metadata_keys());
         self.conditions.given(&|name| names().any(|other| **other == *name))

@@ -16,38 +16,39 @@ use crate::{
     fetch::Fetcher,
 };
 
-/// Index regions fetched at a time by one task: hides the bucket's latency, leaves connections to others.
+/// Number of index regions that one task fetches concurrently. Hides the bucket's latency but leaves connections for
+/// other tasks.
 const INDEXES_AT_ONCE: usize = 16;
 
-/// A section and what its index says.
+/// A section with its decoded index.
 #[derive(Clone)]
 pub(crate) struct Section {
     pub(crate) object: Arc<str>,
     pub(crate) entry: SectionEntry,
     pub(crate) index: Arc<SectionIndex>,
-    /// Copies of its rows may be in other sections and in ingesters.
+    /// Whether its rows may have duplicates in other sections and in ingesters.
     pub(crate) unfolded: bool,
 }
 
-/// A section with streams that a query asks for.
+/// A section with the streams that a query selects.
 pub(crate) struct Selected {
     pub(crate) section: Section,
-    /// For each of its streams: whether the query asks for it.
+    /// One flag per stream of the section.
     pub(crate) is_selected: Vec<bool>,
 }
 
 impl Selected {
-    /// The streams asked for.
+    /// Returns the selected streams.
     pub(crate) fn streams(&self) -> impl Iterator<Item = &StreamMeta> {
         let streams = self.section.index.streams().iter().zip(&self.is_selected);
         streams.filter(|(_, is_selected)| **is_selected).map(|(stream, _)| stream)
     }
 }
 
-/// The sections with streams in `range` that pass all matchers.
+/// Returns the sections that have streams in `range` matching all matchers.
 ///
 /// # Errors
-/// When the task was given up.
+/// If the task is cancelled.
 pub(crate) fn select(
     sections: Vec<Section>,
     matchers: &[Matcher],
@@ -67,16 +68,16 @@ pub(crate) fn select(
     sections.into_iter().map(select).filter_map(Result::transpose).collect()
 }
 
-/// Counts the sections that a task reads of `considered` ones.
+/// Counts the `selected` sections as read, and the rest of the `considered` ones as skipped.
 pub(crate) fn count(counters: &Counters, considered: usize, selected: &[Selected]) {
     add(&counters.sections, selected.len() as u64);
     add(&counters.sections_skipped, (considered - selected.len()) as u64);
 }
 
-/// A section of a view whose index is not loaded, with the entry it carries, which says much without it.
+/// A section of a view with its decoded catalog entry. Its index is not loaded yet.
 pub(crate) type Listed = (pb::SectionRef, SectionEntry);
 
-/// The sections of a view.
+/// Decodes the entries of a view's sections.
 pub(crate) fn entries(refs: Vec<pb::SectionRef>) -> Result<Vec<Listed>, Failure> {
     refs.into_iter()
         .map(|reference| {
@@ -86,8 +87,8 @@ pub(crate) fn entries(refs: Vec<pb::SectionRef>) -> Result<Vec<Listed>, Failure>
         .collect()
 }
 
-/// Whether a section may hold streams of `range` that pass all matchers, as its first and last stream tell. Streams
-/// lie in the order of `service_name`, so that a query for one service opens few sections of a large tenant.
+/// Returns whether a section may have matching streams in `range`, judging by its first and last stream. Streams are
+/// sorted by `service_name`, so a query for one service opens few sections of a large tenant.
 fn may_hold(entry: &SectionEntry, matchers: &[Matcher], range: &StreamRange) -> bool {
     let [first, last] = [&entry.first, &entry.last].map(|labels| labels.get(SERVICE_NAME_LABEL).unwrap_or_default());
     let passes = |matcher: &Matcher| match matcher.op() {
@@ -98,12 +99,14 @@ fn may_hold(entry: &SectionEntry, matchers: &[Matcher], range: &StreamRange) -> 
     range.overlaps(&entry.first, &entry.last) && of_service.all(passes)
 }
 
-/// Sections with more bytes of lines than this are not looked at by one task that can be divided along time: their
-/// indexes would push one another out of memory.
+/// Maximum bytes of lines in the sections of a task that can be split by time. The indexes of more would evict each
+/// other from memory.
 const INDEXED_BYTES_MAX: u64 = 8 << 30;
 
+/// Checks that the indexes of the `listed` sections that may have matching streams in `range` fit in memory.
+///
 /// # Errors
-/// [`Failure::TooLarge`] when too many of the `listed` sections may hold streams of `range` that pass all matchers.
+/// [`Failure::TooLarge`] if they do not.
 pub(crate) fn check_index_size(listed: &[Listed], matchers: &[Matcher], range: &StreamRange) -> Result<(), Failure> {
     let opened = listed.iter().filter(|(_, entry)| may_hold(entry, matchers, range));
     let bytes = opened.map(|(_, entry)| entry.raw_bytes).sum();
@@ -113,8 +116,8 @@ pub(crate) fn check_index_size(listed: &[Listed], matchers: &[Matcher], range: &
     }
 }
 
-/// Loads the indexes of `listed` sections, in their order, but for those that hold no stream of `range` that passes all
-/// matchers for certain.
+/// Loads the indexes of the `listed` sections in order. Skips sections that certainly have no matching stream in
+/// `range`.
 pub(crate) async fn load(
     fetcher: &Fetcher,
     counters: &Arc<Counters>,
@@ -127,7 +130,7 @@ pub(crate) async fn load(
     let listed: Vec<Listed> = listed.into_iter().filter(|(_, entry)| may_hold(entry, matchers, range)).collect();
     let around = neighbours(&listed);
     let load_one = |((reference, entry), around): (Listed, Range<u64>)| async move {
-        // A section of another tenant would be a fault of the gateway; nobody must ever see its rows.
+        // Guards against a gateway bug: another tenant's rows must never be exposed.
         if entry.key.tenant != *tenant {
             return Err(Failure::internal("a view held a section of another tenant"));
         }
@@ -137,7 +140,7 @@ pub(crate) async fn load(
     stream::iter(listed.into_iter().zip(around).map(load_one)).buffered(INDEXES_AT_ONCE).try_collect().await
 }
 
-/// For each section the bytes of its object that hold its index region and those near it that are listed as well.
+/// Returns for each section the byte range that covers its index region and nearby regions of other listed sections.
 fn neighbours(listed: &[Listed]) -> Vec<Range<u64>> {
     let mut objects: HashMap<&str, Vec<Range<u64>>> = HashMap::new();
     for (reference, entry) in listed {
@@ -200,7 +203,7 @@ mod tests {
 
     #[test]
     fn sections_are_skipped_by_their_first_and_last_stream() {
-        // first and last service, matchers, whether it is opened
+        // First and last service, matchers, and whether the section is opened.
         let cases = [
             ("b", "d", "{}", true),
             ("b", "d", "{service_name=\"b\"}", true),

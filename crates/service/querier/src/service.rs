@@ -1,4 +1,4 @@
-//! The querier put together.
+//! Assembly and lifecycle of the querier.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,45 +21,45 @@ use crate::{
     worker::{self, Schedulers},
 };
 
-/// What a querier is made of.
+/// Settings and dependencies of a querier.
 pub struct QuerierParts<'a> {
-    /// Its name in logs of schedulers.
+    /// The querier's name in the schedulers' logs.
     pub id: String,
-    /// Whom it asks, and what holds for all of them: limits and the clock.
+    /// Ingesters, index gateways, limits and the clock.
     pub cluster: Cluster,
     /// The bucket.
     pub store: Arc<dyn BlobStore>,
-    /// What it remembers of the bucket.
+    /// Cache in front of the bucket.
     pub cache: Arc<dyn Cache>,
-    /// Threads for the work of queries.
+    /// Thread pool for CPU-bound query work.
     pub workers: Workers,
-    /// Where it takes tasks from.
+    /// Schedulers to take tasks from.
     pub schedulers: Schedulers,
     /// Whether lines are hidden once their tenant's retention period is over (`compactor.retention_enabled`).
     pub retention_enabled: bool,
-    /// Tasks at work at once for each scheduler (`querier.max_concurrent`).
+    /// Maximum number of concurrent tasks per scheduler (`querier.max_concurrent`).
     pub max_concurrent: u32,
-    /// The memory budget of the process, from which queries and tails take theirs.
+    /// Memory budget of the process, which queries and tails draw from.
     pub memory: Memory,
-    /// Ends the background work at once; [`Querier::shutdown`] ends it in order.
+    /// Stops the background work immediately. [`Querier::shutdown`] stops it gracefully.
     pub shutdown: CancellationToken,
-    /// Where its metrics go.
+    /// Registry for the querier's metrics.
     pub registry: &'a mut Registry,
 }
 
-/// A live tail ends after this long, as in Loki; clients open it again, perhaps at a querier with less to do.
+/// Maximum duration of a live tail, as in Loki. Clients then reconnect, possibly to a less loaded querier.
 const TAIL_MAX: Duration = Duration::from_secs(3600);
 
 /// A running querier.
 pub struct Querier {
     tails: Arc<TailHub>,
-    /// Told to take no more tasks.
+    /// Cancelled to stop accepting tasks.
     stop: CancellationToken,
     worker: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Querier {
-    /// Puts it together and begins to take tasks.
+    /// Assembles a querier and starts accepting tasks.
     pub fn start(parts: QuerierParts<'_>) -> Arc<Self> {
         let stop = parts.shutdown.child_token();
         let clock = parts.cluster.clock.clone();
@@ -79,12 +79,12 @@ impl Querier {
         Arc::new(Self { tails, stop, worker: Mutex::new(Some(tokio::spawn(work))) })
     }
 
-    /// Live tail.
+    /// Returns the routes for live tail.
     pub fn router(&self) -> Router {
         tail::router(self.tails.clone())
     }
 
-    /// Takes no more tasks, ends tails, and waits for the tasks under way.
+    /// Stops accepting tasks, ends live tails, and waits for the running tasks.
     pub async fn shutdown(&self) {
         self.stop.cancel();
         let worker = self.worker.lock().take();

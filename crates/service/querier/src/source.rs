@@ -1,9 +1,10 @@
-//! Rows on their way to a merge: fetched by tasks, decoded by the thread that merges.
+//! Sources of a merge. Async tasks fetch the rows, and the merging thread decodes them.
 //!
-//! A merge pulls from all its sources at once, so each source keeps only a few fetches
-//! beside the one being read: memory is bounded by the number of sections, not by their rows.
-//! The fetching tasks live in a [`Fetching`]; dropping it ends them and tells the merging thread, which
-//! begins no further page: that is how a task is cancelled.
+//! A merge pulls from all its sources at once, so each source buffers only a few fetches. Memory is therefore bounded
+//! by the number of sections, not by their rows.
+//!
+//! A [`Fetching`] owns the async tasks. Dropping it aborts them and stops the merging thread before its next page,
+//! which is how a query task is cancelled.
 
 mod fetching;
 
@@ -25,28 +26,28 @@ use crate::{
     error::Failure,
 };
 
-/// Pieces of a log query that are fetched and decoded at a time: hides the latency of a bucket, and gives each core of a
-/// small machine something to do. Each holds the pages of one fetch.
+/// Number of pieces of a log query that are fetched and decoded concurrently. Hides the bucket's latency and keeps the
+/// cores of a small machine busy. Each piece holds the pages of one fetch.
 pub(crate) const PIECES_AHEAD: usize = 4;
 
-/// What a fetching task hands over. A channel that closes without `End` was cancelled.
+/// Message from a fetching task. A channel that closes without `End` was cancelled.
 enum Item {
-    /// The pages of one fetch: waking a thread for each would cost more than reading a column of it.
+    /// All pages of one fetch. Waking the thread for each page would cost more than reading one of its columns.
     Pages(Vec<FetchedPage>),
     Rows(Rows),
     End,
 }
 
-/// A page as it was fetched.
+/// A fetched page that is not decoded yet.
 pub(crate) struct FetchedPage {
     pub(crate) page: PageRead,
     pub(crate) fetched: Vec<Bytes>,
-    /// The condition that every line meets which the query keeps.
+    /// Condition that every matching line meets.
     pub(crate) condition: Arc<LineCondition>,
 }
 
 impl FetchedPage {
-    /// A page with the next of the ranges that were `fetched`.
+    /// Pairs a page with its ranges, which are the next items of `fetched`.
     pub(crate) fn take(
         page: PageRead,
         fetched: &mut impl Iterator<Item = Bytes>,
@@ -55,7 +56,7 @@ impl FetchedPage {
         Self { fetched: fetched.take(page.ranges.len()).collect(), page, condition: condition.clone() }
     }
 
-    /// Its wanted rows, none where no line can be kept.
+    /// Decodes the selected rows. Returns no rows if no line can match.
     pub(crate) fn decode(&self, counters: &Counters) -> Result<Rows, Failure> {
         let _timer = Timer::start(&counters.times.decode);
         let Some(rows) = self.page.decode_matching(&self.fetched, &self.condition)? else {
@@ -66,22 +67,22 @@ impl FetchedPage {
     }
 }
 
-/// What a source has next.
+/// The next item of a source.
 pub(crate) enum Piece {
     Rows(Rows),
-    /// Not decoded yet: whoever takes it may need little of it.
+    /// An undecoded page, since the consumer may need only a part of it.
     Page(Box<FetchedPage>),
 }
 
 /// One source of a merge.
 pub(crate) enum Source {
-    /// Rows already here, sorted.
+    /// Sorted rows in memory.
     Memory(VecDeque<Rows>),
     /// Rows being fetched.
     Fetched(FetchedSource),
 }
 
-/// Sources one after the other, for rows that have no copies.
+/// Concatenation of sources, for rows without duplicates.
 pub(crate) struct Chain(VecDeque<Source>);
 
 impl Chain {
@@ -89,7 +90,7 @@ impl Chain {
         Self(sources.into())
     }
 
-    /// The next rows, or the page that has them.
+    /// Returns the next rows or page.
     pub(crate) fn next_piece(&mut self) -> Result<Option<Piece>, Failure> {
         while let Some(source) = self.0.front_mut() {
             let piece = match source {
@@ -108,7 +109,7 @@ impl Chain {
 /// The receiving end of a fetching task.
 pub(crate) struct FetchedSource {
     items: mpsc::Receiver<Result<Item, Failure>>,
-    /// The rest of the last fetch.
+    /// Unread pages of the last fetch.
     pages: VecDeque<FetchedPage>,
     counters: Arc<Counters>,
     content: Content,
@@ -117,21 +118,21 @@ pub(crate) struct FetchedSource {
     ended: bool,
 }
 
-/// What the rows of a merge hold. The same for all its sources, or copies would not be recognised.
+/// Content of the rows in a merge. It must be equal for all sources, or duplicates would not be recognised.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Content {
-    /// What was asked for.
+    /// The requested columns.
     #[default]
     Whole,
-    /// Stubs in place of lines, see [`Rows::stubs`]. Ingesters were asked for them and send them.
+    /// Stubs instead of lines, see [`Rows::stubs`]. Ingesters send them on request.
     Stubs {
-        /// Whether metadata stays.
+        /// Whether metadata is kept.
         metadata: bool,
     },
 }
 
 impl Source {
-    /// Sorted rows as a source.
+    /// Creates a source from sorted rows.
     pub(crate) fn memory(rows: Rows) -> Self {
         Self::Memory(VecDeque::from([rows]))
     }

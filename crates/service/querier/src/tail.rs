@@ -1,14 +1,17 @@
 //! Live tail: `GET /loki/api/v1/tail`, a websocket with Loki's messages.
 //!
-//! First lines that are stored already, oldest first, then lines as ingesters receive them: merged
-//! from all that may hold rows of the tenant, each line once. A reader that is too slow loses lines and
-//! is told which; nothing here grows with it.
+//! A tail first replays stored lines, oldest first. It then merges and deduplicates new lines from all ingesters that
+//! may have rows of the tenant. A slow client loses lines and is notified of them, so memory stays bounded.
 //!
-//! A rollout ends no tail for good: what is away for a while is waited for, and a tail that cannot go on here ends so
-//! that its client opens it again ([`TailEnd::Again`]).
+//! Tails survive rollouts: they wait out short outages, and otherwise end in a way that makes the client reconnect
+//! ([`TailEnd::Again`]).
 //!
-//! - `request`: parameters. `replay`: what is stored. `feed`: the ingesters' streams. `lines`: rows to lines (pure).
-//!   `outbox`: messages, and what is dropped (pure). `session`: one tail from the upgrade to its end.
+//! - `request`: parameters.
+//! - `replay`: stored lines.
+//! - `feed`: the ingesters' streams.
+//! - `lines`: conversion of rows to lines (pure).
+//! - `outbox`: outgoing messages and dropped lines (pure).
+//! - `session`: one tail from the upgrade to its end.
 
 mod feed;
 mod lines;
@@ -42,7 +45,7 @@ use session::Session;
 
 pub(crate) use feed::{Connectivity, Feed};
 
-/// What all tails share.
+/// State shared by all tails.
 pub(crate) struct TailHub {
     pub(crate) executor: Arc<Executor>,
     pub(crate) max_duration: Duration,
@@ -52,7 +55,7 @@ pub(crate) struct TailHub {
     tails: TaskTracker,
 }
 
-/// How long a client may take to read the rest of a tail that ends, and a stopping querier waits for its clients.
+/// Time for a client to read the last messages of an ending tail. A stopping querier waits this long for its clients.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl TailHub {
@@ -65,7 +68,7 @@ impl TailHub {
         Self { executor, max_duration, clock, shutdown, active: Mutex::default(), tails: TaskTracker::new() }
     }
 
-    /// Waits for the tails that the shutdown token has ended.
+    /// Waits for all tails to end after the shutdown token is cancelled.
     pub(crate) async fn drain(&self) {
         self.tails.close();
         if tokio::time::timeout(CLOSE_TIMEOUT, self.tails.wait()).await.is_err() {
@@ -73,16 +76,16 @@ impl TailHub {
         }
     }
 
-    /// Counts one more tail of the tenant.
+    /// Registers a new tail of the tenant.
     ///
     /// # Errors
-    /// The reason for the close frame, when it has too many.
+    /// If the tenant has too many tails. The error is the reason for the close frame.
     fn acquire(self: &Arc<Self>, tenant: &TenantId) -> Result<TailPermit, String> {
         let max = self.executor.cluster.limits.for_tenant(tenant).max_concurrent_tail_requests;
         let mut active = self.active.lock();
         let count = active.entry(tenant.clone()).or_insert(0);
         if max > 0 && *count >= max {
-            // With the setting it still fits a close frame.
+            // The message must fit in a close frame, including the name of the setting.
             let count = *count + 1;
             return Err(format!(
                 "max concurrent tail requests limit exceeded, count > limit ({count} > {max}): max_concurrent_tail_requests"
@@ -94,7 +97,7 @@ impl TailHub {
     }
 }
 
-/// One active tail.
+/// Guard that counts one active tail.
 struct TailPermit {
     hub: Arc<TailHub>,
     tenant: TenantId,
@@ -143,13 +146,13 @@ async fn tail(
     }
     let permit = hub.acquire(&tenant);
     let mut feed = Feed::new(hub.executor.cluster.clone(), tenant.clone(), params.query.clone());
-    // Connected before the replay is asked for, or lines between the two would be missed.
+    // Connect before the replay, or lines arriving in between would be missed.
     if permit.is_ok() && feed.refresh().await == Connectivity::Disconnected {
-        // Refused here, for clients try that again.
+        // Reject before the upgrade, because clients retry that.
         let text = "no ingester can be reached for the live tail, try again in a moment";
         return ApiError::query(StatusCode::SERVICE_UNAVAILABLE, text).into_response();
     }
-    // Browsers send no header of their own with a websocket.
+    // Browsers cannot set custom headers on a websocket.
     let in_url = uri.query().is_some_and(|query| query.split('&').any(|pair| pair == "categorize_labels=true"));
     let categorize = in_url || wants_categorized_labels(&headers);
     let (scope, counted) = (RequestScope::current(), hub.tails.token());
@@ -157,7 +160,8 @@ async fn tail(
         let _counted = counted;
         match permit {
             Ok(_permit) => Session::new(&hub, tenant, params, categorize, feed).run(socket).await,
-            // The limit is told after the upgrade: clients show the reason of a close frame, not of a refused upgrade.
+            // Report the limit after the upgrade: clients show the reason of a close frame, but not of a rejected
+            // upgrade.
             Err(reason) => TailEnd::told(&reason).say(&mut socket).await,
         }
     };

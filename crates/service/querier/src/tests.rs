@@ -1,4 +1,4 @@
-//! Whole tasks against ingesters and gateways in the test's hands, and real segments in a bucket in memory.
+//! Tests of whole tasks, with fake ingesters and gateways and real segments in an in-memory bucket.
 
 mod any_bytes;
 mod cancel;
@@ -25,7 +25,7 @@ fn log_task(backward: bool, limit: u64) -> pb::LogTask {
     pb::LogTask { query, from_ns: WINDOW, to_ns: WINDOW + 14_400 * SECOND, limit, backward, bytes_max: 0 }
 }
 
-/// `(stream, time, line)` of all entries, streams as they came, entries in their order.
+/// Returns `(stream, time, line)` of all entries, grouped by stream and in result order within each.
 async fn lines(world: &World, task: pb::LogTask) -> Vec<(String, i64, String)> {
     match world.run(Task::Log(task)).await {
         Outcome::Log(outcome) => fakes::shown(outcome),
@@ -49,7 +49,7 @@ async fn error(world: &World, task: Task) -> (u32, String) {
     }
 }
 
-/// Rows of a few streams over two windows, each with its copies wherever `place` says.
+/// Rows of a few streams over two windows, each stored at the locations that `location` returns.
 fn rows(location: impl Fn(usize) -> Vec<Location>) -> Vec<(Row, Vec<Location>)> {
     let spread = |i: usize| {
         // Every fifth timestamp is shared; lines repeat at other times.
@@ -59,7 +59,7 @@ fn rows(location: impl Fn(usize) -> Vec<Location>) -> Vec<(Row, Vec<Location>)> 
     (0..1_400).map(|i| (spread(i), location(i))).collect()
 }
 
-/// Where the copies of a row may be while it moves from memory to a folded segment.
+/// The possible locations of a row and its duplicates on its way from memory to a folded segment.
 fn mixed_locations(i: usize) -> Vec<Location> {
     use Location::{Flushed, Folded, Memory};
     match i % 7 {
@@ -121,7 +121,7 @@ async fn a_limit_takes_the_first_rows_of_the_direction() {
 
 #[tokio::test]
 async fn equal_timestamps_keep_the_order_of_arrival() {
-    // A thousand lines at one time; a metadata pair on some, which splits the streams of the answer.
+    // A thousand lines with one timestamp. Some have metadata, which splits the streams of the result.
     for locations in [
         [Location::Memory(0), Location::Memory(2)],
         [Location::Flushed(1), Location::Memory(0)],
@@ -209,7 +209,7 @@ async fn a_vanished_object_means_a_new_view() {
 async fn lagging_gateway_catches_up_to_the_commit_vector() {
     let rows = rows(|_| vec![Location::Flushed(0), Location::Flushed(1)]);
     let world = World::new(&rows).await;
-    // Without a need that names them, the gateway shows no flushed objects.
+    // A lagging gateway returns only the flushed objects that the commit vector requires.
     world.gateway_lags();
     assert_eq!(count(&world).await, 1_400.0);
     assert_eq!(lines(&world, log_task(false, 5_000)).await.len(), 1_400);
@@ -297,7 +297,7 @@ async fn stored_bytes_are_fetched_once() {
     assert_eq!(first.rows, second.rows);
 }
 
-/// Agents send some lines of each stream every few minutes; a page has those of one stream.
+/// Agents send a few lines of each stream every few minutes, and a page has the lines of one stream.
 #[tokio::test]
 async fn the_latest_lines_are_in_few_pages() {
     const STREAMS: i64 = 50;
@@ -310,7 +310,7 @@ async fn the_latest_lines_are_in_few_pages() {
     let mut expected: Vec<i64> = rows.iter().map(|(row, _)| row.time).collect();
     expected.sort_unstable();
     let (first, last) = (&expected[..100], &expected[expected.len() - 100..]);
-    // Where rows may have been deleted, how many pages are enough is known only once they are read.
+    // With a delete request, the number of pages needed is unknown until they are read.
     for deletes in [false, true] {
         if deletes {
             world.delete("{app=\"other\"}", WINDOW, WINDOW + 7_200 * SECOND);
@@ -329,7 +329,7 @@ async fn the_latest_lines_are_in_few_pages() {
 #[tokio::test]
 async fn text_filters_spare_pages_and_lose_no_line() {
     let names = ["alpha", "kappa", "gamma", "delta", "epsilon", "omicron"];
-    // A page each: larger than what a page of the test holds, and so large that its words are few for its size.
+    // Each line fills a page of its own, and has few distinct words for its size.
     let line = |name: &str| format!("{name} has happened; ").repeat(600);
     let rows: Vec<(Row, Vec<Location>)> = (0..6)
         .map(|i| (row("a", WINDOW + i as i64 * SECOND, i as u64, &line(names[i])), vec![Location::Folded]))
@@ -350,7 +350,7 @@ async fn text_filters_spare_pages_and_lose_no_line() {
     assert_eq!(lines(&world, all).await.len(), 6);
 }
 
-/// The fake ingesters know no shards and send all their rows, as those of an older version would.
+/// The fake ingesters ignore shards and send all their rows, like an older version.
 #[tokio::test]
 async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
     let world = World::new(&rows(mixed_locations)).await;
@@ -379,7 +379,7 @@ async fn large_tasks_come_back_as_shards_that_make_up_the_whole() {
 
 #[tokio::test]
 async fn pruned_pages_do_not_count_towards_task_size() {
-    // Lines of a page each.
+    // Each line fills a page.
     let line = |name: &str| format!("{name} has happened; ").repeat(400);
     let stored = |app, name| (row(app, WINDOW, 0, &line(name)), vec![Location::Folded]);
     let world = World::new(&[stored("a", "alpha"), stored("b", "kappa")]).await;
@@ -423,7 +423,7 @@ async fn a_query_beyond_its_memory_fails_alone() {
     assert!(status == 429 && message.contains("common.memory_limit"), "{status} {message}");
     drop(others);
 
-    // One line is asked for, but all that an ingester sends is held until the answer is made.
+    // The limit is one line, but all rows from an ingester stay in memory until the result is built.
     let long = "long ".repeat(400);
     for (location, fits) in [(Location::Memory(0), false), (Location::Folded, true)] {
         let rows: Vec<_> = (0..100).map(|i| (row("a", WINDOW + i * SECOND, i as u64, &long), vec![location])).collect();

@@ -1,14 +1,14 @@
-//! The order in which a log query reads time. Pure.
+//! The order in which a log query reads its time range. Pure.
 //!
-//! Copies of a row have one timestamp, so stretches of time that no section crosses can be merged one
-//! after the other, in the query's direction, and reading ends when the limit is reached.
+//! Duplicates share a timestamp, so spans that no section crosses can be merged one at a time in the query's direction.
+//! Reading stops when the limit is reached.
 
 use skald_model::Direction;
 
 /// `from..to` in nanoseconds.
 pub(crate) type Span = (i64, i64);
 
-/// Cuts `range` where no section's window lies across the cut; in the query's direction.
+/// Splits `range` without cutting any section's window. Returns the spans in the query's direction.
 pub(crate) fn split(range: Span, windows: impl IntoIterator<Item = Span>, direction: Direction) -> Vec<Span> {
     let (from, to) = range;
     let mut windows: Vec<Span> =
@@ -18,7 +18,7 @@ pub(crate) fn split(range: Span, windows: impl IntoIterator<Item = Span>, direct
     let mut next = from;
     for (start, end) in windows {
         match spans.last_mut() {
-            // Overlaps the window before: one span.
+            // Overlapping windows form one span.
             Some(last) if start < next => {
                 last.1 = last.1.max(end);
                 next = last.1;
@@ -41,13 +41,12 @@ pub(crate) fn split(range: Span, windows: impl IntoIterator<Item = Span>, direct
     spans
 }
 
-/// Cuts a span so that a query that takes the first `limit` rows need not read all of `rows`: the
-/// first parts are small. Only for queries that take (nearly) every row: where a filter decides, the
-/// small parts would be read for nothing.
+/// Splits a span into slices of growing size, so that a query for the first `limit` rows need not read all `rows`. Only
+/// for queries that match nearly every row: with a selective filter the small slices would be wasted reads.
 pub(crate) fn slices(span: Span, rows: u64, limit: u64, direction: Direction) -> Vec<Span> {
-    /// Below this many times the limit, reading it all is as quick.
+    /// With fewer rows than this multiple of the limit, reading them all is just as fast.
     const WORTH_CUTTING: u64 = 16;
-    /// Ends of the parts as fractions of the span.
+    /// Ends of the slices, as divisors of the span's length.
     const ENDS: [i64; 3] = [256, 32, 4];
     let (from, to) = span;
     let length = to.saturating_sub(from);

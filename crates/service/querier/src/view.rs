@@ -15,14 +15,14 @@ use crate::{
     error::Failure,
 };
 
-/// How long an index gateway has the question to itself; then another one is asked as well.
+/// Time to wait for an index gateway before also sending the request to the next one.
 const HEDGE_DELAY: Duration = Duration::from_secs(1);
 
-/// The sections that may hold rows of `tenant` in `from_ns..to_ns` and streams that pass `matchers`, in a view that
-/// covers `need`, and what of the tenant's rows was deleted by request.
+/// Fetches a view that covers `need`. It has the tenant's delete requests, and the sections that may contain rows in
+/// `from_ns..to_ns` of streams that match `matchers`.
 ///
 /// # Errors
-/// When no gateway can give such a view.
+/// If no gateway can provide such a view.
 pub(crate) async fn fetch(
     cluster: &Cluster,
     counters: &Counters,
@@ -32,7 +32,7 @@ pub(crate) async fn fetch(
     need: &CommitVector,
 ) -> Result<pb::ViewAnswer, Failure> {
     let _timer = Timer::start(&counters.times.view);
-    // Values that each section is asked for: more of them hardly leave out more sections.
+    // Maximum number of labels to check per section. More would hardly exclude more sections.
     const LABELS_MAX: usize = 16;
     let label = |matcher: &Matcher| {
         only_values(matcher).map(|values| pb::LabelValues { name: matcher.name().to_owned(), values })

@@ -1,4 +1,4 @@
-//! Where tasks come from: a connection to each scheduler, which sends as many tasks at a time as this querier takes.
+//! Connections to the schedulers, each of which sends tasks up to this querier's number of slots.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -17,16 +17,16 @@ use tokio_util::sync::CancellationToken;
 
 use crate::executor::Executor;
 
-/// The schedulers that can be reached at the moment, by address.
+/// Returns the currently reachable schedulers with their addresses.
 pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
 
-/// How often the list of schedulers is looked at, which comes from the ring without any network.
+/// Interval for polling the list of schedulers. It comes from the ring and needs no network call.
 const SCHEDULERS_PERIOD: Duration = Duration::from_millis(500);
 
-/// Between two attempts to reach a scheduler.
+/// Delay before reconnecting to a scheduler.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(300);
 
-/// How long a scheduler may take to end its stream after the last outcome was sent.
+/// Timeout for a scheduler to end its stream after the last outcome was sent.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Keeps one connection to each scheduler until `shutdown`.
@@ -34,7 +34,7 @@ pub(crate) async fn run(executor: Arc<Executor>, schedulers: Schedulers, slots: 
     let mut connections: HashMap<String, (CancellationToken, JoinHandle<()>)> = HashMap::new();
     let mut ticks = tokio::time::interval(SCHEDULERS_PERIOD);
     loop {
-        // Both branches only wait: nothing is lost when the other wins.
+        // Cancel safety: both branches only wait.
         tokio::select! {
             _ = ticks.tick() => {}
             () = shutdown.cancelled() => break,
@@ -57,7 +57,7 @@ pub(crate) async fn run(executor: Arc<Executor>, schedulers: Schedulers, slots: 
         }
     }
     for (_, (_, task)) in connections {
-        // They see the same token; an aborted one has nothing to say.
+        // The connections stop on the same token. A join error needs no handling.
         let _ = task.await;
     }
 }
@@ -74,18 +74,17 @@ async fn connection(executor: Arc<Executor>, scheduler: Arc<dyn SchedulerApi>, s
     }
 }
 
-/// One connection from its start to its end. Ends when the scheduler does, or, told to stop, when the
-/// tasks under way are done.
+/// Serves one connection. Returns when the scheduler ends it, or after `stop` once the running tasks are done.
 async fn session(
     executor: &Arc<Executor>,
     scheduler: &Arc<dyn SchedulerApi>,
     slots: u32,
     stop: &CancellationToken,
 ) -> Result<(), skald_wire::RpcError> {
-    // One outcome for each slot, and the two announcements.
+    // Room for one outcome per slot, plus the two announcements.
     let (sender, receiver) = mpsc::channel(slots as usize + 2);
     let send = async |message| {
-        // When the scheduler is gone the stream of its messages ends as well.
+        // A send error can be ignored: if the scheduler has disconnected, its stream ends too.
         let _ = sender.send(Ok(pb::WorkerMessage { message: Some(message) })).await;
     };
     let ready = |slots| worker_message::Message::Ready(pb::WorkerReady { querier: executor.id.clone(), slots });
@@ -111,7 +110,7 @@ async fn session(
                         handles.insert(id, tasks.spawn(task));
                     }
                     Some(scheduler_message::Message::Cancel(cancel)) => {
-                        // The aborted task comes out of the set below; the slot is free from here on.
+                        // The slot is free immediately. The aborted task is joined below.
                         if let Some(task) = handles.remove(&cancel.id) {
                             task.abort();
                             let done = pb::TaskDone { id: cancel.id, outcome: Some(pb::TaskOutcome::default()) };
@@ -135,7 +134,7 @@ async fn session(
             }
         }
     }
-    // The scheduler ends its stream once it has read ours to the end: the last outcomes have arrived then.
+    // The scheduler ends its stream after reading ours to the end, which confirms the last outcomes.
     drop(sender);
     let ended = async { while incoming.next().await.is_some() {} };
     if tokio::time::timeout(CLOSE_TIMEOUT, ended).await.is_err() {
@@ -149,7 +148,7 @@ async fn execute(executor: &Arc<Executor>, start: pb::TaskStart) -> pb::TaskOutc
     let request = start.request.unwrap_or_default();
     let timeout_ms = request.timeout_ms;
     let work = std::panic::AssertUnwindSafe(executor.execute(request)).catch_unwind();
-    // A panic is a bug of ours, but the scheduler must hear of it or the slot is lost.
+    // A panic is a bug, but it must be reported to the scheduler or the slot would leak.
     let work = async { work.await.unwrap_or_else(|_| failed(500, "a task panicked")) };
     let mut outcome = match timeout_ms {
         0 => work.await,

@@ -1,11 +1,11 @@
-//! The results cache of metric range queries.
+//! The results cache for metric range queries.
 //!
-//! A cached result is used only while it cannot have changed: every extent carries the fingerprint
-//! that the catalog gave for its windows before the extent was computed, and is used only while a new
-//! freshness answer says the same and no ingester holds rows there. Late lines either are in an
-//! ingester's memory or have changed the fingerprint, so they never leave a stale answer.
+//! A cached result is used only while it cannot have changed. Each extent stores the catalog's fingerprint of its
+//! windows, taken before the extent was computed. It is valid only if a new freshness task returns the same fingerprint
+//! and no ingester has rows there. A late line is either in an ingester's memory or has changed the fingerprint, so it
+//! never causes a stale result.
 //!
-//! One cache entry holds the extents of one part of a query between two cuts; see [`Extents`].
+//! One cache entry holds the extents of one split of a query; see [`Extents`].
 
 mod extents;
 
@@ -17,7 +17,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::split::StepSplit;
 
-/// The text of a query as names of cache entries have it: a hash, so that neither its length nor its alphabet matter.
+/// Hash of a query's text, which keeps cache keys independent of its length and characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct QueryHash(u128);
 
@@ -27,8 +27,8 @@ impl QueryHash {
     }
 }
 
-/// The name of a cache entry: a hash of all that tells results apart. The tenant goes in with its length, so that no
-/// two things can run together.
+/// Returns the cache key of a split, a hash of everything that affects the result. The tenant is prefixed with its
+/// length so that fields cannot run together.
 pub(crate) fn key(tenant: &TenantId, query: QueryHash, step_ns: i64, interval_ns: i64, split: StepSplit) -> String {
     let phase = split.start_ns.rem_euclid(step_ns);
     let cut = if interval_ns > 0 { split.start_ns.div_euclid(interval_ns) } else { 0 };

@@ -1,14 +1,14 @@
-//! Whether a tenant may ask this: the limits that are checked before anything is run. Pure.
+//! Tenant limits that are checked before a query runs. Pure.
 
 use skald_limits::Limits;
 use skald_logql::{Expr, LogExpr, Matcher, syntax::duration::format_prometheus};
 
 use crate::error::QueryError;
 
-/// Matchers in one selector, as in Loki: each is compared with every stream.
+/// Maximum number of matchers per selector, as in Loki. Each is compared with every stream.
 const MATCHERS_MAX: usize = 1000;
 
-/// Checks the selectors and ranges of a query, whatever its time.
+/// Checks the selectors and ranges of a query, independently of its time range.
 pub(crate) fn query(expr: &Expr, limits: &Limits) -> Result<(), QueryError> {
     for LogExpr { matchers, .. } in expr.selectors() {
         selector(matchers, limits)?;
@@ -55,7 +55,7 @@ fn selector(matchers: &[Matcher], limits: &Limits) -> Result<(), QueryError> {
     Ok(())
 }
 
-/// Checks how many entries a log query asks for.
+/// Checks the entry limit of a log query.
 pub(crate) fn entries(limit: u64, limits: &Limits) -> Result<(), QueryError> {
     let max = u64::from(limits.max_entries_limit_per_query);
     if max > 0 && limit > max {
@@ -66,8 +66,8 @@ pub(crate) fn entries(limit: u64, limits: &Limits) -> Result<(), QueryError> {
     Ok(())
 }
 
-/// Checks the length of a time range, and moves its start to where the tenant may look back to.
-/// `None`: nothing of the range is left.
+/// Clamps the start of a time range to the tenant's lookback and checks its length. Returns `None` if the whole range
+/// is too old.
 pub(crate) fn time_range(
     start_ns: i64,
     end_ns: i64,

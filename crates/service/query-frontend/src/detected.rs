@@ -1,6 +1,6 @@
-//! The contents of a selection of logs, for people who explore: labels worth a look, and the fields of lines.
+//! Detected labels and fields, for exploring logs.
 //!
-//! Labels come from the index, fields from a survey of the whole range.
+//! Labels come from the index, and fields from a survey of the whole range.
 
 mod fields;
 mod labels;

@@ -1,4 +1,4 @@
-//! The read API, one function per endpoint: parameters in, a body out. HTTP itself is in `routes`.
+//! The read API, one function per endpoint, from parameters to response body. HTTP handling is in `routes`.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -23,7 +23,7 @@ use crate::{
     volume::VolumeRequest,
 };
 
-/// Which body a request wants.
+/// An endpoint of the read API.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Endpoint {
     Query,
@@ -37,7 +37,7 @@ pub(crate) enum Endpoint {
     DetectedFieldValues(String),
     DrilldownLimits,
     Patterns,
-    /// Of the whole time.
+    /// Volume of the whole time range.
     Volume,
     VolumeRange,
     LegacyQuery,
@@ -45,7 +45,7 @@ pub(crate) enum Endpoint {
     LegacyLabelValues(String),
 }
 
-/// What every endpoint may look at.
+/// Input of an endpoint.
 pub(crate) struct Call {
     pub(crate) request: RequestContext,
     pub(crate) params: Params,
@@ -57,19 +57,19 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// The user's bounds, where an account of how the query was run is asked for.
+    /// Returns the user's bounds if the request has `explain=true`.
     fn explain_bounds(&self) -> Option<Vec<String>> {
         (self.params.get("explain") == "true").then(|| self.request.scope.bounds())
     }
 
-    /// The request to repeat for the largest series, where Logs Drilldown asked for more than it may have.
+    /// Returns the context for a retry with the largest series, if a Logs Drilldown query exceeded the series limit.
     fn largest_instead<T>(&self, result: &Result<T, QueryError>) -> Option<RequestContext> {
         let error = result.as_ref().err().filter(|_| self.is_drilldown)?;
         largest::instead(&self.request, error)
     }
 }
 
-/// Answers one request.
+/// Handles one request.
 pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) -> Result<ResponseBody, QueryError> {
     let body = match endpoint {
         Endpoint::Query => instant(&engine, &call).await,
@@ -104,7 +104,7 @@ pub(crate) async fn handle(engine: Arc<Engine>, endpoint: Endpoint, call: Call) 
     body.map(ResponseBody::Whole)
 }
 
-/// The fields of a selection, or the values of the field `name`, as `body` writes them.
+/// Serves the fields of a selection, or the values of the field `name`, encoded by `body`.
 async fn fields(
     engine: &Engine,
     call: &Call,
@@ -123,7 +123,7 @@ async fn fields(
     encode(engine, move || Ok(body(&found))).await
 }
 
-/// A query that `parse` reads and the tenant may ask.
+/// Runs `parse` on the query workers and checks the query against the tenant's limits.
 async fn parsed(
     engine: &Engine,
     call: &Call,
@@ -138,7 +138,7 @@ async fn parsed(
     engine.work(checked).await
 }
 
-/// A query as from [`parsed`] that finds lines.
+/// Parses and checks a log query.
 async fn lines_query(engine: &Engine, call: &Call, text: &str) -> Result<LogExpr, QueryError> {
     let text = text.to_owned();
     let parse = move || Ok(Expr::Log(skald_logql::parse_log_selector(&text)?));
@@ -146,7 +146,7 @@ async fn lines_query(engine: &Engine, call: &Call, text: &str) -> Result<LogExpr
     Ok(expr)
 }
 
-/// A query as from [`parsed`] of any kind.
+/// Parses and checks a query of any kind.
 async fn query(engine: &Engine, call: &Call, text: &str) -> Result<Expr, QueryError> {
     let text = text.to_owned();
     parsed(engine, call, move || Ok(skald_logql::parse(&text)?)).await
@@ -202,7 +202,7 @@ async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, QueryError>
     }
 }
 
-/// Adds an account of how the query was run to its statistics, where that is `wanted`.
+/// Adds the query's explanation to its statistics if the client requested it, in which case `bounds` is set.
 fn add_explanation(bounds: Option<Vec<String>>, expr: &Expr, stats: &mut Stats) -> Result<(), QueryError> {
     if let Some(bounds) = bounds {
         stats.explanation = explain(expr, stats, &bounds)?;
@@ -280,7 +280,7 @@ async fn volume(engine: &Engine, call: &Call, over_time: bool) -> Result<Bytes, 
     encode(engine, move || Ok(response::volume_body(&series, &stats))).await
 }
 
-/// Label names, or the values of the label `name`, as `body` writes them.
+/// Serves the label names, or the values of the label `name`, encoded by `body`.
 async fn labels(
     engine: &Engine,
     call: &Call,
@@ -301,7 +301,7 @@ async fn streams(engine: &Engine, call: &Call, parameters: StreamsRequest) -> Re
     }
 }
 
-/// `wanted` as far as the tenant may ask; `None` where nothing is left.
+/// Validates a streams request and clamps its time range. Returns `None` if the whole range is too old.
 async fn checked_streams_request(
     engine: &Engine,
     call: &Call,
@@ -318,7 +318,7 @@ async fn checked_streams_request(
     Ok(times.map(|(start_ns, end_ns)| StreamsRequest { start_ns, end_ns, ..parameters }))
 }
 
-/// Writes a body off the runtime's threads: it may be many megabytes.
+/// Encodes a body on the query workers, since it may be many megabytes.
 async fn encode(
     engine: &Engine,
     write: impl FnOnce() -> Result<Vec<u8>, QueryError> + Send + 'static,
@@ -326,7 +326,7 @@ async fn encode(
     engine.work(write).await.map(Bytes::from)
 }
 
-/// `format_query`: the status and body.
+/// Serves `format_query`. Returns the status and body.
 pub(crate) fn format_query(params: &Params) -> (u16, Vec<u8>) {
     match skald_logql::parse(params.get("query")) {
         Ok(expr) => (200, response::format_query_body("success", "data", &skald_logql::pretty(&expr))),

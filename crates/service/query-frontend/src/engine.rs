@@ -1,7 +1,7 @@
-//! Running a checked query: cut it, run the parts, merge their outcomes.
+//! State shared by all queries. Each kind of query adds its methods to [`Engine`] in a module of its own.
 //!
-//! Everything runs inside the future of the request: when the client goes away the future is dropped,
-//! and with it every task.
+//! A query runs entirely inside the request's future. If the client disconnects, that future is dropped, which cancels
+//! all tasks.
 
 use std::{sync::Arc, time::Instant};
 
@@ -10,20 +10,20 @@ use skald_server::{Turn, Workers};
 
 use crate::{error::QueryError, metrics::Metrics, stats::Stats, tasks::Tasks};
 
-/// The machinery behind the endpoints.
+/// Query engine behind the endpoints.
 pub(crate) struct Engine {
     pub(crate) tasks: Tasks,
-    /// `None`: results are not cached.
+    /// Results cache; `None` disables caching.
     pub(crate) cache: Option<Arc<dyn Cache>>,
-    /// Threads for the work that grows with queries and answers.
+    /// Thread pool for work that grows with the size of queries and results.
     pub(crate) workers: Workers,
-    /// Metric queries end on a step, not after it.
+    /// Whether the end of a metric query is rounded down to a step instead of up.
     pub(crate) align_with_step: bool,
     pub(crate) metrics: Arc<Metrics>,
 }
 
 impl Engine {
-    /// Runs `work` off the runtime's threads: a query may be long, and an answer have many streams, series or lines.
+    /// Runs `work` on the query workers, because queries and results can be large.
     pub(crate) async fn work<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, QueryError> + Send + 'static,
@@ -31,7 +31,7 @@ impl Engine {
         self.work_cancellable(move |_| work()).await
     }
 
-    /// The same for work of more than some milliseconds, which asks whether to go on.
+    /// Like [`Engine::work`], for work longer than a few milliseconds, which must check for cancellation.
     pub(crate) async fn work_cancellable<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Turn) -> Result<T, QueryError> + Send + 'static,

@@ -1,24 +1,24 @@
-//! Why a read request fails: an HTTP status and the text for the client.
+//! Errors of read requests: an HTTP status and a message for the client.
 
 use skald_limits::Period;
 use skald_logql::{ParseError, StatusClass};
 use skald_server::GivenUp;
 use skald_wire::{RpcError, pb};
 
-/// What Loki's clients look for when they decide whether a smaller query may work.
+/// Timeout message. Loki's clients match it to decide whether a smaller query may work.
 const TIMED_OUT: &str = "request timed out, decrease the duration of the request or add more label matchers (prefer \
                          exact match over regex match) to reduce the amount of data processed";
 
-/// How Loki's clients know that a query has too many series; queriers and [`crate::merge`] write it.
+/// Prefix by which Loki's clients recognise the series limit. Queriers and [`crate::merge`] write it.
 const SERIES_LIMIT: &str = "maximum number of series (";
 
-/// A failed request, ready for the client.
+/// Error of a request, as sent to the client.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub(crate) struct QueryError {
     /// HTTP status.
     pub(crate) status: u16,
-    /// The whole body.
+    /// The complete response body.
     pub(crate) message: String,
 }
 
@@ -28,27 +28,27 @@ impl QueryError {
         Self { status: 400, message: message.into() }
     }
 
-    /// 429: there is too much to do at once. Trying again at once would make it worse.
+    /// 429: the server is overloaded. An immediate retry would make it worse.
     pub(crate) fn busy(message: impl Into<String>) -> Self {
         Self { status: 429, message: message.into() }
     }
 
-    /// 500: our fault.
+    /// 500: server error.
     pub(crate) fn internal(message: impl Into<String>) -> Self {
         Self { status: 500, message: message.into() }
     }
 
-    /// 504: the time given to the query is over.
+    /// 504: the query timed out.
     pub(crate) fn timed_out() -> Self {
         Self { status: 504, message: TIMED_OUT.into() }
     }
 
-    /// True when the answer would have more series than allowed.
+    /// Returns whether the query exceeded the series limit.
     pub(crate) fn is_series_limit(&self) -> bool {
         self.status == 400 && self.message.starts_with(SERIES_LIMIT)
     }
 
-    /// The same error of a query that had `timeout`: a text about too little time names it.
+    /// Adds the configured `timeout` to the message of a timeout error.
     pub(crate) fn after(mut self, timeout: Period) -> Self {
         if self.status == 504 {
             self.message = format!("{TIMED_OUT}; limits_config.query_timeout is {timeout}");
@@ -56,7 +56,7 @@ impl QueryError {
         self
     }
 
-    /// True when the same request may succeed if it is tried again.
+    /// Returns whether a retry may succeed.
     pub(crate) fn is_transient(&self) -> bool {
         self.status >= 500 && self.status != 504
     }
@@ -110,7 +110,7 @@ impl From<pb::TaskError> for QueryError {
     }
 }
 
-/// The outcome does not fit the task: a querier of another version, or a bug.
+/// Returns the error for an outcome that does not match its task, due to a querier of another version or a bug.
 pub(crate) fn unexpected_outcome() -> QueryError {
     QueryError::internal("a task ended with the outcome of another kind of task")
 }

@@ -1,6 +1,6 @@
-//! How a query was run and what it cost, as text for people. Pure.
+//! Human-readable explanation of a query's plan and cost. Pure.
 //!
-//! The plan is that of `skald_logql`; behind its steps stand the rows that queriers counted.
+//! The plan comes from `skald_logql`. Each step is annotated with the rows that the queriers counted.
 
 use std::{fmt::Display, time::Duration};
 
@@ -13,10 +13,10 @@ use skald_wire::pb;
 
 use crate::{error::QueryError, stats::Stats};
 
-/// The account of a query that cost `stats`, for a user with these `bounds`.
+/// Explains a query that cost `stats`, for a user with `bounds`.
 ///
 /// # Errors
-/// What is wrong with the query; it would not have run then.
+/// If the query is invalid, in which case it would not have run.
 pub(crate) fn explain(expr: &Expr, stats: &Stats, bounds: &[String]) -> Result<String, QueryError> {
     let plan = Explanation::of(expr)?;
     let mut out: Vec<_> = bounds.iter().map(|bound| format!("The user sees the streams {bound}")).collect();
@@ -29,7 +29,7 @@ pub(crate) fn explain(expr: &Expr, stats: &Stats, bounds: &[String]) -> Result<S
         explain_part(&mut out, part, stats);
     }
     out.push("Cost".to_owned());
-    // Pages hold hidden streams as well, so they are not counted for a user with a bound.
+    // Pages also contain hidden streams, so a user with a bound does not see page statistics.
     let is_visible = |(name, _): &(&str, String)| bounds.is_empty() || !matches!(*name, "pages" | "fetched");
     out.extend(cost(stats).into_iter().filter(is_visible).map(|(name, text)| format!("  {name:<9}{text}")));
     out.push(String::new());
@@ -79,7 +79,7 @@ fn describe(Step { text, kind }: &Step) -> String {
     }
 }
 
-/// What was spent, by what it was spent on.
+/// Returns the lines of the cost section as (name, text).
 fn cost(stats: &Stats) -> Vec<(&'static str, String)> {
     let tasks = &stats.tasks;
     let mut lines = vec![(
@@ -152,7 +152,7 @@ fn count(n: u64, one: &str, many: &str) -> String {
     format!("{n} {}", if n == 1 { one } else { many })
 }
 
-/// With three digits and a unit.
+/// Formats a value with about three digits and a unit.
 fn scaled(value: f64, units: &[(&str, f64)]) -> String {
     let (unit, size) = units.iter().rev().find(|(_, size)| value >= *size).unwrap_or(&units[0]);
     let value = value / size;

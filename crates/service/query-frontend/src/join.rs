@@ -1,4 +1,4 @@
-//! One outcome from those that a task had for each tenant. Pure, and heavy.
+//! Joins the outputs of one task for several tenants. Pure and CPU-bound.
 
 use std::{collections::BTreeSet, hash::Hasher, sync::Arc};
 
@@ -104,7 +104,8 @@ fn label_of(query: &Option<Arc<Rewritten>>) -> Result<&TenantLabel, QueryError> 
     query.as_ref().and_then(|query| query.label.as_ref()).ok_or_else(unexpected_outcome)
 }
 
-/// Series that lose the tenant's label may then be equal; they are merged like those of shards.
+/// Adds one tenant's series. Series without the tenant label may now be equal, and are later merged like those of
+/// shards.
 fn add_series(
     sum: Option<pb::MetricOutcome>,
     label: &TenantLabel,
@@ -151,7 +152,7 @@ fn add_streams(
     Ok(())
 }
 
-/// Fields of one name and counts of one step may then be there twice, as they are among parts of the time.
+/// Adds one tenant's survey. A field or step may now appear twice, as it can across time splits.
 fn add_survey(sum: &mut pb::SurveyOutcome, more: pb::SurveyOutcome) {
     let pb::SurveyOutcome { sampled, stored_bytes, fields, examples, counts } = more;
     sum.sampled |= sampled;

@@ -1,7 +1,7 @@
-//! The largest series of an answer that has more than the tenant's queries may have.
+//! Truncation of a result that exceeds the series limit to its largest series.
 //!
-//! Whoever writes a query is told to write another one; Grafana's Logs Drilldown writes them itself, for fields whose
-//! number of values it does not know, and shows what it gets.
+//! Normally such a query fails, and its author can rewrite it. Grafana's Logs Drilldown generates queries for fields of
+//! unknown cardinality, so it gets a truncated result instead.
 
 use axum::http::HeaderMap;
 use skald_limits::Limits;
@@ -9,16 +9,15 @@ use skald_wire::keep_largest;
 
 use crate::{context::RequestContext, error::QueryError, merge::Series};
 
-/// The header in which Grafana says what a query is for: `name=value,name=value`.
+/// Header in which Grafana tags the purpose of a query: `name=value,name=value`.
 const QUERY_TAGS: &str = "x-query-tags";
 
 const DRILLDOWN: (&str, &str) = ("Source", "grafana-lokiexplore-app");
 
-/// Each part of the time returns so many times the series that are left in the end: what is large in one part need not
-/// be so in another.
+/// Each split returns this multiple of the final number of series, because the largest series differ between splits.
 const PART_FACTOR: u32 = 20;
 
-/// True when a request comes from Logs Drilldown.
+/// Returns whether a request comes from Logs Drilldown.
 pub(crate) fn is_drilldown(headers: &HeaderMap) -> bool {
     let tags = headers.get_all(QUERY_TAGS).iter().filter_map(|value| value.to_str().ok());
     let mut tags = tags.flat_map(|tags| tags.split(',')).filter_map(|tag| tag.split_once('='));
@@ -26,18 +25,18 @@ pub(crate) fn is_drilldown(headers: &HeaderMap) -> bool {
     tags.any(|(n, v)| n.trim().eq_ignore_ascii_case(name) && v.trim().eq_ignore_ascii_case(value))
 }
 
-/// The request to repeat for the largest series, where a query failed for having too many.
+/// Returns the context for a retry with the largest series, if `error` is the series limit.
 pub(crate) fn instead(request: &RequestContext, error: &QueryError) -> Option<RequestContext> {
-    // A result that is cut must not be cached for requests that want all series.
+    // A truncated result must not be cached, since other requests need all series.
     (error.is_series_limit()).then(|| RequestContext { wants_largest: true, no_cache: true, ..request.clone() })
 }
 
-/// Series that a task returns.
+/// Returns the number of series that each task keeps.
 pub(crate) fn of_each_part(limits: &Limits) -> u32 {
     limits.max_query_series.saturating_mul(PART_FACTOR)
 }
 
-/// Keeps the largest series, if the request wants them, and says so.
+/// Truncates `series` to the largest ones if the request allows it. Returns a warning if it did.
 pub(crate) fn keep(request: &RequestContext, series: &mut Vec<Series>) -> Option<String> {
     let max = request.limits.max_query_series as usize;
     if !request.wants_largest || series.len() <= max {

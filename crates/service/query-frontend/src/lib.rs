@@ -1,21 +1,21 @@
 //! The query frontend: the read API, splitting, results cache, merging.
 //!
-//! A request becomes tasks and the tasks' outcomes become Loki's answer. The frontend talks to nobody
-//! but the query scheduler, and for live tails to a querier's public API: it knows neither ingesters nor
-//! segments. The way of a request:
+//! The frontend splits a request into tasks and merges their outputs into a Loki response. It talks only to query
+//! schedulers, and to a querier's public API for live tails. It has no access to ingesters or segments.
 //!
-//! - `routes`: HTTP; `request`: parameters and their defaults, with Loki's texts.
-//! - `check`: the tenant's limits; `tree`: what a query reads; `split`: the query cut along time; `spacing`:
-//!   entries an interval apart (all pure).
-//! - `engine`: parts run through `tasks` (scheduler, retries, deadline), put together by `merge`; `steps`: metric
-//!   queries, answered from `cache` where nothing can have changed; `shards`: those too large for one querier.
-//! - `scope`: a user's selectors, added to every task; `tenants`: queries over several tenants.
-//! - `volume`: bytes by label as metric queries; `patterns`: what lines have in common.
-//! - `response`: the body, byte by byte; `explain`: how the query was run, for who asks; `sending`: its way to the client.
-//! - `running`: the page of the queries under way, where each can be cancelled.
-//! - `tail`: live tails, passed on to a querier as they are.
+//! - HTTP: `routes` and `endpoints` handle a request, `request` parses its parameters, and `check` applies the limits.
+//! - Queries: `log_query`, `metric_instant`, `metric_range`, `streams`, `volume`, `detected` and `patterns` each add
+//!   one kind to the `engine`. `shards` divides large metric queries, and `cache` stores results of range queries.
+//! - Pure helpers: `tree` inspects a query, `split` splits it by time, `spacing` applies `interval`, and `merge`
+//!   combines results.
+//! - Tasks: `tasks` sends them to a scheduler with the retries and deadline of the request's `context`. `task_kind` and
+//!   `output` give each kind its typed output.
+//! - Tenants: `scope` adds a user's selectors to every task. `tenant_label` and `join` serve multi-tenant queries.
+//! - Responses: `response` encodes bodies with their `stats`, `explain` describes the execution, and `sending` streams
+//!   a body to the client.
+//! - `running` is the page that lists and cancels running queries. `tail` proxies live tails to a querier.
 //!
-//! When the client goes away the request's future is dropped, and with it every task of the query.
+//! If the client disconnects, the request's future is dropped, which cancels all tasks of the query.
 mod cache;
 mod check;
 mod context;

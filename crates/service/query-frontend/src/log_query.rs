@@ -19,15 +19,15 @@ use crate::{
     tree,
 };
 
-/// Lines in one page of a query with an interval, or its limit if that is larger: enough to find several
-/// entries with one task when lines are rare, few enough to hold in memory.
+/// Page size in lines for a query with an interval, unless its limit is larger. One task can then find several entries
+/// if lines are sparse, and a page still fits in memory.
 const SPACED_PAGE: u64 = 1000;
 
-/// What a log task over several parts may read where the tenant has no such bound.
+/// Read limit of a log task that spans several splits, if the tenant has no such limit.
 const LOG_BYTES_MAX: u64 = 600 << 20;
 
 impl Engine {
-    /// Log entries, the first ones in the query's direction.
+    /// Runs a log query and returns the first entries in its direction.
     pub(crate) async fn log(
         &self,
         request: &RequestContext,
@@ -45,7 +45,7 @@ impl Engine {
         let mut splits = split::log_splits(range.start_ns, range.end_ns, long_ns, range.direction);
         let mut stats = Stats { splits: splits.len() as u64, ..Stats::default() };
         self.metrics.partitions.inc_by(stats.splits);
-        // Without a filter the first part very likely fills the limit; with one, nobody knows.
+        // Without a filter the first split very likely fills the limit. With a filter that is unpredictable.
         let mut parallel = if expr.stages.is_empty() { 1 } else { request.parallelism };
         let mut merge = LogMerge::new(range.limit);
         while !splits.is_empty() && !merge.is_full() {
@@ -53,7 +53,7 @@ impl Engine {
             let now = std::mem::replace(&mut splits, later);
             let parts = now.into_iter().map(|split| self.log_part(request, range, split, interval_ns));
             let mut parts = stream::iter(parts).buffered(parallel);
-            // Once the limit is reached, nobody waits for the parts behind it.
+            // Once the limit is reached, the remaining splits are cancelled.
             while !merge.is_full()
                 && let Some((entries, part)) = parts.try_next().await?
             {
@@ -68,9 +68,10 @@ impl Engine {
         Ok((merge.finish(), stats))
     }
 
-    /// Log entries that are an interval apart: page after page, since which line comes next depends on the
-    /// one before it. A page begins an interval after the last entry found, so each finds at least one more,
-    /// and nothing grows with the number of lines between them.
+    /// Runs a log query whose entries must be an interval apart.
+    ///
+    /// Each entry depends on the previous one, so pages are fetched sequentially. A page starts one interval after the
+    /// last entry and thus finds at least one more. The cost does not grow with the number of lines between entries.
     async fn spaced_log(
         &self,
         request: &RequestContext,
@@ -102,8 +103,8 @@ impl Engine {
         Ok((merge.finish(), stats))
     }
 
-    /// The entries of one part of a log query: by one task or, where that would have to read too much, by several. A
-    /// part between two cuts is always one task.
+    /// Runs one split of a log query as one task, or as several if that task is too large. A split within a single
+    /// split interval is always one task.
     async fn log_part(
         &self,
         request: &RequestContext,

@@ -1,7 +1,7 @@
-//! One answer from the outcomes of many tasks.
+//! Merges the outputs of tasks into one result.
 //!
-//! Tasks of one query never overlap in time, so merging is putting parts one after the other; what is
-//! left to do is to stop at the limit of entries in the middle of a part, and to count series.
+//! The tasks of a query never overlap in time, so merging is concatenation. It also enforces the entry limit within a
+//! part, and the series limit.
 
 use std::collections::HashMap;
 
@@ -11,13 +11,13 @@ use skald_wire::{labels_from_bytes, pb};
 
 use crate::{error::QueryError, spacing::Spacing};
 
-/// A label set as queriers send it.
+/// Decodes a label set from a querier.
 pub(crate) fn label_set(bytes: &[u8]) -> Result<Labels, QueryError> {
-    // The client has no part in what is wrong with it.
+    // Malformed labels are a server error, not the client's.
     labels_from_bytes(bytes).map_err(|error| QueryError::internal(error.to_string()))
 }
 
-/// Entries as queriers send them.
+/// Decodes log entries from a querier.
 pub(crate) fn log_entries(outcome: &pb::LogOutcome) -> Result<LogEntries, QueryError> {
     LogEntries::decode(&outcome.entries).ok_or_else(|| QueryError::internal("malformed log entries"))
 }
@@ -34,14 +34,14 @@ impl LogMerge {
         Self { limit: usize::try_from(limit).unwrap_or(usize::MAX), count: 0, parts: Vec::new() }
     }
 
-    /// Adds the next part in the query's direction, as much of it as the limit allows.
+    /// Adds the next part in the query's direction, truncated to the limit.
     pub(crate) fn add(&mut self, mut part: LogEntries) {
         part.truncate(self.limit - self.count);
         self.push(part);
     }
 
-    /// Adds those entries of the next part that are far enough from one another, as many as the limit
-    /// allows. Returns how many the part had, and the bytes of those that were added.
+    /// Adds the entries of the next part that `spacing` accepts, up to the limit. Returns the part's original number of
+    /// entries, and the bytes of those added.
     pub(crate) fn add_spaced(&mut self, mut part: LogEntries, spacing: &mut Spacing) -> (u64, usize) {
         let count = part.len() as u64;
         let mut room = self.limit - self.count;
@@ -60,12 +60,12 @@ impl LogMerge {
         self.parts.push(part);
     }
 
-    /// True when no more entries are wanted.
+    /// Returns whether the limit is reached.
     pub(crate) fn is_full(&self) -> bool {
         self.count >= self.limit
     }
 
-    /// How many entries have been added.
+    /// Number of entries added.
     pub(crate) fn count(&self) -> usize {
         self.count
     }
@@ -76,22 +76,21 @@ impl LogMerge {
     }
 }
 
-/// Numbers over time under one label set.
+/// A series of a metric result.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Series {
     pub(crate) labels: Labels,
-    /// Milliseconds since the epoch and the value there, ascending. One time has several values only
-    /// where `label_replace` made series equal.
+    /// (Milliseconds since the epoch, value), ascending. A timestamp repeats only if `label_replace` made series equal.
     pub(crate) samples: Vec<(i64, f64)>,
 }
 
-/// How the series of an answer follow one another, as Loki has it: Grafana colours them in this order.
+/// Order of the series in a result. It matches Loki's, because Grafana assigns colours in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Order {
     Unchanged,
-    /// By labels, pair by pair; a set that begins another one comes before it. That of an instant.
+    /// By labels, pair by pair, so a prefix sorts before the longer set. Used for instant queries.
     Labels,
-    /// By the text of their labels, where it comes behind. That of a range.
+    /// By the text of the labels, so a prefix sorts after the longer set. Used for range queries.
     Text,
 }
 
@@ -104,7 +103,7 @@ pub(crate) struct MetricMerge {
 }
 
 impl MetricMerge {
-    /// More than `series_max` series are an error; 0: no bound.
+    /// Creates a merge that fails above `series_max` series; 0 means no limit.
     pub(crate) fn new(series_max: u32) -> Self {
         let series_max = if series_max == 0 { usize::MAX } else { series_max as usize };
         Self { series: Vec::new(), index: HashMap::new(), series_max, scalar: false }
@@ -127,9 +126,9 @@ impl MetricMerge {
         Ok(())
     }
 
-    /// The series in this order.
+    /// Returns the series sorted by `order`.
     pub(crate) fn finish(mut self, order: Order) -> Vec<Series> {
-        // Equal series of one part stand one after the other.
+        // The samples of equal series within one part were concatenated.
         self.series.iter_mut().for_each(|series| series.samples.sort_by_key(|&(millis, _)| millis));
         match order {
             Order::Unchanged => {}

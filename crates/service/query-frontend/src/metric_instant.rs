@@ -16,7 +16,7 @@ use crate::{
 };
 
 impl Engine {
-    /// Series at one instant, and whether the query is a single number.
+    /// Runs an instant query. Also returns whether the result is a scalar.
     pub(crate) async fn metric_instant(
         &self,
         request: &RequestContext,

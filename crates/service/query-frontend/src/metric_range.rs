@@ -1,7 +1,7 @@
-//! A metric query over a range: what is cached of its parts, and the rest computed.
+//! Metric range queries, served from the results cache where possible.
 //!
-//! Parts lie between two cuts, as the cache has them. What is missing of neighbouring ones is computed together: each task
-//! asks the ingesters and looks at the indexes anew.
+//! The cache has one entry per split. Gaps in adjacent splits are computed by one task, because every task queries the
+//! ingesters and reads the indexes again.
 
 use std::{sync::Arc, time::Instant};
 
@@ -28,29 +28,29 @@ use crate::{
     tree,
 };
 
-/// Parts are computed together where no more than this has to be read for them: some ten milliseconds of one querier.
-/// What takes longer is left to several.
+/// Read limit of a task that combines several splits, about ten milliseconds of one querier. Larger work is spread over
+/// several tasks.
 const COMBINED_BYTES_MAX: u64 = 32 << 20;
 
-/// What is known of one part of a query before anything is computed.
+/// Cache state of one split, before anything is computed.
 struct Part {
-    /// Where its results may be kept; `None` while they may change unseen.
+    /// Cache entry to update; `None` if the results may change without changing the fingerprint.
     entry: Option<Entry>,
     cached: Vec<Extent>,
     /// Steps to compute.
     gaps: Vec<StepSplit>,
 }
 
-/// The place of a part in the cache.
+/// A split's entry in the cache.
 struct Entry {
     key: String,
-    /// The state of everything that the part reads.
+    /// Fingerprint of all rows that the split reads.
     fingerprint: u64,
     extents: Extents,
 }
 
 impl Engine {
-    /// Series over time.
+    /// Runs a metric range query.
     pub(crate) async fn metric_range(
         &self,
         request: &RequestContext,
@@ -124,7 +124,7 @@ impl Engine {
         Ok((series, stats))
     }
 
-    /// What the cache has of a part, as far as it cannot have changed.
+    /// Looks up the cached results of a split that are still valid.
     async fn look_up(
         &self,
         request: &RequestContext,
@@ -137,7 +137,7 @@ impl Engine {
         let uncached = Part { entry: None, cached: Vec::new(), gaps: vec![split] };
         let cache: Option<&Arc<dyn Cache>> = self.cache.as_ref().filter(|_| interval_ns > 0 && !request.no_cache);
         let Some(cache) = cache else { return Ok((uncached, stats)) };
-        // Asked before anything is computed: a commit in between makes the extent stale, never wrong.
+        // Take the fingerprint before computing, so that a commit in between only invalidates the extent.
         let Some(fingerprint) = self.fingerprint(request, expr, interval_ns, split, &mut stats).await? else {
             self.metrics.cache_misses.inc();
             return Ok((uncached, stats));
@@ -162,7 +162,7 @@ impl Engine {
         Ok((Part { entry: Some(Entry { key, fingerprint, extents }), cached, gaps }, stats))
     }
 
-    /// The state of everything a part between two cuts reads; `None` while it may change unseen.
+    /// Returns the fingerprint of all rows that a whole split interval reads, or `None` if they may change without it.
     async fn fingerprint(
         &self,
         request: &RequestContext,
@@ -181,8 +181,7 @@ impl Engine {
         Ok((!freshness.rows_in_memory).then_some(freshness.fingerprint))
     }
 
-    /// Results for steps that follow one another: by one task, or where that would be too much for it, by one or more for
-    /// each of them.
+    /// Computes consecutive gaps with one task. If that is too large, computes each gap separately.
     async fn compute(
         &self,
         request: &RequestContext,
@@ -218,7 +217,7 @@ impl Engine {
 }
 
 impl Part {
-    /// Keeps what `result`, which covers `steps`, says of the part.
+    /// Adds the gaps that `result` fills to the cache entry. `result` covers `steps`.
     fn store(&mut self, steps: StepSplit, result: &pb::MetricOutcome, step_ns: i64) {
         let Some(Entry { fingerprint, extents, .. }) = &mut self.entry else { return };
         let covered = self.gaps.iter().filter(|gap| steps.start_ns <= gap.start_ns && gap.end_ns <= steps.end_ns);

@@ -1,4 +1,4 @@
-//! What the frontend counts, under the names Loki's dashboards know.
+//! Metrics of the frontend, named for Loki's dashboards.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -9,7 +9,7 @@ use prometheus_client::{
 use skald_model::TenantId;
 use skald_server::MetricRegistry;
 
-/// Counts by tenant, under the label that Loki has for it here.
+/// Per-tenant counter, with the label name that Loki uses here.
 type PerUser = Family<[(&'static str, String); 1], Counter>;
 
 /// The frontend's metrics.
@@ -50,7 +50,7 @@ impl Metrics {
         }
     }
 
-    /// Counts a query that has ended, whatever its answer.
+    /// Counts a finished query, successful or not.
     pub(crate) fn ended(&self, tenant: &TenantId, bytes_read: &AtomicU64) {
         let user = [("user", tenant.to_string())];
         self.queries.get_or_create(&user).inc();

@@ -1,8 +1,8 @@
-//! Patterns of a selection's lines, as Grafana's Logs Drilldown shows them.
+//! Patterns of a selection's lines, for Grafana's Logs Drilldown.
 //!
-//! They are made when somebody asks, so they exist for all of the time that is stored, and for queries with filters.
-//! [`surveyed`] has queriers find and count them. Where a query with stages has too many pages for that, or a querier is
-//! of an earlier version, [`sample`] takes some lines of each slice of the time and [`count`] scales their counts up.
+//! Patterns are computed on request, so they exist for all stored data and for queries with filters. Normally queriers
+//! find and count them ([`surveyed`]). The fallback applies if a query with stages has too many pages, or a querier is
+//! too old: [`sample`] reads some lines of each time slice, and [`count`] scales up their counts.
 
 mod count;
 mod sample;
@@ -14,23 +14,23 @@ use skald_logql::LogExpr;
 
 use crate::{context::RequestContext, engine::Engine, error::QueryError, request::RangeRequest, tree};
 
-/// The shortest step: times are whole seconds.
+/// Minimum step, since times in the response are whole seconds.
 const SECOND_NS: i64 = 1_000_000_000;
 
-/// A pattern, and how many lines it finds when.
+/// A pattern with its line counts over time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PatternSeries {
     pub(crate) pattern: String,
-    /// The level of most of its lines; empty: they have none.
+    /// Level of most of its lines; empty if they have none.
     pub(crate) level: String,
-    /// Seconds since the epoch at which a step begins, and lines in it.
+    /// (Start of a step in seconds since the epoch, number of lines).
     pub(crate) samples: Vec<(i64, u64)>,
 }
 
 /// The patterns of a selection's lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Patterns {
-    /// Patterns, those of most lines first.
+    /// Patterns, the most frequent first.
     pub(crate) series: Vec<PatternSeries>,
     pub(crate) warnings: Vec<String>,
 }
@@ -44,7 +44,7 @@ impl Patterns {
 }
 
 impl Engine {
-    /// The patterns of the lines that a log query finds.
+    /// Finds the patterns in the lines of a log query.
     pub(crate) async fn patterns(
         &self,
         request: &RequestContext,

@@ -1,7 +1,6 @@
-//! What the read endpoints ask for, from their parameters; defaults and checks as Loki has them.
+//! Parameters of the read endpoints, with Loki's defaults and checks.
 //!
-//! Only what can be known without the query's tree and without the tenant's limits is checked here;
-//! [`crate::check`] does the rest.
+//! Checks that need the parsed query or the tenant's limits are in [`crate::check`].
 
 use skald_http_formats::params::{self, Params};
 use skald_logql::syntax::quote;
@@ -11,19 +10,19 @@ use crate::error::QueryError;
 
 const SECOND_NS: i64 = 1_000_000_000;
 
-/// How far back a request without `start` and `since` looks.
+/// Default length of the range, for a request without `start` and `since`.
 const SINCE_DEFAULT_NS: i64 = 3_600 * SECOND_NS;
 
-/// Entries returned when the request does not say.
+/// Default number of entries.
 const LIMIT_DEFAULT: i64 = 100;
 
-/// Fields, or values of one, that are returned when the request does not say.
+/// Default number of fields, or of values of one field.
 const FIELDS_DEFAULT: i64 = 1_000;
 
-/// Steps that a request may ask for, whatever the query.
+/// Maximum number of steps of any query.
 const POINTS_MAX: i64 = 11_000;
 
-/// `query_range` and the legacy `query`.
+/// Parameters of `query_range` and the legacy `query`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RangeRequest {
     pub(crate) query: String,
@@ -35,23 +34,23 @@ pub(crate) struct RangeRequest {
     pub(crate) direction: Direction,
 }
 
-/// `query`.
+/// Parameters of `query`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct InstantRequest {
     pub(crate) query: String,
     pub(crate) time_ns: i64,
 }
 
-/// `detected_fields` and `detected_field/…/values`.
+/// Parameters of `detected_fields` and `detected_field/…/values`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FieldsRequest {
-    /// The range, and its newest `line_limit` lines.
+    /// Query for the newest `line_limit` lines of the range.
     pub(crate) lines: RangeRequest,
-    /// Fields or values returned.
+    /// Maximum number of fields or values.
     pub(crate) limit: u64,
 }
 
-/// `labels`, `label/…/values`, `series` and `index/stats`.
+/// Parameters of `labels`, `label/…/values`, `series` and `index/stats`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct StreamsRequest {
     /// Selectors, one of which must match; empty: every stream.
@@ -77,7 +76,7 @@ impl RangeRequest {
         Ok(Self { query, start_ns, end_ns, step_ns, interval_ns, limit, direction })
     }
 
-    /// As [`RangeRequest::parse`], with the parameter `regexp` of the legacy endpoint: one more line filter.
+    /// Like [`RangeRequest::parse`], but appends the legacy `regexp` parameter as a line filter.
     pub(crate) fn parse_legacy(params: &Params, now_ns: i64) -> Result<Self, QueryError> {
         let mut request = Self::parse(params, now_ns)?;
         let regexp = params.get("regexp");
@@ -104,7 +103,7 @@ impl FieldsRequest {
 impl InstantRequest {
     pub(crate) fn parse(params: &Params, now_ns: i64) -> Result<Self, QueryError> {
         let time_ns = params::time(params.get("time"), now_ns).map_err(QueryError::bad_request)?;
-        // An instant has one value a series, so these mean nothing; wrong ones are refused all the same, as in Loki.
+        // These have no effect on an instant query, but invalid values are still rejected, as in Loki.
         limit(params)?;
         direction(params)?;
         Ok(Self { query: params.get("query").to_owned(), time_ns })
@@ -112,14 +111,14 @@ impl InstantRequest {
 }
 
 impl StreamsRequest {
-    /// With the selector in `query`, which may be absent.
+    /// Parses a request with an optional selector in `query`.
     pub(crate) fn parse(params: &Params, now_ns: i64) -> Result<Self, QueryError> {
         let query = params.get("query");
         let selectors = if query.is_empty() { Vec::new() } else { vec![query.to_owned()] };
         Self::with_selectors(params, now_ns, selectors)
     }
 
-    /// With the selectors in `match` and `match[]`.
+    /// Parses a request with selectors in `match` and `match[]`.
     pub(crate) fn parse_series(params: &Params, now_ns: i64) -> Result<Self, QueryError> {
         let mut selectors: Vec<String> = params.all("match").chain(params.all("match[]")).map(str::to_owned).collect();
         selectors.sort();
@@ -133,7 +132,7 @@ impl StreamsRequest {
     }
 }
 
-/// `start` and `end`, in this order.
+/// Parses the time range as `(start, end)`.
 pub(crate) fn time_range(params: &Params, now_ns: i64) -> Result<(i64, i64), QueryError> {
     let of = |name: &'static str| {
         move |error: String| QueryError::bad_request(format!("could not parse '{name}' parameter: {error}"))
@@ -151,7 +150,7 @@ pub(crate) fn time_range(params: &Params, now_ns: i64) -> Result<(i64, i64), Que
     Ok((start_ns, end_ns))
 }
 
-/// Nanoseconds between two points of an answer.
+/// Parses the step, in nanoseconds.
 pub(crate) fn step(params: &Params, start_ns: i64, end_ns: i64) -> Result<i64, QueryError> {
     let step_ns = match params.get("step") {
         "" => (end_ns.saturating_sub(start_ns) / (250 * SECOND_NS)).max(1) * SECOND_NS,

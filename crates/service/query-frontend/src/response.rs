@@ -1,7 +1,7 @@
-//! Response bodies, byte by byte as Loki's clients expect them.
+//! Response bodies, byte for byte as Loki's clients expect them.
 //!
-//! Bodies are written by hand rather than through a serialiser: key order, escaping and the form of
-//! numbers are part of the contract, and the same few shapes are written over and over.
+//! Bodies are written by hand instead of with a serialiser. Key order, escaping and number format are part of the
+//! contract, and there are only a few shapes.
 
 mod detected;
 mod legacy;
@@ -23,7 +23,7 @@ pub(crate) use patterns::patterns_body;
 
 pub(crate) use streams::StreamsBody;
 
-/// How a query's `data` begins: `result_type` as Loki names it.
+/// Writes the start of a query's body, with Loki's `result_type`.
 fn open_data(out: &mut Vec<u8>, result_type: &str, flags: &str) {
     out.extend_from_slice(b"{\"status\":\"success\",\"data\":{\"resultType\":\"");
     out.extend_from_slice(result_type.as_bytes());
@@ -32,7 +32,7 @@ fn open_data(out: &mut Vec<u8>, result_type: &str, flags: &str) {
     out.extend_from_slice(b"\"result\":");
 }
 
-/// Writes warnings behind `data`: why an answer is not all that was asked for.
+/// Writes the warnings after `data`. They explain why a result is incomplete.
 fn write_warnings(out: &mut Vec<u8>, warnings: &[String]) {
     if !warnings.is_empty() {
         out.extend_from_slice(b",\"warnings\":");
@@ -40,7 +40,7 @@ fn write_warnings(out: &mut Vec<u8>, warnings: &[String]) {
     }
 }
 
-/// How a query's body ends: with the statistics and warnings.
+/// Writes the end of a query's body: statistics and warnings.
 fn close_data(out: &mut Vec<u8>, stats: &Stats) {
     out.extend_from_slice(b",\"stats\":");
     stats.write(out);

@@ -1,7 +1,7 @@
-//! Whose turn it is: the schedulers one after the other, without those that have just failed.
+//! Round-robin selection of schedulers that skips recently failed ones.
 //!
-//! The ring takes up to a heartbeat timeout to notice that somebody was cut off, and each attempt at one that is gone
-//! costs the time of a connection that nobody accepts.
+//! The ring takes up to a heartbeat timeout to notice an unreachable scheduler, and each attempt to use one costs a
+//! connection timeout.
 
 use std::{
     collections::HashMap,
@@ -11,19 +11,19 @@ use std::{
 
 use parking_lot::Mutex;
 
-/// How long one that failed is passed over while there are others. After that one task finds out whether it is back.
+/// Time for which a failed scheduler is skipped while others exist. After that, one task probes it.
 const FAILURE_COOLDOWN: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// Selector of the next scheduler.
 #[derive(Default)]
 pub(crate) struct RoundRobin {
     next: AtomicUsize,
-    /// By name, when it failed last; only of schedulers that exist.
+    /// Time of the last failure, by name. Contains only schedulers that still exist.
     failed: Mutex<HashMap<String, Instant>>,
 }
 
 impl RoundRobin {
-    /// The next of `known`, which are (name, scheduler); `None` when there is none.
+    /// Picks the next of `schedulers`, given as (name, scheduler). Returns `None` if there are none.
     pub(crate) fn pick<T>(&self, mut schedulers: Vec<(String, T)>, now: Instant) -> Option<(String, T)> {
         let mut failed = self.failed.lock();
         failed.retain(|name, at| {
@@ -36,7 +36,7 @@ impl RoundRobin {
         Some(schedulers.swap_remove(index))
     }
 
-    /// Notes that the scheduler `name` did not do what it was asked for.
+    /// Records a failed call to the scheduler `name`.
     pub(crate) fn note_failure(&self, name: String, now: Instant) {
         self.failed.lock().insert(name, now);
     }

@@ -1,4 +1,4 @@
-//! The read API over HTTP: methods, headers, bodies and statuses; [`crate::endpoints`] has the content.
+//! HTTP handling of the read API: methods, headers, bodies and statuses. The content is in [`crate::endpoints`].
 
 use std::{
     sync::Arc,
@@ -33,7 +33,7 @@ use crate::{
     scope::Scope,
 };
 
-/// What the routes see.
+/// State shared by the routes.
 pub(crate) struct Shared {
     pub(crate) engine: Arc<Engine>,
     pub(crate) limits: LimitsHandle,
@@ -90,7 +90,7 @@ fn read_named(endpoint: fn(String) -> Endpoint) -> MethodRouter<Arc<Shared>> {
 }
 
 async fn serve(shared: Arc<Shared>, scope: Scope, endpoint: Endpoint, request: HttpRequest<Body>) -> Response {
-    // Dropped without an answer, it counts a client that went away.
+    // Counts the request as cancelled if this future is dropped before it has a result.
     let mut cancel_guard = CancelGuard { shared: shared.clone(), armed: true };
     let result = serve_inner(&shared, scope, endpoint, request).await;
     cancel_guard.armed = false;
@@ -154,7 +154,7 @@ async fn serve_inner(
     result
 }
 
-/// Waits until the process has no memory for the request beside others.
+/// Waits until the request is evicted because the process is out of memory.
 async fn out_of_memory(memory: &Budget) -> Shortage {
     match memory.share() {
         Some(share) => share.ended().await,
@@ -182,7 +182,7 @@ fn log(
     }
 }
 
-/// Counts requests whose future is dropped: that is how a client that goes away is seen.
+/// Guard that counts a request whose future is dropped, which is how a client's disconnect shows.
 struct CancelGuard {
     shared: Arc<Shared>,
     armed: bool,
@@ -196,7 +196,7 @@ impl Drop for CancelGuard {
     }
 }
 
-/// The parameters of a request: the query string, and the body of a form.
+/// Reads the parameters of a request from its query string and form body.
 async fn params(
     method: &Method,
     headers: &HeaderMap,

@@ -1,6 +1,6 @@
-//! The queries that are being answered: who asks what since when, and a way to end each of them.
+//! The page of running queries, which lists them with tenant, user and duration, and can cancel each.
 //!
-//! Only this frontend's own; another one has others.
+//! It shows only the queries of this frontend.
 
 use std::{
     collections::BTreeMap,
@@ -25,10 +25,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error::QueryError;
 
-/// Of a longer query this much is shown.
+/// Maximum displayed length of a query.
 const TEXT_BYTES_MAX: usize = 2000;
 
-/// A query as it is listed.
+/// A running query.
 struct Query {
     tenant: String,
     user: Option<String>,
@@ -39,14 +39,14 @@ struct Query {
     cancel: CancellationToken,
 }
 
-/// All of them, by a number that counts up.
+/// Registry of running queries, by sequential ID.
 #[derive(Default)]
 pub(crate) struct Running {
     next: AtomicU64,
     queries: Mutex<BTreeMap<u64, Query>>,
 }
 
-/// One of them, listed until this is dropped.
+/// Guard that keeps a query listed.
 pub(crate) struct Listed {
     running: Arc<Running>,
     id: u64,
@@ -54,7 +54,7 @@ pub(crate) struct Listed {
 }
 
 impl Running {
-    /// Lists a query that begins.
+    /// Registers a starting query.
     pub(crate) fn list(
         self: &Arc<Self>,
         tenant: &str,
@@ -93,7 +93,7 @@ impl Running {
 }
 
 impl Listed {
-    /// Waits until somebody ends the query on the page.
+    /// Waits until the query is cancelled on the page.
     pub(crate) async fn cancelled(&self) -> QueryError {
         self.cancel.cancelled().await;
         QueryError { status: 499, message: "the query was cancelled on the page of running queries".to_owned() }
@@ -124,7 +124,7 @@ struct Cancel {
     cancel: u64,
 }
 
-/// `/queries`.
+/// Returns the routes of `/queries`.
 pub(crate) fn router(running: Arc<Running>) -> Router {
     Router::new().route("/queries", get(page).post(cancel)).with_state(running)
 }
@@ -142,7 +142,7 @@ async fn cancel(State(running): State<Arc<Running>>, Form(form): Form<Cancel>) -
         Some(query) => query.cancel.cancel(),
         None => return ApiError::push(StatusCode::NOT_FOUND, "this query has ended").into_response(),
     }
-    // Relative: the page's whole path may begin with `server.http_path_prefix`.
+    // The redirect is relative because the page may be under `server.http_path_prefix`.
     Redirect::to("queries").into_response()
 }
 

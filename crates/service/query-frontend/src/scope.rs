@@ -1,7 +1,7 @@
-//! The tenants that a request reads, and the streams that it may see of each.
+//! The tenants that a request reads, and the streams that it may see in each.
 //!
-//! Every task passes [`Scope::rewrite`] on its way to a scheduler, whichever endpoint made it. Queriers get plain LogQL
-//! for one tenant, so those of any version keep a user's bound.
+//! Every task with a bound or several tenants passes through [`Scope::rewrite`] before it is sent, regardless of the
+//! endpoint. Queriers receive plain LogQL for one tenant, so any querier version enforces a user's bound.
 
 use std::{
     collections::HashMap,
@@ -18,10 +18,10 @@ use skald_wire::pb;
 
 use crate::{error::QueryError, tenant_label::TenantLabel};
 
-/// Rewritten queries that one request keeps for each tenant; most requests have one query, in many tasks.
+/// Number of rewritten queries cached per request and tenant. Most requests have one query in many tasks.
 const REWRITTEN_MAX: usize = 16;
 
-/// At least one tenant, in order.
+/// The tenants of a request, in order. Never empty.
 #[derive(Clone)]
 pub(crate) struct Scope(Arc<[Source]>);
 
@@ -29,17 +29,17 @@ pub(crate) struct Scope(Arc<[Source]>);
 pub(crate) struct Source {
     pub(crate) tenant: TenantId,
     pub(crate) bound: Bound,
-    /// Bytes that the request has read of it so far.
+    /// Bytes that the request has read from this tenant so far.
     pub(crate) bytes_read: AtomicU64,
     rewritten: Mutex<HashMap<String, Option<Arc<Rewritten>>>>,
 }
 
-/// A query as queriers get it for one tenant.
+/// A query rewritten for one tenant.
 pub(crate) struct Rewritten {
     pub(crate) text: String,
-    /// Each selector with its stages as it is sent, and as it was asked.
+    /// Each selector with its stages, as (rewritten, original).
     selectors: Vec<(String, String)>,
-    /// Set in a request for several tenants.
+    /// Set for a multi-tenant request.
     pub(crate) label: Option<TenantLabel>,
 }
 
@@ -57,19 +57,20 @@ impl Scope {
         self.0.len() > 1
     }
 
-    /// The tenants as the header names them.
+    /// Formats the tenants as in the request header.
     pub(crate) fn name(&self) -> String {
         self.0.iter().map(|source| source.tenant.as_str()).collect::<Vec<_>>().join("|")
     }
 
-    /// The tenants that have a bound, each with it.
+    /// Formats the bound of each tenant that has one.
     pub(crate) fn bounds(&self) -> Vec<String> {
         let bounded = self.0.iter().filter(|source| !source.bound.is_open());
         bounded.map(|source| format!("{} of {}", source.bound, source.tenant)).collect()
     }
 
-    /// `query` with all that makes its results differ from those of the first tenant without a bound. No query begins
-    /// with a bracket, so the two kinds of text never meet.
+    /// Returns the text under which results of `query` are cached. Unless the scope is a single tenant without a bound,
+    /// it is prefixed with a list of tenants and bounds. No query starts with a bracket, so the two forms cannot
+    /// collide.
     pub(crate) fn cached_as(&self, query: &str) -> String {
         match &*self.0 {
             [only] if only.bound.is_open() => query.to_owned(),
@@ -80,13 +81,14 @@ impl Scope {
         }
     }
 
-    /// The limits of the tenant; of several, the strictest of each.
+    /// Returns the tenant's limits. For several tenants, each limit has its strictest value.
     pub(crate) fn limits(&self, limits: &LimitsHandle) -> Arc<Limits> {
         let all = self.0.iter().map(|source| limits.for_tenant(&source.tenant));
         all.reduce(|a, b| Arc::new(strictest(&a, &b))).expect("a request has a tenant")
     }
 
-    /// `query` for the tenant with this number; `None` where its matchers leave that tenant out. Heavy, the first time.
+    /// Rewrites `query` for the tenant at index `source`. Returns `None` if its matchers exclude that tenant. CPU-bound
+    /// unless the result is cached.
     pub(crate) fn rewrite(&self, source: usize, query: &str) -> Result<Option<Arc<Rewritten>>, QueryError> {
         let Source { tenant, bound, rewritten, .. } = &self.0[source];
         if let Some(cached) = rewritten.lock().get(query) {
@@ -110,7 +112,7 @@ impl Scope {
 }
 
 impl Rewritten {
-    /// Files the counted rows under the selectors as they were asked.
+    /// Replaces the rewritten selectors in the row counts with the original ones.
     pub(crate) fn restore(&self, stats: &mut pb::TaskStats) {
         for rows in &mut stats.pipelines {
             if let Some((_, original)) = self.selectors.iter().find(|(sent, _)| *sent == rows.selector) {
@@ -120,7 +122,8 @@ impl Rewritten {
     }
 }
 
-/// The counts that are about the selected streams alone. Skipped pages and fetched bytes tell the size of hidden ones.
+/// Keeps only the statistics of the selected streams. Skipped pages and fetched bytes would reveal the size of hidden
+/// streams.
 pub(crate) fn of_selected_streams(all: pb::TaskStats) -> pb::TaskStats {
     pb::TaskStats {
         rows: all.rows,
@@ -139,7 +142,7 @@ pub(crate) fn of_selected_streams(all: pb::TaskStats) -> pb::TaskStats {
     }
 }
 
-/// Zero means no limit, so it is the least of the others, as in Loki.
+/// Takes the smaller value of each limit, where zero means unlimited, as in Loki.
 fn strictest(a: &Limits, b: &Limits) -> Limits {
     fn least<T: Copy + Default + Ord>(a: T, b: T) -> T {
         [a, b].into_iter().filter(|limit| *limit != T::default()).min().unwrap_or_default()

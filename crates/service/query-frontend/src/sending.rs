@@ -1,4 +1,4 @@
-//! Answers on their way to the client: what they take of the process's memory, and how long a client may take.
+//! Sending of response bodies, with memory accounting and a write timeout.
 
 use std::{io, time::Duration};
 
@@ -11,22 +11,23 @@ use tokio::sync::mpsc;
 
 use crate::response::StreamsBody;
 
-/// How long a client may take nothing of a long answer, as in Loki (`server.http_server_write_timeout`). Its lines stay in
-/// memory until then.
+/// Time for which a client may stall a long response, as in Loki (`server.http_server_write_timeout`). Its lines stay
+/// in memory until then.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Pieces that are ready while the client still reads another.
+/// Number of pieces encoded ahead of the client.
 const PIECES_AHEAD: usize = 1;
 
-/// The body of an answer.
+/// Body of a successful response.
 pub(crate) enum ResponseBody {
     Whole(Bytes),
-    /// The first piece of log lines, and the others.
+    /// Log lines: the first piece, and the encoder for the rest.
     Lines(Vec<u8>, Box<StreamsBody>),
 }
 
 impl ResponseBody {
-    /// The body as it is sent. It counts in `memory` until the client has it; all else of the request is gone.
+    /// Converts to an HTTP body, which is charged to `memory` until it is sent. The request's other memory must be
+    /// freed by now.
     pub(crate) fn into_body(self, memory: Budget, workers: &Workers) -> Body {
         if let Some(share) = memory.share() {
             share.settle();
@@ -43,8 +44,8 @@ impl ResponseBody {
     }
 }
 
-/// Bytes that count until they are dropped.
-struct ChargedBytes(Bytes, #[expect(dead_code, reason = "it is dropped with them")] Budget);
+/// Bytes that stay charged to a budget until they are dropped.
+struct ChargedBytes(Bytes, #[expect(dead_code, reason = "only kept to be dropped with the bytes")] Budget);
 
 impl AsRef<[u8]> for ChargedBytes {
     fn as_ref(&self) -> &[u8] {
@@ -52,8 +53,8 @@ impl AsRef<[u8]> for ChargedBytes {
     }
 }
 
-/// Writes and sends piece after piece. A client that leaves or stalls gets no end of the body, so that it cannot take
-/// what it has for all.
+/// Encodes and sends the body piece by piece. If the client disconnects or stalls, the body is aborted, so that the
+/// client cannot mistake it for a complete one.
 fn in_pieces(first: Vec<u8>, mut rest: Box<StreamsBody>, memory: Budget, workers: Workers) -> Body {
     let (sender, pieces) = mpsc::channel::<Option<Vec<u8>>>(PIECES_AHEAD);
     tokio::spawn(async move {
@@ -65,7 +66,7 @@ fn in_pieces(first: Vec<u8>, mut rest: Box<StreamsBody>, memory: Budget, workers
             if is_end {
                 return;
             }
-            // Fails while the process ends.
+            // This fails during shutdown.
             let Ok(written) = workers.run(move |_| (rest.next(), rest)).await else { return };
             (piece, rest) = written;
         }
@@ -78,7 +79,7 @@ fn in_pieces(first: Vec<u8>, mut rest: Box<StreamsBody>, memory: Budget, workers
             None => Some((Err(io::Error::from(io::ErrorKind::TimedOut)), None)),
         }
     });
-    // Compression looks behind the end once more, where an unfolded stream would panic.
+    // The compression layer polls once more after the end, which would panic in `unfold`.
     Body::from_stream(pieces.fuse())
 }
 

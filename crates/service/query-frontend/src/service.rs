@@ -1,4 +1,4 @@
-//! The frontend put together.
+//! Assembly and lifecycle of the frontend.
 
 use std::{sync::Arc, time::Duration};
 
@@ -19,43 +19,43 @@ use crate::{
     tasks::{Schedulers, Tasks},
 };
 
-/// What a query frontend is made of.
+/// Settings and dependencies of a query frontend.
 pub struct QueryFrontendParts<'a> {
-    /// Where tasks go.
+    /// Schedulers to send tasks to.
     pub schedulers: Schedulers,
     /// The tenants' limits.
     pub limits: LimitsHandle,
     /// The results cache; `None`: results are not cached (`query_range.cache_results`).
     pub cache: Option<Arc<dyn Cache>>,
-    /// Threads that parse queries, and merge and write answers.
+    /// Thread pool that parses queries, merges results and encodes responses.
     pub workers: Workers,
-    /// How often a part of a query that failed on our side is tried again.
+    /// Maximum number of retries of a task after a server error.
     pub max_retries: u32,
     /// `query_range.align_queries_with_step`.
     pub align_queries_with_step: bool,
     /// `frontend.log_queries_longer_than`; zero: never.
     pub log_queries_longer_than: Duration,
-    /// `frontend.tail_proxy_url`: the queriers that serve live tails; empty: tails are refused.
+    /// `frontend.tail_proxy_url`: the queriers that serve live tails; empty: tails are rejected.
     pub tail_proxy_url: String,
-    /// The way to them.
+    /// Connector for those queriers.
     pub dialer: skald_server::Dialer,
-    /// The memory budget of the process, from which answers take theirs.
+    /// Memory budget of the process, which responses draw from.
     pub memory: Memory,
     /// The wall clock.
     pub clock: Clock,
-    /// Where its metrics go.
+    /// Registry for the frontend's metrics.
     pub registry: &'a mut Registry,
 }
 
-/// A running query frontend. It has no background work: a query is one future, and shutting down is
-/// letting the server's requests end, and ending the live tails.
+/// A running query frontend. It has no background work, since each query is one future. Shutdown consists of draining
+/// the server's requests and ending the live tails.
 pub struct QueryFrontend {
     shared: Arc<Shared>,
     tails: Arc<TailProxy>,
 }
 
 impl QueryFrontend {
-    /// Puts it together.
+    /// Assembles a frontend.
     pub fn start(parts: QueryFrontendParts<'_>) -> Arc<Self> {
         let metrics = Arc::new(Metrics::new(parts.registry));
         let engine = Engine {
@@ -79,22 +79,22 @@ impl QueryFrontend {
         })
     }
 
-    /// The read API without live tail.
+    /// Returns the routes of the read API, without live tail.
     pub fn router(&self) -> Router {
         routes::router(self.shared.clone())
     }
 
-    /// The page of running queries.
+    /// Returns the routes of the page of running queries.
     pub fn queries_router(&self) -> Router {
         running::router(self.shared.running.clone())
     }
 
-    /// Live tail, passed on to a querier; for processes without a querier of their own, which serves it itself.
+    /// Returns the routes that proxy live tail to a querier. A process with its own querier does not need them.
     pub fn tail_router(&self) -> Router {
         tail::router(self.tails.clone())
     }
 
-    /// Ends live tails, each with a close frame.
+    /// Ends all live tails, so that their clients reconnect.
     pub async fn shutdown(&self) {
         self.tails.shutdown().await;
     }

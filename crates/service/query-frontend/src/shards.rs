@@ -1,9 +1,7 @@
-//! Metric queries that are too large for one querier: their leaves run over shards of the streams, and are
-//! put together here.
+//! Metric queries that are too large for one querier. Their leaves run over shards of the streams and are merged here.
 //!
-//! Nobody asks beforehand how large a query is: a querier that finds a task too large ends it with the
-//! shards it should be divided into, before it has read any rows. So small queries stay one task and pay
-//! nothing.
+//! The frontend does not estimate a query's size first. A querier that finds a task too large returns shards before it
+//! reads any rows. Small queries therefore stay one task, with no overhead.
 
 use futures::future::try_join_all;
 use skald_logql::{
@@ -26,19 +24,19 @@ use crate::{
     stats::Stats,
 };
 
-/// What all leaves of a query share.
+/// State shared by all leaves of a sharded query.
 struct ShardedQuery<'a> {
     request: &'a RequestContext,
     /// The task that was too large.
     task: MetricTask,
     distribution: Distribution,
     params: MetricParams,
-    /// For the answers of shards until they are merged.
+    /// Memory budget for the results of shards until they are merged.
     budget: Budget,
 }
 
 impl Engine {
-    /// Some steps of a metric query, by one task or, where that would be too much for it, by many.
+    /// Runs a metric task, and shards it if it is too large.
     pub(crate) async fn metric_task(
         &self,
         request: &RequestContext,
@@ -52,14 +50,14 @@ impl Engine {
         }
     }
 
-    /// Some steps of a metric query by one task, if that is not more than it may read.
+    /// Runs a metric task without sharding it.
     pub(crate) async fn metric_task_once(
         &self,
         request: &RequestContext,
         task: MetricTask,
         stats: &mut Stats,
     ) -> Result<Limited<pb::MetricOutcome>, QueryError> {
-        // A querier reads one tenant, so it can evaluate no more than the leaves.
+        // A querier reads only one tenant, so it can evaluate only the leaves of a multi-tenant query.
         if request.scope.is_multi_tenant() {
             return Ok(Limited::TooLarge(TooLarge { shards: Vec::new(), bytes: 0 }));
         }
@@ -69,7 +67,7 @@ impl Engine {
         Ok(output)
     }
 
-    /// Runs a task that was too large; `shards` are those of its first leaf, where they are known.
+    /// Runs a task that was too large, leaf by leaf. `shards` are those that the querier returned, if any.
     async fn run_sharded(
         &self,
         request: &RequestContext,
@@ -101,7 +99,7 @@ impl Engine {
             task,
         };
         let leaves = sharded.distribution.leaves().len();
-        // With several leaves nobody knows which one the shards are meant for.
+        // With several leaves, the response does not tell which leaf the shards belong to.
         let shards = (leaves == 1 && !shards.is_empty()).then_some(shards);
         let results = try_join_all((0..leaves).map(|leaf| self.leaf(&sharded, leaf, shards.clone()))).await?;
         let mut merged = Vec::with_capacity(leaves);
@@ -113,7 +111,7 @@ impl Engine {
         self.work(move || Ok(outcome(distribution.combine(&params, merged)?))).await
     }
 
-    /// Runs one leaf: as one task where that is small enough, else over shards of its streams if it can be merged.
+    /// Runs one leaf. It is sharded if it is too large and its results can be merged.
     async fn leaf(
         &self,
         sharded: &ShardedQuery<'_>,
@@ -135,13 +133,13 @@ impl Engine {
             if let Some(merged) = self.run_shards(sharded, leaf, shards, &mut stats).await? {
                 return Ok((merged, stats));
             }
-            // Two shards have lines of one series, and the aggregation needs all of them at once.
+            // A series spans two shards and its aggregation needs all lines at once, so run the leaf unsharded.
         }
         let result = self.leaf_task(sharded, leaf, StreamRange::all(), 0, &mut stats).await?.complete()?;
         Ok((self.merged_alone(sharded, leaf, result).await?, stats))
     }
 
-    /// Runs a leaf over shards; `None` when their answers cannot be merged.
+    /// Runs a leaf over shards. Returns `None` if their results cannot be merged.
     async fn run_shards(
         &self,
         sharded: &ShardedQuery<'_>,
@@ -164,7 +162,7 @@ impl Engine {
         self.merged(sharded, leaf, results).await
     }
 
-    /// One result from those of all shards; `None` when they cannot be merged.
+    /// Merges the results of all shards. Returns `None` if that is impossible.
     async fn merged(
         &self,
         sharded: &ShardedQuery<'_>,
@@ -175,7 +173,7 @@ impl Engine {
         self.work(move || Ok(distribution.merge(leaf, &params, results)?)).await
     }
 
-    /// The only result there is, in the form of merged ones.
+    /// Converts the result of an unsharded leaf to the merged form.
     async fn merged_alone(
         &self,
         sharded: &ShardedQuery<'_>,
@@ -185,8 +183,7 @@ impl Engine {
         self.merged(sharded, leaf, vec![result]).await?.ok_or_else(unexpected_outcome)
     }
 
-    /// One task of a leaf, over some of its streams or all; too large where it reads more than `bytes_max` (0: no
-    /// bound).
+    /// Runs one task for a leaf over `streams`, with the read limit `bytes_max` (0: no limit).
     async fn leaf_task(
         &self,
         sharded: &ShardedQuery<'_>,

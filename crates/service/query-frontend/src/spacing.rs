@@ -1,31 +1,31 @@
-//! Log queries with an `interval`: after an entry only entries that far on count, across all streams. Pure.
+//! The `interval` parameter of log queries: entries must be at least that far apart, across all streams. Pure.
 
 use skald_model::Direction;
 
 use crate::split::LogSplit;
 
-/// Where the next entry may be.
+/// Filter that keeps entries an interval apart.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Spacing {
     direction: Direction,
     interval_ns: i64,
-    /// The timestamp of the last entry that counted.
+    /// Timestamp of the last accepted entry.
     last: Option<i64>,
 }
 
 impl Spacing {
-    /// No entry yet; `interval_ns` is at least 1.
+    /// Creates a filter that has seen no entry. `interval_ns` is raised to at least 1.
     pub(crate) fn new(direction: Direction, interval_ns: i64) -> Self {
         Self { direction, interval_ns: interval_ns.max(1), last: None }
     }
 
-    /// What of `split` may hold the next entry; `None`: nothing.
+    /// Returns the part of `split` that may contain the next entry, if any.
     pub(crate) fn rest(&self, split: LogSplit) -> Option<LogSplit> {
         let Some(last) = self.last else { return Some(split) };
         let LogSplit { from_ns, to_ns } = split;
         let rest = match self.direction {
             Direction::Forward => LogSplit { from_ns: from_ns.max(last.saturating_add(self.interval_ns)), to_ns },
-            // The end is the first instant that does not count.
+            // The end is exclusive.
             Direction::Backward => {
                 LogSplit { from_ns, to_ns: to_ns.min(last.saturating_sub(self.interval_ns).saturating_add(1)) }
             }
@@ -33,7 +33,7 @@ impl Spacing {
         (rest.from_ns < rest.to_ns).then_some(rest)
     }
 
-    /// True when the next entry in the query's direction, at `time`, is far enough from the last one that counted.
+    /// Accepts the next entry in the query's direction if its `time` is far enough from the last accepted one.
     pub(crate) fn counts(&mut self, time: i64) -> bool {
         let counts = self.last.is_none_or(|last| time.abs_diff(last) >= self.interval_ns.unsigned_abs());
         if counts {

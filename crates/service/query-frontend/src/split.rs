@@ -1,7 +1,7 @@
-//! How a query is cut into tasks along time. Pure.
+//! Splitting of queries by time. Pure.
 //!
-//! Cuts lie at absolute multiples of the interval, so that all users' queries are cut alike and share
-//! cache entries; the first and the last part are the ragged ones.
+//! Splits end at absolute multiples of the interval, so all users' queries are split alike and share cache entries.
+//! Only the first and last split may be shorter.
 
 use skald_model::Direction;
 
@@ -19,20 +19,20 @@ pub(crate) struct StepSplit {
     pub(crate) end_ns: i64,
 }
 
-/// A task reads at most so much of the time: its querier looks at all indexes of it.
+/// Maximum time range of a task, because its querier opens all indexes in that range.
 pub(crate) const DAY_NS: i64 = 24 * 3600 * 1_000_000_000;
 
-/// How many parts between two cuts may go together: with the usual hour between them, cuts lie where storage ends its
-/// windows, so that no page is read for two tasks.
+/// Allowed multiples of the split interval. With the usual interval of an hour they align with the storage windows, so
+/// no page is read by two tasks.
 const INTERVAL_FACTORS: [i64; 4] = [24, 8, 4, 2];
 
-/// An interval of at most `long_ns`, but never less than one `interval_ns`, whose cuts lie on cuts of the latter.
+/// Returns the largest allowed multiple of `interval_ns` up to `long_ns`, but at least `interval_ns`.
 pub(crate) fn long_interval(interval_ns: i64, long_ns: i64) -> i64 {
     let parts = INTERVAL_FACTORS.into_iter().find(|parts| interval_ns.saturating_mul(*parts) <= long_ns);
     interval_ns * parts.unwrap_or(1)
 }
 
-/// The parts of a log query in its direction; `interval_ns` 0: one part.
+/// Splits a log query, in its direction. An `interval_ns` of 0 gives one split.
 pub(crate) fn log_splits(from_ns: i64, to_ns: i64, interval_ns: i64, direction: Direction) -> Vec<LogSplit> {
     if interval_ns <= 0 || from_ns == to_ns {
         return vec![LogSplit { from_ns, to_ns }];
@@ -50,8 +50,8 @@ pub(crate) fn log_splits(from_ns: i64, to_ns: i64, interval_ns: i64, direction: 
     splits
 }
 
-/// The range of a metric query moved to multiples of the step: the start back, the end forward, or
-/// back as well with `floor_end`.
+/// Aligns the range of a metric query to multiples of the step. The start is rounded down. The end is rounded up, or
+/// down with `floor_end`.
 pub(crate) fn align(start_ns: i64, end_ns: i64, step_ns: i64, floor_end: bool) -> StepSplit {
     let floor = |t: i64| t.saturating_sub(t.rem_euclid(step_ns));
     let end = floor(end_ns);
@@ -59,9 +59,9 @@ pub(crate) fn align(start_ns: i64, end_ns: i64, step_ns: i64, floor_end: bool) -
     StepSplit { start_ns: floor(start_ns), end_ns }
 }
 
-/// The parts of a metric query: the steps that lie between two cuts go together, a step on a cut with
-/// those after it. `interval_ns` is raised to `longest_range_ns`, or neighbouring parts would read
-/// the same rows many times; 0: one part.
+/// Splits the steps of a metric query at multiples of the interval. A step on a boundary starts the next split. An
+/// `interval_ns` of 0 gives one split. Any other is raised to `longest_range_ns`, or adjacent splits would read the
+/// same rows many times.
 pub(crate) fn step_splits(steps: StepSplit, step_ns: i64, interval_ns: i64, longest_range_ns: i64) -> Vec<StepSplit> {
     if interval_ns <= 0 || steps.start_ns == steps.end_ns {
         return vec![steps];
@@ -70,7 +70,7 @@ pub(crate) fn step_splits(steps: StepSplit, step_ns: i64, interval_ns: i64, long
     let mut splits = Vec::new();
     let mut start_ns = steps.start_ns;
     while start_ns <= steps.end_ns {
-        // The last step before the next cut.
+        // Find the last step before the next boundary.
         let room = next_multiple(start_ns, interval_ns).saturating_sub(1).min(steps.end_ns) - start_ns;
         let end_ns = start_ns + room / step_ns * step_ns;
         splits.push(StepSplit { start_ns, end_ns });
@@ -82,7 +82,7 @@ pub(crate) fn step_splits(steps: StepSplit, step_ns: i64, interval_ns: i64, long
     splits
 }
 
-/// Steps that follow one another as one, up to a day of them; `parts` ascend.
+/// Groups consecutive `parts` into runs of up to a day. `parts` must be ascending.
 pub(crate) fn joined(parts: impl IntoIterator<Item = StepSplit>, step_ns: i64) -> Vec<Vec<StepSplit>> {
     let mut joined: Vec<Vec<StepSplit>> = Vec::new();
     for part in parts {

@@ -8,23 +8,23 @@ use skald_wire::pb;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Stats {
     pub(crate) tasks: pb::TaskStats,
-    /// Tasks that were run.
+    /// Number of tasks run.
     pub(crate) subqueries: u64,
-    /// Parts the query was cut into along time.
+    /// Number of splits by time.
     pub(crate) splits: u64,
-    /// Ranges of streams that were run apart because a part was too large for one querier.
+    /// Number of shards of streams, for splits too large for one querier.
     pub(crate) shards: u64,
     /// Entries or samples returned.
     pub(crate) entries: u64,
-    /// From the arrival of the request to its last task.
+    /// Time from the start of the request to the end of its last task.
     pub(crate) elapsed: Duration,
-    /// Cached results asked for, found, and stored.
+    /// Entries of the results cache requested, found and stored.
     pub(crate) cache_requested: u64,
     pub(crate) cache_found: u64,
     pub(crate) cache_stored: u64,
-    /// How the query was run, for people; empty: nobody asked. Not part of Loki's block.
+    /// Human-readable explanation; empty unless requested. Loki's block has no such field.
     pub(crate) explanation: String,
-    /// Warnings to the client; they stand beside Loki's block.
+    /// Warnings for the client, written outside the block.
     pub(crate) warnings: Vec<String>,
 }
 
@@ -46,7 +46,7 @@ impl Stats {
         sum.pages_skipped_by_labels += task.pages_skipped_by_labels;
         sum.pages_skipped_by_statistics += task.pages_skipped_by_statistics;
         sum.duplicates += task.duplicates;
-        // The same ingesters are asked by every task.
+        // Every task queries the same ingesters.
         sum.ingesters = sum.ingesters.max(task.ingesters);
         sum.ingester_rows += task.ingester_rows;
         sum.fetched_memory_bytes += task.fetched_memory_bytes;
@@ -97,7 +97,7 @@ fn add_times(sum: &mut Option<pb::TaskTimes>, more: Option<pb::TaskTimes>) {
     sum.evaluate += more.evaluate;
 }
 
-/// Adds rows step by step; tasks of one query have the same steps.
+/// Sums row counts step by step. All tasks of a query have the same steps.
 fn add_pipelines(sum: &mut Vec<pb::PipelineRows>, more: &[pb::PipelineRows]) {
     for pipeline in more {
         match sum.iter_mut().find(|existing| existing.selector == pipeline.selector) {

@@ -11,11 +11,11 @@ use skald_wire::{
 
 use crate::{context::RequestContext, engine::Engine, error::QueryError, merge::label_set, request::StreamsRequest};
 
-/// Of each stream its rows and bytes.
+/// Rows and bytes by stream.
 pub(crate) type StreamSizes = BTreeMap<Labels, (u64, u64)>;
 
 impl Engine {
-    /// The streams that match any of the selectors, and how many pieces they lie in.
+    /// Returns the streams that match any selector, and the number of sections and memtables that contain them.
     pub(crate) async fn streams(
         &self,
         request: &RequestContext,
@@ -31,7 +31,7 @@ impl Engine {
         .await
     }
 
-    /// The names of the labels of these streams, or with `name` the values of that one; sorted.
+    /// Returns the sorted values of the label `name` in the matching streams, or all label names if `name` is empty.
     pub(crate) async fn labels(
         &self,
         request: &RequestContext,
@@ -43,7 +43,7 @@ impl Engine {
         self.work(move || {
             for outcome in outcomes {
                 outcome.labels.iter().for_each(|text| texts.add_text(text));
-                // A querier that does not know this kind of request sends streams instead.
+                // Older queriers return streams instead of labels.
                 for stream in &outcome.streams {
                     texts.add(&label_set(&stream.labels)?);
                 }
@@ -53,7 +53,7 @@ impl Engine {
         .await
     }
 
-    /// Refuses a query that would read more than the tenant's queries may, as far as the index can tell.
+    /// Rejects a query whose size, estimated from the index, exceeds the tenant's read limit.
     pub(crate) async fn check_size(
         &self,
         request: &RequestContext,
@@ -68,7 +68,7 @@ impl Engine {
         request.limits.refuses_query_bytes(bytes).map_or(Ok(()), |text| Err(QueryError::bad_request(text)))
     }
 
-    /// The streams of each selection.
+    /// Runs a streams task for each selection.
     async fn selected(
         &self,
         request: &RequestContext,
@@ -84,7 +84,7 @@ impl Engine {
     }
 }
 
-/// The selections to ask queriers for, one for each selector.
+/// Builds one streams task per selector.
 fn selections(parameters: &StreamsRequest, listing: &Listing) -> Vec<StreamsTask> {
     let selectors = if parameters.selectors.is_empty() { vec!["{}".to_owned()] } else { parameters.selectors.clone() };
     let range = TimeRange::from_ns(parameters.start_ns, parameters.end_ns);

@@ -1,4 +1,4 @@
-//! Survey tasks: the parts of a range, and the bytes that each may read.
+//! Survey tasks: splitting of the range, and the read limit of each part.
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_model::Direction;
@@ -15,19 +15,19 @@ use crate::{
     split::{self, LogSplit},
 };
 
-/// The shortest part: a window of storage, so that no page is read for two tasks.
+/// Minimum length of a part: one storage window, so that no page is read by two tasks.
 const PART_NS_MIN: i64 = split::DAY_NS / 12;
-/// Parts of a range from which on they get longer: up to a day, and beyond.
+/// Number of parts above which parts get longer. `PARTS` applies to parts shorter than a day, `DAYS` to longer ones.
 const PARTS: i64 = 8;
 const DAYS: i64 = 32;
-/// Bytes of text that the tasks which collect fields or examples read together, and the least that each may.
+/// Bytes of text that surveys of fields or examples read: the total, and the minimum per task.
 const COLLECTED_BYTES: u64 = 128 << 20;
 const COLLECTED_BYTES_MIN: u64 = 8 << 20;
 
-/// A part of the time, and [`pb::SurveyTask::bytes_max`] for it.
+/// A time range with its [`SurveyTask::bytes_max`].
 pub(crate) type Part = (LogSplit, u64);
 
-/// The parts in which fields or examples of `range` are collected, the newest first.
+/// Splits `range` for a survey of fields or examples, newest part first.
 pub(crate) fn parts(range: &RangeRequest) -> Vec<Part> {
     let length_ns = range.end_ns.saturating_sub(range.start_ns);
     let days_ns = (length_ns / split::DAY_NS / DAYS + 1) * split::DAY_NS;
@@ -38,7 +38,7 @@ pub(crate) fn parts(range: &RangeRequest) -> Vec<Part> {
 }
 
 impl Engine {
-    /// The outcome of each part; `None` where a querier or scheduler is of a version without surveys.
+    /// Runs a survey task for each part. Returns `None` if a querier or scheduler is too old to support surveys.
     pub(crate) async fn survey(
         &self,
         request: &RequestContext,

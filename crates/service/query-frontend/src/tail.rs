@@ -1,11 +1,11 @@
-//! Live tails through the frontend: the websocket of a client and one to a querier, message by message.
+//! Proxy for live tails, which relays messages between a client's websocket and a querier's.
 //!
-//! The querier is dialled first, so that what it refuses is refused here with its status and text; after
-//! that its messages, pings and close frame go to the client as they are. Where a querier goes away without one, the
-//! client's connection ends without one, too, and the client opens the tail again at another querier.
+//! The querier is dialled first, so its rejection reaches the client with the same status and text. After that its
+//! messages, pings and close frame are forwarded unchanged. If the querier disconnects without a close frame, the
+//! client's connection ends likewise, and the client reconnects to another querier.
 //!
-//! Memory is one message a tail: the next one is taken when the client has taken the last, so that a slow client slows
-//! down its querier, which then drops lines and says so.
+//! Each tail buffers one message, and reads the next only after the client has accepted it. A slow client thus applies
+//! backpressure to its querier, which drops lines and reports them.
 
 use std::{sync::Arc, time::Duration};
 
@@ -34,20 +34,20 @@ use tokio_tungstenite::{
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-/// How long a querier may take to accept a tail: it checks parameters, nothing more.
+/// Timeout for a querier to accept a tail, which only involves checking parameters.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The largest message of a querier: a hundred lines of the largest size that is accepted by default
-/// (256 KB), each byte escaped, and room to spare.
+/// Maximum size of a querier's message: a hundred lines of the default maximum size (256 KB) with every byte escaped,
+/// plus a margin.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
-/// How long a stopping frontend waits for its clients to take their last lines.
+/// Time that a stopping frontend waits for its clients to read their last lines.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Headers of the request that are about its own connection; the others go on to the querier.
+/// Request headers that are specific to the client's connection. All others are forwarded to the querier.
 const CONNECTION_HEADERS: [HeaderName; 13] = [
     header::HOST,
-    // Beside the querier's host it would look like another site.
+    // With the querier's host, the request would look cross-origin.
     header::ORIGIN,
     header::CONNECTION,
     header::UPGRADE,
@@ -62,12 +62,12 @@ const CONNECTION_HEADERS: [HeaderName; 13] = [
     HeaderName::from_static("keep-alive"),
 ];
 
-/// Bytes that are escaped in parameters; queriers look for `categorize_labels` as it is written.
+/// Bytes to escape in parameters. `_` is exempt because queriers match `categorize_labels` literally.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
 
 type Querier = WebSocketStream<Box<dyn Duplex>>;
 
-/// What all tails share.
+/// State shared by all tails.
 pub(crate) struct TailProxy {
     /// `ws://host:port/prefix`, or `wss://`; `None`: nothing is configured.
     queriers: Option<String>,
@@ -77,13 +77,13 @@ pub(crate) struct TailProxy {
 }
 
 impl TailProxy {
-    /// `url` as in `frontend.tail_proxy_url`.
+    /// Creates a proxy. `url` is the value of `frontend.tail_proxy_url`.
     pub(crate) fn new(url: &str, dialer: Dialer) -> Self {
         let queriers = url.strip_prefix("http").map(|rest| format!("ws{}", rest.trim_end_matches('/')));
         Self { queriers, dialer, shutdown: CancellationToken::new(), tails: TaskTracker::new() }
     }
 
-    /// Ends all tails and those to come.
+    /// Ends all tails and rejects new ones.
     pub(crate) async fn shutdown(&self) {
         self.shutdown.cancel();
         self.tails.close();
@@ -121,7 +121,7 @@ async fn tail(
         Ok(path) => path,
         Err(reason) => return ApiError::query(StatusCode::BAD_REQUEST, reason).into_response(),
     };
-    // A user with one tenant need not name it, and the querier may know no users.
+    // A user with one tenant may omit the header, but the querier may have no users configured.
     if let Ok(tenant) = HeaderValue::from_str(tenant.as_str()) {
         headers.insert(ORG_ID, tenant);
     }
@@ -136,7 +136,8 @@ async fn tail(
     })
 }
 
-/// The path and parameters for the querier. The bound is part of the query, so that a querier of any version keeps it.
+/// Returns the path and parameters for the querier. The bound is added to the query, so that any querier version
+/// enforces it.
 async fn bounded_path(uri: Uri, bound: Bound) -> Result<String, String> {
     if bound.is_open() {
         return Ok(uri.path_and_query().map_or("", |p| p.as_str()).to_owned());
@@ -154,7 +155,7 @@ async fn bounded_path(uri: Uri, bound: Bound) -> Result<String, String> {
     blocking(rewrite).await.map_err(|error| error.to_string())?
 }
 
-/// Opens a tail at a querier; the answer for the client when that cannot be done.
+/// Opens a tail at a querier. On failure, returns the response for the client.
 async fn dial(dialer: &Dialer, url: &str, headers: &HeaderMap) -> Result<Querier, Response> {
     let unreachable = |error: &dyn std::fmt::Display| {
         tracing::warn!(url, %error, "cannot open a live tail at a querier, see frontend.tail_proxy_url");
@@ -178,7 +179,7 @@ async fn dial(dialer: &Dialer, url: &str, headers: &HeaderMap) -> Result<Querier
     };
     match tokio::time::timeout(DIAL_TIMEOUT, dialled).await {
         Ok(Ok((querier, _))) => Ok(querier),
-        // What the querier refuses, it refuses for the client.
+        // Forward the querier's rejection to the client.
         Ok(Err(tungstenite::Error::Http(response))) => {
             let (parts, body) = response.into_parts();
             let mut rejection = (parts.status, body.unwrap_or_default()).into_response();
@@ -192,27 +193,27 @@ async fn dial(dialer: &Dialer, url: &str, headers: &HeaderMap) -> Result<Querier
     }
 }
 
-/// Passes messages on until either side ends.
+/// Relays messages until either side ends.
 async fn relay(mut client: ws::WebSocket, mut querier: Querier, shutdown: &CancellationToken) {
     let end = loop {
-        // A message that was read is handled in its branch: nothing is lost when another branch wins.
+        // Cancel safety: each branch handles the message that it has read.
         let message = tokio::select! {
             message = querier.next() => message,
             message = client.recv() => match message {
-                // What a reader of a tail says means nothing, until it says goodbye.
+                // All messages from the client are ignored, except a close frame.
                 Some(Ok(message)) if !matches!(message, ws::Message::Close(_)) => continue,
                 _ => break TailEnd::Left,
             },
             () = shutdown.cancelled() => break TailEnd::Again,
         };
-        // Another querier goes on where this one went away.
+        // If the querier has disconnected, the client continues at another one.
         let Some(Ok(message)) = message else { break TailEnd::Again };
         let message = match for_client(message) {
             Some(close @ ws::Message::Close(_)) => break TailEnd::Told(close),
             Some(message) => message,
             None => continue,
         };
-        // A client that takes nothing must not keep the process from stopping.
+        // A stalled client must not block shutdown.
         tokio::select! {
             sent = client.send(message) => if sent.is_err() { break TailEnd::Left },
             () = shutdown.cancelled() => break TailEnd::Again,
@@ -223,7 +224,7 @@ async fn relay(mut client: ws::WebSocket, mut querier: Querier, shutdown: &Cance
     let _ = querier.close(None).await;
 }
 
-/// A message of the querier as the client gets it; `None` for what is between the querier and us.
+/// Converts a querier's message for the client. Returns `None` for messages that concern only the upstream connection.
 fn for_client(message: tungstenite::Message) -> Option<ws::Message> {
     Some(match message {
         tungstenite::Message::Text(text) => ws::Message::Text(text.as_str().into()),

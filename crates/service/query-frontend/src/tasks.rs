@@ -1,4 +1,4 @@
-//! Tasks through the scheduler: which scheduler, how often, how long.
+//! Sending of tasks to schedulers, with retries and the request's deadline.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -21,27 +21,27 @@ use crate::{
     task_kind::TaskKind,
 };
 
-/// How long a task waits for a scheduler when there is none. One that is replaced by a rollout is back by then,
-/// and a client that waits this long still learns the reason.
+/// Time that a task waits if no scheduler is available. It outlasts a rollout, and is short enough for the client to
+/// still receive the error.
 const SCHEDULER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Said when that was in vain.
+/// Error message after that timeout.
 const NO_SCHEDULER: &str = "no query scheduler is connected; is one running, and does it see this ring?";
 
-/// Between two looks at which schedulers there are.
+/// Interval for polling the list of schedulers.
 const SCHEDULER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The pause before a task's first retry; before the second it is twice as long, and so on, so that the usual
-/// five retries outlast the news of a process that has just gone.
+/// Delay before a task's first retry. It grows linearly, so that the usual five retries outlast the time it takes to
+/// notice a process that has just stopped.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The schedulers that live at the moment, with their addresses. Asked for every task, so it must be cheap.
+/// Returns the live schedulers with their addresses. It is called for every task, so it must be cheap.
 pub type Schedulers = Arc<dyn Fn() -> Vec<(String, Arc<dyn SchedulerApi>)> + Send + Sync>;
 
-/// The outcome of a task, and its cost.
+/// Output and cost of a task.
 type Done<T> = (<T as TaskKind>::Output, pb::TaskStats);
 
-/// Sends tasks to schedulers in turn.
+/// Sends tasks to the schedulers in round-robin order.
 pub(crate) struct Tasks {
     schedulers: Schedulers,
     round_robin: RoundRobin,
@@ -51,15 +51,15 @@ pub(crate) struct Tasks {
 }
 
 impl Tasks {
-    /// A task that failed on our side is tried again up to `retries_max` times.
+    /// Creates a sender that retries server errors up to `retries_max` times.
     pub(crate) fn new(schedulers: Schedulers, retries_max: u32, workers: Workers, metrics: Arc<Metrics>) -> Self {
         Self { schedulers, round_robin: RoundRobin::default(), retries_max, workers, metrics }
     }
 
-    /// Runs a task to its end, within the request's scope. Dropping the future cancels it.
+    /// Runs a task within the request's scope. Dropping the future cancels it.
     ///
     /// # Errors
-    /// The task's own error, or why it could not be run.
+    /// If the task fails or cannot be run.
     pub(crate) async fn run<T: TaskKind>(&self, request: &RequestContext, task: T) -> Result<Done<T>, QueryError> {
         let sources = request.scope.sources();
         if let [only] = sources {
@@ -83,7 +83,7 @@ impl Tasks {
         Ok((outcome, stats.tasks))
     }
 
-    /// Runs a task for the tenant with this number, within its bound; `None` where the query leaves the tenant out.
+    /// Runs a task for the tenant at index `number`, within its bound. Returns `None` if the query excludes the tenant.
     async fn run_for<T: TaskKind>(
         &self,
         request: &RequestContext,
@@ -111,7 +111,7 @@ impl Tasks {
         self.workers.run(move |_| work()).await.map_err(|error| QueryError::internal(error.to_string()))?
     }
 
-    /// Sends a task as it is.
+    /// Sends a task unchanged, with retries, and converts its outcome.
     async fn send<T: TaskKind>(
         &self,
         request: &RequestContext,
@@ -146,9 +146,9 @@ impl Tasks {
         }
     }
 
-    /// The next scheduler in turn, as soon as there is one.
+    /// Returns the next scheduler, waiting for one if necessary.
     async fn scheduler(&self, deadline: Instant) -> Result<(String, Arc<dyn SchedulerApi>), QueryError> {
-        // Half of what is left, so that the reason arrives before the time is up.
+        // Wait at most half of the remaining time, so that this error arrives before the request times out.
         let remaining = deadline.saturating_duration_since(Instant::now()) / 2;
         let give_up_at = Instant::now() + remaining.min(SCHEDULER_TIMEOUT);
         loop {
@@ -164,7 +164,7 @@ impl Tasks {
     }
 }
 
-/// The message for one attempt at a task.
+/// Builds the message for one attempt at a task.
 fn to_message(request: &RequestContext, tenant: &TenantId, task: Task) -> Result<pb::ExecuteRequest, QueryError> {
     let remaining = request.deadline.saturating_duration_since(Instant::now());
     if remaining.is_zero() {
@@ -179,7 +179,7 @@ fn to_message(request: &RequestContext, tenant: &TenantId, task: Task) -> Result
     })
 }
 
-/// What came of it.
+/// Separates a successful outcome from transport and task errors.
 fn check_response(
     response: Result<pb::TaskOutcome, RpcError>,
 ) -> Result<(pb::task_outcome::Outcome, pb::TaskStats), QueryError> {

@@ -1,7 +1,7 @@
-//! Queries over several tenants. Each task is run once for every tenant, and `join` makes one outcome of theirs.
+//! The tenant label of multi-tenant queries. Each task runs once per tenant, and [`crate::join`] joins the outputs.
 //!
-//! Queriers never see the label `__tenant_id__`: it is taken out of the query here, and put on what comes back. So it can
-//! be selected and grouped by, but stages of a pipeline do not see it, as in Loki.
+//! Queriers never see `__tenant_id__`: it is removed from the query here and added to the results. Queries can select
+//! and group by it, but pipeline stages cannot see it, as in Loki.
 
 use skald_logql::{
     Expr, MatchOp, Matcher, MetricExpr,
@@ -12,23 +12,23 @@ use skald_model::{Labels, TenantId};
 
 use crate::error::QueryError;
 
-/// The label with the tenant, and the new name of a label of that name that a stream has itself.
+/// Name of the tenant label, and the name to which a stream's own label of that name is renamed.
 pub(crate) const TENANT: &str = "__tenant_id__";
 pub(crate) const ORIGINAL: &str = "original___tenant_id__";
 
-/// The labelling of one tenant's streams or series.
+/// The tenant label to add to one tenant's streams or series.
 pub(crate) struct TenantLabel {
-    /// The value of the label; `None` where the query aggregates it away.
+    /// Value of the label; `None` if the query aggregates it away.
     pub(crate) value: Option<String>,
-    /// True for `absent_over_time`, which holds where it holds for every tenant.
+    /// True for `absent_over_time`, which has a value only if it has one for every tenant.
     pub(crate) is_absence: bool,
 }
 
 impl TenantLabel {
-    /// Makes `expr` a query for `tenant` alone; `None` where its matchers leave that tenant out.
+    /// Rewrites `expr` for `tenant` alone. Returns `None` if its matchers exclude that tenant.
     ///
     /// # Errors
-    /// For a metric query that is more than a leaf of a [`Distribution`]: its results cannot be joined.
+    /// If a metric query is more than one leaf of a [`Distribution`], because its results could not be joined.
     pub(crate) fn take(expr: &mut Expr, tenant: &TenantId) -> Result<Option<Self>, QueryError> {
         let mut label = Self { value: Some(tenant.to_string()), is_absence: false };
         let metric = match expr {
@@ -72,7 +72,7 @@ impl TenantLabel {
     }
 }
 
-/// Takes the matchers of the tenant's label out; true when `tenant` passes them.
+/// Removes the matchers for the tenant label, and returns whether `tenant` matches them.
 fn select(matchers: &mut Vec<Matcher>, tenant: &TenantId) -> Result<bool, QueryError> {
     let passes = matchers.iter().all(|matcher| matcher.name() != TENANT || matcher.matches_value(tenant.as_str()));
     matchers.retain(|matcher| matcher.name() != TENANT);

@@ -1,4 +1,4 @@
-//! The frontend through its router, with a scheduler in the test's hands.
+//! Tests of the frontend through its router, with a fake scheduler.
 
 mod endpoints;
 mod exploring;
@@ -67,7 +67,7 @@ fn hourly(task: &Task) -> Result<Outcome, RpcError> {
 /// `app` of its stream, nanoseconds, line, structured metadata.
 pub(crate) type Row<'a> = (&'a str, i64, &'a str, &'a [(&'a str, &'a str)]);
 
-/// The answer of a log query over rows.
+/// Evaluates a log query over `rows`.
 pub(crate) fn answer(query: &str, direction: Direction, rows: &[Row<'_>]) -> LogEntries {
     let mut builder = RowsBuilder::new();
     for (app, time, line, metadata) in rows {

@@ -1,11 +1,11 @@
-//! What a query's tree says before the query is run: what it reads, and whether the order of its result matters. Pure.
+//! Static properties of a query: the streams and times it reads, and whether its result order matters. Pure.
 
 use std::collections::HashSet;
 
 use skald_logql::{LogExpr, MetricExpr, syntax::ast::VectorOp};
 use skald_wire::task::{Listing, StreamsTask, TimeRange};
 
-/// The streams and the time that a log query reads.
+/// Returns a task for the streams that a log query reads.
 pub(crate) fn log_selection(expr: &LogExpr, from_ns: i64, to_ns: i64) -> StreamsTask {
     let matchers: Vec<String> = expr.matchers.iter().map(ToString::to_string).collect();
     let (from, to) = TimeRange::from_ns(from_ns, to_ns).half_open();
@@ -16,8 +16,7 @@ pub(crate) fn log_selection(expr: &LogExpr, from_ns: i64, to_ns: i64) -> Streams
     }
 }
 
-/// As [`log_selection`] for each range selector of a metric query, between its first and its last step; equal ones
-/// once.
+/// Returns the distinct [`log_selection`]s of a metric query's range selectors, for the steps from start to end.
 pub(crate) fn metric_selections(expr: &MetricExpr, start_ns: i64, end_ns: i64) -> Vec<StreamsTask> {
     let (mut selections, mut seen) = (Vec::new(), HashSet::new());
     expr.for_each_range(&mut |aggregation| {
@@ -31,7 +30,7 @@ pub(crate) fn metric_selections(expr: &MetricExpr, start_ns: i64, end_ns: i64) -
     selections
 }
 
-/// True when the order of the result's series is part of the answer: `sort` or `sort_desc` anywhere.
+/// Returns whether the order of the series matters, which is so if `sort` or `sort_desc` appears anywhere.
 pub(crate) fn keeps_order(expr: &MetricExpr) -> bool {
     match expr {
         MetricExpr::Vector(vector) => {
@@ -50,8 +49,7 @@ pub(crate) fn longest_range(expr: &MetricExpr) -> i64 {
     longest
 }
 
-/// How far before and after its steps a metric query reads rows, in nanoseconds: at least the longest
-/// range, more with offsets.
+/// Returns how far a metric query reads before and after its steps, in nanoseconds. Includes ranges and offsets.
 pub(crate) fn reach(expr: &MetricExpr) -> (i64, i64) {
     let (mut before, mut after) = (0i64, 0i64);
     expr.for_each_range(&mut |aggregation| {

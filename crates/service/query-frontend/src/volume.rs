@@ -1,7 +1,7 @@
-//! How many bytes of lines there are by label: what Grafana's Logs Drilldown begins with.
+//! Volume queries: bytes of lines by label, which Grafana's Logs Drilldown shows first.
 //!
-//! Volumes are counts of bytes over the time between two points of the answer, so queriers take them from
-//! the indexes like any other count. Structured metadata takes no part: a volume belongs to streams.
+//! A volume is the number of bytes between two points of the result, so queriers count it from the indexes like any
+//! other count. Structured metadata is ignored, because volumes belong to streams.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -26,22 +26,22 @@ use crate::{
 
 const MILLISECOND_NS: i64 = 1_000_000;
 
-/// Series or labels in one answer, the largest ones: nobody looks at more bars.
+/// Maximum number of series or labels per result, keeping the largest. More bars would be unreadable.
 pub(crate) const SERIES_MAX: usize = 1000;
 
-/// How many volumes are returned when the request does not say.
+/// Default number of volumes.
 const LIMIT_DEFAULT: i64 = 100;
 
-/// What volumes are added up by.
+/// Grouping of volumes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum By {
-    /// The values of the labels asked for.
+    /// By the values of the requested labels.
     Series,
-    /// The names of the labels that streams have.
+    /// By the names of the streams' labels.
     LabelNames,
 }
 
-/// `index/volume` and `index/volume_range`.
+/// Parameters of `index/volume` and `index/volume_range`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct VolumeRequest {
     matchers: Vec<Matcher>,
@@ -50,12 +50,11 @@ pub(crate) struct VolumeRequest {
     limit: usize,
     pub(crate) start_ns: i64,
     pub(crate) end_ns: i64,
-    /// 0: one volume for the whole time.
+    /// 0 requests one volume for the whole range.
     step_ns: i64,
 }
 
-/// Points of the answer that one task may compute: each has the bytes since the one before it, the first one those of
-/// `range_ns`.
+/// Points of the result that one task can compute. Each has the bytes of the `range_ns` before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Points {
     pub(crate) steps: StepSplit,
@@ -84,15 +83,15 @@ impl VolumeRequest {
         Ok(Self { matchers, targets: targets.collect(), by, limit, start_ns, end_ns, step_ns })
     }
 
-    /// The same of another time.
+    /// Replaces the time range.
     pub(crate) fn between(self, start_ns: i64, end_ns: i64) -> Self {
         Self { start_ns, end_ns, ..self }
     }
 
-    /// The query that gives the bytes of `range_ns` before each of its steps, in whole milliseconds: no range is finer.
+    /// Returns the query for the bytes in the `range_ns` before each step. LogQL ranges are whole milliseconds.
     pub(crate) fn query(&self, range_ns: i64) -> String {
         let of_matchers = self.matchers.iter().map(Matcher::name);
-        // A stream without a label that is asked for has no volume there.
+        // Streams that lack a target label contribute no volume.
         let missing = self.targets.iter().filter(|name| !of_matchers.clone().any(|other| other == **name));
         let matchers =
             self.matchers.iter().map(ToString::to_string).chain(missing.map(|name| format!("{name}=~\".+\"")));
@@ -106,8 +105,8 @@ impl VolumeRequest {
         if by.is_empty() { bytes } else { format!("sum by ({}) ({bytes})", by.join(",")) }
     }
 
-    /// The points of the answer: ends of steps that begin at multiples of the step's length, the first and the
-    /// last one cut by the request's time, which is widened to whole milliseconds.
+    /// Returns the points of the result, which are the ends of steps aligned to multiples of the step. The first and
+    /// last step are clipped to the request's range, which is widened to whole milliseconds.
     pub(crate) fn points(&self) -> Vec<Points> {
         let one = |at_ns: i64, range_ns: i64| Points {
             steps: StepSplit { start_ns: at_ns, end_ns: at_ns },
@@ -136,13 +135,13 @@ impl VolumeRequest {
         points
     }
 
-    /// The time of a point in the answer: the last millisecond of its step.
+    /// Returns the timestamp of a point in the result: the last millisecond of its step.
     fn shown_ms(&self, timestamp_ms: i64) -> i64 {
         if timestamp_ms >= self.end_ns / MILLISECOND_NS { timestamp_ms } else { timestamp_ms - 1 }
     }
 
-    /// The answer from the outcomes of all points, in the order of time: of the `series_max` largest series the largest
-    /// volumes of each point. Heavy: there may be as many volumes as series times points.
+    /// Merges the outcomes of all points, given in time order. Keeps the `series_max` largest series, and of these the
+    /// largest volumes at each point. CPU-bound, since there may be a volume for every series and point.
     pub(crate) fn merge(&self, outcomes: Vec<pb::MetricOutcome>, series_max: usize) -> Result<Vec<Series>, QueryError> {
         let mut by_time: Vec<(i64, HashMap<Labels, f64>)> = Vec::new();
         let mut sums: HashMap<Labels, f64> = HashMap::new();
@@ -181,7 +180,7 @@ impl VolumeRequest {
         Ok(series)
     }
 
-    /// The warning that `series` may not be all that the request asks for.
+    /// Returns a warning if `series` may have been truncated.
     pub(crate) fn warning(&self, series: &[Series]) -> Option<String> {
         let is_cut = self.limit > SERIES_MAX && series.len() == SERIES_MAX;
         is_cut.then(|| {
@@ -190,7 +189,7 @@ impl VolumeRequest {
     }
 }
 
-/// The largest first, then by name.
+/// Sort key: largest first, then by name.
 fn order(labels: &Labels, value: f64) -> (std::cmp::Reverse<u64>, String) {
     // Bytes are whole numbers.
     (std::cmp::Reverse(value as u64), labels.to_string())
@@ -203,7 +202,7 @@ fn name_alone(name: &str) -> Labels {
 }
 
 impl Engine {
-    /// Bytes of lines by label.
+    /// Runs a volume query, which sums the bytes of lines by label.
     pub(crate) async fn volume(
         &self,
         request: &RequestContext,
@@ -287,9 +286,8 @@ mod tests {
     }
 
     #[test]
-    #[allow(clippy::type_complexity)] // a table reads better than the names of its parts
     fn points_cover_the_time_once() {
-        // start, end, step | end and length of each volume, in seconds
+        // Start, end, step, and the expected end and length of each volume, all in seconds.
         let table: &[(i64, i64, i64, &[(i64, i64)])] = &[
             (100, 400, 0, &[(400, 300)]),
             (100, 400, 100, &[(200, 100), (300, 100), (400, 100)]),
@@ -309,7 +307,6 @@ mod tests {
         }
     }
 
-    #[allow(clippy::type_complexity)] // likewise
     fn outcome(series: &[(&[(&str, &str)], &[(i64, f64)])]) -> pb::MetricOutcome {
         let one = |(labels, points): &(&[(&str, &str)], &[(i64, f64)])| {
             pb::MetricSeries::new(&Labels::from_pairs(labels.iter().copied()), points.iter().copied())

@@ -1,13 +1,13 @@
 //! The query scheduler: fair queues per tenant between frontends and queriers.
 //!
-//! A frontend hands in a task and waits; a querier connects, says how many tasks it takes at a time,
-//! and receives them. Tenants take turns, a tenant's own tasks come in order. The scheduler knows
-//! nothing of queries: it sees tasks, tenants, deadlines and queriers. It keeps no state that outlives
-//! it: whoever waits for a task when it dies gets an error and asks again.
+//! A frontend submits a task and waits for its outcome. A querier connects, announces its number of slots and receives
+//! tasks. Tenants are served round-robin, and each tenant's tasks in order. The scheduler never inspects a query: it
+//! sees only tasks, tenants, deadlines and queriers. Its state is not persistent, so if it dies, frontends get an error
+//! and retry.
 //!
-//! - `queue`: who is next (pure).
-//! - `state`: which task is where: queued, at a querier, gone (pure but for the channels it fills).
-//! - `service`: the contract [`skald_wire::api::SchedulerApi`] on top.
+//! - `queue`: the fair queue (pure).
+//! - `state`: queued and running tasks, and connected queriers (pure, except that it sends to channels).
+//! - `service`: the implementation of [`skald_wire::api::SchedulerApi`].
 mod metrics;
 mod queue;
 mod service;

@@ -1,4 +1,4 @@
-//! What the scheduler counts, under the names Loki's dashboards know.
+//! Metrics of the scheduler, named for Loki's dashboards.
 
 use prometheus_client::{
     metrics::{
@@ -53,7 +53,7 @@ impl Metrics {
     }
 }
 
-/// The label under which Loki counts per tenant.
+/// Returns Loki's label for per-tenant metrics.
 pub(crate) fn user(tenant: &str) -> [(&'static str, String); 1] {
     [("user", tenant.to_owned())]
 }

@@ -1,28 +1,27 @@
-//! Who is next: first in, first out within a tenant, tenants take turns.
+//! The fair queue: first in, first out within a tenant, and round-robin across tenants.
 
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
     sync::Arc,
 };
 
-/// Tasks of many tenants. A task has a number that grows with the time it came, so that one put back
-/// takes its old place.
+/// Queue of the tasks of all tenants. Task numbers ascend in order of arrival, so a requeued task regains its position.
 #[derive(Debug)]
 pub(crate) struct FairQueue<T> {
     tenants: HashMap<Arc<str>, BTreeMap<u64, T>>,
-    /// Tenants that have tasks, each once; the first one is served next.
+    /// Tenants with queued tasks, each once. The first is served next.
     rotation: VecDeque<Arc<str>>,
     tasks_per_tenant_max: usize,
     len: usize,
 }
 
-/// The tenant already waits for as many tasks as it may, which is this many.
+/// Error for a tenant whose queue is full. Contains the limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("too many outstanding requests: {0} parts of the tenant's queries wait already, which is the limit")]
 pub(crate) struct QueueFull(pub(crate) usize);
 
 impl<T> FairQueue<T> {
-    /// Nobody waits; no tenant may have more than `tasks_per_tenant_max` tasks waiting.
+    /// Creates an empty queue that allows `tasks_per_tenant_max` tasks per tenant.
     pub(crate) fn new(tasks_per_tenant_max: usize) -> Self {
         Self { tenants: HashMap::new(), rotation: VecDeque::new(), tasks_per_tenant_max, len: 0 }
     }
@@ -39,7 +38,7 @@ impl<T> FairQueue<T> {
         Ok(())
     }
 
-    /// Adds a task that had left the queue, whatever the bound: it was admitted once.
+    /// Puts a task back into the queue. The limit does not apply, because the task was already admitted.
     pub(crate) fn requeue(&mut self, tenant: &Arc<str>, number: u64, task: T) {
         let tasks = self.tenants.entry(tenant.clone()).or_default();
         if tasks.is_empty() {
@@ -50,7 +49,7 @@ impl<T> FairQueue<T> {
         }
     }
 
-    /// Takes the next task: the oldest one of the tenant whose turn it is.
+    /// Removes the oldest task of the next tenant.
     pub(crate) fn pop(&mut self) -> Option<(Arc<str>, u64, T)> {
         let tenant = self.rotation.pop_front()?;
         let tasks = self.tenants.get_mut(&tenant).expect("tenants in the rotation have tasks");
@@ -64,7 +63,7 @@ impl<T> FairQueue<T> {
         Some((tenant, number, task))
     }
 
-    /// Takes a certain task out, `None` when it is not here.
+    /// Removes the task with this number, if it is queued.
     pub(crate) fn remove(&mut self, tenant: &str, number: u64) -> Option<T> {
         let tasks = self.tenants.get_mut(tenant)?;
         let task = tasks.remove(&number)?;
@@ -76,24 +75,24 @@ impl<T> FairQueue<T> {
         Some(task)
     }
 
-    /// Takes everything out.
+    /// Removes all tasks.
     pub(crate) fn drain(&mut self) -> Vec<T> {
         self.rotation.clear();
         self.len = 0;
         self.tenants.drain().flat_map(|(_, tasks)| tasks.into_values()).collect()
     }
 
-    /// How many tasks of `tenant` wait.
+    /// Number of queued tasks of `tenant`.
     pub(crate) fn len_of(&self, tenant: &str) -> usize {
         self.tenants.get(tenant).map_or(0, BTreeMap::len)
     }
 
-    /// How many tasks wait.
+    /// Number of queued tasks.
     pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    /// True when nobody waits.
+    /// Returns whether no task is queued.
     pub(crate) fn is_empty(&self) -> bool {
         self.len == 0
     }

@@ -1,4 +1,4 @@
-//! The scheduler as others see it: [`SchedulerApi`] around the state.
+//! The implementation of [`SchedulerApi`] on top of the state.
 
 use std::{
     sync::Arc,
@@ -23,24 +23,24 @@ use crate::{
     state::{MESSAGES_MAX, State},
 };
 
-/// What a scheduler is made of.
+/// Settings and dependencies of a scheduler.
 pub struct QuerySchedulerParts<'a> {
-    /// How many tasks of one tenant may wait; more are refused with "too many outstanding requests".
+    /// Maximum number of queued tasks per tenant. Further ones are rejected with "too many outstanding requests".
     pub max_outstanding_requests_per_tenant: usize,
-    /// Where its metrics go.
+    /// Registry for the scheduler's metrics.
     pub registry: &'a mut Registry,
 }
 
 /// A running scheduler.
 pub struct QueryScheduler {
     state: Arc<Mutex<State>>,
-    /// Rung whenever a task has left the scheduler: shutdown waits for the last one.
+    /// Notified whenever a task leaves the scheduler, so that shutdown can wait for the last one.
     task_ended: Arc<Notify>,
     stopped: CancellationToken,
 }
 
 impl QueryScheduler {
-    /// Starts it; it has no background work of its own.
+    /// Starts a scheduler. It has no background work of its own.
     pub fn start(parts: QuerySchedulerParts<'_>) -> Arc<Self> {
         let state = State::new(parts.max_outstanding_requests_per_tenant, Metrics::new(parts.registry));
         Arc::new(Self {
@@ -50,7 +50,7 @@ impl QueryScheduler {
         })
     }
 
-    /// Refuses new tasks, waits at most `patience` for those under way, then ends all streams.
+    /// Rejects new tasks, waits up to `timeout` for the accepted ones, then ends all streams.
     pub async fn shutdown(&self, timeout: Duration) {
         self.state.lock().close();
         let drained = async {
@@ -70,7 +70,7 @@ impl QueryScheduler {
     }
 }
 
-/// Takes a task out when its caller stops waiting, for whatever reason.
+/// Guard that removes a task when its caller stops waiting for any reason.
 struct CancelGuard {
     state: Arc<Mutex<State>>,
     task_ended: Arc<Notify>,
@@ -109,7 +109,7 @@ impl SchedulerApi for QueryScheduler {
         let (sender, receiver) = mpsc::channel(MESSAGES_MAX);
         let worker = self.state.lock().connect(sender.clone())?;
         let (state, task_ended, stopped) = (self.state.clone(), self.task_ended.clone(), self.stopped.clone());
-        // Ends when the querier does (either stream) or the scheduler stops; then nothing is left behind.
+        // Runs until either of the querier's streams ends or the scheduler stops, then removes the querier.
         tokio::spawn(async move {
             loop {
                 let message = tokio::select! {
@@ -157,7 +157,7 @@ mod tests {
         }
     }
 
-    /// A querier in the test's hands.
+    /// A fake querier.
     struct Querier {
         messages: mpsc::Sender<Result<pb::WorkerMessage, RpcError>>,
         incoming: RpcStream<pb::SchedulerMessage>,
@@ -180,7 +180,7 @@ mod tests {
             self.incoming.next().await.unwrap().unwrap().message.unwrap()
         }
 
-        /// The next message, which starts a task: its number and request id.
+        /// Receives a start message and returns the task's number and request ID.
         async fn task(&mut self) -> (u64, String) {
             match self.receive().await {
                 scheduler_message::Message::Start(start) => (start.id, start.request.unwrap().request_id),
@@ -219,7 +219,7 @@ mod tests {
         let (id, _) = querier.task().await;
         drop(first);
         assert_eq!(querier.receive().await, scheduler_message::Message::Cancel(pb::TaskCancel { id }));
-        // The slot is free once the querier says so.
+        // The slot is free only after the querier reports the task as done.
         querier.finish(id).await;
         let (id, name) = querier.task().await;
         assert_eq!(name, "b");
@@ -227,7 +227,7 @@ mod tests {
         assert!(second.await.is_ok());
     }
 
-    /// The same with three processes: the call that is dropped in one is a cancelled task in another.
+    /// Cancellation also propagates over gRPC, from the frontend through the scheduler to the querier.
     #[tokio::test]
     async fn a_dropped_call_crosses_the_network() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -261,7 +261,7 @@ mod tests {
                     .into()
             ))
         );
-        // A caller that leaves makes room.
+        // Cancelled tasks free their space in the queue.
         drop(waiting);
         let mut again = Box::pin(scheduler.execute(request("d")));
         assert!(futures::poll!(&mut again).is_pending());

@@ -1,8 +1,8 @@
-//! Which task is where. One lock guards it; nothing here waits.
+//! Queued and running tasks, and connected queriers. One lock guards the state, and no method waits.
 //!
-//! A task is in exactly one place: in the queue, at a querier, or gone (answered or given up). A
-//! querier's slot is taken from the moment a task is sent until the querier says that it is done,
-//! also when nobody waits for it any more: only the querier knows when its hands are free.
+//! A task is either queued, running at a querier, or finished (completed or cancelled). It occupies a querier's slot
+//! from dispatch until the querier reports it as done. This also holds for a cancelled task, because only the querier
+//! knows when the work has stopped.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -18,25 +18,25 @@ use crate::{
     queue::FairQueue,
 };
 
-/// How many queriers may vanish with a task before it fails: a task that kills queriers must not kill all.
+/// Number of lost queriers after which a task fails. A task that crashes queriers must not crash them all.
 pub(crate) const ATTEMPTS_MAX: u32 = 3;
 
-/// The most tasks a querier may announce to take at a time.
+/// Maximum number of slots that a querier may announce.
 pub(crate) const SLOTS_MAX: u32 = 1024;
 
-/// Messages to a querier that it has not read yet: one start and one cancel for each slot.
+/// Capacity of the channel to a querier: one start and one cancellation per slot.
 pub(crate) const MESSAGES_MAX: usize = 2 * SLOTS_MAX as usize;
 
 pub(crate) type Response = Result<pb::TaskOutcome, RpcError>;
 
-/// A task on its way.
+/// A queued or running task.
 #[derive(Debug)]
 struct Task {
     request: pb::ExecuteRequest,
     response: oneshot::Sender<Response>,
     queued_at: Instant,
     deadline: Option<Instant>,
-    /// Queriers that have vanished with it.
+    /// Number of queriers that disconnected while running it.
     lost: u32,
 }
 
@@ -51,7 +51,7 @@ struct Worker {
     name: String,
     slots: u32,
     messages: mpsc::Sender<pb::SchedulerMessage>,
-    /// Tasks it has not reported as done; those without an entry in `State::running` were given up.
+    /// Tasks not yet reported as done. Those missing from `State::running` were cancelled.
     busy: HashSet<u64>,
 }
 
@@ -61,13 +61,13 @@ impl Worker {
     }
 }
 
-/// Everything the scheduler knows.
+/// State of the scheduler.
 pub(crate) struct State {
-    /// Tasks that wait, by number.
+    /// Queued tasks, by number.
     queue: FairQueue<Task>,
     running: HashMap<u64, Running>,
     workers: BTreeMap<u64, Worker>,
-    /// Tasks and queriers are numbered together.
+    /// Tasks and queriers share one sequence of numbers.
     last_number: u64,
     closing: bool,
     metrics: Metrics,
@@ -109,20 +109,20 @@ impl State {
         Ok(number)
     }
 
-    /// Nobody waits for the task any more.
+    /// Cancels a task whose caller has stopped waiting.
     pub(crate) fn cancel(&mut self, tenant: &str, number: u64) {
         if self.queue.remove(tenant, number).is_none()
             && let Some(running) = self.running.remove(&number)
             && let Some(worker) = self.workers.get(&running.worker)
         {
             let cancel = pb::scheduler_message::Message::Cancel(pb::TaskCancel { id: number });
-            // A full or closed channel means that the querier is stuck or gone; its end frees everything.
+            // A full or closed channel means that the querier is stuck or dead. Its disconnect frees all slots.
             let _ = worker.messages.try_send(pb::SchedulerMessage { message: Some(cancel) });
         }
         self.update_gauges(tenant);
     }
 
-    /// A querier has connected; it gets nothing before it says that it is ready.
+    /// Registers a querier. It receives no tasks until it announces its slots.
     pub(crate) fn connect(&mut self, messages: mpsc::Sender<pb::SchedulerMessage>) -> Result<u64, RpcError> {
         if self.closing {
             return Err(RpcError::Unavailable("the query scheduler is stopping".into()));
@@ -134,7 +134,7 @@ impl State {
         Ok(self.last_number)
     }
 
-    /// A querier says how much it can take; 0 slots: nothing more, it is about to leave.
+    /// Sets a querier's number of slots. A querier announces 0 before it leaves.
     pub(crate) fn ready(&mut self, worker: u64, ready: pb::WorkerReady, now: Instant) {
         if let Some(worker) = self.workers.get_mut(&worker) {
             worker.name = ready.querier;
@@ -143,21 +143,21 @@ impl State {
         self.dispatch(now);
     }
 
-    /// A querier has finished a task, or has stopped working on a cancelled one.
+    /// Records that a querier has finished a task or stopped a cancelled one.
     pub(crate) fn done(&mut self, worker: u64, done: pb::TaskDone, now: Instant) {
         let Some(entry) = self.workers.get_mut(&worker) else { return };
         if entry.busy.remove(&done.id)
             && let Some(Running { tenant, task, .. }) = self.running.remove(&done.id)
         {
             let missing = || RpcError::Internal("querier sent an empty outcome".into());
-            // The receiver may be gone: then its guard has not run yet.
+            // The caller may have dropped the receiver just before its guard runs.
             let _ = task.response.send(done.outcome.ok_or_else(missing));
             self.update_gauges(&tenant);
         }
         self.dispatch(now);
     }
 
-    /// A querier is gone: its tasks go to others, at their old places in the queue.
+    /// Removes a querier and requeues its tasks at their old positions.
     pub(crate) fn disconnect(&mut self, worker: u64, now: Instant) {
         let Some(removed) = self.workers.remove(&worker) else { return };
         self.metrics.queriers.set(self.workers.len() as i64);
@@ -178,17 +178,17 @@ impl State {
         self.dispatch(now);
     }
 
-    /// Refuses new tasks and queriers from here on.
+    /// Rejects new tasks and queriers from now on.
     pub(crate) fn close(&mut self) {
         self.closing = true;
     }
 
-    /// True when no task is under way.
+    /// Returns whether no task is queued or running.
     pub(crate) fn is_idle(&self) -> bool {
         self.queue.is_empty() && self.running.is_empty()
     }
 
-    /// Fails what is still under way and ends every querier's stream.
+    /// Fails all remaining tasks and ends every querier's stream.
     pub(crate) fn abandon(&mut self) {
         let stopping = || Err(RpcError::Unavailable("the query scheduler is stopping".into()));
         for task in self.queue.drain() {
@@ -202,7 +202,7 @@ impl State {
         self.metrics.inflight.set(0);
     }
 
-    /// Gives queued tasks to free queriers, the freest one first.
+    /// Dispatches queued tasks, each to the querier with the most free slots.
     fn dispatch(&mut self, now: Instant) {
         while !self.queue.is_empty() {
             let freest = self.workers.iter().filter(|(_, worker)| worker.free() > 0 && !worker.messages.is_closed());
@@ -222,7 +222,7 @@ impl State {
                 self.metrics.queue_seconds.observe(waited.as_secs_f64());
                 self.running.insert(number, Running { worker: id, tenant: tenant.clone(), task });
             } else {
-                // It does not read or has just gone: nothing more for it, the task waits for another.
+                // The querier is stuck or has just disconnected. Stop using it and requeue the task.
                 worker.slots = 0;
                 self.queue.requeue(&tenant, number, task);
             }
@@ -233,7 +233,7 @@ impl State {
     fn update_gauges(&self, tenant: &str) {
         let waiting = self.queue.len_of(tenant) as i64;
         if waiting == 0 {
-            // An idle tenant is no series: there may be very many of them.
+            // Idle tenants get no series, because there may be very many of them.
             self.metrics.queue_length.remove(&user(tenant));
         } else {
             self.metrics.queue_length.get_or_create(&user(tenant)).set(waiting);

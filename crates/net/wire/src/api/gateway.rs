@@ -11,30 +11,30 @@ use crate::{
     pb::{self, index_gateway_client, index_gateway_server},
 };
 
-/// What an index gateway does for queriers, ingesters and compactors.
+/// Interface of an index gateway for queriers, ingesters and compactors.
 #[async_trait]
 pub trait GatewayApi: Send + Sync + 'static {
-    /// The sections that may hold rows, in a view that covers what the request needs.
+    /// Returns the sections that may contain matching rows, in a view that covers the request's commit vector.
     async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewAnswer, RpcError>;
-    /// Learns a committed log object. Losing this call loses nothing: the gateway finds the object when it must.
+    /// Reports a committed log object. The call may be lost safely, because the gateway finds the object when needed.
     async fn committed(&self, notice: pb::CommitNotice) -> Result<(), RpcError>;
-    /// Learns a committed root.
+    /// Reports a committed root.
     async fn rooted(&self, notice: pb::RootNotice) -> Result<(), RpcError>;
-    /// Up to where each writer's log has been seen.
+    /// Returns the last position that the gateway has seen in each writer's log.
     async fn seen(&self) -> Result<pb::CommitVector, RpcError>;
 }
 
-/// A gateway in another process.
+/// gRPC client of a gateway.
 #[derive(Clone, Debug)]
 pub struct GatewayGrpc(index_gateway_client::IndexGatewayClient<OutgoingChannel>);
 
 impl GatewayGrpc {
-    /// Speaks over `channel`; calls go out as they are.
+    /// Creates a client without an interceptor.
     pub fn new(channel: Channel) -> Self {
         Self::with_outgoing(channel, unchanged)
     }
 
-    /// Speaks over `channel`; every call passes `outgoing` first.
+    /// Creates a client that passes every call through `outgoing`.
     pub fn with_outgoing(channel: Channel, outgoing: Outgoing) -> Self {
         let client = index_gateway_client::IndexGatewayClient::with_interceptor(channel, outgoing);
         Self(client.max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX))

@@ -12,32 +12,32 @@ use crate::{
     pb::{self, ingester_client, ingester_server},
 };
 
-/// What an ingester does for distributors and queriers.
+/// Interface of an ingester for distributors and queriers.
 #[async_trait]
 pub trait IngesterApi: Send + Sync + 'static {
-    /// Appends batches; `Ok` means that all streams not named in the outcome are durable.
+    /// Appends batches. `Ok` means that all streams are durable, except those listed in the outcome.
     async fn push(&self, request: pb::PushBatches) -> Result<pb::PushOutcome, RpcError>;
-    /// Rows in memory; the first part carries the commit vector, also when there are no rows.
+    /// Streams the rows in memory. The first part carries the commit vector, even if there are no rows.
     async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError>;
-    /// Streams in memory.
+    /// Lists the streams in memory.
     async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsAnswer, RpcError>;
-    /// The time range in memory.
+    /// Returns the time range of the rows in memory.
     async fn bounds(&self, request: pb::BoundsRequest) -> Result<pb::BoundsAnswer, RpcError>;
-    /// New rows as they arrive.
+    /// Streams new rows as they arrive.
     async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError>;
 }
 
-/// An ingester in another process.
+/// gRPC client of an ingester.
 #[derive(Clone, Debug)]
 pub struct IngesterGrpc(ingester_client::IngesterClient<OutgoingChannel>);
 
 impl IngesterGrpc {
-    /// Speaks over `channel`; calls go out as they are.
+    /// Creates a client without an interceptor.
     pub fn new(channel: Channel) -> Self {
         Self::with_outgoing(channel, unchanged)
     }
 
-    /// Speaks over `channel`; every call passes `outgoing` first.
+    /// Creates a client that passes every call through `outgoing`.
     pub fn with_outgoing(channel: Channel, outgoing: Outgoing) -> Self {
         let client = ingester_client::IngesterClient::with_interceptor(channel, outgoing);
         Self(client.max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX))

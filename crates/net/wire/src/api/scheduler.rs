@@ -16,28 +16,28 @@ use crate::{
     pb::{self, query_scheduler_client, query_scheduler_server},
 };
 
-/// Between frontends and queriers.
+/// Interface of a query scheduler for frontends and queriers.
 #[async_trait]
 pub trait SchedulerApi: Send + Sync + 'static {
-    /// Queues a task and waits for its outcome. A task that fails has an error *in* its outcome; `Err`
-    /// means that the task was not run to an end. Dropping the future cancels the task.
+    /// Queues a task and waits for its outcome. A failed task has its error *in* the outcome; `Err` means that the task
+    /// did not run to completion. Dropping the future cancels the task.
     async fn execute(&self, request: pb::ExecuteRequest) -> Result<pb::TaskOutcome, RpcError>;
-    /// A querier's connection: it sends ready and outcomes, it receives tasks and cancellations. Tasks
-    /// under way when either stream ends are given to another querier.
+    /// Connects a querier, which sends its capacity and outcomes and receives tasks and cancellations. If either stream
+    /// ends, its running tasks go to another querier.
     async fn work(&self, messages: RpcStream<pb::WorkerMessage>) -> Result<RpcStream<pb::SchedulerMessage>, RpcError>;
 }
 
-/// A scheduler in another process.
+/// gRPC client of a scheduler.
 #[derive(Clone, Debug)]
 pub struct SchedulerGrpc(query_scheduler_client::QuerySchedulerClient<OutgoingChannel>);
 
 impl SchedulerGrpc {
-    /// Speaks over `channel`; calls go out as they are.
+    /// Creates a client without an interceptor.
     pub fn new(channel: Channel) -> Self {
         Self::with_outgoing(channel, unchanged)
     }
 
-    /// Speaks over `channel`; every call passes `outgoing` first.
+    /// Creates a client that passes every call through `outgoing`.
     pub fn with_outgoing(channel: Channel, outgoing: Outgoing) -> Self {
         let client = query_scheduler_client::QuerySchedulerClient::with_interceptor(channel, outgoing);
         Self(client.max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX))
@@ -56,7 +56,7 @@ impl SchedulerApi for SchedulerGrpc {
     }
 }
 
-/// The messages before the first failure: the scheduler then sees the querier leave.
+/// Stream that ends at the first error, which the scheduler sees as a disconnect of the querier.
 struct UntilFailure(RpcStream<pb::WorkerMessage>);
 
 impl Stream for UntilFailure {

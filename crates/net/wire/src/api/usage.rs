@@ -1,4 +1,4 @@
-//! The contract for figures about the bucket, see `proto/gateway.proto`.
+//! The contract for bucket usage statistics, see `proto/gateway.proto`.
 
 use std::sync::Arc;
 
@@ -15,19 +15,19 @@ use crate::{
     },
 };
 
-/// An index gateway as status pages see it.
+/// Interface of an index gateway for status pages.
 #[async_trait]
 pub trait UsageApi: Send + Sync + 'static {
-    /// Each tenant's part of the bucket, in the order of their names.
+    /// Returns each tenant's usage of the bucket, sorted by tenant.
     async fn stored(&self) -> Result<Vec<pb::TenantStored>, RpcError>;
 }
 
-/// A gateway in another process.
+/// gRPC client of a gateway's usage service.
 #[derive(Clone, Debug)]
 pub struct UsageGrpc(UsageClient<OutgoingChannel>);
 
 impl UsageGrpc {
-    /// Speaks over `channel`; every call passes `outgoing` first.
+    /// Creates a client that passes every call through `outgoing`.
     pub fn with_outgoing(channel: Channel, outgoing: Outgoing) -> Self {
         Self(UsageClient::with_interceptor(channel, outgoing).max_decoding_message_size(MESSAGE_BYTES_MAX))
     }

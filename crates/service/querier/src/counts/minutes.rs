@@ -1,4 +1,4 @@
-//! What becomes of the rows of a section's minutes, and of those of a whole stream.
+//! Decides, for each minute of a section or for a whole stream, whether its rows are counted, read or skipped.
 
 use std::collections::HashMap;
 
@@ -7,38 +7,38 @@ use skald_model::{Stretch, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_segment::{Histogram, SectionIndex, StreamMeta};
 
-/// Sections over more minutes than this (half a year) are read: tables of their minutes would be large.
+/// Maximum time span of a section in minutes (half a year). Longer ones are read, as their table would be large.
 const MINUTES_MAX: i64 = 1 << 18;
 
-/// What becomes of rows that lie side by side in time.
+/// Treatment of the rows in a time range.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Handling {
-    /// They are counted with all others that have this number: a place in [`Minutes::instants`].
+    /// Counted together with all rows of this group, which is an index into [`Minutes::instants`].
     Counted(usize),
     Read,
-    /// Nobody asks for them.
+    /// Not needed by the query.
     Unused,
 }
 
-/// What a query asks for of a section, and when.
+/// The query's requirements, time ranges and visibility rules.
 pub(super) struct CountQuery<'a> {
     pub(super) need: &'a RangeNeed,
     pub(super) times: &'a TimeSet,
     pub(super) visible: &'a Visible,
 }
 
-/// The minutes of a section in which wanted streams have rows.
+/// The minutes of a section in which the selected streams have rows.
 pub(super) struct Minutes {
     first: Timestamp,
     pub(super) list: Vec<Handling>,
-    /// An instant of each group of rows that are counted together.
+    /// A representative timestamp for each group of rows counted together.
     pub(super) instants: Vec<Timestamp>,
-    /// Places in `instants` by the number of their steps.
+    /// Index into `instants` for each set of steps.
     groups: HashMap<usize, usize>,
 }
 
 impl Minutes {
-    /// `None` when they are too many, or no stream is wanted.
+    /// Returns `None` if there are too many minutes or no stream is selected.
     pub(super) fn new(index: &SectionIndex, is_selected: &[bool], query: &CountQuery<'_>) -> Option<Self> {
         let streams = || {
             index.streams().iter().zip(is_selected).filter(|(_, is_selected)| **is_selected).map(|(stream, _)| stream)
@@ -53,19 +53,19 @@ impl Minutes {
         let mut minutes = Self { first, list, instants: Vec::new(), groups: HashMap::new() };
         for at in 0..count as usize {
             let (from, to) = minutes.stretch(at);
-            // A minute that is cut before the first row or behind the last one is whole.
+            // A step boundary before the first row or after the last one does not divide the minute.
             let handling = minutes.handling(query, from.max(tmin), Timestamp(to.0.saturating_sub(1)).min(tmax));
             minutes.list.push(handling);
         }
         Some(minutes)
     }
 
-    /// What becomes of all rows of a stream together; [`Fate::Read`] where that differs among them.
+    /// Returns the handling of a whole stream, or [`Handling::Read`] if its rows need different handling.
     pub(super) fn of_stream(&mut self, query: &CountQuery<'_>, stream: &StreamMeta) -> Handling {
         self.handling(query, stream.tmin, stream.tmax)
     }
 
-    /// What becomes of rows from `first` to `last`.
+    /// Returns the handling of the rows from `first` to `last`, inclusive.
     fn handling(
         &mut self,
         CountQuery { need, times, visible }: &CountQuery<'_>,
@@ -88,7 +88,7 @@ impl Minutes {
         }
     }
 
-    /// The number of the minute with this last instant.
+    /// Returns the index of the minute whose last instant is `until`.
     pub(super) fn number(&self, until: Timestamp) -> usize {
         ((until.0 - self.first.0) / Histogram::INTERVAL_NS) as usize
     }

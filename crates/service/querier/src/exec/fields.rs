@@ -1,5 +1,7 @@
-//! Metric queries over pages whose lines are columns of their fields: only the columns that the query reads are fetched,
-//! and its stages run on one line for each group of rows that agree in them.
+//! Metric queries over pages that store lines as columns of fields.
+//!
+//! Only the columns that the query uses are fetched. Rows that agree in them form a group, and the stages run on one
+//! line per group.
 
 use std::sync::Arc;
 
@@ -18,22 +20,22 @@ use crate::{
     source::{Chain, Content, FetchedPage, Piece},
 };
 
-/// Reading a few fields of a page costs about this many times less than parsing its lines. Tasks count that when they decide
-/// whether to be divided along time, which makes every part read the same pages again.
+/// Approximate speedup of reading a few fields of a page over parsing its lines. It enters the decision to split a task
+/// by time, which makes every part read the same pages again.
 pub(super) const COLUMNS_GAIN: u64 = 32;
 
-/// True when no row of a page is expired or deleted. Other pages are read as lines.
+/// Returns whether no row of a page is expired or deleted. Other pages are read as lines.
 pub(super) fn is_all_visible(page: &PageRead, visible: &Visible) -> bool {
     visible.shows_all(page.span.0, page.span.1.saturating_add(1))
 }
 
-/// Counts the selected rows of a page as processed, with their share of its lines.
+/// Counts the selected rows of a page as processed, with a proportional share of its bytes.
 pub(super) fn count_selected(attempt: &Attempt, page: &PageRead, columns: &ColumnPage<'_>) -> Result<(), Failure> {
     let (rows, (all, bytes)) = (columns.selection.len() as u64, page.size());
     count(&attempt.counters, &attempt.limits, rows, bytes * rows / all.max(1), 0)
 }
 
-/// A reader for each range selector of the scan; none where one of them needs whole lines.
+/// Creates a reader for each range selector of the scan, or no readers if any selector needs whole lines.
 fn readers(scan: &Scan) -> Result<Vec<FieldQuery>, Failure> {
     Ok(scan.fields.iter().flatten().cloned().map(FieldQuery::new).collect::<Result<_, _>>()?)
 }
@@ -58,7 +60,7 @@ pub(super) async fn narrow(attempt: &Attempt, scan: &Arc<Scan>, sections: &mut [
     Ok(())
 }
 
-/// Evaluates all rows of `chain`: in groups where that is possible, else line by line.
+/// Evaluates all rows of `chain`, in groups where possible and otherwise line by line.
 pub(super) async fn evaluate(
     attempt: &Attempt,
     scan: &Arc<Scan>,
@@ -86,7 +88,7 @@ pub(super) async fn evaluate(
     .await
 }
 
-/// False where the lines of the page are text.
+/// Evaluates a page in groups. Returns false if the page stores its lines as text.
 fn push_groups(
     attempt: &Attempt,
     scan: &Scan,

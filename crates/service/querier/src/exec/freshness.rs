@@ -1,5 +1,5 @@
-//! Whether a result over a range may be used again: what the catalog says of its rows, and whether
-//! ingesters hold any.
+//! Freshness tasks, which validate cached results: a fingerprint of the stored rows in a range, and whether ingesters
+//! have any.
 
 use std::{collections::BTreeSet, hash::Hasher};
 
@@ -9,14 +9,15 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::{attempt::Attempt, error::Failure, ingesters, section};
 
-/// The fingerprint is a hash of the log positions that added rows to the sections in the range. So it changes with
-/// every commit of rows there, and when retention or a delete request hides some of them; it stays when sections
-/// are only rewritten.
+/// Runs a freshness task.
+///
+/// The fingerprint is a hash of the log positions that added rows to the sections in the range. It changes with every
+/// commit of rows there, and when retention or a delete request hides some. Rewriting sections does not change it.
 pub(crate) async fn freshness(attempt: &Attempt, task: &FreshnessTask) -> Result<pb::FreshnessOutcome, Failure> {
     let responses = ingesters::bounds(&attempt.cluster, &attempt.counters, &attempt.tenant).await?;
     let (from, to) = (task.from.0, task.to.0);
     let Some(cut) = attempt.retention.cut(task.from, task.to, attempt.now) else {
-        // Rows of the range expire with every moment.
+        // Rows in this range are expiring continuously.
         return Ok(pb::FreshnessOutcome { fingerprint: 0, rows_in_memory: true });
     };
     let rows_in_memory = responses.by_ingester.iter().any(|(_, b)| b.is_some_and(|(min, max)| min < to && max >= from));
@@ -27,7 +28,7 @@ pub(crate) async fn freshness(attempt: &Attempt, task: &FreshnessTask) -> Result
     }
     let mut hasher = Xxh3::new();
     hasher.write_u64(cut);
-    // What a delete request hides stays hidden once it is done.
+    // Completing a delete request must not change the fingerprint, since its rows stay hidden.
     let pending = attempt.deletions.iter().filter(|d| d.from_ns < to && d.through_ns >= from).map(|d| d.number);
     let deletions: BTreeSet<u64> = pending.chain(view.deleted).collect();
     deletions.into_iter().for_each(|number| hasher.write_u64(number));

@@ -1,8 +1,12 @@
-//! A log query: the first rows in the query's direction that pass the pipeline.
+//! Log tasks: the first rows in the query's direction that match the pipeline.
 //!
-//! Memory is bounded by the limit: ingesters send at most that many rows each, the evaluator holds at
-//! most that many entries, and sections pass through piece by piece in the query's direction (`pieces`), until
-//! nothing that is still unread can enter the answer.
+//! The query's limit bounds the memory: each ingester sends at most that many rows, and the evaluator keeps at most
+//! that many entries. Sections are read piece by piece in the query's direction, until no unread row can enter the
+//! result.
+//!
+//! - `query`: the compiled query. `horizon`: the time beyond which reading can stop.
+//! - `pieces`: the read plan. `read`: its execution.
+//! - `decode`, `columns`: pages without duplicates.
 
 mod columns;
 mod decode;
@@ -38,13 +42,13 @@ use horizon::Horizon;
 use query::Query;
 use read::Evaluation;
 
-/// Answers of up to so many rows are bounded by timestamps before lines are decoded: these are held twice.
+/// Largest limit for which timestamps move the horizon before lines are decoded. These timestamps are kept twice.
 const EARLY_BOUND_ROWS_MAX: u64 = 10_000;
 
 /// Runs a log task.
 ///
 /// # Errors
-/// [`Failure::TooLarge`] when it may have to read more than its `bytes_max`.
+/// [`Failure::TooLarge`] if it may have to read more than `bytes_max`.
 pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutcome, Failure> {
     let (text, owned_attempt) = (task.query.clone(), attempt.clone());
     let parse = move |_: &Turn| {
@@ -100,7 +104,7 @@ pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutc
     on_thread(&attempt.workers, finish).await
 }
 
-/// Compiles a query, and keeps of the rows that each ingester `sent` those that may be seen.
+/// Compiles a query and removes hidden rows from those that the ingesters `sent`.
 fn compile(
     attempt: Attempt,
     expr: Arc<LogExpr>,
@@ -116,7 +120,7 @@ fn compile(
         let rows: Rows = parts.into_iter().collect();
         let sent = rows.len();
         let rows = visible.keep(rows)?;
-        // Rows that may be seen may lie behind those that were hidden.
+        // The limit may have cut off visible rows in favour of hidden ones.
         if rows.len() < sent && !attempt.unlimited && sent as u64 >= limit {
             return Err(Failure::Hidden);
         }
@@ -160,7 +164,7 @@ fn rows_request(attempt: &Attempt, task: &LogTask, expr: &LogExpr, range: Span) 
     }
 }
 
-/// All rows of one ingester; the limit travelled with the request.
+/// Receives all rows of one ingester. The limit in the request bounds their number.
 async fn collect_rows(attempt: &Attempt, id: &str, rows: IngesterRows) -> Result<Vec<Rows>, Failure> {
     let mut parts = Vec::new();
     let mut messages = futures::stream::iter([Ok(rows.first)]).chain(rows.rest);
@@ -172,10 +176,10 @@ async fn collect_rows(attempt: &Attempt, id: &str, rows: IngesterRows) -> Result
     Ok(parts)
 }
 
-/// Stretches of time that are read one after the other, with their sections.
+/// Divides the range into spans that are read in sequence, each with its sections.
 ///
-/// Where every row is taken the first sections are mostly enough, so the indexes of others are not even loaded before
-/// it turns out that they are not. Where filters decide, all of the time is planned at once.
+/// Without filters the first sections usually fill the limit, so later indexes are loaded only when needed. With
+/// filters the whole range is planned at once.
 fn steps(expr: &LogExpr, range: Span, mut listed: Vec<Listed>, direction: Direction) -> Vec<(Span, Vec<Listed>)> {
     if !takes_every_row(expr) {
         return vec![(range, listed)];

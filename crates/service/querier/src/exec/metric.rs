@@ -1,4 +1,4 @@
-//! A metric query: what its range selectors read goes into the evaluator, one selector after the other.
+//! Metric tasks: the rows of each range selector are read into the evaluator, one selector at a time.
 
 use skald_logql::{Expr, MetricEvaluator, MetricParams, MetricResult};
 use skald_model::{StreamRange, Timestamp};
@@ -15,7 +15,7 @@ use crate::{attempt::Attempt, counters::Timer, cpu::on_thread, error::Failure};
 pub(crate) async fn metric(attempt: &Attempt, task: &MetricTask) -> Result<pb::MetricOutcome, Failure> {
     let largest = task.largest as usize;
     let max_series = match attempt.limits.max_query_series as usize {
-        // Volumes have a limit of their own, for what is left of them in the end.
+        // Volume queries have their own limit, which applies to the final result.
         max if max > 0 && largest == 0 && !task.without_metadata => max,
         _ => usize::MAX,
     };
@@ -30,7 +30,7 @@ pub(crate) async fn metric(attempt: &Attempt, task: &MetricTask) -> Result<pb::M
     .await
 }
 
-/// Runs a part of a metric query over some of the streams.
+/// Runs one leaf of a metric query over a range of streams.
 pub(crate) async fn leaf(attempt: &Attempt, task: &LeafTask) -> Result<pb::MetricOutcome, Failure> {
     run(attempt, &task.metric, &task.streams, usize::MAX).await
 }

@@ -1,10 +1,12 @@
-//! The rows of one range selector, each once, into the evaluator: by three ways, the cheapest first.
+//! Reads each row of a range selector into the evaluator exactly once, by the cheapest of three methods.
 //!
-//! Where no row can have a copy (`copies`), rows are counted from the histograms of the index if the query only
-//! counts and nothing of the minute is hidden (`counts`), and else read section after section, only the columns
-//! that the query looks at. Where copies may exist, whole rows are merged, because copies are recognised by
-//! content; but a query that does not look at lines works with stubs in their place, which is what ingesters
-//! then send. Expired and deleted rows are dropped from what is read.
+//! - Counting from the index (`counts`): if no duplicates are possible (`duplicates`), the query only counts, and no
+//!   row of the minute is hidden.
+//! - Reading section by section, only the columns that the query uses: for all other rows without duplicates.
+//! - Merging whole rows: where duplicates may exist, because they are recognised by content. If the query ignores
+//!   lines, stubs replace them, and ingesters send stubs too.
+//!
+//! Expired and deleted rows are dropped after reading.
 
 use std::sync::Arc;
 
@@ -28,13 +30,13 @@ use crate::{
     source::{Chain, Content, Fetching, Source},
 };
 
-/// Sections without copies that are fetched at a time: the next ones arrive while one is read.
+/// Number of sections without duplicates that are fetched at a time, so that fetching overlaps reading.
 const SECTIONS_AHEAD: usize = 8;
 
-/// Reads what a scan of `task` needs.
+/// Reads the rows of one scan of `task`.
 ///
 /// # Errors
-/// [`Failure::TooLarge`] when that is more than the task may read and can be divided.
+/// [`Failure::TooLarge`] if they exceed the task's read limit and the task can be divided.
 pub(super) async fn read(
     attempt: &Attempt,
     mut scan: Scan,
@@ -86,7 +88,7 @@ pub(super) async fn read(
     for (instance, mut rows) in responses.by_ingester {
         let empty = rows.is_empty().await;
         if !empty.map_err(|e| Failure::IngesterLost { id: instance.id.clone(), reason: e.to_string() })? {
-            // An ingester of an older version does not say where its rows lie.
+            // Older ingesters do not report the times of their rows.
             let times = if rows.times.is_empty() { &range } else { &rows.times };
             memory_times.extend_from_slice(times.stretches());
             in_memory.push((instance.id.clone(), rows));
@@ -96,7 +98,7 @@ pub(super) async fn read(
     let plan = move |_: &Turn| {
         let memory_times = TimeSet::union(memory_times);
         let shared = duplicates::possible_times(&all, &memory_times).intersection(&range);
-        // Rows of an ingester come stream by stream over the whole time, so with them it is one merge.
+        // An ingester sends its rows stream by stream over the whole range, so they all need a single merge.
         let (with_memory, others): (Vec<_>, Vec<_>) =
             shared.stretches().iter().partition(|(from, to)| memory_times.overlaps(*from, Timestamp(to.0 - 1)));
         let merges = duplicates::merge_batches(&all, &TimeSet::union(others));
@@ -113,14 +115,14 @@ pub(super) async fn read(
     Ok(evaluator)
 }
 
-/// What all ways of reading share.
+/// State shared by the three methods of reading.
 struct Reader<'a> {
     attempt: &'a Attempt,
     scan: Arc<Scan>,
 }
 
 impl Reader<'_> {
-    /// Rows of all sections in `times`, none of which has a copy.
+    /// Evaluates the rows of all sections in `times`, which have no duplicates.
     async fn unique(
         &self,
         sections: &[Selected],
@@ -142,16 +144,16 @@ impl Reader<'_> {
             None => Ok(None),
         };
         let mut prefetched = prefetch_next().await?;
-        // The fetching lives until the thread is done: dropping it earlier would cancel the reading.
+        // `_fetching` must outlive the evaluation, since dropping it cancels the fetches.
         while let Some((_fetching, sources)) = prefetched {
             let evaluated = fields::evaluate(self.attempt, &self.scan, Chain::new(sources), evaluator);
-            // Both are polled, so that the next ones arrive meanwhile, and hold nothing that others wait for.
+            // Poll both, so that the next sections arrive meanwhile and do not hold resources that others wait for.
             (evaluator, prefetched) = tokio::try_join!(evaluated, prefetch_next())?;
         }
         Ok(evaluator)
     }
 
-    /// Counts what can be counted from the indexes; the parts that are left.
+    /// Counts rows from the indexes where possible, and returns the parts that must still be read.
     async fn counted<'s>(
         &self,
         parts: Vec<Part<'s>>,
@@ -197,7 +199,7 @@ impl Reader<'_> {
         Ok((remaining, evaluator))
     }
 
-    /// Rows of sections and ingesters in `times`, copies dropped.
+    /// Merges, deduplicates and evaluates the rows of sections and ingesters in `times`.
     async fn merged(
         &self,
         sections: &[Selected],
@@ -227,7 +229,7 @@ impl Reader<'_> {
         .await
     }
 
-    /// Begins to fetch the pages that are left.
+    /// Starts fetching the remaining pages.
     fn sources(&self, fetching: &mut Fetching, remaining: Vec<Remaining<'_>>) -> Vec<Source> {
         let attempt = self.attempt;
         let remaining = remaining.into_iter().filter(|remaining| !remaining.pages.is_empty());

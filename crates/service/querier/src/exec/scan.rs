@@ -1,4 +1,4 @@
-//! Range selectors that read the same rows, and the parts of these rows that they need.
+//! Scans: groups of range selectors that read the same rows, and the columns that they need.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -21,23 +21,23 @@ use crate::{
 
 /// Range selectors that read the same rows.
 pub(super) struct Scan {
-    /// The needs of all of them together.
+    /// Union of the selectors' requirements.
     pub(super) need: RangeNeed,
-    /// The conditions of the query's stages on stored rows.
+    /// Conditions for pruning pages.
     pub(super) page_filter: Arc<PageFilter>,
-    /// The numbers of all of them.
+    /// Indexes of the selectors in the evaluator.
     pub(super) indexes: Vec<usize>,
-    /// The fields that each of them reads; `None` where one needs whole lines.
+    /// Fields that each selector reads; `None` if any needs whole lines.
     pub(super) fields: Option<Vec<Arc<FieldPlan>>>,
-    /// The streams that are read; an ingester of an older version sends all.
+    /// Streams to read. Older ingesters ignore the range and send all.
     pub(super) streams: StreamRange,
-    /// True when lines and metadata decide which rows were deleted.
+    /// Whether delete requests depend on lines, and on metadata.
     pub(super) deleted_by_line: bool,
     pub(super) deleted_by_metadata: bool,
 }
 
-/// One scan of `streams` for all range selectors that read the same rows. `without_metadata`: structured metadata does
-/// not become labels.
+/// Groups range selectors that read the same rows into scans of `streams`. With `without_metadata`, structured metadata
+/// does not become labels.
 pub(super) fn scans(needs: &[RangeNeed], streams: &StreamRange, without_metadata: bool) -> Vec<Scan> {
     let mut scans: Vec<Scan> = Vec::new();
     let mut positions = HashMap::new();
@@ -80,7 +80,7 @@ pub(super) fn scans(needs: &[RangeNeed], streams: &StreamRange, without_metadata
 }
 
 impl Scan {
-    /// The columns that are read of rows that have no copies.
+    /// Returns the columns to read for rows without duplicates.
     pub(super) fn columns(&self) -> Columns {
         let lines = match (self.need.needs_lines, self.need.only_lengths) {
             _ if self.deleted_by_line => LinesWanted::Whole,
@@ -94,11 +94,11 @@ impl Scan {
             Some(labels) => MetadataWanted::Keys(labels.iter().map(|label| label.to_string()).collect()),
             None => MetadataWanted::All,
         };
-        // Rows of one section are in their order already.
+        // Rows within a section are already ordered.
         Columns { lines, metadata, arrivals: false }
     }
 
-    /// The content of rows that are compared with others.
+    /// Returns the content needed for rows that are deduplicated.
     pub(super) fn compared(&self) -> Content {
         match self.deleted_by_line || self.need.needs_lines && !self.need.only_lengths {
             true => Content::Whole,
@@ -110,13 +110,13 @@ impl Scan {
         self.need.needs_metadata || self.deleted_by_metadata
     }
 
-    /// Rows that hold `content` as the evaluator takes them.
+    /// Prepares rows with `content` for the evaluator.
     pub(super) fn for_evaluator(&self, mut rows: Rows, content: Content) -> Rows {
         if self.need.needs_lines && content != Content::Whole {
             rows = rows.blank_lines();
         }
         if !self.need.needs_metadata {
-            // It was read for deletions, and must not become labels.
+            // Metadata that was read only for delete requests must not become labels.
             rows.metadata = MetadataColumns::default();
         }
         rows
@@ -142,7 +142,7 @@ impl Scan {
         }
     }
 
-    /// Gives rows that hold `content` to the evaluator, those that may be seen.
+    /// Passes the visible `rows`, which have `content`, to the evaluator.
     pub(super) fn push(
         &self,
         attempt: &Attempt,

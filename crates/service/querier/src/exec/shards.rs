@@ -1,8 +1,7 @@
-//! Whether a metric task is too large for one querier, and into which shards its streams are divided.
+//! Size estimate of a metric task, and division of its streams into shards if it is too large for one querier.
 //!
-//! Only what is stored counts: what ingesters hold is bounded by their memory. Pages that text filters
-//! exclude do not count, so that a search for something rare is one task however much it covers; neither do
-//! rows that are counted in indexes.
+//! Only stored rows count, since ingesters' rows are bounded by their memory. Rows counted from indexes are left out.
+//! So are pages that text filters exclude, which keeps a search for something rare a single task over any range.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -27,14 +26,14 @@ use crate::{
     section::Selected,
 };
 
-/// Bytes that a row counts beside its line, or alone where lines are not read: its timestamp, its metadata.
+/// Cost of a row in bytes apart from its line, for the timestamp and metadata.
 const ROW_BYTES: u64 = 16;
 
-/// A query is divided into no more shards than this: each asks the ingesters and reads the indexes anew.
+/// Maximum number of shards. Each one queries the ingesters and reads the indexes again.
 const SHARDS_MAX: u64 = 256;
 
-/// The shards in which the streams of `scan` are to be read, a single one where they cannot be divided; `None` where
-/// at most the `bytes_max` of the task have to be read.
+/// Divides the streams of `scan` into shards; indivisible streams give a single shard. Returns `None` if the scan is
+/// within the task's `bytes_max`.
 pub(super) async fn divide(
     attempt: &Attempt,
     scan: &Arc<Scan>,
@@ -73,7 +72,7 @@ pub(super) async fn divide(
     on_thread(&attempt.workers, divide).await
 }
 
-/// Bytes to read of each wanted stream of a section.
+/// Estimates the bytes to read for each selected stream of a section.
 fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> Vec<(Labels, u64)> {
     let (from, to) = (need.from.0, need.to.0);
     let section = &selected.section;
@@ -94,8 +93,8 @@ fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> Vec<(Label
     size.collect()
 }
 
-/// Of each section the stored bytes of pages that text filters let pass, and of all its pages that count. Pages of
-/// columns that pass count `gain` times less.
+/// Returns two sizes per section: the stored bytes of the pages that pass the text filters, and of all planned pages.
+/// In the first, columnar pages are divided by `gain`.
 async fn passing(attempt: &Attempt, scan: &Scan, sections: &[Selected], gain: u64) -> Result<Vec<(u64, u64)>, Failure> {
     let times = TimeSet::union([(scan.need.from, scan.need.to)]);
     let parts = sections.iter();

@@ -1,9 +1,8 @@
-//! Which streams there are, with their rows and bytes: for labels, series and statistics.
+//! Streams tasks: the matching streams with their rows and bytes, for labels, series and statistics.
 //!
-//! The set of streams is exact. Rows and bytes are an estimate, as in Loki: a stream's rows in a
-//! section count by the share of its time that the range covers, and while copies of one row lie in
-//! several flushed objects and memories, the fullest of the replicas is counted once, on top of what
-//! is folded.
+//! The set of streams is exact. Rows and bytes are estimates, as in Loki. A stream's rows in a section are scaled by
+//! the fraction of its time span that the range covers. Unfolded rows may be duplicated across flushed objects and
+//! memtables, so only the largest replica is added to the folded rows.
 
 mod labels;
 
@@ -40,12 +39,12 @@ impl Size {
     }
 }
 
-/// What is known of one stream.
+/// Sizes of one stream.
 #[derive(Default)]
 struct Usage {
-    /// Every row once.
+    /// Folded rows, which have no duplicates.
     folded: Size,
-    /// Per replica (a writer's log, or an ingester) what is not folded yet.
+    /// Unfolded rows by replica (a writer's log or an ingester).
     replicas: BTreeMap<String, Size>,
 }
 
@@ -67,8 +66,8 @@ struct Found {
 }
 
 impl Found {
-    /// Adds what one place has of a stream: `size` between the timestamps `min` and `max`. `replica` says whose
-    /// copies these are; `None`: there are no others. Returns whether any of it lies in the range.
+    /// Adds a stream's rows from one source: `size` between the timestamps `min` and `max`. `replica` is `None` for
+    /// rows without duplicates. Returns whether the rows overlap the range.
     fn add(&mut self, replica: Option<&str>, labels: Labels, size: Size, min: i64, max: i64) -> bool {
         let from = self.from.max(self.visible.since(&labels).0);
         if min >= self.to || max < from {
@@ -84,7 +83,7 @@ impl Found {
     }
 }
 
-/// The places that may have rows of a selection.
+/// Ingester responses and sections that may have rows of a selection.
 struct Sources {
     matchers: Vec<Matcher>,
     from: i64,
@@ -94,7 +93,7 @@ struct Sources {
     sections: Vec<Section>,
 }
 
-/// Collects the streams of the selection, or the labels of them that it asks for.
+/// Runs a streams task.
 pub(crate) async fn streams(attempt: &Attempt, task: &StreamsTask) -> Result<pb::StreamsOutcome, Failure> {
     let sources = load_sources(attempt, task).await?;
     match task.listing.label_name().map(str::to_owned) {
@@ -131,7 +130,7 @@ fn list_streams(all: Sources, turn: &Turn) -> Result<pb::StreamsOutcome, Failure
     let mut found = Found { visible, from, to, uses: BTreeMap::new() };
     let mut chunks = 0;
     for (instance, pb::StreamsAnswer { streams, .. }) in in_memory {
-        // Memory and flushed objects of one ingester are one replica.
+        // An ingester's memory and its flushed objects form one replica.
         let replica = instance.writer.as_ref().map_or_else(|| instance.id.clone(), ToString::to_string);
         let mut any = false;
         for stream in streams {
@@ -160,7 +159,7 @@ fn list_streams(all: Sources, turn: &Turn) -> Result<pb::StreamsOutcome, Failure
     Ok(pb::StreamsOutcome { streams: streams.collect(), chunks, labels: Vec::new() })
 }
 
-/// The part of `size`, spread evenly over `min..=max`, that lies in `from..to`; at least one row.
+/// Returns the part of `size` in `from..to`, assuming an even spread over `min..=max`. It has at least one row.
 pub(super) fn share(size: Size, min: i64, max: i64, from: i64, to: i64) -> Size {
     if from <= min && max < to {
         return size;

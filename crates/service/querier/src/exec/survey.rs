@@ -1,8 +1,8 @@
-//! A survey of a selection's lines in bounded time: their fields, examples of them, or the counts of patterns.
+//! Survey tasks, which summarise a selection's lines in bounded time: fields, example lines or pattern counts.
 //!
-//! - `choose`: the pages that are read where there are too many.
-//! - `read`: rows of ingesters and pages, those that may be seen, into a [`Survey`].
-//! - `collect`, `tally`: the three kinds of survey.
+//! - `choose`: samples the pages if there are too many.
+//! - `read`: feeds the visible rows of ingesters and pages into a [`Survey`].
+//! - `detect`, `tally`: the three kinds of survey.
 
 mod choose;
 mod detect;
@@ -19,17 +19,17 @@ use skald_wire::{
 
 use crate::{attempt::Attempt, cpu::on_thread, error::Failure};
 
-/// A consumer of lines, each of which stands for `weight` lines.
+/// A consumer of sampled lines, each of which represents `weight` lines.
 trait Survey: Send + 'static {
-    /// True when a row must come once, however many copies it has.
+    /// Whether the survey counts rows, so that they must be deduplicated.
     const COUNTS: bool;
-    /// Bytes of lines in columns that cost as much as one in text.
+    /// Number of bytes of columnar lines that cost as much as one byte of text.
     const COLUMN_BYTES: u64;
 
-    /// Takes lines that have passed the query's stages.
+    /// Consumes lines that have passed the query's stages.
     fn entries(&mut self, entries: &LogEntries, weight: f64) -> Result<(), Failure>;
 
-    /// Takes the selected rows of a page. Returns those that it wants as entries, with their weight.
+    /// Consumes the selected rows of a page. Returns the rows that it also needs as entries, with their weight.
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure>;
 
     fn finish(self) -> pb::SurveyOutcome;

@@ -1,12 +1,14 @@
-//! Text filters are fetched and cached in blocks: two needles need different bytes of a section's filters, and mostly
-//! the same few blocks do for both, or others that came with them.
+//! Blocks in which text filters are fetched and cached.
+//!
+//! Different searches need different bytes of a section's filters, but these are usually in the same few blocks, or in
+//! blocks fetched along with them.
 
 use std::{collections::BTreeMap, ops::Range};
 
 use bytes::{Bytes, BytesMut};
 
-/// A key of all pages takes some KB in one place. Larger blocks would be read for nothing, and of smaller ones there
-/// would be thousands for each GB of lines.
+/// Size of a block. One key for all pages takes a few contiguous KB. Larger blocks would waste reads, and smaller ones
+/// would number thousands per GB of lines.
 const BLOCK_BYTES: u64 = 16 << 10;
 
 /// The blocks of one section's filters.
@@ -15,12 +17,12 @@ pub(super) struct FilterBlocks {
 }
 
 impl FilterBlocks {
-    /// Of filters that lie at `area` of their object.
+    /// Creates the blocks for filters that occupy `area` of their object.
     pub(super) fn new(area: Range<u64>) -> Self {
         Self { area }
     }
 
-    /// The blocks that hold `ranges`, which ascend; each once.
+    /// Returns the distinct blocks that cover `ranges`, which must be ascending.
     pub(super) fn of(&self, ranges: &[Range<u64>]) -> Vec<Range<u64>> {
         let number = |at: u64| (at - self.area.start) / BLOCK_BYTES;
         let numbers = |range: &Range<u64>| number(range.start)..=number(range.end - 1);
@@ -30,7 +32,7 @@ impl FilterBlocks {
         numbers.into_iter().map(|number| start(number)..start(number + 1).min(self.area.end)).collect()
     }
 
-    /// The bytes of `range`, from `blocks` by their start.
+    /// Extracts `range` from `blocks`, which are keyed by their start offset.
     pub(super) fn cut(&self, blocks: &BTreeMap<u64, Bytes>, range: &Range<u64>) -> Bytes {
         let mut parts = self.of(std::slice::from_ref(range)).into_iter().filter_map(|block| {
             let within = range.start.max(block.start) - block.start..range.end.min(block.end) - block.start;
@@ -48,7 +50,7 @@ impl FilterBlocks {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::single_range_in_vec_init)] // single ranges are what is meant
+    #![allow(clippy::single_range_in_vec_init)] // The tables need vectors of one range.
     use super::*;
 
     #[test]

@@ -19,16 +19,16 @@ use crate::{
     prune::Remaining,
 };
 
-/// Fetches and messages that wait to be read, per source: enough to overlap fetching with reading.
+/// Number of buffered fetches or messages per source, enough to overlap fetching with reading.
 const ITEMS_AHEAD: usize = 1;
 
-/// Fetches of one section under way: hides the latency of a bucket.
+/// Number of concurrent fetches per section, to hide the bucket's latency.
 pub(crate) const FETCHES_AHEAD: usize = 2;
 
 /// Pages of one section are fetched together up to this many bytes.
 const FETCH_BYTES: u64 = 1 << 20;
 
-/// A request for single columns may be this many times larger with the bytes between them, which are dropped at once.
+/// A request for single columns may grow by this factor through the gaps between them, which are dropped immediately.
 const GAPS_FACTOR: u64 = 4;
 
 /// The tasks that fetch for one merge.
@@ -41,7 +41,7 @@ pub(crate) struct Fetching {
 }
 
 impl Fetching {
-    /// Sources whose rows hold `content`, for a merge on one of the `workers`.
+    /// Prepares to fetch rows with `content` for a merge on one of the `workers`.
     pub(crate) fn new(content: Content, workers: &Workers) -> Self {
         let cancelled = CancellationToken::new();
         let _cancel = cancelled.clone().drop_guard();
@@ -60,7 +60,7 @@ impl Fetching {
         })
     }
 
-    /// The pages that are left of one section, in their order.
+    /// Starts fetching the remaining pages of a section, in order.
     pub(crate) fn section(
         &mut self,
         fetcher: &Arc<Fetcher>,
@@ -90,7 +90,7 @@ impl Fetching {
                 let mut fetched = match fetched {
                     Ok(fetched) => fetched.into_iter(),
                     Err(failure) => {
-                        // The receiver may be gone: then nobody is interested in the failure.
+                        // If the receiver was dropped, the failure no longer matters.
                         let _ = sender.send(Err(failure)).await;
                         return;
                     }
@@ -105,7 +105,7 @@ impl Fetching {
         self.receiver(items, counters)
     }
 
-    /// The rows of one ingester as they arrive.
+    /// Starts receiving the rows of one ingester.
     pub(crate) fn ingester(&mut self, counters: &Arc<Counters>, id: &str, rows: IngesterRows) -> Source {
         let (sender, items) = mpsc::channel(ITEMS_AHEAD);
         let (task_counters, id) = (counters.clone(), id.to_owned());
@@ -124,7 +124,7 @@ impl Fetching {
     }
 }
 
-/// The rows of one message of an ingester; a message may have none.
+/// Decodes the rows of an ingester's message, which may be empty.
 pub(crate) fn decode_part(
     counters: &Counters,
     id: &str,
@@ -140,7 +140,7 @@ pub(crate) fn decode_part(
     Ok(rows)
 }
 
-/// Moves pages to those that are fetched `together`, as many as make sense.
+/// Moves pages from the front of `pages` into `batch`, up to [`FETCH_BYTES`].
 pub(crate) fn next_fetch(batch: &mut Vec<PageRead>, pages: &mut VecDeque<PageRead>) {
     let weight = |page: &PageRead| page.bytes().max(page.planned_bytes() / GAPS_FACTOR);
     let mut bytes: u64 = batch.iter().map(weight).sum();

@@ -1,4 +1,4 @@
-//! The ingesters' streams of new rows, as many as there are ingesters to ask.
+//! The streams of new rows from all ingesters of a tail.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -9,18 +9,18 @@ use tokio::{sync::mpsc, task::AbortHandle, task::JoinSet};
 
 use crate::cluster::Cluster;
 
-/// Parts from all ingesters that wait to be merged; an ingester whose part waits drops rows itself.
+/// Number of buffered parts from all ingesters. Under backpressure an ingester drops rows itself.
 const PARTS_MAX: usize = 4;
 
-/// How long an ingester may take to begin its stream. Nothing else happens in the tail meanwhile; whoever is
-/// slower is asked again at the next [`Feed::refresh`].
+/// Timeout for opening an ingester's stream, during which the tail is paused. A slower ingester is retried at the next
+/// [`Feed::refresh`].
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What an ingester has sent.
+/// A decoded message from an ingester.
 pub(super) struct Part {
     /// New rows.
     pub(super) rows: Rows,
-    /// Rows that it did not send because we did not keep up. Another ingester may have sent them.
+    /// Rows that it dropped because the querier was too slow. Another ingester may have sent them.
     pub(super) dropped: Vec<Dropped>,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct Dropped {
 }
 
 impl Part {
-    /// `None` for bytes that are none of an ingester's.
+    /// Returns `None` for a malformed message.
     fn decode(part: &pb::TailPart) -> Option<Self> {
         let rows = if part.rows.is_empty() { Rows::default() } else { Rows::decode(&part.rows).ok()? };
         let dropped = part.dropped_rows.iter().map(|row| {
@@ -48,18 +48,18 @@ impl Part {
     }
 }
 
-/// Whether rows reach us.
+/// Connection state of a feed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Connectivity {
-    /// From at least one ingester, all the time since the last look.
+    /// At least one ingester has been connected ever since the last refresh.
     Connected,
-    /// Again: some may have been missed, when no ingester was connected.
+    /// Connected after a time without any ingester, in which rows may have been missed.
     Reconnected,
     /// No ingester is connected.
     Disconnected,
 }
 
-/// Rows as they arrive at any ingester of the read set.
+/// New rows from all ingesters of the read set.
 pub(crate) struct Feed {
     cluster: Arc<Cluster>,
     request: pb::TailRequest,
@@ -77,8 +77,7 @@ impl Feed {
         Self { cluster, request, tenant, sender, parts, tasks: JoinSet::new(), connected: HashMap::new() }
     }
 
-    /// Connects to ingesters of the read set that are not connected, and leaves those that are not in
-    /// it any more.
+    /// Connects to new ingesters of the read set, and disconnects from those that have left it.
     pub(crate) async fn refresh(&mut self) -> Connectivity {
         while self.tasks.try_join_next().is_some() {}
         self.connected.retain(|_, task| !task.is_finished());
@@ -125,8 +124,8 @@ impl Feed {
         }
     }
 
-    /// The next part of any ingester. Waits for ever while there are none: whether anybody is
-    /// connected is for [`Feed::refresh`] to say.
+    /// Returns the next part from any ingester. Stays pending if none is connected, which only [`Feed::refresh`]
+    /// detects.
     pub(super) async fn next(&mut self) -> Option<Part> {
         self.parts.recv().await
     }

@@ -1,4 +1,4 @@
-//! Rows as the lines that a reader sees.
+//! Conversion of rows to the lines that a client sees.
 
 use bytes::Bytes;
 use skald_logql::{LogEntries, LogEntry, LogEvaluator, LogExpr, LogParams};
@@ -8,12 +8,12 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::outbox::{Categories, TailEntry};
 use crate::error::Failure;
 
-/// Tells a line from all others that a reader has seen lately.
+/// Hashes a line, to recognise it among those recently sent to the client.
 pub(super) fn line_hash(entry: &TailEntry) -> u64 {
     xxh3_64_with_seed(&entry.line, entry.labels.hash64() ^ entry.timestamp_ns.cast_unsigned())
 }
 
-/// The lines of the rows in the order of time. `now` is what templates take for the present.
+/// Runs the pipeline over rows and returns the lines in time order. `now` is the current time for templates.
 pub(super) fn run_pipeline(
     expr: &LogExpr,
     parts: Vec<Rows>,
@@ -35,7 +35,7 @@ pub(super) fn run_pipeline(
     Ok(in_time_order(&evaluator.finish(), categorize))
 }
 
-/// What the reader will see of the entries, in the order of time.
+/// Converts log entries to tail entries in time order.
 pub(super) fn in_time_order(entries: &LogEntries, categorize: bool) -> Vec<TailEntry> {
     let mut entries: Vec<LogEntry<'_>> = entries.iter().collect();
     entries.sort_by_key(|entry| (entry.timestamp(), entry.arrival()));

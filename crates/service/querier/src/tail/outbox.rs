@@ -1,4 +1,4 @@
-//! Messages to one reader, and what is dropped when it does not keep up. Pure.
+//! Outgoing messages of one tail, and the lines dropped when its client is too slow. Pure.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -7,51 +7,51 @@ use skald_http_formats::json;
 use skald_model::{Labels, Rows};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Lines in one message.
+/// Maximum number of lines per message.
 const MESSAGE_ENTRIES_MAX: usize = 100;
 
 /// Bytes of entries after which a message is full.
 const MESSAGE_BYTES: usize = 128 << 10;
 
-/// Lines that wait for the reader; of more the oldest are dropped.
+/// Maximum number of queued lines. Beyond it the oldest are dropped.
 const WAITING_MAX: usize = 1_000;
 
-/// Bytes of lines that wait, if there is more than one: as many as are held back and come at once, so that a reader who
-/// keeps up sees all of a large push.
+/// Maximum bytes of queued lines, unless there is only one. Equals the session's buffer, which is released at once, so
+/// that a fast client sees all of a large push.
 const WAITING_BYTES_MAX: usize = 4 << 20;
 
-/// Dropped lines that are remembered to be told.
+/// Maximum number of dropped lines to report.
 pub(super) const DROPPED_MAX: usize = 1_000;
 
-/// Bytes of their labels beyond which none is remembered.
+/// Maximum bytes of labels of the dropped lines to report.
 const DROPPED_BYTES_MAX: usize = 256 << 10;
 
-/// Rows by which copies are recognised at least, and at most twice as many: ingesters that hold a stream send its rows
-/// within moments of one another, so this is far more than can lie between two copies. Just what a table of 300 KB takes.
+/// Minimum number of rows remembered for deduplication; the maximum is twice that. Replicas send a row within moments
+/// of each other, so far fewer rows separate two duplicates. This many just fit a table of 300 KB.
 const SEEN_MIN: usize = 28_000;
 
-/// A line as the reader will see it.
+/// A line as the client sees it.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct TailEntry {
     pub(super) timestamp_ns: i64,
     pub(super) line: Bytes,
     /// All labels in one set.
     pub(super) labels: Labels,
-    /// Its labels by where they come from, for readers who asked for that.
+    /// Labels by origin, if the client requested categories.
     pub(super) categories: Option<Categories>,
 }
 
-/// The labels of a line by where they come from.
+/// The labels of a line by origin.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Categories {
-    /// Those of the stored stream that are left.
+    /// Remaining labels of the stored stream.
     pub(super) stream: Labels,
     pub(super) structured_metadata: Labels,
     pub(super) parsed: Labels,
 }
 
 impl TailEntry {
-    /// About how much memory it takes.
+    /// Approximate size in memory.
     fn bytes(&self) -> usize {
         let categories = self
             .categories
@@ -61,7 +61,7 @@ impl TailEntry {
     }
 }
 
-/// Lines on their way to one reader.
+/// Queue of lines for one client.
 #[derive(Debug)]
 pub(super) struct Outbox {
     categorize: bool,
@@ -76,7 +76,7 @@ impl Outbox {
         Self { categorize, waiting: VecDeque::new(), waiting_bytes: 0, dropped: Vec::new(), dropped_bytes: 0 }
     }
 
-    /// Adds a line; when too many wait, the oldest ones are dropped.
+    /// Queues a line, and drops the oldest ones if the queue is full.
     pub(super) fn push(&mut self, entry: TailEntry) {
         self.waiting_bytes += entry.bytes();
         self.waiting.push_back(entry);
@@ -85,7 +85,7 @@ impl Outbox {
         }
     }
 
-    /// Drops the line that has waited longest; false when none waits.
+    /// Drops the oldest line. Returns false if the queue is empty.
     pub(super) fn drop_oldest(&mut self) -> bool {
         let Some(old) = self.waiting.pop_front() else { return false };
         self.waiting_bytes -= old.bytes();
@@ -93,7 +93,7 @@ impl Outbox {
         true
     }
 
-    /// Remembers a line that the reader will not see.
+    /// Records a dropped line to report to the client.
     pub(super) fn missed(&mut self, timestamp_ns: i64, labels: Labels) {
         if self.dropped.len() < DROPPED_MAX && self.dropped_bytes < DROPPED_BYTES_MAX {
             self.dropped_bytes += labels.heap_bytes();
@@ -101,12 +101,12 @@ impl Outbox {
         }
     }
 
-    /// About how much memory it takes.
+    /// Approximate size in memory.
     pub(super) fn bytes(&self) -> usize {
         self.waiting_bytes + self.dropped_bytes
     }
 
-    /// The next message, `None` when there is nothing to say.
+    /// Builds the next message, or returns `None` if there is nothing to send.
     pub(super) fn message(&mut self) -> Option<String> {
         if self.waiting.is_empty() && self.dropped.is_empty() {
             return None;
@@ -121,7 +121,7 @@ impl Outbox {
             entries.push(entry);
         }
         self.waiting_bytes -= bytes;
-        // Each line is a stream of its own unless the one before it has the same labels.
+        // Consecutive lines with equal labels share a stream object.
         let shown = |entry: &TailEntry| {
             entry.categories.as_ref().map_or(&entry.labels, |categories| &categories.stream).clone()
         };
@@ -155,7 +155,7 @@ impl Outbox {
     }
 }
 
-/// Recognises copies among the newest rows.
+/// Deduplicator for recent rows.
 #[derive(Debug, Default)]
 pub(super) struct Seen {
     /// Hashes of the newest rows.
@@ -165,7 +165,7 @@ pub(super) struct Seen {
 }
 
 impl Seen {
-    /// The rows that were not there before, in their order.
+    /// Returns the indexes of the rows not seen before, in order.
     pub(super) fn fresh(&mut self, rows: &Rows) -> Vec<u32> {
         let mut fresh = Vec::new();
         for (labels, range) in rows.streams() {
@@ -178,7 +178,7 @@ impl Seen {
         fresh
     }
 
-    /// True when the key was not there before.
+    /// Records a row. Returns whether it is new.
     pub(super) fn insert(&mut self, (stream, timestamp_ns, row): (u64, i64, u64)) -> bool {
         let key = xxh3_64_with_seed(&[stream.to_le_bytes(), timestamp_ns.to_le_bytes()].concat(), row);
         if self.before.contains(&key) || !self.newest.insert(key) {
@@ -190,7 +190,7 @@ impl Seen {
         true
     }
 
-    /// About how much memory it takes.
+    /// Approximate size in memory.
     pub(super) fn bytes(&self) -> usize {
         (self.newest.capacity() + self.before.capacity()) * (size_of::<u64>() + 1)
     }

@@ -1,4 +1,4 @@
-//! The lines that are stored already, with which a tail begins.
+//! Replay of stored lines at the start of a tail.
 
 use std::time::{Duration, Instant};
 
@@ -11,19 +11,19 @@ use skald_wire::{
 
 use super::{TailHub, request::TailParams};
 
-/// Lines may be ahead of our clock by as much as ingestion allows, and more.
+/// Margin for timestamps in the future. It is larger than ingestion allows.
 const AHEAD_NS: i64 = 900_000_000_000;
 
-/// How long stored lines are asked for when they cannot be read: a rollout takes ingesters and gateways away for less.
+/// Time for which a failing replay is retried. It outlasts the absence of ingesters and gateways in a rollout.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Between one attempt and the next.
+/// Delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The first `limit` lines from `start` on.
+/// Reads the first `limit` lines from `start` on.
 ///
 /// # Errors
-/// The query's own fault at once, and everything else when it does not pass.
+/// Immediately for an invalid query, and after [`RETRY_TIMEOUT`] for transient errors.
 pub(super) async fn stored(hub: &TailHub, tenant: &TenantId, params: &TailParams) -> Result<LogEntries, String> {
     let started = Instant::now();
     loop {
@@ -37,7 +37,7 @@ pub(super) async fn stored(hub: &TailHub, tenant: &TenantId, params: &TailParams
     }
 }
 
-/// Whether the same query may succeed a moment later.
+/// Returns whether a retry may succeed.
 fn is_transient(error: &pb::TaskError) -> bool {
     error.status == 429 || error.status >= 500
 }

@@ -4,16 +4,16 @@ use skald_access::Bound;
 use skald_http_formats::params::{self, Params};
 use skald_logql::{LogExpr, syntax::quote};
 
-/// Lines replayed when the request does not say.
+/// Default number of lines to replay.
 const LIMIT_DEFAULT: i64 = 100;
 
-/// How far back the replay begins when the request does not say.
+/// Default age of the start of the replay.
 const SINCE_DEFAULT_NS: i64 = 3_600_000_000_000;
 
-/// The longest delay a client may ask for, in seconds.
+/// Maximum `delay_for`, in seconds.
 const DELAY_MAX: i64 = 5;
 
-/// A checked request for a tail.
+/// Validated parameters of a tail.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct TailParams {
     pub(super) query: String,
@@ -41,7 +41,7 @@ impl TailParams {
         Ok(Self { query, expr, start_ns, limit, delay_secs: u64::try_from(delay).unwrap_or(0) })
     }
 
-    /// The same for a user with `bound`.
+    /// Restricts the query to a user's `bound`.
     pub(super) fn within(mut self, bound: &Bound) -> Self {
         if !bound.is_open() {
             bound.apply_to(&mut self.expr);

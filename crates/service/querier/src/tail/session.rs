@@ -28,51 +28,52 @@ use crate::{cpu::on_thread, error::Failure};
 /// Pings keep proxies from closing a quiet tail.
 const PING_PERIOD: Duration = Duration::from_secs(1);
 
-/// How often the set of ingesters is looked at.
+/// Interval between refreshes of the set of ingesters.
 const REFRESH_PERIOD: Duration = Duration::from_secs(5);
 
-/// Rows that arrive within one of these are put in order before they are shown: copies and
-/// neighbours from several ingesters come in moments apart.
+/// Rows that arrive within one period are sorted before they are sent, because duplicates and adjacent rows from
+/// different ingesters arrive moments apart.
 const RELEASE_PERIOD: Duration = Duration::from_millis(200);
 
-/// How long a tail waits for ingesters when none is connected: a rollout takes them away for less.
+/// Time that a tail waits while no ingester is connected. It outlasts their absence in a rollout.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long to wait for another replica to send a row that one has dropped.
+/// Time to wait for another replica to send a row that one has dropped.
 const DROPPED_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Rows that are held back at most, over all ingesters; beyond it they are shown early.
+/// Maximum number of buffered rows from all ingesters. Beyond it they are released early.
 const BUFFERED_ROWS_MAX: usize = 50_000;
 
-/// Bytes of these.
+/// Maximum bytes of buffered rows.
 const BUFFERED_BYTES_MAX: u64 = 4 << 20;
 
-/// Messages that are ready for the reader; what else waits does so in the outbox, where it is smaller and can be dropped.
+/// Number of encoded messages queued for the client. Other lines wait in the outbox, where they are smaller and can be
+/// dropped.
 const MESSAGES_AHEAD: usize = 2;
 
-/// One tail, and all that it holds.
+/// State of one tail.
 pub(super) struct Session<'a> {
     hub: &'a TailHub,
     tenant: TenantId,
     params: TailParams,
     categorize: bool,
     feed: Feed,
-    /// Since when no ingester is connected, if none is.
+    /// Start of the current period without any connected ingester.
     disconnected_since: Option<Instant>,
     outbox: Outbox,
     seen: Seen,
-    /// Rows and when they may be shown.
+    /// Rows with their release time.
     buffered: Vec<(Instant, Rows)>,
-    /// Rows that an ingester has dropped, and when to give them up; at most [`DROPPED_MAX`].
+    /// Rows that an ingester has dropped, with the time at which to report them. At most [`DROPPED_MAX`].
     dropped: Vec<(Instant, Dropped)>,
-    /// Hashes of what the replay showed: live rows that are the same lines are not shown again.
+    /// Hashes of the replayed lines, to suppress them if they also arrive live.
     replayed: HashSet<u64>,
-    /// The share of the process's memory that the session holds.
+    /// The session's share of the process's memory.
     memory: Share,
 }
 
 impl<'a> Session<'a> {
-    /// A tail of what `feed` brings.
+    /// Creates a session for the rows of `feed`.
     pub(super) fn new(hub: &'a TailHub, tenant: TenantId, params: TailParams, categorize: bool, feed: Feed) -> Self {
         let (outbox, memory) = (Outbox::new(categorize), hub.executor.memory.share(skald_memory::Part::Tails));
         Self {
@@ -91,16 +92,16 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Serves the client to the end.
+    /// Serves the client until the tail ends.
     pub(super) async fn run(self, socket: WebSocket) {
         let (sink, incoming) = socket.split();
         let (messages, outgoing) = mpsc::channel(MESSAGES_AHEAD);
         let mut writer = tokio::spawn(write(sink, outgoing));
-        // Takes the sender with it, so that the writer ends with what is there.
+        // This consumes the sender, so the writer stops after the queued messages.
         let end = self.serve(incoming, messages).await;
         match tokio::time::timeout(CLOSE_TIMEOUT, &mut writer).await {
             Ok(Ok(Some(mut sink))) => end.say(&mut sink).await,
-            // The client has gone.
+            // The client has disconnected.
             Ok(_) => {}
             Err(_) => writer.abort(),
         }
@@ -122,8 +123,7 @@ impl<'a> Session<'a> {
         let mut refreshes = interval(REFRESH_PERIOD);
         refreshes.reset();
         loop {
-            // Every branch but the feed's only waits, and a part taken from the feed is held at once:
-            // nothing is lost when another branch wins.
+            // Cancel safety: a part from the feed is buffered immediately, and the other branches only wait.
             tokio::select! {
                 Some(part) = self.feed.next() => self.buffer(part),
                 _ = releases.tick() => {
@@ -135,7 +135,7 @@ impl<'a> Session<'a> {
                     self.fit_memory();
                 }
                 _ = pings.tick() => {
-                    // A full queue is a reader that has plenty to read.
+                    // If the queue is full, the connection is not idle and needs no ping.
                     let _ = messages.try_send(Message::Ping(Default::default()));
                 }
                 _ = refreshes.tick() => {
@@ -147,7 +147,7 @@ impl<'a> Session<'a> {
                     None | Some(Err(_) | Ok(Message::Close(_))) => return TailEnd::Left,
                     Some(Ok(_)) => {}
                 },
-                // Perhaps to a querier with less to do.
+                // The client may reconnect to a less loaded querier.
                 () = &mut deadline => return TailEnd::Again,
                 () = shutdown.cancelled() => return TailEnd::Again,
                 () = messages.closed() => return TailEnd::Left,
@@ -155,11 +155,11 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Looks after the ingesters; an end, when the tail cannot go on.
+    /// Refreshes the ingester connections. Returns how to end the tail if it cannot continue.
     async fn refresh(&mut self) -> Option<TailEnd> {
         match self.feed.refresh().await {
             Connectivity::Connected => None,
-            // What was missed is stored, and a tail that begins anew begins with what is stored.
+            // The missed rows are stored, so the replay of a new tail will include them.
             Connectivity::Reconnected => Some(TailEnd::Again),
             Connectivity::Disconnected => {
                 let since = *self.disconnected_since.get_or_insert_with(Instant::now);
@@ -168,7 +168,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Shows what is stored.
+    /// Sends the stored lines.
     async fn replay(&mut self, messages: &mpsc::Sender<Message>) -> Result<(), String> {
         let entries = replay::stored(self.hub, &self.tenant, &self.params).await?;
         for entry in in_time_order(&entries, self.categorize) {
@@ -191,7 +191,7 @@ impl<'a> Session<'a> {
         self.buffered.push((Instant::now() + Duration::from_secs(self.params.delay_secs), rows));
     }
 
-    /// Runs the pipeline over what has been held long enough.
+    /// Runs the pipeline over the buffered rows that are due.
     async fn release(&mut self) -> Result<(), Failure> {
         let now = Instant::now();
         let rows = self.buffered.iter().map(|(_, rows)| rows.len()).sum::<usize>();
@@ -213,11 +213,11 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Tells the reader of rows that no replica has sent.
+    /// Reports dropped rows that no replica has sent in time.
     fn report_dropped(&mut self) {
         let now = Instant::now();
         for (_, row) in self.dropped.extract_if(.., |(at, _)| *at <= now) {
-            // Once told, it is not shown any more, should it come after all.
+            // Mark the row as seen, so that it is not sent if it arrives after the report.
             if self.seen.insert((row.stream.hash64(), row.timestamp_ns, row.row_hash)) {
                 self.outbox.missed(row.timestamp_ns, row.stream);
             }
@@ -228,23 +228,23 @@ impl<'a> Session<'a> {
         self.buffered.iter().map(|(_, rows)| rows.raw_bytes()).sum()
     }
 
-    /// Drops the oldest lines where the process has no memory for more.
+    /// Drops the oldest lines while the process is short of memory.
     fn fit_memory(&mut self) {
         let others = self.buffered_bytes() + (self.seen.bytes() + self.replayed.capacity() * size_of::<u64>()) as u64;
         while self.memory.hold(others + self.outbox.bytes() as u64).is_err() && self.outbox.drop_oldest() {}
     }
 
-    /// Hands messages to the writer while it takes them.
+    /// Passes messages to the writer until its channel is full.
     fn flush(&mut self, messages: &mpsc::Sender<Message>) {
         while messages.capacity() > 0 {
             let Some(message) = self.outbox.message() else { return };
-            // There is room, and the reader's end is noticed elsewhere.
+            // The channel has capacity, and `serve` detects a disconnect.
             let _ = messages.try_send(Message::Text(message.into()));
         }
     }
 }
 
-/// Writes until there is nothing more to write, and gives the sink back; `None` when the client has gone.
+/// Writes messages until the channel closes, then returns the sink. Returns `None` if the client has disconnected.
 async fn write(
     mut sink: SplitSink<WebSocket, Message>,
     mut messages: mpsc::Receiver<Message>,

@@ -1,5 +1,5 @@
-//! Lines and metadata of any bytes: queries find the same rows in memory, in flushed and in folded objects as they do
-//! row by row.
+//! Lines and metadata with arbitrary bytes. Queries over memory, flushed and folded objects must agree with row-by-row
+//! evaluation.
 
 use skald_logql::{LogEntries, Pipeline, parse_log_selector};
 use skald_model::Timestamp;
@@ -42,11 +42,11 @@ const PIECES: [&[u8]; 28] = [
     b"stra\xdfe",
 ];
 
-/// How some lines begin, so that parsers find something.
+/// Line prefixes that parsers can extract fields from.
 const BEGINNINGS: [&[u8]; 6] =
     [b"", b"", b"", b"{\"user\":\"J\xf6rg\",\"n\":1} ", b"user=J\xf6rg code=404 ", b"10.1.2.3 user=\xff code=7 "];
 
-/// Stages, each of which keeps some of the rows and not all.
+/// Stages that each keep some rows, but not all.
 const STAGES: [&str; 34] = [
     r#"|= "stopped""#,
     r#"|= "Jörg""#,
@@ -84,7 +84,7 @@ const STAGES: [&str; 34] = [
     r#"| note="plain""#,
 ];
 
-/// Numbers below a bound that look random and are the same every time.
+/// Returns a deterministic generator of pseudo-random numbers below a bound.
 fn numbers() -> impl FnMut(usize) -> usize {
     let mut state = 0x9e37_79b9_7f4a_7c15u64;
     move |bound| {
@@ -95,7 +95,7 @@ fn numbers() -> impl FnMut(usize) -> usize {
     }
 }
 
-/// Rows at times of their own. Some lines are a page each, for which there are text filters worth asking.
+/// Rows with distinct timestamps. Some lines fill a page, which makes text filters worth reading.
 fn rows() -> Vec<Row> {
     let mut below = numbers();
     let mut one = |i: usize| {
@@ -116,7 +116,7 @@ fn rows() -> Vec<Row> {
     (0..300).map(&mut one).collect()
 }
 
-/// The times of the rows that `query` keeps, each looked at alone.
+/// Returns the timestamps of the rows that match `query`, evaluated one at a time.
 fn kept(query: &str, rows: &[Row]) -> Vec<i64> {
     let log = parse_log_selector(query).unwrap_or_else(|error| panic!("{query}: {error}"));
     let mut pipeline = Pipeline::compile(&log, Timestamp(0)).unwrap();

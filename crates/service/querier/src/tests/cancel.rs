@@ -1,4 +1,4 @@
-//! A task whose caller has gone away: what is still fetched and worked on.
+//! Cancellation: a dropped task stops fetching and computing.
 
 use std::sync::{
     Arc,
@@ -25,7 +25,7 @@ use crate::{
     source::{FETCHES_AHEAD, PIECES_AHEAD},
 };
 
-/// Rows whose section takes many calls to fetch: some megabytes that do not compress.
+/// A few megabytes of incompressible rows, so that their section takes many requests to fetch.
 fn many_rows() -> Vec<(Row, Vec<Location>)> {
     let mut state = 1u64;
     let mut letter = || {
@@ -68,8 +68,8 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
         async move { assert!(exec::metric(&attempt, &task.into()).await.is_err()) }.boxed()
     };
     let rows = many_rows();
-    // The call for stored bytes that is never answered (the index comes with the first one, pages from then on), and how
-    // many fetches are under way at a time.
+    // `stuck_call` is the first bucket request that hangs; request 1 fetches the index and later ones fetch pages.
+    // `ahead` is the number of concurrent fetches.
     for (name, run, stuck_call, ahead) in [("log", log, 6, PIECES_AHEAD), ("metric", metric, 4, FETCHES_AHEAD)] {
         let world = World::new(&rows).await;
         let calls = Arc::new(AtomicUsize::new(0));
@@ -94,13 +94,13 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
             () = &mut task => panic!("{name}: the task ended"),
             _ = stuck.recv() => {}
         }
-        // What was fetched is read, so the task is in the middle of its work.
+        // Wait until the fetched pages are read, so that the task is in the middle of its work.
         while counters.pages_read.load(Ordering::Relaxed) < 100 {
             tokio::task::yield_now().await;
         }
         let begun = calls.load(Ordering::Relaxed);
         drop(task);
-        // Everybody who works on the task counts, so the last one has gone when nobody else can.
+        // All work on the task shares the counters, so it has stopped once this is the last reference.
         let is_gone = async {
             while Arc::strong_count(&counters) > 1 {
                 tokio::task::yield_now().await;
@@ -112,7 +112,7 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
     }
 }
 
-/// Rows with dear stages take long: the thread looks between pieces of them as well.
+/// Expensive stages are slow, so cancellation is also checked within a batch of rows.
 #[tokio::test]
 async fn cancellation_interrupts_a_large_batch() {
     let mut rows = RowsBuilder::new();
@@ -164,8 +164,8 @@ async fn cpu_work_observes_cancellation() {
     tokio::time::timeout(std::time::Duration::from_secs(60), ended).await.expect("the work ends").unwrap();
 }
 
-/// On a machine with one core, pages of later sections are planned while those of earlier ones are read: neither may have
-/// the only turn while it waits for the other.
+/// On one core, later sections are planned while earlier ones are read. Neither may occupy the only worker while it
+/// waits for the other.
 #[tokio::test]
 async fn reading_and_planning_do_not_deadlock_on_one_worker() {
     // Sections of two hours.

@@ -1,4 +1,4 @@
-//! Counts from indexes against counts of rows.
+//! Counts from indexes must equal counts of rows.
 
 use skald_wire::{
     labels_from_bytes,
@@ -12,7 +12,7 @@ use super::{
 
 pub(super) const MINUTE: i64 = 60 * SECOND;
 
-/// Rows of three streams over two windows; many lie at the ends of minutes or right behind them.
+/// Rows of three streams over two windows, many of them on or next to minute boundaries.
 fn rows(location: impl Fn(usize) -> Vec<Location>) -> Vec<(Row, Vec<Location>)> {
     let one = |i: usize| {
         let near = [0, 1, -1, 7 * SECOND, 30 * SECOND][i % 5];
@@ -22,7 +22,7 @@ fn rows(location: impl Fn(usize) -> Vec<Location>) -> Vec<(Row, Vec<Location>)> 
     (0..1_400).map(|i| (one(i), location(i))).collect()
 }
 
-/// Labels, then points as they would be shown.
+/// Series as labels and formatted points.
 pub(super) type SeriesPoints = Vec<(String, Vec<(i64, String)>)>;
 
 pub(super) async fn run_query(
@@ -85,18 +85,18 @@ async fn pages_are_read_only_where_steps_cut_minutes() {
     let query = "sum by (app, detected_level) (count_over_time({app=~\".+\"}[10m]))";
     let (_, stats) = run_query(&world, query, (WINDOW + 10 * MINUTE, end, 10 * MINUTE)).await;
     assert_eq!((stats.rows, stats.rows_counted, stats.pages_read), (0, 1_400, 0));
-    // An instant query that ends behind the last row: only the minute in which it begins is read.
+    // An instant query that ends after the last row reads only the minute in which its range starts.
     let query = "sum(count_over_time({app=~\".+\"}[3h]))";
     let (_, stats) = run_query(&world, query, (end - 20 * SECOND, end - 20 * SECOND, 0)).await;
     assert!(stats.rows > 0 && stats.rows < 20 && stats.rows_counted > 900, "{stats:?}");
-    // It begins before the first row as well: nothing is read.
+    // If its range also starts before the first row, nothing is read.
     let query = "sum(count_over_time({app=~\".+\"}[4h]))";
     let (answer, stats) = run_query(&world, query, (end - 20 * SECOND, end - 20 * SECOND, 0)).await;
     assert_eq!((stats.rows, stats.rows_counted, stats.pages_read), (0, 1_400, 0));
     assert_eq!(answer[0].1[0].1, "1400");
 }
 
-/// Whatever instants a query names, in the middle of minutes, between rows and far from them.
+/// Covers range boundaries within minutes, between rows and far from any row.
 #[tokio::test]
 async fn any_range_is_counted_as_its_rows_are() {
     let in_memory = World::new(&rows(|_| vec![Location::Memory(0)])).await;

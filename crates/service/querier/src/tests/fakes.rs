@@ -1,4 +1,4 @@
-//! A querier among ingesters and a gateway that hold what a test gives them.
+//! A querier with fake ingesters and a fake gateway, filled by the test.
 
 mod gateway;
 mod ingester;
@@ -40,7 +40,7 @@ const WINDOW_LEN: i64 = 7_200 * SECOND;
 const TENANT: &str = "t";
 const INGESTERS: usize = 3;
 
-/// Where a copy of a row is.
+/// Location of a row or of one of its duplicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Location {
     /// In the memory of an ingester.
@@ -57,7 +57,7 @@ pub(super) struct Row {
     pub(super) time: i64,
     pub(super) arrival: u64,
     pub(super) line: Vec<u8>,
-    /// Metadata of its own; none where it is empty.
+    /// Value of the metadata key `note`; empty for none.
     pub(super) note: Vec<u8>,
 }
 
@@ -69,7 +69,7 @@ pub(super) fn to_rows<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Rows {
     let mut builder = RowsBuilder::new();
     for row in rows {
         let labels = Labels::from_pairs([("app", row.app.as_str())]);
-        // Some rows have metadata, by their arrival.
+        // Some rows get metadata, depending on their arrival number.
         let trace = (row.arrival % 4 == 1).then_some(("trace", &b"1"[..]));
         let level = [None, Some(&b"info"[..]), Some(&b"error"[..])][row.arrival as usize % 3];
         let metadata = trace.into_iter().chain(level.map(|level| ("detected_level", level)));
@@ -123,14 +123,14 @@ impl World {
         Self { executor, bucket, ingesters, gateway }
     }
 
-    /// The catalog knows of a request to delete these rows.
+    /// Adds a delete request to the catalog.
     pub(super) fn delete(&self, query: &str, from_ns: i64, through_ns: i64) {
         let mut deletions = self.gateway.deletions.lock();
         let number = deletions.len() as u64 + 1;
         deletions.push(pb::Deletion { number, query: query.into(), from_ns, through_ns });
     }
 
-    /// All requests are done.
+    /// Marks all delete requests as completed.
     pub(super) fn finish_deletes(&self) {
         let done = std::mem::take(&mut *self.gateway.deletions.lock());
         self.gateway.deleted.lock().extend(done.iter().map(|deletion| deletion.number));
@@ -158,7 +158,7 @@ impl World {
         self.ingesters[ingester].last_caller.lock().clone()
     }
 
-    /// Waits until a hanging ingester is at `queries` queries.
+    /// Waits until a hanging ingester has exactly `queries` open queries.
     pub(super) async fn until_hanging(&self, ingester: usize, queries: usize) {
         while self.ingesters[ingester].hanging.load(Ordering::Relaxed) != queries {
             tokio::task::yield_now().await;
@@ -189,12 +189,12 @@ impl World {
         self.gateway.faults.lock().stuck = true;
     }
 
-    /// Gives a live row to everybody who tails an ingester.
+    /// Sends a live row to all tails of an ingester.
     pub(super) async fn send_live(&self, ingester: usize, row: &Row) {
         self.send_part(ingester, pb::TailPart { rows: to_rows([row]).encode(), ..pb::TailPart::default() }).await;
     }
 
-    /// Tells everybody who tails an ingester that it has dropped rows.
+    /// Reports dropped rows to all tails of an ingester.
     pub(super) async fn send_dropped(&self, ingester: usize, rows: &[Row]) {
         let dropped = rows.iter().map(|row| {
             let rows = to_rows([row]);
@@ -245,13 +245,13 @@ fn executor(store: Arc<FaultStore>, ingesters: &[Arc<FakeIngester>], gateway: &A
         rings.update(INGESTER_RING, instance, 1_000).unwrap();
         by_addr.insert(addr, ingester.clone());
     }
-    // Two of a ring, and both are the same fake.
+    // Two ring members backed by the same fake.
     for (id, addr) in [("gateway-0", "10.0.1.0:9095"), ("gateway-1", "10.0.1.1:9095")] {
         let instance = Instance { state: State::Active, ..Instance::new(INDEX_GATEWAY_RING, id, addr) };
         rings.update(INDEX_GATEWAY_RING, instance, 1_000).unwrap();
     }
     let gateway: Arc<dyn GatewayApi> = gateway.clone();
-    // The sender may go: the last value stays readable.
+    // The last value stays readable after the sender is dropped.
     let (_, rings) = watch::channel(Arc::new(rings));
     let cluster = Cluster {
         rings,
@@ -292,7 +292,7 @@ async fn put(
         _ => (Arrivals::All, TextFilters::None),
     };
     let histogram = level == Level::FOLDED;
-    // Without a codec the pages are worth asking filters for. Folded lines are columns, wherever they have fields.
+    // Uncompressed pages are large enough to make filters worth reading. Folded lines with fields become columns.
     let options =
         WriterOptions { page_bytes: 512, codec: Codec::None, keep_arrivals, text_filters, histogram, fields: true };
     let mut object = ObjectWriter::new(Vec::new(), options).unwrap();
@@ -321,7 +321,7 @@ pub(super) fn app_of(labels: &[u8]) -> String {
     labels_from_bytes(labels).unwrap().get("app").unwrap_or("").to_owned()
 }
 
-/// `(stream, time, line)` in the order in which a client sees each stream's entries.
+/// Returns `(stream, time, line)`, with each stream's entries in the order that a client sees.
 pub(super) fn shown(outcome: pb::LogOutcome) -> Vec<(String, i64, String)> {
     let entries = LogEntries::decode(&outcome.entries).unwrap();
     let shown = |entry: LogEntry<'_>| {

@@ -1,4 +1,4 @@
-//! Queries that look at fields: lines in memory, as text and as columns give the same answer.
+//! Queries on fields must give equal results for lines in memory, stored as text and stored as columns.
 
 use skald_wire::pb;
 
@@ -8,7 +8,7 @@ use super::{
     lines, log_task, mixed_locations,
 };
 
-/// Lines with fields, and some that are nearly like them.
+/// Lines with fields, including irregular and malformed ones.
 fn line(i: usize) -> (&'static str, String) {
     let n = i.wrapping_mul(7919) % 997;
     let status = [200, 200, 404, 500][n % 4];
@@ -69,7 +69,7 @@ const QUERIES: [&str; 23] = [
     "sum by (level) (count_over_time({app=\"b\"} | logfmt | took > 1s | __error__=\"\" [RANGE])) / sum by (level) (count_over_time({app=\"b\"} | logfmt [RANGE]))",
 ];
 
-/// The same rows in memory; and as text, as columns, and with copies in all of these.
+/// Returns the same rows in memory, and in three other layouts: text, columns, and a mix with duplicates.
 async fn worlds() -> (World, [World; 3]) {
     let only = async |location: Location| World::new(&rows(|_| vec![location])).await;
     let mixed = World::new(&rows(|i| if i < 2_000 { vec![Location::Folded] } else { mixed_locations(i) })).await;

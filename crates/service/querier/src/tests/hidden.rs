@@ -1,4 +1,4 @@
-//! What has expired or was deleted by request is in no answer, wherever its copies are.
+//! Expired and deleted rows appear in no result, wherever they are stored.
 
 use skald_limits::{Limits, Period, StreamRetention};
 use skald_model::Timestamp;

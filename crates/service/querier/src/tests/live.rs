@@ -1,4 +1,4 @@
-//! Live tails through a real websocket, and the worker against a scheduler in the test's hands.
+//! Live tails over a real websocket, and the worker against a fake scheduler.
 
 use std::{sync::Arc, time::Duration};
 
@@ -27,12 +27,12 @@ use crate::{
 
 pub(super) type Socket = tokio_tungstenite::WebSocketStream<tokio_tungstenite::MaybeTlsStream<tokio::net::TcpStream>>;
 
-/// Serves tails of `world`; the address.
+/// Serves tails of `world` and returns the address.
 async fn serve(world: &World) -> String {
     serve_until(world, Duration::from_secs(3_600), CancellationToken::new()).await
 }
 
-/// The same with tails of at most `max_duration`, and a querier that stops with `shutdown`.
+/// Like [`serve`], with tails limited to `max_duration` and a querier that stops on `shutdown`.
 pub(super) async fn serve_until(world: &World, max_duration: Duration, shutdown: CancellationToken) -> String {
     let clock = Clock::fixed(WINDOW + 100 * SECOND);
     let hub = Arc::new(TailHub::new(world.executor.clone(), max_duration, clock, shutdown));
@@ -42,7 +42,7 @@ pub(super) async fn serve_until(world: &World, max_duration: Duration, shutdown:
     address
 }
 
-/// A client's end, or the status of the refusal.
+/// Opens a tail. Returns the HTTP status if it is rejected.
 pub(super) async fn connect(address: &str, query: &str) -> Result<Socket, u16> {
     let mut request = format!("ws://{address}/loki/api/v1/tail?{query}").into_client_request().unwrap();
     request.headers_mut().insert("x-scope-orgid", "t".parse().unwrap());
@@ -53,7 +53,7 @@ pub(super) async fn connect(address: &str, query: &str) -> Result<Socket, u16> {
     }
 }
 
-/// The lines of messages until there are `count`.
+/// Reads messages until it has `count` lines.
 async fn lines(socket: &mut Socket, count: usize) -> Vec<String> {
     let mut lines = Vec::new();
     while lines.len() < count {
@@ -76,7 +76,7 @@ async fn stored_lines_then_live_ones_each_once() {
     let address = serve(&world).await;
     let mut socket = connect(&address, "query={app=%22a%22}&limit=10").await.unwrap();
     assert_eq!(lines(&mut socket, 2).await, ["one", "two"]);
-    // The replay's last line once more, then a line from all its replicas.
+    // Repeat the last replayed line, then send a new line from all replicas.
     for ingester in [0, 1, 2] {
         world.send_live(ingester, &row("a", at(2), 2, "two")).await;
         world.send_live(ingester, &row("a", at(3), 3, "three")).await;
@@ -87,7 +87,7 @@ async fn stored_lines_then_live_ones_each_once() {
     socket.close(None).await.unwrap();
 }
 
-/// An ingester that does not answer keeps nobody from seeing the lines of the others.
+/// A hanging ingester does not block the lines of the others.
 #[tokio::test]
 async fn hanging_ingester_does_not_block_a_tail() {
     let world = World::new(&[(row("a", WINDOW, 1, "stored"), vec![Location::Folded])]).await;
@@ -99,12 +99,12 @@ async fn hanging_ingester_does_not_block_a_tail() {
     assert_eq!(lines(&mut socket, 1).await, ["live"]);
 }
 
-/// A row that one ingester dropped and another sent is not lost; one that all dropped is, and is told once.
+/// A row is lost only if all ingesters drop it, and is then reported once.
 #[tokio::test]
 async fn rows_dropped_by_all_replicas_are_reported() {
     let world = World::new(&[(row("a", WINDOW, 1, "stored"), vec![Location::Folded])]).await;
     let address = serve(&world).await;
-    // The delay is also how long another ingester may take to send what one has dropped.
+    // The delay also gives other ingesters time to send a dropped row.
     let mut socket = connect(&address, "query={app=%22a%22}&delay_for=4").await.unwrap();
     assert_eq!(lines(&mut socket, 1).await, ["stored"]);
     let (sent, lost) = (row("a", WINDOW + 1, 2, "sent"), row("a", WINDOW + 2, 3, "lost"));
@@ -178,10 +178,10 @@ async fn the_worker_works_and_leaves_in_order() {
     let outcome = done.outcome.unwrap();
     assert_eq!((done.id, outcome.stats.unwrap().queue_ns), (7, 5));
     assert!(matches!(outcome.outcome, Some(pb::task_outcome::Outcome::Log(log)) if !log.entries.is_empty()));
-    // What it asked of others was asked in the caller's name.
+    // The request ID and trace context propagate to the ingesters.
     assert_eq!(world.last_caller(0), (Some("r-1".into()), Some(traceparent.into())));
 
-    // A cancelled task is dropped with all it asked for, and its slot is free.
+    // Cancelling a task drops its outgoing calls and frees its slot.
     world.hang(0);
     let task = Some(pb::QueryTask { task: Some(Task::Log(log_task(false, 10))) });
     let request = pb::ExecuteRequest { tenant: "t".into(), task, ..Default::default() };
@@ -191,7 +191,7 @@ async fn the_worker_works_and_leaves_in_order() {
     send(scheduler_message::Message::Cancel(pb::TaskCancel { id: 9 })).await.unwrap();
     assert!(matches!(receive().await, Some(worker_message::Message::Done(done)) if done.id == 9));
     world.until_hanging(0, 0).await;
-    // A task it does not have is no news.
+    // Cancelling an unknown task has no effect.
     send(scheduler_message::Message::Cancel(pb::TaskCancel { id: 8 })).await.unwrap();
 
     stop.cancel();

@@ -1,4 +1,4 @@
-//! Fields, examples and counts of patterns: the same wherever rows are, and nothing of hidden rows.
+//! Fields, examples and pattern counts are independent of where rows are stored, and never reveal hidden rows.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,7 @@ async fn world(locations: impl Fn(usize) -> Vec<Location>) -> World {
     World::new(&(0..ROWS).map(one).collect::<Vec<_>>()).await
 }
 
-/// The same rows in memory, as text, as columns, and with copies in all of these.
+/// Returns the same rows in four layouts: memory, text, columns, and a mix with duplicates.
 async fn worlds() -> [World; 4] {
     let at = |location| world(move |_| vec![location]);
     let moving =
@@ -121,7 +121,7 @@ async fn typed_columns_with_many_values_give_the_sketches_and_lists_of_their_lin
         let of_lines = found.iter().filter(|field| !field.parsers.is_empty());
         let sizes: Vec<_> = of_lines.map(|field| (field.least_hashes.len(), field.values.len())).collect();
         assert_eq!(sizes, vec![(1024, values); count]);
-        // Which values fill a list depends on the order in which they come.
+        // The values in a full list depend on their order of arrival.
         expect.iter_mut().chain(&mut found).for_each(|field| field.values.clear());
         assert_eq!(found, expect);
     }
@@ -149,7 +149,7 @@ async fn patterns_count_the_lines_that_their_filter_finds() {
         let found = examples.patterns(|| Ok::<_, ()>(())).unwrap();
         let found: Vec<&str> = found.iter().map(|(text, _)| &**text).collect();
         assert!(found.contains(&"sent <_> in k=<_>"), "{found:?}");
-        // Alone, a pattern gains nothing from the columns that others need.
+        // Also test each pattern alone, so that it cannot rely on columns read for the others.
         for patterns in [&found[..], &odd].into_iter().chain(odd.chunks(1)) {
             let outcome = run_query(&world, task(ALL, counts(patterns))).await;
             assert_eq!((outcome.counts.len(), outcome.sampled), (patterns.len(), false));
@@ -209,7 +209,7 @@ async fn deleted_and_expired_rows_show_nowhere() {
 #[tokio::test]
 async fn an_identifier_in_metadata_is_found_in_its_page_alone() {
     let trace = |i: usize| format!("{:016x}", xxh3_64(&i.to_le_bytes()));
-    // Lines that differ, so that pages cost more than their filters.
+    // Distinct lines make pages cost more than their filters.
     let line = |i: usize| trace(i).bytes().map(|digit| char::from(b'g' + digit % 20)).collect::<String>().repeat(15);
     let one = |i: usize| (Row { note: trace(i).into(), ..row("a", time(i), 0, &line(i)) }, vec![Location::Folded]);
     let world = World::new(&(0..1500).map(one).collect::<Vec<_>>()).await;

@@ -1,4 +1,4 @@
-//! How live tails end: for good with a reason, or so that clients open them again.
+//! Live tails end either permanently with a reason, or so that clients reconnect.
 
 use std::{io::ErrorKind::ConnectionReset, time::Duration};
 
@@ -15,7 +15,7 @@ use crate::tail::{Connectivity, Feed};
 
 const LONG: Duration = Duration::from_secs(3_600);
 
-/// The code that a client sees at the end, and the reason. 1006 is what clients call an end without a close frame.
+/// Returns the close code and reason that a client sees. Clients report a missing close frame as 1006.
 async fn end(socket: &mut Socket) -> (u16, String) {
     loop {
         match socket.next().await {
@@ -23,14 +23,14 @@ async fn end(socket: &mut Socket) -> (u16, String) {
             Some(Ok(Message::Close(None))) => return (1005, String::new()),
             Some(Ok(_)) => {}
             Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) => return (1006, String::new()),
-            // The server of these tests does not wait for what clients still say, such as the answer to a ping.
+            // The test server does not wait for the client's last messages, such as a pong.
             Some(Err(Error::Io(error))) if error.kind() == ConnectionReset => return (1006, String::new()),
             other => panic!("{other:?}"),
         }
     }
 }
 
-/// Reads until the tail has begun, which a ping shows.
+/// Reads until the first ping, which shows that the tail has started.
 async fn begun(socket: &mut Socket) {
     while !matches!(socket.next().await.unwrap().unwrap(), Message::Ping(_)) {}
 }
@@ -64,7 +64,7 @@ async fn healthy_tails_end_so_that_clients_reconnect() {
     begun(&mut socket).await;
     stop.cancel();
     assert_eq!(end(&mut socket).await, (1006, String::new()));
-    // Whoever comes back too soon is sent on.
+    // A client that reconnects during shutdown is rejected.
     assert_eq!(connect(&address, "query={app=%22a%22}").await.unwrap_err(), 503);
 
     (0..3).for_each(|i| world.kill(i));
@@ -80,7 +80,7 @@ async fn lines_of_a_time_without_ingesters_are_missed() {
     world.kill(0);
     assert_eq!(feed.refresh().await, Connectivity::Connected);
     (1..3).for_each(|i| world.kill(i));
-    // An end of a stream is known when its task has seen it.
+    // The feed notices the end of a stream only after its task has run.
     while feed.refresh().await != Connectivity::Disconnected {
         tokio::task::yield_now().await;
     }

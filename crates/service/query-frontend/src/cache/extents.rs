@@ -1,4 +1,4 @@
-//! Stretches of a result that are known, and what is missing between them. Pure.
+//! Cached ranges of steps, and the gaps between them. Pure.
 
 use std::collections::HashMap;
 
@@ -12,26 +12,26 @@ use crate::split::StepSplit;
 /// The first byte of an encoded entry.
 const VERSION: u8 = 1;
 
-/// Known steps of one part of a query.
+/// Cached result for consecutive steps of one split.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Extent {
     pub(crate) steps: StepSplit,
-    /// What the catalog said of the part's windows before the result was computed.
+    /// The catalog's fingerprint of the split's windows, taken before the result was computed.
     pub(crate) fingerprint: u64,
     pub(crate) result: pb::MetricOutcome,
 }
 
-/// All extents of one part, ascending and apart from one another.
+/// All extents of one split, ascending and disjoint.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Extents(Vec<Extent>);
 
 impl Extents {
-    /// Reads a cache entry; anything that is not one counts as empty.
+    /// Decodes a cache entry. A malformed entry counts as empty.
     pub(crate) fn decode(bytes: &Bytes) -> Self {
         decode(bytes).unwrap_or_default()
     }
 
-    /// The form that is cached.
+    /// Encodes the extents as a cache entry.
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = vec![VERSION];
         varint::put_u64(&mut out, self.0.len() as u64);
@@ -49,7 +49,7 @@ impl Extents {
         self.0.retain(|e| e.fingerprint == fingerprint);
     }
 
-    /// Splits the wanted steps into results that are known and steps to compute, both ascending.
+    /// Divides the requested steps into cached results and gaps to compute, both ascending.
     pub(crate) fn lookup(&self, requested: StepSplit, step_ns: i64) -> (Vec<Extent>, Vec<StepSplit>) {
         let mut cached = Vec::new();
         let mut gaps = Vec::new();
@@ -73,8 +73,7 @@ impl Extents {
         (cached, gaps)
     }
 
-    /// Adds computed steps; neighbours with one fingerprint become one extent. Steps that are already
-    /// known stay as they are.
+    /// Adds an extent, unless it overlaps a cached one. Adjacent extents with equal fingerprints are joined.
     pub(crate) fn insert(&mut self, extent: Extent, step_ns: i64) {
         let overlaps = |e: &Extent| e.steps.start_ns <= extent.steps.end_ns && extent.steps.start_ns <= e.steps.end_ns;
         if self.0.iter().any(overlaps) {
@@ -113,7 +112,7 @@ fn decode(bytes: &Bytes) -> Option<Extents> {
     extents.collect::<Option<_>>().map(Extents)
 }
 
-/// The samples of some steps.
+/// Returns the samples of `result` within `steps`.
 pub(crate) fn cut(result: &pb::MetricOutcome, steps: StepSplit) -> pb::MetricOutcome {
     let (start_ms, end_ms) = (steps.start_ns.div_euclid(1_000_000), steps.end_ns.div_euclid(1_000_000));
     let series = result.series.iter().filter_map(|series| {
@@ -128,7 +127,7 @@ pub(crate) fn cut(result: &pb::MetricOutcome, steps: StepSplit) -> pb::MetricOut
     pb::MetricOutcome { scalar: result.scalar, series: series.collect() }
 }
 
-/// Adds later samples.
+/// Appends later samples.
 fn append(result: &mut pb::MetricOutcome, later: pb::MetricOutcome) {
     result.scalar |= later.scalar;
     let positions: HashMap<Bytes, usize> =
@@ -173,7 +172,7 @@ mod tests {
         let mut extents = Extents::default();
         extents.insert(extent(100, 120, 7), 10 * MS);
         extents.insert(extent(150, 160, 7), 10 * MS);
-        // (wanted, known, missing)
+        // (requested, cached, missing)
         type Case<'a> = ((i64, i64), &'a [(i64, i64)], &'a [(i64, i64)]);
         let table: &[Case<'_>] = &[
             ((100, 120), &[(100, 120)], &[]),
@@ -201,7 +200,7 @@ mod tests {
         extents.insert(extent(130, 140, 7), 10 * MS);
         extents.insert(extent(100, 120, 7), 10 * MS);
         extents.insert(extent(150, 150, 8), 10 * MS);
-        // Already known: the old one stays.
+        // An overlapping extent is ignored.
         extents.insert(extent(140, 160, 9), 10 * MS);
         assert_eq!(extents.0, [extent(100, 140, 7), extent(150, 150, 8)]);
         assert_eq!(Extents::decode(&extents.encode()), extents);

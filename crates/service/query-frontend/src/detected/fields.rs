@@ -1,4 +1,4 @@
-//! The fields of a range: those of its newest lines, and those that queriers find in all of it.
+//! Detected fields: those of the newest lines, plus those that a survey finds in the whole range.
 
 use std::collections::BTreeMap;
 
@@ -15,13 +15,13 @@ const NEWEST_ONLY: &str = "only the newest lines were read: a querier or query s
 #[derive(Debug, Default)]
 pub(crate) struct Detected {
     pub(crate) fields: BTreeMap<String, Field>,
-    /// The number of fields or values that was asked for.
+    /// Requested maximum number of fields or values.
     pub(crate) limit: usize,
     pub(crate) warnings: Vec<String>,
 }
 
 impl Engine {
-    /// The fields of the lines that a log query finds, or the one called `name` with its values.
+    /// Detects the fields in a log query's lines. With `name`, returns only that field and its values.
     pub(crate) async fn fields(
         &self,
         request: &RequestContext,
@@ -29,7 +29,7 @@ impl Engine {
         expr: &LogExpr,
         name: Option<String>,
     ) -> Result<Detected, QueryError> {
-        // A survey may miss the few lines that a filter leaves of many.
+        // Also read the newest lines, because a survey may miss the few matches of a selective filter.
         let (newest, stats) = self.log(request, &lines, expr).await?;
         let outcomes = if stats.entries < lines.limit {
             Some(Vec::new())

@@ -1,13 +1,13 @@
-//! Labels of streams that tell logs apart for a person.
+//! Detected labels: stream labels that are useful for browsing logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::streams::StreamSizes;
 
-/// Labels that are shown whatever their values: people look for them.
+/// Labels that are always shown, because users look for them.
 const ALWAYS: [&str; 4] = ["cluster", "namespace", "instance", "pod"];
 
-/// Names and numbers of values of the labels of `streams`, without those that only hold identifiers.
+/// Returns the cardinality of each label of `streams`, omitting labels whose values are all identifiers.
 pub(crate) fn labels(streams: &StreamSizes) -> BTreeMap<&str, usize> {
     let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (name, value) in streams.keys().flat_map(|labels| labels.iter()) {
@@ -17,7 +17,7 @@ pub(crate) fn labels(streams: &StreamSizes) -> BTreeMap<&str, usize> {
     values.into_iter().map(|(name, values)| (name, values.len())).collect()
 }
 
-/// True when every value is a UUID or a number; 0 and 1 say yes and no.
+/// Returns whether every value is a UUID or a number. A label with only 0 and 1 is a flag, not an identifier.
 fn only_identifiers(values: &BTreeSet<&str>) -> bool {
     let flag = values.iter().all(|value| matches!(*value, "0" | "1"));
     !flag && values.iter().all(|value| value.parse::<f64>().is_ok() || is_uuid(value))

@@ -8,7 +8,7 @@ use skald_server::{GivenUp, Turn};
 
 use super::{PatternSeries, Patterns, SECOND_NS, sample::Sample};
 
-/// Heavy, and ends when `turn` says so: see [`find`].
+/// Finds and counts the patterns in a sample, see [`find`]. CPU-bound, and checks for cancellation.
 pub(super) fn count(sample: &Sample, turn: &Turn) -> Result<Patterns, GivenUp> {
     let entries = sample.parts.iter().flat_map(|part| {
         let entries = part.entries.iter().flat_map(skald_logql::LogEntries::iter);

@@ -1,4 +1,4 @@
-//! Which lines are looked at: all, or some of each slice of the time.
+//! Line sampling for patterns: all lines if they are few, otherwise some from each time slice.
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{Expr, LogEntries, LogExpr, Matcher};
@@ -14,31 +14,31 @@ use crate::{
     stats::Stats,
 };
 
-/// Lines that are looked at: a second's work, and enough to see a pattern that one line in a thousand has.
+/// Maximum sample size in lines. It takes about a second, and finds a pattern that one line in a thousand has.
 const LINES_MAX: u64 = 50_000;
 
-/// About how many bytes they may have together; where lines are long, fewer are looked at.
+/// Approximate maximum sample size in bytes, which reduces the number of long lines.
 const BYTES_MAX: u64 = 32 << 20;
 
-/// Slices of the time from which some lines are taken each.
+/// Number of time slices to sample from.
 const SLICES: i64 = 60;
 
-/// Lines that stand for others as well.
+/// Sampled lines with a common weight.
 pub(super) struct Part {
     pub(super) entries: Vec<LogEntries>,
-    /// The number of lines that each of them stands for, itself included.
+    /// Number of lines that each entry represents, including itself.
     pub(super) weight: f64,
 }
 
-/// The lines that are looked at.
+/// A sample of a query's lines.
 pub(super) struct Sample {
     pub(super) parts: Vec<Part>,
-    /// The time between two points of the answer.
+    /// Time between two points of the result.
     pub(super) step_ns: i64,
 }
 
 impl Engine {
-    /// The lines of a query, or some of them if they are too many.
+    /// Reads the lines of a query, or a sample if there are too many.
     pub(super) async fn sample(
         &self,
         request: &RequestContext,
@@ -49,8 +49,7 @@ impl Engine {
         let lines_max = LINES_MAX.min(BYTES_MAX / (bytes / rows.max(1)).max(1)).max(SLICES as u64);
         let step_ns = whole_steps(range.step_ns, SECOND_NS);
         let mut stats = Stats::default();
-        // How many lines filters leave is not known beforehand, and copies of rows in memory may be counted several
-        // times.
+        // Try to read all lines first. The estimate ignores filters and may count duplicates in memory several times.
         if !expr.stages.is_empty() || rows / 4 <= lines_max {
             let before = request.memory.used();
             let all = RangeRequest { limit: lines_max, interval_ns: 0, ..range.clone() };
@@ -73,7 +72,7 @@ impl Engine {
             stats.merge(&cost);
         }
         let all: f64 = counted.iter().sum();
-        // Half of the lines come from where most lines are, the other half from all slices alike.
+        // Half of the sample is proportional to the slices' line counts, and half is spread evenly.
         let limit = |lines: f64| lines_max as f64 * (lines / all + 1.0 / slices.len() as f64) / 2.0;
         let parts = slices.iter().zip(&counted).filter(|(_, lines)| **lines > 0.0);
         let parts = parts.map(|(slice, lines)| self.part(request, range, expr, *slice, (limit(*lines), *lines)));
@@ -87,7 +86,7 @@ impl Engine {
         Ok((sample, stats))
     }
 
-    /// About how many lines and bytes the streams of a query have.
+    /// Estimates the lines and bytes of a query's streams.
     async fn size(
         &self,
         request: &RequestContext,
@@ -101,14 +100,14 @@ impl Engine {
         Ok(uses.values().fold((0, 0), |(rows, bytes), (r, b)| (rows + r, bytes + b)))
     }
 
-    /// How many lines a slice of the time has.
+    /// Counts the lines in a time slice.
     async fn count(
         &self,
         request: &RequestContext,
         expr: &LogExpr,
         slice: LogSplit,
     ) -> Result<(f64, Stats), QueryError> {
-        // Lines in which a stage fails count as well.
+        // Lines with pipeline errors count too.
         let checked = if expr.stages.is_empty() { "" } else { " | drop __error__, __error_details__" };
         let length_ms = slice.from_ns.abs_diff(slice.to_ns).div_ceil(1_000_000);
         let query = format!("sum(count_over_time({expr}{checked}[{length_ms}ms]))");
@@ -121,7 +120,7 @@ impl Engine {
         Ok((lines, stats))
     }
 
-    /// The newest lines of a slice of the time, up to a limit, standing for all that it has.
+    /// Reads the newest `limit` lines of a slice, weighted to represent `all` its lines.
     async fn part(
         &self,
         request: &RequestContext,
@@ -144,7 +143,7 @@ fn count(entries: &[LogEntries]) -> u64 {
     entries.iter().map(|entries| entries.len() as u64).sum()
 }
 
-/// The least multiple of `step_ns` that is not less than `least_ns`.
+/// Returns the smallest positive multiple of `step_ns` that is at least `least_ns`.
 pub(super) fn whole_steps(least_ns: i64, step_ns: i64) -> i64 {
     (least_ns.saturating_add(step_ns - 1) / step_ns).max(1).saturating_mul(step_ns)
 }

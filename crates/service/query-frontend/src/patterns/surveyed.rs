@@ -1,4 +1,4 @@
-//! Patterns in two rounds of tasks: queriers send examples of their lines, then count the patterns that are made of these.
+//! Patterns in two rounds of tasks: queriers return example lines, then count the patterns derived from them.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,12 @@ use skald_wire::{pb, task::SurveyKind};
 use super::{PatternSeries, Patterns, SECOND_NS, sample::whole_steps};
 use crate::{context::RequestContext, engine::Engine, error::QueryError, request::RangeRequest, survey};
 
-/// Examples that patterns are made of, and those that all tasks send together.
+/// Number of examples from which patterns are derived, and the total that all tasks return.
 const EXAMPLES: usize = 10_000;
 const EXAMPLES_SENT: usize = 20_000;
-/// Newest lines that are examples as well where queriers did not read everything.
+/// Number of newest lines added to the examples if the queriers sampled.
 const NEWEST: u64 = 1000;
-/// Bytes of text in which patterns are counted: by all tasks together, and the least and the most by one.
+/// Bytes of text in which patterns are counted: the total, and the minimum and maximum per task.
 const COUNTED_BYTES: u64 = 4 << 30;
 const TASK_BYTES_MIN: u64 = 32 << 20;
 const TASK_BYTES_MAX: u64 = 1 << 30;
@@ -25,7 +25,7 @@ const SCALED: &str =
     "patterns were counted in a part of the lines, and their counts are scaled up; a shorter time has exact ones";
 
 impl Engine {
-    /// The patterns of a query; `None` where a sample of its lines has to do.
+    /// Finds the patterns of a query with surveys. Returns `None` if the caller must fall back to sampling.
     pub(super) async fn surveyed(
         &self,
         request: &RequestContext,
@@ -39,7 +39,7 @@ impl Engine {
         for ((_, bytes_max), outcome) in parts.iter_mut().zip(&outcomes) {
             let share = COUNTED_BYTES as f64 * outcome.stored_bytes as f64 / all;
             *bytes_max = (share as u64).clamp(TASK_BYTES_MIN, TASK_BYTES_MAX);
-            // Some of the pages say nothing about the few lines that a filter may leave.
+            // A sample of pages may miss the few matches of a selective filter.
             if !expr.stages.is_empty() && outcome.stored_bytes > *bytes_max {
                 return Ok(None);
             }
@@ -62,7 +62,7 @@ impl Engine {
     }
 }
 
-/// The text and the level of each pattern.
+/// Derives the patterns and returns the text and level of each.
 fn find(
     outcomes: &[pb::SurveyOutcome],
     newest: &[LogEntries],

@@ -1,4 +1,4 @@
-//! What Grafana's query builder and Logs Drilldown ask before they query: labels, fields, limits.
+//! Bodies for Grafana's query builder and Logs Drilldown: detected labels, detected fields and limits.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use skald_patterns::fields::Field;
 use super::write_warnings;
 use crate::{detected::Detected, volume};
 
-/// Labels with their numbers of values. Without any, the object is empty.
+/// Encodes labels with their cardinality, or an empty object if there are none.
 pub(crate) fn detected_labels_body(labels: &BTreeMap<&str, usize>) -> Vec<u8> {
     object(labels.is_empty(), "detectedLabels", |out| {
         write::array(out, labels, |out, (label, cardinality)| {
@@ -21,7 +21,7 @@ pub(crate) fn detected_labels_body(labels: &BTreeMap<&str, usize>) -> Vec<u8> {
     })
 }
 
-/// Fields and how many there may be.
+/// Encodes fields and the requested limit.
 pub(crate) fn detected_fields_body(Detected { fields, limit, warnings }: &Detected) -> Vec<u8> {
     object(fields.is_empty(), "fields", |out| {
         write::array(out, fields, |out, (label, field)| write_field(out, label, field));
@@ -47,7 +47,7 @@ fn write_field(out: &mut Vec<u8>, label: &str, field: &Field) {
     out.push(b'}');
 }
 
-/// Values of a field and how many there may be.
+/// Encodes the values of a field and the requested limit.
 pub(crate) fn detected_values_body(Detected { fields, limit, warnings }: &Detected) -> Vec<u8> {
     let values: Vec<&String> = fields.values().flat_map(|field| &field.values).collect();
     object(values.is_empty(), "values", |out| {
@@ -57,7 +57,7 @@ pub(crate) fn detected_values_body(Detected { fields, limit, warnings }: &Detect
     })
 }
 
-/// An object that begins with `key`, or has nothing in it.
+/// Encodes an object that starts with `key`, or `{}` if `empty`.
 fn object(empty: bool, key: &str, fill: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut out = b"{".to_vec();
     if !empty {
@@ -68,8 +68,8 @@ fn object(empty: bool, key: &str, fill: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     out
 }
 
-/// The limits that Logs Drilldown is told, as by Loki. Whoever may look at a dashboard can read them, so the others stay
-/// away: those of the ruler have addresses with passwords in them.
+/// Limits exposed to Logs Drilldown, as in Loki. Every dashboard viewer can read them, so all others are withheld. The
+/// ruler's limits, for example, contain URLs with passwords.
 const DRILLDOWN_LIMITS: [&str; 13] = [
     "discover_log_levels",
     "discover_service_name",
@@ -86,15 +86,15 @@ const DRILLDOWN_LIMITS: [&str; 13] = [
     "retention_period",
 ];
 
-/// What Logs Drilldown looks at when it starts: the tenant's limits, and what this server can do.
+/// Encodes the tenant's limits and the server's features, which Logs Drilldown reads at startup.
 pub(crate) fn drilldown_limits_body(limits: &Limits) -> Vec<u8> {
     let mut limits = serde_json::to_value(limits).unwrap_or_else(|_| Value::Object(Map::new()));
     if let Some(limits) = limits.as_object_mut() {
         limits.retain(|name, _| DRILLDOWN_LIMITS.contains(&name.as_str()));
     }
-    // Loki's name for "there are patterns": without it their tab is hidden.
+    // Without `pattern_ingester_enabled`, Drilldown hides the patterns tab.
     let patterns = true;
-    // Limits of Loki's that are the same for everybody here; without the first no volumes are shown.
+    // These Loki limits are constant here. Without the first, Drilldown shows no volumes.
     limits["volume_enabled"] = true.into();
     limits["volume_max_series"] = volume::SERIES_MAX.into();
     let body = json!({ "limits": limits, "pattern_ingester_enabled": patterns, "version": env!("CARGO_PKG_VERSION") });

@@ -1,4 +1,4 @@
-//! The bodies of `/api/prom/…`, which old clients still ask for.
+//! Bodies of `/api/prom/…`, which old clients still use.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use skald_model::Direction;
 use super::streams::grouped;
 use crate::stats::Stats;
 
-/// Log entries: labels as text, times as RFC 3339.
+/// Encodes log entries, with labels as text and times in RFC 3339.
 pub(crate) fn legacy_streams_body(parts: &[LogEntries], direction: Direction, stats: &Stats) -> Vec<u8> {
     let mut out = b"{\"streams\":".to_vec();
     json::array(&mut out, grouped(parts, direction, false), |out, (labels, entries)| {
@@ -32,7 +32,7 @@ pub(crate) fn legacy_streams_body(parts: &[LogEntries], direction: Direction, st
     out
 }
 
-/// Label names or values.
+/// Encodes label names or values.
 pub(crate) fn legacy_labels_body(names: &BTreeSet<&str>) -> Vec<u8> {
     let mut out = b"{".to_vec();
     if !names.is_empty() {

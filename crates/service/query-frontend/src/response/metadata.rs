@@ -1,11 +1,11 @@
-//! Labels, series and counts: answers without log lines.
+//! Bodies for labels, series, index statistics and `format_query`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use skald_http_formats::json;
 use skald_model::Labels;
 
-/// Label names or values. Without any, `data` is left out.
+/// Encodes label names or values. Omits `data` if there are none.
 pub(crate) fn labels_body(names: &BTreeSet<&str>) -> Vec<u8> {
     let mut out = b"{\"status\":\"success\"".to_vec();
     if !names.is_empty() {
@@ -16,7 +16,7 @@ pub(crate) fn labels_body(names: &BTreeSet<&str>) -> Vec<u8> {
     out
 }
 
-/// Label sets.
+/// Encodes label sets.
 pub(crate) fn series_body<'a>(series: impl IntoIterator<Item = &'a Labels>) -> Vec<u8> {
     let mut out = b"{\"status\":\"success\",\"data\":".to_vec();
     json::array(&mut out, series, json::labels);
@@ -24,14 +24,14 @@ pub(crate) fn series_body<'a>(series: impl IntoIterator<Item = &'a Labels>) -> V
     out
 }
 
-/// How much there is: of each stream its rows and bytes, and how many pieces they lie in.
+/// Encodes the totals of `streams`, given as (rows, bytes), and the number of `chunks` that contain them.
 pub(crate) fn index_stats_body(streams: &BTreeMap<Labels, (u64, u64)>, chunks: u64) -> Vec<u8> {
     let (rows, bytes) = streams.values().fold((0, 0), |(rows, bytes), (r, b)| (rows + r, bytes + b));
     let count = streams.len();
     format!("{{\"streams\":{count},\"chunks\":{chunks},\"bytes\":{bytes},\"entries\":{rows}}}\n").into_bytes()
 }
 
-/// A laid out query, or what is wrong with it.
+/// Encodes a formatted query or its parse error.
 pub(crate) fn format_query_body(status: &str, field: &str, text: &str) -> Vec<u8> {
     let mut out = format!("{{\"status\":\"{status}\",\"{field}\":").into_bytes();
     json::string(&mut out, text.as_bytes());

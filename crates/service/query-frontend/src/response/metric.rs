@@ -1,4 +1,4 @@
-//! Numbers: matrix, vector, scalar. These bodies end without a newline.
+//! Bodies of metric results: matrix, vector and scalar. They end without a newline.
 
 use skald_http_formats::json;
 use skald_logql::format_value;
@@ -6,7 +6,7 @@ use skald_logql::format_value;
 use super::{close_data, open_data};
 use crate::{merge::Series, stats::Stats};
 
-/// Series over time, in the order given.
+/// Encodes series over time, in the given order.
 pub(crate) fn matrix_body(series: &[Series], stats: &Stats) -> Vec<u8> {
     let mut out = Vec::new();
     open_data(&mut out, "matrix", "");
@@ -21,7 +21,7 @@ pub(crate) fn matrix_body(series: &[Series], stats: &Stats) -> Vec<u8> {
     out
 }
 
-/// Every sample by itself, in the order given. Series that `label_replace` made equal have several.
+/// Encodes each sample as its own element, in the given order. Series that `label_replace` made equal have several.
 pub(crate) fn vector_body(series: &[Series], stats: &Stats) -> Vec<u8> {
     let mut out = Vec::new();
     open_data(&mut out, "vector", "");
@@ -37,7 +37,7 @@ pub(crate) fn vector_body(series: &[Series], stats: &Stats) -> Vec<u8> {
     out
 }
 
-/// Volumes: a vector where each has one sample, whatever was asked for.
+/// Encodes volumes. They form a vector if every series has one sample, regardless of the endpoint.
 pub(crate) fn volume_body(series: &[Series], stats: &Stats) -> Vec<u8> {
     match series.iter().all(|series| series.samples.len() == 1) {
         true => vector_body(series, stats),
@@ -45,7 +45,7 @@ pub(crate) fn volume_body(series: &[Series], stats: &Stats) -> Vec<u8> {
     }
 }
 
-/// One number.
+/// Encodes a scalar.
 pub(crate) fn scalar_body(millis: i64, value: f64, stats: &Stats) -> Vec<u8> {
     let mut out = Vec::new();
     open_data(&mut out, "scalar", "");

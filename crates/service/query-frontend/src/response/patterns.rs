@@ -1,4 +1,4 @@
-//! Patterns of lines, with their counts over time.
+//! Body of the patterns endpoint.
 
 use skald_http_formats::json;
 

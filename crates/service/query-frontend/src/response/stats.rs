@@ -1,4 +1,4 @@
-//! The `stats` block: what a query cost, in Loki's shape. What has no counterpart here stays 0.
+//! The `stats` block of a response, in Loki's format. Fields without a counterpart in Skald are 0.
 
 use std::time::Duration;
 
@@ -7,11 +7,11 @@ use skald_wire::pb;
 
 use crate::stats::Stats;
 
-/// Caches that Loki has and we have not.
+/// Loki's caches that Skald does not have.
 const UNUSED_CACHES: [&str; 7] =
     ["statsResult", "volumeResult", "seriesResult", "labelResult", "instantMetricResult", "logResult", "taskResult"];
 
-/// One cache's counters, all its tiers together: Loki has no place for each.
+/// Writes one cache's counters, summed over all tiers because Loki's format has no tiers.
 fn write_cache(out: &mut Vec<u8>, name: &str, cache: &pb::CacheUse) {
     let pb::CacheUse { requests, requested, found, stored, found_bytes, stored_bytes } = cache;
     json::plain(
@@ -108,7 +108,7 @@ impl Stats {
         out.push(b'}');
     }
 
-    /// Rows of segments go under `querier`, rows from memory under `ingester`.
+    /// Writes a `store` object. Rows from segments go under `querier`, and rows from memory under `ingester`.
     fn write_store(&self, out: &mut Vec<u8>, segments: bool) {
         let nothing = pb::TaskStats::default();
         let tasks = if segments { &self.tasks } else { &nothing };

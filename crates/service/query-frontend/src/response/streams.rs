@@ -1,8 +1,7 @@
-//! Log entries: grouped into streams the way the client asked for.
+//! Body of a log result, with entries grouped into streams.
 //!
-//! The plain form folds structured metadata and parsed labels into the stream's labels, so that one
-//! stored stream may come out as many. The categorised form keeps the stream's own labels and gives
-//! every entry a third element with the rest.
+//! The plain form adds structured metadata and parsed labels to the stream's labels, so one stored stream may appear as
+//! many. The categorised form keeps the stream's own labels and puts the others in a third element of each entry.
 
 use std::collections::BTreeMap;
 
@@ -13,21 +12,20 @@ use skald_model::{Direction, write_pairs};
 use super::{close_data, open_data};
 use crate::stats::Stats;
 
-/// Bytes after which a piece of a body is handed on.
+/// Target size of a piece of the body.
 const PIECE_BYTES: usize = 256 << 10;
 
-/// A `streams` result as `query_range` returns it, written in pieces: an answer of many megabytes is in memory once, not
-/// a second time as text.
+/// A `streams` result of `query_range`. It is encoded in pieces, so that a large result is not also in memory as text.
 pub(crate) struct StreamsBody {
     parts: Vec<LogEntries>,
-    /// The entries that are shown as one stream, for each of these.
+    /// Entries of each output stream.
     groups: Vec<Vec<EntryIndex>>,
     categorize: bool,
     stats: Stats,
     next: Next,
 }
 
-/// The place of an entry: its part, and its number there.
+/// Position of an entry: the index of its part, and its index within the part.
 #[derive(Clone, Copy)]
 pub(super) struct EntryIndex(u32, u32);
 
@@ -37,11 +35,11 @@ impl EntryIndex {
     }
 }
 
-/// The next thing to write.
+/// State of the encoder.
 #[derive(Clone, Copy, PartialEq)]
 enum Next {
     Beginning,
-    /// An entry of a group, or what follows the last group.
+    /// Group and entry to write next. Past the last group, the end of the body is written.
     Entry(usize, usize),
     Nothing,
 }
@@ -52,7 +50,7 @@ impl StreamsBody {
         Self { parts, groups, categorize, stats, next: Next::Beginning }
     }
 
-    /// True when all of it is written.
+    /// Returns whether the whole body is written.
     pub(crate) fn is_written(&self) -> bool {
         self.next == Next::Nothing
     }
@@ -106,7 +104,7 @@ impl StreamsBody {
 impl Iterator for StreamsBody {
     type Item = Vec<u8>;
 
-    /// The next piece: some hundred kilobytes, or a line that is longer.
+    /// Encodes the next piece, which is about [`PIECE_BYTES`] long unless a line is longer.
     fn next(&mut self) -> Option<Vec<u8>> {
         let mut out = Vec::new();
         while out.len() < PIECE_BYTES && !self.is_written() {
@@ -116,7 +114,7 @@ impl Iterator for StreamsBody {
     }
 }
 
-/// Entries by the text of the labels under which they are shown, in the query's direction.
+/// Groups entries by the text of their output labels, and sorts each group in the query's direction.
 pub(super) fn grouped(
     parts: &[LogEntries],
     direction: Direction,
@@ -143,7 +141,7 @@ pub(super) fn grouped(
         }
     }
     for indexes in groups.values_mut() {
-        // Several stored streams may have met in one group; within one stream this changes nothing.
+        // A group may combine several stored streams. The entries of a single stream are already sorted.
         let order = |index: &EntryIndex| {
             let entry = index.entry(parts);
             (entry.timestamp(), entry.arrival())

@@ -1,4 +1,4 @@
-//! Requests and answers of the other endpoints, and what all of them have in common.
+//! Instant, label, series and volume endpoints, and behaviour common to all endpoints.
 
 use super::*;
 
@@ -43,7 +43,7 @@ async fn instants_series_and_labels() {
                 bytes: 20,
             };
             let streams = if selection.matchers == "{}" { vec![stream("x"), stream("y")] } else { vec![stream("x")] };
-            // A querier may know nothing but streams.
+            // Older queriers return streams even if labels are requested.
             let labels = if selection.labels.is_some() { vec!["ns".to_owned()] } else { Vec::new() };
             Ok(Outcome::Streams(pb::StreamsOutcome { streams, chunks: 3, labels }))
         }

@@ -2,8 +2,8 @@
 
 use super::*;
 
-/// Log tasks find a line "job N done" each second, the streams have so many rows of so many bytes, and every count is
-/// 100. The querier is of a version without surveys.
+/// A fake querier without support for surveys. Log tasks find one line "job N done" per second, the stream has `rows`
+/// rows of `bytes` bytes each, and every count is 100.
 pub(super) fn jobs(rows: u64, bytes: u64) -> impl Fn(&Task) -> Result<Outcome, RpcError> {
     move |task| {
         let task = match task {
@@ -56,7 +56,7 @@ async fn patterns_are_counted_in_steps() {
     assert_eq!(none.get(old, &[]).await, (200, "{\"status\":\"success\",\"data\":[]}\n".into()));
 }
 
-/// Some lines of each minute of an hour are taken, as few as long lines allow.
+/// Each minute of the hour is sampled, and the long lines keep the sample small.
 #[tokio::test]
 async fn patterns_of_many_lines_are_scaled_up() {
     let world = World::new(Limits::default(), jobs(1_000_000, 50_000));

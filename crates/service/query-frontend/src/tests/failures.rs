@@ -1,4 +1,4 @@
-//! Errors of clients, queriers and schedulers, and clients that leave.
+//! Errors of clients, queriers and schedulers, and client disconnects.
 
 use super::*;
 use skald_runtime::Clock;
@@ -61,7 +61,7 @@ async fn server_errors_are_retried() {
     assert_eq!(status, 200, "{body}");
 }
 
-/// A rollout replaces the only scheduler: queries wait for the next one, as long as their clients do.
+/// While a rollout replaces the only scheduler, queries wait for the new one within their timeout.
 #[tokio::test]
 async fn without_a_scheduler_queries_wait_for_one() {
     let limits = Limits { query_timeout: Period::secs(1), ..Limits::default() };

@@ -1,8 +1,8 @@
-//! What a query may read, and the memory that its answer takes.
+//! The read limit of a query, and the memory of its response.
 
 use super::*;
 
-/// A query that would read too much is refused before it runs; one that turns out to, while it does.
+/// A query is rejected up front if its estimate exceeds the limit, and while running if its actual reads do.
 #[tokio::test]
 async fn bytes_are_added_up_over_the_query() {
     let estimate = Arc::new(AtomicUsize::new(0));
@@ -25,7 +25,7 @@ async fn bytes_are_added_up_over_the_query() {
     let log = "/loki/api/v1/query_range?query={app=%22x%22}|=%22l%22";
     let metric = "/loki/api/v1/query_range?query=rate({app=%22x%22}[1m])%2Brate({app=%22y%22}[1m])";
     let instant = "/loki/api/v1/query?query=rate({app=%22x%22}[1m])";
-    // Three tasks read 900 bytes, four 1200; two streams of two selectors are estimated at four times as much.
+    // Three tasks read 900 bytes and four read 1200. Two selectors with two streams each give four times the estimate.
     for (uri, bytes, refused) in [
         (format!("{log}&since=50h"), 500, None),
         (format!("{log}&since=74h"), 0, Some("1.2KiB")),

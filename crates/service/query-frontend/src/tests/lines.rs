@@ -1,4 +1,4 @@
-//! Log queries: cut into parts, up to a limit, an interval apart.
+//! Log queries: splitting, limits and intervals.
 
 use super::*;
 
@@ -26,7 +26,7 @@ async fn log_queries_stop_at_the_limit() {
     );
 }
 
-/// A day is a part. The first one is run alone, then two at a time, of which the second is not waited for.
+/// Each day is a split. The first runs alone, then two run at a time, and the last of these is cancelled.
 #[tokio::test]
 async fn splits_beyond_the_limit_are_not_run() {
     let world = World::new(Limits::default(), hourly);
@@ -35,7 +35,7 @@ async fn splits_beyond_the_limit_are_not_run() {
     assert!((2..=3).contains(&world.take_tasks().len()));
 }
 
-/// A querier says how much a task would read; as many parts as that takes are cut where hours end.
+/// The querier reports the size of a task, and the frontend splits it accordingly at hour boundaries.
 #[tokio::test]
 async fn log_queries_too_large_for_a_querier_are_cut() {
     let world = World::new(Limits::default(), |task| match task {
@@ -55,7 +55,7 @@ async fn log_queries_too_large_for_a_querier_are_cut() {
     assert_eq!(lengths, [10, 2, 2, 2, 2, 2]);
 }
 
-/// An interval between entries holds over parts and pages, in both directions.
+/// The interval applies across splits and pages, in both directions.
 #[tokio::test]
 async fn entries_an_interval_apart() {
     let world = World::new(Limits::default(), hourly);

@@ -4,7 +4,7 @@ use skald_model::StreamRange;
 
 use super::*;
 
-/// Two shards, in which the one series has the values 1 and 2; over all streams it has 9.
+/// A fake querier with one series, whose value is 1 and 2 in the two shards and 9 over all streams.
 fn divided(task: &Task) -> Result<Outcome, RpcError> {
     let middle = Labels::from_pairs([("app", "x")]);
     let first = pb::StreamRange::from(&StreamRange { from: Labels::empty(), to: Some(middle.clone()) });
@@ -41,7 +41,7 @@ async fn large_queries_are_put_together_from_shards() {
         // Both shards have the series, and a quantile cannot be merged.
         ("quantile_over_time(0.5, X | unwrap n [1m])", "9", 4),
         ("quantile_over_time(0.5, X | unwrap n [1m]) by (app)", "9", 2),
-        // Each part is asked whether it is too large.
+        // Each leaf first runs unsharded, to find out whether it is too large.
         ("count_over_time(X[1m]) / count_over_time(X[2m])", "1", 7),
     ];
     for (query, value, tasks) in table {

@@ -1,8 +1,8 @@
-//! Metric queries over time: what the cache has of them, and what one task computes.
+//! Metric range queries: the results cache, and combining splits into one task.
 
 use super::*;
 
-/// A metric querier: each step's value is its own time in seconds; counts steps.
+/// A fake querier that counts the computed steps. The value of a step is its time in seconds.
 fn clockwork(
     steps: Arc<AtomicUsize>,
     fingerprint: Arc<AtomicUsize>,
@@ -37,22 +37,22 @@ async fn cached_results_are_used_while_nothing_changes() {
         assert_eq!(status, 200, "{body}");
         (steps.load(Ordering::Relaxed), body)
     };
-    // Three hours of six steps, and the end moved to the next step.
+    // Three hours of six steps each, plus the end, which is rounded up to a step.
     let (computed, first) = run(uri(3), &[]).await;
     assert_eq!(computed, 19);
-    // Only hours that no ingester holds rows of come from the cache.
+    // Only hours without rows in ingesters come from the cache.
     assert_eq!(run(uri(3), &[]).await, (7, first.clone()));
-    // An hour more: that hour is computed.
+    // Extending the range by an hour computes that hour.
     assert_eq!(run(uri(4), &[]).await.0, 13);
     assert_eq!(run(uri(4), &[]).await.0, 7);
     assert_eq!(run(uri(3), &[("cache-control", "No-Cache")]).await, (19, first.clone()));
-    // A commit makes everything before it worthless.
+    // A commit invalidates the cached results.
     fingerprint.store(2, Ordering::Relaxed);
     assert_eq!(run(uri(3), &[]).await, (19, first.clone()));
     assert_eq!(run(uri(3), &[]).await, (7, first));
 }
 
-/// Neighbouring hours are computed by one task, unless its querier finds that too much.
+/// Adjacent hours are computed by one task, unless the querier finds it too large.
 #[tokio::test]
 async fn steps_are_computed_together_where_they_can() {
     for large in [false, true] {

@@ -8,7 +8,7 @@ use super::{exploring::jobs, *};
 const DAY: i64 = 24 * HOUR;
 const MIDNIGHT: i64 = NOW / DAY * DAY;
 
-/// Each day has a value of its own for `took`, and two lines of each pattern.
+/// Each day has its own value for `took`, and two lines of each pattern.
 fn world(sampled: bool, stored_bytes: u64) -> World {
     World::new(Limits::default(), move |task| {
         let Task::Survey(task) = task else { return jobs(1_000_000, 50_000)(task) };

@@ -1,4 +1,4 @@
-//! Live tails through a frontend, with a querier in the test's hands.
+//! Live tails through a frontend, with a fake querier.
 
 use axum::{
     Router,
@@ -22,7 +22,7 @@ use super::*;
 
 type Socket = WebSocketStream<MaybeTlsStream<tokio::net::TcpStream>>;
 
-/// What a tail at the querier began with, and its end of it.
+/// The request of a tail as the querier received it, and the querier's socket.
 type Accepted = (Uri, HeaderMap, WebSocket);
 
 async fn listen(router: Router) -> String {
@@ -32,7 +32,7 @@ async fn listen(router: Router) -> String {
     address.to_string()
 }
 
-/// A querier that accepts every tail but those of tenant `refused`.
+/// Starts a querier that accepts all tails except those of the tenant `refused`.
 async fn querier() -> (String, mpsc::Receiver<Accepted>) {
     async fn accept(
         State(accepted): State<mpsc::Sender<Accepted>>,
@@ -49,7 +49,7 @@ async fn querier() -> (String, mpsc::Receiver<Accepted>) {
     (listen(Router::new().fallback(any(accept)).with_state(sender)).await, accepted)
 }
 
-/// A frontend with `tail_proxy_url`; its address.
+/// Starts a frontend with `tail_proxy_url` and returns its address.
 async fn frontend(tail_proxy_url: &str) -> (String, Arc<QueryFrontend>) {
     let frontend = QueryFrontend::start(QueryFrontendParts {
         schedulers: Arc::new(Vec::new),
@@ -68,7 +68,7 @@ async fn frontend(tail_proxy_url: &str) -> (String, Arc<QueryFrontend>) {
     (listen(frontend.tail_router()).await, frontend)
 }
 
-/// A client's end, or the status and text of the refusal.
+/// Opens a tail. Returns the status and body if it is rejected.
 async fn connect(address: &str, tenant: &str) -> Result<Socket, (u16, String)> {
     let uri = format!("ws://{address}/loki/api/v1/tail?query=%7Ba%3D%22b%22%7D&limit=7");
     let mut request = uri.into_client_request().unwrap();
@@ -84,7 +84,7 @@ async fn connect(address: &str, tenant: &str) -> Result<Socket, (u16, String)> {
     }
 }
 
-/// The code that a client sees at the end, and the reason. 1006 is what clients call an end without a close frame.
+/// Returns the close code and reason that a client sees. Clients report a missing close frame as 1006.
 async fn end(socket: &mut Socket) -> (u16, String) {
     use std::io::ErrorKind::ConnectionReset;
     use tungstenite::{Error, Message, error::ProtocolError::ResetWithoutClosingHandshake};
@@ -94,7 +94,7 @@ async fn end(socket: &mut Socket) -> (u16, String) {
             Some(Ok(Message::Close(None))) => return (1005, String::new()),
             Some(Ok(_)) => {}
             Some(Err(Error::Protocol(ResetWithoutClosingHandshake))) => return (1006, String::new()),
-            // The server of these tests does not wait for what clients still say, such as the answer to a ping.
+            // The test server does not wait for the client's last messages, such as a pong.
             Some(Err(Error::Io(error))) if error.kind() == ConnectionReset => return (1006, String::new()),
             other => panic!("{other:?}"),
         }
@@ -160,7 +160,7 @@ async fn rejections_give_a_reason() {
     assert_eq!(status, 501);
     assert!(text.contains("set frontend.tail_proxy_url to the queriers"), "{text}");
 
-    // Nobody listens on port 1, and nobody is given it.
+    // Port 1 is unused and never assigned as an ephemeral port.
     let (dead, _frontend) = frontend("http://127.0.0.1:1").await;
     let (status, text) = connect(&dead, "t").await.unwrap_err();
     assert_eq!(status, 502);

@@ -1,4 +1,4 @@
-//! The scheduler in the test's hands, and a frontend that uses it.
+//! A fake scheduler, and a frontend that uses it.
 
 use std::sync::{
     Arc,
@@ -25,12 +25,12 @@ use tower::ServiceExt;
 use super::NOW;
 use crate::{QueryFrontend, QueryFrontendParts};
 
-/// Bytes that every task that reads rows says it has read.
+/// Bytes read, as reported by every log and metric task.
 const TASK_BYTES: u64 = 300;
 
 type Answer = Box<dyn Fn(&Task) -> Result<Outcome, RpcError> + Send + Sync>;
 
-/// Answers tasks by a function and remembers them.
+/// A scheduler that records tasks and computes their outcomes with a function.
 pub(super) struct Scheduler {
     answer: Answer,
     pub(super) tasks: Mutex<Vec<Task>>,
@@ -55,13 +55,13 @@ impl SchedulerApi for Scheduler {
     }
 }
 
-/// A frontend whose tasks a function answers.
+/// A frontend with a fake scheduler.
 pub(super) struct World {
     pub(super) scheduler: Arc<Scheduler>,
     pub(super) frontend: Arc<QueryFrontend>,
     /// The memory budget of the process.
     pub(super) memory: Memory,
-    /// How many of the next looks for a scheduler find none.
+    /// Number of upcoming lookups that find no scheduler.
     pub(super) absences: Arc<AtomicUsize>,
 }
 

@@ -1,5 +1,7 @@
-//! Log queries over pages whose lines are columns of their fields. The filters are decided on the columns, the timestamps
-//! of the rows that pass move the horizon, and only rows that are still before it in the end are restored.
+//! Log queries over pages that store lines as columns of fields.
+//!
+//! Filters are evaluated on the columns, and the timestamps of matching rows move the horizon. Lines are restored only
+//! for the rows that end up within the horizon.
 
 use std::sync::Arc;
 
@@ -11,11 +13,11 @@ use skald_segment::{ColumnPage, Selection};
 use super::horizon::Horizon;
 use crate::{error::Failure, source::FetchedPage};
 
-/// The filters of a query, where they need no whole lines.
+/// The filters of a query, if none of them needs whole lines.
 pub(super) struct ColumnFilter {
     filters: LogExpr,
     plan: Arc<FieldPlan>,
-    /// Compiled filters that no thread uses at the moment: at most one for each piece that is read ahead.
+    /// Pool of idle compiled filters, at most one per prefetched piece.
     idle: Mutex<Vec<(FieldQuery, Pipeline)>>,
 }
 
@@ -25,7 +27,7 @@ impl ColumnFilter {
         Some(Self { plan: Arc::new(FieldPlan::of_filters(&filters)?), filters, idle: Mutex::default() })
     }
 
-    /// Leaves exactly the rows selected that pass.
+    /// Narrows the page's selection to exactly the matching rows.
     pub(super) fn select(&self, page: &mut ColumnPage<'_>, condition: &LineCondition) -> Result<(), Failure> {
         if self.filters.stages.is_empty() || page.selection.is_empty() {
             return Ok(());
@@ -33,7 +35,7 @@ impl ColumnFilter {
         let idle = self.idle.lock().pop();
         let (mut reader, mut pipeline) = match idle {
             Some(compiled) => compiled,
-            // These filters have no templates, which alone ask for the time.
+            // Only templates use the current time, and these filters have none.
             None => (FieldQuery::new(self.plan.clone())?, Pipeline::compile(&self.filters, Timestamp(0))?),
         };
         let rows = page.groups(condition, &mut reader)?;
@@ -46,19 +48,19 @@ impl ColumnFilter {
     }
 }
 
-/// Rows of a page that pass the filters and are not restored yet.
+/// Matching rows of a page whose lines are not restored yet.
 pub(super) struct Candidates {
     pub(super) page: FetchedPage,
     pub(super) selection: Selection,
 }
 
 impl Candidates {
-    /// The memory that they hold.
+    /// Size in memory.
     pub(super) fn bytes(&self) -> u64 {
         self.page.page.bytes() + (self.selection.len() * size_of::<(u32, i64)>()) as u64
     }
 
-    /// Restores those that are before the horizon.
+    /// Restores the rows that are within the horizon.
     pub(super) fn restore(mut self, horizon: &Horizon) -> Result<Rows, Failure> {
         self.selection.retain(|_, timestamp| horizon.includes(timestamp));
         if self.selection.is_empty() {

@@ -1,4 +1,4 @@
-//! Pages of a log query whose rows have no copies: fetched and decoded side by side with other pages.
+//! Concurrent fetching and decoding of a log query's pages that have no duplicates.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::{
     time_spans::Span,
 };
 
-/// The rows of some pages.
+/// Rows decoded from a batch of pages.
 #[derive(Default)]
 pub(super) struct Decoded {
     pub(super) rows: Vec<Rows>,
@@ -24,7 +24,7 @@ pub(super) struct Decoded {
 }
 
 impl Query {
-    /// The rows of pages that are fetched together.
+    /// Fetches and decodes a batch of pages.
     pub(super) async fn decode(
         self: &Arc<Self>,
         object: &str,

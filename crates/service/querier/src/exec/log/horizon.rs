@@ -7,17 +7,17 @@ use skald_model::{Direction, TimeSet, Timestamp};
 
 use crate::{duplicates::after, time_spans::Span};
 
-/// How far a query still reads: what lies behind the last row of a full answer cannot enter it.
+/// Time bound of a log query. Once the result is full, rows beyond its last row cannot enter it.
 pub(super) struct Horizon {
     pub(super) direction: Direction,
     last: AtomicI64,
     limit: usize,
-    /// The best timestamps that were promised, at most `limit`, turned so that the worst of them is the greatest.
+    /// Ranks of the best observed timestamps, at most `limit` of them. The worst has the greatest rank.
     best_timestamps: Mutex<Vec<i64>>,
 }
 
 impl Horizon {
-    /// Of an answer with at most `limit` rows.
+    /// Creates the horizon for a result of at most `limit` rows.
     pub(super) fn new(direction: Direction, limit: usize) -> Self {
         let last = match direction {
             Direction::Forward => i64::MAX,
@@ -26,7 +26,7 @@ impl Horizon {
         Self { direction, last: AtomicI64::new(last), limit, best_timestamps: Mutex::default() }
     }
 
-    /// True when all of `span` lies behind it.
+    /// Returns whether all of `span` is beyond the horizon.
     pub(super) fn excludes(&self, span: Span) -> bool {
         let last = self.last.load(Ordering::Relaxed);
         match self.direction {
@@ -35,12 +35,12 @@ impl Horizon {
         }
     }
 
-    /// True when a row with this timestamp can still enter the answer.
+    /// Returns whether a row with this timestamp can still enter the result.
     pub(super) fn includes(&self, timestamp: i64) -> bool {
         self.direction.compare(timestamp, self.last.load(Ordering::Relaxed)).is_le()
     }
 
-    /// Moves it nearer, if `last` is.
+    /// Moves the horizon to `last` if that is nearer.
     pub(super) fn set(&self, last: Timestamp) {
         match self.direction {
             Direction::Forward => self.last.fetch_min(last.0, Ordering::Relaxed),
@@ -48,8 +48,8 @@ impl Horizon {
         };
     }
 
-    /// Takes note of rows that will be read, each once, and can all be part of the answer. Those that would fill it say
-    /// how far to read before any of their lines is decoded.
+    /// Records the timestamps of rows that match the query and will be read exactly once. As soon as there are `limit`
+    /// of them, they move the horizon, before any of their lines is decoded.
     pub(super) fn observe(&self, timestamps: &[i64]) {
         let rank = |timestamp: i64| match self.direction {
             Direction::Forward => timestamp,
@@ -64,7 +64,7 @@ impl Horizon {
         }
     }
 
-    /// The instants before it.
+    /// Returns the times within the horizon.
     pub(super) fn visible(&self) -> TimeSet {
         let last = Timestamp(self.last.load(Ordering::Relaxed));
         TimeSet::union([match self.direction {
@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn observed_timestamps_bound_the_read() {
-        // Timestamps that are promised one page after the other, and the last one that can still enter 3 rows.
+        // Direction, timestamps observed page by page, and the resulting horizon for a limit of 3.
         let cases: [(Direction, &[&[i64]], i64); 5] = [
             (Direction::Backward, &[&[1, 2]], i64::MIN),
             (Direction::Backward, &[&[1, 2], &[5]], 1),

@@ -1,8 +1,8 @@
-//! What a log query reads at a time, in the order of its direction.
+//! The read plan of a log query: a list of pieces in the query's direction.
 //!
-//! Where no row can have a copy, pages stand for themselves, and their rows may come in any order. Where copies may exist,
-//! all rows of a stretch of time are merged, because which copy comes first decides about the order of rows with equal
-//! timestamps.
+//! Pages without duplicates are read independently, and their rows may arrive in any order. Where duplicates may exist,
+//! all rows of a time range are merged, because the order of rows with equal timestamps depends on which duplicate
+//! comes first.
 
 use std::{cmp::Reverse, collections::VecDeque, sync::Arc};
 
@@ -22,34 +22,34 @@ use crate::{
     time_spans::{self, Span},
 };
 
-/// What is read together, and when its rows are.
+/// A unit of reading, with the time span of its rows.
 pub(super) struct Piece {
     pub(super) span: Span,
     pub(super) content: Content,
 }
 
 pub(super) enum Content {
-    /// Pages of one object whose rows have no copies, each with the time of its rows.
+    /// Pages of one object that have no duplicates, each with its time span.
     Pages { object: Arc<str>, pages: Vec<(Span, PageRead)>, condition: Arc<LineCondition> },
-    /// All rows of some time.
+    /// All rows at these times, which must be merged.
     Merged(TimeSet),
 }
 
-/// The times and sizes from which a plan is made.
+/// Division of a span by possible duplicates, from which the plan is built.
 struct Layout {
-    /// Times in which rows have no copies.
+    /// Times without duplicates.
     unique_times: TimeSet,
-    /// The others.
+    /// Pieces for all other times.
     merged: Vec<Piece>,
     /// Bytes of lines in sections that are not folded yet.
     unfolded_bytes: u64,
 }
 
 impl Query {
-    /// What of `sections` has to be read, in the query's direction.
+    /// Plans the pieces to read from `sections`, in the query's direction.
     ///
     /// # Errors
-    /// [`Failure::TooLarge`] when that is more than the task may read, and it is `divisible`.
+    /// [`Failure::TooLarge`] if they exceed the task's read limit and the task is `divisible`.
     pub(super) async fn plan(
         self: &Arc<Self>,
         span: Span,
@@ -77,7 +77,7 @@ impl Query {
             let time = |page: &PageRead| (page.span.0.0.max(span.0), after(page.span.1).0.min(span.1));
             let mut pages = VecDeque::from(remaining.pages);
             while let Some(first) = pages.pop_front() {
-                // Where every row is taken, neighbours are mostly those of other times.
+                // Without filters, pages are fetched singly, because adjacent pages usually cover other times.
                 let mut batch = vec![first];
                 if !takes_every_row(&self.expr) {
                     next_fetch(&mut batch, &mut pages);
@@ -97,7 +97,7 @@ impl Query {
         Ok(pieces)
     }
 
-    /// The times in which rows may have copies, which are merged.
+    /// Divides `span` into times without duplicates and pieces that must be merged.
     fn layout(&self, span: Span, sections: &[Selected]) -> Layout {
         let all = TimeSet::union([(Timestamp(span.0), Timestamp(span.1))]);
         let memory_times = self.in_memory.iter().filter_map(Rows::time_range).map(|(first, last)| (first, after(last)));
@@ -117,7 +117,7 @@ impl Query {
         Layout { unique_times: all.without(&shared), merged, unfolded_bytes }
     }
 
-    /// The parts in which a stretch of time is merged.
+    /// Splits a span into slices that are merged separately.
     fn slices(&self, span: Span, sections: &[Selected]) -> Vec<Span> {
         if !takes_every_row(&self.expr) {
             return vec![span];
@@ -127,7 +127,7 @@ impl Query {
     }
 }
 
-/// Rows of the selection's streams in a section, if it has rows in `span`.
+/// Counts the rows of a section's selected streams that overlap the span.
 fn matching_rows(selected: &Selected, (from, to): Span) -> u64 {
     if !selected.section.entry.overlaps(Timestamp(from), Timestamp(to)) {
         return 0;

@@ -12,18 +12,18 @@ use crate::{
     prune::PageFilter,
 };
 
-/// What is the same for all pieces of a query.
+/// State shared by all pieces of a query.
 pub(super) struct Query {
     pub(super) attempt: Attempt,
     pub(super) expr: Arc<LogExpr>,
     pub(super) page_filter: Arc<PageFilter>,
     pub(super) limit: u64,
-    /// See [`pb::LogTask`].
+    /// See [`skald_wire::task::LogTask::bytes_max`].
     pub(super) bytes_max: u64,
-    /// Of each ingester that has any.
+    /// Rows of each ingester that has any.
     pub(super) in_memory: Vec<Rows>,
     pub(super) horizon: Horizon,
-    /// True when rows that pass the filters may move the horizon before they are evaluated: none of them is hidden.
+    /// Whether matching rows may move the horizon before evaluation. Requires that none of them is hidden.
     pub(super) may_bound_early: bool,
     pub(super) filter: Option<ColumnFilter>,
 }

@@ -1,5 +1,4 @@
-//! Reads the pieces of a log query: fetches and decodes some of them side by side, and takes their rows in one after the
-//! other.
+//! Execution of a log query's read plan. Several pieces are fetched and decoded concurrently, then evaluated in order.
 
 use std::sync::Arc;
 
@@ -28,25 +27,25 @@ use crate::{
     time_spans::Span,
 };
 
-/// Memory of pages whose rows wait to be restored, since later pages may push them out of the answer.
+/// Memory limit for pages with unrestored rows. Restoring is deferred because later pages may displace these rows.
 const WAITING_BYTES_MAX: u64 = 8 << 20;
 
-/// The evaluator, and the rows that it may be given.
+/// The evaluator, and the visibility filter for its input.
 pub(super) struct Evaluation {
     pub(super) evaluator: LogEvaluator,
     pub(super) visible: Visible,
 }
 
-/// What has been read.
+/// A piece that is ready for evaluation.
 enum Prefetched {
     Pages(Decoded),
-    /// A merge of some time whose pages are on their way. The fetching lives until it is done: dropping it earlier would cancel
-    /// it.
+    /// A merge whose pages are being fetched. The [`Fetching`] must outlive the merge, since dropping it cancels the
+    /// fetches.
     Merge(Vec<Source>, TimeSet, Fetching),
 }
 
 impl Query {
-    /// Reads a stretch of time into `evaluation`; `listed` are its sections, none of which goes on beyond it.
+    /// Reads a time span into `evaluation`. `listed` are its sections, none of which extends beyond it.
     pub(super) async fn read(
         self: &Arc<Self>,
         span: Span,
@@ -67,7 +66,7 @@ impl Query {
         section::count(&attempt.counters, considered, &sections);
         let pieces = self.plan(span, &sections, divisible).await?;
         let merges = pieces.iter().any(|piece| matches!(piece.content, Content::Merged(_)));
-        // The first merge is mostly enough where every row is taken.
+        // Without filters the first merge usually fills the limit.
         let ahead = if merges && takes_every_row(&self.expr) { 1 } else { PIECES_AHEAD };
         let prefetch = |Piece { span, content }| {
             let (query, sections) = (self.clone(), sections.clone());
@@ -109,7 +108,7 @@ impl Query {
         }
     }
 
-    /// Begins to fetch what is merged of `times`.
+    /// Starts fetching the pages for a merge of `times`.
     async fn prefetch_merge(&self, times: &TimeSet, sections: &[Selected]) -> Result<Prefetched, Failure> {
         let attempt = &self.attempt;
         let (mut sources, mut fetching) = (Vec::new(), Fetching::new(source::Content::Whole, &attempt.workers));
@@ -137,7 +136,7 @@ impl Query {
         })
     }
 
-    /// Takes in what has been read, on a thread that may work.
+    /// Evaluates a piece on the query workers.
     async fn evaluate(
         self: &Arc<Self>,
         prefetched: Prefetched,

@@ -1,4 +1,4 @@
-//! Names and values of labels: what many streams have in common is looked at once, so that the work follows the answer.
+//! Label names and values. Labels shared by many streams are visited once, so the work scales with the result.
 
 use skald_model::{LabelTexts, Timestamp};
 use skald_segment::LabelTest;
@@ -8,7 +8,7 @@ use skald_wire::{labels_from_bytes, pb};
 use super::Sources;
 use crate::{error::Failure, section::Section};
 
-/// The names of labels of the selected streams, or with `name` the values of that one.
+/// Lists the values of the label `name` in the selected streams, or all label names if `name` is empty.
 pub(super) fn list(sources: Sources, name: &str, turn: &Turn) -> Result<pb::StreamsOutcome, Failure> {
     let mut texts = LabelTexts::of(name);
     for (_, answer) in &sources.in_memory {
@@ -29,7 +29,7 @@ pub(super) fn list(sources: Sources, name: &str, turn: &Turn) -> Result<pb::Stre
 }
 
 impl Sources {
-    /// For each stream of a section, whether it passes the matchers and has rows in the range that may be seen.
+    /// Returns, for each stream of a section, whether it matches and has visible rows in the range.
     fn selected(&self, section: &Section) -> Vec<bool> {
         let tests: Vec<_> = self.matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value))).collect();
         let tests: Vec<LabelTest<'_>> = tests.iter().map(|(name, test)| (*name, test as _)).collect();

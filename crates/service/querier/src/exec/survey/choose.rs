@@ -1,24 +1,24 @@
-//! The pages that a survey reads of too many: those with rare shapes and values, and a random sample of the others.
+//! Page sampling for surveys: pages with rare shapes and values, plus a random sample of the others.
 
 use std::collections::HashMap;
 
 use skald_segment::PageFeatures;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Pages that are read for one feature: in the first ones it may belong to rows that are not wanted.
+/// Number of pages to read per feature. In the first ones the feature may belong to unselected rows.
 const TRIES: u8 = 3;
-/// Features of one kind that are remembered; further ones count as common.
+/// Maximum number of tracked features of one kind. Further ones count as common.
 const FEATURES_MAX: usize = 1 << 17;
 
-/// The numbers below `len` in an order that looks random and is always the same.
+/// Returns `0..len` in a fixed pseudo-random order.
 fn shuffled(len: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..len).collect();
     order.sort_by_cached_key(|&number| xxh3_64(&(number as u64).to_le_bytes()));
     order
 }
 
-/// For each page, given its cost and its wanted rows, the number of rows that one of these stands for; 0: it is not read.
-/// The pages that are read cost at most one page more than `budget`.
+/// Samples `pages`, given as (cost, selected rows). Returns for each page the number of rows that one of its rows
+/// represents, or 0 to skip it. The total cost exceeds `budget` by at most one page.
 pub(super) fn weights<E>(
     pages: &[(u64, u64)],
     budget: u64,
@@ -56,7 +56,7 @@ pub(super) fn weights<E>(
     Ok(weights)
 }
 
-/// Counts the `features` of a page. Returns the number of pages before it with the rarest of them.
+/// Counts the `features` of a page. Returns how many earlier pages had the rarest of them.
 fn rarest(counts: &mut HashMap<u64, u8>, features: &[u64]) -> u8 {
     let mut least = TRIES;
     for feature in features {

@@ -1,4 +1,4 @@
-//! The surveys that collect what there is: fields, and examples of lines. Copies of rows add nothing to either.
+//! Surveys of fields and of example lines. Duplicates affect neither.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -11,14 +11,14 @@ use skald_wire::pb;
 use super::Survey;
 use crate::error::Failure;
 
-/// Features of pages that are remembered; further ones count as known.
+/// Maximum number of tracked page features. Further ones count as already seen.
 const FEATURES_MAX: usize = 1 << 15;
-/// Examples of one task, whatever it asks for.
+/// Maximum number of examples per task, regardless of the request.
 const EXAMPLES_MAX: u32 = 20_000;
-/// The part of a task's bytes after which the stride grows by one. So work grows with the logarithm of the lines.
+/// The stride grows by one after each such fraction of the task's bytes, so work is logarithmic in the lines.
 const UNTHINNED: u64 = 16;
 
-/// A stride that grows with the lines that have come.
+/// A sampling stride that grows with the bytes seen.
 struct Thinning {
     bytes_per_stride: u64,
     bytes: u64,
@@ -41,7 +41,7 @@ impl Thinning {
         1 + self.bytes / self.bytes_per_stride
     }
 
-    /// Restores some of the selected rows, among them all unusual ones; with the number of rows that each stands for.
+    /// Restores a sample of the selected rows that includes all unusual ones. Also returns the weight of each row.
     fn rows(&mut self, page: &mut ColumnPage<'_>) -> Result<(Rows, f64), Failure> {
         let selected = page.selection.len();
         if selected > 0 {

@@ -1,7 +1,7 @@
-//! The rows of a selection on their way into a survey.
+//! Reads the rows of a selection into a survey.
 //!
-//! A page is offered as columns only where the query has no stages and none of its rows is expired or deleted. All other
-//! rows are restored, checked and sent through the stages.
+//! A page is passed as columns only if the query has no stages and none of its rows is expired or deleted. All other
+//! rows are restored, filtered for visibility and run through the stages.
 
 use std::sync::Arc;
 
@@ -25,14 +25,14 @@ use crate::{
     source::{Chain, Content, Fetching, Piece, Source},
 };
 
-/// Sections without copies that are fetched at a time.
+/// Number of sections without duplicates that are fetched at a time.
 const SECTIONS_AT_ONCE: usize = 8;
-/// The least cost of a page, as a part of the task's bytes: small pages cost a request each.
+/// A page costs at least this fraction of the task's bytes, because even a small page needs a request.
 const PAGES_MAX: u64 = 1 << 14;
-/// Ingesters whose memory may each cost as much as all pages, where rows are not counted; more of them share that.
+/// Up to this many ingesters each get the full byte budget; more share the total. Does not apply to counting surveys.
 const INGESTERS_IN_FULL: u64 = 3;
 
-/// A survey under way.
+/// A survey in progress.
 struct Reader<S> {
     attempt: Attempt,
     expr: Arc<LogExpr>,
@@ -86,7 +86,7 @@ pub(super) async fn read<S: Survey>(
     Ok(pb::SurveyOutcome { sampled: sampled || outcome.sampled, stored_bytes, ..outcome })
 }
 
-/// The sections and the ingesters that have rows of the query.
+/// Returns the sections and ingesters that have rows for the query.
 async fn load_sources(
     attempt: &Attempt,
     expr: Arc<LogExpr>,
@@ -131,7 +131,7 @@ fn sources<'a>(
 }
 
 impl<S: Survey> Reader<S> {
-    /// Runs `work` on a thread that may.
+    /// Runs `work` on the query workers.
     async fn work<T: Send + 'static>(
         mut self,
         work: impl FnOnce(&mut Self, &Turn) -> Result<T, Failure> + Send + 'static,
@@ -140,7 +140,7 @@ impl<S: Survey> Reader<S> {
         on_thread(&workers, move |turn| work(&mut self, turn).map(|done| (self, done))).await
     }
 
-    /// Merges all rows of `range` that may have copies. Returns the rest of the time.
+    /// Merges and consumes all rows in `range` that may have duplicates. Returns the remaining times.
     async fn merge_duplicates(
         mut self,
         sections: &Arc<Vec<Selected>>,
@@ -149,13 +149,13 @@ impl<S: Survey> Reader<S> {
     ) -> Result<(Self, TimeSet), Failure> {
         let mut memory_times = Vec::new();
         for (_, rows) in &in_memory {
-            // An ingester of an older version does not say where its rows lie.
+            // Older ingesters do not report the times of their rows.
             memory_times.extend_from_slice(if rows.times.is_empty() { &range } else { &rows.times }.stretches());
         }
         let (attempt, all, memory_times) = (self.attempt.clone(), sections.clone(), TimeSet::union(memory_times));
         let plan = move |_: &Turn| {
             let shared = duplicates::possible_times(&all, &memory_times).intersection(&range);
-            // Rows of an ingester come stream by stream over the whole time, so with them it is one merge.
+            // An ingester sends its rows stream by stream over the whole range, so they all need a single merge.
             let mut merges = vec![memory_times.intersection(&range)];
             merges.extend(duplicates::merge_batches(&all, &shared.without(&memory_times)));
             Ok((merges, range.without(&shared)))
@@ -171,7 +171,7 @@ impl<S: Survey> Reader<S> {
         Ok((self, unique_times))
     }
 
-    /// Takes the rows of `source`, up to about so many bytes.
+    /// Consumes rows of `source`, up to about `room` bytes.
     async fn drain(
         self,
         mut source: impl RowSource<Error = Failure> + Send + 'static,
@@ -191,7 +191,7 @@ impl<S: Survey> Reader<S> {
         Ok(self.work(drain).await?.0)
     }
 
-    /// Takes the pages of `times`, or as many of them as `budget` allows.
+    /// Consumes the pages in `times`, or a sample of them that fits `budget`.
     async fn pages(self, sections: &[Selected], times: &TimeSet, budget: u64) -> Result<Self, Failure> {
         let (attempt, columns) = (self.attempt.clone(), Columns { arrivals: false, ..Columns::ALL });
         let mut remaining = prune::pages(&attempt, &self.page_filter, parts(sections, times), &columns).await?;
@@ -217,7 +217,7 @@ impl<S: Survey> Reader<S> {
         Ok(reader)
     }
 
-    /// The pages of each section that are read, and the weights of all these in their order.
+    /// Returns the sampled pages of each section, and the weights of all these pages in order.
     fn choose(
         &mut self,
         mut sections: Vec<Vec<PageRead>>,
@@ -245,7 +245,7 @@ impl<S: Survey> Reader<S> {
             && self.visible.shows_all(page.span.0, duplicates::after(page.span.1))
     }
 
-    /// Offers a page as columns where that is allowed. Returns the rows that are left to take, and their weight.
+    /// Passes a page to the survey as columns if allowed. Returns the rows still to consume, and their weight.
     fn open(&mut self, piece: Piece, weight: f64) -> Result<(Rows, f64), Failure> {
         let page = match piece {
             Piece::Rows(rows) => return Ok((rows, weight)),

@@ -1,4 +1,4 @@
-//! The survey that counts the lines of patterns, step by step.
+//! The survey that counts lines by pattern and step.
 
 use skald_logql::{Budget, LogEntries};
 use skald_model::{LineCondition, Rows, Timestamp};
@@ -9,10 +9,10 @@ use skald_wire::pb;
 use super::Survey;
 use crate::error::Failure;
 
-/// Steps of one task: more than a frontend allows a query.
+/// Maximum number of steps per task, which is above the frontend's limit for a query.
 const STEPS_MAX: u64 = 1 << 14;
 
-/// Lines by pattern and step.
+/// Line counts by pattern and step.
 pub(super) struct Tally {
     patterns: PatternSet,
     step_ns: i64,
@@ -65,7 +65,7 @@ impl Survey for Tally {
 
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure> {
         let rows = page.groups(&LineCondition::Always, &mut self.patterns)?;
-        // The patterns of all groups side by side.
+        // Matching patterns of all groups, concatenated.
         let (mut patterns, mut bounds) = (Vec::new(), vec![0]);
         for line in rows.examples.lines.iter() {
             patterns.extend(self.patterns.matching(line));

@@ -1,4 +1,4 @@
-//! An index gateway that shows the sections it is given.
+//! A fake index gateway that serves a fixed list of sections.
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -8,21 +8,21 @@ use skald_wire::{RpcError, api::GatewayApi, pb};
 
 #[derive(Default)]
 pub(super) struct GatewayFaults {
-    /// Answers with an object that is not there; `None`: always.
+    /// If set, the next response refers to missing objects.
     pub(super) vanished: Option<u32>,
     pub(super) vanished_always: bool,
-    /// Shows only flushed objects that the need names.
+    /// Returns only the flushed objects that the commit vector requires.
     pub(super) lags: bool,
-    /// Never covers anything.
+    /// Returns views that cover no log position.
     pub(super) stuck: bool,
-    /// Never answers the next question.
+    /// Never responds to the next request.
     pub(super) hangs_once: bool,
 }
 
 pub(super) struct FakeSection {
     pub(super) section: pb::SectionRef,
     pub(super) entry: SectionEntry,
-    /// Of a flushed object.
+    /// Log position of a flushed object.
     pub(super) position: Option<(Writer, u64)>,
 }
 
@@ -31,7 +31,7 @@ pub(super) struct FakeGateway {
     pub(super) sections: Vec<FakeSection>,
     pub(super) faults: Mutex<GatewayFaults>,
     pub(super) deletions: Mutex<Vec<pb::Deletion>>,
-    /// Requests that are done.
+    /// Numbers of the completed delete requests.
     pub(super) deleted: Mutex<Vec<u64>>,
 }
 

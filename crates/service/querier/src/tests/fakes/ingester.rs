@@ -1,4 +1,4 @@
-//! An ingester that holds what a test gives it, and fails as it is told.
+//! A fake ingester with fixed rows and injectable failures.
 
 use std::sync::{
     Arc,
@@ -20,15 +20,15 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::TENANT;
 
-/// How an ingester answers.
+/// Behaviour of the fake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
     Alive,
     Dead,
-    /// Answers end in the middle.
+    /// Responses fail midway.
     Breaks,
     Hangs,
-    /// Answers queries, and never begins a tail.
+    /// Serves queries, but hangs on tails.
     HangsTails,
 }
 
@@ -40,14 +40,14 @@ pub(super) struct FakeIngester {
     pub(super) mode: Mutex<Mode>,
     /// Request id and trace context of the last query.
     pub(super) last_caller: Mutex<Caller>,
-    /// Queries that it is at, while it hangs.
+    /// Number of queries that are hanging.
     pub(super) hanging: AtomicUsize,
-    /// Where live rows go once somebody tails.
+    /// Senders of the open tails.
     pub(super) tails: Mutex<Vec<mpsc::Sender<Result<pb::TailPart, RpcError>>>>,
 }
 
 impl FakeIngester {
-    /// One that has `rows` in memory and has flushed `need`.
+    /// Creates an ingester that has `rows` in memory and has flushed up to `need`.
     pub(super) fn new(rows: Rows, need: CommitVector) -> Self {
         Self {
             rows,
@@ -80,7 +80,7 @@ impl FakeIngester {
     }
 }
 
-/// One query of an ingester that hangs.
+/// Guard that counts one hanging query.
 struct Hanging<'a>(&'a AtomicUsize);
 
 impl<'a> Hanging<'a> {
@@ -114,7 +114,7 @@ impl IngesterApi for FakeIngester {
         let times = rows.timestamps.iter().map(|t| pb::TimeStretch { from_ns: *t, to_ns: t + 1 }).collect();
         let need = Some(pb::CommitVector::from(&self.need));
         let mut parts = vec![Ok(pb::QueryRowsPart { need, rows: Bytes::new(), times })];
-        // Several parts, so that streams go on from one to the next.
+        // Send several parts, so that streams span parts.
         for start in (0..rows.len()).step_by(100) {
             let part = rows.slice(start..(start + 100).min(rows.len()));
             parts.push(Ok(pb::QueryRowsPart { rows: part.encode(), ..pb::QueryRowsPart::default() }));
