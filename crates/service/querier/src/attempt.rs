@@ -8,7 +8,7 @@ use std::{
 use skald_limits::Limits;
 use skald_logql::{Budget, Matcher};
 use skald_memory::{Memory, Part};
-use skald_model::{CommitVector, TenantId, Timestamp};
+use skald_model::{CommitVector, StreamRange, TenantId, Timestamp};
 use skald_retention::{Deletion, Retention, Visible};
 use skald_server::Workers;
 use skald_wire::pb;
@@ -18,6 +18,8 @@ use crate::{
     counters::{Counters, add},
     error::Failure,
     fetch::Fetcher,
+    ingesters::{self, IngesterRows, Responses},
+    section::{self, Listed, Section},
     view,
 };
 
@@ -73,6 +75,21 @@ impl Attempt {
         let deletions = self.deletions.iter().map(deletion).collect::<Result<_, _>>();
         let deletions = deletions.map_err(|error| Failure::internal(format!("delete request: {error}")))?;
         Ok(Visible::new(self.retention.clone(), self.now, deletions))
+    }
+
+    /// Requests the rows in memory from the tenant's ingesters.
+    pub(crate) async fn ingester_rows(&self, request: &pb::QueryRows) -> Result<Responses<IngesterRows>, Failure> {
+        ingesters::rows(&self.cluster, &self.counters, &self.tenant, &self.excluded, request).await
+    }
+
+    /// Loads the indexes of the `listed` sections, see [`section::load`].
+    pub(crate) async fn load_sections(
+        &self,
+        listed: Vec<Listed>,
+        matchers: &[Matcher],
+        streams: &StreamRange,
+    ) -> Result<Vec<Section>, Failure> {
+        section::load(&self.fetcher, &self.counters, &self.tenant, listed, matchers, streams).await
     }
 
     /// Fetches a view of the time range and the streams that match `matchers`. The view covers `need`.

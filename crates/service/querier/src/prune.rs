@@ -42,12 +42,16 @@ pub(crate) struct Part<'a> {
     pub(crate) times: TimeSet,
 }
 
-/// The parts of `sections` that may have rows in `times`.
+impl<'a> Part<'a> {
+    pub(crate) fn new(selected: &'a Selected, times: &TimeSet) -> Self {
+        Self { section: &selected.section, is_selected: selected.is_selected.clone(), times: times.clone() }
+    }
+}
+
+/// Returns the parts of `sections` that may have rows in `times`.
 pub(crate) fn parts<'a>(sections: &'a [Selected], times: &TimeSet) -> Vec<Part<'a>> {
     let overlapping = sections.iter().filter(|s| times.overlaps(s.section.entry.tmin, s.section.entry.tmax));
-    overlapping
-        .map(|s| Part { section: &s.section, is_selected: s.is_selected.clone(), times: times.clone() })
-        .collect()
+    overlapping.map(|selected| Part::new(selected, times)).collect()
 }
 
 /// The pages of a section that remain after pruning.

@@ -16,6 +16,7 @@
 //! - `running` is the page that lists and cancels running queries. `tail` proxies live tails to a querier.
 //!
 //! If the client disconnects, the request's future is dropped, which cancels all tasks of the query.
+
 mod cache;
 mod check;
 mod context;

@@ -1,6 +1,6 @@
 //! Metric queries that are too large for one querier. Their leaves run over shards of the streams and are merged here.
 //!
-//! The frontend does not estimate a query's size first. A querier that finds a task too large returns shards before it
+//! Sharding needs no size estimate in advance. A querier that finds a task too large returns shards before it
 //! reads any rows. Small queries therefore stay one task, with no overhead.
 
 use futures::future::try_join_all;
@@ -122,13 +122,15 @@ impl Engine {
         if sharded.distribution.leaves()[leaf].merge != Merge::Whole {
             let shards = match shards {
                 Some(shards) => shards,
-                None => match self
-                    .leaf_task(sharded, leaf, StreamRange::all(), sharded.task.bytes_max, &mut stats)
-                    .await?
-                {
-                    Limited::Complete(result) => return Ok((self.merged_alone(sharded, leaf, result).await?, stats)),
-                    Limited::TooLarge(size) => size.shards,
-                },
+                None => {
+                    let bytes_max = sharded.task.bytes_max;
+                    match self.leaf_task(sharded, leaf, StreamRange::all(), bytes_max, &mut stats).await? {
+                        Limited::Complete(result) => {
+                            return Ok((self.merged_alone(sharded, leaf, result).await?, stats));
+                        }
+                        Limited::TooLarge(size) => size.shards,
+                    }
+                }
             };
             if let Some(merged) = self.run_shards(sharded, leaf, shards, &mut stats).await? {
                 return Ok((merged, stats));

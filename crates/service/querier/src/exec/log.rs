@@ -30,7 +30,7 @@ use crate::{
     cpu::on_thread,
     duplicates::after,
     error::Failure,
-    ingesters::{self, IngesterRows},
+    ingesters::IngesterRows,
     prune::PageFilter,
     section::{self, Listed},
     source::decode_part,
@@ -61,14 +61,7 @@ pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutc
     if range.0 >= range.1 {
         return Ok(pb::LogOutcome::default());
     }
-    let responses = ingesters::rows(
-        &attempt.cluster,
-        &attempt.counters,
-        &attempt.tenant,
-        &attempt.excluded,
-        &rows_request(attempt, task, &expr, range),
-    )
-    .await?;
+    let responses = attempt.ingester_rows(&rows_request(attempt, task, &expr, range)).await?;
     let mut sent = Vec::with_capacity(responses.by_ingester.len());
     for (instance, rows) in responses.by_ingester {
         sent.push(collect_rows(attempt, &instance.id, rows).await?);
@@ -81,7 +74,7 @@ pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutc
         limit: usize::try_from(task.limit).unwrap_or(usize::MAX),
         interval_ns: 0,
     };
-    let steps = steps(&expr, range, listed, task.direction);
+    let steps = spans_with_sections(&expr, range, listed, task.direction);
     let (owned_attempt, limit, bytes_max) = (attempt.clone(), task.limit, task.bytes_max);
     let compile = move |turn: &Turn| compile(owned_attempt, expr, params, (limit, bytes_max), sent, visible, turn);
     let (query, mut evaluation) = on_thread(&attempt.workers, compile).await?;
@@ -180,7 +173,12 @@ async fn collect_rows(attempt: &Attempt, id: &str, rows: IngesterRows) -> Result
 ///
 /// Without filters the first sections usually fill the limit, so later indexes are loaded only when needed. With
 /// filters the whole range is planned at once.
-fn steps(expr: &LogExpr, range: Span, mut listed: Vec<Listed>, direction: Direction) -> Vec<(Span, Vec<Listed>)> {
+fn spans_with_sections(
+    expr: &LogExpr,
+    range: Span,
+    mut listed: Vec<Listed>,
+    direction: Direction,
+) -> Vec<(Span, Vec<Listed>)> {
     if !takes_every_row(expr) {
         return vec![(range, listed)];
     }

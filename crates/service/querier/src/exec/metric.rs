@@ -42,7 +42,7 @@ async fn run(
     max_series: usize,
 ) -> Result<pb::MetricOutcome, Failure> {
     let (owned_attempt, owned_task, streams) = (attempt.clone(), task.clone(), streams.clone());
-    let begin = move |_: &Turn| {
+    let compile = move |_: &Turn| {
         // The frontend has checked the query against the tenant's limits.
         let expr = skald_logql::parse_allow_empty(&owned_task.query)?;
         if matches!(expr, Expr::Log(_)) {
@@ -55,7 +55,7 @@ async fn run(
         let scans = scan::scans(evaluator.needs(), &streams, owned_task.without_metadata);
         Ok((evaluator, scans))
     };
-    let (mut evaluator, scans) = on_thread(&attempt.workers, begin).await?;
+    let (mut evaluator, scans) = on_thread(&attempt.workers, compile).await?;
     for scan in scans {
         evaluator = range::read(attempt, scan, task, evaluator).await?;
     }

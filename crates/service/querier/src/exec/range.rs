@@ -24,10 +24,10 @@ use crate::{
     cpu::on_thread,
     duplicates,
     error::Failure,
-    ingesters::{self, IngesterRows},
-    prune::{self, Part, Remaining, parts},
+    ingesters::IngesterRows,
+    prune::{self, Part, parts},
     section::{self, Selected},
-    source::{Chain, Content, Fetching, Source},
+    source::{Chain, Content, Fetching},
 };
 
 /// Number of sections without duplicates that are fetched at a time, so that fetching overlaps reading.
@@ -52,23 +52,15 @@ pub(super) async fn read(
     scan.need.from = from;
     scan.deleted_by_line = visible.needs_lines(from, to);
     scan.deleted_by_metadata = visible.needs_metadata(from, to);
-    let responses = ingesters::rows(
-        &attempt.cluster,
-        &attempt.counters,
-        &attempt.tenant,
-        &attempt.excluded,
-        &scan.request(attempt),
-    )
-    .await?;
+    let responses = attempt.ingester_rows(&scan.request(attempt)).await?;
     let matchers = &scan.need.selector.matchers;
-    let refs = attempt.view((from.0, to.0), matchers, &responses.need).await?.sections;
-    let considered = refs.len();
-    let refs = section::entries(refs)?;
+    let listed = attempt.view((from.0, to.0), matchers, &responses.need).await?.sections;
+    let considered = listed.len();
+    let listed = section::entries(listed)?;
     if task.divisible {
-        section::check_index_size(&refs, matchers, &scan.streams)?;
+        section::check_index_size(&listed, matchers, &scan.streams)?;
     }
-    let sections =
-        section::load(&attempt.fetcher, &attempt.counters, &attempt.tenant, refs, matchers, &scan.streams).await?;
+    let sections = attempt.load_sections(listed, matchers, &scan.streams).await?;
     let scan = Arc::new(scan);
     let selecting = scan.clone();
     let select =
@@ -87,7 +79,7 @@ pub(super) async fn read(
     let (mut in_memory, mut memory_times) = (Vec::new(), Vec::new());
     for (instance, mut rows) in responses.by_ingester {
         let empty = rows.is_empty().await;
-        if !empty.map_err(|e| Failure::IngesterLost { id: instance.id.clone(), reason: e.to_string() })? {
+        if !empty.map_err(|error| Failure::IngesterLost { id: instance.id.clone(), reason: error.to_string() })? {
             // Older ingesters do not report the times of their rows.
             let times = if rows.times.is_empty() { &range } else { &rows.times };
             memory_times.extend_from_slice(times.stretches());
@@ -97,12 +89,14 @@ pub(super) async fn read(
     let all = sections.clone();
     let plan = move |_: &Turn| {
         let memory_times = TimeSet::union(memory_times);
-        let shared = duplicates::possible_times(&all, &memory_times).intersection(&range);
+        let duplicate_times = duplicates::possible_times(&all, &memory_times).intersection(&range);
         // An ingester sends its rows stream by stream over the whole range, so they all need a single merge.
-        let (with_memory, others): (Vec<_>, Vec<_>) =
-            shared.stretches().iter().partition(|(from, to)| memory_times.overlaps(*from, Timestamp(to.0 - 1)));
+        let (with_memory, others): (Vec<_>, Vec<_>) = duplicate_times
+            .stretches()
+            .iter()
+            .partition(|(from, to)| memory_times.overlaps(*from, Timestamp(to.0 - 1)));
         let merges = duplicates::merge_batches(&all, &TimeSet::union(others));
-        Ok((range.without(&shared), TimeSet::union(with_memory), merges))
+        Ok((range.without(&duplicate_times), TimeSet::union(with_memory), merges))
     };
     let (unique_times, with_memory, merges) = on_thread(&attempt.workers, plan).await?;
 
@@ -135,7 +129,7 @@ impl Reader<'_> {
             let mut fetching = Fetching::new(Content::Whole, &self.attempt.workers);
             let mut remaining = prune::pages(self.attempt, &self.scan.page_filter, parts.to_vec(), &columns).await?;
             fields::narrow(self.attempt, &self.scan, &mut remaining).await?;
-            let sources = self.sources(&mut fetching, remaining);
+            let sources = fetching.sections(self.attempt, remaining);
             Ok::<_, Failure>((fetching, sources))
         };
         let mut chunks = parts.chunks(SECTIONS_AHEAD / 2);
@@ -165,7 +159,7 @@ impl Reader<'_> {
             return Ok((remaining, evaluator));
         }
         let work: Vec<_> =
-            countable.iter().map(|p| (p.section.clone(), p.is_selected.clone(), p.times.clone())).collect();
+            countable.iter().map(|part| (part.section.clone(), part.is_selected.clone(), part.times.clone())).collect();
         let (scan, attempt) = (self.scan.clone(), self.attempt.clone());
         let counted = on_thread(&self.attempt.workers, move |turn| {
             let (counters, visible) = (&attempt.counters, attempt.visible()?);
@@ -190,11 +184,9 @@ impl Reader<'_> {
         });
         let (rest, evaluator) = counted.await?;
         for (part, rest) in countable.into_iter().zip(rest) {
-            remaining.extend(rest.into_iter().map(|(is_selected, times)| Part {
-                section: part.section,
-                is_selected,
-                times,
-            }));
+            for (is_selected, times) in rest {
+                remaining.push(Part { section: part.section, is_selected, times });
+            }
         }
         Ok((remaining, evaluator))
     }
@@ -210,7 +202,7 @@ impl Reader<'_> {
         let mut fetching = Fetching::new(self.scan.compared(), &self.attempt.workers);
         let remaining =
             prune::pages(self.attempt, &self.scan.page_filter, parts(sections, times), &Columns::ALL).await?;
-        let mut sources = self.sources(&mut fetching, remaining);
+        let mut sources = fetching.sections(self.attempt, remaining);
         for (id, rows) in in_memory {
             sources.push(fetching.ingester(&self.attempt.counters, &id, rows));
         }
@@ -227,14 +219,5 @@ impl Reader<'_> {
             Ok(evaluator)
         })
         .await
-    }
-
-    /// Starts fetching the remaining pages.
-    fn sources(&self, fetching: &mut Fetching, remaining: Vec<Remaining<'_>>) -> Vec<Source> {
-        let attempt = self.attempt;
-        let remaining = remaining.into_iter().filter(|remaining| !remaining.pages.is_empty());
-        remaining
-            .map(|remaining| fetching.section(&attempt.fetcher, &attempt.counters, &attempt.tenant, remaining))
-            .collect()
     }
 }

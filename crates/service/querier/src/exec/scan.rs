@@ -19,7 +19,7 @@ use crate::{
     source::Content,
 };
 
-/// Range selectors that read the same rows.
+/// A group of range selectors that read the same rows.
 pub(super) struct Scan {
     /// Union of the selectors' requirements.
     pub(super) need: RangeNeed,

@@ -84,21 +84,20 @@ fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> Vec<(Label
         false => 1.0,
     };
     let reads_lines = need.needs_lines && !need.only_lengths;
-    let is_selected = selected.streams().filter(|s| s.tmin.0 < to && s.tmax.0 >= from);
-    let size = is_selected.map(|s| {
-        let size = share(Size { rows: s.rows, bytes: s.raw_bytes }, s.tmin.0, s.tmax.0, from, to);
+    let streams = selected.streams().filter(|stream| stream.tmin.0 < to && stream.tmax.0 >= from);
+    let sizes = streams.map(|stream| {
+        let size = share(Size { rows: stream.rows, bytes: stream.raw_bytes }, stream.tmin.0, stream.tmax.0, from, to);
         let bytes = size.rows * ROW_BYTES + if reads_lines { size.bytes } else { 0 };
-        (s.labels.clone(), (bytes as f64 * read) as u64)
+        (stream.labels.clone(), (bytes as f64 * read) as u64)
     });
-    size.collect()
+    sizes.collect()
 }
 
 /// Returns two sizes per section: the stored bytes of the pages that pass the text filters, and of all planned pages.
 /// In the first, columnar pages are divided by `gain`.
 async fn passing(attempt: &Attempt, scan: &Scan, sections: &[Selected], gain: u64) -> Result<Vec<(u64, u64)>, Failure> {
     let times = TimeSet::union([(scan.need.from, scan.need.to)]);
-    let parts = sections.iter();
-    let parts = parts.map(|s| Part { section: &s.section, is_selected: s.is_selected.clone(), times: times.clone() });
+    let parts = sections.iter().map(|selected| Part::new(selected, &times));
     let passing = prune::passing(attempt, &scan.page_filter, parts.collect(), &Columns::ALL).await?;
     let cost = |page: &PageRead| page.bytes() / if page.has_columns() { gain } else { 1 };
     Ok(passing.iter().map(|remaining| (remaining.pages.iter().map(cost).sum(), remaining.planned_bytes)).collect())

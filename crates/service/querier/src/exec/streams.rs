@@ -118,9 +118,7 @@ async fn load_sources(attempt: &Attempt, task: &StreamsTask) -> Result<Sources, 
     let responses = ingesters::streams(&attempt.cluster, &attempt.counters, &attempt.tenant, &selection).await?;
     let range = (from.max(visible.earliest().0), to);
     let refs = section::entries(attempt.view(range, &matchers, &responses.need).await?.sections)?;
-    let sections =
-        section::load(&attempt.fetcher, &attempt.counters, &attempt.tenant, refs, &matchers, &StreamRange::all())
-            .await?;
+    let sections = attempt.load_sections(refs, &matchers, &StreamRange::all()).await?;
     add(&attempt.counters.sections, sections.len() as u64);
     Ok(Sources { matchers, from, to, visible, in_memory: responses.by_ingester, sections })
 }

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use futures::StreamExt;
-use skald_model::{Rows, TenantId};
+use skald_model::Rows;
 use skald_segment::PageRead;
 use skald_server::Workers;
 use skald_wire::pb;
@@ -12,9 +12,9 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{Content, FetchedPage, FetchedSource, Item, Source};
 use crate::{
+    attempt::Attempt,
     counters::{Counters, Timer, add},
     error::Failure,
-    fetch::Fetcher,
     ingesters::IngesterRows,
     prune::Remaining,
 };
@@ -60,14 +60,19 @@ impl Fetching {
         })
     }
 
-    /// Starts fetching the remaining pages of a section, in order.
-    pub(crate) fn section(
+    /// Starts fetching the remaining pages of `sections`. Returns a source for each section that has any.
+    pub(crate) fn sections<'a>(
         &mut self,
-        fetcher: &Arc<Fetcher>,
-        counters: &Arc<Counters>,
-        tenant: &TenantId,
-        remaining: Remaining<'_>,
-    ) -> Source {
+        attempt: &Attempt,
+        sections: impl IntoIterator<Item = Remaining<'a>>,
+    ) -> Vec<Source> {
+        let sections = sections.into_iter().filter(|section| !section.pages.is_empty());
+        sections.map(|section| self.section(attempt, section)).collect()
+    }
+
+    /// Starts fetching the remaining pages of a section, in order.
+    fn section(&mut self, attempt: &Attempt, remaining: Remaining<'_>) -> Source {
+        let Attempt { fetcher, counters, tenant, .. } = attempt;
         let (sender, items) = mpsc::channel(ITEMS_AHEAD);
         let (fetcher, tenant, object) = (fetcher.clone(), tenant.clone(), remaining.section.object.clone());
         let (task_counters, condition) = (counters.clone(), remaining.condition);

@@ -101,12 +101,12 @@ async fn a_task_that_is_dropped_fetches_nothing_more() {
         let begun = calls.load(Ordering::Relaxed);
         drop(task);
         // All work on the task shares the counters, so it has stopped once this is the last reference.
-        let is_gone = async {
+        let stopped = async {
             while Arc::strong_count(&counters) > 1 {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(std::time::Duration::from_secs(60), is_gone).await.expect("the work ends");
+        tokio::time::timeout(std::time::Duration::from_secs(60), stopped).await.expect("the work ends");
         assert!(begun < stuck_call + ahead, "{name}: {begun} fetches were begun");
         assert_eq!(calls.load(Ordering::Relaxed), begun, "{name}: nothing is fetched for a dropped task");
     }

@@ -128,7 +128,7 @@ async fn rows_dropped_by_all_replicas_are_reported() {
     assert_eq!(world.executor.metrics.tail_active.get(), 1);
 }
 
-/// Hands both ends of a querier's connection to the test.
+/// A fake scheduler that passes both streams of a querier's connection to the test.
 struct FakeScheduler {
     ends: Mutex<Option<mpsc::Receiver<Result<pb::SchedulerMessage, RpcError>>>>,
     messages: mpsc::Sender<RpcStream<pb::WorkerMessage>>,

@@ -59,12 +59,7 @@ impl Query {
         let (query, all) = (self.clone(), sections.clone());
         let Layout { unique_times, merged, unfolded_bytes } =
             on_thread(&self.attempt.workers, move |_| Ok(query.layout(span, &all))).await?;
-        let parts = sections.iter();
-        let parts = parts.map(|s| Part {
-            section: &s.section,
-            is_selected: s.is_selected.clone(),
-            times: unique_times.clone(),
-        });
+        let parts = sections.iter().map(|selected| Part::new(selected, &unique_times));
         let remaining = prune::pages(&self.attempt, &self.page_filter, parts.collect(), &Columns::ALL).await?;
         let pages = remaining.iter().flat_map(|remaining| &remaining.pages).map(|page| page.size().1);
         let bytes = unfolded_bytes + pages.sum::<u64>();
@@ -101,9 +96,9 @@ impl Query {
     fn layout(&self, span: Span, sections: &[Selected]) -> Layout {
         let all = TimeSet::union([(Timestamp(span.0), Timestamp(span.1))]);
         let memory_times = self.in_memory.iter().filter_map(Rows::time_range).map(|(first, last)| (first, after(last)));
-        let shared = duplicates::possible_times(sections, &TimeSet::union(memory_times)).intersection(&all);
+        let duplicate_times = duplicates::possible_times(sections, &TimeSet::union(memory_times)).intersection(&all);
         let mut merged = Vec::new();
-        for times in duplicates::merge_batches(sections, &shared) {
+        for times in duplicates::merge_batches(sections, &duplicate_times) {
             let (Some((from, _)), Some((_, to))) = (times.stretches().first(), times.stretches().last()) else {
                 continue;
             };
@@ -114,7 +109,7 @@ impl Query {
         }
         let unfolded = sections.iter().filter(|s| s.section.unfolded).flat_map(Selected::streams);
         let unfolded_bytes = unfolded.map(|stream| stream.raw_bytes).sum();
-        Layout { unique_times: all.without(&shared), merged, unfolded_bytes }
+        Layout { unique_times: all.without(&duplicate_times), merged, unfolded_bytes }
     }
 
     /// Splits a span into slices that are merged separately.

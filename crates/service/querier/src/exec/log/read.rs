@@ -58,8 +58,7 @@ impl Query {
             section::check_index_size(&listed, matchers, &streams)?;
         }
         let considered = listed.len();
-        let sections =
-            section::load(&attempt.fetcher, &attempt.counters, &attempt.tenant, listed, matchers, &streams).await?;
+        let sections = attempt.load_sections(listed, matchers, &streams).await?;
         let query = self.clone();
         let select = move |turn: &Turn| section::select(sections, &query.expr.matchers, &streams, turn);
         let sections = Arc::new(on_thread(&attempt.workers, select).await?);
@@ -111,12 +110,9 @@ impl Query {
     /// Starts fetching the pages for a merge of `times`.
     async fn prefetch_merge(&self, times: &TimeSet, sections: &[Selected]) -> Result<Prefetched, Failure> {
         let attempt = &self.attempt;
-        let (mut sources, mut fetching) = (Vec::new(), Fetching::new(source::Content::Whole, &attempt.workers));
-        for remaining in prune::pages(attempt, &self.page_filter, prune::parts(sections, times), &Columns::ALL).await? {
-            if !remaining.pages.is_empty() {
-                sources.push(fetching.section(&attempt.fetcher, &attempt.counters, &attempt.tenant, remaining));
-            }
-        }
+        let mut fetching = Fetching::new(source::Content::Whole, &attempt.workers);
+        let remaining = prune::pages(attempt, &self.page_filter, prune::parts(sections, times), &Columns::ALL).await?;
+        let sources = fetching.sections(attempt, remaining);
         Ok(Prefetched::Merge(sources, times.clone(), fetching))
     }
 

@@ -19,10 +19,10 @@ use crate::{
     duplicates,
     error::Failure,
     exec::{selector, takes_every_row},
-    ingesters::{self, IngesterRows},
-    prune::{self, PageFilter, Remaining, parts},
+    ingesters::IngesterRows,
+    prune::{self, PageFilter, parts},
     section::{self, Selected},
-    source::{Chain, Content, Fetching, Piece, Source},
+    source::{Chain, Content, Fetching, Piece},
 };
 
 /// Number of sections without duplicates that are fetched at a time.
@@ -100,12 +100,10 @@ async fn load_sources(
         metadata: true,
         ..Default::default()
     };
-    let responses =
-        ingesters::rows(&attempt.cluster, &attempt.counters, &attempt.tenant, &attempt.excluded, &request).await?;
+    let responses = attempt.ingester_rows(&request).await?;
     let listed = section::entries(attempt.view((from.0, to.0), &expr.matchers, &responses.need).await?.sections)?;
     let (considered, all) = (listed.len(), StreamRange::all());
-    let sections =
-        section::load(&attempt.fetcher, &attempt.counters, &attempt.tenant, listed, &expr.matchers, &all).await?;
+    let sections = attempt.load_sections(listed, &expr.matchers, &all).await?;
     let sections =
         on_thread(&attempt.workers, move |turn| section::select(sections, &expr.matchers, &all, turn)).await?;
     section::count(&attempt.counters, considered, &sections);
@@ -117,17 +115,6 @@ async fn load_sources(
         }
     }
     Ok((Arc::new(sections), in_memory))
-}
-
-fn sources<'a>(
-    attempt: &Attempt,
-    fetching: &mut Fetching,
-    remaining: impl IntoIterator<Item = Remaining<'a>>,
-) -> Vec<Source> {
-    let remaining = remaining.into_iter().filter(|remaining| !remaining.pages.is_empty());
-    remaining
-        .map(|remaining| fetching.section(&attempt.fetcher, &attempt.counters, &attempt.tenant, remaining))
-        .collect()
 }
 
 impl<S: Survey> Reader<S> {
@@ -154,17 +141,17 @@ impl<S: Survey> Reader<S> {
         }
         let (attempt, all, memory_times) = (self.attempt.clone(), sections.clone(), TimeSet::union(memory_times));
         let plan = move |_: &Turn| {
-            let shared = duplicates::possible_times(&all, &memory_times).intersection(&range);
+            let duplicate_times = duplicates::possible_times(&all, &memory_times).intersection(&range);
             // An ingester sends its rows stream by stream over the whole range, so they all need a single merge.
             let mut merges = vec![memory_times.intersection(&range)];
-            merges.extend(duplicates::merge_batches(&all, &shared.without(&memory_times)));
-            Ok((merges, range.without(&shared)))
+            merges.extend(duplicates::merge_batches(&all, &duplicate_times.without(&memory_times)));
+            Ok((merges, range.without(&duplicate_times)))
         };
         let (merges, unique_times) = on_thread(&attempt.workers, plan).await?;
         for times in merges {
             let remaining = prune::pages(&attempt, &self.page_filter, parts(sections, &times), &Columns::ALL).await?;
             let mut fetching = Fetching::new(Content::Whole, &attempt.workers);
-            let mut sources = sources(&attempt, &mut fetching, remaining);
+            let mut sources = fetching.sections(&attempt, remaining);
             sources.extend(in_memory.drain(..).map(|(id, rows)| fetching.ingester(&attempt.counters, &id, rows)));
             self = self.drain(merge(sources), u64::MAX).await?;
         }
@@ -203,7 +190,7 @@ impl<S: Survey> Reader<S> {
         while !remaining.is_empty() {
             let mut fetching = Fetching::new(Content::Whole, &attempt.workers);
             let mut chain =
-                Chain::new(sources(&attempt, &mut fetching, remaining.drain(..remaining.len().min(SECTIONS_AT_ONCE))));
+                Chain::new(fetching.sections(&attempt, remaining.drain(..remaining.len().min(SECTIONS_AT_ONCE))));
             let read = move |reader: &mut Self, turn: &Turn| {
                 while let Some(piece) = chain.next_piece()? {
                     turn.check()?;

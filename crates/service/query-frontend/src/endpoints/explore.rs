@@ -1,0 +1,110 @@
+//! Endpoints for exploring logs: fields, patterns, volumes, labels and streams.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use skald_logql::{Expr, LogExpr};
+
+use super::{Call, encode, parsed};
+use crate::{
+    check, detected,
+    engine::Engine,
+    error::{QueryError, unexpected_outcome},
+    request::{FieldsRequest, RangeRequest, StreamsRequest},
+    response,
+    streams::StreamSizes,
+    volume::VolumeRequest,
+};
+
+/// Serves the fields of a selection, or the values of the field `name`, encoded by `body`.
+pub(super) async fn fields(
+    engine: &Engine,
+    call: &Call,
+    name: Option<String>,
+    body: fn(&detected::Detected) -> Vec<u8>,
+) -> Result<Bytes, QueryError> {
+    let FieldsRequest { lines, limit } = FieldsRequest::parse(&call.params, call.now_ns)?;
+    let limits = &call.request.limits;
+    let expr = lines_query(engine, call, &lines.query).await?;
+    check::entries(lines.limit, limits)?;
+    let Some((start_ns, end_ns)) = check::time_range(lines.start_ns, lines.end_ns, call.now_ns, limits)? else {
+        return Ok(body(&Default::default()).into());
+    };
+    let parameters = FieldsRequest { lines: RangeRequest { start_ns, end_ns, ..lines }, limit };
+    let found = engine.fields(&call.request, parameters, &expr, name).await?;
+    encode(engine, move || Ok(body(&found))).await
+}
+
+pub(super) async fn patterns(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
+    let range = RangeRequest::parse(&call.params, call.now_ns)?;
+    let expr = lines_query(engine, call, &range.query).await?;
+    let limits = &call.request.limits;
+    let patterns = match check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)? {
+        Some((start_ns, end_ns)) => {
+            engine.patterns(&call.request, &RangeRequest { start_ns, end_ns, ..range }, &expr).await?
+        }
+        None => Default::default(),
+    };
+    encode(engine, move || Ok(response::patterns_body(&patterns))).await
+}
+
+pub(super) async fn volume(engine: &Engine, call: &Call, over_time: bool) -> Result<Bytes, QueryError> {
+    let limits = &call.request.limits;
+    let (params, now_ns) = (call.params.clone(), call.now_ns);
+    let parameters = engine.work(move || VolumeRequest::parse(&params, now_ns, over_time)).await?;
+    let (series, stats) = match check::time_range(parameters.start_ns, parameters.end_ns, call.now_ns, limits)? {
+        Some((start_ns, end_ns)) => engine.volume(&call.request, &parameters.between(start_ns, end_ns)).await?,
+        None => Default::default(),
+    };
+    encode(engine, move || Ok(response::volume_body(&series, &stats))).await
+}
+
+/// Serves the label names, or the values of the label `name`, encoded by `body`.
+pub(super) async fn labels(
+    engine: &Engine,
+    call: &Call,
+    name: Option<String>,
+    body: fn(&BTreeSet<&str>) -> Vec<u8>,
+) -> Result<Bytes, QueryError> {
+    let texts = match checked_streams_request(engine, call, StreamsRequest::parse(&call.params, call.now_ns)?).await? {
+        Some(parameters) => engine.labels(&call.request, &parameters, &name.unwrap_or_default()).await?,
+        None => Vec::new(),
+    };
+    encode(engine, move || Ok(body(&texts.iter().map(String::as_str).collect()))).await
+}
+
+pub(super) async fn streams(
+    engine: &Engine,
+    call: &Call,
+    parameters: StreamsRequest,
+) -> Result<(StreamSizes, u64), QueryError> {
+    match checked_streams_request(engine, call, parameters).await? {
+        Some(parameters) => engine.streams(&call.request, &parameters).await,
+        None => Ok(Default::default()),
+    }
+}
+
+/// Validates a streams request and clamps its time range. Returns `None` if the whole range is too old.
+async fn checked_streams_request(
+    engine: &Engine,
+    call: &Call,
+    parameters: StreamsRequest,
+) -> Result<Option<StreamsRequest>, QueryError> {
+    let check = move || {
+        for selector in &parameters.selectors {
+            skald_logql::parse_matchers_allow_empty(selector)?;
+        }
+        Ok(parameters)
+    };
+    let parameters = engine.work(check).await?;
+    let times = check::time_range(parameters.start_ns, parameters.end_ns, call.now_ns, &call.request.limits)?;
+    Ok(times.map(|(start_ns, end_ns)| StreamsRequest { start_ns, end_ns, ..parameters }))
+}
+
+/// Parses and checks a log query.
+async fn lines_query(engine: &Engine, call: &Call, text: &str) -> Result<LogExpr, QueryError> {
+    let text = text.to_owned();
+    let parse = move || Ok(Expr::Log(skald_logql::parse_log_selector(&text)?));
+    let Expr::Log(expr) = parsed(engine, call, parse).await? else { return Err(unexpected_outcome()) };
+    Ok(expr)
+}

@@ -1,0 +1,127 @@
+//! Endpoints that run a LogQL query: range, instant and legacy.
+
+use bytes::Bytes;
+use skald_logql::Expr;
+use skald_model::Direction;
+
+use super::{Call, encode, parsed};
+use crate::{
+    check,
+    engine::Engine,
+    error::QueryError,
+    explain::explain,
+    request::{InstantRequest, RangeRequest},
+    response::{self, StreamsBody},
+    sending::ResponseBody,
+    stats::Stats,
+};
+
+pub(super) async fn range(engine: &Engine, call: &Call) -> Result<ResponseBody, QueryError> {
+    let range = RangeRequest::parse(&call.params, call.now_ns)?;
+    let expr = any_query(engine, call, &range.query).await?;
+    let limits = &call.request.limits;
+    if matches!(expr, Expr::Log(_)) {
+        check::entries(range.limit, limits)?;
+    }
+    let times = check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)?;
+    let range = times.map(|(start_ns, end_ns)| RangeRequest { start_ns, end_ns, ..range.clone() });
+    let explain_bounds = call.explain_bounds();
+    match &expr {
+        Expr::Log(log) => {
+            let (parts, mut stats) = match &range {
+                Some(range) => engine.log(&call.request, range, log).await?,
+                None => Default::default(),
+            };
+            let direction = range.map_or(Direction::Backward, |r| r.direction);
+            let categorize = call.categorize;
+            let write = move || {
+                add_explanation(explain_bounds, &expr, &mut stats)?;
+                let mut body = StreamsBody::new(parts, direction, categorize, stats);
+                let first = body.next().unwrap_or_default();
+                Ok(if body.is_written() {
+                    ResponseBody::Whole(first.into())
+                } else {
+                    ResponseBody::Lines(first, Box::new(body))
+                })
+            };
+            engine.work(write).await
+        }
+        Expr::Metric(metric) => {
+            let (series, mut stats) = match &range {
+                Some(range) => {
+                    let mut result = engine.metric_range(&call.request, range, metric).await;
+                    if let Some(request) = call.largest_instead(&result) {
+                        result = engine.metric_range(&request, range, metric).await;
+                    }
+                    result?
+                }
+                None => Default::default(),
+            };
+            let write = move || {
+                add_explanation(explain_bounds, &expr, &mut stats)?;
+                Ok(response::matrix_body(&series, &stats))
+            };
+            encode(engine, write).await.map(ResponseBody::Whole)
+        }
+    }
+}
+
+pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
+    let instant = InstantRequest::parse(&call.params, call.now_ns)?;
+    let expr = any_query(engine, call, &instant.query).await?;
+    let Expr::Metric(metric) = &expr else {
+        let text = "log queries are not supported as an instant query type, please change your query to a range query \
+                    type";
+        return Err(QueryError::bad_request(text));
+    };
+    let time_ns = instant.time_ns;
+    if check::time_range(time_ns, time_ns, call.now_ns, &call.request.limits)?.is_none() {
+        return Ok(response::vector_body(&[], &Stats::default()).into());
+    }
+    let mut result = engine.metric_instant(&call.request, &instant.query, time_ns, metric).await;
+    if let Some(request) = call.largest_instead(&result) {
+        result = engine.metric_instant(&request, &instant.query, time_ns, metric).await;
+    }
+    let (series, scalar, mut stats) = result?;
+    let explain_bounds = call.explain_bounds();
+    encode(engine, move || {
+        add_explanation(explain_bounds, &expr, &mut stats)?;
+        Ok(match series.first().and_then(|s| s.samples.first()) {
+            Some(&(millis, value)) if scalar => response::scalar_body(millis, value, &stats),
+            _ => response::vector_body(&series, &stats),
+        })
+    })
+    .await
+}
+
+pub(super) async fn legacy_query(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {
+    let range = RangeRequest::parse_legacy(&call.params, call.now_ns)?;
+    let expr = any_query(engine, call, &range.query).await?;
+    let limits = &call.request.limits;
+    let Expr::Log(expr) = expr else {
+        return Err(QueryError::bad_request("legacy endpoints only support streams result type"));
+    };
+    check::entries(range.limit, limits)?;
+    let (parts, stats) = match check::time_range(range.start_ns, range.end_ns, call.now_ns, limits)? {
+        Some((start_ns, end_ns)) => {
+            let range = RangeRequest { start_ns, end_ns, ..range.clone() };
+            engine.log(&call.request, &range, &expr).await?
+        }
+        None => Default::default(),
+    };
+    encode(engine, move || Ok(response::legacy_streams_body(&parts, range.direction, &stats))).await
+}
+
+/// Parses and checks a query of any kind.
+async fn any_query(engine: &Engine, call: &Call, text: &str) -> Result<Expr, QueryError> {
+    let text = text.to_owned();
+    parsed(engine, call, move || Ok(skald_logql::parse(&text)?)).await
+}
+
+/// Adds the query's explanation to its statistics if the client requested it, in which case `bounds` is set.
+fn add_explanation(bounds: Option<Vec<String>>, expr: &Expr, stats: &mut Stats) -> Result<(), QueryError> {
+    if let Some(bounds) = bounds {
+        stats.explanation = explain(expr, stats, &bounds)?;
+    }
+    Ok(())
+}
