@@ -1,8 +1,8 @@
-# Limits of tenants that differ from limits_config; named by runtime_config.file and read again when
-# it changes. A tenant starts from limits_config and changes the keys it lists. A file with a mistake
-# is refused as a whole, and what held before goes on holding.
+# Per-tenant overrides of limits_config. runtime_config.file names this file, which is reloaded when it
+# changes. Keys that a tenant does not list keep their values from limits_config. An invalid file is
+# rejected as a whole, and the previous overrides stay in effect.
 overrides:
-  # A tenant that logs much.
+  # A tenant with a high log volume.
   team-large:
     ingestion_rate_mb: 40
     ingestion_burst_size_mb: 60
@@ -10,13 +10,13 @@ overrides:
     per_stream_rate_limit: 10MB
     per_stream_rate_limit_burst: 30MB
 
-  # A tenant whose dashboards reach far back.
+  # A tenant whose dashboards query long ranges.
   team-analysts:
     max_query_length: 90d
     max_query_series: 5000
     query_timeout: 5m
 
-  # A tenant that must not cost much.
+  # A tenant with tight limits.
   team-trial:
     ingestion_rate_mb: 0.5
     ingestion_burst_size_mb: 1

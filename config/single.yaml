@@ -1,35 +1,35 @@
-# One process on one machine, with everything in it:
+# All roles in one process:
 #
 #   skald -config.file=config/single.yaml
 #
-# What is not written here has its default; `-print-config-stderr` shows everything.
+# Omitted settings have their defaults. `-print-config-stderr` prints all settings.
 
-# Off: all requests belong to the tenant `fake`. On: every request names its tenant in X-Scope-OrgID.
+# false: all requests belong to the tenant `fake`. true: every request names its tenant in X-Scope-OrgID.
 auth_enabled: false
 
 server:
   http_listen_port: 3100 # pushes, queries, status pages
-  grpc_listen_port: 9095 # calls between services; inside one process nobody uses it
+  grpc_listen_port: 9095 # calls between services; unused within a single process
 
 common:
   path_prefix: ./data # the write-ahead log in wal/, stored objects in objects/
-  replication_factor: 1 # one process can hold a line only once
+  replication_factor: 1 # a single process has only one replica
 
 storage_config:
   backend: filesystem
 
 ingester:
-  memtable_size: 64MB # rows in memory before they are stored; more memory, fewer objects
-  memtable_age: 5m # rows are stored after this long even if they are few
+  memtable_size: 64MB # flush at this size; a larger value uses more memory and creates fewer objects
+  memtable_age: 5m # flush at this age, regardless of size
 
 query_range:
-  cache_results: true # dashboards that reload read only what is new
+  cache_results: true # a dashboard refresh reads only new data
 
 cache:
-  memory_size: 64MB # stored bytes and results together
+  memory_size: 64MB # shared by stored data and query results
 
 limits_config:
-  # Loki's defaults protect a shared cluster; one user on one machine wants more.
+  # Loki's defaults protect a shared cluster, and are too low for a single user.
   ingestion_rate_mb: 64
   ingestion_burst_size_mb: 128
   per_stream_rate_limit: 64MB

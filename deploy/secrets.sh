@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes the secrets of a closed Skald with openssl: an authority, a certificate, a key for gossip, and users with tokens.
+# Creates the secrets of a closed Skald with openssl: a CA, a certificate, a gossip key, and users with tokens.
 # docs/security.md says where they go. A second run renews the certificate and keeps everything else.
 #
 #   deploy/secrets.sh <folder> <host name or IPv4 address>...
@@ -8,7 +8,7 @@ if [ $# -lt 2 ]; then
   echo "usage: $0 <folder> <host name or IPv4 address>..." >&2
   exit 2
 fi
-# The folder keeps others out. Its files are readable, because containers that get one run as users of their own.
+# The directory restricts access. Its files are world-readable, because containers that mount one run as other users.
 mkdir -p "$1"
 chmod 700 "$1"
 cd "$1"

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# The start of a Skald for the commands of these pages: `. docs/start.sh`.
+# Starts Skald for the examples in these pages: `. docs/start.sh`.
 
 # Runs `skald` with these flags in the background, for this machine only, and waits until it is ready. Sets `pid` and
 # SKALD_ADDR. The address comes from its own log, skald.txt, since another Skald may answer at the usual one.
 start_skald() {
-  # After a failure, commands that were pasted along must reach no server.
+  # If the start fails, commands pasted after this one must not reach any server.
   export SKALD_ADDR=none://skald-did-not-start
   local first
   touch skald.txt

@@ -1,15 +1,15 @@
-# Skald in one small image: `skald` plays every role (-target=…), `skaldctl` is for people and for health
-# checks. No shell, no package manager, user 10001; only /var/lib/skald and /tmp are written to.
+# Skald's image. `skald` runs any role (-target=…), and `skaldctl` serves as client and health check.
+# It has no shell or package manager, runs as user 10001, and writes only to /var/lib/skald and /tmp.
 #
 #   docker build -f deploy/docker/Dockerfile -t skald:0.1.0 .
 #
-# Reproducible: versions are locked, no path of the building machine ends up in the programs, and
-# timestamps come from SOURCE_DATE_EPOCH. This makes the same image each time, to the last byte:
+# The build is reproducible: versions are locked, the programs contain no path of the build machine, and
+# timestamps come from SOURCE_DATE_EPOCH. This command builds the same image every time, byte for byte:
 #
 #   docker build -f deploy/docker/Dockerfile -t skald:0.1.0 --provenance=false \
 #     --build-arg SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) .
 
-# Give both as name@sha256:… where the same bytes must come out next year.
+# Pin both as name@sha256:… to keep the build reproducible over time.
 ARG BUILDER=docker.io/library/rust:1.95-bookworm
 ARG RUNTIME=gcr.io/distroless/cc-debian12:nonroot
 
@@ -17,7 +17,7 @@ FROM ${BUILDER} AS build
 ARG SOURCE_DATE_EPOCH=0
 WORKDIR /src
 COPY . .
-# Touched, because cargo takes for built what is older than the cache, also when it comes from another checkout.
+# Touch the sources: cargo treats files older than the cache as built, even if they come from another checkout.
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
     find . -path ./target -prune -o -type f -exec touch {} + \
@@ -33,7 +33,7 @@ COPY --from=build /out /
 USER 10001:10001
 WORKDIR /var/lib/skald
 VOLUME /var/lib/skald
-# HTTP, calls between processes, gossip.
+# HTTP, gRPC, gossip.
 EXPOSE 3100 9095 7946
 HEALTHCHECK --interval=10s --timeout=6s --start-period=30s \
   CMD ["/usr/bin/skaldctl", "ready", "--addr", "http://127.0.0.1:3100"]

@@ -1,4 +1,4 @@
-# Goes over docker-compose.yaml: Skald speaks only TLS and asks for a login, and its clients have tokens. See
+# Overlay for docker-compose.yaml: Skald requires TLS and authentication, and its clients have tokens. See
 # docs/docker-compose.md.
 #
 #   deploy/secrets.sh deploy/docker/secrets skald localhost

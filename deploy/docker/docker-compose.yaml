@@ -1,5 +1,5 @@
-# Skald on one machine with everything around it: an object store, a Redis, two agents, a source of
-# lines, Prometheus and Grafana (http://localhost:3000, no login). See docs/docker-compose.md.
+# Skald on one machine, with an object store, Redis, two agents, a log generator,
+# Prometheus and Grafana (http://localhost:3000, no login). See docs/docker-compose.md.
 #
 #   docker compose -f deploy/docker/docker-compose.yaml up --build
 name: skald
@@ -22,7 +22,7 @@ services:
     tmpfs: [/tmp]
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
-    # The write-ahead log keeps what a killed container had not flushed.
+    # The write-ahead log preserves unflushed lines if the container is killed.
     stop_grace_period: 1m
     restart: unless-stopped
     depends_on:
@@ -31,7 +31,7 @@ services:
 
   minio:
     image: docker.io/minio/minio:RELEASE.2025-04-22T22-12-26Z
-    # A folder of the store is a bucket of it.
+    # MinIO treats each directory as a bucket.
     entrypoint: [sh, -c, "mkdir -p /data/skald && exec minio server --console-address :9001 /data"]
     environment:
       MINIO_ROOT_USER: skald
@@ -52,7 +52,7 @@ services:
       interval: 5s
       retries: 12
 
-  # Lines to look at: an access log, written to a file that Promtail follows. Fluent Bit makes lines of its own.
+  # Sample data: an access log, written to a file that Promtail follows. Fluent Bit generates its own lines.
   generator:
     image: docker.io/mingrammer/flog:0.4.3
     command: [--format=json, --loop, --delay=100ms, --type=log, --output=/logs/access.log, --overwrite]

@@ -1,4 +1,4 @@
-# Lines of its own making, as an example of the output.
+# Generates its own lines, to demonstrate the Loki output.
 service:
   flush: 1
   log_level: warn

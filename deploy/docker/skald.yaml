@@ -7,7 +7,7 @@ server:
 
 common:
   path_prefix: /var/lib/skald
-  replication_factor: 1 # one process can hold a line only once
+  replication_factor: 1 # a single process has only one replica
 
 storage_config:
   backend: s3
@@ -20,7 +20,7 @@ storage_config:
     s3forcepathstyle: true
 
 ingester:
-  memtable_age: 1m # objects appear while you watch
+  memtable_age: 1m # short, so that objects appear quickly
 
 query_range:
   align_queries_with_step: true

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The step before a removal, which dpkg calls `remove` and rpm `0`. The data and its user stay.
+# Runs before a removal, for which dpkg passes `remove` and rpm `0`. The data and the user remain.
 set -e
 
 [ "$1" = remove ] || [ "$1" = 0 ] || exit 0

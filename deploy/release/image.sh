@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The image as an archive for `docker load`, with the programs of the .tar.gz in OUT, and its trial. Needs root.
+# Builds and tests the image archive for `docker load`, from the programs of the .tar.gz in OUT. Needs root.
 set -euo pipefail
 
 out=$(realpath "${1:?usage: image.sh OUT}")
@@ -8,17 +8,17 @@ archive=$(echo "$out"/*"$(uname -m)".tar.gz)
 image=${archive%.tar.gz}-image.tar
 scratch=$(mktemp -d -p /var/tmp)
 trap 'rm -rf --one-file-system "$scratch"' EXIT
-# A store of its own leaves the machine's images alone.
+# A separate store leaves the machine's images untouched.
 buildah=(buildah --root "$scratch/store" --runroot "$scratch/run" --storage-driver vfs)
 
-# The result of the Dockerfile's first stage, which is then not run.
+# Supplies the output of the Dockerfile's first stage, so that the stage is skipped.
 mkdir -p "$scratch/build/out/usr/bin" "$scratch/build/out/var/lib"
 install -d -o 10001 -g 10001 "$scratch/build/out/var/lib/skald" "$scratch/volume"
 tar -C "$scratch/build/out/usr/bin" -xzf "$archive" --strip-components=1 --wildcards '*/skald' '*/skaldctl'
 version=$("$scratch/build/out/usr/bin/skald" -version)
 tag=skald:${version##* }
 tar -C "$scratch/build" -cf "$scratch/build.tar" out
-# Unpacked from an archive, files keep their owners.
+# Files unpacked from an archive keep their owners.
 {
   sed -n '/^ARG RUNTIME/p' "$docker/Dockerfile"
   printf 'FROM scratch AS build\nADD build.tar /\n'
@@ -28,7 +28,7 @@ tar -C "$scratch/build" -cf "$scratch/build.tar" out
 rm -f "$image"
 "${buildah[@]}" push --quiet "$tag" "docker-archive:$image:$tag"
 
-# Two containers from the archive in turn, on one volume: the second must have the line of the first.
+# Run two containers in turn on one volume. The second must return the line pushed to the first.
 life() {
   local inside=(chroot --userspec=10001:10001 "$1")
   ip link set lo up

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The .tar.gz, its symbols, the .deb and the .rpm, from a folder with `skald` and `skaldctl`. Needs no root.
+# Builds the .tar.gz, its symbols, the .deb and the .rpm from a directory with `skald` and `skaldctl`. Needs no root.
 set -euo pipefail
 umask 022
 
@@ -43,7 +43,7 @@ pack_rpm() {
 
 pack_deb() {
   local glibc
-  # The newest version that the programs cannot start without; weak needs are optional.
+  # The newest glibc version that the programs require. Weak references are optional.
   glibc=$(LC_ALL=C readelf --version-info "$tree"/usr/bin/* |
     sed -n 's/.*Name: GLIBC_\([0-9.]*\) *Flags: none.*/\1/p' | sort -V | tail -n 1)
   install -D after-install.sh "$tree/DEBIAN/postinst"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The release job: packs the programs of PROGRAMS (default: target/release) into target/packages, and tries each
+# The release job: packages the programs in PROGRAMS (default: target/release) into target/packages, and tests each
 # package. Needs root. See docs/install.md.
 set -euo pipefail
 umask 022

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The life of one kind of package (tar, deb, rpm), run by try.sh inside its clean root.
+# Tests the life cycle of one package type (tar, deb, rpm). try.sh runs it inside the clean root.
 set -euxo pipefail
 kind=$1
 [ -d /old ] && [ -d /new ] || exit 2
@@ -8,7 +8,7 @@ trap 'journalctl --unit=skald --no-pager --lines=30' EXIT
 put() {
   case $kind in
     deb) dpkg --install "$1"/*.deb ;;
-    # On Debian, rpm knows nothing of the libraries that are there.
+    # On Debian, rpm's database does not list the installed libraries.
     rpm) rpm --upgrade --nodeps "$1"/*.rpm ;;
     # The steps of docs/install.md.
     tar)
@@ -44,7 +44,7 @@ remove() {
 
 pid() { systemctl show --value --property=MainPID skald; }
 
-# Pushes one more line and expects all so far.
+# Pushes one more line, and checks that all lines so far are returned.
 lines=0
 push_and_count() {
   lines=$((lines + 1))

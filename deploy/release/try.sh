@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The trial of packages in a clean Debian that boots systemd and has no network. Needs root.
-# OLD and NEW are folders that pack.sh has filled; the upgrade goes from the one to the other.
+# Tests the packages in a clean Debian with systemd and without a network. Needs root.
+# OLD and NEW are output directories of pack.sh. The test upgrades from OLD to NEW.
 set -euo pipefail
 
 usage='usage: try.sh OLD NEW'

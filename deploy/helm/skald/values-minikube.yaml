@@ -1,4 +1,4 @@
-# One node, nothing highly available: every component once, three ingesters, a MinIO and a Redis beside them.
+# A single node without high availability: three ingesters, one of every other component, MinIO and Redis.
 #
 #   minikube start --cpus 4 --memory 6g
 #   eval $(minikube docker-env) && docker build -f deploy/docker/Dockerfile -t skald:0.1.0 .

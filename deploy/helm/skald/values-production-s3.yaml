@@ -4,19 +4,19 @@
 #
 #   helm install skald deploy/helm/skald -f production.yaml
 #
-# Uncompressed lines a day, at four times the mean in the busiest hour: small up to 100 GB, medium up to
-# 1 TB, large up to 5 TB. Queries decide the number of queriers, so watch the queue.
+# Uncompressed lines per day, with the busiest hour at four times the mean: small up to 100 GB, medium up to
+# 1 TB, large up to 5 TB. The number of queriers depends on the query load, so watch the queue.
 size: small
 
-# Made by you: S3_ACCESS_KEY, S3_SECRET_KEY and, for a Redis with one, REDIS_PASSWORD. Empty with a role
-# of the pod instead (serviceAccount.annotations).
+# A Secret that you create, with S3_ACCESS_KEY, S3_SECRET_KEY and optionally REDIS_PASSWORD. Leave it empty
+# to use the pod's role instead (serviceAccount.annotations).
 existingSecret: skald-credentials
 
 storage:
   backend: s3
   s3: {region: us-east-1, bucket: skald, forcePathStyle: false}
 
-# The results cache and the pages near the bucket, shared by all queriers; without it each has its own.
+# With redisEndpoint, all queriers share cached results and pages. Without it, each has only its own cache.
 cache: {memorySize: 1GB, diskSize: 20GB, redisEndpoint: ""}
 
 monitoring:
@@ -33,7 +33,7 @@ config:
 
 components:
   ingester:
-    # Each copy of a line in another zone of the cloud. Name the zones of your region.
+    # Each replica of a line goes to a different availability zone. Enter the zones of your region.
     zones:
       - {name: zone-a, nodeSelector: {topology.kubernetes.io/zone: us-east-1a}}
       - {name: zone-b, nodeSelector: {topology.kubernetes.io/zone: us-east-1b}}

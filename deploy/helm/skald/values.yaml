@@ -1,79 +1,79 @@
-# -- `microservices`: every role is a workload of its own. `single`: one process with one volume.
+# -- `microservices`: one workload per role. `single`: one process with one volume.
 mode: microservices
-# -- Instead of the chart's name in the names of objects.
+# -- Replaces the chart's name in object names.
 nameOverride: ""
-# -- Instead of `<release>-skald` in the names of objects.
+# -- Replaces `<release>-skald` in object names.
 fullnameOverride: ""
 
 image:
-  # -- Where the image lies, such as `registry.example.com/observability`; empty: the node's default.
+  # -- Image registry, such as `registry.example.com/observability`. Empty: the node's default.
   registry: ""
-  # -- Build it with `deploy/docker/Dockerfile`.
+  # -- Image name. Build the image with `deploy/docker/Dockerfile`.
   repository: skald
-  # -- Empty: the chart's appVersion.
+  # -- Image tag. Empty: the chart's appVersion.
   tag: ""
-  # -- `sha256:…`, goes before the tag.
+  # -- Image digest (`sha256:…`). Takes precedence over the tag.
   digest: ""
   pullPolicy: IfNotPresent
-  # -- Names of Secrets for the registry.
+  # -- Names of image pull Secrets.
   pullSecrets: []
 
-# -- The YAML file of every process, with the keys of `config/cluster.yaml`; laid over what the chart
-# itself sets (ports, ring, object store, caches).
+# -- Configuration of every process, with the keys of `config/cluster.yaml`. Merged over the chart's own
+# settings (ports, ring, object store, caches).
 config: {}
-# -- Limits of tenants that differ, as below `overrides` in `config/overrides.yaml`; read again while running.
+# -- Per-tenant limits, as under `overrides` in `config/overrides.yaml`. Reloaded without a restart.
 overrides: {}
-# -- Copies of every line: 1, 3 or 5. Mode `single` always has 1.
+# -- Replicas of each line: 1, 3 or 5. Always 1 in mode `single`.
 replicationFactor: 3
-# -- Requests name their tenant in `X-Scope-OrgID`; off: everything belongs to the tenant `fake`.
+# -- Requests name their tenant in `X-Scope-OrgID`. If false, all requests belong to the tenant `fake`.
 authEnabled: true
 
 closed:
-  # -- TLS on every port and call, encrypted gossip, and a login for every request; see `docs/security.md`.
+  # -- Enables TLS on every port and call, gossip encryption and authentication. See `docs/security.md`.
   enabled: false
-  # -- A Secret with `users.yaml` and `gossip.keys`, and the tokens `metrics.token` for the ServiceMonitor and `test.token`
-  # for `helm test`. `deploy/secrets.sh` makes all four.
+  # -- Secret with `users.yaml`, `gossip.keys`, `metrics.token` (for the ServiceMonitor) and `test.token`
+  # (for `helm test`). `deploy/secrets.sh` creates all four.
   secret: ""
-  # -- A Secret with `tls.crt`, `tls.key` and `ca.crt`. The certificate serves as a server's and as a client's, and names
-  # `<full name>.<namespace>.svc` and the Services that clients call.
+  # -- Secret with `tls.crt`, `tls.key` and `ca.crt`. The certificate is both a server and a client certificate. It must
+  # name `<full name>.<namespace>.svc` and the Services that clients call.
   tlsSecret: ""
-  # -- In its place, an issuer of cert-manager: `{name, kind}`. Any certificate of its CA counts as a member's.
+  # -- cert-manager issuer (`{name, kind}`) to use instead of `tlsSecret`. Every certificate of its CA is trusted as a member.
   issuerRef: {}
-  # -- More host names for the certificate of cert-manager.
+  # -- Additional host names for the cert-manager certificate.
   extraNames: []
-  # -- Closes a running cluster in three upgrades: `accept`, `send`, `none`. Only the last refuses anybody.
+  # -- Closes a running cluster in three upgrades: `accept`, `send`, `none`. Only the last rejects any client.
   transition: none
 
 storage:
-  # -- `s3`, or `filesystem`: a directory in the volume of mode `single`.
+  # -- `s3`, or `filesystem` for a directory on the volume of mode `single`.
   backend: s3
   s3:
-    # -- URL, or `host:port`; empty: Amazon's of the region.
+    # -- URL or `host:port`. Empty: Amazon's endpoint for the region.
     endpoint: ""
     region: us-east-1
-    # -- The bucket. It must exist.
+    # -- Name of an existing bucket.
     bucket: skald
-    # -- Key and secret, kept in a Secret that the chart makes. Both empty, and no `existingSecret`: the
-    # pod's role (such as IRSA through `serviceAccount.annotations`).
+    # -- Access key and secret, stored in a Secret that the chart creates. If both and `existingSecret` are empty,
+    # the pod's role is used (such as IRSA through `serviceAccount.annotations`).
     accessKeyId: ""
     secretAccessKey: ""
-    # -- `endpoint/bucket/key` instead of `bucket.endpoint/key`; MinIO and most others need it.
+    # -- Uses `endpoint/bucket/key` instead of `bucket.endpoint/key`. MinIO and most other servers need it.
     forcePathStyle: false
-    # -- Plain HTTP to an endpoint without a scheme.
+    # -- Uses plain HTTP for an endpoint without a scheme.
     insecure: false
 
 cache:
-  # -- Bytes of stored pages and results in each process.
+  # -- Size of each process's memory cache for pages and results.
   memorySize: 256MB
-  # -- Bytes of them on the disk of each pod, beside its other data; `0`: none. Saves requests to the bucket.
+  # -- Size of each pod's disk cache, stored with its other data. Saves requests to the bucket. `0`: no disk cache.
   diskSize: "0"
-  # -- `host:port` of Redis servers, separated by commas; or one node or configuration endpoint of a Redis Cluster. Empty: no Redis.
+  # -- Comma-separated `host:port` of Redis servers, or one node or configuration endpoint of a Redis Cluster. Empty: no Redis.
   redisEndpoint: ""
-  # -- Kept in a Secret that the chart makes.
+  # -- Stored in a Secret that the chart creates.
   redisPassword: ""
 
-# -- A Secret with the keys `S3_ACCESS_KEY`, `S3_SECRET_KEY` and `REDIS_PASSWORD` (each may be missing)
-# instead of the one that the chart makes.
+# -- Secret to use instead of the one that the chart creates, with the optional keys `S3_ACCESS_KEY`,
+# `S3_SECRET_KEY` and `REDIS_PASSWORD`.
 existingSecret: ""
 
 serviceAccount:
@@ -82,8 +82,8 @@ serviceAccount:
   name: ""
   annotations: {}
 
-# -- Who runs the processes of every pod, those of nginx, MinIO, Redis and `helm test` too, and which group may write to
-# volumes. `null` leaves a key out. Fits the policy `restricted`.
+# -- Security context of every pod, including nginx, MinIO, Redis and `helm test`. `null` omits a key.
+# The default satisfies the `restricted` policy.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 10001
@@ -93,15 +93,15 @@ podSecurityContext:
   seccompProfile: {type: RuntimeDefault}
 
 openshift:
-  # -- Leaves `runAsUser`, `runAsGroup` and `fsGroup` out, so that pods get ids of their namespace's range. `null`: where the
-  # cluster says that it is OpenShift, which `helm template` cannot see.
+  # -- Omits `runAsUser`, `runAsGroup` and `fsGroup`, so that pods get ids from their namespace's range. `null` detects
+  # OpenShift from the cluster, which `helm template` cannot do.
   enabled: null
 
-# -- What every component has unless its own block below says otherwise. On which nodes pods run holds for those of nginx,
-# MinIO, Redis and `helm test` as well.
+# -- Defaults for every component, which its own block below can override. Node placement also applies to nginx,
+# MinIO, Redis and `helm test`.
 defaults:
   replicas: 2
-  # -- Flags after the chart's own, such as `-server.log_level=debug`.
+  # -- Flags appended to the chart's own, such as `-server.log_level=debug`.
   extraArgs: []
   extraEnv: []
   extraVolumes: []
@@ -110,80 +110,80 @@ defaults:
   podLabels: {}
   nodeSelector: {}
   tolerations: []
-  # -- Instead of the chart's: pods of one component on different nodes where possible.
+  # -- Replaces the chart's affinity, which prefers different nodes for the pods of one component.
   affinity: {}
-  # -- Over zones of nodes, on a best-effort basis; `[]`: none.
+  # -- Best-effort spread over zones and nodes. `[]` disables it.
   topologySpread:
     - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
     - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
   priorityClassName: ""
-  # -- Longer than `server.graceful_shutdown_timeout`.
+  # -- Must be longer than `server.graceful_shutdown_timeout`.
   terminationGracePeriodSeconds: 60
-  # -- Pods of one component that may be away at once, by drains and by rollouts.
+  # -- Number of a component's pods that may be down at once during drains and rollouts.
   maxUnavailable: 1
-  # -- Only for components without a volume; others are scaled as `docs/upgrade-and-scale-down.md` says.
+  # -- Only for components without a volume. To scale the others, see `docs/upgrade-and-scale-down.md`.
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, targetCPU: 70}
-  # -- With a size the component is a StatefulSet with a volume for each pod, else a Deployment.
+  # -- With a size, the component is a StatefulSet with one volume per pod. Otherwise it is a Deployment.
   volume: {size: "", storageClass: "", accessModes: [ReadWriteOnce]}
-  # -- Only with a volume: a StatefulSet per entry `{name, nodeSelector}`; replicas are spread over them.
+  # -- One StatefulSet per entry `{name, nodeSelector}`, with the replicas spread over them. Requires a volume.
   zones: []
-  # -- Status pages that the gateway shows, for GET only.
+  # -- Status pages that the gateway serves, for GET only.
   pages: []
-  # -- Paths that gateway and Ingress lead to the component; with a slash at the end: all below.
+  # -- Paths that the gateway and the Ingress route to the component. A trailing slash matches a prefix.
   paths: []
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 512Mi}
 
-# -- The components of mode `microservices`. The key is the role, `queryFrontend` for `-target=query-frontend`.
+# -- Components of mode `microservices`. The key is the role, such as `queryFrontend` for `-target=query-frontend`.
 components:
   # -- Accepts pushes and sends each line to its ingesters.
   distributor:
     paths: [/loki/api/v1/push, /api/prom/push, /otlp/v1/logs]
     pages: [/distributor/ring]
     resources: {requests: {cpu: 500m, memory: 256Mi}, limits: {memory: 1Gi}}
-  # -- Holds recent lines in a write-ahead log, until they are objects in the bucket.
+  # -- Keeps recent lines in a write-ahead log until they are flushed to the bucket.
   ingester:
     replicas: 3
     volume: {size: 10Gi}
     terminationGracePeriodSeconds: 300
     pages: [/ring, /memberlist]
     resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 2Gi}}
-  # -- Runs the parts of queries.
+  # -- Runs query tasks.
   querier:
     paths: [/loki/api/v1/tail, /api/prom/tail]
     resources: {requests: {cpu: "1", memory: 1Gi}, limits: {memory: 3Gi}}
-  # -- Answers the query API, and has the page for searching.
+  # -- Serves the query API and the search page.
   queryFrontend:
     paths: [/loki/api/v1/, /api/prom/, /assets/]
     pages: [/, /status]
     resources: {requests: {cpu: 200m, memory: 512Mi}, limits: {memory: 2Gi}}
-  # -- Queues the parts of queries, fairly among tenants.
+  # -- Queues query tasks fairly among tenants.
   queryScheduler:
     pages: [/scheduler/ring]
-  # -- Knows which objects of the bucket a query must read.
+  # -- Lists the objects that a query must read.
   indexGateway:
     pages: [/indexgateway/ring]
     resources: {requests: {cpu: 200m, memory: 256Mi}, limits: {memory: 1Gi}}
-  # -- Folds flushed objects into few large ones. A second one waits for the first to fail.
+  # -- Folds flushed objects into a few large ones. A second replica is a standby.
   compactor:
     replicas: 1
     paths: [/loki/api/v1/delete]
     pages: [/compactor/ring]
     resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
-  # -- Evaluates alerting and recording rules; `config.ruler` says whom it tells. Its volume holds recorded
-  # samples that wait for their receiver.
+  # -- Evaluates alerting and recording rules. `config.ruler` sets the receivers. The volume buffers recorded
+  # samples until they are delivered.
   ruler:
     volume: {size: 1Gi}
     paths: [/loki/api/v1/rules, /loki/api/v1/rules/, /api/prom/rules, /api/prom/rules/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts]
     pages: [/ruler/ring]
 
-# -- The name of one of `sizes`.
+# -- Name of an entry in `sizes`.
 size: ""
-# -- By name: blocks that go over those of `components`. `values-production-s3.yaml` has three.
+# -- Named blocks that override those in `components`. `values-production-s3.yaml` defines three.
 sizes: {}
 
-# -- The one component of mode `single`; keys as in `defaults`.
+# -- The only component of mode `single`, with the keys of `defaults`.
 single:
   replicas: 1
   volume: {size: 20Gi}
@@ -193,35 +193,35 @@ single:
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
 
 gateway:
-  # -- One address for agents and Grafana: nginx, which leads each path to its component.
+  # -- Runs nginx as the single address for agents and Grafana. It routes each path to its component.
   enabled: true
   replicas: 2
   image: docker.io/nginxinc/nginx-unprivileged:1.28-alpine
-  # -- Its port for HTTP. With `closed.enabled` it has 443 for HTTPS, and this one only during `closed.transition`.
+  # -- HTTP port. With `closed.enabled`, the gateway uses HTTPS on 443, and this port only during `closed.transition`.
   port: 80
-  # -- Type of its Service.
+  # -- Type of the gateway's Service.
   serviceType: ClusterIP
-  # -- A Secret with the key `.htpasswd`. Users must then log in, and their name is the tenant, whatever
-  # `X-Scope-OrgID` says.
+  # -- Secret with the key `.htpasswd`. Users must then log in, and the user name is the tenant, regardless of
+  # `X-Scope-OrgID`.
   basicAuthSecret: ""
-  # -- Larger bodies are refused with 413; not below `distributor.max_recv_msg_size`.
+  # -- Larger bodies are rejected with 413. Keep it at or above `distributor.max_recv_msg_size`.
   maxBodySize: 100m
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 5, targetCPU: 70}
   resources: {requests: {cpu: 50m, memory: 32Mi}, limits: {memory: 128Mi}}
 
 ingress:
-  # -- Leads each path of each component to its Service, past the gateway; with `gateway.basicAuthSecret` to the
-  # gateway, where users log in.
+  # -- Routes each path directly to its component's Service, or with `gateway.basicAuthSecret` to the
+  # gateway, which authenticates users.
   enabled: false
   className: ""
-  # -- Such as `nginx.ingress.kubernetes.io/proxy-body-size: 100m`: that controller refuses pushes above 1 MB else.
+  # -- For example `nginx.ingress.kubernetes.io/proxy-body-size: 100m`. Without it, ingress-nginx rejects pushes above 1 MB.
   annotations: {}
   hosts: [skald.example.com]
   # -- Entries `{secretName, hosts}`.
   tls: []
 
 monitoring:
-  # -- Needs the Prometheus operator, as do the rules.
+  # -- Requires the Prometheus operator, as does `rules`.
   serviceMonitor: {enabled: false, interval: 15s, labels: {}}
   # -- The core alerts, `files/rules.yaml`.
   rules: {enabled: false, labels: {}}
@@ -229,17 +229,17 @@ monitoring:
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
 
 test:
-  # -- The image of `helm test`: pushes a line and waits until a query returns it.
+  # -- Image for `helm test`, which pushes a line and waits until a query returns it.
   image: docker.io/curlimages/curl:8.10.1
 
-# -- An object store in the cluster, for development: one pod, nothing replicated.
+# -- In-cluster object store for development: one pod, no replication.
 minio:
   enabled: false
   image: docker.io/minio/minio:RELEASE.2025-04-22T22-12-26Z
   volume: {size: 10Gi, storageClass: ""}
   resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
 
-# -- A Redis in the cluster, for development: one pod, nothing kept.
+# -- In-cluster Redis for development: one pod, no persistence.
 redis:
   enabled: false
   image: docker.io/library/redis:7.4-alpine

@@ -1,5 +1,5 @@
-# The core alerts: what an operator must know of, each with what to look at. Selectors name no job, so
-# the rules see every Skald that this Prometheus scrapes.
+# The core alerts, each with advice on what to check. The selectors name no job, so the rules cover
+# every Skald that this Prometheus scrapes.
 groups:
   - name: skald-requests
     rules:

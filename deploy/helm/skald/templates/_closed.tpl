@@ -1,8 +1,8 @@
 {{/*
-The block `closed` as YAML, with what follows from it. Values that an older chart left (`--reuse-values`) have none.
+The `closed` block as YAML, with derived values. Values kept from an older chart (`--reuse-values`) lack the block.
 
-enabled: the processes have certificates and keys. scheme: that by which everybody calls them. strict: they refuse clear
-text and ask for a login.
+enabled: the processes have certificates and keys. scheme: the URL scheme for calling them. strict: they reject
+plaintext and require authentication.
 */}}
 {{- define "skald.closed" -}}
 {{- $c := .Values.closed | default dict -}}
@@ -26,7 +26,7 @@ tlsSecret: {{ $c.tlsSecret | default (printf "%s-tls" $full) | quote }}
 serverName: {{ $full }}.{{ .Release.Namespace }}.svc
 {{- end -}}
 
-{{/* The settings that close a process. */}}
+{{/* TLS and authentication settings of a process. */}}
 {{- define "skald.closedConfig" -}}
 {{- $closed := include "skald.closed" . | fromYaml -}}
 {{- if $closed.enabled }}

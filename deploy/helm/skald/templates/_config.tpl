@@ -1,6 +1,6 @@
 {{/*
-The configuration file: what the chart knows, and `.Values.config` over it. Credentials are variables
-that each process fills in from its environment (-config.expand-env), so that no ConfigMap holds them.
+The configuration file: the chart's settings, overridden by `.Values.config`. Credentials are variables
+that each process expands from its environment (-config.expand-env), so that no ConfigMap contains them.
 */}}
 {{- define "skald.config" -}}
 {{- $single := eq .Values.mode "single" -}}
@@ -16,7 +16,7 @@ that each process fills in from its environment (-config.expand-env), so that no
 {{- if and .Values.redis.enabled (not $redis) }}{{ $redis = printf "%s-redis:6379" (include "skald.fullname" .) }}{{ end -}}
 {{- $own := include "skald.ownConfig" (dict "root" . "single" $single "redis" $redis) | fromYaml -}}
 {{- if hasKey $own "Error" }}{{ fail $own.Error }}{{ end -}}
-{{- /* Quoted again, because what a variable stands for may look like a number, or hold a `#`. */ -}}
+{{- /* Quoted again, because a variable's value may look like a number or contain a `#`. */ -}}
 {{- $text := toYaml (mergeOverwrite $own (include "skald.closedConfig" . | fromYaml) (deepCopy .Values.config)) -}}
 {{- regexReplaceAll "(?m)(: |- )([$][{][A-Z0-9_]+[}])$" $text "${1}'${2}'" -}}
 {{- end -}}
@@ -58,11 +58,11 @@ storage_config:
 {{- end }}
 ingester:
   lifecycler:
-    # A pod that stops keeps its place and its write-ahead log, so that a restart moves nothing.
+    # A stopped pod keeps its ring entry and its write-ahead log, so that a restart moves no streams.
     unregister_on_shutdown: false
 {{- if not .single }}
 frontend:
-  # Whoever asks a frontend for a live tail is led to a querier, which is where tails are served.
+  # Frontends proxy live tails to the queriers, which serve them.
   tail_proxy_url: {{ (include "skald.closed" .root | fromYaml).scheme }}://{{ include "skald.fullname" .root }}-querier.{{ .root.Release.Namespace }}.svc:3100
 ruler:
   evaluation:

@@ -1,10 +1,10 @@
-{{/* Names, labels, images: what every template uses. */}}
+{{/* Names, labels and images, shared by all templates. */}}
 
 {{- define "skald.name" -}}
 {{- default .Chart.Name .Values.nameOverride | trunc 32 | trimSuffix "-" -}}
 {{- end -}}
 
-{{- /* Short enough for what comes behind it: `-query-frontend-headless`, or `-ingester-`, a zone and a hash. */ -}}
+{{- /* Leaves room for a suffix: `-query-frontend-headless`, or `-ingester-`, a zone and a hash. */ -}}
 {{- define "skald.fullname" -}}
 {{- if .Values.fullnameOverride -}}
 {{- .Values.fullnameOverride | trunc 32 | trimSuffix "-" -}}
@@ -18,7 +18,7 @@
 {{- end -}}
 {{- end -}}
 
-{{/* The labels that never change: of selectors. Takes {root, component}. */}}
+{{/* Selector labels, which never change. Takes {root, component}. */}}
 {{- define "skald.selector" -}}
 app.kubernetes.io/name: {{ include "skald.name" .root }}
 app.kubernetes.io/instance: {{ .root.Release.Name }}
@@ -58,9 +58,8 @@ helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace 
 {{- end -}}
 
 {{/*
-Who runs the processes of a pod, and which group may write to its volumes. OpenShift gives each namespace a range of user ids
-and refuses pods that name another one, so none is named there. Values that an older chart left (`--reuse-values`) say nothing
-of this.
+Security context of a pod. OpenShift assigns each namespace a range of user ids and rejects pods that specify another id,
+so ids are omitted there. Values kept from an older chart (`--reuse-values`) lack these keys.
 */}}
 {{- define "skald.podSecurity" -}}
 {{- $openshift := (.Values.openshift | default dict).enabled -}}
@@ -73,8 +72,8 @@ of this.
 {{- end -}}
 
 {{/*
-What the specs of all pods have, those of nginx and of `helm test` too: who runs them, and on which nodes. Takes {root,
-component, zone}; zone may be missing. What the component does not say comes from `defaults`.
+Common part of all pod specs, including those of nginx and `helm test`: security context and node placement. Takes {root,
+component, zone}; zone is optional. Keys that the component lacks come from `defaults`.
 */}}
 {{- define "skald.everyPod" -}}
 {{- $c := mergeOverwrite (deepCopy .root.Values.defaults) .component -}}
@@ -124,7 +123,7 @@ tolerations:
 {{- end }}
 {{- end -}}
 
-{{/* What a container may do: nothing but its work. */}}
+{{/* Container security context, with minimal privileges. */}}
 {{- define "skald.containerSecurity" -}}
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
@@ -132,8 +131,8 @@ capabilities: {drop: [ALL]}
 {{- end -}}
 
 {{/*
-The components of the mode as YAML, each complete: `defaults`, over it its own block, over that its
-block of the chosen size; and `role`, the value of -target. Everything else goes over this.
+The components of the mode as YAML. Each merges `defaults`, its own block and its block of the chosen size, in that
+order, and has `role`, the value of -target. The other templates iterate over this.
 */}}
 {{- define "skald.components" -}}
 {{- $root := . -}}
@@ -177,9 +176,9 @@ block of the chosen size; and `role`, the value of -target. Everything else goes
 {{- end -}}
 
 {{/*
-The number of a Deployment's pods, as a line of its spec. Takes {root, name, component}. With autoscaling it is what the
-cluster has: whenever a revision with the line is followed by one without, Kubernetes goes down to one pod before the
-autoscaler acts. `helm template` sees no cluster and leaves the line out.
+The `replicas` line of a Deployment. Takes {root, name, component}. With autoscaling it is the cluster's current value:
+if a revision with the line is followed by one without, Kubernetes scales down to one pod before the autoscaler acts.
+`helm template` has no cluster to query and omits the line.
 */}}
 {{- define "skald.replicas" -}}
 {{- $name := .name -}}
@@ -199,8 +198,8 @@ replicas: {{ $replicas }}
 {{- end -}}
 
 {{/*
-Refuses an upgrade that would take ingesters away which still hold lines: fewer replicas, other zones. Asks the
-cluster, so it sees nothing in `helm template`.
+Rejects an upgrade that would remove ingesters which still hold lines (fewer replicas, other zones). It queries the
+cluster, so it has no effect in `helm template`.
 */}}
 {{- define "skald.nobodyLeavesUnprepared" -}}
 {{- $left := dict -}}
@@ -223,17 +222,17 @@ cluster, so it sees nothing in `helm template`.
 {{- end -}}
 {{- end -}}
 
-{{/* The bytes that a size such as `50Gi` stands for. */}}
+{{/* Converts a size such as `50Gi` to bytes. */}}
 {{- define "skald.bytes" -}}
 {{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
 {{- mulf (regexFind "^[0-9.]+" .) (get $units (regexFind "[A-Za-z]*$" .)) -}}
 {{- end -}}
 
 {{/*
-The claim that each pod of a StatefulSet has. Takes {root, name, volume}.
+Volume claim template of a StatefulSet. Takes {root, name, volume}.
 
-Refuses an upgrade with another one before it changes anything: Kubernetes would refuse the StatefulSet when the Deployments
-are changed already.
+Rejects an upgrade that changes the claim, before anything is applied. Kubernetes would reject the StatefulSet only after
+the Deployments had been updated.
 */}}
 {{- define "skald.volumeClaims" -}}
 {{- $name := .name -}}

@@ -1,11 +1,11 @@
 {{/*
-The gateway's configuration: each path of each component, longest first by nginx's own rule. Only the
-temporary folder is written to.
+The gateway's configuration: a location for each path of each component, of which nginx picks the longest match.
+nginx writes only to the temporary directory.
 */}}
 {{- define "skald.nginx" -}}
 {{- $root := . -}}
 {{- $closed := include "skald.closed" . | fromYaml -}}
-# Not one for each core of the node: they would not fit into the memory of the pod.
+# One worker per core of the node would not fit in the pod's memory.
 worker_processes 4;
 pid /tmp/nginx.pid;
 error_log stderr warn;
@@ -19,23 +19,23 @@ http {
   access_log off;
   server_tokens off;
   client_max_body_size {{ .Values.gateway.maxBodySize }};
-  # URLs as long as the processes take them: dashboards put whole queries there. Only such a request takes the memory.
+  # Allow URLs as long as Skald does: dashboards put whole queries in them. Only such requests use the memory.
   large_client_header_buffers 2 4m;
-  # Queries and tails may take long; the processes have limits of their own.
+  # Queries and live tails may take long. Skald enforces its own timeouts.
   proxy_read_timeout 600s;
   proxy_send_timeout 600s;
-  # A pod that has just gone answers nothing. Another one is asked then, also to take a push, if that is soon.
+  # A pod that has just stopped does not respond. Retry on another, including pushes, if the failure is quick.
   proxy_connect_timeout 2s;
   proxy_next_upstream_timeout 10s;
   proxy_http_version 1.1;
-  # Answers pass through as they come, and pushes are not written to disk on the way.
+  # Stream responses, and do not buffer pushes on disk.
   proxy_buffering off;
   proxy_request_buffering off;
   map $http_upgrade $connection_upgrade {
     default upgrade;
     '' '';
   }
-  # A Service is one address for all its pods, so that each attempt may reach another one.
+  # A Service is one address for all of its pods, so each attempt may reach a different pod.
   {{- range $key, $c := include "skald.components" . | fromYaml }}
   {{- if or $c.paths $c.pages }}
   upstream {{ $c.name }} {
@@ -43,7 +43,7 @@ http {
     server {{ $c.name }}.{{ $root.Release.Namespace }}.svc:3100 max_fails=0;
     {{- end }}
     {{- if $closed.enabled }}
-    # Connections are kept, or each push would cost a handshake; not for long, so that new pods get their share.
+    # Keep-alive saves a handshake per push. It is short, so that new pods get their share of connections.
     keepalive 16;
     keepalive_time 1m;
     {{- end }}
@@ -59,7 +59,7 @@ http {
     ssl_certificate /etc/skald-tls/tls.crt;
     ssl_certificate_key /etc/skald-tls/tls.key;
     ssl_protocols TLSv1.2 TLSv1.3;
-    # With its port, by which the processes tell requests of their own page from those of other sites.
+    # Includes the port, which Skald needs to tell same-site from cross-site requests.
     proxy_set_header X-Forwarded-Host $http_host;
     proxy_ssl_protocols TLSv1.2 TLSv1.3;
     proxy_ssl_verify on;
@@ -78,7 +78,7 @@ http {
     proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
     proxy_set_header Upgrade $http_upgrade;
     proxy_set_header Connection $connection_upgrade;
-    # For probes of the pod, which must not depend on others.
+    # For the pod's probes, which must not depend on other pods.
     location = /healthz {
       auth_basic off;
       default_type text/plain;
@@ -92,9 +92,9 @@ http {
     {{- range $c.pages }}
     location = {{ . }} {
       {{- if eq . "/" }}
-      # The page itself shows nothing without a user, whom the browser asks for when it asks for lines.
+      # The page itself contains no data. The browser asks for credentials when the page requests lines.
       auth_basic off;
-      # Balancers probe it, and must go on sending pushes while nobody answers queries.
+      # Load balancers probe this path, and must keep sending pushes while queries are unavailable.
       error_page 502 504 =200 /healthz;
       {{- end }}
       limit_except GET { deny all; }

@@ -6,23 +6,23 @@ The pod of a component. Takes {root, component, zone}; zone is an entry of `zone
 {{- $c := .component -}}
 {{- $closed := include "skald.closed" $root | fromYaml -}}
 {{- $alive := "httpGet: {path: /services, port: http-metrics}" -}}
-{{- /* A probe has no login, and `/ready` fails for as long as the write-ahead log is replayed. */ -}}
+{{- /* Probes have no credentials, and `/ready` fails while the write-ahead log is replayed. */ -}}
 {{- if $closed.enabled }}{{ $alive = "tcpSocket: {port: http-metrics}" }}{{ end -}}
 metadata:
   labels:
-    {{- /* None that change with the chart's version: they would restart everything. */}}
+    {{- /* No labels that change with the chart's version: they would restart every pod. */}}
     {{- include "skald.selector" (dict "root" $root "component" $c.role) | nindent 4 }}
     app.kubernetes.io/part-of: memberlist
     {{- with .zone }}
     skald/zone: {{ .name }}
-    # By which the rollout-operator finds the pods of a set.
+    # The rollout-operator finds the pods of a StatefulSet by this label.
     name: {{ $c.name }}-{{ .name }}
     {{- end }}
     {{- with $c.podLabels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
   annotations:
-    # A changed file is a new rollout. The overrides are read again while running, so they are none.
+    # A configuration change triggers a rollout. Overrides do not, because they are reloaded at run time.
     checksum/config: {{ include "skald.config" $root | sha256sum }}
     {{- if not $root.Values.existingSecret }}
     checksum/credentials: {{ toJson (list $root.Values.storage.s3 $root.Values.cache) | sha256sum }}
@@ -64,7 +64,7 @@ spec:
         {{- if ne $root.Values.mode "single" }}
         - {name: gossip, containerPort: 7946}
         {{- end }}
-      # The port answers from the first moment, also while the write-ahead log is replayed.
+      # The port responds from startup, even while the write-ahead log is replayed.
       startupProbe:
         {{ $alive }}
         periodSeconds: 2
@@ -80,7 +80,7 @@ spec:
         timeoutSeconds: 3
       {{- if and (not $c.stateful) (semverCompare ">=1.30.0-0" $root.Capabilities.KubeVersion.Version) }}
       lifecycle:
-        # Until every node has heard that the pod goes, it still gets requests and answers them.
+        # The pod keeps serving requests until every node has learnt that it is terminating.
         preStop: {sleep: {seconds: 5}}
       {{- end }}
       securityContext:

@@ -1,4 +1,4 @@
-{{- /* How many pods of a component may be away, and how many there are under load. */}}
+{{- /* PodDisruptionBudgets and autoscalers of the components. */}}
 {{- $root := . }}
 {{- $all := include "skald.components" . | fromYaml }}
 {{- if .Values.gateway.enabled }}
@@ -16,7 +16,7 @@ metadata:
     {{- include "skald.labels" (dict "root" $root "component" $c.role) | nindent 4 }}
 spec:
   maxUnavailable: {{ $c.maxUnavailable }}
-  # A pod that is not ready keeps nobody from draining its node.
+  # A pod that is not ready must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

@@ -23,7 +23,7 @@ spec:
       containers:
         - name: minio
           image: {{ .Values.minio.image }}
-          # A folder of the store is a bucket of it.
+          # MinIO treats each directory as a bucket.
           command: [sh, -c, 'mkdir -p "/data/$BUCKET" && exec minio server --certs-dir /tmp/certs /data']
           env:
             - {name: BUCKET, value: {{ .Values.storage.s3.bucket | quote }}}
@@ -90,7 +90,7 @@ spec:
           command:
             - sh
             - -c
-            # An empty password is none.
+            # An empty password disables authentication.
             - >-
               exec redis-server --save '' --appendonly no --maxmemory {{ .Values.redis.maxMemory }}
               --maxmemory-policy allkeys-lru --requirepass "$REDIS_PASSWORD"

@@ -43,7 +43,7 @@ spec:
       containers:
         - name: nginx
           image: {{ .Values.gateway.image }}
-          # It listens on IPv6 only where the pod has such an address, because not every kernel knows it.
+          # Listen on IPv6 only if the pod has an IPv6 address, because not every kernel supports it.
           command:
             - sh
             - -c
@@ -53,10 +53,10 @@ spec:
               {{- end }}
               {{- if $closed.enabled }}
               case "$POD_IP" in *:*) echo 'listen [::]:8443 ssl;' > /tmp/listen-ipv6-tls.conf ;; esac
-              # nginx reads certificates only when it is told to. It takes this shell's place, and its process id.
+              # nginx rereads certificates only on reload. It replaces this shell and inherits its process id.
               state() { cat /etc/skald-tls/tls.crt /etc/skald-tls/tls.key /etc/skald-tls/ca.crt | cksum; }
               known=$(state)
-              {{- /* Kubernetes makes one dollar sign of two. */}}
+              {{- /* Kubernetes turns two dollar signs into one. */}}
               while sleep 2 && kill -0 $$$$; do
                 now=$(state)
                 [ "$now" = "$known" ] || kill -HUP $$$$

@@ -1,7 +1,7 @@
 {{- if .Values.ingress.enabled }}
 {{- $root := . }}
 {{- $components := include "skald.components" . | fromYaml }}
-{{- /* Who must log in must not find a way past that. */}}
+{{- /* The Ingress must not bypass the gateway's authentication. */}}
 {{- $guarded := and .Values.gateway.enabled .Values.gateway.basicAuthSecret }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -32,7 +32,7 @@ spec:
       http:
         paths:
           {{- range $key, $c := $components }}
-          {{- /* Of the pages only the one for searching; the others are about the cluster. */}}
+          {{- /* Only the search page: the other pages expose the cluster's state. */}}
           {{- $home := ternary (list "/") list (has "/" $c.pages) }}
           {{- range concat $home $c.paths }}
           - path: {{ . }}

@@ -1,4 +1,4 @@
-{{- /* Two Services per component: one address, and one name for each pod; and the gossip of all. */}}
+{{- /* Two Services per component, one of them headless, and one Service for gossip. */}}
 {{- $root := . }}
 {{- $closed := include "skald.closed" . | fromYaml }}
 {{- range $key, $c := include "skald.components" . | fromYaml }}
@@ -43,7 +43,7 @@ metadata:
 spec:
   type: ClusterIP
   clusterIP: None
-  # Nobody is ready before it has met the others.
+  # Pods must find each other before they can become ready.
   publishNotReadyAddresses: true
   selector:
     {{- include "skald.selector" (dict "root" . "component" "") | nindent 4 }}

@@ -24,8 +24,8 @@ metadata:
     {{- if $prepares }}
     grafana.com/prepare-downscale: "true"
     {{- end }}
-  # For Grafana's rollout-operator, where it is installed: it updates one zone after the other, and prepares pods
-  # that are to go.
+  # For Grafana's rollout-operator, if installed: it updates one zone at a time, and prepares pods
+  # for scale-down.
   annotations:
     rollout-max-unavailable: {{ $c.maxUnavailable | quote }}
     {{- if $prepares }}
@@ -36,11 +36,11 @@ metadata:
 spec:
   replicas: {{ div (int $c.replicas) (max 1 (len $c.zones)) }}
   serviceName: {{ $c.name }}-headless
-  # Pods start side by side; an update still takes them one by one, each only when the one before is ready.
+  # Pods start in parallel. An update still replaces them one at a time, and waits for each to be ready.
   podManagementPolicy: Parallel
   minReadySeconds: 5
   updateStrategy:
-    # The sets of several zones would be updated at once, so with zones somebody else takes the turns.
+    # Kubernetes would update all zones at once, so with zones the pods are restarted externally.
     type: {{ ternary "OnDelete" "RollingUpdate" (ne $zone nil) }}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
