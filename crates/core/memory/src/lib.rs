@@ -7,13 +7,14 @@
 //! Shares are estimates. Memory that they miss is known from outside ([`Memory::observe`]) and counts as well.
 //!
 //! Not here: clocks (who waits says for how long), where the limit comes from, what the allocator does.
+mod budget;
 mod part;
 mod pool;
 mod share;
 mod shortage;
 
+pub use budget::Memory;
 pub use part::Part;
-pub use pool::Memory;
 pub use share::Share;
 pub use shortage::Shortage;
 

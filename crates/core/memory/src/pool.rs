@@ -11,78 +11,18 @@ use std::{
 
 use parking_lot::Mutex;
 
-use crate::{Part, Share, Shortage};
+use crate::{Part, Shortage};
 
 /// Shares up to this size may take the last eighth of the budget.
 pub(crate) const SMALL_BYTES: u64 = 4 << 20;
 
-/// The memory of one process; clones share it.
+/// A [`Pool`] behind a lock. Clones share it.
 #[derive(Clone, Debug)]
-pub struct Memory(Arc<Mutex<Pool>>);
+pub(crate) struct SharedPool(Arc<Mutex<Pool>>);
 
-impl Memory {
-    /// The memory of a process that may use `limit` bytes. A sixth of them is kept free: for the program itself, for
-    /// what is freed but not returned, and for the moment that an ended query takes to go.
-    pub fn new(limit: u64) -> Self {
-        Self(Arc::new(Mutex::new(Pool { limit, max: limit - limit / 6, ..Pool::default() })))
-    }
-
-    /// Memory without a limit.
-    pub fn unlimited() -> Self {
-        Self::new(u64::MAX)
-    }
-
-    /// A new share of `part`, which holds nothing yet.
-    pub fn share(&self, part: Part) -> Share {
-        let account = self.with(|pool| {
-            pool.numbers += 1;
-            let account = Arc::new(Account {
-                number: pool.numbers,
-                part,
-                held: AtomicU64::new(0),
-                ended_with: AtomicU64::new(0),
-            });
-            if part == Part::Queries {
-                pool.queries.insert(account.number, Query { account: account.clone(), waker: None });
-            }
-            account
-        });
-        Share::new(self.clone(), account)
-    }
-
-    /// Takes note of the bytes that the process has in use. What they are more than all shares counts as held until the
-    /// next note, and the largest query ends when together that is too much.
-    pub fn observe(&self, in_use: u64) {
-        self.with(|pool| {
-            pool.uncounted = in_use.saturating_sub(pool.held.iter().sum());
-            pool.relieve_if_full();
-            pool.call_waiting();
-        });
-    }
-
-    /// Whether [`Memory::observe`] would find too much in use.
-    pub fn is_short_with(&self, in_use: u64) -> bool {
-        self.with(|pool| in_use.max(pool.held.iter().sum()) > pool.usual_max())
-    }
-
-    /// Bytes that the process may use.
-    pub fn limit(&self) -> u64 {
-        self.with(|pool| pool.limit)
-    }
-
-    /// Bytes that shares of `part` hold.
-    pub fn held(&self, part: Part) -> u64 {
-        self.with(|pool| pool.held[part as usize])
-    }
-
-    /// Bytes in use that no share holds.
-    pub fn uncounted(&self) -> u64 {
-        self.with(|pool| pool.uncounted)
-    }
-
-    /// Queries that were ended for others so far.
-    pub fn queries_ended(&self) -> u64 {
-        self.with(|pool| pool.queries_ended)
+impl SharedPool {
+    pub(crate) fn new(limit: u64, max: u64) -> Self {
+        Self(Arc::new(Mutex::new(Pool { limit, max, ..Pool::default() })))
     }
 
     /// Does `work` under the lock, and wakes whom it concerns after that.
@@ -124,27 +64,38 @@ struct Query {
 /// See [`Memory`].
 #[derive(Debug, Default)]
 pub(crate) struct Pool {
-    limit: u64,
+    pub(crate) limit: u64,
     /// Bytes that all shares together may hold.
     max: u64,
-    held: [u64; Part::ALL.len()],
-    uncounted: u64,
+    pub(crate) held: [u64; Part::ALL.len()],
+    pub(crate) uncounted: u64,
     /// Queries that can be ended, by the numbers of their accounts.
     queries: BTreeMap<u64, Query>,
     /// Shares that wait for room, by the size that they want and the number of their accounts.
     waiting: BTreeMap<(u64, u64), (Arc<Account>, Waker)>,
     to_wake: Vec<Waker>,
     numbers: u64,
-    queries_ended: u64,
+    pub(crate) queries_ended: u64,
 }
 
 impl Pool {
+    /// Opens an empty account in `part`.
+    pub(crate) fn open(&mut self, part: Part) -> Arc<Account> {
+        self.numbers += 1;
+        let account =
+            Arc::new(Account { number: self.numbers, part, held: AtomicU64::new(0), ended_with: AtomicU64::new(0) });
+        if part == Part::Queries {
+            self.queries.insert(account.number, Query { account: account.clone(), waker: None });
+        }
+        account
+    }
+
     fn total(&self) -> u64 {
         self.held.iter().sum::<u64>().saturating_add(self.uncounted)
     }
 
     /// Bytes that all shares together may hold before only small ones find room.
-    fn usual_max(&self) -> u64 {
+    pub(crate) fn usual_max(&self) -> u64 {
         self.max / 8 * 7
     }
 
@@ -257,7 +208,7 @@ impl Pool {
     }
 
     /// Wakes all that wait and would find room. Each has to try: there may not be room for all of them together.
-    fn call_waiting(&mut self) {
+    pub(crate) fn call_waiting(&mut self) {
         if self.waiting.is_empty() {
             return;
         }

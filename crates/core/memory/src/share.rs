@@ -7,8 +7,8 @@ use std::{
 };
 
 use crate::{
-    Memory, Shortage,
-    pool::{Account, Pool},
+    Shortage,
+    pool::{Account, Pool, SharedPool},
 };
 
 /// Shares change in steps of so many bytes, so that growing row by row costs next to nothing.
@@ -17,13 +17,13 @@ const STEP_BYTES: u64 = 64 << 10;
 /// A part of a process's [`Memory`]; dropping it gives back all it holds.
 #[derive(Debug)]
 pub struct Share {
-    memory: Memory,
+    pool: SharedPool,
     account: Arc<Account>,
 }
 
 impl Share {
-    pub(crate) fn new(memory: Memory, account: Arc<Account>) -> Self {
-        Self { memory, account }
+    pub(crate) fn new(pool: SharedPool, account: Arc<Account>) -> Self {
+        Self { pool, account }
     }
 
     /// Says that it is `bytes` large in all, more or less than before.
@@ -32,10 +32,10 @@ impl Share {
     /// When there is no room, or the share was a query's and had to go for others.
     pub fn hold(&self, bytes: u64) -> Result<(), Shortage> {
         if self.account.is_ended() {
-            return Err(self.memory.with(|pool| pool.largest(&self.account)));
+            return Err(self.pool.with(|pool| pool.largest(&self.account)));
         }
         match self.change(bytes) {
-            Some(wanted) => self.memory.with(|pool| pool.take(&self.account, wanted)),
+            Some(wanted) => self.pool.with(|pool| pool.take(&self.account, wanted)),
             None => Ok(()),
         }
     }
@@ -43,7 +43,7 @@ impl Share {
     /// Sets the size to `bytes`, whether there is room or not; queries may be ended for it.
     pub fn note(&self, bytes: u64) {
         if let Some(wanted) = self.change(bytes) {
-            self.memory.with(|pool| {
+            self.pool.with(|pool| {
                 let grows = wanted > self.held();
                 pool.set(&self.account, wanted);
                 if grows {
@@ -58,7 +58,7 @@ impl Share {
         let Some(wanted) = self.change(bytes) else { return };
         let place = Place { share: self, wanted };
         poll_fn(|context| {
-            self.memory.with(|pool| {
+            self.pool.with(|pool| {
                 if pool.take(&self.account, wanted).is_ok() {
                     return Poll::Ready(());
                 }
@@ -79,12 +79,12 @@ impl Share {
             pool.watch(&self.account, waker);
             Poll::Pending
         };
-        poll_fn(|context| self.memory.with(|pool| check(pool, context.waker()))).await
+        poll_fn(|context| self.pool.with(|pool| check(pool, context.waker()))).await
     }
 
     /// Keeps the share of a query from being ended for others: its answer is on its way.
     pub fn settle(&self) {
-        self.memory.with(|pool| pool.settle(&self.account));
+        self.pool.with(|pool| pool.settle(&self.account));
     }
 
     /// Bytes it holds.
@@ -103,7 +103,7 @@ impl Share {
 
 impl Drop for Share {
     fn drop(&mut self) {
-        self.memory.with(|pool| pool.close(&self.account));
+        self.pool.with(|pool| pool.close(&self.account));
     }
 }
 
@@ -115,6 +115,6 @@ struct Place<'a> {
 
 impl Drop for Place<'_> {
     fn drop(&mut self) {
-        self.share.memory.with(|pool| pool.wait_no_more(&self.share.account, self.wanted));
+        self.share.pool.with(|pool| pool.wait_no_more(&self.share.account, self.wanted));
     }
 }

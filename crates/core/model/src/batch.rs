@@ -20,7 +20,7 @@ mod encoder;
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-use crate::{Labels, LineColumn, MetadataCollector, MetadataColumn, Rows, StreamRun, Timestamp, varint::Reader};
+use crate::{Labels, Timestamp, lines::push_ends, metadata::EncodedKey, varint::Reader};
 
 pub use encoder::{BatchEncoder, StreamBatchBuilder};
 
@@ -54,13 +54,10 @@ pub struct StreamBatch {
     ascending: bool,
 }
 
-/// A metadata key of a batch: its name, value lengths and values.
-pub(crate) type EncodedKey<'a> = (&'a str, &'a [u8], &'a [u8]);
-
 /// The columns of a batch as they are encoded.
 pub(crate) struct Columns<'a> {
     deltas: &'a [u8],
-    line_lens: &'a [u8],
+    pub(crate) line_lens: &'a [u8],
     pub(crate) metadata: SmallVec<[EncodedKey<'a>; 4]>,
     pub(crate) lines: &'a [u8],
 }
@@ -156,34 +153,6 @@ impl StreamBatch {
         self.ascending
     }
 
-    /// The rows in columns, in the order of arrival; lines and metadata share the encoded bytes.
-    pub fn rows(&self) -> Rows {
-        self.parse().expect("decode has checked these bytes")
-    }
-
-    fn parse(&self) -> Option<Rows> {
-        let columns = self.columns();
-        let mut timestamps = Vec::with_capacity(self.len());
-        columns.push_timestamps(self.len(), &mut timestamps)?;
-        let shared = |lens, values| -> Option<LineColumn> {
-            let mut ends = Vec::with_capacity(self.len());
-            push_ends(lens, self.len(), 0, &mut ends)?;
-            LineColumn::new(self.bytes.slice_ref(values), ends)
-        };
-        let mut metadata = MetadataCollector::default();
-        for &(name, lens, values) in &columns.metadata {
-            metadata.push(MetadataColumn { name: name.into(), values: shared(lens, values)? });
-        }
-        let metadata = metadata.finish(self.len())?;
-        Some(Rows {
-            runs: vec![StreamRun { labels: self.labels.clone(), end: self.rows }],
-            timestamps,
-            arrivals: self.arrivals().collect(),
-            lines: shared(columns.line_lens, columns.lines)?,
-            metadata,
-        })
-    }
-
     pub(crate) fn columns(&self) -> Columns<'_> {
         Columns::split(&self.bytes[self.columns_at as usize..]).expect("decode has checked these bytes")
     }
@@ -261,17 +230,6 @@ fn total(lens: &[u8], rows: u32) -> Option<usize> {
         sum = sum.checked_add(lens.u32()?)?;
     }
     (lens.remaining() == 0).then_some(sum as usize)
-}
-
-/// Appends the ends of `rows` values in a buffer in which the first one begins at `base`.
-pub(crate) fn push_ends(lens: &[u8], rows: usize, base: u32, out: &mut Vec<u32>) -> Option<()> {
-    let mut lens = Reader::new(lens);
-    let mut end = base;
-    for _ in 0..rows {
-        end = end.checked_add(lens.u32()?)?;
-        out.push(end);
-    }
-    Some(())
 }
 
 #[cfg(test)]

@@ -1,6 +1,9 @@
 //! Label sets: the identity of a stream.
 
-use std::{cmp::Ordering, fmt, hash, sync::Arc};
+mod builder;
+mod display;
+
+use std::{cmp::Ordering, hash, sync::Arc};
 
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;
@@ -9,6 +12,9 @@ use crate::{
     SERVICE_NAME_LABEL,
     varint::{self, Reader},
 };
+
+pub use builder::LabelsBuilder;
+pub use display::write_pairs;
 
 /// True for Prometheus' label names: ASCII letters, digits and `_`, no digit first.
 pub fn is_label_name(name: &str) -> bool {
@@ -244,140 +250,6 @@ impl hash::Hash for Labels {
     }
 }
 
-/// Prometheus notation, see [`write_pairs`].
-impl fmt::Display for Labels {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_pairs(f, self.iter())
-    }
-}
-
-/// Writes names and values in Prometheus notation: `{a="b", c="d"}`, values quoted and escaped as Go's `%q` does for
-/// ASCII controls, quotes and backslashes.
-///
-/// # Errors
-/// Those of `out`; a `String` has none.
-pub fn write_pairs<'a>(out: &mut impl fmt::Write, pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> fmt::Result {
-    out.write_str("{")?;
-    for (i, (name, value)) in pairs.into_iter().enumerate() {
-        if i > 0 {
-            out.write_str(", ")?;
-        }
-        out.write_str(name)?;
-        out.write_str("=\"")?;
-        let mut plain = 0;
-        for (at, byte) in value.bytes().enumerate() {
-            // All of these are characters of one byte.
-            if byte >= 0x20 && byte != 0x7f && byte != b'"' && byte != b'\\' {
-                continue;
-            }
-            out.write_str(&value[plain..at])?;
-            plain = at + 1;
-            match byte {
-                b'"' => out.write_str("\\\"")?,
-                b'\\' => out.write_str("\\\\")?,
-                b'\n' => out.write_str("\\n")?,
-                b'\r' => out.write_str("\\r")?,
-                b'\t' => out.write_str("\\t")?,
-                byte => write!(out, "\\x{byte:02x}")?,
-            }
-        }
-        out.write_str(&value[plain..])?;
-        out.write_str("\"")?;
-    }
-    out.write_str("}")
-}
-
-impl fmt::Debug for Labels {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
-/// Collects pairs in any order and makes [`Labels`] of them; reusable, so that a hot loop allocates
-/// only what the result keeps.
-#[derive(Debug, Default)]
-pub struct LabelsBuilder {
-    text: String,
-    pairs: SmallVec<[Pair; 16]>,
-}
-
-/// A pair in the text of a builder.
-#[derive(Clone, Copy, Debug)]
-struct Pair {
-    /// The first eight bytes of the name as a number, by which most names can be sorted.
-    head: u64,
-    start: u32,
-    name_end: u32,
-    value_end: u32,
-}
-
-impl Pair {
-    fn name(self, text: &str) -> &str {
-        &text[self.start as usize..self.name_end as usize]
-    }
-
-    fn cmp_names(self, other: Self, text: &str) -> Ordering {
-        self.head.cmp(&other.head).then_with(|| self.name(text).cmp(other.name(text)))
-    }
-}
-
-impl LabelsBuilder {
-    /// Nothing collected yet.
-    pub fn new() -> Self {
-        Self::default()
-    }
-
-    /// Adds a pair. An empty value removes nothing and adds nothing.
-    pub fn push(&mut self, name: &str, value: &str) {
-        if !value.is_empty() {
-            self.push_even_empty(name, value);
-        }
-    }
-
-    /// Adds a pair even if its value is empty: for the labels of lines in an answer.
-    pub fn push_even_empty(&mut self, name: &str, value: &str) {
-        let start = self.text.len() as u32;
-        self.text.push_str(name);
-        let name_end = self.text.len() as u32;
-        self.text.push_str(value);
-        self.pairs.push(Pair { head: head(name), start, name_end, value_end: self.text.len() as u32 });
-    }
-
-    /// The value last given to `name`.
-    pub fn get(&self, name: &str) -> Option<&str> {
-        let found = self.pairs.iter().rev().find(|pair| pair.name(&self.text) == name)?;
-        Some(&self.text[found.name_end as usize..found.value_end as usize])
-    }
-
-    /// Forgets all pairs, keeps the memory.
-    pub fn clear(&mut self) {
-        self.text.clear();
-        self.pairs.clear();
-    }
-
-    /// The label set of what was collected. The builder keeps its pairs until [`LabelsBuilder::clear`].
-    pub fn build(&mut self) -> Labels {
-        let Self { text, pairs } = self;
-        if !pairs.is_sorted_by(|a, b| a.cmp_names(*b, text).is_lt()) {
-            // Stable, so that of equal names the last one pushed is the last of its run.
-            pairs.sort_by(|a, b| a.cmp_names(*b, text));
-            pairs.dedup_by(|later, kept| {
-                let same = later.cmp_names(*kept, text).is_eq();
-                if same {
-                    *kept = *later;
-                }
-                same
-            });
-        }
-        let bytes = pairs.iter().map(|pair| (pair.value_end - pair.start) as usize).sum();
-        let mut sorted = Sorted::with_capacity(bytes, pairs.len());
-        for pair in pairs.iter() {
-            sorted.push((&text[pair.start as usize..pair.value_end as usize], (pair.name_end - pair.start) as usize));
-        }
-        sorted.finish()
-    }
-}
-
 /// A label set whose pairs come in the order of their names.
 struct Sorted {
     text: String,
@@ -414,14 +286,6 @@ impl Sorted {
     }
 }
 
-/// The first eight bytes of a name as a number that compares as they do.
-fn head(name: &str) -> u64 {
-    let mut head = [0; 8];
-    let len = name.len().min(head.len());
-    head[..len].copy_from_slice(&name.as_bytes()[..len]);
-    u64::from_be_bytes(head)
-}
-
 /// The text alone does not say where names end, so the ends go into the hash as well.
 fn hash_of(text: &str, ends: &[(u32, u32)]) -> u64 {
     /// Most sets are shorter, and need no memory for this.
@@ -443,123 +307,4 @@ fn hash_of(text: &str, ends: &[(u32, u32)]) -> u64 {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn canonical_form() {
-        let cases: &[(&[(&str, &str)], &str)] = &[
-            (&[], "{}"),
-            (&[("b", "2"), ("a", "1")], r#"{a="1", b="2"}"#),
-            (&[("a", "1"), ("a", "2")], r#"{a="2"}"#),
-            (&[("a", ""), ("b", "x")], r#"{b="x"}"#),
-            (&[("a", "q\"\\\n\u{1}é")], "{a=\"q\\\"\\\\\\n\\x01é\"}"),
-        ];
-        for (pairs, expect) in cases {
-            assert_eq!(Labels::from_pairs(pairs.iter().copied()).to_string(), *expect);
-        }
-    }
-
-    #[test]
-    fn identity_does_not_depend_on_the_order_of_pairs() {
-        let a = Labels::from_pairs([("x", "1"), ("service_name", "s")]);
-        let b = Labels::from_pairs([("service_name", "s"), ("x", "1")]);
-        assert_eq!(a, b);
-        assert_eq!(a.hash64(), b.hash64());
-        assert_ne!(Labels::from_pairs([("ab", "c")]).hash64(), Labels::from_pairs([("a", "bc")]).hash64());
-    }
-
-    /// The hash is stored and sent: it is that of the text and the ends of names and values, each in four bytes.
-    #[test]
-    fn the_hash_is_that_of_text_and_ends() {
-        for len in [0, 1, 600] {
-            let value = "v".repeat(len);
-            let labels = Labels::from_pairs([("ab", "c"), ("d", &value)]);
-            let mut bytes = format!("abc{}{value}", if len > 0 { "d" } else { "" }).into_bytes();
-            let ends: &[u32] = if len > 0 { &[2, 3, 4, 4 + len as u32] } else { &[2, 3] };
-            bytes.extend(ends.iter().flat_map(|end| end.to_le_bytes()));
-            assert_eq!(labels.hash64(), xxh3_64(&bytes), "{len}");
-        }
-    }
-
-    #[test]
-    fn merging_is_adding_one_to_the_other() {
-        let sets: [&[(&str, &str)]; 5] = [
-            &[],
-            &[("a", "1")],
-            &[("a", "2"), ("b", "1")],
-            &[("c", "1"), ("service_name", "s")],
-            &[("b", "2"), ("z", "1")],
-        ];
-        for a in sets {
-            for b in sets {
-                let expect = Labels::from_pairs(a.iter().chain(b).copied());
-                let merged = Labels::from_pairs(a.iter().copied()).merged(&Labels::from_pairs(b.iter().copied()));
-                assert_eq!((merged.to_string(), merged.service()), (expect.to_string(), expect.service()));
-                assert_eq!(merged, expect);
-            }
-        }
-    }
-
-    #[test]
-    fn services_lie_side_by_side() {
-        let mut all = [
-            Labels::from_pairs([("a", "1"), ("service_name", "z")]),
-            Labels::from_pairs([("b", "1"), ("service_name", "a")]),
-            Labels::from_pairs([("a", "2"), ("service_name", "z")]),
-        ];
-        all.sort();
-        let services: Vec<_> = all.iter().map(|l| l.get("service_name").unwrap_or("")).collect();
-        assert_eq!(services, ["a", "z", "z"]);
-    }
-
-    #[test]
-    fn order_is_that_of_service_and_pairs() {
-        let sets: &[&[(&str, &str)]] = &[
-            &[],
-            &[("a", "1")],
-            &[("a", "10")],
-            &[("a", "1"), ("b", "2")],
-            &[("a", "1"), ("b", "3"), ("c", "1")],
-            &[("a1", "")],
-            &[("a1", "x")],
-            &[("aa", "b")],
-            &[("a", "ab")],
-            &[("a", "1"), ("service_name", "s")],
-            &[("a", "2"), ("service_name", "s")],
-            &[("a", "12"), ("service_name", "s")],
-            &[("service_name", "r"), ("z", "1")],
-            &[("a", "\u{e9}")],
-            &[("a", "1\0")],
-            &[("a", "1\0"), ("b", "2")],
-            &[("a", "1\u{0}1")],
-            &[("a", "1"), ("b", "2"), ("c", "3"), ("d", "4"), ("e", "5"), ("f", "6"), ("g", "7"), ("h", "8")],
-            &[("a", "1"), ("b", "2"), ("c", "3"), ("d", "4"), ("e", "5"), ("f", "6"), ("g", "7"), ("h", "9")],
-        ];
-        let sets: Vec<Labels> = sets.iter().map(|pairs| Labels::from_pairs(pairs.iter().copied())).collect();
-        for a in &sets {
-            for b in &sets {
-                let service = |l: &Labels| l.get("service_name").unwrap_or("").to_owned();
-                let expect = service(a).cmp(&service(b)).then_with(|| a.iter().cmp(b.iter()));
-                assert_eq!(a.cmp(b), expect, "{a} {b}");
-                let key = |labels: &Labels| {
-                    let mut key = Vec::new();
-                    labels.sort_key(&mut key);
-                    key
-                };
-                assert_eq!(key(a).cmp(&key(b)), expect, "{a} {b}");
-            }
-        }
-    }
-
-    #[test]
-    fn encoding_round_trips() {
-        let labels = Labels::from_pairs([("app", "x"), ("ns", "y")]);
-        let mut out = Vec::new();
-        labels.encode(&mut out);
-        assert_eq!(Labels::decode(&mut Reader::new(&out)), Some(labels.clone()));
-        assert_eq!(Labels::decode(&mut Reader::new(&out[..out.len() - 1])), None);
-        let in_another_order = b"\x03\x02ns\x01y\x03app\x01w\x03app\x01x";
-        assert_eq!(Labels::decode(&mut Reader::new(in_another_order)), Some(labels));
-    }
-}
+mod tests;

@@ -2,6 +2,8 @@
 
 use bytes::Bytes;
 
+use crate::varint::Reader;
+
 /// Lines (any bytes, normally UTF-8) side by side in one buffer, without separators.
 #[derive(Clone, Debug, Default)]
 pub struct LineColumn {
@@ -136,6 +138,17 @@ impl<L: AsRef<[u8]>> FromIterator<L> for LineColumn {
         }
         Self { bytes: bytes.into(), ends }
     }
+}
+
+/// Appends the ends of `rows` values in a buffer in which the first one begins at `base`.
+pub(crate) fn push_ends(lens: &[u8], rows: usize, base: u32, out: &mut Vec<u32>) -> Option<()> {
+    let mut lens = Reader::new(lens);
+    let mut end = base;
+    for _ in 0..rows {
+        end = end.checked_add(lens.u32()?)?;
+        out.push(end);
+    }
+    Some(())
 }
 
 #[cfg(test)]

@@ -25,6 +25,9 @@ const COLUMNS_MAX: usize = 64;
 /// have at least a byte for every row, so rows with more keys than that are divided among several batches.
 pub(crate) const ENCODED_CELLS_MAX: usize = 16;
 
+/// A metadata key of a batch: its name, value lengths and values.
+pub(crate) type EncodedKey<'a> = (&'a str, &'a [u8], &'a [u8]);
+
 /// The values of one metadata key. An empty value means that the row does not have the key.
 #[derive(Clone, Debug)]
 pub struct MetadataColumn {

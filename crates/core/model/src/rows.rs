@@ -1,10 +1,15 @@
 //! Rows in columns: what storage hands to the query engine and what replicas exchange.
 
+mod builder;
+mod from_batch;
+
 use std::{cmp::Ordering, ops::Range};
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::{Labels, LineColumn, MetadataBuilder, MetadataColumns, StreamBatch, Timestamp};
+use crate::{Labels, LineColumn, MetadataBuilder, MetadataColumns, Timestamp};
+
+pub use builder::RowsBuilder;
 
 /// In which order of time a log query returns its rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -156,120 +161,6 @@ impl Rows {
         let key = |i: usize| (self.timestamps[i], self.arrivals[i]);
         let rows = self.streams().all(|(_, range)| range.clone().skip(1).all(|i| key(i - 1) <= key(i)));
         streams && rows
-    }
-}
-
-/// Collects rows one by one; consecutive rows of one stream share a run.
-#[derive(Debug, Default)]
-pub struct RowsBuilder {
-    runs: Vec<StreamRun>,
-    timestamps: Vec<i64>,
-    arrivals: Vec<u64>,
-    line_bytes: Vec<u8>,
-    line_ends: Vec<u32>,
-    metadata: MetadataBuilder,
-}
-
-impl RowsBuilder {
-    /// No rows yet.
-    pub fn new() -> Self {
-        Self::default()
-    }
-
-    /// How many rows have been pushed.
-    pub fn len(&self) -> usize {
-        self.timestamps.len()
-    }
-
-    /// True before the first row.
-    pub fn is_empty(&self) -> bool {
-        self.timestamps.is_empty()
-    }
-
-    /// Bytes of lines pushed so far.
-    pub fn line_bytes(&self) -> usize {
-        self.line_bytes.len()
-    }
-
-    /// Adds a row.
-    pub fn push<'a>(
-        &mut self,
-        labels: &Labels,
-        timestamp: Timestamp,
-        arrival: u64,
-        line: &[u8],
-        metadata: impl IntoIterator<Item = (&'a str, &'a [u8])>,
-    ) {
-        self.timestamps.push(timestamp.0);
-        self.arrivals.push(arrival);
-        self.line_bytes.extend_from_slice(line);
-        self.line_ends.push(self.line_bytes.len() as u32);
-        for (name, value) in metadata {
-            self.metadata.push(name, value);
-        }
-        self.metadata.end_row();
-        let end = self.timestamps.len() as u32;
-        match self.runs.last_mut() {
-            Some(run) if run.labels == *labels => run.end = end,
-            _ => self.runs.push(StreamRun { labels: labels.clone(), end }),
-        }
-    }
-
-    /// Adds row `i` of `rows`, whose stream is `labels`.
-    pub fn push_row(&mut self, labels: &Labels, rows: &Rows, i: usize) {
-        self.push(labels, Timestamp(rows.timestamps[i]), rows.arrivals[i], rows.lines.get(i), rows.metadata.row(i));
-    }
-
-    /// Adds all rows of `batch` in its order, column by column: cheaper than row by row, and than
-    /// [`StreamBatch::rows`] where batches are small.
-    ///
-    /// # Panics
-    /// When lines or values of one key add up to more than 4 GiB.
-    pub fn push_batch(&mut self, batch: &StreamBatch) {
-        let mut columns = batch.columns();
-        let count = batch.len();
-        let pushed = columns
-            .push_timestamps(count, &mut self.timestamps)
-            .and_then(|()| columns.push_line_ends(count, self.line_bytes.len() as u32, &mut self.line_ends))
-            .and_then(|()| self.metadata.append_encoded(count, &mut columns.metadata));
-        pushed.expect("a batch is checked when it is made, and columns stay below 4 GiB");
-        self.arrivals.extend(batch.arrivals());
-        self.line_bytes.extend_from_slice(columns.lines);
-        let end = self.timestamps.len() as u32;
-        match self.runs.last_mut() {
-            Some(run) if run.labels == *batch.labels() => run.end = end,
-            _ => self.runs.push(StreamRun { labels: batch.labels().clone(), end }),
-        }
-    }
-
-    /// The rows collected.
-    pub fn finish(mut self) -> Rows {
-        self.take()
-    }
-
-    /// The rows collected; the builder is empty afterwards.
-    pub fn take(&mut self) -> Rows {
-        let lines = std::mem::take(&mut self.line_bytes);
-        Rows {
-            runs: std::mem::take(&mut self.runs),
-            timestamps: std::mem::take(&mut self.timestamps),
-            arrivals: std::mem::take(&mut self.arrivals),
-            lines: LineColumn::new(lines.into(), std::mem::take(&mut self.line_ends))
-                .expect("ends are pushed in step with bytes"),
-            metadata: self.metadata.take(),
-        }
-    }
-
-    /// Like [`RowsBuilder::take`], for one batch of many: room for the next one is made at once, as
-    /// growing step by step would copy it twice.
-    pub fn take_batch(&mut self) -> Rows {
-        let (rows, line_bytes) = (self.len(), self.line_bytes());
-        let taken = self.take();
-        self.timestamps.reserve(rows);
-        self.arrivals.reserve(rows);
-        self.line_ends.reserve(rows);
-        self.line_bytes.reserve(line_bytes);
-        taken
     }
 }
 

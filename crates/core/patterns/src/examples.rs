@@ -1,5 +1,7 @@
 //! A bounded number of lines that stand for any number: a random sample, and the lines that bring something new.
 
+mod messages;
+
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     hash::{Hash, Hasher},
@@ -9,7 +11,7 @@ use rapidhash::fast::{RandomState, RapidHasher};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
-    Line, find, messages,
+    Line, find,
     tokens::{Kind, tokens},
 };
 

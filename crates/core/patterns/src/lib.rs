@@ -20,7 +20,6 @@ mod cluster;
 mod examples;
 pub mod fields;
 mod matching;
-mod messages;
 mod template;
 #[cfg(test)]
 mod tests;

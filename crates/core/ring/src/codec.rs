@@ -10,9 +10,13 @@
 //! Texts are length-prefixed, numbers LEB128. A record's unknown tail is ignored, so that a newer
 //! version may add fields. Every bound of a record is checked on the way in as on the way out.
 
-use crate::{Instance, LostLog, Record, Rings, State};
+use crate::{
+    Record, Rings,
+    record_codec::{decode_record, encode_record},
+    state::SHARD_BYTES_MAX,
+};
 use skald_model::{
-    LogPosition, Writer,
+    Writer,
     varint::{Reader, put_bytes, put_u64},
 };
 use std::sync::Arc;
@@ -21,19 +25,6 @@ use std::sync::Arc;
 const VERSION: u8 = 1;
 /// Version byte and three counts.
 pub(crate) const HEADER_BYTES_MAX: usize = 1 + 3 * 5;
-/// Longest shard name, in bytes.
-pub(crate) const SHARD_BYTES_MAX: usize = 64;
-/// Stamps beyond are no clock's: they could not be counted up any further, so they are refused.
-const STAMP_MAX: u64 = u64::MAX / 2;
-
-const FLAG_READ_ONLY: u8 = 1;
-const FLAG_WRITER: u8 = 2;
-const FLAG_FORGOTTEN: u8 = 4;
-const FLAG_SEALED: u8 = 8;
-const FLAG_EARLIER: u8 = 16;
-const FLAG_FLUSHED: u8 = 32;
-const FLAG_LOST: u8 = 64;
-const FLAG_LOGIN: u8 = 128;
 
 /// Why bytes are no gossip message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -100,98 +91,4 @@ fn decode_body(reader: &mut Reader<'_>, rings: &mut Rings) -> Option<()> {
         rings.generations.insert(shard.into(), generation);
     }
     (reader.remaining() == 0).then_some(())
-}
-
-/// One record without its length.
-pub(crate) fn encode_record(ring: &str, instance: &Instance) -> Vec<u8> {
-    let mut out = Vec::with_capacity(160);
-    for text in [ring, &instance.id, &instance.addr, &instance.http_addr, &instance.zone] {
-        put_bytes(&mut out, text.as_bytes());
-    }
-    out.push(instance.state as u8);
-    let flag = |on: bool, bit: u8| if on { bit } else { 0 };
-    out.push(
-        flag(instance.read_only_since_ms.is_some(), FLAG_READ_ONLY)
-            | flag(instance.writer.is_some(), FLAG_WRITER)
-            | flag(instance.forgotten, FLAG_FORGOTTEN)
-            | flag(instance.sealed, FLAG_SEALED)
-            | flag(instance.earlier.is_some(), FLAG_EARLIER)
-            | flag(instance.flushed_ms != 0, FLAG_FLUSHED)
-            | flag(instance.lost.is_some(), FLAG_LOST)
-            | flag(instance.login.is_some(), FLAG_LOGIN),
-    );
-    out.extend_from_slice(&instance.token.to_le_bytes());
-    for number in [instance.registered_ms, instance.stamp, instance.heartbeat_ms] {
-        put_u64(&mut out, number);
-    }
-    if let Some(since) = instance.read_only_since_ms {
-        put_u64(&mut out, since);
-    }
-    if let Some(writer) = &instance.writer {
-        put_bytes(&mut out, writer.as_str().as_bytes());
-        put_u64(&mut out, instance.last_seq);
-    }
-    put_bytes(&mut out, instance.version.as_bytes());
-    put_u64(&mut out, u64::from(instance.protocol));
-    if let Some(LogPosition { writer, seq }) = &instance.earlier {
-        put_bytes(&mut out, writer.as_str().as_bytes());
-        put_u64(&mut out, *seq);
-    }
-    if instance.flushed_ms != 0 {
-        put_u64(&mut out, instance.flushed_ms);
-    }
-    if let Some(LostLog { flushed_ms, ended_ms }) = instance.lost {
-        put_u64(&mut out, flushed_ms);
-        put_u64(&mut out, ended_ms);
-    }
-    out.extend(instance.login.iter().flatten());
-    out
-}
-
-fn decode_record(bytes: &[u8]) -> Option<(&str, Instance)> {
-    let mut reader = Reader::new(bytes);
-    let ring = reader.str()?;
-    let mut text = || reader.str().map(str::to_owned);
-    let (id, addr, http_addr, zone) = (text()?, text()?, text()?, text()?);
-    let state = State::from_wire(reader.u8()?)?;
-    let flags = reader.u8()?;
-    let token = u32::from_le_bytes(reader.take(4)?.try_into().ok()?);
-    let (registered_ms, stamp, heartbeat_ms) = (reader.u64()?, reader.u64()?, reader.u64()?);
-    let read_only_since_ms = if flags & FLAG_READ_ONLY != 0 { Some(reader.u64()?) } else { None };
-    let (writer, last_seq) =
-        if flags & FLAG_WRITER != 0 { (Some(Writer::new(reader.str()?)?), reader.u64()?) } else { (None, 0) };
-    let (version, protocol) = (reader.str()?.to_owned(), reader.u32()?);
-    let earlier = match flags & FLAG_EARLIER {
-        0 => None,
-        _ => Some(LogPosition { writer: Writer::new(reader.str()?)?, seq: reader.u64()? }),
-    };
-    let flushed_ms = if flags & FLAG_FLUSHED != 0 { reader.u64()? } else { 0 };
-    let lost = match flags & FLAG_LOST {
-        0 => None,
-        _ => Some(LostLog { flushed_ms: reader.u64()?, ended_ms: reader.u64()? }),
-    };
-    let login = if flags & FLAG_LOGIN != 0 { Some(reader.take(32)?.try_into().ok()?) } else { None };
-    let instance = Instance {
-        id,
-        addr,
-        http_addr,
-        zone,
-        state,
-        token,
-        registered_ms,
-        stamp,
-        heartbeat_ms,
-        read_only_since_ms,
-        writer,
-        last_seq,
-        earlier,
-        flushed_ms,
-        lost,
-        forgotten: flags & FLAG_FORGOTTEN != 0,
-        sealed: flags & FLAG_SEALED != 0,
-        login,
-        version,
-        protocol,
-    };
-    (stamp <= STAMP_MAX && instance.validate(ring).is_ok()).then_some((ring, instance))
 }

@@ -4,8 +4,8 @@
 //! bound and placement needs one token only (see `placement`). The owner of a record is the only
 //! one who writes it, except for LEFT, which anybody may write to forget a dead member.
 
-use crate::LostLog;
 use skald_model::{LogPosition, Writer};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// No encoded record is larger, so that one always fits a gossip packet of about 1.3 KB beside the
 /// packet's own framing: the bounds below add up to less.
@@ -122,6 +122,21 @@ pub struct Instance {
     pub protocol: u32,
 }
 
+/// A span of time in which a member took rows that were only in its log. Both ends by its clock, in ms since the epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LostLog {
+    /// What it had taken before is in the bucket.
+    pub flushed_ms: u64,
+    /// Its last heartbeat. It took rows for no longer than a heartbeat timeout after that.
+    pub ended_ms: u64,
+}
+
+/// The token of an instance that has none persisted: it follows from the names, so a member that lost its
+/// disk returns to its place.
+pub fn token_for(ring: &str, id: &str) -> u32 {
+    xxh3_64_with_seed(id.as_bytes(), xxh3_64(ring.as_bytes())) as u32
+}
+
 /// Why a record cannot travel.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InstanceError {
@@ -153,7 +168,7 @@ impl Instance {
             http_addr: String::new(),
             zone: String::new(),
             state: State::Pending,
-            token: crate::token_for(ring, id),
+            token: token_for(ring, id),
             registered_ms: 0,
             stamp: 0,
             heartbeat_ms: 0,

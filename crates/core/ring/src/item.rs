@@ -3,7 +3,7 @@
 //! Gossip keeps a queue of *which* items changed, not of messages: what is sent is the newest value of
 //! an item, a packet carries as many as fit, and the queue is never longer than the state.
 
-use crate::{Rings, codec};
+use crate::{Rings, codec, record_codec::encode_record};
 use skald_model::Writer;
 use std::sync::Arc;
 
@@ -69,7 +69,7 @@ impl Rings {
         // A length or a number takes at most two and ten bytes here.
         match item {
             Item::Instance { ring, id } => {
-                self.get(ring, id).map_or(0, |record| codec::encode_record(ring, &record.instance).len() + 2)
+                self.get(ring, id).map_or(0, |record| encode_record(ring, &record.instance).len() + 2)
             }
             Item::Head(writer) => writer.as_str().len() + 12,
             Item::Generation(shard) => shard.len() + 12,

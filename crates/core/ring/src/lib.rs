@@ -13,14 +13,15 @@
 //! larger than [`RECORD_BYTES_MAX`]; [`decode`] never panics, whatever the bytes.
 //! Not here: the transport and the heartbeats (they belong to `gossip`).
 
-// Tests may unwrap: a panic there is the failure report.
 mod codec;
+mod config;
 mod forget;
 mod instance;
 mod item;
 mod lost_log;
 mod placement;
 mod quorum;
+mod record_codec;
 mod shuffle;
 mod state;
 mod token_file;
@@ -30,15 +31,14 @@ mod view;
 mod tests;
 
 pub use codec::{DecodeError, decode};
+pub use config::RingConfig;
 pub use forget::{AutoForget, FORGET_AFTER_TIMEOUTS, auto_forget};
-pub use instance::{Instance, InstanceError, RECORD_BYTES_MAX, State};
+pub use instance::{Instance, InstanceError, LostLog, RECORD_BYTES_MAX, State, token_for};
 pub use item::Item;
-pub use lost_log::LostLog;
-pub use placement::token_for;
 pub use quorum::{Progress, QuorumTracker, ReadTracker};
 pub use state::{Record, Rings, UNSEALED_KEPT_MS};
 pub use token_file::{TokenFileError, decode_tokens, encode_tokens};
-pub use view::{Member, ReadSet, ReplicaSet, RingConfig, RingError, RingView};
+pub use view::{Member, ReadSet, ReplicaSet, RingError, RingView};
 
 /// The ring of the ingesters: who takes writes and who must be asked by reads.
 pub const INGESTER_RING: &str = "ingester";

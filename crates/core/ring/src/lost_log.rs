@@ -8,17 +8,8 @@
 //!
 //! Nobody notices when a record is lost with its log, that is when all processes that gossip are new.
 
-use crate::{Instance, State};
+use crate::{Instance, LostLog, State};
 use skald_model::Writer;
-
-/// A span of time in which a member took rows that were only in its log. Both ends by its clock, in ms since the epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LostLog {
-    /// What it had taken before is in the bucket.
-    pub flushed_ms: u64,
-    /// Its last heartbeat. It took rows for no longer than a heartbeat timeout after that.
-    pub ended_ms: u64,
-}
 
 impl LostLog {
     /// What is lost when the owner of the record `known` comes back and writes the log of `writer`, together with what

@@ -12,13 +12,7 @@
 
 use crate::{Instance, State};
 use std::{collections::HashMap, sync::Arc};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
-
-/// The token of an instance that has none persisted: it follows from the names, so a member that lost its
-/// disk returns to its place.
-pub fn token_for(ring: &str, id: &str) -> u32 {
-    xxh3_64_with_seed(id.as_bytes(), xxh3_64(ring.as_bytes())) as u32
-}
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// A tenant's key for its shuffle shard; a keyspace apart from the streams' tokens.
 pub(crate) fn tenant_key(tenant: &str) -> u64 {

@@ -9,13 +9,16 @@
 //! replicated. Health follows from it, so a clock that runs ahead makes nobody immortal and one
 //! that lags makes nobody dead.
 
-use crate::{Instance, InstanceError, State, codec};
+use crate::{Instance, InstanceError, State, record_codec::encode_record};
 use skald_model::{CommitVector, Writer};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// How long the tombstone of a forgotten ingester whose log was never closed is kept, in ms: sealing a log
 /// takes about an hour after its writer is gone, and until then the missing writer must be counted.
 pub const UNSEALED_KEPT_MS: u64 = 24 * 3600 * 1000;
+
+/// Longest shard name, in bytes.
+pub(crate) const SHARD_BYTES_MAX: usize = 64;
 
 /// A record as one copy of the state holds it.
 #[derive(Clone, Debug)]
@@ -137,7 +140,7 @@ impl Rings {
     /// than 64 bytes does not fit gossip and is passed over, as if the news were lost.
     pub fn raise_generation(&mut self, shard: &str, generation: u64, now_ms: u64) -> Self {
         let mut delta = Self::new();
-        if generation > 0 && shard.len() <= codec::SHARD_BYTES_MAX {
+        if generation > 0 && shard.len() <= SHARD_BYTES_MAX {
             delta.generations.insert(shard.into(), generation);
         }
         self.merge(&delta, now_ms)
@@ -217,8 +220,6 @@ fn wins(ring: &str, theirs: &Instance, mine: &Instance) -> bool {
     match key(theirs).cmp(&key(mine)) {
         std::cmp::Ordering::Greater => true,
         std::cmp::Ordering::Less => false,
-        std::cmp::Ordering::Equal => {
-            theirs != mine && codec::encode_record(ring, theirs) > codec::encode_record(ring, mine)
-        }
+        std::cmp::Ordering::Equal => theirs != mine && encode_record(ring, theirs) > encode_record(ring, mine),
     }
 }

@@ -2,10 +2,10 @@
 
 use std::{cmp::Reverse, ops::Range, sync::Arc};
 
-use super::{COLUMNS_MAX, ENCODED_CELLS_MAX, MetadataColumn, MetadataColumns, sparse::SparseBuilder};
+use super::{COLUMNS_MAX, ENCODED_CELLS_MAX, EncodedKey, MetadataColumn, MetadataColumns, sparse::SparseBuilder};
 use crate::{
     ColumnBuilder,
-    batch::{self, EncodedKey},
+    lines::push_ends,
     varint::{self, Reader},
 };
 
@@ -87,7 +87,7 @@ impl MetadataBuilder {
         for &(name, lens, values) in columns.iter().filter(|c| !c.2.is_empty()) {
             if let Some(column) = self.column(name, usize::MAX, || name.into()) {
                 column.pad(before);
-                batch::push_ends(lens, rows, column.bytes.len() as u32, &mut column.ends)?;
+                push_ends(lens, rows, column.bytes.len() as u32, &mut column.ends)?;
                 column.bytes.extend_from_slice(values);
                 continue;
             }

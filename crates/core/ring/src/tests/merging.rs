@@ -1,6 +1,8 @@
 //! The CRDT laws and the codec.
 
-use crate::{AutoForget, DecodeError, Instance, LostLog, RECORD_BYTES_MAX, Rings, State, auto_forget, codec, decode};
+use crate::{
+    AutoForget, DecodeError, Instance, LostLog, RECORD_BYTES_MAX, Rings, State, auto_forget, decode, record_codec,
+};
 use proptest::prelude::*;
 use skald_model::{LogPosition, Writer};
 use std::time::Duration;
@@ -113,7 +115,7 @@ fn the_largest_record_fits_a_packet() {
     (instance.read_only_since_ms, instance.last_seq, instance.protocol) = (Some(u64::MAX), u64::MAX, u32::MAX);
     let ring = "r".repeat(32);
     assert!(instance.validate(&ring).is_ok());
-    let bytes = codec::encode_record(&ring, &instance).len();
+    let bytes = record_codec::encode_record(&ring, &instance).len();
     assert!(bytes <= RECORD_BYTES_MAX, "{bytes}");
     instance.zone.push('z');
     assert!(instance.validate(&ring).is_err());

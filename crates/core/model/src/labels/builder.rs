@@ -1,0 +1,100 @@
+//! Construction of label sets from unsorted pairs.
+
+use std::cmp::Ordering;
+
+use smallvec::SmallVec;
+
+use super::{Labels, Sorted};
+
+/// Collects pairs in any order and makes [`Labels`] of them; reusable, so that a hot loop allocates
+/// only what the result keeps.
+#[derive(Debug, Default)]
+pub struct LabelsBuilder {
+    text: String,
+    pairs: SmallVec<[Pair; 16]>,
+}
+
+/// A pair in the text of a builder.
+#[derive(Clone, Copy, Debug)]
+struct Pair {
+    /// The first eight bytes of the name as a number, by which most names can be sorted.
+    head: u64,
+    start: u32,
+    name_end: u32,
+    value_end: u32,
+}
+
+impl Pair {
+    fn name(self, text: &str) -> &str {
+        &text[self.start as usize..self.name_end as usize]
+    }
+
+    fn cmp_names(self, other: Self, text: &str) -> Ordering {
+        self.head.cmp(&other.head).then_with(|| self.name(text).cmp(other.name(text)))
+    }
+}
+
+impl LabelsBuilder {
+    /// Nothing collected yet.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Adds a pair. An empty value removes nothing and adds nothing.
+    pub fn push(&mut self, name: &str, value: &str) {
+        if !value.is_empty() {
+            self.push_even_empty(name, value);
+        }
+    }
+
+    /// Adds a pair even if its value is empty: for the labels of lines in an answer.
+    pub fn push_even_empty(&mut self, name: &str, value: &str) {
+        let start = self.text.len() as u32;
+        self.text.push_str(name);
+        let name_end = self.text.len() as u32;
+        self.text.push_str(value);
+        self.pairs.push(Pair { head: head(name), start, name_end, value_end: self.text.len() as u32 });
+    }
+
+    /// The value last given to `name`.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        let found = self.pairs.iter().rev().find(|pair| pair.name(&self.text) == name)?;
+        Some(&self.text[found.name_end as usize..found.value_end as usize])
+    }
+
+    /// Forgets all pairs, keeps the memory.
+    pub fn clear(&mut self) {
+        self.text.clear();
+        self.pairs.clear();
+    }
+
+    /// The label set of what was collected. The builder keeps its pairs until [`LabelsBuilder::clear`].
+    pub fn build(&mut self) -> Labels {
+        let Self { text, pairs } = self;
+        if !pairs.is_sorted_by(|a, b| a.cmp_names(*b, text).is_lt()) {
+            // Stable, so that of equal names the last one pushed is the last of its run.
+            pairs.sort_by(|a, b| a.cmp_names(*b, text));
+            pairs.dedup_by(|later, kept| {
+                let same = later.cmp_names(*kept, text).is_eq();
+                if same {
+                    *kept = *later;
+                }
+                same
+            });
+        }
+        let bytes = pairs.iter().map(|pair| (pair.value_end - pair.start) as usize).sum();
+        let mut sorted = Sorted::with_capacity(bytes, pairs.len());
+        for pair in pairs.iter() {
+            sorted.push((&text[pair.start as usize..pair.value_end as usize], (pair.name_end - pair.start) as usize));
+        }
+        sorted.finish()
+    }
+}
+
+/// The first eight bytes of a name as a number that compares as they do.
+fn head(name: &str) -> u64 {
+    let mut head = [0; 8];
+    let len = name.len().min(head.len());
+    head[..len].copy_from_slice(&name.as_bytes()[..len]);
+    u64::from_be_bytes(head)
+}
