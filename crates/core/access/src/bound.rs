@@ -65,16 +65,17 @@ impl Bound {
     /// True when the matchers of `expr` alone show that it reads nothing hidden. After [`Bound::apply`] it is false only
     /// for a query that asks for hidden streams by name.
     pub fn covers(&self, expr: &Expr) -> bool {
-        let implies = |asked: &[Matcher], own: &Matcher| asked.contains(own) || decided(asked, own) == Some(true);
+        let implies =
+            |requested: &[Matcher], own: &Matcher| requested.contains(own) || decided(requested, own) == Some(true);
         expr.selectors().iter().all(|log| self.0.iter().all(|own| implies(&log.matchers, own)))
     }
 
     /// The series of `absent_over_time` has the labels that its selector compares once, for equality. They must stay those
     /// of the user's selector: so no matcher joins one of these, and with `names_series` none of ours is such a one.
     fn narrow(&self, matchers: &mut Vec<Matcher>, names_series: bool) {
-        let asked = matchers.len();
+        let requested = matchers.len();
         for own in self.0.iter() {
-            let more = match decided(&matchers[..asked], own) {
+            let more = match decided(&matchers[..requested], own) {
                 Some(true) => continue,
                 Some(false) => vec![plain(HIDDEN, MatchOp::NotRe, ".*")],
                 None if names_series && own.op() == MatchOp::Eq && !own.value().is_empty() => {
@@ -91,9 +92,9 @@ impl Bound {
     }
 }
 
-/// The verdict of `own` on all streams that `asked` selects, where that fixes the value of its label.
-fn decided(asked: &[Matcher], own: &Matcher) -> Option<bool> {
-    let fixed = asked.iter().find(|asked| asked.op() == MatchOp::Eq && asked.name() == own.name());
+/// The verdict of `own` on all streams that `requested` selects, where that fixes the value of its label.
+fn decided(requested: &[Matcher], own: &Matcher) -> Option<bool> {
+    let fixed = requested.iter().find(|requested| requested.op() == MatchOp::Eq && requested.name() == own.name());
     fixed.map(|fixed| own.matches_value(fixed.value()))
 }
 

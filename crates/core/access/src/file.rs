@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Digest, PasswordHash, Right, TokenHash, User};
 
-/// One user as the file has it.
+/// One user in the file.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Entry {
@@ -28,7 +28,7 @@ pub struct Entry {
     /// A [`PasswordHash`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
-    /// [`TokenHash`]es; several, so that one can be replaced without a gap.
+    /// [`TokenHash`]es. Several allow rotation without downtime.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tokens: Vec<String>,
     /// Tenants, or `*`.
@@ -36,7 +36,7 @@ pub struct Entry {
     pub tenants: Vec<String>,
     /// The user's rights.
     pub rights: Vec<Right>,
-    /// A selector by tenant; that of `*` holds in all of them, beside a tenant's own.
+    /// Selectors by tenant. The selector of `*` applies to all tenants, in addition to their own.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub selectors: BTreeMap<String, String>,
 }
@@ -48,7 +48,7 @@ struct File {
 }
 
 impl Entry {
-    /// The entry as an item of the list `users`.
+    /// Formats the entry as an item of the `users` list.
     pub fn to_yaml(&self) -> String {
         yaml_serde::to_string(&[self]).expect("texts and lists of them print")
     }
@@ -63,10 +63,10 @@ pub struct Users {
 }
 
 impl Users {
-    /// Reads and checks `text`.
+    /// Parses and validates `text`.
     ///
     /// # Errors
-    /// The first fault of syntax, or every user that is wrong. Neither quotes a password or a token.
+    /// The first syntax error, or every invalid user. Errors never quote a password or token.
     pub fn parse(text: &str) -> Result<Self, String> {
         let file: File = yaml_serde::from_str(text).map_err(|error| without_values(&error.to_string()))?;
         let mut users = Self::default();
@@ -111,27 +111,27 @@ impl Users {
         self.tokens.get(&TokenHash::of(token))
     }
 
-    /// The hash to compare a password of `name` with, and the user that it then proves. A name without a password gets
-    /// the hash of some user, the same for the same `lot`, and proves nobody: it is refused after the same work as a
-    /// wrong password. `None`: nobody has a password.
-    pub fn password_of(&self, name: &str, lot: &Digest) -> Option<(&PasswordHash, Option<&Arc<User>>)> {
+    /// Returns the hash to check a password of `name` against, and the user that a match authenticates. A name without
+    /// a password gets no user and the hash of another one, chosen by `seed`, so rejecting it takes as long as
+    /// rejecting a wrong password. Returns `None` if no user has a password.
+    pub fn password_of(&self, name: &str, seed: &Digest) -> Option<(&PasswordHash, Option<&Arc<User>>)> {
         if let Some((user, Some(hash))) = self.names.get(name) {
             return Some((hash, Some(user)));
         }
-        let number = usize::from(u16::from_le_bytes([lot[0], lot[1]])).checked_rem(self.passwords.len())?;
+        let number = usize::from(u16::from_le_bytes([seed[0], seed[1]])).checked_rem(self.passwords.len())?;
         Some((&self.passwords[number], None))
     }
 }
 
-/// An error of the parser without the value that it quotes, which may be a secret in the wrong place.
+/// Removes the quoted value from a parser error, since it may be a misplaced secret.
 fn without_values(error: &str) -> String {
     let Some((head, expected)) = error.rsplit_once(", expected") else { return error.to_owned() };
-    if let Some((place, _)) = head.split_once("invalid type: ").or_else(|| head.split_once("invalid value: ")) {
-        return format!("{place}expected{expected}");
+    if let Some((location, _)) = head.split_once("invalid type: ").or_else(|| head.split_once("invalid value: ")) {
+        return format!("{location}expected{expected}");
     }
     match head.split_once('`') {
-        Some((place, word)) if !word.chars().all(|c| c.is_ascii_lowercase() || "_`".contains(c)) => {
-            format!("{}, expected{expected}", place.trim_end())
+        Some((location, word)) if !word.chars().all(|c| c.is_ascii_lowercase() || "_`".contains(c)) => {
+            format!("{}, expected{expected}", location.trim_end())
         }
         _ => error.to_owned(),
     }

@@ -144,26 +144,26 @@ impl Provider {
     /// The first thing that is wrong with it, the signature before all claims.
     pub fn verify(&self, keys: &Keys, token: &str, now_secs: f64) -> Result<Verified, JwtError> {
         let claims = keys.signed(token)?;
-        let refuse = |reason: &str| Err(JwtError::Claims(reason.to_owned()));
+        let reject = |reason: &str| Err(JwtError::Claims(reason.to_owned()));
         if claims.get("iss").and_then(Value::as_str) != Some(self.issuer.as_str()) {
-            return refuse("its issuer is not auth.jwt.issuer");
+            return reject("its issuer is not auth.jwt.issuer");
         }
         let is_ours = |audience: &Value| audience.as_str() == Some(self.audience.as_str());
         if !claims
             .get("aud")
             .is_some_and(|aud| is_ours(aud) || aud.as_array().is_some_and(|all| all.iter().any(is_ours)))
         {
-            return refuse("auth.jwt.audience is not among its audiences");
+            return reject("auth.jwt.audience is not among its audiences");
         }
         let Some(expires) = claims.get("exp").and_then(Value::as_f64) else {
-            return refuse("it has no time of expiry");
+            return reject("it has no time of expiry");
         };
         let until_secs = expires + LEEWAY_SECS;
         if now_secs >= until_secs {
             return Err(JwtError::Expired);
         }
         if claims.get("nbf").is_some_and(|from| from.as_f64().is_none_or(|from| now_secs + LEEWAY_SECS < from)) {
-            return refuse("it is not valid yet");
+            return reject("it is not valid yet");
         }
         Ok(Verified { user: self.user(&claims).map_err(JwtError::Claims)?, until_secs })
     }

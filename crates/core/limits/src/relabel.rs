@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_that_are_refused() {
+    fn invalid_steps_are_rejected() {
         for (step, expect) in [
             ("{}", "step 2: target_label: '' is no label name"),
             ("{target_label: a-b}", "target_label: 'a-b' is no label name"),

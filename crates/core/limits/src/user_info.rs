@@ -53,7 +53,7 @@ mod tests {
     use super::mask_urls;
 
     #[test]
-    fn what_is_hidden() {
+    fn masks_user_info() {
         for (text, expect) in [
             ("", ""),
             ("http://a:9093/x", "http://a:9093/x"),

@@ -29,14 +29,14 @@ impl Memory {
     pub fn observe(&self, in_use: u64) {
         self.0.with(|pool| {
             pool.uncounted = in_use.saturating_sub(pool.held.iter().sum());
-            pool.relieve_if_full();
-            pool.call_waiting();
+            pool.evict_if_full();
+            pool.wake_waiters();
         });
     }
 
     /// Whether [`Memory::observe`] would find too much in use.
     pub fn is_short_with(&self, in_use: u64) -> bool {
-        self.0.with(|pool| in_use.max(pool.held.iter().sum()) > pool.usual_max())
+        self.0.with(|pool| in_use.max(pool.held.iter().sum()) > pool.large_share_max())
     }
 
     /// Bytes that the process may use.

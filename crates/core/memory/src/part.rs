@@ -31,7 +31,7 @@ impl Part {
     }
 
     /// Whether queries end to make room for it.
-    pub(crate) const fn goes_before_queries(self) -> bool {
+    pub(crate) const fn evicts_queries(self) -> bool {
         matches!(self, Self::Rows | Self::Pushes)
     }
 

@@ -74,16 +74,20 @@ pub(crate) struct Pool {
     /// Shares that wait for room, by the size that they want and the number of their accounts.
     waiting: BTreeMap<(u64, u64), (Arc<Account>, Waker)>,
     to_wake: Vec<Waker>,
-    numbers: u64,
+    last_number: u64,
     pub(crate) queries_ended: u64,
 }
 
 impl Pool {
     /// Opens an empty account in `part`.
     pub(crate) fn open(&mut self, part: Part) -> Arc<Account> {
-        self.numbers += 1;
-        let account =
-            Arc::new(Account { number: self.numbers, part, held: AtomicU64::new(0), ended_with: AtomicU64::new(0) });
+        self.last_number += 1;
+        let account = Arc::new(Account {
+            number: self.last_number,
+            part,
+            held: AtomicU64::new(0),
+            ended_with: AtomicU64::new(0),
+        });
         if part == Part::Queries {
             self.queries.insert(account.number, Query { account: account.clone(), waker: None });
         }
@@ -95,23 +99,23 @@ impl Pool {
     }
 
     /// Bytes that all shares together may hold before only small ones find room.
-    pub(crate) fn usual_max(&self) -> u64 {
+    pub(crate) fn large_share_max(&self) -> u64 {
         self.max / 8 * 7
     }
 
-    fn fits(&self, account: &Account, wanted: u64) -> bool {
-        let more = wanted.saturating_sub(account.held.load(Relaxed));
-        let of_all = if wanted <= SMALL_BYTES { self.max } else { self.usual_max() };
-        more == 0 || self.fits_part(account, wanted) && self.total().saturating_add(more) <= of_all
+    fn fits(&self, account: &Account, requested: u64) -> bool {
+        let more = requested.saturating_sub(account.held.load(Relaxed));
+        let of_all = if requested <= SMALL_BYTES { self.max } else { self.large_share_max() };
+        more == 0 || self.fits_part(account, requested) && self.total().saturating_add(more) <= of_all
     }
 
-    /// Whether others of its kind leave room for `account` to hold `wanted` bytes.
-    fn fits_part(&self, account: &Account, wanted: u64) -> bool {
+    /// Whether others of its kind leave room for `account` to hold `requested` bytes.
+    fn fits_part(&self, account: &Account, requested: u64) -> bool {
         let (held, of_part) = (account.held.load(Relaxed), self.held[account.part as usize]);
         // A share that is alone in its part keeps no other one out.
         let max = if of_part == held { self.max } else { self.max / 8 * account.part.eighths() };
-        let max = if wanted <= SMALL_BYTES { max } else { max / 8 * 7 };
-        of_part.saturating_add(wanted.saturating_sub(held)) <= max
+        let max = if requested <= SMALL_BYTES { max } else { max / 8 * 7 };
+        of_part.saturating_add(requested.saturating_sub(held)) <= max
     }
 
     /// Notes that `account` holds `bytes`, whether there is room or not.
@@ -120,46 +124,46 @@ impl Pool {
         let held = &mut self.held[account.part as usize];
         *held = *held - before + bytes;
         if bytes < before {
-            self.call_waiting();
+            self.wake_waiters();
         }
     }
 
-    /// Lets `account` hold `wanted` bytes if there is room for them. Else the largest query ends, unless they are for
+    /// Lets `account` hold `requested` bytes if there is room for them. Else the largest query ends, unless they are for
     /// something that can wait; other queries go on in what is left until it has gone.
-    pub(crate) fn take(&mut self, account: &Account, wanted: u64) -> Result<(), Shortage> {
-        if self.fits(account, wanted) {
-            self.set(account, wanted);
+    pub(crate) fn take(&mut self, account: &Account, requested: u64) -> Result<(), Shortage> {
+        if self.fits(account, requested) {
+            self.set(account, requested);
             return Ok(());
         }
         if account.part != Part::Queries {
             // Where others of its kind are in the way, no query makes room by going.
-            if account.part.goes_before_queries() && self.fits_part(account, wanted) {
-                self.relieve();
+            if account.part.evicts_queries() && self.fits_part(account, requested) {
+                self.evict_largest();
             }
             return Err(self.full(account));
         }
         // The query is compared with others by the size that it wants to have.
         let before = account.held.load(Relaxed);
-        self.set(account, wanted);
-        self.relieve();
-        let refused = match account.is_ended() {
+        self.set(account, requested);
+        self.evict_largest();
+        let shortage = match account.is_ended() {
             true => self.largest(account),
             false if self.total() > self.max => self.full(account),
             false => return Ok(()),
         };
         self.set(account, before);
-        Err(refused)
+        Err(shortage)
     }
 
     /// Ends the largest query if more is in use than there should be.
-    pub(crate) fn relieve_if_full(&mut self) {
-        if self.total() > self.usual_max() {
-            self.relieve();
+    pub(crate) fn evict_if_full(&mut self) {
+        if self.total() > self.large_share_max() {
+            self.evict_largest();
         }
     }
 
     /// Ends the largest query, unless one that was ended has still to go and there is room until then.
-    fn relieve(&mut self) {
+    fn evict_largest(&mut self) {
         let held = |query: &Query| query.account.held.load(Relaxed);
         let is_ended = |query: &Query| query.account.is_ended();
         if self.total() <= self.max && self.queries.values().any(|query| is_ended(query) && held(query) > 0) {
@@ -197,25 +201,25 @@ impl Pool {
         }
     }
 
-    /// Lets `waker` know when there may be room for `account` to hold `wanted` bytes.
-    pub(crate) fn wait(&mut self, account: &Arc<Account>, wanted: u64, waker: &Waker) {
-        self.waiting.insert((wanted, account.number), (account.clone(), waker.clone()));
+    /// Lets `waker` know when there may be room for `account` to hold `requested` bytes.
+    pub(crate) fn wait(&mut self, account: &Arc<Account>, requested: u64, waker: &Waker) {
+        self.waiting.insert((requested, account.number), (account.clone(), waker.clone()));
     }
 
-    /// Ends the wait of `account` for `wanted` bytes.
-    pub(crate) fn wait_no_more(&mut self, account: &Account, wanted: u64) {
-        self.waiting.remove(&(wanted, account.number));
+    /// Ends the wait of `account` for `requested` bytes.
+    pub(crate) fn cancel_wait(&mut self, account: &Account, requested: u64) {
+        self.waiting.remove(&(requested, account.number));
     }
 
     /// Wakes all that wait and would find room. Each has to try: there may not be room for all of them together.
-    pub(crate) fn call_waiting(&mut self) {
+    pub(crate) fn wake_waiters(&mut self) {
         if self.waiting.is_empty() {
             return;
         }
         let mut waiting = std::mem::take(&mut self.waiting);
-        let called = waiting.extract_if(.., |(wanted, _), (account, _)| self.fits(account, *wanted));
-        let called: Vec<Waker> = called.map(|(_, (_, waker))| waker).collect();
-        self.to_wake.extend(called);
+        let woken = waiting.extract_if(.., |(requested, _), (account, _)| self.fits(account, *requested));
+        let woken: Vec<Waker> = woken.map(|(_, (_, waker))| waker).collect();
+        self.to_wake.extend(woken);
         self.waiting = waiting;
     }
 

@@ -35,19 +35,19 @@ impl Share {
             return Err(self.pool.with(|pool| pool.largest(&self.account)));
         }
         match self.change(bytes) {
-            Some(wanted) => self.pool.with(|pool| pool.take(&self.account, wanted)),
+            Some(requested) => self.pool.with(|pool| pool.take(&self.account, requested)),
             None => Ok(()),
         }
     }
 
     /// Sets the size to `bytes`, whether there is room or not; queries may be ended for it.
     pub fn note(&self, bytes: u64) {
-        if let Some(wanted) = self.change(bytes) {
+        if let Some(requested) = self.change(bytes) {
             self.pool.with(|pool| {
-                let grows = wanted > self.held();
-                pool.set(&self.account, wanted);
+                let grows = requested > self.held();
+                pool.set(&self.account, requested);
                 if grows {
-                    pool.relieve_if_full();
+                    pool.evict_if_full();
                 }
             });
         }
@@ -55,19 +55,19 @@ impl Share {
 
     /// Waits until there is room for it to be `bytes` large. A wait that is given up changes nothing.
     pub async fn wait_for(&self, bytes: u64) {
-        let Some(wanted) = self.change(bytes) else { return };
-        let place = Place { share: self, wanted };
+        let Some(requested) = self.change(bytes) else { return };
+        let guard = WaitGuard { share: self, requested };
         poll_fn(|context| {
             self.pool.with(|pool| {
-                if pool.take(&self.account, wanted).is_ok() {
+                if pool.take(&self.account, requested).is_ok() {
                     return Poll::Ready(());
                 }
-                pool.wait(&self.account, wanted, context.waker());
+                pool.wait(&self.account, requested, context.waker());
                 Poll::Pending
             })
         })
         .await;
-        drop(place);
+        drop(guard);
     }
 
     /// Waits until the share, which is a query's, has to go for others. One task at a time may wait for it.
@@ -95,9 +95,9 @@ impl Share {
     /// The size to hold for `bytes`, in whole steps; `None` where the share has about that size.
     fn change(&self, bytes: u64) -> Option<u64> {
         let held = self.held();
-        let wanted = bytes.checked_next_multiple_of(STEP_BYTES).unwrap_or(u64::MAX);
+        let requested = bytes.checked_next_multiple_of(STEP_BYTES).unwrap_or(u64::MAX);
         // Going up and down around a step's edge changes nothing.
-        (wanted > held || wanted.saturating_add(STEP_BYTES) < held || bytes == 0 && held > 0).then_some(wanted)
+        (requested > held || requested.saturating_add(STEP_BYTES) < held || bytes == 0 && held > 0).then_some(requested)
     }
 }
 
@@ -108,13 +108,13 @@ impl Drop for Share {
 }
 
 /// A place among those who wait; left when it is dropped.
-struct Place<'a> {
+struct WaitGuard<'a> {
     share: &'a Share,
-    wanted: u64,
+    requested: u64,
 }
 
-impl Drop for Place<'_> {
+impl Drop for WaitGuard<'_> {
     fn drop(&mut self) {
-        self.share.pool.with(|pool| pool.wait_no_more(&self.share.account, self.wanted));
+        self.share.pool.with(|pool| pool.cancel_wait(&self.share.account, self.requested));
     }
 }

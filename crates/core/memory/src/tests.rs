@@ -23,7 +23,7 @@ fn sizes<const N: usize>(memory: &Memory, part: Part, sizes: [u64; N]) -> [Share
 }
 
 #[test]
-fn the_largest_query_goes_and_the_others_go_on() {
+fn the_largest_query_is_evicted_and_the_others_continue() {
     let memory = memory();
     let [small, large, middle] = sizes(&memory, Part::Queries, [5, 30, 15]);
     assert!(small.hold(12 * MIB).is_ok() && large.ended().now_or_never().is_some());
@@ -49,7 +49,7 @@ fn the_largest_query_goes_and_the_others_go_on() {
 }
 
 #[test]
-fn pushes_wait_for_a_query_to_go() {
+fn pushes_wait_for_an_eviction() {
     let memory = memory();
     let [query] = sizes(&memory, Part::Queries, [50]);
     let (push, small) = (memory.share(Part::Pushes), memory.share(Part::Pushes));
@@ -79,7 +79,7 @@ fn no_part_takes_all() {
 }
 
 #[test]
-fn queries_do_not_go_where_that_makes_no_room() {
+fn queries_are_not_evicted_if_that_makes_no_room() {
     let memory = memory();
     let [large, small] = sizes(&memory, Part::Queries, [10, 5]);
     let [rows, _others] = sizes(&memory, Part::Rows, [10, 10]);
@@ -93,7 +93,7 @@ fn queries_do_not_go_where_that_makes_no_room() {
 }
 
 #[test]
-fn queries_go_one_after_the_other_until_there_is_room() {
+fn queries_are_evicted_one_by_one_until_there_is_room() {
     let memory = memory();
     let [small, large] = sizes(&memory, Part::Queries, [20, 25]);
     let push = memory.share(Part::Pushes);
@@ -114,7 +114,7 @@ fn queries_go_one_after_the_other_until_there_is_room() {
 }
 
 #[test]
-fn what_nobody_counts_is_in_use_as_well() {
+fn untracked_memory_counts_as_used() {
     let memory = memory();
     let [small, large] = sizes(&memory, Part::Queries, [5, 8]);
     memory.observe(50 * MIB);
@@ -145,18 +145,18 @@ fn sums_are_right_whatever_happens() {
             }
             1 if at < shares.len() => _ = shares.swap_remove(at),
             _ if at < shares.len() => {
-                let (wanted, before) = (below(20 * MIB), memory.queries_ended());
-                let result = shares[at].1.hold(wanted);
-                assert!(result.is_err() || shares[at].1.held() >= wanted, "{step}");
+                let (requested, before) = (below(20 * MIB), memory.queries_ended());
+                let result = shares[at].1.hold(requested);
+                assert!(result.is_err() || shares[at].1.held() >= requested, "{step}");
                 if memory.queries_ended() > before {
                     let queries = || shares.iter().filter(|(part, _)| *part == Part::Queries).map(|(_, share)| share);
-                    let gone =
+                    let evicted =
                         queries().filter_map(|share| share.ended().now_or_never()).map(|shortage| match shortage {
                             Shortage::Largest { held, .. } => held,
                             Shortage::Full { .. } => 0,
                         });
                     let left = queries().filter(|share| share.ended().now_or_never().is_none()).map(Share::held);
-                    assert!(gone.max() >= left.max(), "{step}");
+                    assert!(evicted.max() >= left.max(), "{step}");
                 }
             }
             _ => {}

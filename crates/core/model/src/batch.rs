@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn every_cut_is_refused() {
+    fn truncated_batches_are_rejected() {
         let bytes = sample().bytes().clone();
         for end in 0..bytes.len() {
             assert!(StreamBatch::decode(bytes.slice(..end)).is_err(), "cut at {end}");

@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_ends_that_lie() {
+    fn rejects_inconsistent_ends() {
         let bytes = Bytes::from_static(b"abc");
         for (ends, ok) in
             [(vec![1, 3], true), (vec![2, 1], false), (vec![1, 2], false), (vec![4], false), (vec![], false)]

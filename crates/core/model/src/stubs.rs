@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn copies_have_one_stub_and_others_have_others() {
+    fn only_duplicates_share_a_stub() {
         let all = rows(&[("x", None), ("y", None), ("x", Some("1")), ("x", Some("2"))]);
         let stubs = all.stubs(false);
         for i in 0..all.len() {

@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_overlong_and_cut_input() {
+    fn rejects_overlong_and_truncated_input() {
         for bytes in [&[0x80u8; 11][..], &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x02], &[0x80]] {
             assert_eq!(Reader::new(bytes).u64(), None, "{bytes:?}");
         }

@@ -14,7 +14,7 @@ pub(crate) fn aligned<'a>(a: &Template<'a>, b: &Template<'a>) -> Vec<Token<'a>> 
             tokens.push(Token::GAP);
         }
         let mut token = a.tokens[i];
-        token.meet(&b.tokens[j]);
+        token.merge(&b.tokens[j]);
         tokens.push(token);
         end = (i + 1, j + 1);
     }
@@ -100,10 +100,10 @@ fn without_empty_gaps(pairs: Vec<(usize, usize)>, a: &Template<'_>, b: &Template
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Line, template::shapes, tests::always};
+    use crate::{Line, template::shapes, tests::never_cancelled};
 
     #[test]
-    fn what_is_common_stays() {
+    fn common_tokens_are_kept() {
         let table = [
             ("a b c", "a b c", "a b c"),
             ("a b", "a x b", "a<_>b"),
@@ -117,7 +117,7 @@ mod tests {
         for (a, b, expect) in table {
             for (a, b) in [(a, b), (b, a)] {
                 let lines = [a, b].map(|text| Line { text: text.as_bytes(), group: "" });
-                let mut templates = shapes(&lines, &mut always).unwrap();
+                let mut templates = shapes(&lines, &mut never_cancelled).unwrap();
                 if let [a, b] = &templates[..] {
                     templates = vec![Template { tokens: aligned(a, b), group: "", lines: vec![0, 1] }];
                 }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use skald_logql::PatternFilter;
 
-use crate::{LINES_AT_ONCE, Line, PATTERNS_MAX, Pattern, template::Template};
+use crate::{LINES_PER_CHECK, Line, PATTERNS_MAX, Pattern, template::Template};
 
 /// A pattern that finds so many lines of other templates, for each of its own, says little of them.
 const BROAD: f64 = 0.5;
@@ -13,7 +13,7 @@ const BROAD: f64 = 0.5;
 const REST_MAX: f64 = 0.05;
 
 /// A broad pattern that has this part of the words of another one, and finds all of its lines, stands for it as well.
-const SAYS_AS_MUCH: f64 = 0.6;
+const SUBSUMING_WORDS_MIN: f64 = 0.6;
 
 /// Literals that are looked for in lines, all patterns and lines together: bounds the time to about a second. What is
 /// left then are the rarest patterns.
@@ -29,7 +29,7 @@ struct Draft {
 }
 
 /// The owner of lines whose templates were left out.
-const NOBODY: usize = usize::MAX;
+const NO_OWNER: usize = usize::MAX;
 
 struct Candidate {
     pattern: Pattern,
@@ -41,7 +41,7 @@ struct Candidate {
 pub(crate) fn choose<E>(
     lines: &[Line<'_>],
     templates: Vec<Template<'_>>,
-    go_on: &mut impl FnMut() -> Result<(), E>,
+    check_cancelled: &mut impl FnMut() -> Result<(), E>,
 ) -> Result<Vec<Pattern>, E> {
     let mut drafts: HashMap<String, Draft> = HashMap::new();
     for template in templates {
@@ -53,7 +53,7 @@ pub(crate) fn choose<E>(
     let mut drafts: Vec<Draft> = drafts.into_values().collect();
     drafts.sort_unstable_by(|a, b| (b.lines.len(), &a.text).cmp(&(a.lines.len(), &b.text)));
     // For each line the draft that it belongs to.
-    let mut owners = vec![NOBODY; lines.len()];
+    let mut owners = vec![NO_OWNER; lines.len()];
     for (owner, draft) in drafts.iter().enumerate() {
         draft.lines.iter().for_each(|line| owners[*line as usize] = owner);
     }
@@ -62,8 +62,8 @@ pub(crate) fn choose<E>(
         searches += lines.len() * (draft.text.matches("<_>").count() + 1);
         searches <= SEARCHES_MAX
     });
-    let candidates =
-        affordable.filter_map(|(owner, draft)| Candidate::try_on(draft, lines, owner, &owners, go_on).transpose());
+    let candidates = affordable
+        .filter_map(|(owner, draft)| Candidate::try_on(draft, lines, owner, &owners, check_cancelled).transpose());
     let candidates: Vec<Candidate> = candidates.collect::<Result<_, E>>()?;
     // For each line the number of patterns that find it.
     let mut found = vec![0u32; lines.len()];
@@ -80,12 +80,12 @@ pub(crate) fn choose<E>(
         is_needed
     });
     for candidate in broad {
-        go_on()?;
+        check_cancelled()?;
         let rest = found.iter().filter(|count| **count == 0).count();
         let adds = candidate.pattern.lines.iter().any(|line| found[*line as usize] == 0);
         if adds && rest as f64 > lines.len() as f64 * REST_MAX {
             candidate.count_in(&mut found);
-            kept.retain(|other| !candidate.stands_for(other));
+            kept.retain(|other| !candidate.subsumes(other));
             kept.push(candidate);
         }
     }
@@ -100,26 +100,26 @@ impl Candidate {
         lines: &[Line<'_>],
         owner: usize,
         owners: &[usize],
-        go_on: &mut impl FnMut() -> Result<(), E>,
+        check_cancelled: &mut impl FnMut() -> Result<(), E>,
     ) -> Result<Option<Self>, E> {
         let Draft { text, lines: own, words } = draft;
         let Ok(filter) = PatternFilter::compile(&text) else { return Ok(None) };
         let (mut found, mut indexes) = (Vec::new(), 0u32..);
-        for lines in lines.chunks(LINES_AT_ONCE) {
-            go_on()?;
+        for lines in lines.chunks(LINES_PER_CHECK) {
+            check_cancelled()?;
             let matching = lines.iter().zip(&mut indexes).filter(|(line, _)| filter.matches(line.text));
             found.extend(matching.map(|(_, index)| index));
         }
         let lines = found;
-        let is_foreign = |line: &&u32| ![owner, NOBODY].contains(&owners[**line as usize]);
+        let is_foreign = |line: &&u32| ![owner, NO_OWNER].contains(&owners[**line as usize]);
         let foreign = lines.iter().filter(is_foreign).count();
         let is_broad = foreign > 0 && (words == 0 || foreign as f64 > own.len() as f64 * BROAD);
         Ok((lines.len() >= own.len()).then_some(Self { pattern: Pattern { text, lines }, words, is_broad }))
     }
 
-    fn stands_for(&self, other: &Self) -> bool {
+    fn subsumes(&self, other: &Self) -> bool {
         let mut lines = self.pattern.lines.iter();
-        self.words as f64 >= other.words as f64 * SAYS_AS_MUCH
+        self.words as f64 >= other.words as f64 * SUBSUMING_WORDS_MIN
             // The lines of both are in ascending order, so one pass is enough.
             && other.pattern.lines.iter().all(|line| lines.any(|mine| mine == line))
     }

@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, Hasher};
 
 use crate::{
     align::aligned,
-    template::{Template, together},
+    template::{Template, merged_tokens},
     tokens::Kind,
 };
 
@@ -33,7 +33,7 @@ struct Cluster<'a> {
 /// Puts similar templates of one group together.
 pub(crate) fn cluster<'a, E>(
     templates: Vec<Template<'a>>,
-    go_on: &mut impl FnMut() -> Result<(), E>,
+    check_cancelled: &mut impl FnMut() -> Result<(), E>,
 ) -> Result<Vec<Template<'a>>, E> {
     let hasher = rapidhash::fast::RandomState::default();
     let lines: usize = templates.iter().map(|template| template.lines.len()).sum();
@@ -44,7 +44,7 @@ pub(crate) fn cluster<'a, E>(
         if rest.len() <= many {
             break;
         }
-        let mut clusters = pass(rest, similar, &hasher, go_on)?;
+        let mut clusters = pass(rest, similar, &hasher, check_cancelled)?;
         rest = clusters.extract_if(.., is_rare).collect();
         done.append(&mut clusters);
     }
@@ -56,12 +56,12 @@ fn pass<'a, E>(
     mut clusters: Vec<Cluster<'a>>,
     similar: f64,
     hasher: &rapidhash::fast::RandomState,
-    go_on: &mut impl FnMut() -> Result<(), E>,
+    check_cancelled: &mut impl FnMut() -> Result<(), E>,
 ) -> Result<Vec<Cluster<'a>>, E> {
     clusters.sort_by_key(|cluster| std::cmp::Reverse(cluster.template.lines.len()));
     let mut out: Vec<Cluster<'a>> = Vec::new();
     for new in clusters {
-        go_on()?;
+        check_cancelled()?;
         let mut best: Option<(f64, &mut Cluster<'a>)> = None;
         for cluster in out.iter_mut().take(COMPARED_MAX).filter(|c| c.template.group == new.template.group) {
             let more = common(&cluster.words, &new.words) - cluster.needed(&new, similar);
@@ -106,7 +106,7 @@ impl<'a> Cluster<'a> {
     /// Takes another one in, or gives it back where the words that they have in common are not in the same order.
     fn join(&mut self, other: Self, similar: f64, hasher: &rapidhash::fast::RandomState) -> Option<Self> {
         let tokens = if self.has_form_of(&other) {
-            together(&self.template.tokens, &other.template.tokens)
+            merged_tokens(&self.template.tokens, &other.template.tokens)
         } else {
             aligned(&self.template, &other.template)
         };

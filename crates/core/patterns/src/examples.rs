@@ -44,7 +44,7 @@ pub struct Examples {
     /// Lines with a new token, by the number of others that its place had before.
     novel: BTreeMap<(u8, u64), Example>,
     /// The number of different tokens in each place of each form of lines, and hashes of these tokens.
-    places: HashMap<u64, u8, RandomState>,
+    positions: HashMap<u64, u8, RandomState>,
     seen: HashSet<u64, RandomState>,
 }
 
@@ -86,13 +86,13 @@ impl Examples {
     /// The patterns of the examples, each with the level of most of its lines. Heavy, as [`find`].
     ///
     /// # Errors
-    /// The first error of `go_on`.
-    pub fn patterns<E>(self, go_on: impl FnMut() -> Result<(), E>) -> Result<Vec<(String, String)>, E> {
+    /// The first error of `check_cancelled`.
+    pub fn patterns<E>(self, check_cancelled: impl FnMut() -> Result<(), E>) -> Result<Vec<(String, String)>, E> {
         let examples = self.finish();
         let groups = messages::groups(&examples);
         let lines: Vec<_> =
             examples.iter().zip(&groups).map(|(example, group)| Line { text: &example.text, group }).collect();
-        let patterns = find(&lines, go_on)?.into_iter().map(|pattern| {
+        let patterns = find(&lines, check_cancelled)?.into_iter().map(|pattern| {
             let mut levels = BTreeMap::<&str, usize>::new();
             pattern.lines.iter().for_each(|&line| *levels.entry(&examples[line as usize].level).or_default() += 1);
             let level = levels.into_iter().max_by_key(|(_, lines)| *lines).map_or("", |(level, _)| level);
@@ -113,16 +113,16 @@ impl Examples {
             .for_each(|token| form.write_u8(if token.kind == Kind::Sign { token.text[0] } else { token.kind as u8 }));
         let (form, mut rank) = (form.finish(), None::<u8>);
         for (token, at) in tokens.iter().zip(0..).filter(|(token, at)| *at == 0 || token.kind != Kind::Sign) {
-            let place = form.wrapping_add(at);
-            let hash = if token.varies { place } else { xxh3_64_with_seed(token.text, place) };
+            let position = form.wrapping_add(at);
+            let hash = if token.varies { position } else { xxh3_64_with_seed(token.text, position) };
             if self.seen.contains(&hash) {
                 continue;
             }
-            let known = self.places.entry(place).or_default();
-            if *known < if token.kind == Kind::Word { WORDS_MAX } else { VALUES_MAX } {
+            let count = self.positions.entry(position).or_default();
+            if *count < if token.kind == Kind::Word { WORDS_MAX } else { VALUES_MAX } {
                 self.seen.insert(hash);
-                rank = Some(rank.map_or(*known, |rank| rank.min(*known)));
-                *known += 1;
+                rank = Some(rank.map_or(*count, |rank| rank.min(*count)));
+                *count += 1;
             }
         }
         rank
@@ -141,13 +141,13 @@ fn keep_least<K: Ord>(kept: &mut BTreeMap<K, Example>, limit: usize, key: K, exa
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::always;
+    use crate::tests::never_cancelled;
 
     fn patterns(lines: impl Iterator<Item = String>) -> Vec<String> {
         let mut examples = Examples::new(60);
         lines.zip(0..).for_each(|(text, time)| examples.offer(Line { text: text.as_bytes(), group: "" }, time, 1.0));
         assert!(examples.sample.len() + examples.novel.len() <= 60);
-        examples.patterns(always).unwrap().into_iter().map(|(text, _)| text).collect()
+        examples.patterns(never_cancelled).unwrap().into_iter().map(|(text, _)| text).collect()
     }
 
     #[test]

@@ -25,7 +25,7 @@ const FIELDS_MAX: usize = 10_000;
 /// Bytes of the values that are listed.
 const LISTED_BYTES_MAX: usize = 16 << 20;
 /// Shapes, and sets of keys, that are remembered; and searches for a path that may fail.
-const KNOWN_MAX: usize = 1 << 13;
+const CACHED_MAX: usize = 1 << 13;
 
 /// One field.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -37,7 +37,7 @@ const LEVEL_LABELS: [&str; 2] = ["detected_level", "level"];
 pub const PATTERNS_MAX: usize = 300;
 
 /// Lines that are looked at between two questions whether to go on: a millisecond's work.
-const LINES_AT_ONCE: usize = 1024;
+const LINES_PER_CHECK: usize = 1024;
 
 /// A line, and what it belongs to beside its text: lines of different groups (levels) are not put under one pattern
 /// where their texts differ.
@@ -67,12 +67,12 @@ pub struct Pattern {
 }
 
 /// The patterns of `lines`, those of most lines first. Heavy: about a second for 50 000 lines that have little in
-/// common. So it asks `go_on` every few milliseconds.
+/// common. So it asks `check_cancelled` every few milliseconds.
 ///
 /// # Errors
-/// The first error of `go_on`, at once.
-pub fn find<E>(lines: &[Line<'_>], mut go_on: impl FnMut() -> Result<(), E>) -> Result<Vec<Pattern>, E> {
-    let go_on = &mut go_on;
-    let templates = cluster::cluster(template::shapes(lines, go_on)?, go_on)?;
-    choose::choose(lines, templates, go_on)
+/// The first error of `check_cancelled`, at once.
+pub fn find<E>(lines: &[Line<'_>], mut check_cancelled: impl FnMut() -> Result<(), E>) -> Result<Vec<Pattern>, E> {
+    let check_cancelled = &mut check_cancelled;
+    let templates = cluster::cluster(template::shapes(lines, check_cancelled)?, check_cancelled)?;
+    choose::choose(lines, templates, check_cancelled)
 }

@@ -7,7 +7,7 @@ use skald_logql::PatternFilter;
 use skald_model::{FieldReader, LineShape, ShapeUse};
 
 /// Patterns from which on the grams of a line are cheaper than trying each.
-const MANY: usize = 8;
+const GRAM_FILTER_PATTERNS_MIN: usize = 8;
 /// Searches in the shapes of one page. Beyond them its lines are cheaper to try.
 const SEARCHES_MAX: usize = 4096;
 /// The stand-in for a value: no pattern has this byte.
@@ -73,7 +73,7 @@ impl PatternSet {
 
     /// The numbers of the patterns that find `line`.
     pub fn matching(&self, line: &[u8]) -> impl Iterator<Item = usize> {
-        let grams = (self.patterns.len() >= MANY).then(|| Grams::of([line]));
+        let grams = (self.patterns.len() >= GRAM_FILTER_PATTERNS_MIN).then(|| Grams::of([line]));
         (0..self.patterns.len()).filter(move |&number| {
             let pattern = &self.patterns[number];
             grams.as_ref().is_none_or(|grams| grams.contains(&pattern.grams)) && pattern.filter.matches(line)

@@ -7,12 +7,12 @@ use std::{
 };
 
 use crate::{
-    LINES_AT_ONCE, Line,
+    LINES_PER_CHECK, Line,
     tokens::{Kind, Token, tokens},
 };
 
 /// Lines from which on a value that all of them have counts as text. With fewer it may be chance.
-const KNOWN_LINES: usize = 10;
+const CONSTANT_LINES_MIN: usize = 10;
 
 /// Templates that are looked at, those of most lines: bounds time and memory for lines that have nothing in common.
 /// What is made of these finds the lines of others as well.
@@ -30,13 +30,13 @@ pub(crate) struct Template<'a> {
 /// The lines with equal words and signs together, those of most lines first.
 pub(crate) fn shapes<'a, E>(
     lines: &[Line<'a>],
-    go_on: &mut impl FnMut() -> Result<(), E>,
+    check_cancelled: &mut impl FnMut() -> Result<(), E>,
 ) -> Result<Vec<Template<'a>>, E> {
     let mut known: HashMap<u64, usize, rapidhash::fast::RandomState> = HashMap::default();
     let mut alike: Vec<Vec<u32>> = Vec::new();
     for (index, line) in (0..).zip(lines) {
-        if (index as usize).is_multiple_of(LINES_AT_ONCE) {
-            go_on()?;
+        if (index as usize).is_multiple_of(LINES_PER_CHECK) {
+            check_cancelled()?;
         }
         let next = alike.len();
         let at = *known.entry(shape(line)).or_insert(next);
@@ -48,7 +48,7 @@ pub(crate) fn shapes<'a, E>(
     alike.sort_by_key(|lines| Reverse(lines.len()));
     alike.truncate(TEMPLATES_MAX);
     // Tokens take ten times as much memory as their line, so only those of the templates are kept.
-    alike.into_iter().map(|alike| Template::new(lines, &alike, go_on)).collect()
+    alike.into_iter().map(|alike| Template::new(lines, &alike, check_cancelled)).collect()
 }
 
 /// Hash of what lines of one template have in common.
@@ -65,24 +65,28 @@ fn shape(line: &Line<'_>) -> u64 {
 }
 
 /// The tokens that two rows of the same length have in common.
-pub(crate) fn together<'a>(a: &[Token<'a>], b: &[Token<'a>]) -> Vec<Token<'a>> {
+pub(crate) fn merged_tokens<'a>(a: &[Token<'a>], b: &[Token<'a>]) -> Vec<Token<'a>> {
     let mut tokens = a.to_vec();
-    tokens.iter_mut().zip(b).for_each(|(token, theirs)| token.meet(theirs));
+    tokens.iter_mut().zip(b).for_each(|(token, theirs)| token.merge(theirs));
     tokens
 }
 
 impl<'a> Template<'a> {
     /// The template of the lines `alike`; there is at least one.
-    fn new<E>(lines: &[Line<'a>], alike: &[u32], go_on: &mut impl FnMut() -> Result<(), E>) -> Result<Self, E> {
+    fn new<E>(
+        lines: &[Line<'a>],
+        alike: &[u32],
+        check_cancelled: &mut impl FnMut() -> Result<(), E>,
+    ) -> Result<Self, E> {
         let Line { text, group } = lines[alike[0] as usize];
         let (mut common, mut own) = (tokens(text), Vec::with_capacity(alike.len()));
-        for alike in alike.chunks(LINES_AT_ONCE) {
-            go_on()?;
+        for alike in alike.chunks(LINES_PER_CHECK) {
+            check_cancelled()?;
             for index in alike {
                 let theirs = tokens(lines[*index as usize].text);
                 // Different lines with one hash are as rare as a broken disk; they are left out.
                 if theirs.len() == common.len() {
-                    common.iter_mut().zip(&theirs).for_each(|(token, theirs)| token.meet(theirs));
+                    common.iter_mut().zip(&theirs).for_each(|(token, theirs)| token.merge(theirs));
                     own.push(*index);
                 }
             }
@@ -92,7 +96,7 @@ impl<'a> Template<'a> {
 
     /// The pattern that finds the lines.
     pub(crate) fn pattern(&self) -> String {
-        let knows_values = self.lines.len() >= KNOWN_LINES;
+        let knows_values = self.lines.len() >= CONSTANT_LINES_MIN;
         let sign = |at: usize| self.tokens.get(at).map_or(b"".as_slice(), |token| token.text);
         let mut text = String::new();
         let mut after_gap = false;
@@ -119,7 +123,7 @@ fn is_identifier(text: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::always;
+    use crate::tests::never_cancelled;
 
     #[test]
     fn lines_that_differ_in_values_are_one_shape() {
@@ -133,7 +137,8 @@ mod tests {
         ];
         for (lines, expect) in table {
             let lines: Vec<Line<'_>> = lines.iter().map(|text| Line { text: text.as_bytes(), group: "" }).collect();
-            let patterns: Vec<String> = shapes(&lines, &mut always).unwrap().iter().map(Template::pattern).collect();
+            let patterns: Vec<String> =
+                shapes(&lines, &mut never_cancelled).unwrap().iter().map(Template::pattern).collect();
             assert_eq!(patterns, expect);
         }
     }
@@ -144,7 +149,7 @@ mod tests {
         let mut texts: Vec<String> = (0..2 * TEMPLATES_MAX).map(|i| word(i) + &"+".repeat(i / 1560)).collect();
         texts.extend(["often".to_owned(), "often".to_owned()]);
         let lines: Vec<Line<'_>> = texts.iter().map(|text| Line { text: text.as_bytes(), group: "" }).collect();
-        let shapes = shapes(&lines, &mut always).unwrap();
+        let shapes = shapes(&lines, &mut never_cancelled).unwrap();
         assert_eq!((shapes.len(), &shapes[0].lines[..]), (TEMPLATES_MAX, &[10_000, 10_001][..]));
     }
 }

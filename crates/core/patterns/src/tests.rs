@@ -7,7 +7,7 @@ use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
 use super::*;
 
 /// For searches that somebody waits for.
-pub(crate) fn always() -> Result<(), Infallible> {
+pub(crate) fn never_cancelled() -> Result<(), Infallible> {
     Ok(())
 }
 
@@ -70,7 +70,7 @@ fn found(pattern: &str, rows: &Rows) -> Vec<u32> {
 
 fn find_in(lines: &[Vec<u8>]) -> Vec<Pattern> {
     let lines: Vec<Line<'_>> = lines.iter().map(|text| Line { text, group: "" }).collect();
-    find(&lines, always).unwrap()
+    find(&lines, never_cancelled).unwrap()
 }
 
 proptest! {
@@ -103,7 +103,7 @@ proptest! {
 }
 
 #[test]
-fn what_people_read() {
+fn typical_lines_give_readable_patterns() {
     let numbered = |line: &dyn Fn(u64) -> String| (0..40).map(line).map(String::into_bytes).collect::<Vec<_>>();
     type Case<'a> = (&'a dyn Fn(u64) -> String, &'a [&'a str]);
     let table: [Case<'_>; 5] = [
@@ -150,28 +150,29 @@ fn levels_are_told_apart_where_the_text_does() {
         .flat_map(|i| [(format!("INFO run {i} is over"), "info"), (format!("WARN run {i} is over"), "warn")])
         .collect();
     let lines: Vec<Line<'_>> = texts.iter().map(|(text, group)| Line { text: text.as_bytes(), group }).collect();
-    let patterns: Vec<String> = find(&lines, always).unwrap().into_iter().map(|pattern| pattern.text).collect();
+    let patterns: Vec<String> =
+        find(&lines, never_cancelled).unwrap().into_iter().map(|pattern| pattern.text).collect();
     assert_eq!(patterns, ["INFO run <_> is over", "WARN run <_> is over"]);
 }
 
 /// Each line is looked at for its shape, for what its template has in common, and by each pattern that is tried.
 #[test]
-fn a_search_ends_when_it_is_told_to_and_asks_often() {
+fn a_search_checks_for_cancellation_often() {
     let text = |i| if i < 5000 { format!("read took {i} ms") } else { format!("wrote {i} blocks to disk") };
     let texts: Vec<String> = (0..10_000).map(text).collect();
     let lines: Vec<Line<'_>> = texts.iter().map(|text| Line { text: text.as_bytes(), group: "" }).collect();
-    let asked_until = |last: usize| {
-        let mut asked = 0;
+    let cancel_at = |last: usize| {
+        let mut checks = 0;
         let found = find(&lines, || {
-            asked += 1;
-            if asked == last { Err(last) } else { Ok(()) }
+            checks += 1;
+            if checks == last { Err(last) } else { Ok(()) }
         });
-        (found, asked)
+        (found, checks)
     };
-    let (found, all) = asked_until(0);
+    let (found, all) = cancel_at(0);
     assert_eq!(found.unwrap().len(), 2);
-    assert!(all >= 4 * lines.len() / LINES_AT_ONCE, "{all} questions for {} lines", lines.len());
+    assert!(all >= 4 * lines.len() / LINES_PER_CHECK, "{all} questions for {} lines", lines.len());
     for last in 1..=all {
-        assert_eq!(asked_until(last), (Err(last), last));
+        assert_eq!(cancel_at(last), (Err(last), last));
     }
 }

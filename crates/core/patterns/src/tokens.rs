@@ -37,7 +37,7 @@ impl Token<'_> {
     pub(crate) const GAP: Self = Self { text: b"", kind: Kind::Word, varies: true };
 
     /// Takes in the token in this place of another line.
-    pub(crate) fn meet(&mut self, theirs: &Self) {
+    pub(crate) fn merge(&mut self, theirs: &Self) {
         self.varies |= theirs.varies || self.text != theirs.text;
     }
 
@@ -90,14 +90,14 @@ fn is_word(byte: u8) -> bool {
 fn word_len(text: &[u8]) -> usize {
     // Scripts without spaces, and what stands between their words: names, numbers.
     let is_wide = |byte: u8| byte >= 0xe0;
-    let goes_on = |at: usize| match text[at] {
+    let continues = |at: usize| match text[at] {
         // The middle of a character.
         0x80..0xc0 => true,
         // Times and ports: 10:20:30, 10.0.0.1:80.
         b':' => text[at - 1].is_ascii_digit() && text.get(at + 1).is_some_and(u8::is_ascii_digit),
         byte => is_word(byte) && is_wide(byte) == is_wide(text[0]),
     };
-    (1..text.len()).find(|at| !goes_on(*at)).unwrap_or(text.len())
+    (1..text.len()).find(|at| !continues(*at)).unwrap_or(text.len())
 }
 
 #[cfg(test)]

@@ -76,24 +76,24 @@ impl Deletion {
         self.pipeline.as_ref().is_some_and(Pipeline::needs_metadata)
     }
 
-    /// Marks in `gone` the rows that it means.
+    /// Marks in `hidden` the rows that it means.
     ///
     /// # Errors
     /// When its pipeline fails.
-    pub(crate) fn mark(&mut self, rows: &Rows, gone: &mut [bool]) -> Result<(), QueryError> {
+    pub(crate) fn mark(&mut self, rows: &Rows, hidden: &mut [bool]) -> Result<(), QueryError> {
         let time = self.from.0..=self.through.0;
         let arrived_by = self.arrived_by;
-        let is_meant = |i: usize| {
+        let is_covered = |i: usize| {
             time.contains(&rows.timestamps[i]) && arrived_by.is_none_or(|arrival| rows.arrivals[i] <= arrival)
         };
         let streams: Vec<Range<usize>> =
             rows.streams().filter(|(labels, _)| self.matches(labels)).map(|(_, range)| range).collect();
-        if !streams.iter().cloned().flatten().any(is_meant) {
+        if !streams.iter().cloned().flatten().any(is_covered) {
             return Ok(());
         }
         let marked = &mut self.marked;
         let mut mark = |i: usize| {
-            if is_meant(i) && !std::mem::replace(&mut gone[i], true) {
+            if is_covered(i) && !std::mem::replace(&mut hidden[i], true) {
                 *marked += 1;
             }
         };

@@ -80,13 +80,13 @@ impl Rules {
     fn new(default: Keep, mut rules: Vec<Rule>, fingerprint: u64) -> Self {
         rules.sort_by(|a, b| b.priority.cmp(&a.priority).then(a.keep.cmp(&b.keep)));
         let (mut by_value, mut others) = (BTreeMap::<_, HashMap<_, Vec<usize>>>::new(), Vec::new());
-        for (place, rule) in rules.iter().enumerate() {
+        for (index, rule) in rules.iter().enumerate() {
             match rule.matchers.iter().find_map(|matcher| Some((matcher.name(), only_values(matcher)?))) {
                 Some((name, values)) => {
                     let of_name = by_value.entry(name.to_owned()).or_default();
-                    values.into_iter().for_each(|value| of_name.entry(value).or_default().push(place));
+                    values.into_iter().for_each(|value| of_name.entry(value).or_default().push(index));
                 }
-                None => others.push(place),
+                None => others.push(index),
             }
         }
         let keeps = || rules.iter().map(|rule| rule.keep);
@@ -94,10 +94,10 @@ impl Rules {
         Self { default, rules, by_value, others, shortest, longest, fingerprint }
     }
 
-    /// The first rule that matches, of those at `places`, which ascend, and before `before`.
-    fn first(&self, places: &[usize], before: usize, labels: &Labels) -> usize {
-        let matches = |place: &&usize| self.rules[**place].matchers.iter().all(|matcher| matcher.matches(labels));
-        places.iter().take_while(|place| **place < before).find(matches).copied().unwrap_or(before)
+    /// The first rule that matches, of those at `indexes`, which ascend, and before `before`.
+    fn first(&self, indexes: &[usize], before: usize, labels: &Labels) -> usize {
+        let matches = |index: &&usize| self.rules[**index].matchers.iter().all(|matcher| matcher.matches(labels));
+        indexes.iter().take_while(|index| **index < before).find(matches).copied().unwrap_or(before)
     }
 }
 
@@ -134,7 +134,7 @@ impl Retention {
         let rules = &*self.0;
         let of_value = rules.by_value.iter().filter_map(|(name, values)| values.get(labels.get(name)?));
         let lists = of_value.chain([&rules.others]);
-        let first = lists.fold(rules.rules.len(), |first, places| rules.first(places, first, labels));
+        let first = lists.fold(rules.rules.len(), |first, indexes| rules.first(indexes, first, labels));
         rules.rules.get(first).map_or(rules.default, |rule| rule.keep)
     }
 

@@ -11,13 +11,13 @@ pub struct Visible {
     retention: Retention,
     now: Timestamp,
     deletions: Vec<Deletion>,
-    gone: Vec<bool>,
+    hidden: Vec<bool>,
 }
 
 impl Visible {
     /// What `retention` keeps at `now` and `deletions` do not mean.
     pub fn new(retention: Retention, now: Timestamp, deletions: Vec<Deletion>) -> Self {
-        Self { retention, now, deletions, gone: Vec::new() }
+        Self { retention, now, deletions, hidden: Vec::new() }
     }
 
     /// The deletions, with what they have hidden so far.
@@ -64,8 +64,8 @@ impl Visible {
         if self.shows_all(first, last.saturating_add(1)) {
             return Ok(rows);
         }
-        self.gone.clear();
-        self.gone.resize(rows.len(), false);
+        self.hidden.clear();
+        self.hidden.resize(rows.len(), false);
         for (labels, range) in rows.streams() {
             let keep = self.retention.of(labels);
             if keep == Keep::Forever {
@@ -73,13 +73,13 @@ impl Visible {
             }
             let since = keep.since(self.now).0;
             for i in range {
-                self.gone[i] = rows.timestamps[i] < since;
+                self.hidden[i] = rows.timestamps[i] < since;
             }
         }
         for deletion in &mut self.deletions {
-            deletion.mark(&rows, &mut self.gone)?;
+            deletion.mark(&rows, &mut self.hidden)?;
         }
-        let kept: Vec<u32> = (0..rows.len() as u32).filter(|&i| !self.gone[i as usize]).collect();
+        let kept: Vec<u32> = (0..rows.len() as u32).filter(|&i| !self.hidden[i as usize]).collect();
         Ok(match (kept.first(), kept.last()) {
             _ if kept.len() == rows.len() => rows,
             (Some(&first), Some(&last)) if (last - first) as usize + 1 == kept.len() => {
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn later_arrivals_are_not_meant() {
+    fn later_arrivals_are_not_deleted() {
         let second = Timestamp::from_secs;
         let deletion = |query| Deletion::new(query, second(0), second(99)).unwrap().arrived_by(1);
         for (query, left) in [("{app=\"a\"}", "a@3=x b@1=x"), ("{} |= \"x\"", "a@2=y a@3=x b@1=x")] {
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_deletion_needs() {
+    fn deletions_report_the_columns_they_need() {
         let second = Timestamp::from_secs;
         let visible = |query| {
             let deletion = Deletion::new(query, second(5), second(9)).unwrap();

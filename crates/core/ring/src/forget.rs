@@ -34,14 +34,14 @@ pub fn auto_forget(state: &Rings, ring: &str, now_ms: u64, rule: &AutoForget) ->
     let timeout_ms = rule.heartbeat_timeout.as_millis() as u64;
     // Of those in the ring every log counts as open: only logs whose writers are out of it are sealed.
     let registered = || state.records(ring).filter(|r| r.instance.state != State::Left);
-    let held: BTreeSet<&Writer> = registered().filter_map(|r| r.instance.writer.as_ref()).collect();
+    let active_writers: BTreeSet<&Writer> = registered().filter_map(|r| r.instance.writer.as_ref()).collect();
     // A log that a registered member goes on writing is not missing, whoever else was forgotten with it.
-    let is_held = |r: &&Record| r.instance.writer.iter().any(|writer| held.contains(writer));
-    let forgotten = state.records(ring).filter(|r| r.instance.is_missed() && !is_held(r));
+    let has_active_writer = |r: &&Record| r.instance.writer.iter().any(|writer| active_writers.contains(writer));
+    let forgotten = state.records(ring).filter(|r| r.instance.is_missed() && !has_active_writer(r));
     let absent = registered().filter(|r| match r.instance.state {
         State::Pending | State::Joining => true,
         _ if now_ms.saturating_sub(r.seen_ms) > timeout_ms => true,
-        _ => r.instance.open_loss(registered().map(|other| &*other.instance), timeout_ms).is_some(),
+        _ => r.instance.unresolved_loss(registered().map(|other| &*other.instance), timeout_ms).is_some(),
     });
     let missing = forgotten.count() + absent.filter(|r| r.instance.writer.is_some()).count();
     let may_forget_logs = missing <= rule.replication_factor / 2;

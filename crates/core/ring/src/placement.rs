@@ -47,10 +47,10 @@ pub(crate) fn seeds(instances: &[Arc<Instance>]) -> Vec<u64> {
     for (index, instance) in instances.iter().enumerate() {
         holder
             .entry(instance.token)
-            .and_modify(|held| {
-                let other = &instances[*held];
+            .and_modify(|holder_index| {
+                let other = &instances[*holder_index];
                 if (precedence(instance), &instance.id) < (precedence(other), &other.id) {
-                    *held = index;
+                    *holder_index = index;
                 }
             })
             .or_insert(index);

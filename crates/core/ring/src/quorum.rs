@@ -65,10 +65,10 @@ pub struct ReadTracker {
 }
 
 impl ReadTracker {
-    /// A read that asks `asked` instances and survives `tolerated` failures; `by_zone`: failures in one zone
+    /// A read that asks `queried` instances and survives `tolerated` failures; `by_zone`: failures in one zone
     /// count once, for no two copies of a stream are in one zone.
-    pub const fn new(asked: usize, tolerated: usize, by_zone: bool) -> Self {
-        Self { outstanding: asked, tolerated, by_zone, failed: 0, failed_zones: Vec::new(), any_silent: false }
+    pub const fn new(queried: usize, tolerated: usize, by_zone: bool) -> Self {
+        Self { outstanding: queried, tolerated, by_zone, failed: 0, failed_zones: Vec::new(), any_silent: false }
     }
 
     /// One instance answered.
@@ -171,8 +171,8 @@ mod tests {
             (0, false, "1", Reached),
         ];
         for (tolerated, by_zone, answers, expect) in cases {
-            let asked = if expect == Pending { answers.len() + 1 } else { answers.len() };
-            let mut tracker = ReadTracker::new(asked, tolerated, by_zone);
+            let queried = if expect == Pending { answers.len() + 1 } else { answers.len() };
+            let mut tracker = ReadTracker::new(queried, tolerated, by_zone);
             for answer in answers.chars() {
                 let zone = answer.to_ascii_lowercase().to_string();
                 match answer {
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_survives_who_is_silent_within_what_it_tolerates() {
+    fn a_read_tolerates_a_bounded_number_of_silent_members() {
         // Tolerated, by zone, zones that failed, zones still silent; a letter is a zone.
         let cases = [
             (1, false, "", "a", true),

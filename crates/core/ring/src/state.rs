@@ -151,12 +151,12 @@ impl Rings {
         let mut delta = Self::new();
         for (ring, records) in &other.rings {
             for (id, theirs) in records {
-                let known = self.rings.get(ring).and_then(|r| r.get(id));
-                if known.is_some_and(|mine| !wins(ring, &theirs.instance, &mine.instance)) {
+                let existing = self.rings.get(ring).and_then(|r| r.get(id));
+                if existing.is_some_and(|mine| !wins(ring, &theirs.instance, &mine.instance)) {
                     continue;
                 }
                 // At first sight the owner's own clock is the only witness of its age; afterwards ours is.
-                let seen_ms = if known.is_some() { now_ms } else { now_ms.min(theirs.instance.heartbeat_ms) };
+                let seen_ms = if existing.is_some() { now_ms } else { now_ms.min(theirs.instance.heartbeat_ms) };
                 let record = Record { instance: theirs.instance.clone(), seen_ms };
                 delta.rings.entry(ring.clone()).or_default().insert(id.clone(), record.clone());
                 self.rings.entry(ring.clone()).or_default().insert(id.clone(), record);

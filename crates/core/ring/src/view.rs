@@ -150,7 +150,7 @@ impl RingView {
                 zone: zones.partition_point(|zone| **zone < *record.instance.zone) as u32,
             })
             .collect();
-        let flush_up_to_ms = note_losses(&mut members, &mut forgotten, timeout_ms);
+        let flush_up_to_ms = mark_losses(&mut members, &mut forgotten, timeout_ms);
         Self { members, config: *config, leaving, forgotten, flush_up_to_ms }
     }
 
@@ -272,15 +272,15 @@ impl RingView {
 }
 
 /// Marks all who lost rows of which one of the others may have the last copy; returns up to when those must flush.
-fn note_losses(members: &mut [Member], forgotten: &mut [Member], timeout_ms: u64) -> u64 {
+fn mark_losses(members: &mut [Member], forgotten: &mut [Member], timeout_ms: u64) -> u64 {
     // Views are made all the time, and losses are rare.
     if members.iter().chain(&*forgotten).all(|m| m.instance.lost.is_none()) {
         return 0;
     }
-    let asked: Vec<Arc<Instance>> = members.iter().chain(&*forgotten).map(|m| m.instance.clone()).collect();
+    let queried: Vec<Arc<Instance>> = members.iter().chain(&*forgotten).map(|m| m.instance.clone()).collect();
     let mut flush_up_to_ms = 0;
     for member in members.iter_mut().chain(forgotten) {
-        if let Some(lost) = member.instance.open_loss(asked.iter().map(|other| &**other), timeout_ms) {
+        if let Some(lost) = member.instance.unresolved_loss(queried.iter().map(|other| &**other), timeout_ms) {
             member.lost_rows = true;
             flush_up_to_ms = flush_up_to_ms.max(lost.ended_ms.saturating_add(timeout_ms));
         }

@@ -123,7 +123,7 @@ impl BatchEncoder {
         if rows.is_empty() {
             return;
         }
-        rows.metadata.spread();
+        rows.metadata.densify();
         let out = &mut self.out;
         out.reserve(
             64 + labels.heap_bytes()

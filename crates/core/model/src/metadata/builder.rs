@@ -108,12 +108,12 @@ impl MetadataBuilder {
     /// The column of `name`, which is looked for at `hint` first; `None` where its values are sparse.
     #[inline]
     fn column(&mut self, name: &str, hint: usize, shared: impl FnOnce() -> Arc<str>) -> Option<&mut ColumnBuilder> {
-        let same = |(known, _): &(Arc<str>, ColumnBuilder)| std::ptr::eq(&**known, name) || **known == *name;
+        let same = |(existing, _): &(Arc<str>, ColumnBuilder)| std::ptr::eq(&**existing, name) || **existing == *name;
         let at = match self.columns.get(hint) {
             Some(column) if same(column) => hint,
             _ => match self.columns.iter().position(same) {
                 Some(at) => at,
-                None => self.place(shared)?,
+                None => self.allocate_column(shared)?,
             },
         };
         Some(&mut self.columns[at].1)
@@ -121,7 +121,7 @@ impl MetadataBuilder {
 
     /// A place for a column of `name`, if there is one left. Once there is none, no key of these rows gets one: so a
     /// key never has both a column and sparse values.
-    fn place(&mut self, name: impl FnOnce() -> Arc<str>) -> Option<usize> {
+    fn allocate_column(&mut self, name: impl FnOnce() -> Arc<str>) -> Option<usize> {
         if self.columns.len() < COLUMNS_MAX {
             self.columns.push((name(), ColumnBuilder::default()));
             return Some(self.columns.len() - 1);
@@ -158,7 +158,7 @@ impl MetadataBuilder {
     /// Gives every key a column with a value for each row and sorts them by key; keys without any value go. Takes
     /// memory by keys times rows, so callers end their rows before they are too [wide](MetadataBuilder::is_wide).
     pub fn complete(&mut self) {
-        self.spread();
+        self.densify();
         self.columns.retain(|(_, values)| !values.bytes.is_empty());
         self.columns.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         self.columns.iter_mut().for_each(|(_, values)| values.pad(self.rows));
@@ -183,7 +183,7 @@ impl MetadataBuilder {
     }
 
     /// Makes columns of sparse values.
-    pub(crate) fn spread(&mut self) {
+    pub(crate) fn densify(&mut self) {
         if self.sparse.len() > 0 {
             self.columns.extend(self.sparse.take().columns(self.rows));
         }

@@ -32,10 +32,10 @@ impl SparseValue {
 
 /// Values of any number of keys, sorted by row, then key. None is empty. Takes next to no room in rows that have none.
 #[derive(Clone, Debug, Default)]
-pub struct SparseValues(Option<Arc<Held>>);
+pub struct SparseValues(Option<Arc<Inner>>);
 
 #[derive(Debug)]
-struct Held {
+struct Inner {
     values: Vec<SparseValue>,
     bytes: Bytes,
 }
@@ -47,7 +47,7 @@ impl SparseValues {
 
     #[inline]
     fn values(&self) -> &[SparseValue] {
-        self.0.as_ref().map_or(&[], |held| &held.values)
+        self.0.as_ref().map_or(&[], |inner| &inner.values)
     }
 
     /// True when there is no value.
@@ -66,7 +66,7 @@ impl SparseValues {
     /// The bytes of one of these values.
     #[inline]
     pub fn text(&self, value: &SparseValue) -> &[u8] {
-        self.0.as_ref().map_or(&[], |held| &held.bytes[value.start as usize..][..value.len as usize])
+        self.0.as_ref().map_or(&[], |inner| &inner.bytes[value.start as usize..][..value.len as usize])
     }
 
     /// Bytes of the longest value.
@@ -75,15 +75,15 @@ impl SparseValues {
     }
 
     pub(super) fn slice(&self, range: Range<usize>) -> Self {
-        let Some(held) = &self.0 else { return Self::new() };
+        let Some(inner) = &self.0 else { return Self::new() };
         let first = range.start as u32;
         let values = self.within(range).iter();
         let values = values.map(|value| SparseValue { row: value.row - first, ..value.clone() }).collect();
-        Self::of(values, held.bytes.clone())
+        Self::of(values, inner.bytes.clone())
     }
 
     fn of(values: Vec<SparseValue>, bytes: Bytes) -> Self {
-        Self((!values.is_empty()).then(|| Arc::new(Held { values, bytes })))
+        Self((!values.is_empty()).then(|| Arc::new(Inner { values, bytes })))
     }
 
     pub(super) fn value_bytes(&self) -> usize {
@@ -160,7 +160,7 @@ impl SparseBuilder {
 
     /// Gives the last row a value in place of one that it may have for `name`.
     pub(super) fn set(&mut self, row: usize, name: &str, value: &[u8]) {
-        let same = |known: &SparseValue| known.row as usize == row && *known.name == *name;
+        let same = |existing: &SparseValue| existing.row as usize == row && *existing.name == *name;
         if let Some(at) = self.values[self.ordered..].iter().position(same) {
             self.values.remove(self.ordered + at);
         }

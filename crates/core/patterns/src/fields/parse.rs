@@ -4,7 +4,7 @@ use skald_logql::{LogEntries, LogEntry, LogEvaluator, LogParams, syntax};
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::{Fields, KNOWN_MAX};
+use super::{CACHED_MAX, Fields};
 
 /// Parsers that are tried on a line, in this order.
 pub const PARSERS: [&str; 2] = ["json", "logfmt"];
@@ -44,7 +44,7 @@ impl Fields {
         let field = &mut self.fields[number as usize];
         let is_new = parser.is_some_and(|parser| field.parsers.insert(parser));
         // A field that a stage made has no path in any line.
-        if parser == Some(PARSERS[0]) && field.json_path.is_empty() && (is_new || self.paths_missed < KNOWN_MAX) {
+        if parser == Some(PARSERS[0]) && field.json_path.is_empty() && (is_new || self.paths_missed < CACHED_MAX) {
             field.json_path = json_path(line, name);
             self.paths_missed += usize::from(field.json_path.is_empty());
         }
@@ -53,7 +53,7 @@ impl Fields {
 
     fn is_parsed(&mut self, entry: LogEntry<'_>, stride: u64) -> bool {
         stride <= 1
-            || self.key_sets.len() < KNOWN_MAX && self.key_sets.insert(keys(entry.line()))
+            || self.key_sets.len() < CACHED_MAX && self.key_sets.insert(keys(entry.line()))
             || xxh3_64_with_seed(entry.line(), entry.timestamp().0 as u64).is_multiple_of(stride)
     }
 }

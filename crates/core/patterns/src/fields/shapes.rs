@@ -7,7 +7,7 @@ use skald_model::{Labels, LineKind, RowsBuilder, Timestamp};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
-    Fields, KNOWN_MAX, PARSERS,
+    CACHED_MAX, Fields, PARSERS,
     parse::{evaluate, parse},
 };
 
@@ -20,7 +20,7 @@ pub(super) type Slots = Arc<[Option<u32>]>;
 impl Fields {
     /// The field of each value between the `texts` of a shape; `None` where its fields are not whole values.
     pub fn of_shape(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Slots> {
-        self.remembered(labels, kind as u64, texts, |fields| fields.probe(labels, kind, texts))
+        self.cached(labels, kind as u64, texts, |fields| fields.probe(labels, kind, texts))
     }
 
     /// The field of a metadata key.
@@ -32,7 +32,7 @@ impl Fields {
             let (name, _) = entries.iter().next()?.structured_metadata().next()?;
             Some([fields.number(name)].into())
         };
-        *self.remembered(labels, 0, &[key.as_bytes()], probe)?.first()?
+        *self.cached(labels, 0, &[key.as_bytes()], probe)?.first()?
     }
 
     /// Adds a value as it is stored; false, and nothing added, where a parser may make something else of it.
@@ -47,7 +47,7 @@ impl Fields {
         }
     }
 
-    fn remembered(
+    fn cached(
         &mut self,
         labels: &Labels,
         seed: u64,
@@ -59,7 +59,7 @@ impl Fields {
         if let Some(known) = self.named.get(&key) {
             return known.clone();
         }
-        if self.named.len() == KNOWN_MAX {
+        if self.named.len() == CACHED_MAX {
             self.named.clear();
         }
         let slots = probe(self);

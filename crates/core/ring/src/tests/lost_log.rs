@@ -13,7 +13,7 @@ fn ingester(id: &str, log: &str) -> Instance {
 }
 
 #[test]
-fn who_comes_back_with_another_log_has_lost_what_was_not_flushed() {
+fn returning_with_another_log_loses_unflushed_rows() {
     let earlier = LostLog { flushed_ms: 2, ended_ms: 3 };
     let known = Instance { flushed_ms: 7000, heartbeat_ms: 9000, ..ingester("i", "old") };
     let lost = Some(LostLog { flushed_ms: 7000, ended_ms: 9000 });

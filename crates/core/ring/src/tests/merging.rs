@@ -140,7 +140,7 @@ fn no_clock_jump_blocks_the_owner() {
 }
 
 #[test]
-fn a_clock_ahead_makes_nobody_immortal_and_one_behind_nobody_dead() {
+fn clock_skew_does_not_affect_health() {
     for skew in [4_000_000_000_000u64, 0] {
         let (mut owner, mut peer) = (Rings::new(), Rings::new());
         let mut instance = Instance::new("r", "a", "");
@@ -200,15 +200,15 @@ fn the_note_of_a_sealing_is_for_one_absence() {
 }
 
 #[test]
-fn who_was_forgotten_a_moment_ago_is_asked_whatever_became_of_its_log() {
+fn recently_forgotten_members_are_read_even_if_sealed() {
     let mut rings = Rings::new();
     rings.update("r", Instance { writer: Writer::new("w"), ..super::member("i", "") }, 1000).unwrap();
     rings.forget("r", "i", 2000);
     rings.mark_sealed("r", "i", 2000, 2000);
     // seconds since its last heartbeat, whether it is asked
-    for (seconds, asked) in [(1, 1), (60, 1), (61, 0)] {
+    for (seconds, queried) in [(1, 1), (60, 1), (61, 0)] {
         let view = crate::RingView::new(&rings, "r", 1000 + seconds * 1000, &crate::RingConfig::default());
-        assert_eq!(view.read_set().members.len(), asked, "after {seconds} s");
+        assert_eq!(view.read_set().members.len(), queried, "after {seconds} s");
     }
 }
 

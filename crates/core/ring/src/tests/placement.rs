@@ -176,7 +176,7 @@ fn reads_ask_every_registered_instance_and_owners_pass_over_the_dead() {
 
 /// One that lives comes back with its next heartbeat; until then its rows are nowhere else.
 #[test]
-fn reads_ask_whoever_was_forgotten_a_moment_ago() {
+fn reads_include_recently_forgotten_members() {
     let mut rings = Rings::new();
     for (id, writer) in [("a", true), ("b", true), ("c", false)] {
         let writer = writer.then(|| skald_model::Writer::new(id).unwrap());
@@ -188,8 +188,8 @@ fn reads_ask_whoever_was_forgotten_a_moment_ago() {
     // Time, who is asked. Without a log there is nothing to ask for.
     for (now_ms, expect) in [(101_000, vec!["a", "b"]), (160_000, vec!["a", "b"]), (160_001, vec!["a"])] {
         let view = crate::RingView::new(&rings, "r", now_ms, &crate::RingConfig::default());
-        let asked = view.read_set().members;
-        assert_eq!(asked.iter().map(|m| &*m.instance.id).collect::<Vec<_>>(), expect, "at {now_ms}");
+        let queried = view.read_set().members;
+        assert_eq!(queried.iter().map(|m| &*m.instance.id).collect::<Vec<_>>(), expect, "at {now_ms}");
         assert_eq!(view.members().len(), 1);
     }
 }

@@ -118,10 +118,10 @@ proptest! {
             for member in shard.members() {
                 wrote.insert(member.instance.id.clone(), now_ms - 1);
             }
-            let asked = ids(&RingView::new(&rings, "r", now_ms, &config)
+            let queried = ids(&RingView::new(&rings, "r", now_ms, &config)
                 .shuffle_shard_with_lookback("tenant", size, lookback, now_ms));
             for (id, at_ms) in &wrote {
-                prop_assert!(at_ms + 100 < now_ms || asked.contains(id), "{} wrote at {}, {} asked", id, at_ms, now_ms);
+                prop_assert!(at_ms + 100 < now_ms || queried.contains(id), "{} wrote at {}, {} asked", id, at_ms, now_ms);
             }
         }
     }
