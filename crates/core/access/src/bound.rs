@@ -1,15 +1,15 @@
-//! The streams that a user may see, as matchers that are added to every selector.
+//! Restriction of a user's streams, by matchers that are added to every selector.
 //!
-//! A bounded query is plain LogQL, so whoever runs it needs to know nothing of users.
+//! A bounded query is plain LogQL, so the services that run it need no knowledge of users.
 
 use std::{fmt, sync::Arc};
 
 use skald_logql::{Expr, LogExpr, MatchOp, Matcher, ParseError, syntax::ast::RangeOp};
 
-/// The label of the matcher that no stream passes.
+/// Label of the matcher that matches no stream.
 const HIDDEN: &str = "__hidden__";
 
-/// Matchers that a stream must pass to be seen. The default has none, and hides nothing.
+/// Matchers that a stream must satisfy to be visible. The default is empty and hides nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bound(Arc<[Matcher]>);
 
@@ -17,7 +17,7 @@ impl Bound {
     /// Reads a selector such as `{env="prod", app=~"web|shop"}`.
     ///
     /// # Errors
-    /// The reason why it is none.
+    /// When `selector` is invalid or empty.
     pub fn parse(selector: &str) -> Result<Self, String> {
         let matchers = skald_logql::parse_matchers_allow_empty(selector).map_err(|error| error.to_string())?;
         if matchers.is_empty() {
@@ -31,23 +31,23 @@ impl Bound {
         self.0.is_empty()
     }
 
-    /// The streams that both let through.
+    /// Returns the intersection of both bounds.
     #[must_use]
     pub fn and(&self, other: &Self) -> Self {
         Self(self.0.iter().chain(other.0.iter()).cloned().collect())
     }
 
-    /// The text of `query`, bounded.
+    /// Returns `query` with the bound applied.
     ///
     /// # Errors
-    /// When it is no query.
+    /// When `query` does not parse.
     pub fn query(&self, query: &str) -> Result<String, ParseError> {
         let mut expr = skald_logql::parse_allow_empty(query)?;
         self.apply(&mut expr);
         Ok(expr.to_string())
     }
 
-    /// Bounds every selector of `expr`. Doing so twice changes nothing more.
+    /// Applies the bound to every selector of `expr`. Idempotent.
     pub fn apply(&self, expr: &mut Expr) {
         match expr {
             Expr::Log(log) => self.apply_to(log),
@@ -57,21 +57,22 @@ impl Bound {
         }
     }
 
-    /// As [`Bound::apply`] for a log query.
+    /// Like [`Bound::apply`], for a log query.
     pub fn apply_to(&self, log: &mut LogExpr) {
         self.narrow(&mut log.matchers, false);
     }
 
-    /// True when the matchers of `expr` alone show that it reads nothing hidden. After [`Bound::apply`] it is false only
-    /// for a query that asks for hidden streams by name.
+    /// True if the matchers of `expr` prove that it reads no hidden stream. After [`Bound::apply`] it is false only for
+    /// a query that selects hidden streams explicitly.
     pub fn covers(&self, expr: &Expr) -> bool {
         let implies =
             |requested: &[Matcher], own: &Matcher| requested.contains(own) || decided(requested, own) == Some(true);
         expr.selectors().iter().all(|log| self.0.iter().all(|own| implies(&log.matchers, own)))
     }
 
-    /// The series of `absent_over_time` has the labels that its selector compares once, for equality. They must stay those
-    /// of the user's selector: so no matcher joins one of these, and with `names_series` none of ours is such a one.
+    /// Adds the bound's matchers to a selector. `absent_over_time` labels its series with the labels that have exactly
+    /// one matcher, an equality. These labels must not change, so no matcher is added to such a label, and with
+    /// `names_series` ours never form a single equality.
     fn narrow(&self, matchers: &mut Vec<Matcher>, names_series: bool) {
         let requested = matchers.len();
         for own in self.0.iter() {
@@ -92,7 +93,7 @@ impl Bound {
     }
 }
 
-/// The verdict of `own` on all streams that `requested` selects, where that fixes the value of its label.
+/// Returns whether `own` matches the streams that `requested` selects, if `requested` fixes the value of its label.
 fn decided(requested: &[Matcher], own: &Matcher) -> Option<bool> {
     let fixed = requested.iter().find(|requested| requested.op() == MatchOp::Eq && requested.name() == own.name());
     fixed.map(|fixed| own.matches_value(fixed.value()))
@@ -115,7 +116,7 @@ mod tests {
     #[test]
     fn every_selector_is_bounded() {
         let bound = Bound::parse(r#"{env="prod", app=~"a|b"}"#).unwrap();
-        // A query, what becomes of it, and whether the bound covers the query and the result.
+        // A query, its bounded form, and whether the bound covers each of the two.
         for (query, expect, covered) in [
             ("{}", r#"{env="prod", app=~"a|b"}"#, (false, true)),
             (r#"{app="a"} |= "x" # }"#, r#"{app="a", env="prod"} |= "x""#, (false, true)),

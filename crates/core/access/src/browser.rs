@@ -1,10 +1,10 @@
-//! Cross-site requests. A browser remembers a name and password and sends them with every request to this server, also
-//! with those that a page of another site makes it send.
+//! Detection of cross-site requests. A browser sends saved credentials with every request to this server, including
+//! requests triggered by another site.
 
-/// Routes that act on a `GET`, as they do in Loki. A mere image on another site can ask for them.
+/// Routes where a `GET` has side effects, as in Loki. An image tag on another site can trigger them.
 pub const ACTING_ON_GET: [&str; 2] = ["/flush", "/ingester/shutdown"];
 
-/// The headers that tell where a request comes from; empty where one is missing.
+/// Headers that identify the origin of a request. Missing ones are empty.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Browser<'a> {
     /// `Sec-Fetch-Site`, which browsers send over HTTPS and to localhost only.
@@ -13,14 +13,15 @@ pub struct Browser<'a> {
     pub origin: &'a str,
     /// `Host`, or the authority of HTTP/2.
     pub host: &'a str,
-    /// `X-Forwarded-Host`: the host that the browser asked for, where a proxy has replaced it.
+    /// `X-Forwarded-Host`: the original host, if a proxy has replaced it.
     pub forwarded_host: &'a str,
     /// `User-Agent`.
     pub user_agent: &'a str,
 }
 
 impl Browser<'_> {
-    /// True when another site may have caused this request for `route`. Clients other than browsers send none of the signs.
+    /// True if another site may have triggered this request for `route`. Non-browser clients send none of the
+    /// indicators.
     pub fn is_cross_site(&self, route: &str) -> bool {
         if !self.fetch_site.is_empty() {
             return !matches!(self.fetch_site, "same-origin" | "none");

@@ -1,6 +1,6 @@
 //! JSON Web Tokens: an identity provider signs a user's name, tenants, rights and selectors.
 //!
-//! Only public keys are known here, so that no process of the cluster can make a token.
+//! Only public keys are used, so no process of the cluster can issue a token.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +12,16 @@ use serde_json::{Map, Value};
 
 use crate::{Right, User};
 
-/// The longest token; providers that list a user's groups make long ones.
+/// Longest accepted token. Providers that list a user's groups issue long ones.
 const TOKEN_BYTES_MAX: usize = 32 << 10;
 
-/// Keys of one set: a token that names none is tried with each.
+/// Maximum number of keys in a set. A token without a key id is tried with each.
 const KEYS_MAX: usize = 32;
 
-/// The difference between the provider's clock and ours that is put up with.
+/// Tolerated clock skew between the provider and this process.
 const LEEWAY_SECS: f64 = 30.0;
 
-/// Rights may have this before their names, where one claim holds the roles of several programs.
+/// Optional prefix of rights, for claims that hold the roles of several applications.
 const RIGHT_PREFIX: &str = "skald:";
 
 const RSA: &[Algorithm] =
@@ -29,7 +29,7 @@ const RSA: &[Algorithm] =
 
 type Claims = Map<String, Value>;
 
-/// The tokens that are accepted, and the claims that say who their user is.
+/// Accepted issuer and audience, and the claims that describe the user.
 #[derive(Clone, Debug)]
 pub struct Provider {
     /// The value of `iss`.
@@ -46,22 +46,22 @@ pub struct Provider {
     pub selectors_claim: String,
 }
 
-/// The reason why a token is refused. It never quotes the token.
+/// Reason for rejecting a token. It never quotes the token.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JwtError {
-    /// It cannot be read.
+    /// The token cannot be decoded.
     #[error("the token is not valid")]
     Malformed,
     /// No key has its id and algorithm; the provider may have a new one.
     #[error("the token is signed with a key that is not among those of auth.jwt")]
     UnknownKey,
-    /// The key does not confirm it.
+    /// The signature does not verify.
     #[error("the signature of the token is wrong")]
     Signature,
     /// `exp` has passed.
     #[error("the token has expired")]
     Expired,
-    /// It is signed, but its claims do not do.
+    /// The signature is valid, but the claims are not.
     #[error("the token is refused: {0}")]
     Claims(String),
 }
@@ -71,7 +71,7 @@ pub enum JwtError {
 pub struct Verified {
     /// Name, tenants, rights and selectors.
     pub user: User,
-    /// The token holds before this instant, in seconds since the epoch.
+    /// Expiry of the token (exclusive), in seconds since the epoch.
     pub until_secs: f64,
 }
 
@@ -85,10 +85,10 @@ struct Key {
 }
 
 impl Keys {
-    /// Reads a JSON Web Key Set. Keys for other uses and algorithms are passed over, as RFC 7517 asks.
+    /// Parses a JSON Web Key Set. Keys for other uses and algorithms are ignored, as RFC 7517 recommends.
     ///
     /// # Errors
-    /// When it is none, or has no key to check signatures with.
+    /// When `text` is not a key set, or has no signature key or too many.
     pub fn parse(text: &str) -> Result<Self, String> {
         let set: Value = serde_json::from_str(text).map_err(|error| format!("it is no JSON: {error}"))?;
         let listed = set["keys"].as_array().ok_or("it is no JSON Web Key Set: the list \"keys\" is missing")?;
@@ -141,7 +141,7 @@ impl Provider {
     /// Checks `token` at `now_secs` since the epoch.
     ///
     /// # Errors
-    /// The first thing that is wrong with it, the signature before all claims.
+    /// The first failed check. The signature is checked before the claims.
     pub fn verify(&self, keys: &Keys, token: &str, now_secs: f64) -> Result<Verified, JwtError> {
         let claims = keys.signed(token)?;
         let reject = |reason: &str| Err(JwtError::Claims(reason.to_owned()));
@@ -173,7 +173,7 @@ impl Provider {
         let name = name.ok_or_else(|| format!("it has no text in {:?} (auth.jwt.name_claim)", self.name_claim))?;
         let right = |name: &String| name.strip_prefix(RIGHT_PREFIX).unwrap_or(name).parse().ok();
         let rights: Vec<Right> = words(claims, &self.rights_claim)?.iter().filter_map(right).collect();
-        // A claim of another shape must not pass for no selectors.
+        // A malformed claim must not be treated as having no selectors.
         let selectors = claim(claims, &self.selectors_claim).cloned().map(serde_json::from_value).transpose();
         let selectors: Option<BTreeMap<String, String>> = selectors
             .map_err(|_| format!("{:?} must be an object with a selector for each tenant", self.selectors_claim))?;
@@ -181,7 +181,7 @@ impl Provider {
     }
 }
 
-/// The claim of this name, else the one that the name leads to as a path with dots.
+/// Looks up a claim by its name, or else by treating the name as a dotted path.
 fn claim<'a>(claims: &'a Claims, name: &str) -> Option<&'a Value> {
     claims.get(name).or_else(|| {
         let (first, rest) = name.split_once('.')?;
@@ -189,7 +189,7 @@ fn claim<'a>(claims: &'a Claims, name: &str) -> Option<&'a Value> {
     })
 }
 
-/// A list of texts, or one text with blanks between them as in OAuth's `scope`.
+/// Reads a claim as a list of strings, or as one space-separated string like OAuth's `scope`.
 fn words(claims: &Claims, name: &str) -> Result<Vec<String>, String> {
     match claim(claims, name) {
         None => Ok(Vec::new()),

@@ -1,10 +1,10 @@
-//! Access control: users, their rights, and the labels that bound what they see.
+//! Access control: users, their rights, and the label matchers that restrict their streams.
 //!
 //! - [`Users`]: the users file. [`PasswordHash`] and [`TokenHash`] are the secrets in it.
-//! - [`jwt`]: users that an identity provider vouches for.
-//! - [`Need`]: the right that each route asks for. [`User::reach`] decides on a request.
+//! - [`jwt`]: users authenticated by an identity provider.
+//! - [`Need`]: the right that each route requires. [`User::reach`] authorizes a request.
 //! - [`Bound`]: the matchers that become part of every selector of a user.
-//! - [`Browser`]: requests that another site makes a browser send.
+//! - [`Browser`]: detection of cross-site requests.
 //!
 //! Files, HTTP, threads and the clock are in `skald-server`; time and random bytes come in as arguments.
 

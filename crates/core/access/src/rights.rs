@@ -1,4 +1,4 @@
-//! The things that a user may be allowed to do.
+//! The rights that a user can have.
 
 use std::{fmt, str::FromStr};
 
@@ -16,7 +16,7 @@ pub enum Right {
     Rules,
     /// Making, listing and cancelling delete requests.
     Delete,
-    /// Status pages, metrics and operators' endpoints; it holds for the whole cluster, whatever the user's tenants.
+    /// Status pages, metrics and operator endpoints. Applies to the whole cluster, regardless of the user's tenants.
     Operate,
 }
 

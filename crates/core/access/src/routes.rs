@@ -1,17 +1,17 @@
-//! The right that each route of the HTTP port asks for. A route that is missing here is refused.
+//! The right that each HTTP route requires. Requests for unlisted routes are rejected.
 
 use crate::Right;
 
-/// The condition for using a route, with any method.
+/// Requirement for using a route, with any method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
     /// No login.
     Nothing,
-    /// A login, with whatever rights.
+    /// A login, with any rights.
     Login,
-    /// A right; all but [`Right::Operate`] for the tenant of the request.
+    /// A right. Except for [`Right::Operate`], it is checked for the request's tenant.
     Right(Right),
-    /// Being a ruler of this cluster.
+    /// The caller is a ruler of this cluster.
     Ruler,
 }
 
@@ -20,7 +20,7 @@ const QUERY: Need = Need::Right(Right::Query);
 const RULES: Need = Need::Right(Right::Rules);
 const OPERATE: Need = Need::Right(Right::Operate);
 
-/// Every route as the router has it, without `server.http_path_prefix`.
+/// Every route pattern of the router, without `server.http_path_prefix`.
 pub const ROUTES: &[(&str, Need)] = &[
     ("/loki/api/v1/push", PUSH),
     ("/api/prom/push", PUSH),
@@ -86,7 +86,8 @@ pub const ROUTES: &[(&str, Need)] = &[
 ];
 
 impl Need {
-    /// The need of `route`. `/` is the search page in a process that `has_page`, and the list of status pages elsewhere.
+    /// Returns the requirement of `route`. `/` is the search page if `has_page`, and the list of status pages
+    /// otherwise.
     pub fn of(route: &str, has_page: bool) -> Option<Self> {
         match route {
             "" | "/" => Some(if has_page { Self::Nothing } else { OPERATE }),
@@ -94,7 +95,7 @@ impl Need {
         }
     }
 
-    /// The name in the reference of the API.
+    /// The name in the API reference.
     pub fn name(self) -> &'static str {
         match self {
             Self::Nothing => "none",

@@ -1,4 +1,4 @@
-//! Hashes of passwords and tokens. People choose passwords, so theirs are slow to compute; tokens are random, and SHA-256
+//! Hashes of passwords and tokens. Passwords are chosen by people and need a slow hash. Tokens are random, so SHA-256
 //! is enough.
 
 use std::{fmt, str::FromStr};
@@ -10,12 +10,13 @@ use ring::{digest, hmac};
 /// The longest password.
 pub const PASSWORD_BYTES_MAX: usize = 1024;
 
-/// Bounds on the cost of one hash, about a second: logins wait for one another, and its memory is outside of the budget.
+/// Limits on the cost of one hash, about a second. Logins queue behind each other, and hashing memory is not part of
+/// the memory budget.
 const ARGON2_KIB_MAX: u32 = 128 << 10;
 const ARGON2_PASSES_MAX: u32 = 10;
 const BCRYPT_COST_MAX: u32 = 14;
 
-/// The beginning of every token, by which scanners for leaked secrets can know it.
+/// Prefix of every token, so that secret scanners can recognise a leaked one.
 const TOKEN_PREFIX: &str = "skald_";
 const SHA256_PREFIX: &str = "sha256:";
 
@@ -53,7 +54,7 @@ impl PasswordHash {
     }
 }
 
-/// Errors never quote the text: it may be a password that somebody forgot to hash.
+/// Errors never quote the input, which may be an unhashed password.
 impl FromStr for PasswordHash {
     type Err = String;
 
@@ -84,7 +85,8 @@ pub fn new_token(random: [u8; 32]) -> String {
     format!("{TOKEN_PREFIX}{}", URL_SAFE_NO_PAD.encode(random))
 }
 
-/// The SHA-256 of a token. Comparing these takes no constant time and needs none: a part of one tells nothing of the token.
+/// The SHA-256 of a token. Comparison need not be constant-time, because part of a hash reveals nothing about the
+/// token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TokenHash(pub Digest);
 
@@ -110,12 +112,12 @@ impl FromStr for TokenHash {
         let digits = text.strip_prefix(SHA256_PREFIX).ok_or_else(none)?.chars().map(|c| c.to_digit(16));
         let digits = digits.collect::<Option<Vec<_>>>().filter(|digits| digits.len() == 64).ok_or_else(none)?;
         let hash = Self(std::array::from_fn(|i| (digits[2 * i] << 4 | digits[2 * i + 1]) as u8));
-        // The result of hashing an unset variable of the shell.
+        // This results from hashing an unset shell variable.
         if hash == Self::of(b"") { Err("it is the hash of an empty token".to_owned()) } else { Ok(hash) }
     }
 }
 
-/// Keyed hashes by which a process recognises credentials again, without keeping them.
+/// Keyed hashes that let a process recognise credentials without storing them.
 pub struct Fingerprints(hmac::Key);
 
 impl Fingerprints {
@@ -124,7 +126,7 @@ impl Fingerprints {
         Self(hmac::Key::new(hmac::HMAC_SHA256, &key))
     }
 
-    /// The HMAC of `parts`, each with its length so that no two run together.
+    /// Returns the HMAC of `parts`. Each is length-prefixed, so the boundaries are unambiguous.
     pub fn of(&self, parts: &[&[u8]]) -> Digest {
         let mut context = hmac::Context::with_key(&self.0);
         for part in parts {

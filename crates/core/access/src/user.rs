@@ -1,4 +1,4 @@
-//! A user who has logged in, and the decision on a request.
+//! An authenticated user, and authorization of requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,13 +6,13 @@ use skald_model::TenantId;
 
 use crate::{Bound, Right};
 
-/// Stands for every tenant, in a user's tenants and selectors.
+/// Wildcard for all tenants in a user's tenants and selectors.
 pub const ANY_TENANT: &str = "*";
 
 /// The longest name; it is in every line of the audit log.
 const NAME_BYTES_MAX: usize = 256;
 
-/// A name with its tenants, rights and selectors.
+/// A user's name, tenants, rights and selectors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
     name: String,
@@ -22,13 +22,13 @@ pub struct User {
     selectors: BTreeMap<TenantId, Bound>,
 }
 
-/// The reason why a user may not make a request.
+/// Reason for denying a user's request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The route needs a right that the user lacks.
     #[error("the user {0:?} lacks the right \"{1}\"")]
     Right(String, Right),
-    /// The request names a tenant of others.
+    /// The user has no access to the requested tenant.
     #[error("the user {0:?} has no access to the tenant \"{1}\"")]
     Tenant(String, TenantId),
     /// The user has no tenant at all.
@@ -40,10 +40,10 @@ pub enum Refusal {
 }
 
 impl User {
-    /// Checks the parts; `selectors` are by tenant.
+    /// Validates the arguments and creates a user. `selectors` are keyed by tenant.
     ///
     /// # Errors
-    /// The first part that is wrong.
+    /// The first invalid argument.
     pub fn new(
         name: &str,
         tenants: &[String],
@@ -70,7 +70,7 @@ impl User {
         Ok(Self { name: name.to_owned(), tenants, rights: rights.iter().copied().collect(), selectors })
     }
 
-    /// A ruler of the cluster: it asks the queries of every tenant's rules.
+    /// Returns the user of the cluster's rulers, which run the rule queries of every tenant.
     pub fn ruler() -> Self {
         Self::new("(ruler)", &[ANY_TENANT.to_owned()], &[Right::Query], &BTreeMap::new()).expect("its parts are valid")
     }
@@ -98,13 +98,13 @@ impl User {
     /// Checks that the user has `right`.
     ///
     /// # Errors
-    /// When not.
+    /// When the user lacks it.
     pub fn may(&self, right: Right) -> Result<(), Refusal> {
         self.rights.contains(&right).then_some(()).ok_or_else(|| Refusal::Right(self.name.clone(), right))
     }
 
-    /// The tenants that a request works on, each with the user's bound there: those that it has `named`, else the user's
-    /// only one. Selectors bound what is seen, not what is pushed.
+    /// Authorizes a request. Returns its tenants, each with the user's bound: the `named` ones, or else the user's only
+    /// tenant. Selectors restrict reads, not pushes.
     ///
     /// # Errors
     /// When the right is missing, or access to any of the tenants.
@@ -132,7 +132,7 @@ impl User {
 fn tenant(id: &str) -> Result<TenantId, String> {
     match TenantId::new(id) {
         Ok(tenant) if tenant.as_str() == id => Ok(tenant),
-        // Headers may have metadata behind a colon. Here "team:a" would silently grant "team".
+        // Tenant ids in headers may have metadata after a colon. Here "team:a" would silently grant "team".
         Ok(_) => Err(format!("the tenant {id:?} contains unsupported character ':'")),
         Err(error) => Err(format!("the tenant {id:?}: {error}")),
     }

@@ -10,11 +10,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ByteSize(pub u64);
 
-/// Why a text is no size.
+/// Error from parsing a size.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("'{text}' is not a size: write a whole number and one of B, KB, MB, GB, TB, such as 256KB")]
 pub struct ByteSizeError {
-    /// The text as it came.
+    /// The input.
     text: String,
 }
 

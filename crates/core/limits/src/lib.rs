@@ -1,15 +1,15 @@
-//! What a tenant may do: every limit with its default, and the arithmetic that enforces rates.
+//! Per-tenant limits with their defaults, and the rate limiter.
 //!
 //! - [`Limits`]: all limits of one tenant, under Loki's names and with Loki's defaults.
-//! - [`LimitsTable`]: the defaults plus the tenants that differ; what a lookup reads.
-//! - [`RateLimiter`]: a token bucket that is told the time.
+//! - [`LimitsTable`]: the defaults plus per-tenant overrides.
+//! - [`RateLimiter`]: a token bucket that takes the time as an argument.
 //! - [`OtlpConfig`]: which attributes of OpenTelemetry become labels.
 //! - [`AlertmanagerConfig`], [`RemoteWriteTarget`]: where alerts and recorded series go.
-//! - [`Relabeling`]: Prometheus' steps that change or drop their labels on the way.
-//! - [`Secret`], [`mask_urls`]: what must not be shown.
+//! - [`Relabeling`]: Prometheus relabelling of those alerts and series.
+//! - [`Secret`], [`mask_urls`]: masking of credentials.
 //! - [`ByteSize`], [`Period`]: sizes and durations as people write them in configuration files.
 //!
-//! Not here: reading files, reloading them, counting who hit a limit. The crate is pure.
+//! The crate is pure. It does not read or reload files, or count limit violations.
 
 mod byte_size;
 mod limits;

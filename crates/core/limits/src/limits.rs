@@ -1,4 +1,4 @@
-//! Every limit of a tenant: Loki's name, Loki's default, and what changes when it changes.
+//! All limits of a tenant, with Loki's names and defaults.
 //!
 //! `0`, an empty list and an empty text mean "no limit" wherever the doc does not say otherwise. In
 //! the configuration file this is the `limits_config` block; the overrides file holds the same keys
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{AlertmanagerConfig, ByteSize, OtlpConfig, Period, RemoteWriteTarget};
 
-/// How a tenant's ingestion rate is shared between distributors.
+/// Sharing of a tenant's ingestion rate between distributors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum IngestionRateStrategy {
@@ -21,12 +21,12 @@ pub enum IngestionRateStrategy {
     Global,
 }
 
-/// Splitting of hot streams into several, so that one loud process does not land on one ingester.
+/// Splitting of hot streams, so that one noisy process does not overload a single ingester.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ShardStreams {
-    /// Default `true`: a stream that brings more than 1536KB per second, or half of `per_stream_rate_limit` if
-    /// that is less, is kept as several with a label `__stream_shard__`. Off: it stays one, whatever its rate.
+    /// Default `true`: a stream above 1536KB per second, or half of `per_stream_rate_limit` if that is less, is split
+    /// into several with a `__stream_shard__` label. Off: streams are never split.
     pub enabled: bool,
 }
 
@@ -36,32 +36,32 @@ impl Default for ShardStreams {
     }
 }
 
-/// One rule of `retention_stream`: streams that are kept for another time than the tenant's others.
+/// A rule of `retention_stream`: a separate retention period for some streams.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct StreamRetention {
-    /// Which streams, as `{namespace="dev"}`.
+    /// Stream selector, such as `{namespace="dev"}`.
     pub selector: String,
-    /// Of several rules that match a stream the highest priority decides; among equals the shortest period.
+    /// If several rules match a stream, the highest priority wins, then the shortest period.
     pub priority: i64,
-    /// How long; at least `24h`.
+    /// Retention period; at least `24h`.
     pub period: Period,
 }
 
-/// What becomes of delete requests.
+/// Handling of delete requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DeletionMode {
-    /// They are refused.
+    /// Requests are rejected.
     Disabled,
-    /// What they name is hidden from queries, and kept.
+    /// Matching rows are hidden from queries but kept.
     FilterOnly,
-    /// What they name is hidden at once and removed later.
+    /// Matching rows are hidden at once and removed later.
     #[default]
     FilterAndDelete,
 }
 
-/// How lines are compressed. Numbers and identifiers have left them before, and are stored on their own.
+/// Compression of lines. Numbers and identifiers are extracted first and stored separately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ChunkEncoding {
@@ -72,7 +72,7 @@ pub enum ChunkEncoding {
     Lz4,
     /// Snappy blocks.
     Snappy,
-    /// Not at all: five times the size.
+    /// No compression: five times the size.
     None,
 }
 
@@ -80,11 +80,11 @@ pub enum ChunkEncoding {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Limits {
-    // --- how much may come in
+    // --- ingestion volume
     /// Default `global`. `local` multiplies the effective rate by the number of distributors.
     pub ingestion_rate_strategy: IngestionRateStrategy,
-    /// Default `4` MiB of lines per second, never `0`: `block_ingestion_until` keeps a tenant out. Pushes beyond it get
-    /// 429 and are retried by agents.
+    /// Default `4` MiB of lines per second, never `0`: use `block_ingestion_until` to block a tenant. Pushes over the
+    /// limit get 429, and agents retry them.
     pub ingestion_rate_mb: f64,
     /// Default `6` MiB, never `0`. The largest push that can succeed at once; at least the largest batch of an agent.
     pub ingestion_burst_size_mb: f64,
@@ -92,41 +92,41 @@ pub struct Limits {
     pub per_stream_rate_limit: ByteSize,
     /// Default `15MB`. The largest batch of one stream that can succeed at once.
     pub per_stream_rate_limit_burst: ByteSize,
-    /// Default `256KB`. Longer lines are refused, or cut when `max_line_size_truncate` is set.
+    /// Default `256KB`. Longer lines are rejected, or truncated when `max_line_size_truncate` is set.
     pub max_line_size: ByteSize,
-    /// Default `false`. On: long lines are cut to `max_line_size` instead of refused.
+    /// Default `false`. On: long lines are truncated to `max_line_size` instead of rejected.
     pub max_line_size_truncate: bool,
 
-    // --- how many streams
+    // --- streams
     /// Default `5000` active streams in the whole cluster. More memory per ingester when raised.
     pub max_global_streams_per_user: u64,
     /// Splitting of hot streams.
     pub shard_streams: ShardStreams,
-    /// Default `12` ingesters hold one tenant's rows; never fewer than the replication factor, all
-    /// of them when `0`. Lower: a tenant that misbehaves harms fewer ingesters, and queries ask fewer.
+    /// Default `12` ingesters hold one tenant's rows; never fewer than the replication factor, all of them when `0`.
+    /// Lower: a misbehaving tenant affects fewer ingesters, and queries contact fewer.
     pub ingestion_tenant_shard_size: u32,
 
     // --- labels
-    /// Default `15`. Streams with more label names are refused; `service_name` is not counted.
+    /// Default `15`. Streams with more label names are rejected; `service_name` is not counted.
     pub max_label_names_per_series: u32,
     /// Default `1024` bytes.
     pub max_label_name_length: u32,
     /// Default `2048` bytes.
     pub max_label_value_length: u32,
-    /// Default none. Streams that lack one of these labels are refused.
+    /// Default none. Streams that lack one of these labels are rejected.
     pub enforced_labels: Vec<String>,
 
     // --- time
     /// Default `true`. Off: lines of any age are accepted.
     pub reject_old_samples: bool,
-    /// Default `7d`. Older lines are refused while `reject_old_samples` is on.
+    /// Default `7d`. Older lines are rejected while `reject_old_samples` is on.
     pub reject_old_samples_max_age: Period,
-    /// Default `10m`. Lines further in the future are refused; with `0s` all that lie there.
+    /// Default `10m`. Lines further in the future are rejected; `0s` rejects all future lines.
     pub creation_grace_period: Period,
-    /// Default `false`. On: a line with the timestamp of the one before it in its stream moves on by 1 ns.
+    /// Default `false`. On: a line with the same timestamp as the previous line of its stream is moved 1 ns later.
     pub increment_duplicate_timestamp: bool,
 
-    // --- structured metadata and what is derived from lines
+    // --- structured metadata and derived labels
     /// Default `64KB` of names and values per entry.
     pub max_structured_metadata_size: ByteSize,
     /// Default `128` pairs per entry.
@@ -142,21 +142,21 @@ pub struct Limits {
     pub otlp_config: OtlpConfig,
 
     // --- blocking a tenant
-    /// Default none. Until this instant (RFC 3339) every push is refused, so that agents drop its lines.
+    /// Default none. Until this time (RFC 3339) every push is rejected, and agents drop its lines.
     pub block_ingestion_until: String,
 
-    // --- how rows are kept
-    /// Default `zstd`; `lz4`, `snappy` or `none`. How compactors compress lines from now on. What is stored stays as
-    /// it is until it is merged again, and all of it stays readable.
+    // --- storage
+    /// Default `zstd`; `lz4`, `snappy` or `none`. The compression that compactors use for lines. Stored data keeps its
+    /// encoding until it is merged again, and stays readable.
     pub chunk_encoding: ChunkEncoding,
 
-    // --- how long rows are kept; all of it takes effect while compactor.retention_enabled is true
+    // --- retention; takes effect only while compactor.retention_enabled is true
     /// Default `0s`: for ever. Older lines are hidden from queries at once and removed by the compactor.
     pub retention_period: Period,
     /// Default none. Streams with periods of their own.
     pub retention_stream: Vec<StreamRetention>,
-    /// Default `filter-and-delete`. `filter-only` hides what delete requests name and keeps it;
-    /// `disabled` refuses them.
+    /// Default `filter-and-delete`. `filter-only` hides the rows of delete requests but keeps them; `disabled` rejects
+    /// delete requests.
     pub deletion_mode: DeletionMode,
 
     // --- size of queries
@@ -166,7 +166,7 @@ pub struct Limits {
     pub max_query_series: u32,
     /// Default `721h` between start and end.
     pub max_query_length: Period,
-    /// Default `0s`. How far back a query can see; older starts are moved up, silently as in Loki.
+    /// Default `0s`. The maximum age that a query can reach; older start times are silently clamped, as in Loki.
     pub max_query_lookback: Period,
     /// Default `0s`. The longest `[range]` in a metric query.
     pub max_query_range: Period,
@@ -179,24 +179,24 @@ pub struct Limits {
     /// Default none. Labels that every selector must match on.
     pub required_labels: Vec<String>,
 
-    // --- how queries are run
+    // --- query execution
     /// Default `1h`. Smaller: more parallel parts and better reuse of the results cache; `0s` switches splitting off.
     pub split_queries_by_interval: Period,
     /// Default `32` parts of one query at work at once, never `0`.
     pub max_query_parallelism: u32,
     /// Default `600MB`. A part of a query that would read more is divided among queriers into parts of this size:
-    /// metric queries by streams (`0B`: never), log queries by time. Smaller: shorter answers while queriers are idle,
-    /// more work in all.
+    /// metric queries by streams (`0B`: never), log queries by time. Smaller: faster responses while queriers are idle,
+    /// but more total work.
     pub tsdb_max_bytes_per_shard: ByteSize,
     /// Default `10` live tails at once.
     pub max_concurrent_tail_requests: u32,
 
     // --- rules
-    /// Default `0` rules in one group. The rules API refuses larger groups.
+    /// Default `0` rules in one group. The rules API rejects larger groups.
     pub ruler_max_rules_per_rule_group: u32,
-    /// Default `0` groups. The rules API refuses further ones.
+    /// Default `0` groups. The rules API rejects further ones.
     pub ruler_max_rule_groups_per_tenant: u32,
-    /// Default `0s`. How far before each evaluation time rules look, for lines that arrive late.
+    /// Default `0s`. Rules query this far before each evaluation time, to include lines that arrive late.
     pub ruler_evaluation_delay_duration: Period,
     /// Default none: the settings of the `ruler` block. The tenant's own Alertmanagers, as a whole.
     pub ruler_alertmanager_config: Option<AlertmanagerConfig>,
@@ -294,8 +294,8 @@ const LOG_LEVEL_FIELDS: [&str; 14] = [
 ];
 
 impl Limits {
-    /// What holds when Skald is started without any configuration file: one person on one machine,
-    /// for whom Loki's protection of a shared cluster would only be in the way.
+    /// Limits for a start without a configuration file. They suit one user on one machine, where Loki's protections for
+    /// a shared cluster would only get in the way.
     pub fn unconfigured() -> Self {
         Self {
             ingestion_rate_mb: 64.0,
@@ -317,7 +317,7 @@ impl Limits {
         self.ingestion_burst_size_mb * 1_048_576.0
     }
 
-    /// Why a query that reads `bytes` is refused, as Loki says it; `None`: it may.
+    /// Returns Loki's error message if a query that reads `bytes` exceeds the limit.
     pub fn refuses_query_bytes(&self, bytes: u64) -> Option<String> {
         let max = self.max_query_bytes_read.bytes();
         (max > 0 && bytes > max).then(|| {
@@ -330,7 +330,7 @@ impl Limits {
         })
     }
 
-    /// Every contradiction in this set, as sentences that name the key.
+    /// Validates the limits. Returns one message per problem, each naming its key.
     pub fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         let mut check = |ok: bool, text: &str| {
@@ -364,7 +364,7 @@ impl Limits {
     }
 }
 
-/// The shortest period of a rule of `retention_stream`, as in Loki: a slip of the unit must not empty a stream.
+/// Minimum period of a `retention_stream` rule, as in Loki, so that a mistyped unit cannot empty a stream.
 const STREAM_PERIOD_MIN: Period = Period::hours(24);
 
 /// Bytes with one decimal and a unit of 1024, as `1.5GiB`.

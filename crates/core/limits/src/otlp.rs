@@ -1,4 +1,4 @@
-//! What becomes of OpenTelemetry's attributes: `limits_config.otlp_config`, with Loki's keys.
+//! Mapping of OpenTelemetry attributes: `limits_config.otlp_config`, with Loki's keys.
 
 use serde::{Deserialize, Serialize};
 
@@ -32,7 +32,7 @@ const INDEX_LABELS: [&str; 18] = [
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct OtlpConfig {
-    /// Attributes of resources: what produced the logs.
+    /// Attributes of the resources that produced the logs.
     pub resource_attributes: ResourceAttributes,
     /// Default none. Attributes of scopes; they cannot be index labels.
     pub scope_attributes: Vec<AttributeRule>,
@@ -46,27 +46,27 @@ pub struct OtlpConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ResourceAttributes {
-    /// Default `false`: `service.name`, `k8s.pod.name` and sixteen more are index labels. On: only
-    /// what `attributes_config` says.
+    /// Default `false`: `service.name`, `k8s.pod.name` and sixteen more are index labels. On: only `attributes_config`
+    /// applies.
     pub ignore_defaults: bool,
-    /// Default none. Looked at after the defaults.
+    /// Default none. Applied after the defaults.
     pub attributes_config: Vec<AttributeRule>,
 }
 
-/// What is done with an attribute.
+/// Action for an attribute.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AttributeAction {
-    /// It is one of the labels that name the stream.
+    /// Make it a stream label.
     IndexLabel,
-    /// It is stored beside the line.
+    /// Store it with the line.
     #[default]
     StructuredMetadata,
-    /// It is not stored.
+    /// Discard it.
     Drop,
 }
 
-/// One rule: which attributes, and what is done with them.
+/// An action and the attributes it applies to.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AttributeRule {
@@ -92,7 +92,7 @@ fn action(rules: &[AttributeRule], name: &str) -> AttributeAction {
 }
 
 impl OtlpConfig {
-    /// What becomes of the resource attribute `name`.
+    /// Returns the action for the resource attribute `name`.
     pub fn of_resource(&self, name: &str) -> AttributeAction {
         match !self.resource_attributes.ignore_defaults && INDEX_LABELS.contains(&name) {
             true => AttributeAction::IndexLabel,
@@ -100,17 +100,17 @@ impl OtlpConfig {
         }
     }
 
-    /// What becomes of the scope attribute `name`.
+    /// Returns the action for the scope attribute `name`.
     pub fn of_scope(&self, name: &str) -> AttributeAction {
         action(&self.scope_attributes, name)
     }
 
-    /// What becomes of the attribute `name` of a record.
+    /// Returns the action for the record attribute `name`.
     pub fn of_log(&self, name: &str) -> AttributeAction {
         action(&self.log_attributes, name)
     }
 
-    /// Every contradiction, as sentences that name the key.
+    /// Validates the rules. Returns one message per problem, each naming its key.
     pub(crate) fn problems(&self) -> Vec<String> {
         let lists = [
             ("resource_attributes.attributes_config", &self.resource_attributes.attributes_config),

@@ -1,7 +1,7 @@
 //! Durations in configuration: Go's form (`1h30m`, `1.5s`, `300ms`) and Prometheus' (`7d`, `4w`, `1y`).
 //!
-//! Loki accepts one or the other depending on the key; both are accepted everywhere here, since no
-//! text means different things in the two.
+//! Loki accepts one form or the other, depending on the key. Both are accepted everywhere here, since no text is
+//! ambiguous between them.
 
 use std::{fmt, str::FromStr, time::Duration};
 
@@ -11,11 +11,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Period(pub Duration);
 
-/// Why a text is no duration.
+/// Error from parsing a duration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("'{text}' is not a duration: write numbers with units, such as 30s, 1h30m or 7d")]
 pub struct PeriodError {
-    /// The text as it came.
+    /// The input.
     text: String,
 }
 
@@ -75,7 +75,7 @@ impl Period {
         self.0.is_zero()
     }
 
-    /// The length as the standard library has it.
+    /// Converts to a [`Duration`].
     pub const fn duration(self) -> Duration {
         self.0
     }
@@ -132,8 +132,8 @@ fn scaled(number: &str, factor: u64) -> Option<u64> {
 }
 
 impl fmt::Display for Period {
-    /// Prometheus' form: `30d1h`; years and weeks only where they come out even, since `90d` reads
-    /// better than `12w6d`.
+    /// Formats in Prometheus' form, such as `30d1h`. Years and weeks are used only if they divide evenly, since `90d`
+    /// reads better than `12w6d`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut rest = u64::try_from(self.0.as_nanos()).unwrap_or(u64::MAX);
         if rest == 0 {
@@ -179,7 +179,7 @@ impl<'de> Deserialize<'de> for Period {
             fn visit_u64<E: de::Error>(self, number: u64) -> Result<Period, E> {
                 match number {
                     0 => Ok(Period::ZERO),
-                    // Loki would read a bare number as nanoseconds, which nobody means.
+                    // Loki would read a bare number as nanoseconds, which is never intended.
                     _ => Err(E::custom(format_args!("duration {number} lacks a unit, such as {number}s"))),
                 }
             }

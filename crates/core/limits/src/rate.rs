@@ -1,11 +1,11 @@
-//! A token bucket that is told the time, so that it can be tested and simulated.
+//! A token bucket that takes the time as an argument, so it can be tested and simulated.
 
 use skald_model::Timestamp;
 
 /// Allows `rate` units per second on average and up to `burst` units at once.
 ///
-/// The bucket starts full. A request larger than `burst` can never succeed: that is what tells a
-/// client whose batches are too large apart from one that sends too many.
+/// The bucket starts full. A request larger than `burst` never succeeds, which distinguishes a client with oversized
+/// batches from one that sends too many.
 #[derive(Clone, Debug)]
 pub struct RateLimiter {
     /// Units per second.
@@ -36,7 +36,7 @@ impl RateLimiter {
         allowed
     }
 
-    /// Changes rate and burst from `now` on; what was earned before stays, up to the new burst.
+    /// Changes rate and burst from `now` on. Accumulated tokens are kept, up to the new burst.
     pub fn set(&mut self, rate: f64, burst: f64, now: Timestamp) {
         self.refill(now);
         (self.rate, self.burst) = (usable(rate), usable(burst));
@@ -53,7 +53,7 @@ impl RateLimiter {
         self.burst
     }
 
-    /// A clock that steps back earns nothing and loses nothing.
+    /// Adds tokens for the elapsed time. A backward clock step neither adds nor removes any.
     fn refill(&mut self, now: Timestamp) {
         let elapsed_ns = now.as_nanos().saturating_sub(self.at.as_nanos());
         if elapsed_ns > 0 {

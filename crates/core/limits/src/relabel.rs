@@ -1,9 +1,8 @@
 //! Prometheus' relabelling: steps that change, keep or drop a set of labels.
 //!
-//! The format and its meaning are those of
-//! <https://prometheus.io/docs/prometheus/latest/configuration/configuration/#relabel_config>. Labels that begin
-//! with `__` are labels as others: only where Prometheus looks for targets do they vanish at the end, and there
-//! are none here.
+//! Format and semantics follow
+//! <https://prometheus.io/docs/prometheus/latest/configuration/configuration/#relabel_config>. Labels that begin with
+//! `__` are not special: Prometheus removes them only in target discovery, which does not exist here.
 
 use std::collections::BTreeMap;
 
@@ -14,17 +13,17 @@ use skald_model::is_label_name;
 
 use crate::WholeRegex;
 
-/// Steps that are done one after the other; each is known to be valid.
+/// A validated sequence of relabelling steps.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "Vec<Step>")]
 pub struct Relabeling(Vec<Step>);
 
-/// One step as files have it. What an action does not look at stays as in [`Step::default`].
+/// One step as written in a file. Fields that the action does not use keep the values of [`Step::default`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Step {
     action: Action,
-    /// Labels whose values, joined by the separator, are what the step looks at; a missing one is empty.
+    /// Labels whose values are joined by the separator to form the input. A missing label is empty.
     source_labels: Vec<String>,
     separator: String,
     regex: WholeRegex,
@@ -72,7 +71,7 @@ impl Relabeling {
         self.0.is_empty()
     }
 
-    /// Changes `labels`. False when what they belong to is dropped, by a step or because no label is left.
+    /// Relabels `labels`. Returns false if the alert or series is dropped, by a step or because no label is left.
     pub fn apply(&self, labels: &mut BTreeMap<String, String>) -> bool {
         self.0.iter().all(|step| step.apply(labels)) && !labels.is_empty()
     }
@@ -90,7 +89,7 @@ impl TryFrom<Vec<Step>> for Relabeling {
 }
 
 impl Step {
-    /// What Prometheus refuses, too.
+    /// Rejects the steps that Prometheus rejects.
     fn check(&self) -> Result<(), String> {
         use Action::{DropEqual, HashMod, KeepEqual, LabelDrop, LabelKeep, LabelMap, Lowercase, Replace, Uppercase};
         if let Some(name) = self.source_labels.iter().find(|name| !is_label_name(name)) {
@@ -160,7 +159,7 @@ impl Step {
     }
 }
 
-/// Sets a label; an empty value removes it. Templates may make names that are none: nothing happens then.
+/// Sets a label, or removes it if the value is empty. Ignores invalid names, which templates can produce.
 fn set(labels: &mut BTreeMap<String, String>, name: String, value: String) {
     if value.is_empty() {
         labels.remove(&name);
@@ -169,7 +168,7 @@ fn set(labels: &mut BTreeMap<String, String>, name: String, value: String) {
     }
 }
 
-/// Whether `template` can become a label name: one in which `$1` and `${name}` stand for parts.
+/// Whether `template` can expand to a label name once `$1` and `${name}` are replaced.
 fn is_name_template(template: &str) -> bool {
     let group = Regex::new(r"\$(?:\{[0-9A-Za-z_]+\}|[0-9A-Za-z_]+)").expect("a regular expression");
     is_label_name(&group.replace_all(template, "_"))
@@ -232,7 +231,7 @@ mod tests {
             // case
             ("[{action: lowercase, source_labels: [a], target_label: b}]", "a=FoO", "a=FoO b=foo"),
             ("[{action: uppercase, source_labels: [a], target_label: a}]", "a=FoO", "a=FOO"),
-            // One after the other, the second sees what the first made; `__` is no mark of anything.
+            // The second step sees the output of the first. The `__` prefix is not special.
             (
                 "[{source_labels: [a], target_label: __tmp}, {action: drop, source_labels: [__tmp], regex: '2'}]",
                 "a=1",
@@ -245,7 +244,7 @@ mod tests {
             let kept = relabeling.apply(&mut got);
             assert_eq!(kept, !after.is_empty(), "{steps} of {before}");
             assert!(!kept || got == labels(after), "{steps} of {before}: {got:?}");
-            // What the effective configuration shows is read again.
+            // The printed configuration parses back to the same steps.
             let shown = yaml_serde::to_string(&relabeling).unwrap();
             assert_eq!(yaml_serde::from_str::<Relabeling>(&shown).unwrap(), relabeling, "{shown}");
         }

@@ -1,5 +1,4 @@
-//! Where a tenant's alerts and recorded series go. The same types stand in the `ruler` block, for tenants
-//! that have nothing of their own.
+//! Destinations of a tenant's alerts and recorded series. The `ruler` block uses the same types as defaults.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -7,23 +6,22 @@ use serde::{Deserialize, Serialize, de::IgnoredAny};
 
 use crate::{Period, Relabeling, Secret};
 
-/// The Alertmanagers that hear of alerts, and how.
+/// Alertmanagers that receive alerts, and the settings for reaching them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AlertmanagerConfig {
-    /// Default empty: alerts are only shown by the API. URLs such as `http://alertmanager:9093`, separated by
-    /// commas; each one hears of every alert. A host such as `_http-web._tcp.alertmanager.monitoring` stands for
-    /// all that its SRV records name.
+    /// Default empty: alerts are only shown by the API. URLs such as `http://alertmanager:9093`, separated by commas;
+    /// each receives every alert. A host such as `_http-web._tcp.alertmanager.monitoring` expands to the targets of its
+    /// SRV records.
     pub alertmanager_url: String,
-    /// Default none. How to be let in.
+    /// Default none. TLS settings and credentials.
     pub alertmanager_client: Option<AlertmanagerClientConfig>,
-    /// Default none. Prometheus' relabelling of alerts, after `external_labels` were added. What it drops no
-    /// Alertmanager hears of.
+    /// Default none. Prometheus relabelling of alerts, applied after `external_labels`. Dropped alerts are not sent.
     pub alert_relabel_configs: Relabeling,
 }
 
 impl AlertmanagerConfig {
-    /// Whether certificates would be held against another name than the one that was asked for.
+    /// True if `tls_server_name` differs from the host of an HTTPS URL.
     pub fn has_foreign_server_name(&self) -> bool {
         let name = self.alertmanager_client.as_ref().map_or("", |client| client.tls_server_name.as_str());
         let hosts = self.alertmanager_url.split(',').filter_map(|url| url.trim().strip_prefix("https://"));
@@ -36,29 +34,29 @@ impl AlertmanagerConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AlertmanagerClientConfig {
-    /// Default empty. A PEM file with the certificate this process shows.
+    /// Default empty. A PEM file with the client certificate.
     pub tls_cert_path: PathBuf,
     /// Default empty. The key of that certificate.
     pub tls_key_path: PathBuf,
-    /// Default empty: the system's authorities. A PEM file with those to trust instead.
+    /// Default empty: the system's certificate authorities. A PEM file with those to trust instead.
     pub tls_ca_path: PathBuf,
-    /// Default empty. The name that certificates must have; it can only be that of `alertmanager_url`.
+    /// Default empty. The expected certificate name; it must be the host of `alertmanager_url`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub tls_server_name: String,
-    /// Default `false`. On: any certificate is believed.
+    /// Default `false`. On: certificates are not verified.
     pub tls_insecure_skip_verify: bool,
     /// Default empty.
     pub basic_auth_username: String,
     /// Default empty.
     pub basic_auth_password: Secret,
-    /// Default empty: `Bearer`. What stands before the token.
+    /// Default empty: `Bearer`. The authorization scheme.
     #[serde(rename = "type")]
     pub scheme: String,
     /// Default empty. A token, in place of a user name.
     pub credentials: Secret,
     /// Default empty. A file with the token, read for every request.
     pub credentials_file: PathBuf,
-    /// Accepted from Loki's files, without effect: those of the TLS library serve.
+    /// Accepted from Loki's files but ignored: the TLS library's defaults apply.
     #[serde(skip_serializing)]
     pub tls_cipher_suites: IgnoredAny,
     /// As `tls_cipher_suites`.
@@ -72,7 +70,7 @@ pub struct AlertmanagerClientConfig {
 pub struct RemoteWriteTarget {
     /// No default. Such as `http://prometheus:9090/api/v1/write`.
     pub url: String,
-    /// Default `30s`. How long the receiver may take to answer.
+    /// Default `30s`. Timeout for the receiver's response.
     pub remote_timeout: Period,
     /// Default none. Further headers of every request.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -86,19 +84,20 @@ pub struct RemoteWriteTarget {
     /// TLS towards the receiver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_config: Option<TlsConfig>,
-    /// Default none. Prometheus' relabelling of recorded series. Of those that become one the first is sent.
+    /// Default none. Prometheus relabelling of recorded series. If several series get the same labels, the first is
+    /// sent.
     #[serde(skip_serializing_if = "Relabeling::is_empty")]
     pub write_relabel_configs: Relabeling,
-    /// Default none. What becomes of samples that a receiver does not take.
+    /// Default none. Handling of samples that the receiver rejects.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub queue_config: Option<QueueConfig>,
     /// Accepted from Loki's files, without effect: there is no metadata to send.
     #[serde(skip_serializing)]
     pub metadata_config: IgnoredAny,
-    /// Likewise: the key in `clients` is the name.
+    /// Also ignored: the key in `clients` is the name.
     #[serde(skip_serializing)]
     pub name: IgnoredAny,
-    /// Likewise: there are no exemplars.
+    /// Also ignored: there are no exemplars.
     #[serde(skip_serializing)]
     pub send_exemplars: IgnoredAny,
 }
@@ -121,12 +120,12 @@ impl Default for RemoteWriteTarget {
     }
 }
 
-/// The queue of a receiver. Prometheus' other settings of it are accepted without effect: what one evaluation records
-/// is one request.
+/// Queue settings of a receiver. Prometheus' other queue settings are accepted but ignored, because each evaluation is
+/// sent as one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct QueueConfig {
-    /// Default `true`. Samples wait while the receiver says that there are too many; off: they are dropped.
+    /// Default `true`. Samples are retried after a 429 response; off: they are dropped.
     pub retry_on_http_429: bool,
 }
 
@@ -161,17 +160,17 @@ pub struct Authorization {
     pub credentials_file: PathBuf,
 }
 
-/// TLS as Prometheus writes it.
+/// TLS settings in Prometheus' format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TlsConfig {
-    /// Default empty: the system's authorities. A PEM file with those to trust instead.
+    /// Default empty: the system's certificate authorities. A PEM file with those to trust instead.
     pub ca_file: PathBuf,
-    /// Default empty. A PEM file with the certificate this process shows.
+    /// Default empty. A PEM file with the client certificate.
     pub cert_file: PathBuf,
     /// Default empty. The key of that certificate.
     pub key_file: PathBuf,
-    /// Default `false`. On: any certificate is believed.
+    /// Default `false`. On: certificates are not verified.
     pub insecure_skip_verify: bool,
 }
 

@@ -1,4 +1,4 @@
-//! A text that must not appear in logs, on the `/config` page or in `-print-config-stderr`.
+//! Values that must not appear in logs, on the `/config` page or in `-print-config-stderr`.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize, Serializer};
 #[serde(transparent)]
 pub struct Secret(String);
 
-/// What stands in for the text.
+/// Placeholder for a hidden value.
 pub(crate) const MASK: &str = "<secret>";
 
 impl Secret {
@@ -18,7 +18,7 @@ impl Secret {
         Self(text.into())
     }
 
-    /// The text itself, for the one place that sends it.
+    /// Returns the plain text, for the code that sends it.
     pub fn reveal(&self) -> &str {
         &self.0
     }

@@ -1,4 +1,4 @@
-//! Which limits hold for which tenant: the defaults, and whole sets for the tenants that differ.
+//! Lookup of a tenant's limits: the defaults, plus complete sets for tenants with overrides.
 
 use std::{collections::HashMap, sync::Arc};
 

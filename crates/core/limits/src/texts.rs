@@ -1,12 +1,12 @@
-//! What tests of values with a text form have in common.
+//! Test helper for values with a text form.
 
 use std::{
     fmt::{Debug, Display},
     str::FromStr,
 };
 
-/// Checks that each text is read as its value, or refused (`None`), and that a value is printed as the last
-/// column says, which is read as the same value again.
+/// Checks that each text parses to its value, or is rejected (`None`). Each value must print as the last column, and
+/// that must parse back to the same value.
 pub(crate) fn check_texts<T, V>(cases: &[(&str, Option<V>, &str)], value: impl Fn(&T) -> V)
 where
     T: FromStr<Err: Debug> + Display + PartialEq + Debug,

@@ -4,15 +4,15 @@ use std::borrow::Cow;
 
 use crate::secret::MASK;
 
-/// `text` with `<secret>` in place of what stands before the `@` of every URL in it.
+/// Replaces the user info of every URL in `text` with `<secret>`.
 ///
-/// A password with a slash or a space of its own, which makes the URL wrong, is found as well: texts about wrong
-/// URLs quote them.
+/// Also masks passwords with an unescaped slash or space. These make the URL invalid, and error messages quote invalid
+/// URLs.
 pub fn mask_urls(text: &str) -> Cow<'_, str> {
     let mut parts = text.split("://");
     let first = parts.next().unwrap_or_default();
     let mut out = String::new();
-    // Up to where `text` is in `out`.
+    // End of the part of `text` that has been copied to `out`.
     let mut copied = 0;
     let mut at = first.len();
     for part in parts {
@@ -31,7 +31,7 @@ pub fn mask_urls(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// The length of the user-info with which `rest`, a URL without its scheme and whatever follows, begins.
+/// Returns the length of the user info at the start of `rest`, the text after a URL's scheme.
 fn user_info(rest: &str) -> Option<usize> {
     let end = rest.find(|c: char| c.is_whitespace() || "/?#\"<>".contains(c)).unwrap_or(rest.len());
     let authority = &rest[..end];

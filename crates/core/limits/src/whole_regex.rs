@@ -16,9 +16,9 @@ impl WholeRegex {
     /// Compiles `text`.
     ///
     /// # Errors
-    /// When it is no regular expression.
+    /// When `text` is not a valid regular expression.
     pub fn new(text: &str) -> Result<Self, regex::Error> {
-        // By itself first: `a)|(b` is whole only within the parentheses.
+        // Compile it alone first: `a)|(b` would be valid inside the parentheses.
         Regex::new(text)?;
         Ok(Self { text: text.to_owned(), compiled: Regex::new(&format!("^(?s:{text})$"))? })
     }
@@ -28,8 +28,8 @@ impl WholeRegex {
         self.compiled.is_match(text)
     }
 
-    /// `templates` with `$1` and `${name}` replaced by what the groups match in `text`; `None` when it does not
-    /// match. Groups that there are not are empty.
+    /// Expands `$1` and `${name}` in `templates` with the groups captured from `text`. Missing groups are empty.
+    /// Returns `None` if `text` does not match.
     pub fn expand<const N: usize>(&self, text: &str, templates: [&str; N]) -> Option<[String; N]> {
         let groups = self.compiled.captures(text)?;
         Some(templates.map(|template| {

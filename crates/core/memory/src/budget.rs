@@ -7,8 +7,8 @@ use crate::{Part, Share, pool::SharedPool};
 pub struct Memory(SharedPool);
 
 impl Memory {
-    /// The memory of a process that may use `limit` bytes. A sixth of them is kept free: for the program itself, for
-    /// what is freed but not returned, and for the moment that an ended query takes to go.
+    /// Creates the budget of a process that may use `limit` bytes. A sixth is kept free for the program itself, for
+    /// freed memory that the allocator retains, and for evicted queries that have not stopped yet.
     pub fn new(limit: u64) -> Self {
         Self(SharedPool::new(limit, limit - limit / 6))
     }
@@ -18,14 +18,14 @@ impl Memory {
         Self::new(u64::MAX)
     }
 
-    /// A new share of `part`, which holds nothing yet.
+    /// Creates an empty share of `part`.
     pub fn share(&self, part: Part) -> Share {
         let account = self.0.with(|pool| pool.open(part));
         Share::new(self.0.clone(), account)
     }
 
-    /// Takes note of the bytes that the process has in use. What they are more than all shares counts as held until the
-    /// next note, and the largest query ends when together that is too much.
+    /// Records the bytes that the process uses. The excess over all shares counts against the budget until the next
+    /// call. Evicts the largest query if the total is too high.
     pub fn observe(&self, in_use: u64) {
         self.0.with(|pool| {
             pool.uncounted = in_use.saturating_sub(pool.held.iter().sum());
@@ -54,7 +54,7 @@ impl Memory {
         self.0.with(|pool| pool.uncounted)
     }
 
-    /// Queries that were ended for others so far.
+    /// Number of queries evicted so far.
     pub fn queries_ended(&self) -> u64 {
         self.0.with(|pool| pool.queries_ended)
     }

@@ -1,12 +1,12 @@
-//! The memory of a process as a budget, from which pushes, queries, tails and folds take what they need.
+//! A per-process memory budget shared by pushes, queries, live tails and folds.
 //!
-//! Code that keeps what users send or ask for holds a [`Share`] of the [`Memory`] and says how large it is. When memory
-//! runs short the largest query is ended, before small ones or pushes suffer; a push waits meanwhile. Small shares find
-//! room to the last: a part of the budget is only for them.
+//! Code that buffers user data holds a [`Share`] of the [`Memory`] and reports its size. When memory runs short, the
+//! largest query is evicted before small queries or pushes are affected; pushes wait meanwhile. Part of the budget is
+//! reserved for small shares.
 //!
-//! Shares are estimates. Memory that they miss is known from outside ([`Memory::observe`]) and counts as well.
+//! Shares are estimates. Memory that they miss is reported through [`Memory::observe`] and also counts.
 //!
-//! Not here: clocks (who waits says for how long), where the limit comes from, what the allocator does.
+//! Not here: clocks (callers set their own timeouts), the source of the limit, and the allocator.
 mod budget;
 mod part;
 mod pool;

@@ -1,15 +1,15 @@
 //! The kinds of memory that a process holds.
 
-/// The kinds of shares, each with a bound for all of its kind together.
+/// The kind of a share. Each kind has a limit on its total.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
     /// Rows that are not flushed yet.
     Rows,
-    /// Pushes on their way: bodies, and what is made of them.
+    /// Pushes in flight: their bodies and decoded data.
     Pushes,
-    /// Queries and their answers.
+    /// Queries and their results.
     Queries,
-    /// Lines on their way to live tails.
+    /// Lines buffered for live tails.
     Tails,
     /// Rewriting of stored objects.
     Folds,
@@ -30,13 +30,12 @@ impl Part {
         }
     }
 
-    /// Whether queries end to make room for it.
+    /// Whether queries are evicted to make room for this kind.
     pub(crate) const fn evicts_queries(self) -> bool {
         matches!(self, Self::Rows | Self::Pushes)
     }
 
-    /// How many eighths of the budget all shares of this kind may take together, so that none of them shuts out the
-    /// others.
+    /// Eighths of the budget that all shares of this kind may use together, so that no kind starves the others.
     pub(crate) const fn eighths(self) -> u64 {
         match self {
             Self::Tails => 1,

@@ -1,4 +1,4 @@
-//! The budget itself: how much is held, which shares may grow, and which query ends.
+//! Accounting for the budget: admission of growing shares, and eviction of queries.
 
 use std::{
     collections::BTreeMap,
@@ -25,7 +25,7 @@ impl SharedPool {
         Self(Arc::new(Mutex::new(Pool { limit, max, ..Pool::default() })))
     }
 
-    /// Does `work` under the lock, and wakes whom it concerns after that.
+    /// Runs `work` under the lock, then wakes the affected tasks.
     pub(crate) fn with<T>(&self, work: impl FnOnce(&mut Pool) -> T) -> T {
         let mut pool = self.0.lock();
         let done = work(&mut pool);
@@ -43,7 +43,7 @@ pub(crate) struct Account {
     pub(crate) part: Part,
     /// Written under the pool's lock.
     pub(crate) held: AtomicU64,
-    /// Bytes that it held when it was ended as the largest query; 0: it goes on.
+    /// Bytes held at eviction; 0 if it has not been evicted.
     ended_with: AtomicU64,
 }
 
@@ -53,7 +53,7 @@ impl Account {
     }
 }
 
-/// A share that can be ended for others.
+/// A share that can be evicted.
 #[derive(Debug)]
 struct Query {
     account: Arc<Account>,
@@ -71,7 +71,7 @@ pub(crate) struct Pool {
     pub(crate) uncounted: u64,
     /// Queries that can be ended, by the numbers of their accounts.
     queries: BTreeMap<u64, Query>,
-    /// Shares that wait for room, by the size that they want and the number of their accounts.
+    /// Waiting shares, by requested size and account number.
     waiting: BTreeMap<(u64, u64), (Arc<Account>, Waker)>,
     to_wake: Vec<Waker>,
     last_number: u64,
@@ -98,7 +98,7 @@ impl Pool {
         self.held.iter().sum::<u64>().saturating_add(self.uncounted)
     }
 
-    /// Bytes that all shares together may hold before only small ones find room.
+    /// Total above which only small shares may grow.
     pub(crate) fn large_share_max(&self) -> u64 {
         self.max / 8 * 7
     }
@@ -109,7 +109,7 @@ impl Pool {
         more == 0 || self.fits_part(account, requested) && self.total().saturating_add(more) <= of_all
     }
 
-    /// Whether others of its kind leave room for `account` to hold `requested` bytes.
+    /// Whether the limit of its part allows `account` to hold `requested` bytes.
     fn fits_part(&self, account: &Account, requested: u64) -> bool {
         let (held, of_part) = (account.held.load(Relaxed), self.held[account.part as usize]);
         // A share that is alone in its part keeps no other one out.
@@ -118,7 +118,7 @@ impl Pool {
         of_part.saturating_add(requested.saturating_sub(held)) <= max
     }
 
-    /// Notes that `account` holds `bytes`, whether there is room or not.
+    /// Sets the size of `account` to `bytes`, even if there is no room.
     pub(crate) fn set(&mut self, account: &Account, bytes: u64) {
         let before = account.held.swap(bytes, Relaxed);
         let held = &mut self.held[account.part as usize];
@@ -128,21 +128,21 @@ impl Pool {
         }
     }
 
-    /// Lets `account` hold `requested` bytes if there is room for them. Else the largest query ends, unless they are for
-    /// something that can wait; other queries go on in what is left until it has gone.
+    /// Resizes `account` to `requested` bytes if there is room. Otherwise evicts the largest query, unless the request
+    /// can wait. Other queries continue in the remaining memory until the evicted one is dropped.
     pub(crate) fn take(&mut self, account: &Account, requested: u64) -> Result<(), Shortage> {
         if self.fits(account, requested) {
             self.set(account, requested);
             return Ok(());
         }
         if account.part != Part::Queries {
-            // Where others of its kind are in the way, no query makes room by going.
+            // Evicting a query does not help if the limit of the part is the obstacle.
             if account.part.evicts_queries() && self.fits_part(account, requested) {
                 self.evict_largest();
             }
             return Err(self.full(account));
         }
-        // The query is compared with others by the size that it wants to have.
+        // The query is compared with the others by its requested size.
         let before = account.held.load(Relaxed);
         self.set(account, requested);
         self.evict_largest();
@@ -155,14 +155,14 @@ impl Pool {
         Err(shortage)
     }
 
-    /// Ends the largest query if more is in use than there should be.
+    /// Evicts the largest query if too much memory is in use.
     pub(crate) fn evict_if_full(&mut self) {
         if self.total() > self.large_share_max() {
             self.evict_largest();
         }
     }
 
-    /// Ends the largest query, unless one that was ended has still to go and there is room until then.
+    /// Evicts the largest query, unless an evicted one still holds memory and there is room until it is dropped.
     fn evict_largest(&mut self) {
         let held = |query: &Query| query.account.held.load(Relaxed);
         let is_ended = |query: &Query| query.account.is_ended();
@@ -178,7 +178,7 @@ impl Pool {
         self.queries_ended += 1;
     }
 
-    /// Keeps the query of `account` from being ended for others.
+    /// Exempts the query of `account` from eviction.
     pub(crate) fn settle(&mut self, account: &Account) {
         self.queries.remove(&account.number);
     }
@@ -188,30 +188,30 @@ impl Pool {
         self.settle(account);
         self.set(account, 0);
         if account.is_ended() {
-            // Those who still find no room have to end the next query.
+            // Waiters that still find no room must evict the next query.
             let waiting = std::mem::take(&mut self.waiting);
             self.to_wake.extend(waiting.into_values().map(|(_, waker)| waker));
         }
     }
 
-    /// Lets `waker` know when the query of `account` is ended.
+    /// Registers `waker` for the eviction of the query of `account`.
     pub(crate) fn watch(&mut self, account: &Account, waker: &Waker) {
         if let Some(query) = self.queries.get_mut(&account.number) {
             query.waker = Some(waker.clone());
         }
     }
 
-    /// Lets `waker` know when there may be room for `account` to hold `requested` bytes.
+    /// Registers `waker` for when `account` may have room for `requested` bytes.
     pub(crate) fn wait(&mut self, account: &Arc<Account>, requested: u64, waker: &Waker) {
         self.waiting.insert((requested, account.number), (account.clone(), waker.clone()));
     }
 
-    /// Ends the wait of `account` for `requested` bytes.
+    /// Cancels the wait of `account` for `requested` bytes.
     pub(crate) fn cancel_wait(&mut self, account: &Account, requested: u64) {
         self.waiting.remove(&(requested, account.number));
     }
 
-    /// Wakes all that wait and would find room. Each has to try: there may not be room for all of them together.
+    /// Wakes every waiter whose request fits. Each must retry, because they may not all fit together.
     pub(crate) fn wake_waiters(&mut self) {
         if self.waiting.is_empty() {
             return;
@@ -223,12 +223,12 @@ impl Pool {
         self.waiting = waiting;
     }
 
-    /// Why the query of `account` was ended.
+    /// The error for an evicted query.
     pub(crate) fn largest(&self, account: &Account) -> Shortage {
         Shortage::Largest { held: account.ended_with.load(Relaxed), limit: self.limit }
     }
 
-    /// Why `account` cannot have more.
+    /// The error for an account that cannot grow.
     pub(crate) fn full(&self, account: &Account) -> Shortage {
         Shortage::Full { part: account.part, limit: self.limit }
     }

@@ -1,4 +1,4 @@
-//! The part of the memory that one user of it holds.
+//! A reservation within the memory budget.
 
 use std::{
     future::poll_fn,
@@ -11,10 +11,10 @@ use crate::{
     pool::{Account, Pool, SharedPool},
 };
 
-/// Shares change in steps of so many bytes, so that growing row by row costs next to nothing.
+/// Granularity of share sizes. It makes growing row by row almost free.
 const STEP_BYTES: u64 = 64 << 10;
 
-/// A part of a process's [`Memory`]; dropping it gives back all it holds.
+/// A reservation in a process's [`Memory`](crate::Memory), released on drop.
 #[derive(Debug)]
 pub struct Share {
     pool: SharedPool,
@@ -26,10 +26,10 @@ impl Share {
         Self { pool, account }
     }
 
-    /// Says that it is `bytes` large in all, more or less than before.
+    /// Resizes the share to `bytes` in total.
     ///
     /// # Errors
-    /// When there is no room, or the share was a query's and had to go for others.
+    /// When there is no room, or the share belongs to an evicted query.
     pub fn hold(&self, bytes: u64) -> Result<(), Shortage> {
         if self.account.is_ended() {
             return Err(self.pool.with(|pool| pool.largest(&self.account)));
@@ -40,7 +40,7 @@ impl Share {
         }
     }
 
-    /// Sets the size to `bytes`, whether there is room or not; queries may be ended for it.
+    /// Resizes the share to `bytes` even if there is no room. This may evict queries.
     pub fn note(&self, bytes: u64) {
         if let Some(requested) = self.change(bytes) {
             self.pool.with(|pool| {
@@ -53,7 +53,7 @@ impl Share {
         }
     }
 
-    /// Waits until there is room for it to be `bytes` large. A wait that is given up changes nothing.
+    /// Waits for room, then resizes the share to `bytes`. Cancelling the wait leaves the size unchanged.
     pub async fn wait_for(&self, bytes: u64) {
         let Some(requested) = self.change(bytes) else { return };
         let guard = WaitGuard { share: self, requested };
@@ -70,7 +70,7 @@ impl Share {
         drop(guard);
     }
 
-    /// Waits until the share, which is a query's, has to go for others. One task at a time may wait for it.
+    /// Waits until this query's share is evicted. Only one task may wait at a time.
     pub async fn ended(&self) -> Shortage {
         let check = |pool: &mut Pool, waker: &Waker| {
             if self.account.is_ended() {
@@ -82,7 +82,7 @@ impl Share {
         poll_fn(|context| self.pool.with(|pool| check(pool, context.waker()))).await
     }
 
-    /// Keeps the share of a query from being ended for others: its answer is on its way.
+    /// Exempts a query's share from eviction, because its response is being sent.
     pub fn settle(&self) {
         self.pool.with(|pool| pool.settle(&self.account));
     }
@@ -92,11 +92,11 @@ impl Share {
         self.account.held.load(Relaxed)
     }
 
-    /// The size to hold for `bytes`, in whole steps; `None` where the share has about that size.
+    /// Rounds `bytes` up to whole steps. Returns `None` if the share already has about that size.
     fn change(&self, bytes: u64) -> Option<u64> {
         let held = self.held();
         let requested = bytes.checked_next_multiple_of(STEP_BYTES).unwrap_or(u64::MAX);
-        // Going up and down around a step's edge changes nothing.
+        // Hysteresis: oscillating around a step boundary changes nothing.
         (requested > held || requested.saturating_add(STEP_BYTES) < held || bytes == 0 && held > 0).then_some(requested)
     }
 }
@@ -107,7 +107,7 @@ impl Drop for Share {
     }
 }
 
-/// A place among those who wait; left when it is dropped.
+/// Removes a share from the waiters on drop.
 struct WaitGuard<'a> {
     share: &'a Share,
     requested: u64,

@@ -1,11 +1,11 @@
-//! Errors for those who find no memory.
+//! Out-of-memory errors.
 
 use crate::Part;
 
 /// No room for a share. The text names the limit and its setting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Shortage {
-    /// The share was the largest of a query when memory ran out.
+    /// The query was evicted because it was the largest when memory ran out.
     #[error(
         "the query was ended because the process ran out of memory and it held the most, {}; ask for fewer or shorter \
          lines, a shorter time range or fewer series, try again later, or raise common.memory_limit ({})",
@@ -18,14 +18,14 @@ pub enum Shortage {
         /// Bytes that the process may use.
         limit: u64,
     },
-    /// Others hold what there is.
+    /// Other shares hold all available memory.
     #[error(
         "no memory for more {} at the moment, try again later or raise common.memory_limit ({})",
         part.name(),
         megabytes(*limit)
     )]
     Full {
-        /// The kind of shares that there are too many of.
+        /// The kind of share that ran out of room.
         part: Part,
         /// Bytes that the process may use.
         limit: u64,

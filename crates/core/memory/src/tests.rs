@@ -31,7 +31,7 @@ fn the_largest_query_is_evicted_and_the_others_continue() {
     assert_eq!(error, Shortage::Largest { held: 30 * MIB, limit: memory.limit() });
     let text = error.to_string();
     assert!(text.contains("held the most, 30MB") && text.contains("raise common.memory_limit (76MB)"), "{text}");
-    // Until the ended query has gone, others have the rest of the memory, and no other one is ended for it.
+    // Until the evicted query is dropped, others use the remaining memory without a further eviction.
     assert!(small.hold(15 * MIB).is_ok() && middle.hold(17 * MIB).is_ok());
     let full = Shortage::Full { part: Part::Queries, limit: memory.limit() };
     assert_eq!(memory.share(Part::Queries).hold(3 * MIB), Err(full));
@@ -125,8 +125,8 @@ fn untracked_memory_counts_as_used() {
     assert!(memory.share(Part::Queries).hold(40 * MIB).is_ok());
 }
 
-/// Shares come, change and go at random. What the pool says is what they hold, and only queries that are larger than all
-/// others are ended.
+/// Shares are created, resized and dropped at random. The pool's totals match them, and only the largest queries are
+/// evicted.
 #[test]
 fn sums_are_right_whatever_happens() {
     let mut random = 1u64;

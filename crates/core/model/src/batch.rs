@@ -1,5 +1,5 @@
-//! Rows of one stream as bytes: encoded once in the distributor, sent to every replica, written to
-//! the write-ahead log and kept in the memtable as they are.
+//! Encoded rows of one stream. The distributor encodes them once; the same bytes are sent to every replica, written to
+//! the WAL and kept in the memtable.
 //!
 //! Layout, version 1 (varints are LEB128, signed ones zigzag, fixed numbers little-endian):
 //!
@@ -13,7 +13,7 @@
 //! lines: byte length, then all lines without separators
 //! ```
 //!
-//! Row `i` arrived as number `arrival_base + i`.
+//! Row `i` has the arrival number `arrival_base + i`.
 
 mod encoder;
 
@@ -26,9 +26,8 @@ pub use encoder::{BatchEncoder, StreamBatchBuilder};
 
 const VERSION: u8 = 1;
 
-/// The name of one push: which distributor and its number there. By it receipts and repeated calls
-/// are recognised, so no two pushes of a tenant may share one. Numbers grow, and leave room for one arrival
-/// per row of the push.
+/// Identifies a push by its distributor and a number. Receipts and retries are recognised by it, so it must be unique
+/// within a tenant. Numbers increase and leave room for one arrival number per row of the push.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BatchId {
     /// The distributor: its instance id, and a part that differs after every start.
@@ -46,7 +45,7 @@ pub struct StreamBatch {
     min: Timestamp,
     max: Timestamp,
     rows: u32,
-    /// Where the part after `rows` begins.
+    /// Offset of the columns, which follow `rows`.
     columns_at: u32,
     line_bytes: u32,
     raw_bytes: u32,
@@ -62,19 +61,19 @@ pub(crate) struct Columns<'a> {
     pub(crate) lines: &'a [u8],
 }
 
-/// Why bytes are no stream batch.
+/// Error from decoding a stream batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
-    /// The first byte is no version this code knows.
+    /// The version byte is unknown.
     #[error("unknown stream batch version {0}")]
     UnknownVersion(u8),
-    /// The bytes end early, contradict themselves or hold text that is not UTF-8.
+    /// The bytes are truncated or inconsistent, or contain text that is not UTF-8.
     #[error("malformed stream batch: {0}")]
     Malformed(&'static str),
 }
 
 impl StreamBatch {
-    /// Checks all of `bytes` and keeps them.
+    /// Validates `bytes` and wraps them without copying.
     ///
     /// # Errors
     /// When any part does not fit the layout.
@@ -105,19 +104,19 @@ impl StreamBatch {
         &self.bytes
     }
 
-    /// Whose rows.
+    /// Labels of the stream.
     pub fn labels(&self) -> &Labels {
         &self.labels
     }
 
-    /// The same rows with `labels` shared from elsewhere (an intern table); they must be equal.
+    /// Replaces the labels with equal, shared ones from an intern table.
     pub fn with_interned_labels(mut self, labels: Labels) -> Self {
         debug_assert_eq!(labels, self.labels);
         self.labels = labels;
         self
     }
 
-    /// How many rows.
+    /// Number of rows.
     pub fn len(&self) -> usize {
         self.rows as usize
     }
@@ -147,8 +146,7 @@ impl StreamBatch {
         self.raw_bytes as usize
     }
 
-    /// True when every timestamp is later than the one before it: then the rows are sorted, and none
-    /// is a copy of another.
+    /// True if the timestamps strictly increase. The rows are then sorted and contain no duplicates.
     pub fn is_ascending(&self) -> bool {
         self.ascending
     }
@@ -174,7 +172,7 @@ fn parse_header(reader: &mut Reader<'_>) -> Option<(Labels, u64, Timestamp, Time
 }
 
 impl<'a> Columns<'a> {
-    /// Finds the columns in the part of a batch that holds them; looks at no row.
+    /// Locates the columns in the column section of a batch, without reading any row.
     fn split(bytes: &'a [u8]) -> Option<Self> {
         let mut reader = Reader::new(bytes);
         let (deltas, line_lens) = (reader.bytes()?, reader.bytes()?);
@@ -186,8 +184,8 @@ impl<'a> Columns<'a> {
         (reader.remaining() == 0).then_some(Self { deltas, line_lens, metadata, lines })
     }
 
-    /// Checks that every column is one of `rows` values. Gives the earliest and the latest timestamp,
-    /// and whether they ascend.
+    /// Checks that every column has `rows` values. Returns the earliest and latest timestamp, and whether timestamps
+    /// ascend.
     fn check(&self, rows: u32) -> Option<(Timestamp, Timestamp, bool)> {
         let mut deltas = Reader::new(self.deltas);
         let mut at = deltas.i64()?;
@@ -216,13 +214,13 @@ impl<'a> Columns<'a> {
         Some(())
     }
 
-    /// Appends where the lines end in a buffer in which the first one begins at `base`.
+    /// Appends the end offsets of the lines, for a buffer in which the first line starts at `base`.
     pub(crate) fn push_line_ends(&self, rows: usize, base: u32, out: &mut Vec<u32>) -> Option<()> {
         push_ends(self.line_lens, rows, base, out)
     }
 }
 
-/// The sum of `rows` lengths; `None` where there are more or fewer, or it does not fit.
+/// Sums `rows` lengths. `None` if there are more or fewer, or on overflow.
 fn total(lens: &[u8], rows: u32) -> Option<usize> {
     let mut lens = Reader::new(lens);
     let mut sum = 0u32;

@@ -1,12 +1,12 @@
 //! Positions in the ingesters' logs.
 //!
-//! Each ingester owns one log in the bucket, named by its [`Writer`] id: object `seq` of it is the
-//! `seq`-th flush. A [`CommitVector`] says, per writer, up to where somebody has seen or needs it.
+//! Each ingester owns one log in the bucket, named by its [`Writer`] id. Object `seq` of a log is its `seq`-th flush. A
+//! [`CommitVector`] holds, for each writer, the position that a reader has seen or requires.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
-/// The identity of one log: it lives with a WAL directory and continues across restarts of the
-/// ingester. Only `[A-Za-z0-9_-]`, so that it can be a path segment of an object key. Cheap to clone.
+/// Identity of a log. It belongs to a WAL directory and survives restarts of the ingester. Limited to `[A-Za-z0-9_-]`,
+/// so it can be a path segment of an object key. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Writer(Arc<str>);
 
@@ -35,21 +35,21 @@ impl fmt::Debug for Writer {
     }
 }
 
-/// One place in a log: object `seq` of `writer`. Sequence numbers begin at 1; 0 means "none yet".
+/// A position in a log: object `seq` of `writer`. Sequence numbers start at 1; 0 means "none yet".
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogPosition {
-    /// Whose log.
+    /// The writer of the log.
     pub writer: Writer,
-    /// Which object of it.
+    /// Sequence number of the object.
     pub seq: u64,
 }
 
-/// Per writer, the highest sequence number that is meant. Absent writers stand at 0.
+/// A sequence number for each writer. Absent writers are at 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommitVector(BTreeMap<Writer, u64>);
 
 impl CommitVector {
-    /// The empty vector: it needs nothing and covers nothing.
+    /// Creates an empty vector, which requires and covers nothing.
     pub const fn new() -> Self {
         Self(BTreeMap::new())
     }
@@ -66,14 +66,14 @@ impl CommitVector {
         }
     }
 
-    /// Raises every writer to at least what `other` says.
+    /// Raises every writer to at least its position in `other`.
     pub fn merge(&mut self, other: &Self) {
         for (writer, &seq) in &other.0 {
             self.raise(writer, seq);
         }
     }
 
-    /// True when no writer of `need` stands higher there than here.
+    /// True if this vector is at or past `need` for every writer.
     pub fn covers(&self, need: &Self) -> bool {
         need.0.iter().all(|(writer, &seq)| self.get(writer) >= seq)
     }
@@ -83,7 +83,7 @@ impl CommitVector {
         self.0.iter().map(|(writer, &seq)| (writer, seq))
     }
 
-    /// How many writers are named.
+    /// Number of writers.
     pub fn len(&self) -> usize {
         self.0.len()
     }

@@ -1,15 +1,15 @@
-//! What a line's bytes must contain for a query to want it, without the query's language: the query
-//! engine derives a condition from its filters, storage compares it with what it knows of a page.
+//! Conditions on the bytes of a line, independent of the query language. The query engine derives a condition from its
+//! filters, and storage uses it to prune pages.
 //!
-//! A condition is necessary, not sufficient: a line that does not meet it cannot be wanted, a line that
-//! does is looked at. So whoever derives one may always leave something out, and [`LineCondition::Always`]
-//! says nothing at all. The constructors do so beyond [`LineCondition::LITERALS_MAX`]: a query may name
-//! thousands of texts, and its condition costs no more than that of an ordinary one.
+//! A condition is necessary but not sufficient: a line that fails it cannot match the query, and a line that meets it
+//! still has to be evaluated. It is therefore always safe to weaken a condition, down to [`LineCondition::Always`]. The
+//! constructors do so beyond [`LineCondition::LITERALS_MAX`], so a query with thousands of literals has a condition as
+//! cheap as any other.
 
 use std::fmt;
 
-/// A necessary condition on the bytes of a line. Built with the constructors it is simple: no nested
-/// conjunctions or alternatives of the same kind, none with a single part, no repeated parts.
+/// A necessary condition on the bytes of a line. The constructors normalise it: no conjunction or alternative nests in
+/// one of the same kind, has a single part, or repeats a part.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub enum LineCondition {
     /// Any line.
@@ -19,13 +19,13 @@ pub enum LineCondition {
     Literal {
         /// The bytes, at least one. They need not be UTF-8.
         bytes: Box<[u8]>,
-        /// Whether each character may also stand in another case, by Unicode's simple case folding
-        /// (`k` is also U+212A, `s` also U+017F). Where a query means ASCII alone, this is still necessary.
+        /// Whether characters match in any case, by Unicode simple case folding (`k` also matches U+212A, and `s`
+        /// U+017F). The condition stays necessary for a query that folds only ASCII.
         case_insensitive: bool,
     },
     /// Lines that meet all of these.
     All(Vec<LineCondition>),
-    /// Lines that meet at least one of these; none at all where the list is empty.
+    /// Lines that meet at least one of these. An empty list matches no line.
     Any(Vec<LineCondition>),
 }
 
@@ -33,8 +33,8 @@ impl LineCondition {
     /// The condition that no line meets.
     pub const NEVER: Self = Self::Any(Vec::new());
 
-    /// Literals that a condition is built with at most. Every page is asked for each of them, and of more alternatives
-    /// a page nearly always has one, so that asking would cost more than it saves.
+    /// Maximum number of literals in a constructed condition. Every page is probed for each literal. With more
+    /// alternatives a page nearly always contains one, so probing would cost more than it saves.
     pub const LITERALS_MAX: usize = 128;
 
     /// Lines that contain `bytes`.
@@ -51,7 +51,7 @@ impl LineCondition {
         if bytes.is_empty() { Self::Always } else { Self::Literal { bytes, case_insensitive } }
     }
 
-    /// Lines that meet all of `conditions`. Those that do not fit beside the others are left out.
+    /// Lines that meet all of `conditions`. Conditions beyond the literal limit are dropped.
     pub fn all(conditions: impl IntoIterator<Item = Self>) -> Self {
         let mut parts = Parts::default();
         for condition in conditions {
@@ -72,7 +72,7 @@ impl LineCondition {
         }
     }
 
-    /// Lines that meet at least one of `conditions`; any line where these are too many.
+    /// Lines that meet at least one of `conditions`, or any line if they exceed the literal limit.
     pub fn any(conditions: impl IntoIterator<Item = Self>) -> Self {
         let mut parts = Parts::default();
         for condition in conditions {
@@ -88,7 +88,7 @@ impl LineCondition {
         if parts.list.len() == 1 { parts.list.remove(0) } else { Self::Any(parts.list) }
     }
 
-    /// How many literals the condition has.
+    /// Number of literals.
     pub fn literals(&self) -> usize {
         match self {
             Self::Always => 0,
@@ -103,8 +103,8 @@ impl LineCondition {
         Self::all([self, other])
     }
 
-    /// Whether `line` meets the condition. The plain definition, byte by byte: what filters are tested
-    /// against, not what scans lines.
+    /// Whether `line` meets the condition. This is the slow reference implementation for testing filters, not for
+    /// scans.
     pub fn matches(&self, line: &[u8]) -> bool {
         match self {
             Self::Always => true,
@@ -138,7 +138,7 @@ impl fmt::Display for LineCondition {
     }
 }
 
-/// Different parts of a condition that is being built.
+/// The distinct parts of a condition under construction.
 #[derive(Default)]
 struct Parts {
     list: Vec<LineCondition>,
@@ -147,7 +147,7 @@ struct Parts {
 }
 
 impl Parts {
-    /// False where there is no room for `part`.
+    /// Adds `part` unless it is present. Returns false if it exceeds the literal limit.
     fn add(&mut self, part: LineCondition) -> bool {
         if self.list.contains(&part) {
             return true;
@@ -162,7 +162,7 @@ impl Parts {
     }
 }
 
-/// Whether `line` begins with `literal`, each character in any case; bytes that are no UTF-8 as they are.
+/// Whether `line` starts with `literal`, ignoring case. Invalid UTF-8 is compared byte by byte.
 fn begins(mut line: &[u8], mut literal: &[u8]) -> bool {
     while !literal.is_empty() {
         let same = match (first_char(literal), first_char(line)) {
@@ -182,7 +182,7 @@ fn first_char(bytes: &[u8]) -> Option<char> {
     start.utf8_chunks().next().and_then(|chunk| chunk.valid().chars().next())
 }
 
-/// At least the pairs of Unicode's simple case folding; a few more do no harm to a necessary condition.
+/// True for at least the pairs of Unicode simple case folding. Extra pairs are harmless in a necessary condition.
 fn same_but_for_case(a: char, b: char) -> bool {
     let folded = |c: char| c.to_uppercase().flat_map(char::to_lowercase);
     a == b || a.to_lowercase().eq(b.to_lowercase()) || a.to_uppercase().eq(b.to_uppercase()) || folded(a).eq(folded(b))

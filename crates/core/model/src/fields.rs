@@ -1,8 +1,8 @@
 //! The contract between storage that keeps the fields of lines as columns and a query that reads few of them.
 //!
-//! Storage shows each [`LineShape`] of a page to the query's [`FieldReader`], which names the values that can change its
-//! answer. Rows that agree in those values form a group ([`GroupedRows`]), and the query runs its ordinary stages on one
-//! example line a group. So storage knows no query language, and parsers and filters exist once.
+//! Storage passes each [`LineShape`] of a page to the query's [`FieldReader`], which names the values that can affect
+//! its result. Rows that agree in those values form a group ([`GroupedRows`]), and the query runs its normal stages on
+//! one example line per group. Storage therefore needs no query language, and parsers and filters are implemented once.
 
 use std::{ops::Range, sync::Arc};
 
@@ -38,7 +38,7 @@ pub trait LineShape {
     /// The number of slots.
     fn slots(&self) -> usize;
 
-    /// True when the value of a slot stands in quotes, where it may have escapes.
+    /// True if the value of a slot is quoted, and so may contain escapes.
     fn is_quoted(&self, slot: usize) -> bool;
 
     /// A line in which `write` fills each slot. Digits are valid in every slot.
@@ -47,7 +47,7 @@ pub trait LineShape {
     /// A line that this page could hold.
     fn example(&self) -> ExampleLine;
 
-    /// The slots whose values may decide, in this page, where a line contains `literal`.
+    /// The slots whose values may affect, in this page, where a line contains `literal`.
     fn slots_touching(&self, literal: &[u8], case_insensitive: bool) -> Vec<usize>;
 
     /// True when a slot may be empty in some rows of this page and filled in others.
@@ -81,14 +81,14 @@ pub struct ShapeUse {
     pub compared: Vec<usize>,
     /// A further slot that only gives the row's sample: see [`FieldReader::sample`].
     pub sampled: Option<usize>,
-    /// A number shared by shapes that give the same answer for the same values in these slots, whatever other keys they
-    /// have.
+    /// An id shared by shapes that give the same result for the same values in these slots, regardless of their other
+    /// keys.
     pub class: Option<u32>,
 }
 
-/// A query as storage sees it.
+/// The interface of a query towards storage.
 pub trait FieldReader {
-    /// Begins a page. `is_taken` tells the names that its streams have as labels or its rows as metadata.
+    /// Starts a page. `is_taken` reports whether a name is a label of its streams or a metadata key of its rows.
     fn begin_page(&mut self, is_taken: &dyn Fn(&str) -> bool);
 
     /// True when the rows of a group must agree in the metadata under `key`.
@@ -103,13 +103,13 @@ pub trait FieldReader {
     /// The sample that the value of a [sampled](ShapeUse::sampled) slot gives; `None`: the value must be compared.
     fn sample(&self, value: &[u8]) -> Option<f64>;
 
-    /// A place where storage may keep samples from page to page.
+    /// A cache in which storage may keep samples across pages.
     fn known_samples(&mut self) -> Option<&mut KnownSamples> {
         None
     }
 }
 
-/// The samples of small numbers, such as latencies in milliseconds, which every page has again.
+/// Cached samples of small numbers that recur in every page, such as latencies in milliseconds.
 #[derive(Debug, Default)]
 pub struct KnownSamples(Vec<(Box<[u8]>, Vec<f64>)>);
 
@@ -117,7 +117,8 @@ impl KnownSamples {
     const NOTATIONS_MAX: usize = 8;
     const NUMBER_MAX: u64 = (1 << 15) - 1;
 
-    /// The samples by number, up to `greatest` or a bound, of numbers in one `notation`. NaN: not known yet.
+    /// Returns the samples of numbers in `notation`, indexed by number, up to `greatest` or a fixed limit. NaN means
+    /// not cached yet.
     pub fn of(&mut self, notation: &[u8], greatest: u64) -> &mut [f64] {
         let at = self.0.iter().position(|(known, _)| **known == *notation).unwrap_or(self.0.len());
         if at == self.0.len() && at < Self::NOTATIONS_MAX {
@@ -129,7 +130,7 @@ impl KnownSamples {
     }
 }
 
-/// Rows in groups that a query cannot tell apart, except by timestamp and sample.
+/// Rows in groups that a query distinguishes only by timestamp and sample.
 #[derive(Clone, Debug, Default)]
 pub struct GroupedRows {
     /// One row a group, with the metadata that is read, and with placeholders in the slots that are not.
@@ -140,6 +141,6 @@ pub struct GroupedRows {
     pub timestamps: Vec<i64>,
     /// The group of each row.
     pub groups: Vec<u32>,
-    /// The sample of each row. Where it is NaN or the list is empty, the sample of the example counts.
+    /// The sample of each row. If it is NaN or the list is empty, the example's sample applies.
     pub samples: Vec<f64>,
 }

@@ -4,21 +4,21 @@ use std::collections::HashSet;
 
 use crate::Labels;
 
-/// The names of labels, or the values of one, each once.
+/// A set of label names, or of the values of one label.
 #[derive(Clone, Debug, Default)]
 pub struct LabelTexts {
-    /// Whose values; `None`: names are collected.
+    /// The label whose values are collected; `None` collects names.
     name: Option<String>,
     texts: HashSet<String>,
 }
 
 impl LabelTexts {
-    /// Collects the values of the label `name`, and without a name the names of labels.
+    /// Creates a set for the values of the label `name`, or for label names if `name` is empty.
     pub fn of(name: &str) -> Self {
         Self { name: (!name.is_empty()).then(|| name.to_owned()), texts: HashSet::new() }
     }
 
-    /// True when `labels` have nothing new.
+    /// True if adding `labels` would not change the set.
     pub fn know(&self, labels: &Labels) -> bool {
         match &self.name {
             Some(name) => labels.get(name).is_none_or(|value| self.texts.contains(value)),
@@ -26,7 +26,7 @@ impl LabelTexts {
         }
     }
 
-    /// Adds those of a stream.
+    /// Adds the names or the value of a stream.
     pub fn add(&mut self, labels: &Labels) {
         match &self.name {
             Some(name) => {

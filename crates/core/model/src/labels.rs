@@ -25,29 +25,27 @@ pub fn is_label_name(name: &str) -> bool {
 
 /// A canonical label set: sorted by name, names distinct. Cheap to clone.
 ///
-/// A label with an empty value is the same as none, so streams and series have no such labels. Only
-/// the labels of lines in an answer may: there it is visible that a parser found nothing.
+/// An empty value is equivalent to a missing label, so streams and series have no empty values. Only the labels of
+/// lines in a query result may, to show that a parser found nothing.
 ///
-/// Equality is that of the pairs. The order is the order of streams in every file and merge of the
-/// project: by the value of `service_name` first, then pair by pair.
+/// Sets are equal if their pairs are. They are ordered by the value of `service_name`, then pair by pair. Every file
+/// and merge uses this order of streams.
 #[derive(Clone)]
 pub struct Labels(Arc<Inner>);
 
 struct Inner {
     hash: u64,
-    /// Where the value of `service_name` lies in `text`; empty without one.
+    /// Range of the value of `service_name` in `text`; empty if there is none.
     service: (u32, u32),
-    /// Names and values one after the other.
+    /// Concatenated names and values.
     text: Box<str>,
-    /// For each pair, where its name and its value end in `text`. Most sets have few pairs, so they
-    /// need no memory of their own.
+    /// End offsets of each pair's name and value in `text`. Most sets have few pairs, so these are stored inline.
     ends: Ends,
 }
 
 type Ends = SmallVec<[(u32, u32); ENDS_INLINE]>;
 
-/// Pairs whose ends lie in the label set itself: Kubernetes agents send four to eight, a
-/// `service_name` comes to them.
+/// Number of pairs whose offsets are stored inline. Kubernetes agents send four to eight, and `service_name` is added.
 const ENDS_INLINE: usize = 6;
 
 impl Labels {
@@ -56,7 +54,7 @@ impl Labels {
         LabelsBuilder::new().build()
     }
 
-    /// From pairs in any order. Pairs with an empty value are dropped; of pairs with one name the last counts.
+    /// Creates a set from pairs in any order. Empty values are dropped, and the last pair of a name wins.
     pub fn from_pairs<N: AsRef<str>, V: AsRef<str>>(pairs: impl IntoIterator<Item = (N, V)>) -> Self {
         let mut builder = LabelsBuilder::new();
         for (name, value) in pairs {
@@ -65,7 +63,7 @@ impl Labels {
         builder.build()
     }
 
-    /// The same with the pairs whose values are empty: for the labels of lines in an answer.
+    /// Like [`Labels::from_pairs`], but keeps empty values. For the labels of lines in a query result.
     pub fn from_all_pairs<N: AsRef<str>, V: AsRef<str>>(pairs: impl IntoIterator<Item = (N, V)>) -> Self {
         let mut builder = LabelsBuilder::new();
         for (name, value) in pairs {
@@ -74,7 +72,7 @@ impl Labels {
         builder.build()
     }
 
-    /// The pairs of both sets; of a name that both have, that of `other`.
+    /// Returns the union of both sets. If both have a name, `other` wins.
     pub fn merged(&self, other: &Self) -> Self {
         let (mine, theirs) = (&*self.0, &*other.0);
         let mut merged = Sorted::with_capacity(mine.text.len() + theirs.text.len(), self.len() + other.len());
@@ -108,7 +106,7 @@ impl Labels {
         (0..inner.ends.len()).map(move |i| inner.pair(i))
     }
 
-    /// How many pairs there are.
+    /// Number of pairs.
     pub fn len(&self) -> usize {
         self.0.ends.len()
     }
@@ -123,18 +121,18 @@ impl Labels {
         self.0.hash
     }
 
-    /// Where a stream of `tenant` with these labels lies on the ring.
+    /// Returns the ring token of `tenant`'s stream with these labels.
     pub fn ring_token(&self, tenant: &str) -> u32 {
         let mut bytes: SmallVec<[u8; 64]> = SmallVec::from_slice(tenant.as_bytes());
         bytes.extend_from_slice(&self.0.hash.to_le_bytes());
         (xxh3_64(&bytes) >> 32) as u32
     }
 
-    /// Appends bytes that compare as the label sets do. Many sets are sorted faster by these: they lie side by side, and
-    /// what they have in common need not be compared again and again.
+    /// Appends a key whose byte order is the order of label sets. Sorting many sets by key is faster, because keys are
+    /// contiguous and common prefixes need not be compared repeatedly.
     pub fn sort_key(&self, out: &mut Vec<u8>) {
         let inner = &*self.0;
-        // Each text ends with a zero, and a zero within is followed by a byte that UTF-8 does not have.
+        // Each string ends with a zero. An embedded zero is followed by 0xff, which never occurs in UTF-8.
         let plain = !inner.text.as_bytes().contains(&0);
         let mut put = |text: &[u8]| {
             if plain {
@@ -156,7 +154,7 @@ impl Labels {
         });
     }
 
-    /// Bytes that this label set keeps in memory, shared by all its clones.
+    /// Heap size in bytes, shared by all clones.
     pub fn heap_bytes(&self) -> usize {
         let spilled = if self.0.ends.spilled() { self.0.ends.len() * 8 } else { 0 };
         std::mem::size_of::<Inner>() + 16 + self.0.text.len() + spilled
@@ -171,7 +169,7 @@ impl Labels {
         }
     }
 
-    /// Reads what [`Labels::encode`] wrote; `None` for anything cut or not UTF-8.
+    /// Decodes the output of [`Labels::encode`]. `None` if it is truncated or not UTF-8.
     pub fn decode(reader: &mut Reader<'_>) -> Option<Self> {
         let mut pairs: SmallVec<[(&str, &str); 16]> = SmallVec::new();
         for _ in 0..reader.count()? {
@@ -186,7 +184,7 @@ impl Labels {
         Some(sorted.finish())
     }
 
-    /// The value of `service_name`, or nothing: what streams are sorted by first.
+    /// The primary sort key: the value of `service_name`, or empty.
     fn service(&self) -> &[u8] {
         let (start, end) = self.0.service;
         &self.0.text.as_bytes()[start as usize..end as usize]
@@ -200,15 +198,15 @@ impl Inner {
         pair.split_at(name_len)
     }
 
-    /// The same as one text, and the length of the name.
+    /// Pair `i` as one string, and the length of its name.
     fn joined(&self, i: usize) -> (&str, usize) {
         let start = if i == 0 { 0 } else { self.ends[i - 1].1 as usize };
         let (name_end, value_end) = self.ends[i];
         (&self.text[start..value_end as usize], name_end as usize - start)
     }
 
-    /// Pair by pair. Pairs that end at the same places are compared as one text: where that differs
-    /// first, the names or values around the place begin alike and differ there.
+    /// Compares pair by pair. Leading pairs with equal offsets are compared as one string, because its first difference
+    /// is also the first difference of the names or values there.
     fn cmp_pairs(&self, other: &Self) -> Ordering {
         let alike = self.ends.iter().zip(&other.ends).take_while(|(a, b)| a == b).count();
         let text = if alike == 0 { 0 } else { self.ends[alike - 1].1 as usize };
@@ -250,7 +248,7 @@ impl hash::Hash for Labels {
     }
 }
 
-/// A label set whose pairs come in the order of their names.
+/// A label set under construction, whose pairs are added in name order.
 struct Sorted {
     text: String,
     ends: Ends,
@@ -286,9 +284,9 @@ impl Sorted {
     }
 }
 
-/// The text alone does not say where names end, so the ends go into the hash as well.
+/// Hashes the text and the offsets, since the text alone does not delimit names and values.
 fn hash_of(text: &str, ends: &[(u32, u32)]) -> u64 {
-    /// Most sets are shorter, and need no memory for this.
+    /// Size of the stack buffer, which fits most sets.
     const SHORT: usize = 512;
     let len = text.len() + size_of_val(ends);
     let (mut short, mut long) = ([0; SHORT], Vec::new());

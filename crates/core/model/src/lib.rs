@@ -1,18 +1,17 @@
-//! The words of the field, as types: tenants, labels, timestamps, rows in columns.
+//! The core data types: tenants, labels, timestamps and columnar rows.
 //!
-//! Everything else in the project speaks in these types. The crate is pure: it knows no I/O, no
-//! clock, no storage and no query language. Where to look:
+//! All other crates use these types. This crate is pure: it has no I/O, clock, storage or query language.
 //!
-//! - [`TenantId`]: who owns a row; its character rules.
+//! - [`TenantId`]: the validated owner of a row.
 //! - [`Timestamp`]: nanoseconds since the epoch, always `i64`.
-//! - [`TimeSet`]: stretches of time, and what is left of them.
+//! - [`TimeSet`]: sets of time intervals.
 //! - [`Labels`]: one stream's identity; canonical, sorted, cheap to clone.
-//! - [`Rows`]: rows of any number of streams, column by column: what every layer hands to the next.
-//! - [`StreamBatch`]: rows of one stream as the bytes that travel from the distributor through the
-//!   write-ahead log into the memtable without being re-encoded.
-//! - [`LineCondition`]: what a line must contain to be wanted, which prunes pages before they are read.
+//! - [`Rows`]: columnar rows of any number of streams, passed between all layers.
+//! - [`StreamBatch`]: encoded rows of one stream, passed unchanged from the distributor through the WAL to the
+//!   memtable.
+//! - [`LineCondition`]: a necessary condition on lines, used to prune pages before they are read.
 //! - [`FieldReader`], [`LineShape`]: the fields of lines that a query reads, where these are stored as columns.
-//! - [`StreamRange`]: neighbouring streams, in which large queries are divided.
+//! - [`StreamRange`]: a range of streams, used to shard large queries.
 //! - [`Writer`], [`CommitVector`]: positions in the ingesters' logs, which readers and the catalog exchange.
 //!
 //! Not here: matchers (they belong to LogQL), on-disk layouts (they belong to `segment`, `wal`, `catalog`).
@@ -49,6 +48,6 @@ pub use tenant::{TenantId, TenantIdError};
 pub use time::Timestamp;
 pub use time_set::{Stretch, TimeSet};
 
-/// The label that names the service of a stream; it leads the sort order of streams, so that one
-/// service's rows lie side by side in a segment.
+/// The label that names a stream's service. It is the primary sort key of streams, so the rows of one service are
+/// adjacent in a segment.
 pub const SERVICE_NAME_LABEL: &str = "service_name";

@@ -1,31 +1,31 @@
-//! The column of log lines: one buffer and where each line ends.
+//! The column of log lines: one buffer and the end offset of each line.
 
 use bytes::Bytes;
 
 use crate::varint::Reader;
 
-/// Lines (any bytes, normally UTF-8) side by side in one buffer, without separators.
+/// Lines (any bytes, normally UTF-8) concatenated in one buffer, without separators.
 #[derive(Clone, Debug, Default)]
 pub struct LineColumn {
     bytes: Bytes,
-    /// Where line `i` ends; it begins where the one before it ends, the first at 0.
+    /// End offset of each line. A line starts at the end of the previous one, the first at 0.
     ends: Vec<u32>,
 }
 
 impl LineColumn {
-    /// From a buffer and the ends of its lines. `None` unless the ends ascend and the last one is the buffer's length.
+    /// Creates a column from a buffer and end offsets. `None` unless they ascend and the last is the buffer's length.
     pub fn new(bytes: Bytes, ends: Vec<u32>) -> Option<Self> {
         let ascending = ends.windows(2).all(|w| w[0] <= w[1]);
         let whole = ends.last().copied().unwrap_or(0) as usize == bytes.len();
         (ascending && whole).then_some(Self { bytes, ends })
     }
 
-    /// `count` empty lines: what a reader hands on when nobody needs the lines.
+    /// Creates `count` empty lines, for readers whose caller does not need the lines.
     pub fn blank(count: usize) -> Self {
         Self { bytes: Bytes::new(), ends: vec![0; count] }
     }
 
-    /// How many lines.
+    /// Number of lines.
     pub fn len(&self) -> usize {
         self.ends.len()
     }
@@ -41,7 +41,7 @@ impl LineColumn {
         &self.bytes[self.start(i)..self.ends[i] as usize]
     }
 
-    /// Where line `i` begins in the buffer.
+    /// Start offset of line `i` in the buffer.
     #[inline]
     pub fn start(&self, i: usize) -> usize {
         if i == 0 { 0 } else { self.ends[i - 1] as usize }
@@ -52,7 +52,7 @@ impl LineColumn {
         &self.bytes
     }
 
-    /// Where each line ends in the buffer.
+    /// End offset of each line in the buffer.
     pub fn ends(&self) -> &[u32] {
         &self.ends
     }
@@ -63,7 +63,7 @@ impl LineColumn {
         range.is_empty() || self.start(range.start) == self.ends[range.end - 1] as usize
     }
 
-    /// About how much memory it takes.
+    /// Approximate memory use in bytes.
     pub fn heap_bytes(&self) -> usize {
         self.bytes.len() + self.ends.len() * size_of::<u32>()
     }
@@ -88,9 +88,9 @@ impl LineColumn {
 /// A growing column of byte strings.
 #[derive(Debug, Default)]
 pub struct ColumnBuilder {
-    /// All values side by side.
+    /// The concatenated values.
     pub bytes: Vec<u8>,
-    /// Where each value ends.
+    /// End offset of each value.
     pub ends: Vec<u32>,
 }
 
@@ -111,7 +111,7 @@ impl ColumnBuilder {
         self.ends.extend(from.ends()[range].iter().map(|&e| base + (e - start as u32)));
     }
 
-    /// Fills up to `rows` values with empty ones.
+    /// Pads the column to `rows` values with empty ones.
     pub fn pad(&mut self, rows: usize) {
         self.ends.resize(rows, self.bytes.len() as u32);
     }
@@ -121,7 +121,7 @@ impl ColumnBuilder {
         LineColumn::new(self.bytes.into(), self.ends).expect("ends are appended in step with bytes")
     }
 
-    /// Forgets the values, keeps the memory.
+    /// Removes the values but keeps the buffers.
     pub fn clear(&mut self) {
         self.bytes.clear();
         self.ends.clear();
@@ -140,7 +140,7 @@ impl<L: AsRef<[u8]>> FromIterator<L> for LineColumn {
     }
 }
 
-/// Appends the ends of `rows` values in a buffer in which the first one begins at `base`.
+/// Appends the end offsets of `rows` values with the varint lengths `lens`. The first value starts at `base`.
 pub(crate) fn push_ends(lens: &[u8], rows: usize, base: u32, out: &mut Vec<u32>) -> Option<()> {
     let mut lens = Reader::new(lens);
     let mut end = base;

@@ -1,8 +1,8 @@
 //! Structured metadata: one column for each key, a value or nothing for each row.
 //!
-//! Attribute names may be as many as rows (a request id as a name is a common mistake), and a column of every
-//! row for each of them would take memory by keys times rows. So only some keys have columns. Values of the others
-//! stand row by row ([`SparseValues`]), and memory follows the number of values.
+//! There can be as many keys as rows (using a request id as a name is a common mistake), and a column per key would
+//! need memory for keys times rows. So only some keys get columns. Values of the others are stored row by row
+//! ([`SparseValues`]), and memory is proportional to the number of values.
 
 mod builder;
 mod collector;
@@ -18,11 +18,11 @@ pub use builder::MetadataBuilder;
 pub use collector::MetadataCollector;
 pub use sparse::{SparseValue, SparseValues};
 
-/// Keys that have columns whatever number of rows has them: more than the attributes of most services.
+/// Number of keys that get a column however few rows have them. Most services have fewer attributes.
 const COLUMNS_MAX: usize = 64;
 
-/// Cells (keys times rows) that metadata may take in an encoded batch for each row and each value. Encoded columns
-/// have at least a byte for every row, so rows with more keys than that are divided among several batches.
+/// Cells (keys times rows) that an encoded batch may use per row and per value. An encoded column takes at least a byte
+/// per row, so rows with more keys are split across batches.
 pub(crate) const ENCODED_CELLS_MAX: usize = 16;
 
 /// A metadata key of a batch: its name, value lengths and values.
@@ -38,7 +38,7 @@ pub struct MetadataColumn {
 }
 
 impl MetadataColumn {
-    /// The value of row `i`, or `None` where the row does not have the key.
+    /// The value of row `i`, or `None` if the row lacks the key.
     #[inline]
     pub fn get(&self, i: usize) -> Option<&[u8]> {
         let value = self.values.get(i);
@@ -75,12 +75,12 @@ impl MetadataColumns {
         self.columns.iter().find(|c| &*c.name == name)
     }
 
-    /// Whether rows of `range` may have the key `name`; false proves that none has.
+    /// Whether rows of `range` may have the key `name`. False means that none has it.
     pub fn may_have(&self, name: &str, range: Range<usize>) -> bool {
         self.column(name).is_some() || self.sparse.within(range).iter().any(|value| *value.name == *name)
     }
 
-    /// The value that row `i` has for `name`; empty where it does not have the key.
+    /// The value of `name` in row `i`; empty if the row lacks the key.
     pub fn value(&self, name: &str, i: usize) -> &[u8] {
         match self.column(name) {
             Some(column) => column.values.get(i),
@@ -114,14 +114,14 @@ impl MetadataColumns {
         self.columns.iter().map(|c| c.values.buffer().len()).sum::<usize>() + self.sparse.value_bytes()
     }
 
-    /// About how much memory it takes.
+    /// Approximate memory use in bytes.
     pub fn heap_bytes(&self) -> usize {
         self.columns.iter().map(|c| size_of::<MetadataColumn>() + c.values.heap_bytes()).sum::<usize>()
             + self.sparse.heap_bytes()
     }
 
-    /// How many of the rows `range` may be encoded together: all where keys are in proportion to rows and values, and
-    /// always the first one.
+    /// Returns how many rows of `range` may be encoded together: all if the number of keys is in proportion to rows and
+    /// values, and at least the first.
     pub fn encodable(&self, range: Range<usize>) -> usize {
         let mut keys: HashSet<&str> = HashSet::new();
         let rows_max = |keys: usize, values: usize| match keys.checked_sub(ENCODED_CELLS_MAX) {
@@ -140,8 +140,8 @@ impl MetadataColumns {
         range.len().min(fitting.max(1))
     }
 
-    /// A column for every key, those of sparse ones made for this; there are at most as many cells as
-    /// [`MetadataColumns::encodable`] allows where callers heed it.
+    /// Returns a column for every key, building those of sparse keys. Callers bound the size with
+    /// [`MetadataColumns::encodable`].
     pub(crate) fn whole_columns(&self, rows: usize) -> Vec<MetadataColumn> {
         let sparse = self.sparse.columns(rows).into_iter();
         let sparse = sparse.map(|(name, values)| MetadataColumn { name, values: values.finish() });
@@ -149,7 +149,7 @@ impl MetadataColumns {
     }
 }
 
-/// Pairs of one row: those of columns and sparse ones, merged.
+/// Iterator that merges the column values and sparse values of one row.
 struct RowPairs<'a> {
     row: usize,
     columns: &'a [MetadataColumn],

@@ -1,4 +1,4 @@
-//! Rows in columns: what storage hands to the query engine and what replicas exchange.
+//! Columnar rows, as passed from storage to the query engine and between replicas.
 
 mod builder;
 mod from_batch;
@@ -11,7 +11,7 @@ use crate::{Labels, LineColumn, MetadataBuilder, MetadataColumns, Timestamp};
 
 pub use builder::RowsBuilder;
 
-/// In which order of time a log query returns its rows.
+/// Time order of the rows that a log query returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Direction {
     /// Oldest first.
@@ -23,7 +23,7 @@ pub enum Direction {
 /// A run of consecutive rows that belong to one stream.
 #[derive(Clone, Debug)]
 pub struct StreamRun {
-    /// Whose rows.
+    /// Labels of the stream.
     pub labels: Labels,
     /// One past the last row of the run; it begins where the run before it ends.
     pub end: u32,
@@ -31,16 +31,16 @@ pub struct StreamRun {
 
 /// Rows of any number of streams, column by column.
 ///
-/// Invariants: every column has one value per row; runs are not empty and cover all rows. Producers
-/// that promise sorted rows promise the order (stream, timestamp, arrival), see [`RowKey`].
+/// Invariants: every column has one value per row, and runs are non-empty and cover all rows. Sorted rows are in the
+/// order (stream, timestamp, arrival), see [`RowKey`].
 #[derive(Clone, Debug, Default)]
 pub struct Rows {
-    /// Whose rows these are.
+    /// The streams of the rows.
     pub runs: Vec<StreamRun>,
     /// Nanoseconds since the epoch, see [`Timestamp`].
     pub timestamps: Vec<i64>,
-    /// The order in which a distributor received rows of one stream with equal timestamps. Equal on
-    /// all replicas. 0 where the order does not matter any more.
+    /// Arrival numbers from the distributor, which order the rows of a stream with equal timestamps. They are equal on
+    /// all replicas, and 0 once the order no longer matters.
     pub arrivals: Vec<u64>,
     /// The log lines.
     pub lines: LineColumn,
@@ -48,8 +48,8 @@ pub struct Rows {
     pub metadata: MetadataColumns,
 }
 
-/// The total order of rows within one stream: timestamp, then arrival, then content, so that all
-/// replicas agree even where arrivals are equal.
+/// The total order of rows within a stream: timestamp, arrival, then content. All replicas agree on it even if arrivals
+/// are equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RowKey {
     /// Nanoseconds since the epoch.
@@ -61,7 +61,7 @@ pub struct RowKey {
 }
 
 impl Rows {
-    /// How many rows.
+    /// Number of rows.
     pub fn len(&self) -> usize {
         self.timestamps.len()
     }
@@ -81,18 +81,17 @@ impl Rows {
         })
     }
 
-    /// Row `i`'s place within its stream.
+    /// Sort key of row `i` within its stream.
     pub fn key(&self, i: usize) -> RowKey {
         RowKey { timestamp: self.timestamps[i], arrival: self.arrivals[i], hash: self.row_hash(i) }
     }
 
-    /// A hash of line and metadata of row `i`: rows of one stream with equal timestamps and equal
-    /// hashes are copies of one row. Never changes, does not depend on which other rows are in the
-    /// batch.
+    /// Hash of the line and metadata of row `i`. Rows of one stream with equal timestamps and hashes are duplicates.
+    /// The hash is stable and independent of the other rows in the batch.
     pub fn row_hash(&self, i: usize) -> u64 {
         let mut hash = xxh3_64(self.lines.get(i));
         for (name, value) in self.metadata.row(i) {
-            // Chained: each step depends on all before it, and neither step builds a secret.
+            // Each hash seeds the next. Neither call has to build an xxh3 secret.
             hash = xxh3_64_with_seed(name.as_bytes(), hash);
             hash = xxh3_64_with_seed(value, hash);
         }
@@ -118,7 +117,7 @@ impl Rows {
         (self.lines.buffer().len() + self.metadata.value_bytes()) as u64
     }
 
-    /// About how much memory they take, labels apart: streams share these.
+    /// Approximate memory use in bytes, excluding the shared labels.
     pub fn heap_bytes(&self) -> usize {
         self.len() * (size_of::<i64>() + size_of::<u64>()) + self.lines.heap_bytes() + self.metadata.heap_bytes()
     }
@@ -164,8 +163,8 @@ impl Rows {
     }
 }
 
-/// Appends the columns of several batches one after the other: cheaper than row by row. The order of
-/// rows is that of the batches; runs of one stream that meet become one.
+/// Concatenates batches column by column, which is cheaper than row by row. Rows keep their order, and adjacent runs of
+/// one stream are merged.
 impl FromIterator<Rows> for Rows {
     fn from_iter<I: IntoIterator<Item = Rows>>(iter: I) -> Self {
         let mut parts: Vec<Rows> = iter.into_iter().filter(|r| !r.is_empty()).collect();
@@ -195,7 +194,7 @@ impl FromIterator<Rows> for Rows {
     }
 }
 
-/// The `rows` lines of several columns.
+/// Concatenates columns that have `rows` lines in total.
 fn concat<'a>(rows: usize, pieces: impl Iterator<Item = &'a LineColumn> + Clone) -> LineColumn {
     let mut bytes = Vec::with_capacity(pieces.clone().map(|piece| piece.buffer().len()).sum());
     let mut ends = Vec::with_capacity(rows);
@@ -208,7 +207,7 @@ fn concat<'a>(rows: usize, pieces: impl Iterator<Item = &'a LineColumn> + Clone)
 }
 
 impl Direction {
-    /// Compares two instants so that the one to return first is the smaller.
+    /// Compares two timestamps in the order in which they are returned.
     pub fn compare(self, a: i64, b: i64) -> Ordering {
         match self {
             Self::Forward => a.cmp(&b),

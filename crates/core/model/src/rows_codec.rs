@@ -1,4 +1,4 @@
-//! [`Rows`] as bytes: how processes hand rows of many streams to one another. Not for storage.
+//! Encoding of [`Rows`] for transfer between processes. It is not a storage format.
 //!
 //! Layout, version 1: `u8 version`, number of runs, of each its labels and number of rows; then the
 //! columns: timestamps and arrivals as signed differences, line lengths, metadata columns, lines.
@@ -12,7 +12,7 @@ use crate::{
 
 const VERSION: u8 = 1;
 
-/// The bytes are no encoded rows: cut, contradictory, or of a version this code does not know.
+/// The encoded rows are truncated, inconsistent or of an unknown version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("malformed rows")]
 pub struct RowsError;
@@ -47,10 +47,10 @@ impl Rows {
         out.into()
     }
 
-    /// Reads what [`Rows::encode`] wrote; lines and metadata share `bytes`.
+    /// Decodes the output of [`Rows::encode`]. Lines and metadata share `bytes`.
     ///
     /// # Errors
-    /// For anything else.
+    /// When `bytes` are not valid encoded rows.
     pub fn decode(bytes: &Bytes) -> Result<Self, RowsError> {
         decode(bytes).ok_or(RowsError)
     }

@@ -1,14 +1,13 @@
-//! Neighbouring streams: the shards in which large queries are run.
+//! Ranges of streams, used to shard large queries.
 
 use crate::{Labels, Rows};
 
-/// The streams from one label set up to another, in the order of streams, which is also that of rows in
-/// segments: so two ranges share hardly any page.
+/// A half-open range of streams. Segments store rows in the same order, so two ranges share few pages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamRange {
-    /// The first stream that belongs to it.
+    /// Start of the range, inclusive.
     pub from: Labels,
-    /// The first one behind it; `None`: there is no end.
+    /// End of the range, exclusive; `None` if unbounded.
     pub to: Option<Labels>,
 }
 
@@ -18,17 +17,17 @@ impl StreamRange {
         Self { from: Labels::empty(), to: None }
     }
 
-    /// True when the stream belongs to it.
+    /// True if the range contains `stream`.
     pub fn contains(&self, stream: &Labels) -> bool {
         *stream >= self.from && self.to.as_ref().is_none_or(|to| stream < to)
     }
 
-    /// True when a stream from `first` to `last` may belong to it.
+    /// True if the range overlaps the streams from `first` to `last`.
     pub fn overlaps(&self, first: &Labels, last: &Labels) -> bool {
         *last >= self.from && self.to.as_ref().is_none_or(|to| first < to)
     }
 
-    /// The rows of its streams; `rows` are sorted.
+    /// Returns the rows of the streams in the range. `rows` must be sorted.
     pub fn narrow(&self, rows: Rows) -> Rows {
         let inside = rows.streams().filter(|(stream, _)| self.contains(stream)).map(|(_, rows)| rows);
         match inside.reduce(|first, last| first.start..last.end) {
@@ -38,8 +37,8 @@ impl StreamRange {
         }
     }
 
-    /// Cuts all streams into at most `parts` ranges of about equal weight. `weights` are those of the streams
-    /// that count, in their order.
+    /// Splits all streams into at most `parts` ranges of about equal weight. `weights` lists the relevant streams in
+    /// order.
     pub fn cut<'a>(weights: impl IntoIterator<Item = (&'a Labels, u64)> + Clone, parts: u64) -> Vec<Self> {
         let total: u64 = weights.clone().into_iter().map(|(_, weight)| weight).sum();
         let mut ranges = vec![Self::all()];

@@ -1,5 +1,4 @@
-//! Rows without their content, of which copies can still be recognised: what travels to those who only
-//! count.
+//! Stubs: rows without their content that can still be deduplicated. They are sent to callers that only count.
 
 use crate::{LineColumn, MetadataColumns, Rows};
 
@@ -7,9 +6,8 @@ use crate::{LineColumn, MetadataColumns, Rows};
 const STUB_BYTES: usize = 16;
 
 impl Rows {
-    /// The same rows with a stub in place of each line: what tells the row apart from others of its stream
-    /// and timestamp, and its sizes. Copies of one row have one stub, whatever replica they come from.
-    /// Metadata stays if `metadata` says so.
+    /// Replaces each line with a stub: the row's hash and its sizes. Duplicates have the same stub on every replica.
+    /// Metadata is kept only if `metadata` is set.
     pub fn stubs(&self, metadata: bool) -> Self {
         let mut bytes = Vec::with_capacity(self.len() * STUB_BYTES);
         for i in 0..self.len() {
@@ -29,7 +27,7 @@ impl Rows {
         }
     }
 
-    /// Of rows that are stubs: the same with lines of zero bytes, as long as those that the stubs stand for.
+    /// Replaces stubs with zero-filled lines of the original lengths.
     pub fn blank_lines(&self) -> Self {
         let mut end = 0u32;
         let ends: Vec<u32> = (0..self.len())
@@ -42,7 +40,7 @@ impl Rows {
         Self { lines, ..self.clone() }
     }
 
-    /// Of rows that are stubs: bytes of lines and of metadata values of the rows they stand for.
+    /// Returns the line bytes and metadata value bytes of the rows that these stubs represent.
     pub fn stubbed_bytes(&self) -> (u64, u64) {
         let size = |stub: &[u8], at: usize| u64::from(stub_size(stub, at));
         (0..self.len())
@@ -51,7 +49,7 @@ impl Rows {
     }
 }
 
-/// The number at a place of a stub; 0 where the stub is none.
+/// Reads the size at offset `at` of a stub; 0 if the stub is too short.
 fn stub_size(stub: &[u8], at: usize) -> u32 {
     stub.get(at..at + 4).and_then(|b| b.try_into().ok()).map_or(0, u32::from_le_bytes)
 }

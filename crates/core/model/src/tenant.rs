@@ -1,4 +1,4 @@
-//! Tenants: the character rules are Loki's, so that an id that works there works here.
+//! Tenant ids. The character rules are Loki's, so any id that works there works here.
 
 use std::{borrow::Borrow, fmt, sync::Arc};
 
@@ -9,10 +9,10 @@ const TENANT_ID_BYTES_MAX: usize = 150;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TenantId(Arc<str>);
 
-/// Why a string is no tenant id. The texts are those clients of Loki know.
+/// Error from validating a tenant id. The messages match Loki's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TenantIdError {
-    /// Nothing left of the header.
+    /// The id is empty.
     #[error("no org id")]
     Empty,
     /// More than 150 bytes.
@@ -21,7 +21,7 @@ pub enum TenantIdError {
     /// A character outside `[A-Za-z0-9!\-_.*'()]`.
     #[error("tenant ID '{id}' contains unsupported character '{character}'")]
     UnsupportedCharacter {
-        /// The id as it came.
+        /// The input.
         id: String,
         /// The first character that is not allowed.
         character: char,
@@ -32,7 +32,7 @@ pub enum TenantIdError {
 }
 
 impl TenantId {
-    /// Checks and keeps `id`. Text from the first `:` on is tenant metadata and is dropped.
+    /// Validates `id`. Text from the first `:` on is tenant metadata and is dropped.
     ///
     /// # Errors
     /// The first rule that `id` breaks.

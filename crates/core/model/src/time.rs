@@ -1,4 +1,4 @@
-//! Time as the project stores it: nanoseconds since the Unix epoch in an `i64`.
+//! Timestamps: nanoseconds since the Unix epoch in an `i64`.
 
 use std::{fmt, time::Duration};
 

@@ -1,22 +1,21 @@
-//! Sets of instants as stretches: where in time rows lie, and what of a range is left to read.
+//! Sets of time intervals, such as the times that have rows or the unread part of a range.
 
 use crate::Timestamp;
 
-/// A stretch of time: from the first instant up to the second, which is not in it unless it is
-/// [`Timestamp::MAX`]; that is no bound.
+/// A half-open time interval. An end of [`Timestamp::MAX`] means unbounded.
 pub type Stretch = (Timestamp, Timestamp);
 
-/// Instants as stretches that ascend and do not touch.
+/// A set of instants, stored as ascending intervals that neither overlap nor touch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimeSet(Vec<Stretch>);
 
 impl TimeSet {
-    /// No instant.
+    /// Creates an empty set.
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
-    /// All instants of all `stretches`, which may overlap and come in any order.
+    /// Returns the union of `stretches`, which may overlap and be in any order.
     pub fn union(stretches: impl IntoIterator<Item = Stretch>) -> Self {
         let mut stretches: Vec<Stretch> = stretches.into_iter().filter(|(from, to)| from < to).collect();
         stretches.sort_unstable();
@@ -35,7 +34,7 @@ impl TimeSet {
         &self.0
     }
 
-    /// True without any instant.
+    /// True if the set is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -78,20 +77,20 @@ impl TimeSet {
         self.0.get(at).is_some_and(|(start, _)| *start <= to)
     }
 
-    /// True when all instants from `from` on and before `to` are in the set.
+    /// True if the set contains all of `from..to`.
     pub fn contains(&self, from: Timestamp, to: Timestamp) -> bool {
         let at = self.0.partition_point(|(_, end)| *end <= from && *end != Timestamp::MAX);
         from >= to || self.0.get(at).is_some_and(|(start, end)| *start <= from && to <= *end)
     }
 
-    /// A set of at most `most` stretches (at least one) that holds this one: the narrowest gaps are filled, and
-    /// all those narrower than `gap_ns`.
+    /// Returns a superset with at most `most` intervals (at least one). Fills the narrowest gaps, and all gaps narrower
+    /// than `gap_ns`.
     #[must_use]
     pub fn coarser(mut self, gap_ns: u64, most: usize) -> Self {
         let gap = |pair: &[Stretch]| pair[0].1.0.abs_diff(pair[1].0.0);
         let mut gaps: Vec<u64> = self.0.windows(2).map(gap).collect();
         gaps.sort_unstable_by(|a, b| b.cmp(a));
-        // Gaps as wide as the first that is one too many go, too.
+        // Gaps as wide as the widest excess gap are filled too.
         let narrowest = gaps.get(most.max(1) - 1).map_or(gap_ns, |gap| gap_ns.max(gap.saturating_add(1)));
         self.0.dedup_by(|later, kept| {
             let fill = gap(&[*kept, *later]) < narrowest;

@@ -38,8 +38,8 @@ pub const fn unzigzag(value: u64) -> i64 {
     (value >> 1) as i64 ^ -((value & 1) as i64)
 }
 
-/// Reads from the front of a slice; every method returns `None` once the bytes do not suffice, and
-/// never panics or allocates by a length that the input has not proved.
+/// A cursor over a slice. Every method returns `None` when the input is too short. None panics or allocates by an
+/// unchecked length.
 #[derive(Clone, Copy, Debug)]
 pub struct Reader<'a> {
     bytes: &'a [u8],
@@ -52,12 +52,12 @@ impl<'a> Reader<'a> {
         Self { bytes, position: 0 }
     }
 
-    /// How many bytes have been read.
+    /// Number of bytes read.
     pub const fn position(&self) -> usize {
         self.position
     }
 
-    /// How many bytes are left.
+    /// Number of bytes left.
     pub const fn remaining(&self) -> usize {
         self.bytes.len() - self.position
     }
@@ -94,7 +94,7 @@ impl<'a> Reader<'a> {
         usize::try_from(self.u64()?).ok()
     }
 
-    /// A count of items of at least one byte each: refused when the bytes left cannot hold them.
+    /// Reads a count of items of at least one byte each. `None` if the remaining bytes cannot hold them.
     #[inline]
     pub fn count(&mut self) -> Option<usize> {
         let count = self.usize()?;

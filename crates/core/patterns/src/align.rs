@@ -1,4 +1,4 @@
-//! Templates of different lengths over one another: what both have in the same order stays, between it is a gap.
+//! Alignment of templates of different lengths. Tokens common to both are kept in order, and the rest become gaps.
 
 use crate::{
     template::Template,
@@ -24,13 +24,13 @@ pub(crate) fn aligned<'a>(a: &Template<'a>, b: &Template<'a>) -> Vec<Token<'a>> 
     tokens
 }
 
-/// The longest row of tokens that both have, as pairs of places.
+/// Returns the longest common subsequence, as pairs of indexes.
 fn common(a: &[Token<'_>], b: &[Token<'_>]) -> Vec<(usize, usize)> {
     let begins = a.iter().zip(b).take_while(|(a, b)| same(a, b)).count();
     let (rest_a, rest_b) = (&a[begins..], &b[begins..]);
     let ends = rest_a.iter().rev().zip(rest_b.iter().rev()).take_while(|(a, b)| same(a, b)).count();
     let (rest_a, rest_b) = (&rest_a[..rest_a.len() - ends], &rest_b[..rest_b.len() - ends]);
-    // lengths[i][j]: what rest_a[i..] and rest_b[j..] have in common; words count more than what lies between them.
+    // lengths[i][j] is the common weight of rest_a[i..] and rest_b[j..]. Words weigh more than other tokens.
     let width = rest_b.len() + 1;
     let mut lengths = vec![0u32; (rest_a.len() + 1) * width];
     for i in (0..rest_a.len()).rev() {
@@ -69,8 +69,8 @@ fn same(a: &Token<'_>, b: &Token<'_>) -> bool {
     }
 }
 
-/// A gap stands for at least one byte. Where one template has nothing between two pairs and the other has something,
-/// one of the pairs goes into the gap: rather not a word of the message.
+/// A gap must match at least one byte. If only one template has tokens between two pairs, one of the pairs is absorbed
+/// into the gap, preferably not a word of the message.
 fn without_empty_gaps(pairs: Vec<(usize, usize)>, a: &Template<'_>, b: &Template<'_>) -> Vec<(usize, usize)> {
     let mut kept: Vec<(usize, usize)> = Vec::with_capacity(pairs.len());
     let end = (a.tokens.len(), b.tokens.len());

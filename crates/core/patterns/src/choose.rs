@@ -1,4 +1,4 @@
-//! Each template is tried as a filter on all lines, and the patterns that say most are kept.
+//! Selection of patterns: runs each template as a filter on all lines and keeps the most specific ones.
 
 use std::collections::HashMap;
 
@@ -6,35 +6,35 @@ use skald_logql::PatternFilter;
 
 use crate::{LINES_PER_CHECK, Line, PATTERNS_MAX, Pattern, template::Template};
 
-/// A pattern that finds so many lines of other templates, for each of its own, says little of them.
+/// A pattern is broad if it matches more than this many lines of other templates for each line of its own.
 const BROAD: f64 = 0.5;
 
-/// A broad pattern is only kept while more than this part of the lines has no other.
+/// A broad pattern is kept only while more than this fraction of the lines has no pattern.
 const REST_MAX: f64 = 0.05;
 
-/// A broad pattern that has this part of the words of another one, and finds all of its lines, stands for it as well.
+/// A broad pattern replaces another if it matches all of its lines and has at least this fraction of its words.
 const SUBSUMING_WORDS_MIN: f64 = 0.6;
 
-/// Literals that are looked for in lines, all patterns and lines together: bounds the time to about a second. What is
-/// left then are the rarest patterns.
+/// Total number of literal searches over all patterns and lines. It bounds the time to about a second. The rarest
+/// patterns are skipped first.
 const SEARCHES_MAX: usize = 30_000_000;
 
-/// A pattern of one template or more, before it is tried.
+/// An untested pattern of one or more templates.
 struct Draft {
     text: String,
     /// Lines of the templates.
     lines: Vec<u32>,
-    /// How many words it has.
+    /// Number of words.
     words: usize,
 }
 
-/// The owner of lines whose templates were left out.
+/// Owner of the lines whose templates were dropped.
 const NO_OWNER: usize = usize::MAX;
 
 struct Candidate {
     pattern: Pattern,
     words: usize,
-    /// True when it finds many lines that have more in common than it says.
+    /// True if it matches many lines that have a more specific template.
     is_broad: bool,
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn choose<E>(
     }
     let mut drafts: Vec<Draft> = drafts.into_values().collect();
     drafts.sort_unstable_by(|a, b| (b.lines.len(), &a.text).cmp(&(a.lines.len(), &b.text)));
-    // For each line the draft that it belongs to.
+    // The draft that owns each line.
     let mut owners = vec![NO_OWNER; lines.len()];
     for (owner, draft) in drafts.iter().enumerate() {
         draft.lines.iter().for_each(|line| owners[*line as usize] = owner);
@@ -65,11 +65,11 @@ pub(crate) fn choose<E>(
     let candidates = affordable
         .filter_map(|(owner, draft)| Candidate::try_on(draft, lines, owner, &owners, check_cancelled).transpose());
     let candidates: Vec<Candidate> = candidates.collect::<Result<_, E>>()?;
-    // For each line the number of patterns that find it.
+    // Number of patterns that match each line.
     let mut found = vec![0u32; lines.len()];
     let (broad, mut kept): (Vec<_>, Vec<_>) = candidates.into_iter().partition(|candidate| candidate.is_broad);
     kept.iter().for_each(|candidate| candidate.count_in(&mut found));
-    // A pattern goes if others find all of its lines, beginning with the one that finds the fewest.
+    // Drop a pattern if others match all of its lines, starting with the one that matches the fewest.
     kept.sort_by_key(|candidate| candidate.pattern.lines.len());
     kept.retain(|candidate| {
         let lines = &candidate.pattern.lines;
@@ -94,7 +94,7 @@ pub(crate) fn choose<E>(
 }
 
 impl Candidate {
-    /// `None` where the pattern finds less than the lines it is made of; such a pattern would promise too much.
+    /// Runs the draft on all lines. Returns `None` if it matches fewer lines than it was built from.
     fn try_on<E>(
         draft: Draft,
         lines: &[Line<'_>],

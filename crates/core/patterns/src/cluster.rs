@@ -1,4 +1,4 @@
-//! Similar templates become one.
+//! Merging of similar templates.
 
 use std::hash::{BuildHasher, Hasher};
 
@@ -8,29 +8,29 @@ use crate::{
     tokens::Kind,
 };
 
-/// The part of their words that templates have in common to become one, pass by pass. The first pass is for all; each
-/// other one for rare ones, if there are more than so many: words that are different in each line are values.
+/// For each pass: the fraction of words that templates must share to merge, and the number of templates above which the
+/// pass runs. The first pass covers all templates and later ones only rare templates, so words that differ in every
+/// line become values.
 const SIMILAR: [(f64, usize); 4] = [(0.6, 0), (0.4, 20), (0.2, 100), (0.0, 200)];
 
-/// The part of their words that templates must have in common beyond [`SIMILAR`] when their words are not in the same
-/// places.
+/// Fraction of shared words required on top of [`SIMILAR`] when the words are in different positions.
 const SIMILAR_EXTRA: f64 = 0.1;
 
-/// A template is rare with less than this part of all lines.
+/// A template is rare if it has less than this fraction of all lines.
 const RARE: f64 = 0.01;
 
-/// How many of the largest templates each is compared with: bounds the time for lines that have nothing in common.
+/// Each template is compared with at most this many of the largest. This bounds the time for unrelated lines.
 const COMPARED_MAX: usize = 200;
 
 struct Cluster<'a> {
     template: Template<'a>,
     /// Hashes of its words in ascending order.
     words: Vec<u64>,
-    /// Hash of where it has words, spaces and which signs.
+    /// Hash of its sequence of words, spaces and specific signs.
     form: u64,
 }
 
-/// Puts similar templates of one group together.
+/// Merges similar templates within each group.
 pub(crate) fn cluster<'a, E>(
     templates: Vec<Template<'a>>,
     check_cancelled: &mut impl FnMut() -> Result<(), E>,
@@ -98,12 +98,12 @@ impl<'a> Cluster<'a> {
         self.form == other.form && self.template.tokens.len() == other.template.tokens.len()
     }
 
-    /// The part of the words that both must have to become one.
+    /// Fraction of words that the two must share to merge.
     fn needed(&self, other: &Self, similar: f64) -> f64 {
         if self.has_form_of(other) { similar } else { similar + SIMILAR_EXTRA }
     }
 
-    /// Takes another one in, or gives it back where the words that they have in common are not in the same order.
+    /// Merges `other` into this cluster, or returns it if too few shared words are in the same order.
     fn join(&mut self, other: Self, similar: f64, hasher: &rapidhash::fast::RandomState) -> Option<Self> {
         let tokens = if self.has_form_of(&other) {
             merged_tokens(&self.template.tokens, &other.template.tokens)
@@ -122,7 +122,7 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// The part of the words of the longer one that both have, from 0 to 1, in whatever order.
+/// Fraction of the longer list's words that both share in any order, from 0 to 1.
 fn common(a: &[u64], b: &[u64]) -> f64 {
     let (mut i, mut j, mut common) = (0, 0, 0);
     while let (Some(x), Some(y)) = (a.get(i), b.get(j)) {

@@ -1,4 +1,4 @@
-//! A bounded number of lines that stand for any number: a random sample, and the lines that bring something new.
+//! A bounded set of representative lines: a random sample, plus lines with novel tokens.
 
 mod messages;
 
@@ -19,20 +19,20 @@ use crate::{
 const LINE_BYTES_MAX: usize = 2048;
 /// Characters of a level that are kept.
 const LEVEL_CHARS_MAX: usize = 64;
-/// Different words, and different other tokens, in one place of lines that count as new.
+/// Number of distinct words, and of distinct other tokens, that count as novel at one position.
 const WORDS_MAX: u8 = 64;
 const VALUES_MAX: u8 = 4;
-/// Tokens that are remembered.
+/// Maximum number of remembered tokens.
 const SEEN_MAX: usize = 1 << 18;
 
-/// A line that stands for others.
+/// A representative line.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Example {
     /// The line, or its start.
     pub text: Vec<u8>,
     /// Its level; empty: it has none.
     pub level: String,
-    /// A random number divided by the lines that it stands for. The least ones are a sample of all lines.
+    /// A random number divided by the number of lines it represents. The lowest priorities form a sample of all lines.
     pub priority: u64,
 }
 
@@ -41,9 +41,9 @@ pub struct Example {
 pub struct Examples {
     limit: usize,
     sample: BTreeMap<u64, Example>,
-    /// Lines with a new token, by the number of others that its place had before.
+    /// Lines with a novel token, by the number of tokens previously seen at its position.
     novel: BTreeMap<(u8, u64), Example>,
-    /// The number of different tokens in each place of each form of lines, and hashes of these tokens.
+    /// Number of distinct tokens at each position of each line form, and the hashes of these tokens.
     positions: HashMap<u64, u8, RandomState>,
     seen: HashSet<u64, RandomState>,
 }
@@ -54,7 +54,7 @@ impl Examples {
         Self { limit, ..Self::default() }
     }
 
-    /// Offers a line that stands for `weight` lines. Its copies are kept once.
+    /// Offers a line that represents `weight` lines. Duplicates are kept once.
     pub fn offer(&mut self, line: Line<'_>, timestamp: i64, weight: f64) {
         let random = xxh3_64_with_seed(line.text, timestamp as u64);
         self.add(line, (random as f64 / weight) as u64);
@@ -63,7 +63,7 @@ impl Examples {
     /// Offers an example of another collector.
     pub fn add(&mut self, line: Line<'_>, priority: u64) {
         let start = &line.text[..line.text.len().min(LINE_BYTES_MAX)];
-        // No pattern has a byte that is no UTF-8, so it has a gap there.
+        // Patterns never contain invalid UTF-8, so this byte becomes a gap.
         let rest: &[u8] = if start.len() < line.text.len() { b"\xff" } else { b"" };
         let example = || Example {
             text: [start, rest].concat(),
@@ -83,7 +83,8 @@ impl Examples {
         self.novel.into_values().chain(self.sample.into_values()).collect()
     }
 
-    /// The patterns of the examples, each with the level of most of its lines. Heavy, as [`find`].
+    /// Returns the patterns of the examples, each with the most common level of its lines. CPU-intensive, like
+    /// [`find`].
     ///
     /// # Errors
     /// The first error of `check_cancelled`.
@@ -101,7 +102,8 @@ impl Examples {
         Ok(patterns.collect())
     }
 
-    /// The fewest tokens that a place had before this line brought it a new one; `None` where it brings none.
+    /// Records the line's novel tokens. Returns the lowest previous token count among their positions, or `None` if it
+    /// has no novel token.
     fn novelty(&mut self, line: Line<'_>) -> Option<u8> {
         if self.seen.len() >= SEEN_MAX {
             return None;

@@ -1,5 +1,5 @@
-//! The fields of lines, with type and number of values: structured metadata, the labels that a query's own parsers made,
-//! and those that `json` or `logfmt` would make.
+//! Detection of fields with their types and cardinalities. Fields come from structured metadata, from the query's own
+//! parsers, and from the labels that `json` or `logfmt` would extract.
 //!
 //! - `parse`: the fields of whole lines.
 //! - `shapes`: the names of the columns of stored lines, from the same parsers.
@@ -20,11 +20,11 @@ pub use distinct::Distinct;
 pub use kind::Kind;
 pub use parse::PARSERS;
 
-/// Fields of one answer, whatever limit was asked for: each takes up to 8 KiB.
+/// Maximum number of fields in a response, regardless of the requested limit. Each takes up to 8 KiB.
 const FIELDS_MAX: usize = 10_000;
 /// Bytes of the values that are listed.
 const LISTED_BYTES_MAX: usize = 16 << 20;
-/// Shapes, and sets of keys, that are remembered; and searches for a path that may fail.
+/// Limit on cached shapes, on cached key sets, and on failed path searches.
 const CACHED_MAX: usize = 1 << 13;
 
 /// One field.
@@ -34,18 +34,18 @@ pub struct Field {
     pub kind: Kind,
     /// Parsers that find it; none for structured metadata.
     pub parsers: BTreeSet<&'static str>,
-    /// Its place in lines of JSON: the keys from the outside in.
+    /// Its path in JSON lines, outermost key first.
     pub json_path: Vec<String>,
     /// The number of its values.
     pub distinct: Distinct,
-    /// Its values, where these were asked for.
+    /// Its values, if they were requested.
     pub values: BTreeSet<String>,
 }
 
 /// A collector of fields.
 #[derive(Debug, Default)]
 pub struct Fields {
-    /// The only field that is wanted, with its values.
+    /// If set, only this field is collected, with its values.
     only: Option<String>,
     limit: usize,
     numbers: HashMap<String, u32, rapidhash::fast::RandomState>,
@@ -60,7 +60,7 @@ pub struct Fields {
 }
 
 impl Fields {
-    /// A collector of the first `limit` fields, or of as many values of the `only` one.
+    /// Creates a collector of the first `limit` fields, or of `limit` values of the field `only`.
     pub fn new(only: Option<String>, limit: usize) -> Self {
         Self { only, limit, ..Self::default() }
     }
@@ -84,7 +84,7 @@ impl Fields {
         fields.filter(|(_, field)| field.distinct.count() > 0).collect()
     }
 
-    /// The number of a field; `None` where it is not wanted, or there are enough.
+    /// Returns the index of a field, adding it if it is new. `None` if it is filtered out or the limit is reached.
     fn number(&mut self, name: &str) -> Option<u32> {
         if self.only.as_ref().is_some_and(|only| only != name) {
             return None;

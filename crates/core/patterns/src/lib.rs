@@ -1,18 +1,17 @@
-//! Patterns of log lines: `user <_> logged in from <_>` stands for all lines that differ only there.
+//! Patterns of log lines: `user <_> logged in from <_>` matches all lines that differ only in the gaps.
 //!
-//! [`find`] takes a bounded number of lines and returns patterns whose filter in LogQL, `|> "…"`, finds exactly the
-//! lines counted for them. The way of a line:
+//! [`find`] takes a bounded number of lines and returns patterns. The LogQL filter of a pattern, `|> "…"`, matches
+//! exactly the lines counted for it. The steps are:
 //!
 //! - `tokens`: words, spaces and signs; words with digits are likely to be values.
-//! - `template`: lines with the same tokens but for values are one template; `align` puts templates of different
-//!   lengths over one another.
-//! - `cluster`: similar templates become one.
-//! - `choose`: each template is tried as a filter on all lines, and the patterns that say most are kept.
+//! - `template`: lines that differ only in values form one template; `align` aligns templates of different lengths.
+//! - `cluster`: merges similar templates.
+//! - `choose`: runs each template as a filter on all lines and keeps the most specific patterns.
 //!
-//! For any number of lines, [`Examples`] keeps those that patterns are made of, and a [`PatternSet`] then counts all.
-//! [`fields`] collects the fields of lines.
+//! For unbounded input, [`Examples`] samples the lines from which patterns are built, and a [`PatternSet`] then counts
+//! all lines. [`fields`] collects the fields of lines.
 //!
-//! Not here: where lines come from, what time they have, how an answer is written, whether somebody still waits for it.
+//! Not here: the source of lines, their time buckets, response formats and the decision to cancel.
 
 mod align;
 mod choose;
@@ -30,20 +29,19 @@ use skald_logql::LogEntry;
 pub use examples::{Example, Examples};
 pub use matching::PatternSet;
 
-/// Labels that hold the level of a line: the one that is derived when lines arrive, else one of their own.
+/// Labels that hold a line's level: the one derived at ingestion, then the line's own.
 const LEVEL_LABELS: [&str; 2] = ["detected_level", "level"];
 
-/// Patterns in one answer: more than anybody looks at, and what bounds the time for trying them.
+/// Maximum number of patterns in a response. It is more than users read, and bounds the time spent testing them.
 pub const PATTERNS_MAX: usize = 300;
 
-/// Lines that are looked at between two questions whether to go on: a millisecond's work.
+/// Lines processed between two cancellation checks: about a millisecond of work.
 const LINES_PER_CHECK: usize = 1024;
 
-/// A line, and what it belongs to beside its text: lines of different groups (levels) are not put under one pattern
-/// where their texts differ.
+/// A line and its group. Lines of different groups (levels) do not share a pattern if their texts differ.
 #[derive(Clone, Copy, Debug)]
 pub struct Line<'a> {
-    /// The line, whatever its bytes.
+    /// The line; any bytes are allowed.
     pub text: &'a [u8],
     /// Its group, such as its level.
     pub group: &'a str,
@@ -57,17 +55,17 @@ impl<'a> Line<'a> {
     }
 }
 
-/// A pattern and the lines that its filter finds.
+/// A pattern and the lines that it matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pattern {
-    /// The text of the pattern as `|>` reads it, not quoted.
+    /// The pattern in the syntax of `|>`, unquoted.
     pub text: String,
     /// Indexes of the lines, ascending.
     pub lines: Vec<u32>,
 }
 
-/// The patterns of `lines`, those of most lines first. Heavy: about a second for 50 000 lines that have little in
-/// common. So it asks `check_cancelled` every few milliseconds.
+/// Returns the patterns of `lines`, most frequent first. CPU-intensive: about a second for 50 000 dissimilar lines.
+/// Calls `check_cancelled` every few milliseconds.
 ///
 /// # Errors
 /// The first error of `check_cancelled`, at once.

@@ -1,4 +1,4 @@
-//! Many patterns at once as filters: on lines, and on the shapes of lines that are stored as columns.
+//! Matching of many patterns at once, against lines and against the shapes of lines stored as columns.
 
 use std::sync::Arc;
 
@@ -6,14 +6,14 @@ use memchr::memmem;
 use skald_logql::PatternFilter;
 use skald_model::{FieldReader, LineShape, ShapeUse};
 
-/// Patterns from which on the grams of a line are cheaper than trying each.
+/// Number of patterns from which computing a line's grams is cheaper than trying each pattern.
 const GRAM_FILTER_PATTERNS_MIN: usize = 8;
-/// Searches in the shapes of one page. Beyond them its lines are cheaper to try.
+/// Maximum number of searches in the shapes of one page. Beyond it, matching the lines is cheaper.
 const SEARCHES_MAX: usize = 4096;
-/// The stand-in for a value: no pattern has this byte.
+/// Placeholder for a value. No pattern contains this byte.
 const VALUE: u8 = 0xff;
 
-/// A Bloom filter of the stretches of four bytes in texts.
+/// A Bloom filter of the 4-grams of texts.
 #[derive(Clone, Debug, Default)]
 struct Grams([u64; 16]);
 
@@ -37,7 +37,7 @@ impl Grams {
 #[derive(Debug)]
 struct Compiled {
     filter: PatternFilter,
-    /// The texts before the first gap and behind the last.
+    /// The literals before the first gap and after the last.
     start: Vec<u8>,
     end: Vec<u8>,
     /// All texts around gaps, the longest first.
@@ -45,11 +45,11 @@ struct Compiled {
     grams: Grams,
 }
 
-/// Patterns that find exactly the lines that `|>` finds. As a [`FieldReader`] it names the values that decide this.
+/// Compiled patterns that match exactly like `|>`. As a [`FieldReader`], it names the slots that affect the match.
 #[derive(Debug)]
 pub struct PatternSet {
     patterns: Vec<Compiled>,
-    /// Searches in the page at hand so far.
+    /// Number of searches in the current page.
     searches: usize,
 }
 
@@ -57,7 +57,7 @@ impl PatternSet {
     /// Compiles patterns, not quoted.
     ///
     /// # Errors
-    /// The fault of the first one that `|>` refuses.
+    /// The error of the first pattern that `|>` rejects.
     pub fn new(patterns: &[String]) -> Result<Self, String> {
         let compile = |pattern: &String| {
             let mut texts: Vec<&[u8]> = pattern.split("<_>").map(str::as_bytes).collect();
@@ -71,7 +71,7 @@ impl PatternSet {
         Ok(Self { patterns: patterns.iter().map(compile).collect::<Result<_, String>>()?, searches: 0 })
     }
 
-    /// The numbers of the patterns that find `line`.
+    /// Returns the indexes of the patterns that match `line`.
     pub fn matching(&self, line: &[u8]) -> impl Iterator<Item = usize> {
         let grams = (self.patterns.len() >= GRAM_FILTER_PATTERNS_MIN).then(|| Grams::of([line]));
         (0..self.patterns.len()).filter(move |&number| {
@@ -82,17 +82,18 @@ impl PatternSet {
 }
 
 impl Compiled {
-    /// False when the text before the first value of `outline`, or behind its last, rules the pattern out.
+    /// False if the text before the first value of `outline`, or after its last, rules out the pattern.
     fn fits_ends(&self, outline: &[u8]) -> bool {
         let is_text = |byte: &&u8| **byte != VALUE;
         outline.iter().take_while(is_text).zip(&self.start).all(|(a, b)| a == b)
             && outline.iter().rev().take_while(is_text).zip(self.end.iter().rev()).all(|(a, b)| a == b)
     }
 
-    /// The slots whose values can hold a part of a literal; `None` where no line of the shape has all literals.
+    /// Returns the slots whose values may contain part of a literal, or `None` if no line of the shape has all
+    /// literals.
     fn touched(&self, shape: &dyn LineShape, outline: &[u8], searches: &mut usize) -> Option<Vec<usize>> {
         let mut slots = Vec::new();
-        // A literal that the text lacks mostly ends the search.
+        // Literals missing from the shape's text go first, because they usually end the search.
         for in_text in [false, true] {
             for literal in self.literals.iter().filter(|literal| literal.find(outline).is_some() == in_text) {
                 *searches += 1;

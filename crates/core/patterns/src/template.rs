@@ -1,4 +1,4 @@
-//! Lines with the same tokens but for values, and what they have in common.
+//! Templates: the common tokens of lines that differ only in values.
 
 use std::{
     cmp::Reverse,
@@ -11,14 +11,14 @@ use crate::{
     tokens::{Kind, Token, tokens},
 };
 
-/// Lines from which on a value that all of them have counts as text. With fewer it may be chance.
+/// Number of lines from which a value shared by all of them counts as text. With fewer, it may be chance.
 const CONSTANT_LINES_MIN: usize = 10;
 
-/// Templates that are looked at, those of most lines: bounds time and memory for lines that have nothing in common.
-/// What is made of these finds the lines of others as well.
+/// Maximum number of templates; the most frequent are kept. This bounds time and memory for unrelated lines. Their
+/// patterns also match lines of the other templates.
 const TEMPLATES_MAX: usize = 5000;
 
-/// Each token stands for at least one byte in each of the lines.
+/// The common tokens of a set of lines. Each token matches at least one byte in every line.
 #[derive(Clone, Debug)]
 pub(crate) struct Template<'a> {
     pub(crate) tokens: Vec<Token<'a>>,
@@ -27,7 +27,7 @@ pub(crate) struct Template<'a> {
     pub(crate) lines: Vec<u32>,
 }
 
-/// The lines with equal words and signs together, those of most lines first.
+/// Groups lines with equal words and signs into templates, most frequent first.
 pub(crate) fn shapes<'a, E>(
     lines: &[Line<'a>],
     check_cancelled: &mut impl FnMut() -> Result<(), E>,
@@ -51,7 +51,7 @@ pub(crate) fn shapes<'a, E>(
     alike.into_iter().map(|alike| Template::new(lines, &alike, check_cancelled)).collect()
 }
 
-/// Hash of what lines of one template have in common.
+/// Hash that is equal for all lines of one template.
 fn shape(line: &Line<'_>) -> u64 {
     let mut hasher = rapidhash::fast::RapidHasher::default();
     line.group.hash(&mut hasher);
@@ -64,7 +64,7 @@ fn shape(line: &Line<'_>) -> u64 {
     hasher.finish()
 }
 
-/// The tokens that two rows of the same length have in common.
+/// Merges two token sequences of the same length.
 pub(crate) fn merged_tokens<'a>(a: &[Token<'a>], b: &[Token<'a>]) -> Vec<Token<'a>> {
     let mut tokens = a.to_vec();
     tokens.iter_mut().zip(b).for_each(|(token, theirs)| token.merge(theirs));
@@ -72,7 +72,7 @@ pub(crate) fn merged_tokens<'a>(a: &[Token<'a>], b: &[Token<'a>]) -> Vec<Token<'
 }
 
 impl<'a> Template<'a> {
-    /// The template of the lines `alike`; there is at least one.
+    /// Builds the template of the lines at the indexes `alike`, which must not be empty.
     fn new<E>(
         lines: &[Line<'a>],
         alike: &[u32],
@@ -84,7 +84,7 @@ impl<'a> Template<'a> {
             check_cancelled()?;
             for index in alike {
                 let theirs = tokens(lines[*index as usize].text);
-                // Different lines with one hash are as rare as a broken disk; they are left out.
+                // Hash collisions are extremely rare, so such lines are skipped.
                 if theirs.len() == common.len() {
                     common.iter_mut().zip(&theirs).for_each(|(token, theirs)| token.merge(theirs));
                     own.push(*index);
@@ -94,7 +94,7 @@ impl<'a> Template<'a> {
         Ok(Self { tokens: common, group, lines: own })
     }
 
-    /// The pattern that finds the lines.
+    /// Returns the pattern that matches the template's lines.
     pub(crate) fn pattern(&self) -> String {
         let knows_values = self.lines.len() >= CONSTANT_LINES_MIN;
         let sign = |at: usize| self.tokens.get(at).map_or(b"".as_slice(), |token| token.text);

@@ -6,7 +6,7 @@ use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
 
 use super::*;
 
-/// For searches that somebody waits for.
+/// A cancellation check that always passes.
 pub(crate) fn never_cancelled() -> Result<(), Infallible> {
     Ok(())
 }
@@ -155,7 +155,7 @@ fn levels_are_told_apart_where_the_text_does() {
     assert_eq!(patterns, ["INFO run <_> is over", "WARN run <_> is over"]);
 }
 
-/// Each line is looked at for its shape, for what its template has in common, and by each pattern that is tried.
+/// Each line is visited for its shape, for its template, and by each tested pattern.
 #[test]
 fn a_search_checks_for_cancellation_often() {
     let text = |i| if i < 5000 { format!("read took {i} ms") } else { format!("wrote {i} blocks to disk") };

@@ -1,16 +1,16 @@
-//! A line as words, spaces and signs.
+//! Splitting of a line into words, spaces and signs.
 
-/// Tokens of a line that are looked at; what follows them is one value. Keeps the time for a line bounded.
+/// Maximum number of tokens per line; the rest becomes one value. This bounds the time per line.
 const TOKENS_MAX: usize = 128;
 
-/// Words longer than this are values: encoded data, not text that somebody wrote.
+/// Longer words are values: encoded data rather than written text.
 const WORD_BYTES_MAX: usize = 64;
 
-/// Words with so many digits are values even where all lines have the same one: dates, addresses, ids. Others
-/// may belong to the text (`HTTP/1.1`).
+/// Words with more digits are values even if all lines share them: dates, addresses, ids. Words with fewer may be text
+/// (`HTTP/1.1`).
 const DIGITS_MAX: usize = 3;
 
-/// What a token is made of.
+/// The class of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Kind {
     /// Letters.
@@ -28,26 +28,26 @@ pub(crate) enum Kind {
 pub(crate) struct Token<'a> {
     pub(crate) text: &'a [u8],
     pub(crate) kind: Kind,
-    /// Lines differ here: the pattern has `<_>`.
+    /// True if lines differ here, so the pattern has `<_>`.
     pub(crate) varies: bool,
 }
 
 impl Token<'_> {
-    /// Some text, at least one byte in every line.
+    /// A gap: any text of at least one byte.
     pub(crate) const GAP: Self = Self { text: b"", kind: Kind::Word, varies: true };
 
-    /// Takes in the token in this place of another line.
+    /// Merges in the token at the same position of another line.
     pub(crate) fn merge(&mut self, theirs: &Self) {
         self.varies |= theirs.varies || self.text != theirs.text;
     }
 
-    /// True for text that tells one message from another.
+    /// True for text that distinguishes one message from another.
     pub(crate) fn is_fixed_word(&self) -> bool {
         self.kind == Kind::Word && !self.varies
     }
 }
 
-/// The tokens of a line; together they are the line.
+/// Splits a line into tokens that cover all of it.
 pub(crate) fn tokens(line: &[u8]) -> Vec<Token<'_>> {
     let (mut out, mut rest) = (Vec::new(), line);
     while let Some(&first) = rest.first() {
@@ -86,9 +86,9 @@ fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || !byte.is_ascii() || matches!(byte, b'_' | b'-' | b'.')
 }
 
-/// How long the word is with which `text` begins.
+/// Length of the word at the start of `text`.
 fn word_len(text: &[u8]) -> usize {
-    // Scripts without spaces, and what stands between their words: names, numbers.
+    // Separates scripts without spaces from the names and numbers embedded in them.
     let is_wide = |byte: u8| byte >= 0xe0;
     let continues = |at: usize| match text[at] {
         // The middle of a character.

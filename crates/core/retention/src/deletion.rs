@@ -1,22 +1,22 @@
-//! Which rows a delete request means.
+//! Matching of rows against a delete request.
 
 use std::ops::Range;
 
 use skald_logql::{Matcher, ParseError, Pipeline, QueryError, parse_log_selector_allow_empty};
 use skald_model::{Labels, Rows, Timestamp};
 
-/// Why a text is no query to delete by.
+/// Error from compiling the query of a delete request.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum DeletionError {
     /// It does not parse.
     #[error(transparent)]
     Parse(#[from] ParseError),
-    /// A pattern or template in it is none.
+    /// It contains an invalid pattern or template.
     #[error(transparent)]
     Query(#[from] QueryError),
 }
 
-/// The rows of one delete request: those of matching streams, within its time, that pass its pipeline.
+/// A compiled delete request. It covers rows of matching streams that are in its time range and pass its pipeline.
 #[derive(Debug)]
 pub struct Deletion {
     matchers: Vec<Matcher>,
@@ -24,59 +24,59 @@ pub struct Deletion {
     pipeline: Option<Pipeline>,
     from: Timestamp,
     through: Timestamp,
-    /// Rows that arrived under a later number are not meant.
+    /// Rows with a higher arrival number are not deleted.
     arrived_by: Option<u64>,
     passed: Vec<u32>,
     marked: u64,
 }
 
 impl Deletion {
-    /// The rows of `query` in `from..=through`.
+    /// Compiles a deletion of the rows of `query` in `from..=through`.
     ///
     /// # Errors
-    /// What is wrong with the query.
+    /// When the query is invalid.
     pub fn new(query: &str, from: Timestamp, through: Timestamp) -> Result<Self, DeletionError> {
         let log = parse_log_selector_allow_empty(query)?;
         let pipeline = if log.stages.is_empty() { None } else { Some(Pipeline::compile(&log, through)?) };
         Ok(Self { matchers: log.matchers, pipeline, from, through, arrived_by: None, passed: Vec::new(), marked: 0 })
     }
 
-    /// The same without rows that arrived under a number above `arrival`.
+    /// Excludes rows with an arrival number above `arrival`.
     pub fn arrived_by(self, arrival: u64) -> Self {
         Self { arrived_by: Some(arrival), ..self }
     }
 
-    /// True when it may mean rows of `from..to`.
+    /// True if it may cover rows in `from..to`.
     pub fn touches(&self, from: Timestamp, to: Timestamp) -> bool {
         self.from < to && self.through >= from
     }
 
-    /// True when it may mean rows of the stream.
+    /// True if it may cover rows of the stream.
     pub fn matches(&self, labels: &Labels) -> bool {
         self.matchers.iter().all(|matcher| matcher.matches(labels))
     }
 
-    /// True when it means every row of `from..=through` that belongs to a matching stream.
+    /// True if it covers every row of a matching stream in `from..=through`.
     pub fn takes_all(&self, from: Timestamp, through: Timestamp) -> bool {
         self.pipeline.is_none() && self.from <= from && self.through >= through
     }
 
-    /// How many rows it has marked so far, without those that others had marked before.
+    /// Number of rows marked so far, excluding those that were already marked.
     pub fn marked(&self) -> u64 {
         self.marked
     }
 
-    /// True when whole lines decide.
+    /// True if the pipeline reads lines.
     pub fn needs_lines(&self) -> bool {
         self.pipeline.as_ref().is_some_and(Pipeline::needs_lines)
     }
 
-    /// True when structured metadata may decide.
+    /// True if the pipeline may read structured metadata.
     pub fn needs_metadata(&self) -> bool {
         self.pipeline.as_ref().is_some_and(Pipeline::needs_metadata)
     }
 
-    /// Marks in `hidden` the rows that it means.
+    /// Marks the covered rows in `hidden`.
     ///
     /// # Errors
     /// When its pipeline fails.

@@ -1,13 +1,12 @@
-//! Which stored rows may still be seen: retention rules and delete requests, as pure functions.
+//! Visibility of stored rows under retention rules and delete requests, as pure functions.
 //!
-//! Queriers hide with it what compactors have not removed yet, and compactors remove with it, so both
-//! agree row by row.
+//! Compactors use this crate to remove rows, and queriers to hide those not yet removed, so both agree on every row.
 //!
 //! - [`Retention`]: how long each stream of a tenant is kept, by Loki's rules.
-//! - [`Deletion`]: one delete request: which rows it means.
+//! - [`Deletion`]: the rows that one delete request covers.
 //! - [`Visible`]: both at one moment, applied to rows.
 //!
-//! Not here: clocks, where limits come from, which objects exist.
+//! Not here: clocks, the source of limits, and stored objects.
 
 mod deletion;
 mod rules;

@@ -1,4 +1,4 @@
-//! How long each stream of a tenant is kept.
+//! Retention periods of a tenant's streams.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -11,7 +11,7 @@ use skald_logql::{Matcher, ParseError, only_values, parse_matchers};
 use skald_model::{Labels, Timestamp};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// How long rows are kept. Sorts from the shortest time to for ever.
+/// A retention period. Ordered from shortest to forever.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Keep {
     /// Until they are this old.
@@ -26,7 +26,7 @@ impl Keep {
         if period.is_zero() { Self::Forever } else { Self::For(period) }
     }
 
-    /// The first instant that is still kept at `now`.
+    /// Returns the earliest timestamp that is still kept at `now`.
     pub fn since(self, now: Timestamp) -> Timestamp {
         match self {
             Self::For(period) => now.earlier_by(period),
@@ -35,22 +35,22 @@ impl Keep {
     }
 }
 
-/// A selector of `retention_stream` that is none.
+/// An invalid selector in `retention_stream`.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("retention_stream[{index}].selector '{selector}': {source}")]
 pub struct SelectorError {
-    /// Which rule.
+    /// Index of the rule.
     index: usize,
     /// Its text.
     selector: String,
-    /// What is wrong with it.
+    /// The parse error.
     source: ParseError,
 }
 
 /// The retention rules of one tenant; clones share them.
 ///
-/// Of the rules of `retention_stream` that match a stream the one with the highest priority decides,
-/// among equals the one with the shortest period; without one the tenant's `retention_period` holds.
+/// If several rules of `retention_stream` match a stream, the highest priority wins, then the shortest period. If none
+/// matches, the tenant's `retention_period` applies.
 #[derive(Clone, Debug)]
 pub struct Retention(Arc<Rules>);
 
@@ -59,10 +59,10 @@ struct Rules {
     default: Keep,
     /// In the order in which they are tried.
     rules: Vec<Rule>,
-    /// Places of rules that want certain values of a label, by its name and these values: with a rule for each team a
-    /// stream meets those of its own team only.
+    /// Indexes of rules that require specific label values, by label name and value. With one rule per team, a stream
+    /// is tested only against the rules of its own team.
     by_value: BTreeMap<String, HashMap<String, Vec<usize>>>,
-    /// Places of all other rules.
+    /// Indexes of all other rules.
     others: Vec<usize>,
     shortest: Keep,
     longest: Keep,
@@ -94,7 +94,7 @@ impl Rules {
         Self { default, rules, by_value, others, shortest, longest, fingerprint }
     }
 
-    /// The first rule that matches, of those at `indexes`, which ascend, and before `before`.
+    /// Returns the first of the ascending `indexes` below `before` whose rule matches, or else `before`.
     fn first(&self, indexes: &[usize], before: usize, labels: &Labels) -> usize {
         let matches = |index: &&usize| self.rules[**index].matchers.iter().all(|matcher| matcher.matches(labels));
         indexes.iter().take_while(|index| **index < before).find(matches).copied().unwrap_or(before)
@@ -102,7 +102,7 @@ impl Rules {
 }
 
 impl Retention {
-    /// The rules within `limits`.
+    /// Compiles the rules in `limits`.
     ///
     /// # Errors
     /// The first selector that does not parse.
@@ -124,12 +124,12 @@ impl Retention {
         Ok(Self(Arc::new(Rules::new(default, rules, fingerprint))))
     }
 
-    /// Rules by which nothing expires.
+    /// Returns rules under which nothing expires.
     pub fn forever() -> Self {
         Self(Arc::new(Rules::new(Keep::Forever, Vec::new(), 0)))
     }
 
-    /// How long rows of the stream `labels` are kept.
+    /// Returns the retention period of the stream `labels`.
     pub fn of(&self, labels: &Labels) -> Keep {
         let rules = &*self.0;
         let of_value = rules.by_value.iter().filter_map(|(name, values)| values.get(labels.get(name)?));
@@ -138,30 +138,30 @@ impl Retention {
         rules.rules.get(first).map_or(rules.default, |rule| rule.keep)
     }
 
-    /// The one answer for all streams, where there is only one.
+    /// Returns the period shared by all streams, if there is only one.
     pub fn uniform(&self) -> Option<Keep> {
         let (shortest, longest) = (self.shortest(), self.longest());
         (shortest == longest).then_some(shortest)
     }
 
-    /// No stream is kept for less.
+    /// The shortest period of any stream.
     pub fn shortest(&self) -> Keep {
         self.0.shortest
     }
 
-    /// No stream is kept for longer.
+    /// The longest period of any stream.
     pub fn longest(&self) -> Keep {
         self.0.longest
     }
 
-    /// Equal for equal rules: tells whether something decided earlier still holds.
+    /// A hash of the rules, for checking whether an earlier decision is still valid.
     pub fn fingerprint(&self) -> u64 {
         self.0.fingerprint
     }
 
-    /// Tells apart answers over `from..to` that retention cuts differently: changes when a period comes
-    /// to hide more of it, or less. `None` while the edge of a period lies within, where it changes with
-    /// every instant.
+    /// Returns a key that identifies how retention affects results over `from..to`. It changes when a period starts or
+    /// stops hiding the range. `None` while a period's cutoff is inside the range, because the result then changes
+    /// constantly.
     pub fn cut(&self, from: Timestamp, to: Timestamp, now: Timestamp) -> Option<u64> {
         let mut keeps: Vec<Keep> = self.0.rules.iter().map(|rule| rule.keep).chain([self.0.default]).collect();
         keeps.sort_unstable();

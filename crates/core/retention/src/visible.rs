@@ -5,7 +5,7 @@ use skald_model::{Labels, Rows, Timestamp};
 
 use crate::{Deletion, Keep, Retention};
 
-/// What of one tenant's rows may be seen at one moment.
+/// Filter for the rows of one tenant that are visible at one moment.
 #[derive(Debug)]
 pub struct Visible {
     retention: Retention,
@@ -15,32 +15,32 @@ pub struct Visible {
 }
 
 impl Visible {
-    /// What `retention` keeps at `now` and `deletions` do not mean.
+    /// Creates a filter for the rows that `retention` keeps at `now` and no deletion covers.
     pub fn new(retention: Retention, now: Timestamp, deletions: Vec<Deletion>) -> Self {
         Self { retention, now, deletions, hidden: Vec::new() }
     }
 
-    /// The deletions, with what they have hidden so far.
+    /// The deletions, with their counts of hidden rows.
     pub fn deletions(&self) -> &[Deletion] {
         &self.deletions
     }
 
-    /// True when every row of `from..to` may be seen, whatever its stream.
+    /// True if all rows in `from..to` are visible, in every stream.
     pub fn shows_all(&self, from: Timestamp, to: Timestamp) -> bool {
         self.seen_by_all() <= from && !self.deletions.iter().any(|d| d.touches(from, to))
     }
 
-    /// The first instant from which on rows of the stream are kept.
+    /// Returns the earliest timestamp that is kept for the stream.
     pub fn since(&self, labels: &Labels) -> Timestamp {
         self.retention.of(labels).since(self.now)
     }
 
-    /// The instant from which on retention hides no row, whatever the stream.
+    /// Returns the timestamp from which retention hides no row of any stream.
     pub fn seen_by_all(&self) -> Timestamp {
         self.retention.shortest().since(self.now)
     }
 
-    /// Before this instant nothing may be seen, whatever the stream.
+    /// Returns the timestamp before which no row of any stream is visible.
     pub fn earliest(&self) -> Timestamp {
         self.retention.longest().since(self.now)
     }
@@ -55,7 +55,7 @@ impl Visible {
         self.deletions.iter().any(|d| d.needs_metadata() && d.touches(from, to))
     }
 
-    /// The rows that may be seen, in their order.
+    /// Returns the visible rows, in their original order.
     ///
     /// # Errors
     /// When the pipeline of a deletion fails.

@@ -1,4 +1,4 @@
-//! The bytes of gossip: one layout for deltas and for whole states.
+//! Wire format of gossip messages. Deltas and full states share one layout.
 //!
 //! ```text
 //! message    := 0x01 count record* count head* count generation*
@@ -7,8 +7,8 @@
 //!                     [flushed] [lost flushed and ended] [login:32 bytes] unknown* }
 //! head       := writer seq            generation := shard number
 //! ```
-//! Texts are length-prefixed, numbers LEB128. A record's unknown tail is ignored, so that a newer
-//! version may add fields. Every bound of a record is checked on the way in as on the way out.
+//! Strings are length-prefixed and numbers are LEB128. Unknown bytes at the end of a record are ignored, so a newer
+//! version may add fields. A record's bounds are checked both when it is sent and when it is received.
 
 use crate::{
     Record, Rings,
@@ -26,19 +26,19 @@ const VERSION: u8 = 1;
 /// Version byte and three counts.
 pub(crate) const HEADER_BYTES_MAX: usize = 1 + 3 * 5;
 
-/// Why bytes are no gossip message.
+/// Error from decoding a gossip message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The first byte names a layout this version does not know.
     #[error("unknown gossip message version {0}")]
     Version(u8),
-    /// The bytes end early or hold what no encoder writes.
+    /// The message is truncated or invalid.
     #[error("malformed gossip message at byte {0}")]
     Malformed(usize),
 }
 
 impl Rings {
-    /// The replicated content as bytes.
+    /// Encodes the replicated content.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = vec![VERSION];
         put_u64(&mut out, self.rings.values().map(|records| records.len() as u64).sum());
@@ -61,7 +61,7 @@ impl Rings {
     }
 }
 
-/// The state in `bytes`; its records count as never seen until they are merged. Never panics.
+/// Decodes a state. Its records count as never seen until they are merged. Never panics.
 ///
 /// # Errors
 /// When the bytes are no message of a known version, or a record breaks its bounds.

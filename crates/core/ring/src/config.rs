@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-/// What a ring needs to know beyond its members.
+/// Replication settings of a ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RingConfig {
-    /// Copies of every stream. Odd numbers are sensible: 1, 3, 5.
+    /// Replicas per stream. Odd numbers work best: 1, 3, 5.
     pub replication_factor: usize,
-    /// An instance not heard of for longer is unhealthy: it takes no writes and owns no shards meanwhile.
+    /// An instance without a heartbeat for this long is unhealthy: it accepts no writes and owns no shards.
     pub heartbeat_timeout: Duration,
     /// Replicas in distinct zones; never more replicas than zones then. The number of zones should be the
     /// replication factor or more.
@@ -22,12 +22,12 @@ impl Default for RingConfig {
 }
 
 impl RingConfig {
-    /// How many copies of a write must be acknowledged: floor(rf/2)+1.
+    /// Number of replicas that must acknowledge a write: floor(rf/2)+1.
     pub const fn quorum(&self) -> usize {
         self.replication_factor / 2 + 1
     }
 
-    /// How many of those asked by a read may stay silent: floor(rf/2).
+    /// Number of failures that a read tolerates: floor(rf/2).
     pub const fn tolerated_failures(&self) -> usize {
         self.replication_factor / 2
     }

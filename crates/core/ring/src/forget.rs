@@ -1,41 +1,43 @@
-//! Who may be dropped from a ring without anybody asking for it.
+//! Automatic removal of silent members from a ring.
 //!
-//! A service without a log is dropped once it has been silent for a few heartbeat timeouts: it holds
-//! nothing. An ingester may hold acknowledged rows that nobody else flushes; a read that no longer asks
-//! it must be sure that the others have them. That holds while no more than floor(rf/2) ingesters are
-//! missing with a log that was never closed ("sealed"): those already forgotten, everybody not heard of
-//! within the heartbeat timeout, whoever is back and still replays its log (it answers no reads yet), and
-//! whoever lost its log while others have not flushed their copies ([`crate::LostLog`]).
-//! The others had the whole silence to flush their copies. A compactor seals the logs of the forgotten, and
-//! says so in their records ([`Rings::mark_sealed`]).
+//! A service without a log holds no data, so it is dropped after a few heartbeat timeouts of silence. An ingester may
+//! hold acknowledged rows, so reads may skip it only if other replicas have them. That is true while at most
+//! floor(rf/2) ingesters with an unsealed log are missing. An ingester counts as missing if it:
+//!
+//! - has already been forgotten,
+//! - has sent no heartbeat within the heartbeat timeout,
+//! - is back but still replays its log, and so serves no reads, or
+//! - lost its log while other replicas have not flushed their duplicates ([`crate::LostLog`]).
+//!
+//! The other replicas had the whole period of silence to flush their duplicates. A compactor seals the logs of
+//! forgotten members and marks their records ([`Rings::mark_sealed`]).
 
 use crate::{Record, Rings, State};
 use skald_model::Writer;
 use std::{collections::BTreeSet, time::Duration};
 
-/// Default number of heartbeat timeouts after which a silent member is gone for good: Loki's auto-forget
-/// waits as long.
+/// Default number of heartbeat timeouts after which a silent member is forgotten. Matches Loki's auto-forget.
 pub const FORGET_AFTER_TIMEOUTS: u32 = 10;
 
-/// The rule of one ring.
+/// Auto-forget settings of one ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AutoForget {
     /// Forget a member silent for longer, e.g. [`FORGET_AFTER_TIMEOUTS`] heartbeat timeouts.
     pub silent_for: Duration,
     /// A member silent for longer counts as missing when others are to be forgotten.
     pub heartbeat_timeout: Duration,
-    /// The copies kept of every stream; 1 forgets no ingester with an open log at all.
+    /// Replicas per stream. With 1, no ingester with an open log is forgotten.
     pub replication_factor: usize,
 }
 
-/// The ids to forget in `ring` at `now_ms`.
+/// Returns the ids to forget in `ring` at `now_ms`.
 pub fn auto_forget(state: &Rings, ring: &str, now_ms: u64, rule: &AutoForget) -> Vec<String> {
     let silent_ms = rule.silent_for.as_millis() as u64;
     let timeout_ms = rule.heartbeat_timeout.as_millis() as u64;
-    // Of those in the ring every log counts as open: only logs whose writers are out of it are sealed.
+    // The log of every registered member counts as open: a log is sealed only after its writer has left.
     let registered = || state.records(ring).filter(|r| r.instance.state != State::Left);
     let active_writers: BTreeSet<&Writer> = registered().filter_map(|r| r.instance.writer.as_ref()).collect();
-    // A log that a registered member goes on writing is not missing, whoever else was forgotten with it.
+    // A log that a registered member still writes is not missing, even if a forgotten record names it.
     let has_active_writer = |r: &&Record| r.instance.writer.iter().any(|writer| active_writers.contains(writer));
     let forgotten = state.records(ring).filter(|r| r.instance.is_missed() && !has_active_writer(r));
     let absent = registered().filter(|r| match r.instance.state {

@@ -1,14 +1,13 @@
-//! One member's record, as gossip carries it and as every decision reads it.
+//! The record of one ring member, as carried by gossip.
 //!
-//! A record is small on purpose: one change travels in one gossip packet, so every string has a
-//! bound and placement needs one token only (see `placement`). The owner of a record is the only
-//! one who writes it, except for LEFT, which anybody may write to forget a dead member.
+//! A change must fit in one gossip packet, so every string is bounded and placement needs only one token (see
+//! `placement`). Only the owner writes a record, except that any member may write LEFT to forget a dead one.
 
 use skald_model::{LogPosition, Writer};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-/// No encoded record is larger, so that one always fits a gossip packet of about 1.3 KB beside the
-/// packet's own framing: the bounds below add up to less.
+/// Upper bound on an encoded record; the field limits below add up to less. A record therefore always fits in a gossip
+/// packet of about 1.3 KB, framing included.
 pub const RECORD_BYTES_MAX: usize = 940;
 
 /// Longest ring name, in bytes.
@@ -22,19 +21,19 @@ pub(crate) const ZONE_BYTES_MAX: usize = 64;
 /// Longest version text, in bytes.
 pub(crate) const VERSION_BYTES_MAX: usize = 48;
 
-/// A member's place in life. The discriminants travel on the wire and are Loki's.
+/// Lifecycle state of a member. The discriminants are part of the wire format and match Loki's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum State {
-    /// Serves: takes writes and answers reads.
+    /// Accepts writes and serves reads.
     Active = 0,
-    /// On its way out: takes no writes, answers reads until it is gone.
+    /// Shutting down: rejects writes, but serves reads until it exits.
     Leaving = 1,
-    /// Registered, nothing more: waits, or replays its log.
+    /// Registered only: waiting, or replaying its log.
     Pending = 2,
-    /// Taking its place; the next step is ACTIVE.
+    /// Joining the ring; the next state is ACTIVE.
     Joining = 3,
-    /// Gone. The record is a tombstone, kept so that older records of it cannot come back.
+    /// Departed. The record is a tombstone that keeps older records from reappearing.
     Left = 4,
 }
 
@@ -50,7 +49,7 @@ impl State {
         }
     }
 
-    /// The state of a wire number.
+    /// Converts a wire discriminant to a state.
     pub(crate) const fn from_wire(byte: u8) -> Option<Self> {
         Some(match byte {
             0 => Self::Active,
@@ -62,7 +61,7 @@ impl State {
         })
     }
 
-    /// Which of two records with equal stamps wins: the one further along in life.
+    /// Tie-breaker for records with equal stamps: the later lifecycle state wins.
     pub(crate) const fn rank(self) -> u8 {
         match self {
             Self::Pending => 0,
@@ -77,73 +76,74 @@ impl State {
 /// One member of one ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Instance {
-    /// The stable name, unique in its ring; it survives restarts and changes of address.
+    /// Stable name, unique in its ring. It survives restarts and address changes.
     pub id: String,
-    /// Where its gRPC port answers, `host:port`.
+    /// gRPC address, `host:port`.
     pub addr: String,
-    /// Where its HTTP port answers, `host:port`; empty when unknown.
+    /// HTTP address, `host:port`; empty when unknown.
     pub http_addr: String,
     /// The availability zone; empty when none is configured.
     pub zone: String,
-    /// Its place in life.
+    /// Lifecycle state.
     pub state: State,
-    /// Where it stands in placement. Persisted with its data, so that an instance that returns owns what it owned.
+    /// Placement token. It is persisted with the data, so a returning instance owns the same keys.
     pub token: u32,
-    /// Since when it has been taking writes without a break in membership, in ms since the epoch; 0 while it
-    /// never has. Set at the first ACTIVE, kept over restarts, renewed when read-only is switched off.
+    /// Start of its uninterrupted membership for writes, in ms since the epoch; 0 if it never accepted writes. Set at
+    /// the first ACTIVE, kept across restarts, and reset when read-only is switched off.
     pub registered_ms: u64,
     /// The version of the record: `max(owner's clock, last stamp seen of itself + 1)`, in ms.
     pub stamp: u64,
     /// The owner's clock at its last heartbeat, in ms since the epoch.
     pub heartbeat_ms: u64,
-    /// Since when it takes no new writes though it still answers reads (scale-down); `None` when it does.
+    /// Time at which it became read-only for a scale-down; `None` while it accepts writes.
     pub read_only_since_ms: Option<u64>,
     /// The log it writes; `None` for services without one.
     pub writer: Option<Writer>,
-    /// The newest object of that log. In a LEAVING or LEFT record that its owner wrote it is the last one
-    /// ever, which readers take into their commit vector.
+    /// Newest object of that log. In a LEAVING or LEFT record written by its owner this is the final object, and
+    /// readers add it to their commit vector.
     pub last_seq: u64,
-    /// Where the member's log before that one ended, as far as its record told. Who comes back with an empty disk
-    /// writes a new log at once, and its new record replaces the one that told readers of the old log's end.
+    /// Last recorded position of the member's previous log. A member that returns with an empty disk starts a new log
+    /// at once, and its new record replaces the one from which readers learned the end of the old log.
     pub earlier: Option<LogPosition>,
-    /// Every row that it took before this moment of its clock is in the bucket, in ms since the epoch; 0 when unknown.
+    /// All rows accepted before this time are in the bucket. In ms since the epoch by its own clock; 0 when unknown.
     pub flushed_ms: u64,
-    /// What it once lost together with its disk.
+    /// Rows lost in an earlier disk loss.
     pub lost: Option<LostLog>,
-    /// True in a LEFT record that somebody else wrote about it: `last_seq` need not be the log's end.
+    /// True in a LEFT record written by another member. `last_seq` may then not be the end of the log.
     pub forgotten: bool,
-    /// True in such a record once the log was sealed while the member was gone, see [`crate::Rings::mark_sealed`].
+    /// True in a forgotten record once its log has been sealed, see [`crate::Rings::mark_sealed`].
     pub sealed: bool,
-    /// The SHA-256 of the token with which it logs in at the HTTP ports of other members; rulers have one.
+    /// SHA-256 of the token with which it logs in to other members' HTTP ports. Only rulers have one.
     pub login: Option<[u8; 32]>,
-    /// The software version, for pages and for people.
+    /// Software version, for display.
     pub version: String,
     /// The internal protocol version it speaks, for rolling upgrades.
     pub protocol: u32,
 }
 
-/// A span of time in which a member took rows that were only in its log. Both ends by its clock, in ms since the epoch.
+/// A period in which a member accepted rows that were only in its log. Both ends are in ms since the epoch by its
+/// clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LostLog {
-    /// What it had taken before is in the bucket.
+    /// Rows accepted before this time are in the bucket.
     pub flushed_ms: u64,
     /// Its last heartbeat. It took rows for no longer than a heartbeat timeout after that.
     pub ended_ms: u64,
 }
 
-/// The token of an instance that has none persisted: it follows from the names, so a member that lost its
-/// disk returns to its place.
+/// Returns the default token of an instance. It is derived from the names, so a member that lost its disk owns the same
+/// keys again.
 pub fn token_for(ring: &str, id: &str) -> u32 {
     xxh3_64_with_seed(id.as_bytes(), xxh3_64(ring.as_bytes())) as u32
 }
 
-/// Why a record cannot travel.
+/// Reason why a record cannot be gossiped.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InstanceError {
-    /// A text is longer than a gossip packet affords.
+    /// A field is too long for a gossip packet.
     #[error("{field} of a ring instance has {bytes} bytes, at most {max} are possible")]
     TooLong {
-        /// Which field.
+        /// Name of the field.
         field: &'static str,
         /// Its length.
         bytes: usize,
@@ -153,14 +153,14 @@ pub enum InstanceError {
     /// The id or the ring's name is empty.
     #[error("{field} of a ring instance is empty")]
     Empty {
-        /// Which field.
+        /// Name of the field.
         field: &'static str,
     },
 }
 
 impl Instance {
-    /// A new record in state PENDING that never took writes. Its token follows from the ring and the id;
-    /// replace it by a persisted one if there is one.
+    /// Creates a PENDING record that has never accepted writes. The token is derived from the ring and the id; callers
+    /// replace it with the persisted token if there is one.
     pub fn new(ring: &str, id: &str, addr: &str) -> Self {
         Self {
             id: id.to_owned(),
@@ -186,10 +186,10 @@ impl Instance {
         }
     }
 
-    /// Whether the record, in a ring of that name, fits its bounds.
+    /// Checks that the record and the ring name are within their bounds.
     ///
     /// # Errors
-    /// The first field that does not.
+    /// The first field that is empty or too long.
     pub fn validate(&self, ring: &str) -> Result<(), InstanceError> {
         for (field, text) in [("ring", ring), ("id", self.id.as_str())] {
             if text.is_empty() {
@@ -211,27 +211,27 @@ impl Instance {
         Ok(())
     }
 
-    /// Goes on with the log of `writer`, which may be the one it had.
+    /// Switches to the log of `writer`. Does nothing if that is the current log.
     pub fn write_log(&mut self, writer: Option<Writer>) {
         if self.writer == writer {
             return;
         }
         let before = std::mem::replace(&mut self.writer, writer);
         let seq = std::mem::take(&mut self.last_seq);
-        // A log without an object tells nobody anything.
+        // An empty log has no position that readers need.
         if let Some(writer) = before.filter(|_| seq > 0) {
             self.earlier = Some(LogPosition { writer, seq });
         }
     }
 
-    /// True when it was forgotten with a log that nobody has sealed since: rows that it took may be nowhere else.
+    /// True if it was forgotten and its log has not been sealed since. Rows that it accepted may exist nowhere else.
     pub fn is_missed(&self) -> bool {
         self.state == State::Left && self.forgotten && !self.sealed && self.writer.is_some()
     }
 
-    /// True when it owns a place in the ring for writes, whether or not it can take them this moment: it has
-    /// been ACTIVE before and is not read-only. A member that restarts keeps its place, so its streams stay
-    /// where they are; a newcomer owns nothing before it is ACTIVE.
+    /// True if it takes part in write placement, even if it cannot accept writes right now: it has been ACTIVE and is
+    /// not read-only. A restarting member stays in placement, so its streams do not move. A new member owns nothing
+    /// until it is ACTIVE.
     pub fn has_place(&self) -> bool {
         self.registered_ms != 0 && self.read_only_since_ms.is_none() && self.state != State::Left
     }

@@ -1,7 +1,7 @@
-//! The smallest parts of the state that travel on their own.
+//! The smallest units of ring state that gossip sends separately.
 //!
-//! Gossip keeps a queue of *which* items changed, not of messages: what is sent is the newest value of
-//! an item, a packet carries as many as fit, and the queue is never longer than the state.
+//! Gossip queues the keys of changed items rather than messages. It therefore always sends an item's newest value, a
+//! packet carries as many items as fit, and the queue is never longer than the state.
 
 use crate::{Rings, codec, record_codec::encode_record};
 use skald_model::Writer;
@@ -24,7 +24,7 @@ pub enum Item {
 }
 
 impl Rings {
-    /// Everything in this state (of a delta: everything that changed).
+    /// Lists all items in this state. For a delta, these are the changed items.
     pub fn items(&self) -> Vec<Item> {
         let instances = self
             .rings
@@ -35,8 +35,8 @@ impl Rings {
         instances.chain(heads).chain(generations).collect()
     }
 
-    /// The newest values of the first of `items` that together encode to at most `bytes_max`, and how many items
-    /// that were. Items that are gone cost nothing and count as taken.
+    /// Returns the newest values of the longest prefix of `items` that encodes to at most `bytes_max`, and the length
+    /// of that prefix. Removed items take no space and count as part of it.
     pub fn extract<'a>(&self, items: impl IntoIterator<Item = &'a Item>, bytes_max: usize) -> (Self, usize) {
         let mut out = Self::new();
         let mut bytes = codec::HEADER_BYTES_MAX;
@@ -64,7 +64,7 @@ impl Rings {
         (out, taken)
     }
 
-    /// An upper bound of what the item adds to an encoding.
+    /// Upper bound on the encoded size of `item`.
     fn item_bytes(&self, item: &Item) -> usize {
         // A length or a number takes at most two and ten bytes here.
         match item {

@@ -1,17 +1,16 @@
-//! The ring as a pure function of a snapshot and a clock: who is a member, who owns what, who must answer.
+//! Membership, ownership and quorums, as pure functions of a ring snapshot and the current time.
 //!
-//! - [`Instance`]: one member's record as gossip carries it; [`State`] its place in life.
+//! - [`Instance`]: the gossiped record of one member. [`State`] is its lifecycle state.
 //! - [`Rings`]: the replicated state of all rings (a CRDT) with the newest log heads and shard
 //!   generations beside it; [`Rings::merge`], [`Rings::encode`], [`decode`].
-//! - [`Item`]: the parts of the state that travel on their own.
-//! - [`RingView`]: one ring at one moment: replica sets for writes, the instances a read must ask,
-//!   shuffle shards, owners.
-//! - [`QuorumTracker`], [`ReadTracker`]: counting answers. [`auto_forget`]: who may be dropped unasked.
-//!   [`LostLog`]: what went with a disk.
+//! - [`Item`]: the units of state that gossip sends separately.
+//! - [`RingView`]: one ring at one moment: replica sets for writes, read sets, shuffle shards and owners.
+//! - [`QuorumTracker`], [`ReadTracker`]: counting of responses.
+//! - [`auto_forget`]: automatic removal of silent members.
+//! - [`LostLog`]: rows lost with a disk.
 //!
-//! Invariants: nothing here reads a clock, draws a random number or does I/O; a record is never
-//! larger than [`RECORD_BYTES_MAX`]; [`decode`] never panics, whatever the bytes.
-//! Not here: the transport and the heartbeats (they belong to `gossip`).
+//! Invariants: nothing here reads a clock, draws a random number or does I/O. A record is never larger than
+//! [`RECORD_BYTES_MAX`], and [`decode`] never panics. The transport and heartbeats belong to `gossip`.
 
 mod codec;
 mod config;
@@ -40,15 +39,15 @@ pub use state::{Record, Rings, UNSEALED_KEPT_MS};
 pub use token_file::{TokenFileError, decode_tokens, encode_tokens};
 pub use view::{Member, ReadSet, ReplicaSet, RingError, RingView};
 
-/// The ring of the ingesters: who takes writes and who must be asked by reads.
+/// Ring of the ingesters. It determines the targets of writes and reads.
 pub const INGESTER_RING: &str = "ingester";
 /// The ring of the distributors: global rate limits divide by its healthy members.
 pub const DISTRIBUTOR_RING: &str = "distributor";
-/// The ring of the index gateways: who owns which shard of the catalog.
+/// Ring of the index gateways. It assigns the shards of the catalog.
 pub const INDEX_GATEWAY_RING: &str = "index-gateway";
 /// The ring of the compactors.
 pub const COMPACTOR_RING: &str = "compactor";
 /// The ring of the query schedulers.
 pub const SCHEDULER_RING: &str = "scheduler";
-/// The ring of the rulers: who evaluates which group of rules.
+/// Ring of the rulers. It assigns the rule groups.
 pub const RULER_RING: &str = "ruler";

@@ -1,21 +1,21 @@
-//! What a member may have lost together with its disk.
+//! Tracking of rows that a member may have lost with its disk.
 //!
-//! A member that comes back without the log that it wrote before takes and serves rows as ever, but of those that it
-//! had acknowledged some may now have one copy less than promised. So it counts as missing ([`crate::ReadTracker`],
-//! [`crate::auto_forget`]) for as long as another member can have the last copy in its own log and nowhere else.
-//! That ends when all others have flushed what they took in those days, which ingesters do at once when they hear of
-//! such a loss ([`crate::RingView::flush_up_to_ms`]).
+//! A member that returns without its previous log accepts and serves rows as usual, but some rows that it acknowledged
+//! may now have one replica fewer than guaranteed. It therefore counts as missing ([`crate::ReadTracker`],
+//! [`crate::auto_forget`]) while another member may hold the last duplicate only in its own log. This ends once all
+//! other members have flushed the rows of that period. Ingesters do so as soon as they learn of the loss
+//! ([`crate::RingView::flush_up_to_ms`]).
 //!
-//! Nobody notices when a record is lost with its log, that is when all processes that gossip are new.
+//! A loss goes undetected if the record is lost with the log, which happens when all gossiping processes are new.
 
 use crate::{Instance, LostLog, State};
 use skald_model::Writer;
 
 impl LostLog {
-    /// What is lost when the owner of the record `previous` comes back and writes the log of `writer`, together with what
-    /// it had lost before.
+    /// Returns the loss when the owner of the record `previous` returns with the log of `writer`, merged with any
+    /// earlier loss.
     pub fn on_return(previous: &Instance, writer: Option<&Writer>) -> Option<Self> {
-        // Who left by itself had flushed everything, and of a sealed log nobody misses anything.
+        // A member that left cleanly had flushed everything, and no rows of a sealed log are missing.
         let settled = previous.state == State::Left && !previous.is_missed();
         let took_rows = previous.writer.is_some() && previous.registered_ms != 0;
         if previous.writer.as_ref() == writer || settled || !took_rows {
@@ -25,8 +25,8 @@ impl LostLog {
         Some(Self { flushed_ms, ended_ms: previous.heartbeat_ms })
     }
 
-    /// True when `other` may have, in its log and not in the bucket, rows whose second copy was in this one. Their
-    /// clocks, and what is known of them, are apart by less than the heartbeat timeout.
+    /// True if `other` may hold unflushed rows whose second replica was in this log. Assumes that clock skew and gossip
+    /// delay stay below the heartbeat timeout.
     pub(crate) fn may_matter_to(&self, other: &Instance, timeout_ms: u64) -> bool {
         let has_flushed = other.flushed_ms > self.ended_ms.saturating_add(timeout_ms);
         let had_left = other.heartbeat_ms.saturating_add(timeout_ms) < self.flushed_ms;
@@ -35,7 +35,7 @@ impl LostLog {
 }
 
 impl Instance {
-    /// What it has lost, if one of `others` may have the last copy of some of that.
+    /// Returns the member's loss if one of `others` may hold the last duplicate of a lost row.
     pub(crate) fn unresolved_loss<'a>(
         &self,
         mut others: impl Iterator<Item = &'a Self>,

@@ -1,20 +1,19 @@
-//! Who owns a key: rendezvous hashing of one token per instance.
+//! Key ownership by rendezvous hashing, with one token per instance.
 //!
-//! Every instance has one 32-bit token. Token and key are mixed to a score; the instances with the
-//! highest scores own the key, best first. Each instance therefore owns the same share of the keys
-//! whatever the tokens are (the spread of many tokens on a circle, taken to its limit), a join takes
-//! from every other instance only what the newcomer owns, a departure moves only what the departed
-//! owned, and second and third replicas are spread as evenly as first ones. A lookup costs one
-//! multiply-mix per instance, which is less than a search in a table of tokens up to a few hundred.
+//! Each instance has a 32-bit token. Token and key are mixed into a score, and the instances with the highest scores
+//! own the key, best first. Every instance therefore owns an equal share of the keys regardless of the tokens, like a
+//! token circle with infinitely many tokens. A join moves only the keys of the new instance, and a departure only those
+//! of the departed one. Second and third replicas are spread as evenly as first ones. A lookup costs one multiply-mix
+//! per instance, which beats searching a token table for up to a few hundred instances.
 //!
-//! Two instances with one token (a copied data directory) would share one place. [`seeds`] resolves
-//! that the same way everywhere: the one registered first keeps it.
+//! Two instances can have the same token if a data directory was copied. [`seeds`] resolves this deterministically: the
+//! instance that registered first keeps the token.
 
 use crate::{Instance, State};
 use std::{collections::HashMap, sync::Arc};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// A tenant's key for its shuffle shard; a keyspace apart from the streams' tokens.
+/// Returns a tenant's shuffle shard key. Its keyspace is separate from that of stream tokens.
 pub(crate) fn tenant_key(tenant: &str) -> u64 {
     xxh3_64_with_seed(tenant.as_bytes(), 0x7465_6e61_6e74)
 }
@@ -25,7 +24,7 @@ pub(crate) const fn spread(key: u32) -> u64 {
     mix(key as u64 ^ 0x9e37_79b9_7f4a_7c15)
 }
 
-/// How strongly the instance with `seed` claims `key`.
+/// Score of the instance with `seed` for `key`. The highest score wins.
 #[inline]
 pub(crate) const fn score(seed: u64, key: u64) -> u64 {
     mix(seed ^ key)
@@ -39,8 +38,8 @@ const fn mix(mut z: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// One seed per instance, distinct also where tokens collide: of several instances with one token the one
-/// registered first (never registered last, then by id) keeps it, the others take one derived from their ids.
+/// Returns a distinct seed for each instance. If tokens collide, the instance that registered first keeps the token
+/// (unregistered ones come last, ties go by id). The others get a seed derived from their ids.
 pub(crate) fn seeds(instances: &[Arc<Instance>]) -> Vec<u64> {
     let precedence = |i: &Instance| (i.state == State::Left, i.registered_ms == 0, i.registered_ms);
     let mut holder: HashMap<u32, usize> = HashMap::with_capacity(instances.len());
@@ -63,7 +62,7 @@ pub(crate) fn seeds(instances: &[Arc<Instance>]) -> Vec<u64> {
             if holder[&instance.token] == index {
                 mix(token << 1)
             } else {
-                // The lowest bit before mixing tells derived seeds from plain ones.
+                // The lowest bit before mixing distinguishes derived seeds from plain ones.
                 mix(xxh3_64_with_seed(instance.id.as_bytes(), token) | 1)
             }
         })

@@ -1,15 +1,15 @@
-//! Counting answers: has a write enough copies, has a read lost too many.
+//! Counting of responses to replicated writes and reads.
 //!
-//! Both are plain counters so that services decide nothing themselves; each answer is reported once.
+//! Both trackers are plain counters, so services contain no quorum logic. Callers report each response once.
 
-/// Where a count stands.
+/// Outcome of the responses so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// Neither decided: wait for more answers.
+    /// Undecided; more responses are needed.
     Pending,
-    /// Enough succeeded; later answers change nothing.
+    /// Enough succeeded. Later responses change nothing.
     Reached,
-    /// Too many failed; later answers change nothing.
+    /// Too many failed. Later responses change nothing.
     Lost,
 }
 
@@ -23,24 +23,24 @@ pub struct QuorumTracker {
 }
 
 impl QuorumTracker {
-    /// A write sent to `targets` replicas that needs `quorum` of them.
+    /// Creates a tracker for a write that needs `quorum` of `targets` replicas.
     pub const fn new(targets: usize, quorum: usize) -> Self {
         Self { targets, quorum, succeeded: 0, failed: 0 }
     }
 
-    /// One replica acknowledged. Returns where the write stands.
+    /// Records an acknowledgement.
     pub const fn success(&mut self) -> Progress {
         self.succeeded += 1;
         self.progress()
     }
 
-    /// One replica failed or timed out. Returns where the write stands.
+    /// Records a failure or timeout.
     pub const fn failure(&mut self) -> Progress {
         self.failed += 1;
         self.progress()
     }
 
-    /// Where the write stands.
+    /// Returns the current outcome.
     pub const fn progress(&self) -> Progress {
         if self.succeeded >= self.quorum {
             Progress::Reached
@@ -52,8 +52,8 @@ impl QuorumTracker {
     }
 }
 
-/// Counts the answers of a read that asks everybody: it is complete when all have answered or failed and
-/// no more failed than the replication makes up for.
+/// Counts the responses to a read from all instances. The read is complete when every instance has responded or failed,
+/// and replication covers the failures.
 #[derive(Clone, Debug)]
 pub struct ReadTracker {
     outstanding: usize,
@@ -65,26 +65,27 @@ pub struct ReadTracker {
 }
 
 impl ReadTracker {
-    /// A read that asks `queried` instances and survives `tolerated` failures; `by_zone`: failures in one zone
-    /// count once, for no two copies of a stream are in one zone.
+    /// Creates a tracker for a read from `queried` instances that survives `tolerated` failures. With `by_zone`,
+    /// failures in one zone count once, because a zone has at most one replica of a stream.
     pub const fn new(queried: usize, tolerated: usize, by_zone: bool) -> Self {
         Self { outstanding: queried, tolerated, by_zone, failed: 0, failed_zones: Vec::new(), any_silent: false }
     }
 
-    /// One instance answered.
+    /// Records a successful response.
     pub fn success(&mut self) -> Progress {
         self.outstanding = self.outstanding.saturating_sub(1);
         self.progress()
     }
 
-    /// One instance in `zone` failed to answer.
+    /// Records a failure of an instance in `zone`.
     pub fn failure(&mut self, zone: &str) -> Progress {
         self.any_silent = true;
         self.incomplete(zone)
     }
 
-    /// One instance in `zone` answered that has lost rows ([`crate::Member::lost_rows`]). It counts as failed beside
-    /// those that are silent: they may have the last copies. When nobody is, there is nothing else to be had.
+    /// Records a response from an instance in `zone` that has lost rows ([`crate::Member::lost_rows`]). It counts as a
+    /// failure only if other instances fail too, since they may hold the last duplicates. Otherwise the read has all
+    /// rows that still exist.
     pub fn incomplete(&mut self, zone: &str) -> Progress {
         self.outstanding = self.outstanding.saturating_sub(1);
         if !self.by_zone {
@@ -96,14 +97,14 @@ impl ReadTracker {
         self.progress()
     }
 
-    /// True when the read is complete even if nobody answers any more; `zones` names one for each who has not.
+    /// True if the read is complete even without further responses. `zones` has the zone of each outstanding instance.
     pub fn survives<'z>(&self, zones: impl IntoIterator<Item = &'z str>) -> bool {
         let mut silent = self.clone();
         zones.into_iter().all(|zone| silent.failure(zone) != Progress::Lost)
     }
 
-    /// Where the read stands: `Reached` only when nobody is outstanding, since each instance may hold rows that
-    /// no other has (of a write that never reached its quorum, or of a stream that moved).
+    /// Returns the current outcome. `Reached` requires that no response is outstanding, because any instance may hold
+    /// rows that no other has: those of a write that missed its quorum, or of a stream that moved.
     pub const fn progress(&self) -> Progress {
         if self.any_silent && self.failed > self.tolerated {
             Progress::Lost
@@ -151,7 +152,7 @@ mod tests {
 
     #[test]
     fn reads_survive_half_the_copies_or_whole_zones() {
-        // Lower case answers, upper case fails; the letter is the zone. A number is one of that zone that lost rows.
+        // The letter is the zone: lower case succeeds, upper case fails. A digit is an instance that lost rows.
         let cases = [
             (1, false, "abc", Reached),
             (1, false, "aBc", Reached),

@@ -6,7 +6,7 @@ use skald_model::{
     varint::{Reader, put_bytes, put_u64},
 };
 
-/// Stamps beyond are no clock's: they could not be counted up any further, so they are refused.
+/// Largest accepted stamp. No clock produces a larger one, and it would leave no room for increments.
 const STAMP_MAX: u64 = u64::MAX / 2;
 
 const FLAG_READ_ONLY: u8 = 1;
@@ -18,7 +18,7 @@ const FLAG_FLUSHED: u8 = 32;
 const FLAG_LOST: u8 = 64;
 const FLAG_LOGIN: u8 = 128;
 
-/// One record without its length.
+/// Encodes one record, without a length prefix.
 pub(crate) fn encode_record(ring: &str, instance: &Instance) -> Vec<u8> {
     let mut out = Vec::with_capacity(160);
     for text in [ring, &instance.id, &instance.addr, &instance.http_addr, &instance.zone] {

@@ -1,14 +1,13 @@
-//! Shuffle sharding: each tenant lives on a few instances, and a read need only ask those.
+//! Shuffle sharding: each tenant uses a few instances, and reads query only those.
 //!
 //! A shard is the best-placed members for the tenant's name: `size` of them, at least RF, spread
 //! evenly over the zones when zone-aware. One join or departure changes at most one member of a shard.
 //!
-//! A read over the look-back must ask every instance that was in the tenant's shard at any time
-//! within it. Members are ranked for the tenant; an instance was in the shard at time t when fewer than
-//! `size` members that had a place at t rank before it. Of today's members those that certainly had a
-//! place all the time ("settled": registered before the look-back and not read-only) count, all others
-//! that rank before the end are asked without being counted. [`Instance::registered_ms`] says since
-//! when a place is held without a break, which is why read-only renews it.
+//! A read must query every instance that was in the tenant's shard at any time within the look-back. Members are ranked
+//! per tenant. An instance was in the shard at time t if fewer than `size` of the members in placement at t rank before
+//! it. Only "settled" members count towards `size`: they registered before the look-back and are not read-only, so they
+//! were in placement throughout. Other members that rank before the cutoff are queried but not counted.
+//! [`Instance::registered_ms`] is the start of uninterrupted placement, which is why leaving read-only mode resets it.
 //!
 //! [`Instance::registered_ms`]: crate::Instance::registered_ms
 
@@ -22,8 +21,8 @@ use std::{
 };
 
 impl RingView {
-    /// The part of the ring that takes `tenant`'s writes: `size` members (at least RF; rounded up to a multiple
-    /// of the zones when zone-aware) that own a place. `size` 0 is the whole ring.
+    /// Returns the part of the ring that accepts `tenant`'s writes: `size` members in placement, at least RF, rounded
+    /// up to a multiple of the zone count when zone-aware. A `size` of 0 selects the whole ring.
     pub fn shuffle_shard(&self, tenant: &str, size: usize) -> Self {
         if size == 0 {
             return self.clone();
@@ -32,10 +31,10 @@ impl RingView {
         self.shard(tenant, size, candidates, |_| true)
     }
 
-    /// The part of the ring that may hold rows that `tenant` wrote within `lookback` before `now_ms`: the shard,
-    /// and whoever stood in it before a member joined, left or turned read-only. `lookback` must cover the
-    /// longest life of a row in an ingester, the skew of clocks between instances, and for a tenant whose `size`
-    /// changed the caller passes the largest size of that time. `size` 0 is the whole ring.
+    /// Returns the part of the ring that may hold rows that `tenant` wrote within `lookback` before `now_ms`: the
+    /// current shard, plus its members from before a join, departure or switch to read-only. `lookback` must cover the
+    /// longest time a row stays in an ingester, plus clock skew. If the tenant's `size` changed, pass the largest size
+    /// of that period. A `size` of 0 selects the whole ring.
     pub fn shuffle_shard_with_lookback(&self, tenant: &str, size: usize, lookback: Duration, now_ms: u64) -> Self {
         if size == 0 {
             return self.clone();
@@ -44,7 +43,7 @@ impl RingView {
         self.shard(tenant, size, self.members.iter(), |m| m.has_place && m.instance.registered_ms < since_ms)
     }
 
-    /// Ranks `candidates` and takes them, zone by zone, until enough of those that count are taken.
+    /// Ranks `candidates` and takes them in each zone until enough of them satisfy `counts`.
     fn shard<'a>(
         &'a self,
         tenant: &str,
@@ -62,7 +61,7 @@ impl RingView {
                 settled_zones.insert(zone_of(member));
             }
         }
-        // A zone that appeared within the look-back made the share of each zone smaller: the older one holds.
+        // A zone added within the look-back reduced the share per zone, so the older, larger share is used.
         let per_zone = size.max(self.config.replication_factor).div_ceil(settled_zones.len().max(1));
         let mut taken = Vec::new();
         for ranked in zones.values_mut() {

@@ -1,20 +1,19 @@
-//! The replicated state of all rings, and how two copies of it become one.
+//! The replicated state of all rings, and the merging of two copies.
 //!
-//! Per (ring, instance id) the record with the newest stamp wins; equal stamps are decided by state, by
-//! whether the log is noted as sealed, and then by the record's bytes, so that merging is commutative,
-//! associative and idempotent. Log heads and shard generations are monotone maxima. A LEFT record is a
-//! tombstone: it outlives its instance for a while so that no older record of it comes back from a slow peer.
+//! For each (ring, instance id), the record with the newest stamp wins. Ties are broken by state, then by the sealed
+//! flag, then by the record's bytes, so merging is commutative, associative and idempotent. Log heads and shard
+//! generations are monotone maxima. A LEFT record is a tombstone. It is kept for a while so that a slow peer cannot
+//! bring back an older record.
 //!
-//! Each copy also remembers when *it* saw a record change ([`Record::seen_ms`]); that is not
-//! replicated. Health follows from it, so a clock that runs ahead makes nobody immortal and one
-//! that lags makes nobody dead.
+//! Each copy also stores the local time at which it saw a record change ([`Record::seen_ms`]). This time is not
+//! replicated. Health is derived from it, so clock skew cannot make a dead member look alive or a live one dead.
 
 use crate::{Instance, InstanceError, State, record_codec::encode_record};
 use skald_model::{CommitVector, Writer};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// How long the tombstone of a forgotten ingester whose log was never closed is kept, in ms: sealing a log
-/// takes about an hour after its writer is gone, and until then the missing writer must be counted.
+/// Minimum lifetime of the tombstone of a forgotten ingester with an unsealed log, in ms. A log is sealed about an hour
+/// after its writer disappears, and until then the writer must count as missing.
 pub const UNSEALED_KEPT_MS: u64 = 24 * 3600 * 1000;
 
 /// Longest shard name, in bytes.
@@ -23,10 +22,10 @@ pub(crate) const SHARD_BYTES_MAX: usize = 64;
 /// A record as one copy of the state holds it.
 #[derive(Clone, Debug)]
 pub struct Record {
-    /// What is replicated.
+    /// The replicated part.
     pub instance: Arc<Instance>,
-    /// When this copy last saw the stamp move, by its own clock, in ms since the epoch. At first sight the
-    /// owner's own heartbeat time, if that is older.
+    /// Local time at which this copy last saw the stamp change, in ms since the epoch. For a newly seen record, it is
+    /// the owner's heartbeat time if that is older.
     pub seen_ms: u64,
 }
 
@@ -39,7 +38,7 @@ pub struct Rings {
 }
 
 impl Rings {
-    /// Nothing known.
+    /// Creates an empty state.
     pub fn new() -> Self {
         Self::default()
     }
@@ -59,7 +58,7 @@ impl Rings {
         self.rings.keys().map(|name| &**name)
     }
 
-    /// Per writer, the newest log object anybody reported.
+    /// The newest reported log object of each writer.
     pub const fn heads(&self) -> &CommitVector {
         &self.heads
     }
@@ -74,21 +73,21 @@ impl Rings {
         self.generations.iter().map(|(shard, &generation)| (&**shard, generation))
     }
 
-    /// True when nothing at all is known.
+    /// True if there are no records, heads or generations.
     pub fn is_empty(&self) -> bool {
         self.rings.is_empty() && self.heads.is_empty() && self.generations.is_empty()
     }
 
-    /// The stamp an owner gives its next record: its clock, or one more than the newest stamp seen of itself,
-    /// so that no clock jump, backwards or forwards and back, ever makes its own updates lose.
+    /// Returns the stamp for an owner's next record: its clock, or the newest stamp of its record plus one if that is
+    /// larger. Its updates therefore win even after a clock jump in either direction.
     pub fn next_stamp(&self, ring: &str, id: &str, now_ms: u64) -> u64 {
         self.get(ring, id).map_or(now_ms, |record| now_ms.max(record.instance.stamp.saturating_add(1)))
     }
 
-    /// Writes `instance` as its owner, with the next stamp and heartbeat time; returns the delta to pass on.
+    /// Writes `instance` as its owner, with the next stamp and heartbeat time. Returns the delta to gossip.
     ///
     /// # Errors
-    /// When the record does not fit its bounds; nothing is changed then.
+    /// When the record exceeds its bounds. The state is unchanged.
     pub fn update(&mut self, ring: &str, mut instance: Instance, now_ms: u64) -> Result<Self, InstanceError> {
         instance.validate(ring)?;
         instance.stamp = self.next_stamp(ring, &instance.id, now_ms);
@@ -98,8 +97,8 @@ impl Rings {
         Ok(self.merge(&delta, now_ms))
     }
 
-    /// Writes LEFT about somebody else's record; returns the delta to pass on, empty when there is no such
-    /// record or it is LEFT already. An owner that is alive simply comes back with its next heartbeat.
+    /// Marks another member's record as LEFT. Returns the delta to gossip, which is empty if the record is missing or
+    /// already LEFT. A live owner returns with its next heartbeat.
     pub fn forget(&mut self, ring: &str, id: &str, now_ms: u64) -> Self {
         let Some(record) = self.get(ring, id).filter(|r| r.instance.state != State::Left) else {
             return Self::new();
@@ -113,11 +112,11 @@ impl Rings {
         self.merge(&delta, now_ms)
     }
 
-    /// Notes that the log of a forgotten member was sealed while it was gone: nobody misses its rows any more.
-    /// Returns the delta to pass on, empty when its record is another one than that with `stamp`.
+    /// Records that the log of a forgotten member has been sealed, so its rows no longer count as missing. Returns the
+    /// delta to gossip, which is empty if the current record does not have `stamp`.
     ///
-    /// The note keeps the stamp, so it loses to every newer record: whoever came back meanwhile, perhaps under the
-    /// sealed log, is not written off by it, however late it arrives.
+    /// The stamp is kept, so this update loses to every newer record. However late it arrives, it cannot remove a
+    /// member that has returned in the meantime, possibly with the sealed log.
     pub fn mark_sealed(&mut self, ring: &str, id: &str, stamp: u64, now_ms: u64) -> Self {
         let noted = self.get(ring, id).map(|record| &record.instance);
         let Some(noted) = noted.filter(|instance| instance.stamp == stamp && instance.is_missed()) else {
@@ -129,15 +128,15 @@ impl Rings {
         self.merge(&delta, now_ms)
     }
 
-    /// Raises the head of a log; returns the delta to pass on, empty when it was known.
+    /// Raises the head of a log. Returns the delta to gossip, which is empty if nothing changed.
     pub fn raise_head(&mut self, writer: &Writer, seq: u64, now_ms: u64) -> Self {
         let mut delta = Self::new();
         delta.heads.raise(writer, seq);
         self.merge(&delta, now_ms)
     }
 
-    /// Raises the generation of a shard; returns the delta to pass on, empty when it was known. A name of more
-    /// than 64 bytes does not fit gossip and is passed over, as if the news were lost.
+    /// Raises the generation of a shard. Returns the delta to gossip, which is empty if nothing changed. A name of more
+    /// than 64 bytes does not fit in gossip and is ignored, like a lost message.
     pub fn raise_generation(&mut self, shard: &str, generation: u64, now_ms: u64) -> Self {
         let mut delta = Self::new();
         if generation > 0 && shard.len() <= SHARD_BYTES_MAX {
@@ -146,7 +145,7 @@ impl Rings {
         self.merge(&delta, now_ms)
     }
 
-    /// Takes in what `other` knows better; returns exactly what changed here, to be passed on to others.
+    /// Merges `other` into this state. Returns exactly the changes, to be gossiped on.
     pub fn merge(&mut self, other: &Self, now_ms: u64) -> Self {
         let mut delta = Self::new();
         for (ring, records) in &other.rings {
@@ -155,7 +154,7 @@ impl Rings {
                 if existing.is_some_and(|mine| !wins(ring, &theirs.instance, &mine.instance)) {
                     continue;
                 }
-                // At first sight the owner's own clock is the only witness of its age; afterwards ours is.
+                // Only the owner's clock can give the age of a newly seen record. Later changes use our clock.
                 let seen_ms = if existing.is_some() { now_ms } else { now_ms.min(theirs.instance.heartbeat_ms) };
                 let record = Record { instance: theirs.instance.clone(), seen_ms };
                 delta.rings.entry(ring.clone()).or_default().insert(id.clone(), record.clone());
@@ -177,8 +176,8 @@ impl Rings {
         delta
     }
 
-    /// Drops tombstones older than `left_timeout_ms` by this copy's clock. Those of forgotten instances whose log
-    /// is open stay for [`UNSEALED_KEPT_MS`] at least. Returns how many were dropped.
+    /// Drops tombstones older than `left_timeout_ms` by the local clock, and returns their number. Those of forgotten
+    /// instances with an unsealed log stay for at least [`UNSEALED_KEPT_MS`].
     pub fn prune(&mut self, now_ms: u64, left_timeout_ms: u64) -> usize {
         let mut dropped = 0;
         self.rings.retain(|_, records| {
@@ -203,7 +202,7 @@ impl Rings {
     }
 }
 
-/// Replicated content only: when this copy saw a record is its own affair.
+/// Compares only replicated content, not [`Record::seen_ms`].
 impl PartialEq for Rings {
     fn eq(&self, other: &Self) -> bool {
         let instances = |rings: &Self| -> Vec<(Arc<str>, Arc<Instance>)> {

@@ -1,12 +1,12 @@
-//! The file in which an instance keeps its place: Loki's layout, a JSON object with a list of tokens.
+//! The token file of an instance. It uses Loki's format: a JSON object with a list of tokens.
 //!
-//! An instance that returns with this file, under whatever name, owns what it owned before. Reading
-//! and writing the file is the caller's; here are only its bytes.
+//! An instance that returns with this file owns the same keys as before, even under another name. This module only
+//! encodes and decodes; the caller does the I/O.
 
-/// Longest file that is looked at: Loki's files hold up to a few hundred tokens of at most eleven bytes.
+/// Largest accepted file. Loki's files hold up to a few hundred tokens of at most eleven bytes.
 const FILE_BYTES_MAX: usize = 64 * 1024;
 
-/// Why bytes are no token file.
+/// Error from decoding a token file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenFileError {
     /// Not of the form `{"tokens":[1,2,…]}` with numbers that fit 32 bits.
@@ -17,16 +17,16 @@ pub enum TokenFileError {
     Empty,
 }
 
-/// The bytes of a token file.
+/// Encodes a token file.
 pub fn encode_tokens(tokens: &[u32]) -> Vec<u8> {
     let list: Vec<String> = tokens.iter().map(u32::to_string).collect();
     format!("{{\"tokens\":[{}]}}\n", list.join(",")).into_bytes()
 }
 
-/// The tokens of a file. Of a file with several (one that Loki wrote) the first is the instance's.
+/// Decodes a token file. If it has several tokens, as Loki's files do, the instance uses the first.
 ///
 /// # Errors
-/// When the bytes are no token file or it is empty.
+/// When the file is malformed or has no token.
 pub fn decode_tokens(bytes: &[u8]) -> Result<Vec<u32>, TokenFileError> {
     let text = std::str::from_utf8(bytes).ok().filter(|t| t.len() <= FILE_BYTES_MAX);
     let list = text.and_then(token_list).ok_or(TokenFileError::Malformed)?.trim();
@@ -36,7 +36,7 @@ pub fn decode_tokens(bytes: &[u8]) -> Result<Vec<u32>, TokenFileError> {
     list.split(',').map(|token| token.trim().parse().map_err(|_| TokenFileError::Malformed)).collect()
 }
 
-/// What stands between the brackets.
+/// Returns the text between the brackets.
 fn token_list(text: &str) -> Option<&str> {
     let object = text.trim().strip_prefix('{')?.strip_suffix('}')?;
     let value = object.trim().strip_prefix("\"tokens\"")?.trim_start().strip_prefix(':')?;

@@ -1,15 +1,14 @@
-//! One ring at one moment: everything a service asks the ring.
+//! A snapshot of one ring, which serves all lookups.
 //!
-//! A view is a pure function of (state, now, settings) and cheap to make: take a new one for every
-//! request or every few hundred milliseconds, not one for life, for health changes with time alone.
+//! A view is a pure function of state, time and settings, and is cheap to create. Health changes with time alone, so
+//! create a new view for every request or every few hundred milliseconds.
 //!
-//! Writes: the replicas of a key are the RF best-placed members that own a place
-//! ([`Instance::has_place`]), in distinct zones when zone-aware. Members of that set that cannot take
-//! the write this moment are not replaced by others, they count as failed. Reads: every registered
-//! instance is asked, and whoever was forgotten though it had been heard of a moment before: it may live,
-//! hold rows, and come back with its next heartbeat. Since a write succeeds on floor(rf/2)+1 of its set,
-//! floor(rf/2) of those asked (or as many whole zones) may stay silent. Whoever lost its log a short while ago answers
-//! and counts like one of the silent ([`crate::LostLog`]).
+//! Writes go to the RF best-placed members in placement ([`Instance::has_place`]), in distinct zones when zone-aware. A
+//! member that cannot accept the write is not replaced and counts as failed.
+//!
+//! Reads go to every registered instance and to forgotten members with a recent heartbeat, which may be alive, hold
+//! rows and return. A write needs floor(rf/2)+1 replicas, so a read tolerates floor(rf/2) failed instances or zones. A
+//! member that recently lost its log responds, but counts as failed ([`crate::LostLog`]).
 
 use crate::{
     Instance, ReadTracker, RingConfig, Rings, State,
@@ -19,10 +18,10 @@ use skald_model::{CommitVector, LogPosition};
 use smallvec::SmallVec;
 use std::{collections::BTreeSet, sync::Arc};
 
-/// Why a ring cannot name replicas.
+/// Error from selecting replicas.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RingError {
-    /// No member owns a place.
+    /// No member takes part in placement.
     #[error("empty ring")]
     Empty,
     /// Too few members of the replica set can take the write. The text is Loki's, clients see it.
@@ -30,7 +29,7 @@ pub enum RingError {
     TooFewReplicas {
         /// The quorum.
         required: usize,
-        /// How many of the set can take the write.
+        /// Number of replicas that can accept the write.
         found: usize,
         /// The addresses of those that cannot.
         unhealthy: Vec<String>,
@@ -41,62 +40,62 @@ fn unhealthy_text(unhealthy: &[String]) -> String {
     if unhealthy.is_empty() { String::new() } else { format!(" - unhealthy instances: {}", unhealthy.join(",")) }
 }
 
-/// An instance as a view sees it.
+/// An instance in a view.
 #[derive(Clone, Debug)]
 pub struct Member {
     /// Its record.
     pub instance: Arc<Instance>,
-    /// Heard of within the heartbeat timeout.
+    /// True if a heartbeat was seen within the heartbeat timeout.
     pub healthy: bool,
-    /// It lost its log, and others may have the last copies of what was in it: it answers, but not for everything.
+    /// It lost its log and others may hold the last duplicates of those rows, so its responses may be incomplete.
     pub lost_rows: bool,
     pub(crate) seed: u64,
-    /// [`Instance::has_place`], and the zone as a number: lookups touch no record but those of the chosen.
+    /// Cached [`Instance::has_place`]. With the zone number below, lookups read only the chosen members' records.
     pub(crate) has_place: bool,
     zone: u32,
 }
 
 impl Member {
-    /// One that is in the ring no more.
+    /// Creates a member that is no longer in the ring.
     const fn forgotten(instance: Arc<Instance>) -> Self {
         Self { instance, healthy: false, lost_rows: false, seed: 0, has_place: false, zone: 0 }
     }
 
-    /// True when it can take a write this moment.
+    /// True if it can accept a write right now.
     pub fn takes_writes(&self) -> bool {
         self.healthy && self.instance.state == State::Active && self.instance.read_only_since_ms.is_none()
     }
 }
 
-/// Where one key is to be written.
+/// The write targets of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaSet {
     /// The members that can take it, best-placed first; at least [`ReplicaSet::quorum`] of them.
     pub targets: SmallVec<[Arc<Instance>; 5]>,
-    /// How many of the targets must acknowledge.
+    /// Number of targets that must acknowledge.
     pub quorum: usize,
 }
 
 impl ReplicaSet {
-    /// A counter for the answers of the targets.
+    /// Returns a tracker for the targets' responses.
     pub fn tracker(&self) -> crate::QuorumTracker {
         crate::QuorumTracker::new(self.targets.len(), self.quorum)
     }
 }
 
-/// Whom a read must ask.
+/// The instances that a read must query.
 #[derive(Clone, Debug)]
 pub struct ReadSet {
-    /// Every one of them, unhealthy ones included: ask those too, or count them as failed at once.
+    /// All of them, including unhealthy ones. Callers query those too, or count them as failed at once.
     pub members: Vec<Member>,
-    /// How many failures the read survives: instances, or zones when `by_zone`.
+    /// Number of tolerated failures: instances, or zones when `by_zone`.
     pub tolerated: usize,
     /// True when failures count once per zone.
     pub by_zone: bool,
 }
 
 impl ReadSet {
-    /// A counter for failed answers.
+    /// Returns a tracker for the members' responses.
     pub fn tracker(&self) -> ReadTracker {
         ReadTracker::new(self.members.len(), self.tolerated, self.by_zone)
     }
@@ -108,7 +107,7 @@ pub struct RingView {
     pub(crate) members: Vec<Member>,
     pub(crate) config: RingConfig,
     leaving: CommitVector,
-    /// Forgotten members with a log that may live all the same.
+    /// Forgotten members with a log that may still be alive.
     forgotten: Vec<Member>,
     flush_up_to_ms: u64,
 }
@@ -164,15 +163,15 @@ impl RingView {
         &self.config
     }
 
-    /// What the LEAVING and LEFT records say of the ends of their logs, and all records of the logs their members
-    /// wrote before. Readers take it into their commit vector: what a leaver flushed last is in the bucket though nobody is left to be asked for it. (Of a
-    /// forgotten one it is what it reported last, which is in the bucket as well.)
+    /// Returns the log ends in LEAVING and LEFT records, and those of all members' previous logs. Readers add them to
+    /// their commit vector, because a leaver's last flush is in the bucket but no instance reports it any more. For a
+    /// forgotten member it is the last reported position, which is also in the bucket.
     pub const fn leaving_positions(&self) -> &CommitVector {
         &self.leaving
     }
 
-    /// Ingesters flush what they took up to this moment at once, in ms since the epoch: a disk was lost, and they may
-    /// have the last copies. 0 while nothing is missed.
+    /// Time up to which ingesters must flush at once, in ms since the epoch, because a disk was lost and they may hold
+    /// the last duplicates. 0 if there is no such loss.
     pub const fn flush_up_to_ms(&self) -> u64 {
         self.flush_up_to_ms
     }
@@ -182,12 +181,12 @@ impl RingView {
         self.members.iter().any(|member| member.lost_rows && member.instance.id == id)
     }
 
-    /// How many members are ACTIVE and healthy: what global rate limits divide by.
+    /// Number of healthy ACTIVE members. Global rate limits are divided by it.
     pub fn healthy_count(&self) -> usize {
         self.members.iter().filter(|m| m.healthy && m.instance.state == State::Active).count()
     }
 
-    /// Members not heard of within the heartbeat timeout.
+    /// Members without a heartbeat within the heartbeat timeout.
     pub fn unhealthy(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|m| !m.healthy)
     }
@@ -211,15 +210,15 @@ impl RingView {
         Ok(ReplicaSet { targets, quorum })
     }
 
-    /// Whom a read of this view must ask: every registered instance, whatever its state, and those just forgotten.
+    /// Returns the instances that a read must query: all registered ones in any state, and recently forgotten ones.
     pub fn read_set(&self) -> ReadSet {
         let by_zone = self.config.zone_awareness;
         let members = self.members.iter().chain(&self.forgotten).cloned().collect();
         ReadSet { members, tolerated: self.config.tolerated_failures(), by_zone }
     }
 
-    /// The `count` best-placed members for a key among those ACTIVE and healthy: who owns a shard, a tenant or
-    /// a job. Unlike for writes, members that are down are passed over.
+    /// Returns the `count` best-placed healthy ACTIVE members for a key: the owners of a shard, tenant or job. Unlike
+    /// for writes, members that are down are skipped.
     pub fn owners(&self, token: u32, count: usize) -> SmallVec<[Arc<Instance>; 5]> {
         let key = spread(token);
         let mut best = Best::new(count);
@@ -234,7 +233,7 @@ impl RingView {
         self.owners(token, count).iter().any(|owner| owner.id == id)
     }
 
-    /// The zones of the members that own a place.
+    /// Zones of the members in placement.
     pub fn zones(&self) -> BTreeSet<&str> {
         self.members.iter().filter(|m| m.has_place).map(|m| &*m.instance.zone).collect()
     }
@@ -255,7 +254,7 @@ impl RingView {
         counts.into_iter().map(|count| f64::from(count) / f64::from(samples.max(1))).collect()
     }
 
-    /// The same settings and log positions with other members.
+    /// Returns a copy of the view with other members.
     pub(crate) fn with_members(&self, members: Vec<Member>) -> Self {
         Self { members, leaving: self.leaving.clone(), forgotten: self.forgotten.clone(), ..*self }
     }
@@ -271,9 +270,10 @@ impl RingView {
     }
 }
 
-/// Marks all who lost rows of which one of the others may have the last copy; returns up to when those must flush.
+/// Marks the members that lost rows of which another member may hold the last duplicate. Returns the time up to which
+/// the others must flush.
 fn mark_losses(members: &mut [Member], forgotten: &mut [Member], timeout_ms: u64) -> u64 {
-    // Views are made all the time, and losses are rare.
+    // Fast path: views are created constantly, and losses are rare.
     if members.iter().chain(&*forgotten).all(|m| m.instance.lost.is_none()) {
         return 0;
     }

@@ -1,18 +1,18 @@
-//! Encoding of stream batches: rows of one stream are collected, then written behind those of the
-//! other streams of their push, all of which share one buffer.
+//! Encoding of stream batches. The rows of each stream are collected, then appended to a buffer that all streams of the
+//! push share.
 //!
-//! Collecting keeps its memory from stream to stream, so that a push of a thousand small streams
-//! costs a handful of allocations and not ten for each.
+//! Buffers are reused between streams, so a push of a thousand small streams needs a handful of allocations instead of
+//! ten per stream.
 
 use bytes::Bytes;
 
 use super::{StreamBatch, VERSION};
 use crate::{Labels, Timestamp, metadata::MetadataBuilder, varint};
 
-/// Metadata keys whose memory is kept from stream to stream: those of one are mostly those of the next.
+/// Number of metadata columns whose buffers are reused. Consecutive streams mostly have the same keys.
 const KEYS_KEPT: usize = 16;
 
-/// Where the arrival of the first row stands in a batch: behind the version.
+/// Offset of the first row's arrival number in a batch, after the version.
 const ARRIVAL_AT: usize = 1;
 
 /// Collects rows of one stream in the order of arrival.
@@ -30,12 +30,12 @@ pub struct StreamBatchBuilder {
 }
 
 impl StreamBatchBuilder {
-    /// No rows yet; room for about `line_bytes` of lines.
+    /// Creates a builder with room for about `line_bytes` of lines.
     pub fn with_capacity(line_bytes: usize) -> Self {
         Self { lines: Vec::with_capacity(line_bytes), ..Self::default() }
     }
 
-    /// Adds a row. Metadata with an empty value is dropped; of two values for one key the last counts.
+    /// Adds a row. Empty metadata values are dropped, and the last value for a key wins.
     pub fn push<'a>(
         &mut self,
         timestamp: Timestamp,
@@ -60,7 +60,7 @@ impl StreamBatchBuilder {
         self.rows += 1;
     }
 
-    /// How many rows have been pushed.
+    /// Number of rows pushed.
     pub fn len(&self) -> usize {
         self.rows as usize
     }
@@ -70,8 +70,8 @@ impl StreamBatchBuilder {
         self.rows == 0
     }
 
-    /// True when further rows should go into another batch: with many metadata keys, of which each row has few, a
-    /// batch takes more than its values are worth.
+    /// True if further rows should go into a new batch. With many keys that few rows have, the encoding grows out of
+    /// proportion to the values.
     #[inline]
     pub fn is_full(&self) -> bool {
         self.metadata.fills_batch()
@@ -82,14 +82,14 @@ impl StreamBatchBuilder {
         self.lines.len()
     }
 
-    /// Encodes what was collected as rows of `labels`, the first of which arrived as `arrival_base`; `None` without rows.
+    /// Encodes the rows as a batch of `labels`, with arrival numbers from `arrival_base`. `None` if there are no rows.
     pub fn finish(mut self, labels: &Labels, arrival_base: u64) -> Option<StreamBatch> {
         let mut encoder = BatchEncoder::default();
         encoder.add(labels, &mut self);
         encoder.finish(arrival_base).pop()
     }
 
-    /// Forgets the rows, keeps the memory.
+    /// Removes the rows but keeps the buffers.
     fn clear(&mut self) {
         self.rows = 0;
         self.last = 0;
@@ -101,24 +101,23 @@ impl StreamBatchBuilder {
     }
 }
 
-/// Encodes the batches of one push side by side.
+/// Encodes the batches of one push into one buffer.
 #[derive(Debug, Default)]
 pub struct BatchEncoder {
     out: Vec<u8>,
-    /// The batches without their bytes, and where these end in `out`.
+    /// The batches without their bytes, each with its end offset in `out`.
     batches: Vec<(StreamBatch, usize)>,
     rows: u64,
     lens: Vec<u8>,
 }
 
 impl BatchEncoder {
-    /// No batches yet; room for about `bytes`.
+    /// Creates an encoder with room for about `bytes`.
     pub fn with_capacity(bytes: usize) -> Self {
         Self { out: Vec::with_capacity(bytes), ..Self::default() }
     }
 
-    /// Encodes the rows that `rows` has collected as a batch of `labels`; none without rows. `rows` is
-    /// empty afterwards.
+    /// Encodes `rows` as a batch of `labels` and clears the builder. Does nothing if it is empty.
     pub fn add(&mut self, labels: &Labels, rows: &mut StreamBatchBuilder) {
         if rows.is_empty() {
             return;
@@ -134,7 +133,7 @@ impl BatchEncoder {
         );
         let start = out.len();
         out.push(VERSION);
-        // The arrival is known when all rows of the push are.
+        // The arrival number is filled in by `finish`, once all rows of the push are known.
         out.extend_from_slice(&[0; 8]);
         out.extend_from_slice(&rows.min.to_le_bytes());
         out.extend_from_slice(&rows.max.to_le_bytes());
@@ -173,7 +172,7 @@ impl BatchEncoder {
         self.batches.is_empty()
     }
 
-    /// The batches. Their rows have arrived one after the other, the first as number `arrival`.
+    /// Returns the batches. Their rows get consecutive arrival numbers, starting at `arrival`.
     pub fn finish(mut self, arrival: u64) -> Vec<StreamBatch> {
         let mut start = 0;
         for (batch, end) in &mut self.batches {
@@ -182,7 +181,7 @@ impl BatchEncoder {
             self.out[at..at + 8].copy_from_slice(&batch.arrival_base.to_le_bytes());
             start = *end;
         }
-        // Batches stay in memory for minutes; room that was guessed too large would stay with them.
+        // Batches stay in memory for minutes, and unused capacity would stay with them.
         if self.out.capacity() - self.out.len() > self.out.len() / 8 {
             self.out.shrink_to_fit();
         }

@@ -6,8 +6,7 @@ use smallvec::SmallVec;
 
 use super::{Labels, Sorted};
 
-/// Collects pairs in any order and makes [`Labels`] of them; reusable, so that a hot loop allocates
-/// only what the result keeps.
+/// Builds [`Labels`] from pairs in any order. It is reusable, so a hot loop allocates only the results.
 #[derive(Debug, Default)]
 pub struct LabelsBuilder {
     text: String,
@@ -17,7 +16,7 @@ pub struct LabelsBuilder {
 /// A pair in the text of a builder.
 #[derive(Clone, Copy, Debug)]
 struct Pair {
-    /// The first eight bytes of the name as a number, by which most names can be sorted.
+    /// The first eight bytes of the name as a number. It is enough to sort most names.
     head: u64,
     start: u32,
     name_end: u32,
@@ -35,19 +34,19 @@ impl Pair {
 }
 
 impl LabelsBuilder {
-    /// Nothing collected yet.
+    /// Creates an empty builder.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds a pair. An empty value removes nothing and adds nothing.
+    /// Adds a pair, unless its value is empty.
     pub fn push(&mut self, name: &str, value: &str) {
         if !value.is_empty() {
             self.push_even_empty(name, value);
         }
     }
 
-    /// Adds a pair even if its value is empty: for the labels of lines in an answer.
+    /// Adds a pair even if its value is empty. For the labels of lines in a query result.
     pub fn push_even_empty(&mut self, name: &str, value: &str) {
         let start = self.text.len() as u32;
         self.text.push_str(name);
@@ -62,13 +61,13 @@ impl LabelsBuilder {
         Some(&self.text[found.name_end as usize..found.value_end as usize])
     }
 
-    /// Forgets all pairs, keeps the memory.
+    /// Removes all pairs but keeps the buffers.
     pub fn clear(&mut self) {
         self.text.clear();
         self.pairs.clear();
     }
 
-    /// The label set of what was collected. The builder keeps its pairs until [`LabelsBuilder::clear`].
+    /// Builds the label set. The builder keeps its pairs until [`LabelsBuilder::clear`].
     pub fn build(&mut self) -> Labels {
         let Self { text, pairs } = self;
         if !pairs.is_sorted_by(|a, b| a.cmp_names(*b, text).is_lt()) {
@@ -91,7 +90,7 @@ impl LabelsBuilder {
     }
 }
 
-/// The first eight bytes of a name as a number that compares as they do.
+/// The first eight bytes of a name as an order-preserving number.
 fn head(name: &str) -> u64 {
     let mut head = [0; 8];
     let len = name.len().min(head.len());

@@ -1,4 +1,4 @@
-//! Metadata of rows that come one by one or in ranges.
+//! Incremental construction of metadata, by row or by range.
 
 use std::{cmp::Reverse, ops::Range, sync::Arc};
 
@@ -9,20 +9,20 @@ use crate::{
     varint::{self, Reader},
 };
 
-/// Grows metadata row by row or range by range; keys may appear at any row.
+/// Builds metadata by row or by range. A key may first appear at any row.
 ///
-/// The first [`COLUMNS_MAX`] keys get columns, and values of later ones are sparse, until [`MetadataBuilder::complete`].
+/// The first [`COLUMNS_MAX`] keys get columns. Later keys are sparse until [`MetadataBuilder::complete`].
 #[derive(Debug, Default)]
 pub struct MetadataBuilder {
-    /// Shorter than the rows while the last of them lack the key. A column without values is left over from earlier
-    /// rows and stands for nothing.
+    /// A column is shorter than `rows` while the last rows lack its key. A column without values is left over from
+    /// earlier rows and is unused.
     columns: Vec<(Arc<str>, ColumnBuilder)>,
     sparse: SparseBuilder,
     rows: usize,
 }
 
 impl MetadataBuilder {
-    /// Gives the row being built a value; of two values for one key the last counts.
+    /// Sets a value in the current row. The last value for a key wins.
     pub fn push(&mut self, name: &str, value: &[u8]) {
         if value.is_empty() {
             return;
@@ -105,7 +105,7 @@ impl MetadataBuilder {
         Some(())
     }
 
-    /// The column of `name`, which is looked for at `hint` first; `None` where its values are sparse.
+    /// Returns the column of `name`, trying index `hint` first. `None` if its values are sparse.
     #[inline]
     fn column(&mut self, name: &str, hint: usize, shared: impl FnOnce() -> Arc<str>) -> Option<&mut ColumnBuilder> {
         let same = |(existing, _): &(Arc<str>, ColumnBuilder)| std::ptr::eq(&**existing, name) || **existing == *name;
@@ -119,8 +119,8 @@ impl MetadataBuilder {
         Some(&mut self.columns[at].1)
     }
 
-    /// A place for a column of `name`, if there is one left. Once there is none, no key of these rows gets one: so a
-    /// key never has both a column and sparse values.
+    /// Allocates a column for `name` if one is free. Once none is, no further key of these rows gets one, so a key
+    /// never has both a column and sparse values.
     fn allocate_column(&mut self, name: impl FnOnce() -> Arc<str>) -> Option<usize> {
         if self.columns.len() < COLUMNS_MAX {
             self.columns.push((name(), ColumnBuilder::default()));
@@ -131,8 +131,7 @@ impl MetadataBuilder {
         Some(unused)
     }
 
-    /// True when columns for all keys would take more than `cells` for each row and each value. Keys that have
-    /// columns already do not count.
+    /// True if columns for all sparse keys would take more than `cells` per row and per value.
     #[inline]
     pub fn is_wide(&self, cells: usize) -> bool {
         self.sparse.keys() * self.rows > cells * (self.rows + self.sparse.len())
@@ -150,13 +149,13 @@ impl MetadataBuilder {
         self.is_wide(ENCODED_CELLS_MAX)
     }
 
-    /// True when the values of a key have `bytes` or more, or all sparse ones together.
+    /// True if any column, or all sparse values together, have at least `bytes` bytes.
     pub fn has_reached(&self, bytes: usize) -> bool {
         self.columns.iter().any(|(_, values)| values.bytes.len() >= bytes) || self.sparse.bytes() >= bytes
     }
 
-    /// Gives every key a column with a value for each row and sorts them by key; keys without any value go. Takes
-    /// memory by keys times rows, so callers end their rows before they are too [wide](MetadataBuilder::is_wide).
+    /// Gives every key a full-length column, sorted by key, and drops keys without values. This needs memory for keys
+    /// times rows, so callers stop adding rows before they get too [wide](MetadataBuilder::is_wide).
     pub fn complete(&mut self) {
         self.densify();
         self.columns.retain(|(_, values)| !values.bytes.is_empty());
@@ -164,7 +163,7 @@ impl MetadataBuilder {
         self.columns.iter_mut().for_each(|(_, values)| values.pad(self.rows));
     }
 
-    /// The columns, as they are.
+    /// The columns in their current state.
     pub fn columns(&self) -> &[(Arc<str>, ColumnBuilder)] {
         &self.columns
     }
@@ -182,16 +181,15 @@ impl MetadataBuilder {
         pairs
     }
 
-    /// Makes columns of sparse values.
+    /// Converts the sparse values to columns.
     pub(crate) fn densify(&mut self) {
         if self.sparse.len() > 0 {
             self.columns.extend(self.sparse.take().columns(self.rows));
         }
     }
 
-    /// Appends the columns as batches have them: their number, then of each the name, the value
-    /// lengths and the values. Uses `lens` as room; says how many bytes the values have.
-    /// [`MetadataBuilder::spread`] comes before it.
+    /// Appends the columns in batch format: their count, then the name, value lengths and values of each. Uses `lens`
+    /// as scratch space and returns the total size of the values. Call [`MetadataBuilder::densify`] first.
     pub(crate) fn encode(&mut self, out: &mut Vec<u8>, lens: &mut Vec<u8>) -> usize {
         let rows = self.rows;
         self.columns.sort_unstable_by(|a, b| a.0.cmp(&b.0));
@@ -213,13 +211,14 @@ impl MetadataBuilder {
         value_bytes
     }
 
-    /// Bytes that [`MetadataBuilder::encode`] appends at most, lengths of values beyond 127 bytes apart.
+    /// Upper bound on the output of [`MetadataBuilder::encode`], not counting the longer length prefixes of values
+    /// above 127 bytes.
     pub(crate) fn encoded_bytes_max(&self) -> usize {
         let used = self.columns.iter().filter(|(_, values)| !values.bytes.is_empty());
         used.map(|(name, values)| 3 * varint::U64_BYTES_MAX + name.len() + values.bytes.len() + self.rows).sum()
     }
 
-    /// Forgets the rows, keeps the memory of at most `keys` keys.
+    /// Removes the rows but keeps the buffers of at most `keys` columns.
     pub fn clear(&mut self, keys: usize) {
         self.rows = 0;
         self.columns.truncate(keys.min(COLUMNS_MAX));
@@ -227,7 +226,7 @@ impl MetadataBuilder {
         self.sparse.take();
     }
 
-    /// The metadata; the builder is empty afterwards.
+    /// Returns the metadata and resets the builder.
     pub fn take(&mut self) -> MetadataColumns {
         let rows = std::mem::take(&mut self.rows);
         let used = std::mem::take(&mut self.columns).into_iter().filter(|(_, values)| !values.bytes.is_empty());

@@ -1,13 +1,13 @@
-//! Metadata out of whole columns, as decoders find them one after the other.
+//! Construction of metadata from whole columns, as decoders produce them.
 
 use super::{COLUMNS_MAX, MetadataColumn, MetadataColumns, sparse::SparseBuilder};
 
-/// Beyond [`COLUMNS_MAX`] a key keeps its column where at least one of so many rows has it: a sparse value takes as
-/// much memory as a column of these.
+/// Beyond [`COLUMNS_MAX`], a key keeps its column if at least one in this many rows has it. One sparse value takes as
+/// much memory as that many column entries.
 const ROWS_PER_VALUE_MAX: usize = 8;
 
-/// Takes whole columns, one at a time. Those of keys that few rows have become sparse at once, so that memory follows
-/// values however many columns were stored.
+/// Collects whole columns. Columns of rare keys become sparse at once, so memory is proportional to the values however
+/// many columns were stored.
 #[derive(Debug, Default)]
 pub struct MetadataCollector {
     columns: Vec<MetadataColumn>,

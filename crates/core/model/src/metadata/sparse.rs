@@ -7,7 +7,7 @@ use hashbrown::HashSet;
 
 use crate::{ColumnBuilder, LineColumn};
 
-/// A value: which row has it, for which key, and where it lies.
+/// A sparse value: its row, its key and its location in the buffer.
 #[derive(Clone, Debug)]
 pub struct SparseValue {
     /// The row.
@@ -24,13 +24,13 @@ impl SparseValue {
         self.len as usize
     }
 
-    /// Never true: a row without a value for a key does not have the key.
+    /// Always false: empty values are not stored.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 }
 
-/// Values of any number of keys, sorted by row, then key. None is empty. Takes next to no room in rows that have none.
+/// Non-empty values of any number of keys, sorted by row, then key. Takes almost no space when there are none.
 #[derive(Clone, Debug, Default)]
 pub struct SparseValues(Option<Arc<Inner>>);
 
@@ -112,11 +112,11 @@ impl SparseValues {
     }
 }
 
-/// Sparse values while they come in.
+/// Builder of [`SparseValues`].
 #[derive(Debug, Default)]
 pub(super) struct SparseBuilder {
     values: Vec<SparseValue>,
-    /// How many of these are in order.
+    /// Length of the sorted prefix of `values`.
     ordered: usize,
     bytes: Vec<u8>,
     keys: HashSet<Arc<str>>,
@@ -127,7 +127,7 @@ impl SparseBuilder {
         self.values.len()
     }
 
-    /// How many different keys.
+    /// Number of distinct keys.
     pub(super) fn keys(&self) -> usize {
         self.keys.len()
     }
@@ -146,7 +146,7 @@ impl SparseBuilder {
         last.map(|value| (&*value.name, &self.bytes[value.start as usize..][..value.len as usize]))
     }
 
-    /// Adds a value, which must not be empty. [`SparseBuilder::order`] puts it in its place.
+    /// Adds a non-empty value. [`SparseBuilder::order`] sorts it later.
     pub(super) fn push(&mut self, row: usize, name: &str, value: &[u8]) {
         let name = self.keys.get_or_insert_with(name, |name| name.into()).clone();
         self.values.push(SparseValue {
@@ -158,7 +158,7 @@ impl SparseBuilder {
         self.bytes.extend_from_slice(value);
     }
 
-    /// Gives the last row a value in place of one that it may have for `name`.
+    /// Sets the last row's value for `name`, replacing any previous one.
     pub(super) fn set(&mut self, row: usize, name: &str, value: &[u8]) {
         let same = |existing: &SparseValue| existing.row as usize == row && *existing.name == *name;
         if let Some(at) = self.values[self.ordered..].iter().position(same) {
@@ -177,7 +177,7 @@ impl SparseBuilder {
         }
     }
 
-    /// Puts the values that came since the last call in order. All belong to later rows than those before.
+    /// Sorts the values added since the last call. They all belong to later rows than the sorted ones.
     #[inline]
     pub(super) fn order(&mut self) {
         if self.ordered < self.values.len() {
@@ -186,7 +186,7 @@ impl SparseBuilder {
         }
     }
 
-    /// The values; the builder is empty afterwards.
+    /// Returns the values and resets the builder.
     pub(super) fn take(&mut self) -> SparseValues {
         if self.values.is_empty() {
             return SparseValues::new();

@@ -1,4 +1,4 @@
-//! Metadata with few and with many keys on its way through batches and rows, against plain maps.
+//! Round trips of metadata with few and many keys, checked against plain maps.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::{BatchEncoder, Labels, Rows, RowsBuilder, StreamBatch, StreamBatchBui
 
 type Plain = BTreeMap<String, Vec<u8>>;
 
-/// Numbers that are the same at each run.
+/// A deterministic random number generator.
 struct Random(u64);
 
 impl Random {
@@ -105,7 +105,7 @@ fn cost_follows_values_and_not_keys() {
         let joined: Rows = batches.iter().map(StreamBatch::rows).collect();
         (stored / ROWS, joined.heap_bytes() / ROWS)
     };
-    // A column takes a byte a row where it is stored, and four in memory.
+    // A column takes one byte per row when encoded, and four in memory.
     let (stored, held) = bytes(10);
     assert!(stored < 30 && held < 80, "{stored} {held}");
     for keys in [100, 1000, 10_000] {

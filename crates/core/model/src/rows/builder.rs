@@ -15,12 +15,12 @@ pub struct RowsBuilder {
 }
 
 impl RowsBuilder {
-    /// No rows yet.
+    /// Creates an empty builder.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// How many rows have been pushed.
+    /// Number of rows pushed.
     pub fn len(&self) -> usize {
         self.timestamps.len()
     }
@@ -64,8 +64,8 @@ impl RowsBuilder {
         self.push(labels, Timestamp(rows.timestamps[i]), rows.arrivals[i], rows.lines.get(i), rows.metadata.row(i));
     }
 
-    /// Adds all rows of `batch` in its order, column by column: cheaper than row by row, and than
-    /// [`StreamBatch::rows`] where batches are small.
+    /// Adds all rows of `batch` column by column. This is cheaper than row by row and, for small batches, than
+    /// [`StreamBatch::rows`].
     ///
     /// # Panics
     /// When lines or values of one key add up to more than 4 GiB.
@@ -86,12 +86,12 @@ impl RowsBuilder {
         }
     }
 
-    /// The rows collected.
+    /// Returns the collected rows.
     pub fn finish(mut self) -> Rows {
         self.take()
     }
 
-    /// The rows collected; the builder is empty afterwards.
+    /// Returns the collected rows and resets the builder.
     pub fn take(&mut self) -> Rows {
         let lines = std::mem::take(&mut self.line_bytes);
         Rows {
@@ -104,8 +104,8 @@ impl RowsBuilder {
         }
     }
 
-    /// Like [`RowsBuilder::take`], for one batch of many: room for the next one is made at once, as
-    /// growing step by step would copy it twice.
+    /// Like [`RowsBuilder::take`], but reserves the same capacity for the next batch. Growing incrementally would copy
+    /// it twice.
     pub fn take_batch(&mut self) -> Rows {
         let (rows, line_bytes) = (self.len(), self.line_bytes());
         let taken = self.take();

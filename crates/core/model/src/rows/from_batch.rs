@@ -4,7 +4,7 @@ use super::{Rows, StreamRun};
 use crate::{LineColumn, MetadataCollector, MetadataColumn, StreamBatch, lines::push_ends};
 
 impl StreamBatch {
-    /// The rows in columns, in the order of arrival; lines and metadata share the encoded bytes.
+    /// Decodes the rows, in arrival order. Lines and metadata share the encoded bytes.
     pub fn rows(&self) -> Rows {
         self.parse().expect("decode has checked these bytes")
     }

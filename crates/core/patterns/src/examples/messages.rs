@@ -1,4 +1,5 @@
-//! The messages of structured lines. Such lines share most words, their keys, so similarity alone would merge all of them.
+//! Messages of structured lines. Such lines share most of their words, the keys, so similarity alone would merge them
+//! all.
 
 use std::collections::{HashMap, HashSet};
 
@@ -11,7 +12,7 @@ use crate::{
 
 /// The texts before a message in JSON and `logfmt`.
 const KEYS: [&str; 4] = ["\"msg\":", "\"message\":", "msg=", "message="];
-/// Messages of one level that are told apart. More of them are prose, which is merged by similarity.
+/// Maximum number of distinct messages per level. Above it they are treated as prose and merged by similarity.
 const MESSAGES_MAX: usize = 64;
 
 /// The [group](crate::Line::group) of each example: its level, and the words of its message.
@@ -28,7 +29,7 @@ pub(crate) fn groups(examples: &[Example]) -> Vec<String> {
     examples.iter().zip(&messages).map(group).collect()
 }
 
-/// The words of the message of a line, side by side.
+/// Returns the concatenated words of a line's message.
 pub(crate) fn words(line: &[u8]) -> Option<Vec<u8>> {
     let start = KEYS.iter().find_map(|key| Some(memmem::find(line, key.as_bytes())? + key.len()))?;
     let rest = line[start..].trim_ascii_start();

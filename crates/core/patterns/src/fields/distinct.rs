@@ -1,14 +1,14 @@
 //! The number of distinct values in bounded memory: a sketch of the k minimum hashes.
 
-/// Hashes that are kept. Fewer values are counted exactly, more with a standard error of 3 %.
+/// Number of hashes kept. Smaller sets are counted exactly, larger ones with a standard error of 3 %.
 const KEPT: usize = 1024;
 
-/// The least hashes of a set of values. Copies and the order of values make no difference.
+/// The smallest hashes of a set of values. Duplicates and order do not matter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Distinct(Vec<u64>);
 
 impl Distinct {
-    /// Adds the hash of a value; false where it is known to have been added before.
+    /// Adds the hash of a value. Returns false if the sketch already contains it.
     pub fn insert(&mut self, hash: u64) -> bool {
         if hash > self.hash_max() {
             return true;
@@ -24,7 +24,7 @@ impl Distinct {
         self.0.get(KEPT - 1).copied().unwrap_or(u64::MAX)
     }
 
-    /// The hashes, ascending. Inserted into another sketch they make that of the union.
+    /// The hashes, ascending. Inserting them into another sketch yields the sketch of the union.
     pub fn hashes(&self) -> &[u64] {
         &self.0
     }

@@ -1,8 +1,8 @@
-//! The type of a field, by its values.
+//! Type inference for fields.
 
 use skald_logql::syntax::{bytes, duration};
 
-/// Placeholders that programs write where there is no value, in any case of letters.
+/// Placeholders that programs write for a missing value. Compared case-insensitively.
 const PLACEHOLDERS: [&str; 8] = ["", "-", "null", "nil", "<nil>", "none", "n/a", "undefined"];
 
 /// The type that all values of a field can be read as. The numbers are sent between processes.
@@ -52,7 +52,7 @@ impl Kind {
         }
     }
 
-    /// The type of values of both types.
+    /// Returns the common type of two types.
     pub(super) fn with(self, other: Self) -> Self {
         match (self, other) {
             (a, b) if a == b => a,
@@ -66,7 +66,7 @@ impl Kind {
         }
     }
 
-    /// Its name in answers.
+    /// The name in responses.
     pub fn name(self) -> &'static str {
         match self {
             Self::Int => "int",

@@ -12,14 +12,14 @@ pub const PARSERS: [&str; 2] = ["json", "logfmt"];
 pub(super) const ERROR: &str = "__error__";
 const ERROR_DETAILS: &str = "__error_details__";
 
-/// The suffix that parsers append to the name of a field that a label of the stream has already.
+/// Suffix that parsers append to a field name that collides with a stream label.
 const EXTRACTED: &str = "_extracted";
 
 impl Fields {
-    /// Adds the fields of entries. About one line in `stride` is parsed, and each whose keys are new.
+    /// Adds the fields of entries. Parses about one line in `stride`, and every line with a new set of keys.
     ///
     /// # Errors
-    /// The failure of a parser's evaluation.
+    /// When a parser fails to evaluate.
     pub fn add_entries(&mut self, entries: &LogEntries, stride: u64) -> Result<(), String> {
         let is_parsed: Vec<bool> = entries.iter().map(|entry| self.is_parsed(entry, stride)).collect();
         let lines = entries.iter().zip(&is_parsed).filter(|(_, is_parsed)| **is_parsed);
@@ -38,7 +38,7 @@ impl Fields {
         Ok(())
     }
 
-    /// The number of a field that `parser` has found in `line`.
+    /// Registers a field that `parser` found in `line` and returns its index.
     pub(super) fn found(&mut self, name: &str, parser: Option<&'static str>, line: &[u8]) -> Option<u32> {
         let number = self.number(name)?;
         let field = &mut self.fields[number as usize];
@@ -69,11 +69,11 @@ fn keys(line: &[u8]) -> u64 {
     keys.fold(0, |hash, key| xxh3_64_with_seed(key, hash))
 }
 
-/// For each line of a stream the first parser that reads it, and the labels it finds.
+/// Returns, for each line, the first parser that accepts it and the extracted labels.
 pub(super) fn parse(lines: &[(&Labels, &[u8])]) -> Result<Vec<Option<(&'static str, Labels)>>, String> {
     let mut out = vec![None; lines.len()];
     for parser in PARSERS {
-        // Each line has a time of its own, by which its labels are recognised.
+        // Each line gets its index as timestamp, to map the results back.
         let mut rows = RowsBuilder::new();
         for (i, (labels, line)) in lines.iter().enumerate().filter(|(i, _)| out[*i].is_none()) {
             rows.push(labels, Timestamp(i as i64), i as u64, line, []);
@@ -90,7 +90,7 @@ pub(super) fn parse(lines: &[(&Labels, &[u8])]) -> Result<Vec<Option<(&'static s
     Ok(out)
 }
 
-/// The entries that `stages` make of rows, as if a selector had found these.
+/// Runs the pipeline `stages` on `rows`, as if a selector had matched them.
 pub(super) fn evaluate(stages: &str, rows: &Rows) -> Result<LogEntries, String> {
     let expr =
         skald_logql::parse_log_selector(&format!("{{app=\"any\"}} {stages}")).map_err(|error| error.to_string())?;
@@ -115,7 +115,7 @@ fn json_path(line: &[u8], name: &str) -> Vec<String> {
     if found { path } else { Vec::new() }
 }
 
-/// Goes down to the field whose keys, joined, make the label `name`.
+/// Searches depth-first for the field whose joined keys form the label `name`.
 fn find(object: &serde_json::Map<String, serde_json::Value>, name: &str, path: &mut Vec<String>) -> bool {
     for (key, value) in object {
         path.push(key.clone());

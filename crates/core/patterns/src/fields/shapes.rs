@@ -1,5 +1,5 @@
-//! The fields of lines that are stored as columns. A line with marks in place of values goes through the parsers, and the
-//! labels that come out name the marks.
+//! Fields of lines that are stored as columns. A line with markers in place of its values is parsed, and the extracted
+//! labels give the name of each slot.
 
 use std::sync::Arc;
 
@@ -11,14 +11,14 @@ use super::{
     parse::{evaluate, parse},
 };
 
-/// The start of a mark, which the number of its slot follows. Digits are valid in every slot.
+/// Prefix of a marker, followed by the slot number. Digits are valid in every slot.
 const MARK: &str = "90817263540";
 
 /// The field of each slot of a shape.
 pub(super) type Slots = Arc<[Option<u32>]>;
 
 impl Fields {
-    /// The field of each value between the `texts` of a shape; `None` where its fields are not whole values.
+    /// Returns the field of each slot between the `texts` of a shape, or `None` if its fields are not whole values.
     pub fn of_shape(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Slots> {
         self.cached(labels, kind as u64, texts, |fields| fields.probe(labels, kind, texts))
     }
@@ -35,7 +35,7 @@ impl Fields {
         *self.cached(labels, 0, &[key.as_bytes()], probe)?.first()?
     }
 
-    /// Adds a value as it is stored; false, and nothing added, where a parser may make something else of it.
+    /// Adds a stored value. Returns false without adding it if a parser might transform it.
     pub fn add_stored(&mut self, field: u32, value: &[u8]) -> bool {
         let is_odd = value.iter().fold(false, |is_odd, &byte| is_odd | (byte < b' ') | (byte == b'\\'));
         match str::from_utf8(value) {
@@ -83,7 +83,7 @@ impl Fields {
             |value: &str| value.strip_prefix(MARK)?.parse::<usize>().ok().filter(|&slot| slot < befores.len());
         let is_partial =
             |(name, value): (&str, &str)| name.contains(MARK) || value.contains(MARK) && slot_of(value).is_none();
-        // Marks can make JSON of lines that are none.
+        // Markers can turn a line that is not JSON into valid JSON.
         if (parser == PARSERS[0]) != (kind == LineKind::Json) || found.iter().any(is_partial) {
             return None;
         }

@@ -1,4 +1,4 @@
-//! What a lost disk means for reads, for flushes and for those who are silent.
+//! Effects of a lost disk on reads, flushes and auto-forget.
 
 use super::member;
 use crate::{AutoForget, Instance, LostLog, RingConfig, RingView, Rings, State, auto_forget};
@@ -40,7 +40,7 @@ fn returning_with_another_log_loses_unflushed_rows() {
     }
 }
 
-/// "a" lost at 60 s what it took since 50 s; "b" and "c" are as told: (last heartbeat, flushed) in seconds.
+/// At 60 s, "a" lost the rows it had accepted since 50 s. `b` and `c` are (last heartbeat, flushed) in seconds.
 fn state(b: (u64, u64), c: (u64, u64)) -> Rings {
     let mut rings = Rings::new();
     let lost = Some(LostLog { flushed_ms: 50_000, ended_ms: 60_000 });
@@ -75,7 +75,7 @@ fn a_lost_log_counts_until_nobody_can_have_the_last_copies() {
         assert_eq!(lost, [counts, false, false], "{what}");
         assert_eq!(view.flush_up_to_ms(), if counts { 61_000 } else { 0 }, "{what}");
         assert_eq!(auto_forget(&rings, "r", 100_000, &rule), forgotten, "{what}");
-        // An operator may know that nobody comes back.
+        // An operator may forget a member that will not return.
         let mut rings = rings;
         if b.0 < 100 {
             rings.forget("r", "b", 100_000);

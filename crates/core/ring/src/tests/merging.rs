@@ -177,14 +177,14 @@ fn the_note_of_a_sealing_is_for_one_absence() {
     assert!(gone.mark_sealed("r", "i", 1000, 5000).is_empty(), "it is a member");
     gone.forget("r", "i", 5000);
     assert!(gone.mark_sealed("r", "i", 4999, 9000).is_empty(), "the note is for another record");
-    // Two compactors write the same, and whoever has not heard of it yet takes it back from nobody.
+    // Two compactors write the same update, and merging an older state does not undo it.
     let (mut noted, mut second) = (gone.clone(), gone.clone());
     let note = noted.mark_sealed("r", "i", 5000, 9000);
     assert_eq!(note, second.mark_sealed("r", "i", 5000, 9500));
     assert!(noted.mark_sealed("r", "i", 5000, 9600).is_empty() && noted.merge(&gone, 9700).is_empty());
     let record = |rings: &Rings| rings.get("r", "i").unwrap().instance.clone();
     assert!(record(&noted).sealed && !record(&noted).is_missed() && record(&gone).is_missed());
-    // It returns by a clock that is right or lags by hours, before the note, after it, or without having heard of it.
+    // The member returns with a correct or a lagging clock, with or without having seen the update.
     for now in [9000, 10] {
         for knows_note in [false, true] {
             let mut returned = if knows_note { noted.clone() } else { gone.clone() };
@@ -205,7 +205,7 @@ fn recently_forgotten_members_are_read_even_if_sealed() {
     rings.update("r", Instance { writer: Writer::new("w"), ..super::member("i", "") }, 1000).unwrap();
     rings.forget("r", "i", 2000);
     rings.mark_sealed("r", "i", 2000, 2000);
-    // seconds since its last heartbeat, whether it is asked
+    // Seconds since its last heartbeat, and whether reads include it.
     for (seconds, queried) in [(1, 1), (60, 1), (61, 0)] {
         let view = crate::RingView::new(&rings, "r", 1000 + seconds * 1000, &crate::RingConfig::default());
         assert_eq!(view.read_set().members.len(), queried, "after {seconds} s");
@@ -235,25 +235,25 @@ fn ingesters_are_forgotten_only_while_a_quorum_of_every_stream_stays() {
         (2, 3, &[]),
         (2, 5, &["i0", "i1"]),
         (1, 1, &[]),
-        // Who asks for it has everybody forgotten, whatever only they hold.
+        // An unlimited replication factor forgets every silent member, even if rows are lost.
         (1, usize::MAX, &["i0"]),
         (4, usize::MAX, &["i0", "i1", "i2", "i3"]),
     ];
     for (silent, rf, expect) in cases {
         assert_eq!(auto_forget(&state(silent), "r", 100_000, &rule(rf)), expect, "{silent} silent, rf {rf}");
     }
-    // Whoever fell silent just now counts: it may have what the one to be forgotten has.
+    // A member that just fell silent counts as missing: it may hold the same rows.
     let mut rings = state(1);
     rings.update("r", Instance { writer: Some(writer(9)), ..super::member("i9", "") }, 94_000).unwrap();
     assert!(auto_forget(&rings, "r", 100_000, &rule(3)).is_empty());
     assert_eq!(auto_forget(&rings, "r", 100_000, &rule(5)), ["i0"]);
-    // So does whoever is back and replays its log: it answers nobody yet.
+    // So does a member that replays its log, because it serves no reads yet.
     let mut rings = state(1);
     rings
         .update("r", Instance { writer: Some(writer(9)), state: State::Pending, ..super::member("i9", "") }, 99_000)
         .unwrap();
     assert!(auto_forget(&rings, "r", 100_000, &rule(3)).is_empty());
-    // A forgotten one still counts: the next to go silent stays.
+    // A forgotten member still counts, so the next silent one is kept.
     let mut rings = state(2);
     rings.forget("r", "i0", 100_000);
     assert!(auto_forget(&rings, "r", 100_000, &rule(3)).is_empty());
@@ -265,12 +265,12 @@ fn ingesters_are_forgotten_only_while_a_quorum_of_every_stream_stays() {
     let mut back = rings.clone();
     back.update("r", moved, 99_000).unwrap();
     assert_eq!(auto_forget(&back, "r", 100_000, &rule(3)), ["i1"]);
-    // Or was sealed; its record then goes as that of everybody who left.
+    // Or its log was sealed. Its record is then pruned like any other tombstone.
     let stamp = rings.get("r", "i0").unwrap().instance.stamp;
     rings.mark_sealed("r", "i0", stamp, 100_000);
     assert_eq!(auto_forget(&rings, "r", 100_000, &rule(3)), ["i1"]);
     assert_eq!(rings.prune(101_000, 1000), 1);
-    // Without logs everybody silent goes.
+    // Without logs, all silent members are forgotten.
     let rings = super::active(&super::names(4));
     assert_eq!(auto_forget(&rings, "r", 100_000, &rule(3)).len(), 4);
 }

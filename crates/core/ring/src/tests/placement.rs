@@ -174,7 +174,7 @@ fn reads_ask_every_registered_instance_and_owners_pass_over_the_dead() {
     }
 }
 
-/// One that lives comes back with its next heartbeat; until then its rows are nowhere else.
+/// A live member returns with its next heartbeat. Until then its rows may be nowhere else.
 #[test]
 fn reads_include_recently_forgotten_members() {
     let mut rings = Rings::new();
@@ -185,7 +185,7 @@ fn reads_include_recently_forgotten_members() {
     for id in ["b", "c"] {
         rings.forget("r", id, 101_000);
     }
-    // Time, who is asked. Without a log there is nothing to ask for.
+    // Time, and the members read. A member without a log has nothing to read.
     for (now_ms, expect) in [(101_000, vec!["a", "b"]), (160_000, vec!["a", "b"]), (160_001, vec!["a"])] {
         let view = crate::RingView::new(&rings, "r", now_ms, &crate::RingConfig::default());
         let queried = view.read_set().members;
@@ -205,7 +205,7 @@ fn leavers_hand_their_log_positions_to_readers() {
     let expect = [(writer("b"), 5), (writer("c"), 7)].into_iter().collect();
     assert_eq!(*view(&rings, 3, false).leaving_positions(), expect);
 
-    // "c" comes back, then with other disks: what it wrote on the old ones is in the bucket and nowhere else.
+    // "c" returns, later with new disks. The rows of its old logs are only in the bucket.
     for (log, flushed, told) in [("c", 8, 0), ("c2", 0, 8), ("c3", 0, 8), ("c3", 2, 8)] {
         let mut back = Instance::clone(&rings.get("r", "c").unwrap().instance);
         back.state = State::Active;

@@ -1,4 +1,4 @@
-//! Shuffle shards: size, stability, and that the look-back misses nobody.
+//! Shuffle shards: size, stability and completeness of the look-back.
 
 use super::{active, member, names, view, zoned};
 use crate::{Instance, RingConfig, RingView, Rings, State};
@@ -95,7 +95,7 @@ fn apply(rings: &mut Rings, step: &Step, now_ms: u64) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(256)))]
 
-    /// Whoever took a tenant's writes within the look-back and is still registered is asked.
+    /// Reads include every registered member that accepted the tenant's writes within the look-back.
     #[test]
     fn the_lookback_misses_nobody(
         steps in prop::collection::vec((step(), 1u64..30), 1..40),
@@ -132,6 +132,6 @@ fn an_old_quiet_ring_asks_only_the_shard() {
     let whole = RingView::new(&active(&names(20)), "r", 50_000, &RingConfig::default());
     let write = ids(&whole.shuffle_shard("t", 4));
     assert_eq!(ids(&whole.shuffle_shard_with_lookback("t", 4, Duration::from_secs(10), 50_000)), write);
-    // Right after the start nobody is settled, so everybody is asked.
+    // Right after the start no member is settled, so reads include all of them.
     assert_eq!(ids(&whole.shuffle_shard_with_lookback("t", 4, Duration::from_secs(49), 50_000)).len(), 20);
 }
