@@ -20,6 +20,7 @@ use skald_config::{LimitsHandle, RulerConfig};
 use skald_limits::{Relabeling, RemoteWriteTarget};
 use skald_model::{Labels, TenantId};
 use skald_runtime::blocking;
+use tokio::sync::OnceCell;
 
 use crate::{
     metrics::{Metrics, user},
@@ -137,7 +138,7 @@ pub(crate) struct RemoteWriter {
     folder: PathBuf,
     targets: Targets,
     metrics: Metrics,
-    queues: Mutex<HashMap<(TenantId, String), Arc<Queue>>>,
+    queues: Mutex<HashMap<(TenantId, String), Arc<OnceCell<Arc<Queue>>>>>,
     senders: Senders,
 }
 
@@ -188,32 +189,29 @@ impl RemoteWriter {
 
     /// Returns the queue of a receiver. The first call starts its sender.
     async fn queue(&self, tenant: &TenantId, target: &str) -> io::Result<Arc<Queue>> {
-        let key = (tenant.clone(), target.to_owned());
-        if let Some(queue) = self.queues.lock().get(&key) {
-            return Ok(Arc::clone(queue));
-        }
+        let slot = Arc::clone(self.queues.lock().entry((tenant.clone(), target.to_owned())).or_default());
+        // Opening removes partial files and counts the queued bytes, so concurrent groups must share one opening.
+        slot.get_or_try_init(|| self.open_queue(tenant, target)).await.cloned()
+    }
+
+    async fn open_queue(&self, tenant: &TenantId, target: &str) -> io::Result<Arc<Queue>> {
         // Create the counters before the first failure, so that `increase()` can see it.
         for counter in [&self.metrics.samples_sent, &self.metrics.samples_failed, &self.metrics.samples_retried] {
             drop(counter.get_or_create(&user(tenant)));
         }
         let folder = self.folder.join(escape(tenant.as_str())).join(escape(target));
         let gauge = self.metrics.disk_size.get_or_create_owned(&user(tenant));
-        let opened = Arc::new(blocking(move || Queue::open(folder, QUEUE_BYTES_MAX, gauge)).await??);
-        let mut queues = self.queues.lock();
-        // Two groups may have opened the queue concurrently. The first one's is used.
-        let queue = queues.entry(key).or_insert_with(|| {
-            let sender = Sender {
-                tenant: tenant.clone(),
-                name: target.to_owned(),
-                queue: Arc::clone(&opened),
-                targets: self.targets.clone(),
-                metrics: self.metrics.clone(),
-                drain: self.senders.drain(),
-            };
-            self.senders.spawn(sender.run());
-            Arc::clone(&opened)
-        });
-        Ok(Arc::clone(queue))
+        let queue = Arc::new(blocking(move || Queue::open(folder, QUEUE_BYTES_MAX, gauge)).await??);
+        let sender = Sender {
+            tenant: tenant.clone(),
+            name: target.to_owned(),
+            queue: Arc::clone(&queue),
+            targets: self.targets.clone(),
+            metrics: self.metrics.clone(),
+            drain: self.senders.drain(),
+        };
+        self.senders.spawn(sender.run());
+        Ok(queue)
     }
 
     /// Drains the queues, with a timeout, and stops the senders.

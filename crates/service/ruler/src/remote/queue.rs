@@ -86,6 +86,7 @@ impl Queue {
         file.write_all(body)?;
         file.sync_data()?;
         fs::rename(&unfinished, self.folder.join(request.name()))?;
+        File::open(&self.folder)?.sync_all()?;
         let mut dropped = Vec::new();
         {
             let mut state = self.state.lock();

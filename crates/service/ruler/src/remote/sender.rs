@@ -234,6 +234,22 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn concurrent_groups_open_a_queue_once() {
+        let (server, folder) = (MockServer::start(&[]).await, tempfile::tempdir().unwrap());
+        let metrics = Metrics::new(&mut Registry::default());
+        let writer = RemoteWriter::start(folder.path().to_owned(), targets(&server.url), metrics.clone());
+        let (writer, tenant) = (writer.await.unwrap(), TenantId::new("u").unwrap());
+        // Every opening adds the size of this request to the gauge, and only one sender takes it off again.
+        std::fs::create_dir_all(folder.path().join("u/all")).unwrap();
+        std::fs::write(folder.path().join("u/all/00000000000000000000-1"), "queued").unwrap();
+        let samples = [Recorded { labels: Labels::empty(), value: 1.0, time_ms: 1 }];
+        futures::future::join_all((0..20).map(|_| writer.write(&tenant, &samples))).await;
+        writer.shutdown().await;
+        assert_eq!(server.requests().len(), 21);
+        assert_eq!(metrics.disk_size.get_or_create(&user(&tenant)).get(), 0);
+    }
+
+    #[tokio::test]
     async fn retries_and_drops() {
         let (server, folder) = (MockServer::start(&[500, 429, 400]).await, tempfile::tempdir().unwrap());
         let metrics = Metrics::new(&mut Registry::default());
