@@ -127,3 +127,10 @@ impl Identities {
         account.sub(std::mem::take(&mut self.bytes));
     }
 }
+
+/// Appends the value of one label of `by` to an identity.
+#[inline]
+pub(super) fn append_to_identity(identity: &mut Vec<u8>, value: &[u8]) {
+    identity.extend_from_slice(&(value.len() as u32).to_le_bytes());
+    identity.extend_from_slice(value);
+}

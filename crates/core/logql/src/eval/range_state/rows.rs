@@ -6,7 +6,10 @@ use skald_template::go::text::text;
 use super::{RangeState, SampleKind, Samples};
 use crate::{
     error::QueryError,
-    eval::{RowCounts, series::Keying},
+    eval::{
+        RowCounts,
+        series::{Keying, append_to_identity},
+    },
     pipeline::Passed,
 };
 
@@ -69,9 +72,7 @@ impl RangeState {
             match &*keying {
                 Keying::By(list) => {
                     for name in list {
-                        let value = labels.get(view, *name).unwrap_or_default();
-                        key.extend_from_slice(&(value.len() as u32).to_le_bytes());
-                        key.extend_from_slice(value);
+                        append_to_identity(key, labels.get(view, *name).unwrap_or_default());
                     }
                 }
                 Keying::Without(list) => labels.identity(view, list, key),
