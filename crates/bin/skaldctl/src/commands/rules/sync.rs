@@ -65,11 +65,7 @@ pub(super) async fn push(session: &Session, args: &RulesSyncArgs) -> anyhow::Res
         session.client.write(method, &path, body).await.with_context(|| format!("{}/{name}", key.0))?;
         show(&[(key.clone(), *change)])?;
     }
-    session.notes.print(&format!(
-        "{} groups changed, {} as they were",
-        changes.len(),
-        local.len() - changes.len().min(local.len())
-    ));
+    session.notes.print(&format!("{} groups changed, {} as they were", changes.len(), unchanged(&local, &changes)));
     Ok(())
 }
 
@@ -153,6 +149,11 @@ fn changes(local: &Groups, remote: &Groups, pruned: &[String]) -> Vec<((String, 
     changes
 }
 
+/// Number of groups in the files that the server already has. Removed groups are not in the files.
+fn unchanged(local: &Groups, changes: &[((String, String), Change)]) -> usize {
+    local.len() - changes.iter().filter(|(_, change)| *change != Change::Remove).count()
+}
+
 fn stem(path: &Path) -> anyhow::Result<String> {
     let stem = path.file_stem().and_then(|stem| stem.to_str());
     Ok(stem.with_context(|| format!("{} has no name for a namespace; give --namespace", path.display()))?.to_owned())
@@ -176,6 +177,7 @@ mod tests {
         {
             let pruned: Vec<String> = pruned.iter().map(|namespace| (*namespace).to_owned()).collect();
             let mut got = changes(&local, &remote, &pruned);
+            assert_eq!(unchanged(&local, &got), 1);
             got.sort_by_key(|(key, change)| (change.sign() == '-', key.clone()));
             let got: String = got.iter().map(|((_, name), change)| format!("{}{name} ", change.sign())).collect();
             assert_eq!(got, expect);
