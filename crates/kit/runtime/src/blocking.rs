@@ -9,6 +9,8 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
+use tokio::task::JoinError;
+
 thread_local! {
     static IS_INLINE: Cell<bool> = const { Cell::new(false) };
 }
@@ -23,7 +25,7 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
     }
     #[allow(clippy::disallowed_methods, reason = "this is the wrapper that the lint points to")]
     let task = tokio::task::spawn_blocking(work);
-    task.await.map_err(|error| error.try_into_panic().map_or(BlockingError { panic: None }, BlockingError::panicked))
+    Ok(task.await?)
 }
 
 /// A guard that makes [`blocking()`] run its work on the calling thread, until the guard is dropped.
@@ -78,6 +80,12 @@ impl fmt::Display for BlockingError {
             Some(message) => write!(f, "task panicked with message {message:?}"),
             None => f.write_str("task panicked"),
         }
+    }
+}
+
+impl From<JoinError> for BlockingError {
+    fn from(error: JoinError) -> Self {
+        error.try_into_panic().map_or(Self { panic: None }, Self::panicked)
     }
 }
 

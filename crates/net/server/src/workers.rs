@@ -15,8 +15,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skald_runtime::blocking;
-use tokio::{runtime::Handle, sync::Semaphore, task::JoinError};
+use skald_runtime::{BlockingError, blocking};
+use tokio::{
+    runtime::Handle,
+    sync::{OwnedSemaphorePermit, Semaphore},
+};
 use tokio_util::task::AbortOnDropHandle;
 
 /// Length of a time slice: long compared to a thread switch, short compared to a query.
@@ -42,29 +45,28 @@ impl Workers {
     ///
     /// # Errors
     /// If `work` panics, or the runtime shuts down.
-    pub async fn run<T: Send + 'static>(&self, work: impl FnOnce(&Turn) -> T + Send + 'static) -> Result<T, JoinError> {
+    pub async fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Turn) -> T + Send + 'static,
+    ) -> Result<T, BlockingError> {
         let cancelled = Arc::new(AtomicBool::new(false));
         let _guard = CancelOnDrop(cancelled.clone());
         let workers = self.clone();
-        // A separate task acquires the permit and uses it immediately. The caller may stop polling this future while it
-        // awaits other work. A permit granted to this future would then sit idle, and that other work could starve.
-        let task = tokio::spawn(async move {
-            let permit = workers.0.clone().acquire_owned().await.expect("the semaphore is never closed");
-            let work = move || {
+        let start = move |permit: OwnedSemaphorePermit| {
+            blocking(move || {
                 let _permit = permit;
                 work(&Turn { workers, cancelled, resumed_at: Cell::new(Instant::now()) })
-            };
-            match blocking(work).await {
-                Ok(output) => output,
-                Err(error) => {
-                    // Both failures reach the caller as this task's `JoinError`: a panic is resumed here, and a
-                    // runtime that is shutting down cancels the task.
-                    error.resume_panic();
-                    std::future::pending().await
-                }
-            }
-        });
-        AbortOnDropHandle::new(task).await
+            })
+        };
+        let permits = Arc::clone(&self.0);
+        // A query runs a dozen short jobs in a row, so the extra task below would be a large part of its cost.
+        if let Ok(permit) = Arc::clone(&permits).try_acquire_owned() {
+            return start(permit).await;
+        }
+        // A separate task acquires the permit and uses it immediately. The caller may stop polling this future while it
+        // awaits other work. A permit granted to this future would then sit idle, and that other work could starve.
+        let task = async move { start(permits.acquire_owned().await.expect("the semaphore is never closed")).await };
+        AbortOnDropHandle::new(tokio::spawn(task)).await?
     }
 
     /// Runs the blocking call `wait` from within a job, releasing the job's permit meanwhile. Blocking a worker thread

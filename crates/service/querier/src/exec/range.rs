@@ -43,8 +43,13 @@ pub(super) async fn read(
     task: &MetricTask,
     evaluator: MetricEvaluator,
 ) -> Result<MetricEvaluator, Failure> {
-    let owned_attempt = attempt.clone();
-    let visible = on_thread(&attempt.workers, move |_| owned_attempt.visible()).await?;
+    // Only delete requests take CPU time here: their queries are compiled.
+    let visible = if attempt.deletions.is_empty() {
+        attempt.visible()?
+    } else {
+        let owned_attempt = attempt.clone();
+        on_thread(&attempt.workers, move |_| owned_attempt.visible()).await?
+    };
     let (from, to) = (scan.need.from.max(visible.earliest()), scan.need.to);
     if from >= to {
         return Ok(evaluator);
