@@ -1,6 +1,7 @@
 //! Web pages: the search page on query frontends, and status pages on every process. A status page shows the view of
 //! the process that serves it.
 
+mod gossip;
 mod tenants;
 
 use axum::{
@@ -11,7 +12,7 @@ use axum::{
     routing::get,
 };
 use skald_config::Role;
-use skald_gossip::{Gossip, MemberlistStatus, RingStatus, forget_request, status_html, status_json};
+use skald_gossip::{Gossip, MemberlistStatus, RingStatus, forget_request, status_json};
 use skald_page::Page;
 use skald_ring::{
     COMPACTOR_RING, DISTRIBUTOR_RING, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING, RingConfig, SCHEDULER_RING,
@@ -54,7 +55,7 @@ fn router(gossip: Gossip, config: RingConfig) -> Router {
     for (path, ring) in PAGES {
         let show = move |State(gossip): State<Gossip>, headers: HeaderMap| async move {
             let status = RingStatus::new(&gossip, ring, &config);
-            let html = || status_page(&root_of("", path), &format!("Ring: {ring}"), &status_html(&status));
+            let html = || status_page(&root_of("", path), &format!("Ring: {ring}"), &gossip::ring(&status));
             page(&headers, || status_json(&status), html)
         };
         let forget = move |State(gossip): State<Gossip>, form: String| async move {
@@ -71,7 +72,7 @@ fn router(gossip: Gossip, config: RingConfig) -> Router {
     }
     let members = |State(gossip): State<Gossip>, headers: HeaderMap| async move {
         let status = MemberlistStatus::new(&gossip).await;
-        page(&headers, || status.json(), || status_page("./", "Gossip", &status.html()))
+        page(&headers, || status.json(), || status_page("./", "Gossip", &gossip::memberlist(&status)))
     };
     router.route("/memberlist", get(members)).with_state(gossip)
 }

@@ -33,4 +33,4 @@ pub use lifecycler::{Lifecycler, LifecyclerConfig, LifecyclerError};
 pub use metrics::register_metrics;
 pub use network::Node;
 pub use resolve::address_toward;
-pub use status::{MemberlistStatus, RingMemberStatus, RingStatus, forget_request, status_html, status_json};
+pub use status::{MemberlistStatus, RingMemberStatus, RingStatus, forget_request, status_json};

@@ -1,13 +1,12 @@
-//! Content of the `/ring` and `/memberlist` pages, as JSON and as plain HTML.
+//! Content of the `/ring` and `/memberlist` pages.
 //!
 //! The ring's JSON has the fields of Loki's page (`shards`, `now`), so that existing scripts keep working. The forget
-//! button posts `forget=<id>` to the page's own address. The routes are in `skald`.
+//! button posts `forget=<id>` to the page's own address. Routes and HTML are in `skald`.
 
 use crate::Gossip;
 use jiff::Timestamp;
 use serde::Serialize;
 use skald_ring::{Member, RingConfig, RingView};
-use std::fmt::Write;
 
 /// Sample keys per member for estimating ownership. The relative error is then 1 %.
 const OWNERSHIP_SAMPLES_PER_MEMBER: u32 = 10_000;
@@ -130,58 +129,11 @@ impl MemberlistStatus {
     pub fn json(&self) -> String {
         json(self)
     }
-
-    /// The page as HTML, without the frame.
-    pub fn html(&self) -> String {
-        let mut page = current_time(&self.now);
-        let rows = self.members.iter().map(|m| vec![m.name.clone(), m.addr.clone(), m.state.clone()]);
-        table(&mut page, &["Name", "Address", "State"], rows);
-        let rows = self.heads.iter().map(|(writer, seq)| vec![writer.clone(), seq.to_string()]);
-        table(&mut page, &["Log", "Newest object"], rows);
-        let rows = self.generations.iter().map(|(shard, generation)| vec![shard.clone(), generation.to_string()]);
-        table(&mut page, &["Shard", "Generation"], rows);
-        page
-    }
 }
 
 /// The ring's page as JSON.
 pub fn status_json(status: &RingStatus) -> String {
     json(status)
-}
-
-/// The ring's page as HTML, without the frame: its members, each with a forget button.
-pub fn status_html(status: &RingStatus) -> String {
-    let mut out = current_time(&status.now);
-    out.push_str("<form method=\"post\"><table><tr>");
-    for head in
-        ["Instance", "State", "Address", "Zone", "Registered", "Last heartbeat", "Read-only", "Ownership", "Action"]
-    {
-        push(&mut out, format_args!("<th>{head}</th>"));
-    }
-    out.push_str("</tr>\n");
-    for shard in &status.shards {
-        push(&mut out, format_args!("<tr class=\"{}\">", escape(&shard.state)));
-        let ownership = format!("{:.2} %", shard.ownership);
-        let lost = if shard.lost_rows { " (lost its log)" } else { "" };
-        for cell in [
-            &shard.id,
-            &format!("{}{lost}", shard.state),
-            &shard.address,
-            &shard.zone,
-            &shard.registered_timestamp,
-            &shard.timestamp,
-            &shard.read_only_updated_timestamp,
-            &ownership,
-        ] {
-            push(&mut out, format_args!("<td>{}</td>", escape(cell)));
-        }
-        push(
-            &mut out,
-            format_args!("<td><button name=\"forget\" value=\"{}\">Forget</button></td></tr>\n", escape(&shard.id)),
-        );
-    }
-    out.push_str("</table></form>\n");
-    out
 }
 
 /// The id in the ring page's form (`forget=<id>`, percent-encoded), or `None` if it is missing or malformed.
@@ -205,45 +157,6 @@ pub fn forget_request(form: &str) -> Option<String> {
 
 fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("structs of strings and numbers always serialise")
-}
-
-fn current_time(now: &str) -> String {
-    format!("<p>Current time: {}</p>\n", escape(now))
-}
-
-fn table(out: &mut String, heads: &[&str], rows: impl Iterator<Item = Vec<String>>) {
-    out.push_str("<table><tr>");
-    for head in heads {
-        push(out, format_args!("<th>{head}</th>"));
-    }
-    out.push_str("</tr>\n");
-    for row in rows {
-        out.push_str("<tr>");
-        for cell in row {
-            push(out, format_args!("<td>{}</td>", escape(&cell)));
-        }
-        out.push_str("</tr>\n");
-    }
-    out.push_str("</table>\n");
-}
-
-fn push(out: &mut String, text: std::fmt::Arguments<'_>) {
-    out.write_fmt(text).expect("writing to a String does not fail");
-}
-
-fn escape(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '"' => out.push_str("&quot;"),
-            '\'' => out.push_str("&#39;"),
-            c => out.push(c),
-        }
-    }
-    out
 }
 
 /// Formats a time. A peer's clock may be out of range, in which case the plain number is shown.
@@ -281,12 +194,6 @@ mod tests {
         ] {
             assert_eq!(shard[field], expect, "{field}");
         }
-    }
-
-    #[test]
-    fn html_escapes_instance_fields() {
-        let html = status_html(&status());
-        assert!(html.contains("value=\"a&lt;b&gt;&quot;\"") && !html.contains("a<b>"), "{html}");
     }
 
     #[test]

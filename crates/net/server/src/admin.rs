@@ -16,7 +16,7 @@ use skald_runtime::blocking;
 use crate::{
     ApiError, METRICS_CONTENT_TYPE, ServerParts, ServiceState,
     build::BuildInfo,
-    status_page::{escaped, root_of, status_page, wants_page},
+    html::{Markup, root_of, status_page, wants_page},
 };
 
 /// State of the admin handlers.
@@ -139,28 +139,20 @@ fn index(admin: &Admin, path: &str) -> Response {
     let roles: Vec<&str> = parts.config.roles().into_iter().map(|role| role.name()).collect();
     let state = match parts.lifecycle.ready() {
         Ok(()) => "ready".to_owned(),
-        Err(reason) => escaped(&reason),
+        Err(reason) => reason.to_string(),
     };
-    let links: String = admin
-        .links
-        .iter()
-        .chain(&PAGES)
-        .map(|(path, what)| {
-            format!("<tr><td><a href=\"{root}{}\">{path}</a></td><td>{what}</td></tr>\n", path.trim_start_matches('/'))
-        })
-        .collect();
-    let main = format!(
-        "<p>Skald {version} · {roles} · {state}</p>\n<table>\n{links}</table>\n",
-        version = env!("CARGO_PKG_VERSION"),
-        roles = roles.join(", "),
-    );
-    status_page(&root, "Status", &main)
+    let summary = format!("Skald {} · {} · {state}", env!("CARGO_PKG_VERSION"), roles.join(", "));
+    let rows = admin.links.iter().chain(&PAGES).map(|(path, description)| {
+        let url = format!("{root}{}", path.trim_start_matches('/'));
+        Markup::row(None, [Markup::link(&url, path), Markup::text(description)])
+    });
+    status_page(&root, "Status", &Markup::from_iter([Markup::paragraph(&summary), Markup::table(&[], rows)]))
 }
 
 /// Responds with an HTML page to browsers and with plain text to other clients.
 fn text_page(headers: &HeaderMap, title: &str, text: String) -> Response {
     match wants_page(headers) {
-        true => status_page("./", title, &format!("<pre>{}</pre>\n", escaped(&text))),
+        true => status_page("./", title, &Markup::preformatted(&text)),
         false => plain(text),
     }
 }

@@ -9,7 +9,7 @@
 //! - [`Metrics`], [`logging`]: the metric registry, logs and traces.
 //! - [`GrpcPool`], [`Dialer`]: connections to other services.
 //! - [`Tls`]: certificates for the ports and for those connections.
-//! - [`status_page()`]: the layout of status pages.
+//! - [`status_page()`], [`Markup`]: the HTML of status pages.
 //! - [`Workers`]: threads for CPU-bound query work, separate from those that serve requests.
 //! - [`Overrides`]: per-tenant limits, reloaded at run time.
 //!
@@ -31,6 +31,7 @@ mod framing;
 mod grpc_pool;
 mod handshake;
 mod head;
+mod html;
 mod inbound;
 mod instrument;
 mod lifecycle;
@@ -45,7 +46,6 @@ mod router;
 mod serve;
 mod server;
 mod stall;
-mod status_page;
 mod tail;
 mod tenant;
 #[cfg(test)]
@@ -61,6 +61,7 @@ pub use dialer::{Dialer, Duplex};
 pub use encoding_flags::wants_categorized_labels;
 pub use error::ApiError;
 pub use grpc_pool::{BadAddress, GrpcPool};
+pub use html::{Markup, root_of, status_page, wants_page};
 pub use lifecycle::{Lifecycle, ServiceHandle, ServiceState};
 pub use metrics::{METRICS_CONTENT_TYPE, MetricRegistry, Metrics, duration_histogram};
 pub use parts::ServerParts;
@@ -71,7 +72,6 @@ pub use request_id::{
 };
 pub use router::{FORM_BYTES_MAX, gzip};
 pub use server::{Mount, Server, ServerError};
-pub use status_page::{escaped, root_of, status_page, wants_page};
 pub use tail::TailEnd;
 pub use tenant::{Bounded, NO_AUTH_TENANT, ORG_ID, Tenant, Tenants};
 pub use tls::Tls;

@@ -20,7 +20,7 @@ use axum::{
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use skald_server::{ApiError, escaped, status_page, wants_page};
+use skald_server::{ApiError, Markup, status_page, wants_page};
 use tokio_util::sync::CancellationToken;
 
 use crate::error::QueryError;
@@ -146,27 +146,24 @@ async fn cancel(State(running): State<Arc<Running>>, Form(form): Form<Cancel>) -
     Redirect::to("queries").into_response()
 }
 
-fn html(rows: &[Row]) -> String {
+fn html(rows: &[Row]) -> Markup {
     if rows.is_empty() {
-        return "<p>Nobody asks this process anything right now.</p>\n".to_owned();
+        return Markup::paragraph("Nobody asks this process anything right now.");
     }
-    let row = |row: &Row| {
-        format!(
-            "<tr><td>{:.1} s</td><td>{:.1} MB</td><td>{}</td><td>{}</td><td><code>{}</code></td>\
-             <td><button name=\"cancel\" value=\"{}\">Cancel</button></td></tr>\n",
-            row.seconds,
-            row.bytes_read as f64 / 1e6,
-            escaped(&row.user.as_ref().map_or_else(|| row.tenant.clone(), |user| format!("{} ({user})", row.tenant))),
-            escaped(&row.path),
-            escaped(&row.query),
-            row.id,
-        )
-    };
-    format!(
-        "<form method=\"post\"><table>\n<tr><th>For</th><th>Read</th><th>Tenant</th><th>Path</th><th>Query</th><th>Action</th>\
-         </tr>\n{}</table></form>\n",
-        rows.iter().map(row).collect::<String>()
-    )
+    Markup::table(&["For", "Read", "Tenant", "Path", "Query", "Action"], rows.iter().map(table_row)).in_form()
+}
+
+fn table_row(row: &Row) -> Markup {
+    let caller = row.user.as_ref().map_or_else(|| row.tenant.clone(), |user| format!("{} ({user})", row.tenant));
+    let cells = [
+        Markup::text(format!("{:.1} s", row.seconds)),
+        Markup::text(format!("{:.1} MB", row.bytes_read as f64 / 1e6)),
+        Markup::text(caller),
+        Markup::text(&row.path),
+        Markup::code(&row.query),
+        Markup::button("cancel", &row.id.to_string(), "Cancel"),
+    ];
+    Markup::row(None, cells)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use axum::{Router, http::HeaderMap, routing::get};
 use skald_ring::INDEX_GATEWAY_RING;
-use skald_server::{Metrics, escaped, status_page};
+use skald_server::{Markup, Metrics, status_page};
 use tokio::time::timeout;
 
 use super::page;
@@ -96,32 +96,33 @@ fn json(tenants: &BTreeMap<&str, Numbers>, stored: &Stored) -> String {
     format!("[{}]\n", tenants.iter().map(object).collect::<Vec<_>>().join(","))
 }
 
-fn html(tenants: &BTreeMap<&str, Numbers>, stored: &Stored) -> String {
+fn html(tenants: &BTreeMap<&str, Numbers>, stored: &Stored) -> Markup {
     let bucket = match stored {
         Ok(_) if tenants.is_empty() => "The bucket has no lines.".to_owned(),
         Ok(_) => "The bucket is the whole cluster's; copies of lines count there until they are folded.".to_owned(),
-        Err(reason) => format!("The content of the bucket is unknown: {}", escaped(reason)),
+        Err(reason) => format!("The content of the bucket is unknown: {reason}"),
     };
     if tenants.is_empty() {
-        return format!("<p>This process has seen no tenant yet. {bucket}</p>\n");
+        return Markup::paragraph(&format!("This process has seen no tenant yet. {bucket}"));
     }
-    let heads: String = COLUMNS.iter().map(|(.., title, _)| format!("<th>{title}</th>")).collect();
-    let row = |(tenant, numbers): (&&str, &Numbers)| {
-        let cells = COLUMNS.iter().zip(numbers).map(|((.., is_bytes), number)| match is_bytes {
-            true => format!("<td>{}</td>", size(*number)),
-            false => format!("<td>{number}</td>"),
-        });
-        let stored = match stored_of(stored, tenant) {
-            Some((lines, bytes)) => format!("<td>{lines}</td><td>{}</td>", size(bytes as f64)),
-            None => "<td>unknown</td>".repeat(2),
-        };
-        format!("<tr><td>{}</td>{}{stored}</tr>\n", escaped(tenant), cells.collect::<String>())
-    };
-    format!(
-        "<p>Pushes and queries as far as this process has seen them since its start. {bucket}</p>\n<table>\n\
-         <tr><th>Tenant</th>{heads}<th>Lines in the bucket</th><th>Bytes in the bucket</th></tr>\n{}</table>\n",
-        tenants.iter().map(row).collect::<String>()
-    )
+    let mut headers = vec!["Tenant"];
+    headers.extend(COLUMNS.map(|(.., title, _)| title));
+    headers.extend(["Lines in the bucket", "Bytes in the bucket"]);
+    let rows = tenants.iter().map(|(tenant, numbers)| table_row(tenant, numbers, stored));
+    let note = format!("Pushes and queries as far as this process has seen them since its start. {bucket}");
+    Markup::from_iter([Markup::paragraph(&note), Markup::table(&headers, rows)])
+}
+
+fn table_row(tenant: &str, numbers: &Numbers, stored: &Stored) -> Markup {
+    let mut cells = vec![tenant.to_owned()];
+    for ((.., is_bytes), number) in COLUMNS.iter().zip(numbers) {
+        cells.push(if *is_bytes { size(*number) } else { number.to_string() });
+    }
+    cells.extend(match stored_of(stored, tenant) {
+        Some((lines, bytes)) => [lines.to_string(), size(bytes as f64)],
+        None => ["unknown"; 2].map(str::to_owned),
+    });
+    Markup::row(None, cells.into_iter().map(Markup::text))
 }
 
 fn size(bytes: f64) -> String {
@@ -148,7 +149,7 @@ mod tests {
             tenants,
             BTreeMap::from([("a", [0.0, 2_500_000.0, 5.0, 0.0, 0.0, 0.0]), ("b", [0.0, 0.0, 0.0, 0.0, 1.0, 0.0])])
         );
-        let page = html(&tenants, &Ok(BTreeMap::new()));
+        let page = html(&tenants, &Ok(BTreeMap::new())).to_string();
         assert!(page.contains("<td>a</td><td>0</td><td>2.5 MB</td><td>5</td>"), "{page}");
         let json = json(&tenants, &Ok(BTreeMap::new()));
         assert!(json.contains("{\"tenant\":\"b\",\"loki_distributor_lines_received_total\":0,"), "{json}");
@@ -162,7 +163,7 @@ mod tests {
             (Ok(BTreeMap::new()), "<td>0</td><td>0 B</td></tr>", "0"),
             (Err("<away>".to_owned()), "unknown: &lt;away&gt;", "null"),
         ] {
-            assert!(html(&tenants, &stored).contains(shown), "{stored:?}");
+            assert!(html(&tenants, &stored).to_string().contains(shown), "{stored:?}");
             assert!(json(&tenants, &stored).contains(&format!("\"stored_bytes\":{field}}}")), "{stored:?}");
         }
     }

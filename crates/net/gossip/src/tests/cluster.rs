@@ -66,7 +66,7 @@ async fn changes_and_departures_reach_all_nodes() {
 
     let status = MemberlistStatus::new(&a).await;
     assert_eq!(status.members.len(), 3, "{status:?}");
-    assert!(status.json().contains("node-13-") && status.html().contains("node-12-"));
+    assert!(status.json().contains("node-13-") && status.json().contains("node-12-"));
 
     lifecycler.leave(17).await;
     c.leave().await;

@@ -1,0 +1,67 @@
+//! The content of the ring pages and of `/memberlist`.
+
+use skald_gossip::{MemberlistStatus, RingMemberStatus, RingStatus};
+use skald_server::Markup;
+
+/// The members of a ring, each with a button to forget it.
+pub(super) fn ring(status: &RingStatus) -> Markup {
+    let headers =
+        ["Instance", "State", "Address", "Zone", "Registered", "Last heartbeat", "Read-only", "Ownership", "Action"];
+    let members = Markup::table(&headers, status.shards.iter().map(member_row));
+    Markup::from_iter([current_time(&status.now), members.in_form()])
+}
+
+fn member_row(member: &RingMemberStatus) -> Markup {
+    let state = format!("{}{}", member.state, if member.lost_rows { " (lost its log)" } else { "" });
+    let ownership = format!("{:.2} %", member.ownership);
+    let texts = [
+        &member.id,
+        &state,
+        &member.address,
+        &member.zone,
+        &member.registered_timestamp,
+        &member.timestamp,
+        &member.read_only_updated_timestamp,
+        &ownership,
+    ];
+    let cells = texts.into_iter().map(Markup::text).chain([Markup::button("forget", &member.id, "Forget")]);
+    Markup::row(Some(&member.state), cells)
+}
+
+/// The gossiping processes, and the log heads and generations that they have announced.
+pub(super) fn memberlist(status: &MemberlistStatus) -> Markup {
+    let members =
+        status.members.iter().map(|node| Markup::row(None, [&node.name, &node.addr, &node.state].map(Markup::text)));
+    Markup::from_iter([
+        current_time(&status.now),
+        Markup::table(&["Name", "Address", "State"], members),
+        Markup::table(&["Log", "Newest object"], status.heads.iter().map(number_row)),
+        Markup::table(&["Shard", "Generation"], status.generations.iter().map(number_row)),
+    ])
+}
+
+fn number_row((name, number): &(String, u64)) -> Markup {
+    Markup::row(None, [Markup::text(name), Markup::text(number)])
+}
+
+fn current_time(now: &str) -> Markup {
+    Markup::paragraph(&format!("Current time: {now}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use skald_gossip::Gossip;
+    use skald_ring::{Instance, RingConfig};
+    use skald_runtime::Clock;
+
+    use super::*;
+
+    #[test]
+    fn member_has_a_button_with_its_escaped_id() {
+        let gossip = Gossip::in_process(Clock::fixed(1_000_000_000));
+        gossip.update("ingester", Instance::new("ingester", "a<b>\"", "127.0.0.1:9095")).unwrap();
+        let html = ring(&RingStatus::new(&gossip, "ingester", &RingConfig::default())).to_string();
+        assert!(html.contains(r#"<button name="forget" value="a&lt;b&gt;&quot;">"#), "{html}");
+        assert!(html.contains("<td>127.0.0.1:9095</td>") && !html.contains("a<b>"), "{html}");
+    }
+}
