@@ -241,7 +241,7 @@ impl From<PushError> for ApiError {
 mod tests {
     use super::*;
 
-    /// `docs/outside-systems.md` lists how agents react to each status.
+    /// `docs/clients.md` lists how agents react to each status.
     #[test]
     fn permanent_errors_are_400_for_fluent_bit() {
         let text = || "why".to_owned();
