@@ -1,4 +1,4 @@
-//! What becomes of the alerts of one rule from evaluation to evaluation.
+//! The state machine of one rule's alerts, advanced by each evaluation.
 //!
 //! ```text
 //!            found                  for is over                 not found, keep_firing_for is over
@@ -7,7 +7,7 @@
 //!     └─────────────────┘                            └─┘                             after a while ▶ (nothing)
 //! ```
 //!
-//! A resolved alert is remembered for a while, so that Alertmanagers that were away hear of it.
+//! A resolved alert is kept for a while, so that Alertmanagers that were unreachable still receive it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,56 +15,56 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use skald_model::Labels;
 use skald_template::Sample;
 
-/// How long a resolved alert is remembered and reported.
+/// Time for which a resolved alert is kept and reported.
 pub const RESOLVED_KEPT_NS: i64 = 15 * 60 * 1_000_000_000;
 
-/// Where an alert is in its life.
+/// State of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AlertState {
-    /// Found, and `for` is not over.
+    /// The condition holds, but `for` has not elapsed.
     Pending,
-    /// Worth waking somebody.
+    /// The condition has held for the duration of `for`.
     Firing,
-    /// Over.
+    /// The alert has stopped firing.
     Resolved,
 }
 
-/// One element of the answer of an alerting rule, as an alert.
+/// An alert produced by one sample of an alerting rule's result.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Found {
-    /// The sample's labels, the rule's and the alert's name.
+    /// The sample's labels, the rule's labels and the alert's name.
     pub labels: Labels,
-    /// What people are told.
+    /// Rendered annotations.
     pub annotations: BTreeMap<String, String>,
     /// The sample's value.
     pub value: f64,
 }
 
-/// One alert. Instants are evaluation times in ns since 1970.
+/// An alert. Timestamps are evaluation times in nanoseconds since the epoch.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Alert {
-    /// What it is told apart by.
+    /// Labels that identify the alert.
     #[serde(serialize_with = "write_labels", deserialize_with = "read_labels")]
     pub labels: Labels,
-    /// What people are told.
+    /// Rendered annotations.
     pub annotations: BTreeMap<String, String>,
-    /// The value last found.
+    /// Most recent value.
     #[serde(serialize_with = "write_number", deserialize_with = "read_number")]
     pub value: f64,
-    /// Where it is in its life.
+    /// Current state.
     pub state: AlertState,
-    /// Since when it has been found without a break.
+    /// Time since which every evaluation has found it.
     pub active_at: i64,
-    /// Since when it fires.
+    /// Time at which it began to fire.
     pub fired_at: Option<i64>,
-    /// Since when it is over.
+    /// Time at which it was resolved.
     pub resolved_at: Option<i64>,
-    /// Since when it fires only because of `keep_firing_for`.
+    /// Time since which it fires only because of `keep_firing_for`.
     missing_since: Option<i64>,
 }
 
-/// The alerts of one rule. Written down and read back it goes on as if nothing had happened.
+/// The alerts of one rule. Serialization preserves their full state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Vec<Alert>", into = "Vec<Alert>")]
 pub struct AlertSet {
@@ -72,11 +72,12 @@ pub struct AlertSet {
 }
 
 impl AlertSet {
-    /// Takes in what an evaluation for the instant `now` found. `hold` is the rule's `for` and `keep` its
-    /// `keep_firing_for`, in ns. True when more changed than values and annotations.
+    /// Applies the result of the evaluation at `now`. Returns whether anything but values and annotations changed.
+    ///
+    /// `pending_for` is the rule's `for`. Both durations are in nanoseconds.
     ///
     /// # Errors
-    /// When two elements are one alert; nothing changes then.
+    /// Two alerts have the same labels. The set is then unchanged.
     pub fn step(&mut self, found: Vec<Found>, hold: i64, keep: i64, now: i64) -> Result<bool, String> {
         let present: BTreeSet<Labels> = found.iter().map(|found| found.labels.clone()).collect();
         if present.len() != found.len() {
@@ -121,29 +122,29 @@ impl AlertSet {
         Ok(changed)
     }
 
-    /// Every alert, resolved ones among them, in the order of their labels.
+    /// Returns all alerts, including resolved ones, ordered by labels.
     pub fn iter(&self) -> impl Iterator<Item = &Alert> {
         self.alerts.values()
     }
 
-    /// One of them.
+    /// Returns the alert with these labels.
     pub fn get(&self, labels: &Labels) -> Option<&Alert> {
         self.alerts.get(labels)
     }
 
-    /// Those that are pending or fire.
+    /// Returns the pending and firing alerts.
     pub fn active(&self) -> impl Iterator<Item = &Alert> {
         self.iter().filter(|alert| alert.state != AlertState::Resolved)
     }
 
-    /// The state of the rule: of its alerts the one furthest on; `None` when none is active.
+    /// Returns the rule's state: firing if any alert fires, else pending, or `None` if no alert is active.
     pub fn state(&self) -> Option<AlertState> {
         let any = |state| self.active().any(|alert| alert.state == state);
         [AlertState::Firing, AlertState::Pending].into_iter().find(|state| any(*state))
     }
 
-    /// The series that Prometheus keeps of alerts: `ALERTS`, and `ALERTS_FOR_STATE` with the second since
-    /// which each is active.
+    /// Returns Prometheus' series for the active alerts: `ALERTS`, and `ALERTS_FOR_STATE`, whose value is the
+    /// activation time in seconds.
     pub fn series(&self) -> Vec<Sample> {
         let mut series = Vec::new();
         for alert in self.active() {
@@ -158,14 +159,14 @@ impl AlertSet {
         series
     }
 
-    /// Forgets everything: an evaluation went beyond the group's limit.
+    /// Removes all alerts. Used when an evaluation exceeds the group's limit.
     pub fn clear(&mut self) {
         self.alerts.clear();
     }
 }
 
 impl Alert {
-    /// Lives through an evaluation that did not find it; false when it is to be forgotten.
+    /// Handles an evaluation that did not find the alert. Returns false if the alert should be removed.
     fn miss(&mut self, keep: i64, now: i64) -> bool {
         match self.state {
             AlertState::Pending => false,
@@ -200,7 +201,7 @@ fn read_labels<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Labels, D::
     BTreeMap::<String, String>::deserialize(deserializer).map(Labels::from_pairs)
 }
 
-/// As text: JSON has neither infinities nor NaN.
+/// Serializes as a string, because JSON has neither infinities nor NaN.
 fn write_number<S: Serializer>(number: &f64, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(number)
 }
@@ -239,7 +240,7 @@ mod tests {
 
     #[test]
     fn lives() {
-        // Evaluations at 0, 1, 2 …: what is found, and what follows, with `for` and `keep_firing_for`.
+        // Each case has `for`, `keep_firing_for`, and the alerts found and expected at times 0, 1, 2 …
         for (hold, keep, steps) in [
             (0, 0, &[("a", "A"), ("a", "A"), ("", "."), ("", "."), ("a", "A")][..]),
             (2, 0, &[("a", "a"), ("ab", "ab"), ("ab", "Ab"), ("b", ".B"), ("b", ".B"), ("", "..")]),
@@ -280,7 +281,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(skald_effort::cases(256)))]
 
-        /// What a ruler that takes a group over rests on: it reads what the one before wrote at the last change.
+        /// Handover relies on this: the new ruler reads the state that the previous one saved at the last change.
         #[test]
         fn what_was_written_down_goes_on(
             history in prop::collection::vec("a?b?", 1..40), hold in 0_i64..6, keep in 0_i64..6,

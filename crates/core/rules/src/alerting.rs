@@ -1,4 +1,4 @@
-//! From the answer of an alerting rule to the alerts it found.
+//! Conversion of an alerting rule's query result to alerts.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ impl AlertingRule {
     /// Compiles the templates of a rule of `group`.
     ///
     /// # Errors
-    /// A template that does not parse, which validation would have refused.
+    /// A template is invalid. Validation rejects such rules.
     pub fn new(group: &RuleGroup, rule: &Rule) -> Result<Self, String> {
         let compile = |texts: BTreeMap<String, String>| -> Result<Vec<(String, AlertTemplate)>, String> {
             texts.into_iter().map(|(name, text)| Ok((name, AlertTemplate::parse(&text)?))).collect()
@@ -40,10 +40,10 @@ impl AlertingRule {
         })
     }
 
-    /// The alerts in an answer.
+    /// Returns the alerts for a query result.
     ///
     /// # Errors
-    /// A query that a template asks and that has no answer yet: add it to the answers and call again.
+    /// Returns a template's query whose result is missing. Add the result to the environment and call again.
     pub fn found(&self, samples: &[Sample], around: &Surroundings<'_>) -> Result<Vec<Found>, String> {
         samples.iter().map(|sample| self.alert(sample, around)).collect()
     }
@@ -62,7 +62,7 @@ impl AlertingRule {
     }
 }
 
-/// A template that fails says so in its place: the alert itself must not be lost for it.
+/// Renders a template. If it fails, the error becomes its text, so that the alert is not lost.
 fn expand(template: &AlertTemplate, sample: &Sample, around: &Surroundings<'_>) -> Result<String, String> {
     match template.render(sample, around) {
         Ok(text) => Ok(text),

@@ -1,4 +1,4 @@
-//! Rule files: `groups:`, and the `namespace:` that `lokitool` and others put before it.
+//! Rule files: `groups:`, and the optional `namespace:` that `lokitool` and other tools add.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,30 +10,30 @@ use crate::RuleGroup;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RuleFile {
-    /// Where the groups belong; the name of the file when empty.
+    /// Namespace of the groups. If empty, the file's name is used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub namespace: String,
-    /// Its groups.
+    /// The rule groups.
     #[serde(default)]
     pub groups: Vec<RuleGroup>,
 }
 
-/// Why a file cannot be used.
+/// Error from parsing a rule file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RuleFileError {
-    /// It is no YAML, or not in the form of a rule file.
+    /// The text is not YAML or does not have the structure of a rule file.
     #[error("{0}")]
     Syntax(String),
-    /// Its rules make no sense; every reason.
+    /// The rules are invalid. Lists every problem.
     #[error("{}", .0.join("\n"))]
     Invalid(Vec<String>),
 }
 
 impl RuleFile {
-    /// Reads and checks `text`.
+    /// Parses and validates `text`.
     ///
     /// # Errors
-    /// The first fault of syntax, or every fault of content.
+    /// The first syntax error, or all validation errors.
     pub fn parse(text: &str) -> Result<Self, RuleFileError> {
         // An empty file is a file without rules.
         let file: Option<Self> =
@@ -43,12 +43,12 @@ impl RuleFile {
         if problems.is_empty() { Ok(file) } else { Err(RuleFileError::Invalid(problems)) }
     }
 
-    /// The file's text.
+    /// Serializes the file as YAML.
     pub fn to_yaml(&self) -> String {
         yaml(self)
     }
 
-    /// Everything that is wrong with the groups, in Loki's words.
+    /// Returns all validation errors of the groups, with Loki's messages.
     fn problems(&self) -> Vec<String> {
         let mut names = BTreeSet::new();
         let mut problems = Vec::new();
@@ -63,31 +63,31 @@ impl RuleFile {
 }
 
 impl RuleGroup {
-    /// Reads one group, as the rules API takes it.
+    /// Parses and validates one group in the format of the rules API.
     ///
     /// # Errors
-    /// The first fault of syntax, or every fault of content.
+    /// The first syntax error, or all validation errors.
     pub fn parse(text: &str) -> Result<Self, RuleFileError> {
         let group: Self = yaml_serde::from_str(text).map_err(|error| RuleFileError::Syntax(error.to_string()))?;
         let problems = group.problems();
         if problems.is_empty() { Ok(group) } else { Err(RuleFileError::Invalid(problems)) }
     }
 
-    /// The group as the rules API gives it back.
+    /// Serializes the group in the format of the rules API.
     pub fn to_yaml(&self) -> String {
         yaml(self)
     }
 }
 
-/// Groups by namespace, as the rules API lists them.
+/// Serializes groups by namespace, as the rules API lists them.
 pub fn listing_to_yaml(groups: &BTreeMap<String, Vec<RuleGroup>>) -> String {
     yaml(groups)
 }
 
-/// What [`listing_to_yaml`] wrote, by this or another server.
+/// Parses a listing in the format of [`listing_to_yaml`], from this or another server.
 ///
 /// # Errors
-/// Why it is none.
+/// The text is not a valid listing.
 pub fn listing_from_yaml(text: &str) -> Result<BTreeMap<String, Vec<RuleGroup>>, RuleFileError> {
     yaml_serde::from_str(text).map_err(|error| RuleFileError::Syntax(error.to_string()))
 }

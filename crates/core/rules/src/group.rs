@@ -1,4 +1,4 @@
-//! A group of rules as its file has it.
+//! Rule groups and rules as defined in a rule file.
 
 use std::collections::BTreeMap;
 
@@ -7,31 +7,31 @@ use skald_limits::Period;
 
 use crate::texts::texts;
 
-/// Rules that are evaluated one after the other, for the same instants.
+/// Rules that are evaluated in sequence, with the same evaluation times.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RuleGroup {
     /// Unique in its namespace.
     #[serde(default)]
     pub name: String,
-    /// How often it is evaluated; the ruler's `evaluation_interval` when absent.
+    /// Evaluation interval. Defaults to the ruler's `evaluation_interval`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval: Option<Period>,
-    /// How far before each evaluation time the queries look; the tenant's delay when absent.
+    /// Offset by which queries lag the evaluation time. Defaults to the tenant's delay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub query_offset: Option<Period>,
-    /// The most alerts or series one rule may make; 0: any number.
+    /// Maximum number of alerts or series per rule, or 0 for no limit.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "is_zero")]
     pub limit: usize,
-    /// Labels for every rule of the group; a rule's own win.
+    /// Labels for every rule of the group. A rule's own labels take precedence.
     #[serde(default, deserialize_with = "texts", skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// In the order of evaluation.
+    /// The rules, in evaluation order.
     #[serde(default)]
     pub rules: Vec<Rule>,
 }
 
-/// One rule: `record` or `alert` is set, the other empty.
+/// A rule. Exactly one of `record` and `alert` is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rule {
@@ -44,21 +44,21 @@ pub struct Rule {
     /// The LogQL metric query.
     #[serde(default)]
     pub expr: String,
-    /// How long the query must have answered before the alert fires.
+    /// Time for which the query must return a series before its alert fires.
     #[serde(default, rename = "for", deserialize_with = "or_default", skip_serializing_if = "is_unset")]
     pub hold: Period,
-    /// How long the alert goes on firing after the query stopped answering.
+    /// Time for which an alert keeps firing after the query stops returning its series.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "is_unset")]
     pub keep_firing_for: Period,
-    /// Labels to add; values of alerts are templates.
+    /// Labels to add. In alerting rules the values are templates.
     #[serde(default, deserialize_with = "texts", skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// What to tell people; values are templates.
+    /// Annotations of the alert. The values are templates.
     #[serde(default, deserialize_with = "texts", skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 }
 
-/// What a rule is for.
+/// Kind of a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RuleKind {
     /// Raises alerts.
@@ -68,19 +68,19 @@ pub enum RuleKind {
 }
 
 impl Rule {
-    /// The name of the alert or of the series.
+    /// Returns the name of the alert or of the series.
     pub fn name(&self) -> &str {
         if self.alert.is_empty() { &self.record } else { &self.alert }
     }
 
-    /// Which of the two it is.
+    /// Returns whether this is an alerting or a recording rule.
     pub fn kind(&self) -> RuleKind {
         if self.alert.is_empty() { RuleKind::Recording } else { RuleKind::Alerting }
     }
 }
 
 impl RuleGroup {
-    /// The labels of `rule`: the group's, and its own where both have one.
+    /// Returns the group's labels merged with those of `rule`, which take precedence.
     pub fn labels_of(&self, rule: &Rule) -> BTreeMap<String, String> {
         let mut labels = self.labels.clone();
         labels.extend(rule.labels.iter().map(|(name, value)| (name.clone(), value.clone())));
@@ -88,7 +88,7 @@ impl RuleGroup {
     }
 }
 
-/// A key without a value is as good as none.
+/// Treats a key without a value as absent.
 fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(deserializer: D) -> Result<T, D::Error> {
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }

@@ -1,15 +1,15 @@
-//! Alerting and recording rules over LogQL, as far as they need neither storage nor a clock.
+//! Alerting and recording rules over LogQL: the parts that need neither storage nor a clock.
 //!
-//! - [`RuleGroup`], [`RuleFile`]: Prometheus' rule files, read, checked with Loki's words, written back.
-//! - [`Schedule`]: at which instants a group is evaluated, and how long after them the work begins.
-//! - [`AlertingRule`], [`AlertSet`]: from the samples of one evaluation to pending, firing and resolved alerts.
-//! - [`Notices`]: which alerts an Alertmanager must hear of, and when again.
-//! - [`RecordingRule`]: from samples to recorded series.
-//! - [`RuleSelector`]: rules by their labels.
-//! - [`mod@unit`]: tests of rules, as data.
+//! - [`RuleGroup`], [`RuleFile`]: parsing, validation (with Loki's messages) and writing of Prometheus rule files.
+//! - [`Schedule`]: a group's evaluation times and the jitter that delays each evaluation.
+//! - [`AlertingRule`], [`AlertSet`]: turn the samples of an evaluation into pending, firing and resolved alerts.
+//! - [`Notices`]: decides which alerts to send or resend to Alertmanager.
+//! - [`RecordingRule`]: turns samples into recorded series.
+//! - [`RuleSelector`]: filters rules by label.
+//! - [`mod@unit`]: unit tests of rules, written in YAML.
 //!
-//! Everything is a function of its arguments. Two rulers that evaluate one group for one instant come to
-//! the same alerts and the same samples, which is what a hand-over between them stands on.
+//! Everything is deterministic. Two rulers that evaluate a group at the same evaluation time produce the same alerts
+//! and samples. Handover between rulers relies on this.
 
 mod alert;
 mod alerting;

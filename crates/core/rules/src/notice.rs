@@ -1,4 +1,4 @@
-//! Which alerts an Alertmanager must hear of, and when again.
+//! Decides which alerts to send or resend to Alertmanager.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -6,32 +6,33 @@ use skald_model::Labels;
 
 use crate::{Alert, AlertSet, AlertState};
 
-/// An alert missing from so many rounds of sending counts as resolved at the Alertmanager, should nobody
-/// be left to say so.
+/// Number of missed resends after which Alertmanager resolves an alert by itself, in case no ruler is left to do so.
 const ROUNDS_VALID: i64 = 4;
 
-/// What an Alertmanager is told. Instants in ns since 1970.
+/// A notification for Alertmanager. Timestamps are in nanoseconds since the epoch.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Notice {
     /// The alert's labels.
     pub labels: Labels,
-    /// What people are told.
+    /// The alert's annotations.
     pub annotations: BTreeMap<String, String>,
-    /// Since when it fires.
+    /// Time at which the alert began to fire.
     pub starts_at: i64,
-    /// Since when it is over, or when it will be if nothing more is heard.
+    /// Time at which the alert was resolved, or at which it expires unless it is resent.
     pub ends_at: i64,
 }
 
-/// Remembers when the alerts of one rule were last sent.
+/// Tracks when each alert of one rule was last sent.
 #[derive(Clone, Debug, Default)]
 pub struct Notices {
     sent: HashMap<Labels, i64>,
 }
 
 impl Notices {
-    /// What to send at the instant `now`, which counts as sent: alerts that begin to fire, end, or were last
-    /// sent `resend` ago. `interval` is the group's; all in ns.
+    /// Returns the notifications due at `now` and marks them as sent.
+    ///
+    /// An alert is due when it begins to fire, when it is resolved, and `resend` after it was last sent. `interval` is
+    /// the group's evaluation interval. All arguments are in nanoseconds.
     pub fn due(&mut self, alerts: &AlertSet, interval: i64, resend: i64, now: i64) -> Vec<Notice> {
         let valid_until = now.saturating_add(interval.max(resend).saturating_mul(ROUNDS_VALID));
         let mut due = Vec::new();
@@ -70,7 +71,7 @@ mod tests {
     fn sent_when_it_begins_again_and_again_and_when_it_ends() {
         let found = || Found { labels: Labels::from_pairs([("a", "b")]), annotations: BTreeMap::new(), value: 1.0 };
         let (mut alerts, mut notices) = (AlertSet::default(), Notices::default());
-        // Found or not at 0, 10, 20 …, and the end that is told, if anything is.
+        // For the times 0, 10, 20 …: whether the alert is found, and `ends_at` of the notification, if any.
         for (i, (present, expect)) in [
             (true, None),
             (true, Some(130)),

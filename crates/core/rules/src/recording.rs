@@ -1,4 +1,4 @@
-//! From the answer of a recording rule to the series it records.
+//! Conversion of a recording rule's query result to series.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,15 +15,15 @@ pub struct RecordingRule {
 }
 
 impl RecordingRule {
-    /// A rule of `group`.
+    /// Prepares a rule of `group`.
     pub fn new(group: &RuleGroup, rule: &Rule) -> Self {
         Self { name: rule.record.clone(), labels: group.labels_of(rule) }
     }
 
-    /// The samples under the names they are recorded by.
+    /// Returns the samples with the rule's name and labels applied.
     ///
     /// # Errors
-    /// When two of them become one series.
+    /// Two samples end up with the same labels.
     pub fn recorded(&self, samples: &[Sample]) -> Result<Vec<Sample>, String> {
         let mut seen = BTreeSet::new();
         let mut out = Vec::with_capacity(samples.len());

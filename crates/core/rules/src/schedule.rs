@@ -1,14 +1,14 @@
-//! When a group is evaluated.
+//! Evaluation schedule of a group.
 //!
-//! Evaluation *times* are the multiples of the interval since 1970, whoever evaluates: they are what the
-//! queries are asked for and what samples are stamped with. The *work* for one begins a little later, by a
-//! jitter that follows from the group's name, so that a thousand groups do not ask at the same moment.
+//! Evaluation *times* are the multiples of the interval since the epoch, and so are the same on every ruler. Queries
+//! and samples use them as timestamps. The *work* starts slightly later, after a jitter derived from the group's name,
+//! so that a thousand groups do not query at once.
 
 use std::time::Duration;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The evaluation times of one group, and when the work for each begins. All times in ns since 1970.
+/// A group's evaluation times and the start of work for each. Timestamps are in nanoseconds since the epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule {
     interval_ns: i64,
@@ -16,34 +16,34 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// Every `interval`, the work up to `jitter_max` later and never later than half an interval. `key` names
-    /// the group in the whole cluster.
+    /// Creates a schedule with a jitter of at most `jitter_max` and at most half of `interval`. `key` identifies the
+    /// group across the cluster.
     pub fn new(interval: Duration, jitter_max: Duration, key: &str) -> Self {
         let nanos = |duration: Duration| i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX);
         let interval_ns = nanos(interval).max(1);
         let span = nanos(jitter_max).min(interval_ns / 2).max(0) as u64;
-        // The product's upper half: as evenly spread as the hash is.
+        // The upper half of the product maps the hash evenly onto the span.
         let jitter_ns = ((u128::from(xxh3_64(key.as_bytes())) * u128::from(span)) >> 64) as i64;
         Self { interval_ns, jitter_ns }
     }
 
-    /// Nanoseconds between two evaluation times.
+    /// Returns the nanoseconds between two evaluation times.
     pub const fn interval_ns(&self) -> i64 {
         self.interval_ns
     }
 
-    /// The last evaluation time whose work has begun at `now`.
+    /// Returns the latest evaluation time whose work is due at `now`.
     pub const fn last_due(&self, now: i64) -> i64 {
         let begun = now - self.jitter_ns;
         begun - begun.rem_euclid(self.interval_ns)
     }
 
-    /// When the work for the evaluation time `time` begins.
+    /// Returns the start of work for the evaluation time `time`.
     pub const fn begins(&self, time: i64) -> i64 {
         time + self.jitter_ns
     }
 
-    /// The evaluation time after `time`.
+    /// Returns the evaluation time after `time`.
     pub const fn after(&self, time: i64) -> i64 {
         time + self.interval_ns
     }

@@ -1,26 +1,26 @@
-//! Rules by their labels, as `match[]` of Prometheus' rules API asks for them.
+//! Filtering of rules by label, for `match[]` in Prometheus' rules API.
 
 use std::collections::BTreeMap;
 
 use skald_logql::{Matcher, parse_matchers_allow_empty};
 
-/// Selectors such as `{severity="page"}`; one that fits is enough, and so is having none.
+/// A union of selectors such as `{severity="page"}`. With no selectors, every rule matches.
 #[derive(Clone, Debug, Default)]
 pub struct RuleSelector {
     any: Vec<Vec<Matcher>>,
 }
 
 impl RuleSelector {
-    /// Lets in the rules that `selector` fits, too.
+    /// Adds a selector to the union.
     ///
     /// # Errors
-    /// Why it is no selector.
+    /// The selector is invalid.
     pub fn add(&mut self, selector: &str) -> Result<(), String> {
         self.any.push(parse_matchers_allow_empty(selector).map_err(|error| error.to_string())?);
         Ok(())
     }
 
-    /// Whether a rule is asked for that has these labels in its definition; templates are compared as they stand there.
+    /// Returns whether a rule defined with these labels matches. Templates are compared unrendered.
     pub fn fits(&self, labels: &BTreeMap<String, String>) -> bool {
         let value = |matcher: &Matcher| labels.get(matcher.name()).map_or("", String::as_str);
         self.any.is_empty()

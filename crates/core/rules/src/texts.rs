@@ -1,4 +1,4 @@
-//! Labels and annotations as rule files have them.
+//! Deserialization of labels and annotations in rule files.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -9,13 +9,13 @@ use serde::{
 
 type Texts = BTreeMap<String, String>;
 
-/// Names and texts. The names of a map that stands at `<<` are added where they are missing, which is how YAML lets
-/// several rules share theirs.
+/// Deserializes a string map. Supports YAML's merge key `<<`, which lets rules share entries. Explicit entries take
+/// precedence over merged ones.
 pub(crate) fn texts<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Texts, D::Error> {
     deserializer.deserialize_map(TextsVisitor)
 }
 
-/// [`texts`] as a type.
+/// A map deserialized with [`texts`].
 #[derive(Deserialize)]
 #[serde(transparent)]
 struct Shared(#[serde(deserialize_with = "texts")] Texts);

@@ -1,5 +1,5 @@
-//! Tests of rules as data, in the manner of `promtool test rules`: log lines go in, alerts and recorded
-//! series come out. Time begins at 0; groups are evaluated at the multiples of their intervals.
+//! Unit tests of rules in the style of `promtool test rules`. A test gives log lines and the expected alerts and
+//! recorded series. Time starts at 0, and groups are evaluated at the multiples of their intervals.
 //!
 //! ```yaml
 //! rule_files: [web.yaml]
@@ -36,30 +36,30 @@ use skald_limits::Period;
 pub struct TestFile {
     /// Rule files, relative to this one.
     pub rule_files: Vec<String>,
-    /// The interval of groups without one.
+    /// Default evaluation interval of groups.
     #[serde(default = "one_minute")]
     pub evaluation_interval: Period,
     /// The tests.
     pub tests: Vec<UnitTest>,
 }
 
-/// Lines, and what the rules must make of them.
+/// Input lines and the expected results.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct UnitTest {
-    /// What failures call it; its number when empty.
+    /// Name in failure reports. If empty, the test's number is used.
     pub name: String,
-    /// The lines there are.
+    /// Input lines.
     pub input_streams: Vec<InputStream>,
     /// `$externalLabels`
     pub external_labels: BTreeMap<String, String>,
     /// `$externalURL`
     pub external_url: String,
-    /// What alerts must fire.
+    /// Expected firing alerts.
     pub alert_rule_test: Vec<AlertTest>,
-    /// What series must be recorded.
+    /// Expected recorded series.
     pub recording_rule_test: Vec<RecordingTest>,
-    /// What queries must answer.
+    /// Expected query results.
     pub logql_expr_test: Vec<QueryTest>,
 }
 
@@ -73,7 +73,7 @@ pub struct InputStream {
     pub entries: Vec<Entry>,
 }
 
-/// A line, once or repeatedly.
+/// A line, optionally repeated.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Entry {
@@ -82,67 +82,67 @@ pub struct Entry {
     /// Structured metadata.
     #[serde(default)]
     pub metadata: BTreeMap<String, String>,
-    /// When it comes first.
+    /// Time of the first occurrence.
     #[serde(default)]
     pub at: Period,
-    /// How long after that it comes again.
+    /// Interval between occurrences.
     #[serde(default)]
     pub every: Period,
-    /// How many times it comes.
+    /// Number of occurrences.
     #[serde(default = "once")]
     pub count: u32,
 }
 
-/// Which alerts of a name fire at an instant.
+/// The alerts of one name that are expected to fire at a given time.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AlertTest {
-    /// The instant.
+    /// Evaluation time.
     pub eval_time: Period,
-    /// The name.
+    /// Name of the alert.
     pub alertname: String,
-    /// All that fire; their order does not matter.
+    /// All firing alerts, in any order.
     #[serde(default)]
     pub exp_alerts: Vec<ExpectedAlert>,
 }
 
-/// An alert as a test expects it.
+/// An expected alert.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ExpectedAlert {
-    /// Every label but the name.
+    /// All labels except the name.
     pub exp_labels: BTreeMap<String, String>,
-    /// Every annotation.
+    /// All annotations.
     pub exp_annotations: BTreeMap<String, String>,
 }
 
-/// Which samples a recording rule records at an instant.
+/// The samples that a recording rule is expected to record at a given time.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordingTest {
-    /// The instant; a multiple of the group's interval.
+    /// Evaluation time, a multiple of the group's interval.
     pub eval_time: Period,
-    /// The series' name.
+    /// Name of the series.
     pub record: String,
-    /// All of them, without the name; their order does not matter.
+    /// All samples, without the name label, in any order.
     #[serde(default)]
     pub exp_samples: Vec<ExpectedSample>,
 }
 
-/// What a query answers at an instant.
+/// The expected result of a query at a given time.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QueryTest {
     /// The query.
     pub expr: String,
-    /// The instant.
+    /// Evaluation time.
     pub eval_time: Period,
-    /// The whole answer; its order does not matter.
+    /// The complete result, in any order.
     #[serde(default)]
     pub exp_samples: Vec<ExpectedSample>,
 }
 
-/// A sample as a test expects it.
+/// An expected sample.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ExpectedSample {
@@ -166,10 +166,10 @@ fn no_labels() -> String {
 }
 
 impl TestFile {
-    /// Reads a file of tests.
+    /// Parses a test file.
     ///
     /// # Errors
-    /// Why it is none.
+    /// The text is not a valid test file.
     pub fn parse(text: &str) -> Result<Self, String> {
         yaml_serde::from_str(text).map_err(|error| error.to_string())
     }

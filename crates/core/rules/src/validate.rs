@@ -1,4 +1,4 @@
-//! What is wrong with a group, in the words Loki's users know.
+//! Validation of rule groups, with Loki's error messages.
 
 use skald_logql::Expr;
 use skald_model::is_label_name;
@@ -7,7 +7,7 @@ use skald_template::AlertTemplate;
 use crate::{Rule, RuleGroup, RuleKind};
 
 impl RuleGroup {
-    /// Everything that keeps the group from being used; empty when nothing does.
+    /// Returns the group's validation errors. The group is valid if there are none.
     pub fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         if self.name.is_empty() {
@@ -19,7 +19,7 @@ impl RuleGroup {
     }
 }
 
-/// The first thing that is wrong with a rule.
+/// Returns the first validation error of a rule.
 fn problem(rule: &Rule, group: &str) -> Option<String> {
     match (rule.record.is_empty(), rule.alert.is_empty()) {
         (false, false) => return Some("only one of 'record' and 'alert' must be set".to_owned()),
@@ -36,7 +36,7 @@ fn problem(rule: &Rule, group: &str) -> Option<String> {
     let about = format!("could not parse expression for {kind} '{name}' in group '{group}'");
     match skald_logql::parse(&rule.expr) {
         Err(error) => return Some(format!("{about}: {error}")),
-        // Loki takes such a rule and then fails every evaluation of it.
+        // Loki accepts such a rule and then fails every evaluation of it.
         Ok(Expr::Log(_)) => return Some(format!("{about}: it answers with log lines, and a rule needs numbers")),
         Ok(Expr::Metric(_)) => {}
     }
@@ -71,12 +71,12 @@ fn invalid_label(name: &str) -> String {
     format!("invalid label name: {name}")
 }
 
-/// Whether a rule may set this label; `__name__` is the recorded series' name.
+/// Returns whether a rule may set this label. `__name__` is reserved for the name of the recorded series.
 fn is_settable(name: &str) -> bool {
     is_label_name(name) && name != "__name__"
 }
 
-/// Label names and colons.
+/// Returns whether `name` is a metric name: like a label name, but colons are allowed.
 fn is_metric_name(name: &str) -> bool {
     is_label_name(&name.replace(':', "_"))
 }

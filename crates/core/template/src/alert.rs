@@ -1,9 +1,8 @@
-//! Labels and annotations of alerts: Go's templates with Prometheus' functions, over the labels and the
-//! value of one sample.
+//! Templates of alert labels and annotations, rendered over one sample with Prometheus' functions.
 //!
-//! A template may ask queries of its own (`{{ query "…" | first | value }}`). This crate cannot run them:
-//! rendering stops at the first one that [`Answers`](crate::Answers) does not hold and names it, and whoever renders asks
-//! it and begins again.
+//! A template may contain queries (`{{ query "…" | first | value }}`), which this crate cannot run. Rendering stops at
+//! the first query missing from [`Answers`](crate::Answers) and returns it. The caller runs the query and renders
+//! again.
 
 use std::{borrow::Cow, cell::RefCell, collections::BTreeMap, rc::Rc};
 
@@ -17,29 +16,29 @@ use crate::{
     value::Value,
 };
 
-/// What messages call such a template.
+/// Name of the template in error messages.
 const FILE: &str = "alert";
 
-/// What every template can count on: Prometheus' four variables.
+/// Prelude that defines Prometheus' four variables in every template.
 const VARIABLES: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}\
                          {{$externalURL := .ExternalURL}}{{$value := .Value}}";
 
-/// Why there is no text.
+/// Error from rendering an alert template.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RenderError {
-    /// This query must be answered first.
+    /// The result of this query is needed first.
     Unanswered(String),
-    /// The message Go gives.
+    /// Execution failed, with Go's error message.
     Failed(String),
 }
 
-/// A parsed template of an alert.
+/// A parsed alert template.
 #[derive(Debug)]
 pub struct AlertTemplate(Form);
 
 #[derive(Debug)]
 enum Form {
-    /// Without any action.
+    /// Text without actions.
     Plain(String),
     Tree(Tree),
 }
@@ -48,7 +47,7 @@ impl AlertTemplate {
     /// Parses `text`.
     ///
     /// # Errors
-    /// What is wrong with it, as Go says it.
+    /// Go's message for the syntax error.
     pub fn parse(text: &str) -> Result<Self, String> {
         if !text.contains("{{") {
             return Ok(Self(Form::Plain(text.to_owned())));
@@ -58,15 +57,15 @@ impl AlertTemplate {
         Ok(Self(Form::Tree(tree)))
     }
 
-    /// True when the template `text` calls the function `query` anywhere.
+    /// Returns whether the template `text` calls the function `query` anywhere.
     pub fn asks_queries(text: &str) -> bool {
         lex::tokens(text).iter().any(|token| token.kind == lex::Kind::Identifier && token.text == "query")
     }
 
-    /// The text for a sample.
+    /// Renders the template for a sample.
     ///
     /// # Errors
-    /// A query that must be answered first, or what failed.
+    /// A query result is missing, or execution failed.
     pub fn render(&self, sample: &Sample, around: &Surroundings<'_>) -> Result<String, RenderError> {
         let tree = match &self.0 {
             Form::Plain(text) => return Ok(text.clone()),
@@ -115,7 +114,7 @@ impl Row for NoRow {
     }
 }
 
-/// What the dot is at the begin of a template.
+/// Builds the initial value of the dot.
 fn dot<'r>(sample: &Sample, around: &Surroundings<'_>) -> Value<'r> {
     let fields = [
         ("Labels", text_map(&sample.labels)),

@@ -1,5 +1,4 @@
-//! The tree of a template. Its parts can be written back as text: messages of failed executions show
-//! the part that failed.
+//! Syntax tree of a template. Nodes implement `Display` so that execution errors can quote the failing part.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -10,7 +9,7 @@ use crate::{functions::Function, row::LabelId};
 /// A parsed template with the templates it defines.
 #[derive(Debug)]
 pub(crate) struct Tree {
-    /// As written.
+    /// Source text.
     pub(crate) text: String,
     pub(crate) root: Vec<Node>,
     pub(crate) defined: BTreeMap<String, Vec<Node>>,
@@ -19,7 +18,7 @@ pub(crate) struct Tree {
 #[derive(Debug)]
 pub(crate) enum Node {
     Text(Box<[u8]>),
-    /// `{{.name}}` alone, where the dot is the row's labels: copied without further ado.
+    /// A lone `{{.name}}` while the dot is the row's labels. The value is copied straight to the output.
     Label(LabelId),
     Action(Pipe),
     If(Branch),
@@ -56,7 +55,7 @@ pub(crate) struct Pipe {
     pub(crate) commands: Vec<Command>,
 }
 
-/// A function or value and what it is given.
+/// A function or value with its arguments.
 #[derive(Debug)]
 pub(crate) struct Command {
     pub(crate) at: usize,
@@ -78,34 +77,34 @@ pub(crate) enum TermKind {
     Text {
         quoted: String,
         value: String,
-        /// Compiled, where the text is the regular expression of a function.
+        /// The compiled pattern, if the text is a function's regular expression argument.
         regex: Option<Arc<Result<Regex, String>>>,
     },
     /// `.a.b`
     Field(Path),
     /// `$x.a.b`
     Variable(String, Path),
-    /// Fields of anything else.
+    /// Field access on any other term.
     Chain(Box<Term>, Path),
     Function(String, Function),
     Pipe(Pipe),
 }
 
-/// Names behind dots.
+/// A chain of field names.
 #[derive(Debug)]
 pub(crate) struct Path {
     pub(crate) names: Vec<String>,
-    /// The first one as a label.
+    /// Label id of the first name.
     pub(crate) label: Option<LabelId>,
 }
 
-/// A numeric constant, which is what its use makes it.
+/// An untyped numeric constant. Its type depends on the context.
 #[derive(Clone, Debug)]
 pub(crate) struct Number {
     pub(crate) text: String,
     pub(crate) int: Option<i64>,
     pub(crate) float: Option<f64>,
-    /// A float where nothing says otherwise.
+    /// Whether it is a float when the context requires no type.
     pub(crate) prefers_float: bool,
 }
 

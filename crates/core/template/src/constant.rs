@@ -1,4 +1,4 @@
-//! Constants of templates: numbers, characters, and regular expressions that can be compiled at once.
+//! Template constants: numbers, characters, and regular expressions compiled at parse time.
 
 use std::sync::Arc;
 
@@ -12,12 +12,12 @@ use crate::{
     lex::{Kind, Token},
 };
 
-/// What a numeric or character constant is.
+/// Parses a numeric or character constant.
 pub(crate) fn number(token: &Token) -> Result<Number, String> {
     let text = token.text.clone();
     if token.kind == Kind::CharConstant {
         let body = &text[1..text.len() - 1];
-        // Inside of single quotes those are escaped and double ones are not.
+        // In a character constant, single quotes are escaped and double quotes are not.
         let body = if body == "\\'" { "'".to_owned() } else { body.replace('"', "\\\"") };
         let unquoted = unquote(&body).unwrap_or_default();
         let mut chars = unquoted.chars();
@@ -35,7 +35,7 @@ pub(crate) fn number(token: &Token) -> Result<Number, String> {
     };
     let hex = plain.trim_start_matches(['+', '-']).to_ascii_lowercase().starts_with("0x");
     let prefers_float = int.is_none() || (!hex && plain.contains(['.', 'e', 'E']));
-    // A float without a fraction may stand where an integer is wanted.
+    // A float without a fraction is also valid as an integer.
     let int = int.or_else(|| float.filter(|f| f.fract() == 0.0 && f.abs() < 9e18).map(|f| f as i64));
     match float {
         Some(f) if f.is_finite() => {
@@ -53,7 +53,7 @@ fn integer(text: &str) -> Option<i64> {
     cast::parse_int(text)
 }
 
-/// Compiles the regular expression of a call that gives it as a constant.
+/// Compiles the regular expression argument of a call if it is a constant.
 pub(crate) fn compile_regex(command: &mut Command) {
     let takes_regex = matches!(
         command.terms.first().map(|term| &term.kind),

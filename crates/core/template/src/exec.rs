@@ -1,9 +1,8 @@
-//! Runs a template over one row: `control` text, actions and control structures, `calls` functions and
-//! methods; here commands and what they name.
+//! The template interpreter. This file evaluates commands and their operands, `control` runs text, actions and control
+//! structures, and `calls` calls functions and methods.
 //!
-//! Follows Go's `text/template` in what is evaluated when, because the part that messages show is the
-//! last one that was looked at. Steps, depth and output are bounded: a template is part of a query,
-//! and queries come from anybody.
+//! Evaluation order follows Go's `text/template`, because error messages quote the node evaluated last. Steps, depth
+//! and output are limited because templates are part of queries, which are untrusted input.
 
 mod calls;
 mod control;
@@ -19,12 +18,12 @@ use crate::{
     value::{OUTPUT_BYTES_MAX, Value},
 };
 
-/// How many nodes and commands one row may cost.
+/// Maximum number of steps (nodes and commands) per row.
 const STEPS_MAX: usize = 100_000;
-/// How many bytes of a text, or elements of a list, a function may look at for one step.
+/// Number of string bytes or list elements that a function may process per step.
 const BYTES_PER_STEP: usize = 64;
 
-/// The part that was looked at last.
+/// The node evaluated last, for error messages.
 #[derive(Clone, Copy)]
 enum At<'r> {
     Start,
@@ -37,12 +36,12 @@ enum At<'r> {
 /// One run of a template.
 pub(crate) struct Execution<'r, 'o> {
     tree: &'r Tree,
-    /// What messages call the file.
+    /// Name of the file in error messages.
     file: &'static str,
-    /// What messages call the template that runs.
+    /// Name of the running template in error messages.
     name: &'r str,
     row: &'r dyn Row,
-    /// Who expands the alert; `None` in queries.
+    /// Environment of an alert template; `None` in queries.
     host: Option<&'r Host<'r>>,
     out: &'o mut Vec<u8>,
     limit: usize,
@@ -59,18 +58,18 @@ impl<'r, 'o> Execution<'r, 'o> {
         Self { tree, file, name: file, row, host: None, out, limit, variables, at: At::Start, steps: 0, depth: 0 }
     }
 
-    /// Appends the result to the output; the dot is the labels of the row.
+    /// Runs the template with the row's labels as the dot and appends the result to the output.
     ///
     /// # Errors
-    /// The message Go gives.
+    /// Go's message for the failed execution.
     pub(crate) fn run(self) -> Result<(), String> {
         self.run_with(Value::Labels)
     }
 
-    /// As [`Execution::run`] for an alert: the dot is what it shows, and `host` answers questions.
+    /// Like [`Execution::run`], for an alert. `dot` holds its data, and `host` provides query results.
     ///
     /// # Errors
-    /// The message Go gives.
+    /// Go's message for the failed execution.
     pub(crate) fn run_alert(mut self, dot: Value<'r>, host: &'r Host<'r>) -> Result<(), String> {
         self.host = Some(host);
         self.run_with(dot)
@@ -103,7 +102,7 @@ impl<'r, 'o> Execution<'r, 'o> {
         self.charge(1)
     }
 
-    /// Work that goes through a value costs by its length.
+    /// Charges steps in proportion to the length of `value`.
     fn charge_value(&mut self, value: &Value<'r>) -> Result<(), String> {
         self.charge(value.len().unwrap_or(0) / BYTES_PER_STEP)
     }
@@ -146,7 +145,7 @@ impl<'r, 'o> Execution<'r, 'o> {
         Ok(value)
     }
 
-    /// `last` is what the command before in the pipeline made: the last argument of this one.
+    /// Evaluates a command. `last`, the result of the previous command in the pipeline, is its last argument.
     fn command(&mut self, command: &'r Command, dot: &Value<'r>, last: Option<Value<'r>>) -> Result<Value<'r>, String> {
         self.step()?;
         let first = &command.terms[0];
@@ -207,7 +206,7 @@ impl<'r, 'o> Execution<'r, 'o> {
         }
     }
 
-    /// A constant as the value it is where nothing is asked of it.
+    /// Evaluates a constant with its default type.
     fn constant(&self, term: &'r Term) -> Value<'r> {
         match &term.kind {
             TermKind::Bool(b) => Value::Bool(*b),
@@ -236,7 +235,7 @@ impl<'r, 'o> Execution<'r, 'o> {
         self.fields(value, path, dot, arguments, last)
     }
 
-    /// Follows names; only the last one may be a method with arguments.
+    /// Resolves a chain of field names. Only the last may be a method with arguments.
     fn fields(
         &mut self,
         mut value: Value<'r>,
@@ -291,7 +290,7 @@ impl<'r, 'o> Execution<'r, 'o> {
         }
     }
 
-    /// Labels become a map where they are used as a value.
+    /// Converts the row's labels to a map for use as a value. Other values are unchanged.
     fn collected(&self, value: Value<'r>) -> Value<'r> {
         match value {
             Value::Labels => Value::TextMap(Rc::new(self.row.all_labels())),
@@ -300,7 +299,7 @@ impl<'r, 'o> Execution<'r, 'o> {
     }
 }
 
-/// What is inside of an interface.
+/// Unwraps an interface value: an empty interface becomes no value.
 fn dug(value: Value<'_>) -> Value<'_> {
     if matches!(value, Value::Null) { Value::Nil } else { value }
 }

@@ -1,8 +1,8 @@
-//! The functions templates know, by name: Go's own, Loki's, and those of Sprig that Loki lets in; in alerts
-//! Go's own and Prometheus'.
+//! Template functions. Queries have Go's built-ins, Loki's functions and Loki's subset of Sprig. Alerts have Go's
+//! built-ins and Prometheus' functions.
 //!
-//! One file per family with a table of what each function takes, since what Go refuses (a number that
-//! is no `int`, a missing argument) fails the row here as well.
+//! Each family has a file with a table of signatures. A call that Go rejects (a number that is not an `int`, a missing
+//! argument) must fail the row here too.
 
 mod alerts;
 mod compare;
@@ -22,16 +22,16 @@ use regex::Regex;
 
 use crate::{host::Host, value::Value};
 
-/// Whose functions a template knows.
+/// The set of functions available to a template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Library {
-    /// Those of `line_format` and `label_format`.
+    /// Functions of `line_format` and `label_format`.
     Queries,
-    /// Those of labels and annotations of alerts.
+    /// Functions of alert labels and annotations.
     Alerts,
 }
 
-/// What a parameter accepts.
+/// Type of a parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Param {
     Text,
@@ -41,7 +41,7 @@ pub(crate) enum Param {
     Time,
     /// `interface {}`
     Any,
-    /// Any value, `nil` among them, as Go's own functions take it.
+    /// Any value including `nil`, as Go's built-in functions accept.
     Reflect,
 }
 
@@ -64,38 +64,38 @@ type WithRegex = for<'r> fn(&Regex, &[Value<'r>]) -> Result<Value<'r>, String>;
 type WithHost = for<'r> fn(&[Value<'r>], &Host<'_>) -> Result<Value<'r>, String>;
 type WithNow = for<'r> fn(&[Value<'r>], i64) -> Result<Value<'r>, String>;
 
-/// How a function works.
+/// Implementation of a function.
 #[derive(Clone, Copy)]
 pub(crate) enum Body {
     Plain(Plain),
     /// The first argument is a regular expression.
     Regex(WithRegex),
-    /// Wants to know what time it is.
+    /// Needs the current time.
     Dated(WithNow),
-    /// Asks whoever expands an alert.
+    /// Needs the alert's environment.
     Host(WithHost),
     /// `and`, `or`.
     Choice {
-        /// The truth that ends the search.
+        /// The truth value that stops evaluation.
         until: bool,
     },
-    /// `call`: there are no functions to call.
+    /// `call`, which always fails because no value is a function.
     Call,
     Line,
     Timestamp,
     Now,
 }
 
-/// A function: its name, what it takes, what it does.
+/// A function's name, signature and implementation.
 pub(crate) struct Definition {
     pub(crate) name: &'static str,
     pub(crate) params: &'static [Param],
-    /// Any number of further arguments.
+    /// Type of the variadic arguments, if any.
     pub(crate) rest: Option<Param>,
     pub(crate) body: Body,
 }
 
-/// A function by its definition.
+/// Reference to a function's definition.
 #[derive(Clone, Copy)]
 pub(crate) struct Function(&'static Definition);
 
@@ -119,7 +119,7 @@ static FAMILIES: [&[Definition]; 11] = [
     units::TABLE,
 ];
 
-/// What every Go template knows.
+/// Go's built-in functions, available in every template.
 const OF_GO: [&str; 19] = [
     "and", "call", "eq", "ge", "gt", "html", "index", "js", "le", "len", "lt", "ne", "not", "or", "print", "printf",
     "println", "slice", "urlquery",
@@ -141,17 +141,17 @@ impl Function {
     }
 }
 
-/// A function with a fixed number of arguments.
+/// Defines a function with a fixed number of arguments.
 const fn plain(name: &'static str, params: &'static [Param], body: Plain) -> Definition {
     Definition { name, params, rest: None, body: Body::Plain(body) }
 }
 
-/// A function with any number of further arguments.
+/// Defines a variadic function.
 const fn variadic(name: &'static str, params: &'static [Param], rest: Param, body: Plain) -> Definition {
     Definition { name, params, rest: Some(rest), body: Body::Plain(body) }
 }
 
-/// What one call may build: beyond it a result could not be printed anyway.
+/// Checks the size of a call's result against the output limit. A larger result could not be printed anyway.
 fn bounded(bytes: usize) -> Result<(), String> {
     let max = crate::value::OUTPUT_BYTES_MAX;
     if bytes > max { Err(format!("result longer than {max} bytes")) } else { Ok(()) }
@@ -170,7 +170,7 @@ mod tests {
         assert_eq!(names.len(), count);
     }
 
-    /// The list of the reference, and what Go brings along.
+    /// Covers the functions in Loki's reference and Go's built-ins.
     #[test]
     fn everything_loki_knows_is_known() {
         let names = "ToLower ToUpper Replace Trim TrimLeft TrimRight TrimPrefix TrimSuffix TrimSpace regexReplaceAll \

@@ -1,7 +1,7 @@
-//! Values as text, the way Go's `fmt` writes them.
+//! Value formatting compatible with Go's `fmt`.
 //!
-//! `verbs` reads a format, `argument` writes one value by one verb, `number` and `float` know digits,
-//! `spec` knows flags, width and padding.
+//! `verbs` parses format strings, `argument` formats one value with one verb, `number` and `float` produce digits, and
+//! `spec` handles flags, width and padding.
 
 mod argument;
 mod float;
@@ -20,7 +20,7 @@ pub(crate) fn print(value: &Value<'_>, out: &mut String) {
     argument::write(value, 'v', &Spec::default(), out);
 }
 
-/// Go's `Sprint`: blanks only between operands neither of which is a text.
+/// Go's `Sprint`: adds a space between two operands if neither is a string.
 pub(crate) fn sprint(values: &[Value<'_>]) -> String {
     let mut out = String::new();
     for (i, value) in values.iter().enumerate() {
@@ -33,7 +33,7 @@ pub(crate) fn sprint(values: &[Value<'_>]) -> String {
     out
 }
 
-/// Go's `Sprintln`: blanks between all operands, a newline at the end.
+/// Go's `Sprintln`: adds spaces between all operands and a trailing newline.
 pub(crate) fn sprintln(values: &[Value<'_>]) -> String {
     let mut out = String::new();
     for (i, value) in values.iter().enumerate() {

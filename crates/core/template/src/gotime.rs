@@ -1,4 +1,4 @@
-//! Instants with a zone, and the calendar: what Go's `time.Time` shows of itself.
+//! Times with a zone and calendar arithmetic, modelled on Go's `time.Time`.
 
 pub(crate) mod format;
 mod layout;
@@ -27,28 +27,28 @@ pub(crate) const MONTHS: [&str; 12] = [
 ];
 pub(crate) const WEEKDAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 
-/// An instant, and the zone in which it is shown.
+/// An instant and the zone in which it is displayed.
 #[derive(Clone, Debug)]
 pub(crate) struct Time {
-    /// Since the epoch.
+    /// Seconds since the epoch.
     pub(crate) seconds: i64,
     pub(crate) nanos: u32,
     pub(crate) zone: Zone,
 }
 
-/// What a clock and a calendar in the zone show.
+/// Calendar date and wall-clock time in a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Civil {
     pub(crate) year: i64,
-    /// From 1.
+    /// January is 1.
     pub(crate) month: u8,
     pub(crate) day: u8,
     pub(crate) hour: u8,
     pub(crate) minute: u8,
     pub(crate) second: u8,
-    /// From Sunday.
+    /// Sunday is 0.
     pub(crate) weekday: u8,
-    /// From 1.
+    /// 1 January is 1.
     pub(crate) year_day: u16,
 }
 
@@ -59,27 +59,27 @@ impl PartialEq for Time {
 }
 
 impl Time {
-    /// Seconds and nanoseconds since the epoch, shown in UTC.
+    /// Creates a UTC time from seconds and nanoseconds since the epoch.
     pub(crate) fn unix(seconds: i64, nanos: u32) -> Self {
         Self { seconds, nanos, zone: Zone::Utc }
     }
 
-    /// Nanoseconds since the epoch, shown in UTC.
+    /// Creates a UTC time from nanoseconds since the epoch.
     pub(crate) fn utc(nanos: i64) -> Self {
         Self::unix(nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000) as u32)
     }
 
-    /// What Go has where no time was set.
+    /// Returns Go's zero time.
     pub(crate) fn zero() -> Self {
         Self::unix(ZERO_SECONDS, 0)
     }
 
-    /// The same instant elsewhere.
+    /// Returns the same instant in another zone.
     pub(crate) fn in_zone(&self, zone: Zone) -> Self {
         Self { zone, ..*self }
     }
 
-    /// Units of `per_second` since the epoch; wraps as in Go.
+    /// Returns the time since the epoch in units of `1 / per_second` seconds. Wraps on overflow, as in Go.
     pub(crate) fn unix_scaled(&self, per_second: i64) -> i64 {
         self.seconds.wrapping_mul(per_second).wrapping_add(i64::from(self.nanos) / (1_000_000_000 / per_second))
     }
@@ -90,7 +90,7 @@ impl Time {
         Self { seconds, nanos: (sum % 1_000_000_000) as u32, zone: self.zone.clone() }
     }
 
-    /// Some years, months and days later by the calendar; `None` far beyond it.
+    /// Adds calendar years, months and days. Returns `None` if the result is far out of range.
     pub(crate) fn plus_date(&self, years: i64, months: i64, days: i64) -> Option<Self> {
         let civil = self.civil();
         let month = i64::from(civil.month) - 1 + months;
@@ -104,7 +104,7 @@ impl Time {
         Some(Self { seconds, nanos: self.nanos, zone: self.zone.clone() })
     }
 
-    /// What clock and calendar show in the time's zone.
+    /// Returns the date and wall-clock time in the time's zone.
     pub(crate) fn civil(&self) -> Civil {
         let local = self.seconds.saturating_add(i64::from(self.zone.at(self.seconds).offset));
         let days = local.div_euclid(DAY_SECONDS);
@@ -123,9 +123,9 @@ impl Time {
     }
 }
 
-/// The calendar's date of a day counted from the epoch.
+/// Converts days since the epoch to year, month and day.
 fn civil_from_days(days: i64) -> (i64, u8, u8) {
-    // Years that begin in March have the leap day at their end; 400 of them have 146 097 days.
+    // Years start in March here, so that the leap day comes last. 400 years have 146 097 days.
     let days = days + 719_468;
     let era = days.div_euclid(146_097);
     let of_era = days.rem_euclid(146_097);
@@ -137,7 +137,7 @@ fn civil_from_days(days: i64) -> (i64, u8, u8) {
     (year_of_era + era * 400 + i64::from(month <= 2), month as u8, day as u8)
 }
 
-/// The day of a date, counted from the epoch.
+/// Converts a date to days since the epoch.
 fn days_from_civil(year: i64, month: u8, day: u8) -> i64 {
     let year = year - i64::from(month <= 2);
     let era = year.div_euclid(400);
@@ -151,7 +151,7 @@ fn is_leap(year: i64) -> bool {
     year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
 }
 
-/// How many days a month has.
+/// Returns the number of days in a month.
 fn days_in(year: i64, month: u8) -> u8 {
     match month {
         4 | 6 | 9 | 11 => 30,

@@ -6,28 +6,28 @@ use skald_model::Labels;
 
 use crate::value::Value;
 
-/// One element of a query's answer at one instant.
+/// One element of an instant query's result.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample {
-    /// Its labels.
+    /// Labels of the series.
     pub labels: Labels,
-    /// Its value.
+    /// Value at the evaluation time.
     pub value: f64,
 }
 
-/// Answers to the queries that templates ask, by the text of the query.
+/// Results of the queries in templates, keyed by query text.
 pub type Answers = BTreeMap<String, Result<Vec<Sample>, String>>;
 
-/// What templates see beside the sample.
+/// Data available to a template besides the sample.
 #[derive(Clone, Copy, Debug)]
 pub struct Surroundings<'a> {
     /// `$externalLabels`
     pub external_labels: &'a BTreeMap<String, String>,
-    /// `$externalURL`, `externalURL`, and the path of `pathPrefix`.
+    /// Value of `$externalURL` and `externalURL`. Its path is `pathPrefix`.
     pub external_url: &'a str,
-    /// The evaluation time, in ns since 1970.
+    /// Evaluation time in nanoseconds since the epoch.
     pub now: i64,
-    /// What is known of the queries that templates ask.
+    /// Query results obtained so far.
     pub answers: &'a Answers,
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn text_map<'r>(labels: &Labels) -> Value<'r> {
     Value::TextMap(Rc::new(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()))
 }
 
-/// Who answers what functions cannot know by themselves.
+/// Gives functions access to the environment during one rendering.
 pub(crate) struct Host<'a> {
     pub(crate) around: &'a Surroundings<'a>,
     /// The query at which rendering stopped.
@@ -43,7 +43,7 @@ pub(crate) struct Host<'a> {
 }
 
 impl Host<'_> {
-    /// The answer to a query as a list of samples.
+    /// Returns the result of a query as a list of samples.
     pub(crate) fn query<'r>(&self, text: &str) -> Result<Value<'r>, String> {
         match self.around.answers.get(text) {
             Some(Ok(samples)) => {

@@ -1,16 +1,16 @@
-//! From template text to tokens, by the rules of Go's `text/template`.
+//! Lexer that follows the rules of Go's `text/template`.
 //!
-//! Blanks between words are tokens too: the parser needs them to tell `$x.y` from `$x .y`. The first
-//! error ends the list; the parser reports it only if it gets that far.
+//! Whitespace between words is a token, because the parser must distinguish `$x.y` from `$x .y`. The first error ends
+//! the token list. The parser reports it only if it gets that far.
 
-/// What kind of token.
+/// Kind of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Between actions.
+    /// Text between actions.
     Text,
     LeftDelim,
     RightDelim,
-    /// Blanks inside an action.
+    /// Whitespace inside an action.
     Space,
     Assign,
     Declare,
@@ -30,32 +30,32 @@ pub(crate) enum Kind {
     /// `$name`
     Variable,
     Identifier,
-    /// A word of the language, see [`KEYWORDS`].
+    /// One of [`KEYWORDS`].
     Keyword,
     End,
     Error,
 }
 
-/// A piece of the template's text.
+/// A token of the template's source.
 #[derive(Clone, Debug)]
 pub(crate) struct Token {
     pub(crate) kind: Kind,
-    /// As written; the message of an error.
+    /// Source text, or the message of an error token.
     pub(crate) text: String,
-    /// Byte where it begins.
+    /// Byte offset of its start.
     pub(crate) at: usize,
-    /// Its line, from 1.
+    /// Line number, starting at 1.
     pub(crate) line: usize,
 }
 
-/// Words that are no functions.
+/// Reserved words, which are not function names.
 pub(crate) const KEYWORDS: &[&str] =
     &["block", "break", "continue", "define", "else", "end", "if", "nil", "range", "template", "with"];
 
-/// What Go's templates call a blank.
+/// Whitespace characters in Go's templates.
 const BLANKS: [char; 4] = [' ', '\t', '\r', '\n'];
 
-/// Splits a template; the last token is [`Kind::End`] or [`Kind::Error`].
+/// Splits a template into tokens. The last is [`Kind::End`] or [`Kind::Error`].
 pub(crate) fn tokens(text: &str) -> Vec<Token> {
     let mut lexer = Lexer { text, at: 0, line: 1, parens: 0, out: Vec::new() };
     if let Err(message) = lexer.run() {
@@ -77,7 +77,7 @@ impl<'a> Lexer<'a> {
         &self.text[self.at..]
     }
 
-    /// Takes the next `len` bytes as a token.
+    /// Emits the next `len` bytes as a token.
     fn emit(&mut self, kind: Kind, len: usize) {
         let text = &self.rest()[..len];
         self.out.push(Token { kind, text: text.to_owned(), at: self.at, line: self.line });
@@ -128,7 +128,7 @@ impl<'a> Lexer<'a> {
         Ok(())
     }
 
-    /// Moves behind a right delimiter of `delim` bytes and the blanks it trims.
+    /// Skips a right delimiter of `delim` bytes and the whitespace that it trims.
     fn close(&mut self, delim: usize) {
         self.skip(delim);
         if delim > 2 {
@@ -137,7 +137,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// Takes the right delimiter, if it is here.
+    /// Consumes the right delimiter if it is at the cursor.
     fn action_ends(&mut self) -> Result<bool, String> {
         let Some(delim) = right_delim(self.rest()) else { return Ok(false) };
         if self.parens > 0 {
@@ -151,14 +151,14 @@ impl<'a> Lexer<'a> {
         Ok(true)
     }
 
-    /// One token inside of an action.
+    /// Lexes one token inside an action.
     fn inside(&mut self) -> Result<(), String> {
         let rest = self.rest();
         let Some(c) = rest.chars().next() else { return Err("unclosed action".to_owned()) };
         match c {
             c if BLANKS.contains(&c) => {
                 let mut len = rest.len() - rest.trim_start_matches(BLANKS).len();
-                // The last blank may belong to a trimming delimiter.
+                // The last space may belong to a trimming delimiter.
                 if rest[len - 1..].starts_with([' ', '\t', '\r', '\n']) && rest[len..].starts_with("-}}") {
                     len -= 1;
                 }
@@ -202,7 +202,7 @@ impl<'a> Lexer<'a> {
         Ok(())
     }
 
-    /// `.name` or `$name`; the sign alone is a token too.
+    /// Lexes `.name` or `$name`. A lone `.` or `$` is also a token.
     fn name(&mut self, kind: Kind) -> Result<(), String> {
         let rest = self.rest();
         let len = 1 + word_len(&rest[1..]);
@@ -223,7 +223,7 @@ impl<'a> Lexer<'a> {
         Ok(())
     }
 
-    /// A name of `len` bytes must be followed by something that ends it.
+    /// Checks that a valid terminator follows the name of `len` bytes.
     fn terminated(&self, len: usize) -> Result<(), String> {
         let behind = &self.rest()[len..];
         match behind.chars().next() {
@@ -252,12 +252,12 @@ fn word_len(text: &str) -> usize {
     text.find(|c| !word_char(c)).unwrap_or(text.len())
 }
 
-/// True for what follows `{{` when it trims the text before.
+/// Returns whether the text after `{{` starts with a trim marker.
 fn trims_left(inside: &str) -> bool {
     inside.strip_prefix('-').is_some_and(|rest| rest.starts_with(BLANKS))
 }
 
-/// The length of the right delimiter here, with its trim marker.
+/// Returns the length of a leading right delimiter, including its trim marker.
 fn right_delim(text: &str) -> Option<usize> {
     if text.starts_with("}}") {
         return Some(2);
@@ -266,7 +266,7 @@ fn right_delim(text: &str) -> Option<usize> {
     marked.then_some(4)
 }
 
-/// The length of a quoted constant that ends in its own line.
+/// Returns the length of a quoted constant, which must end on the same line.
 fn quoted_len(text: &str, quote: char) -> Option<usize> {
     let mut escaped = false;
     for (i, c) in text.char_indices().skip(1) {
@@ -281,7 +281,7 @@ fn quoted_len(text: &str, quote: char) -> Option<usize> {
     None
 }
 
-/// How long the number here is, and whether what follows may follow a number.
+/// Returns the length of the leading number, and whether a valid terminator follows it.
 fn number_len(text: &str) -> (usize, bool) {
     let bytes = text.as_bytes();
     let mut at = usize::from(matches!(bytes[0], b'+' | b'-'));

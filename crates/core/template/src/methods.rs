@@ -1,4 +1,4 @@
-//! Methods of values: those of times, months, weekdays and durations that templates can use.
+//! Methods that templates can call on times, months, weekdays and durations.
 
 use crate::{
     functions::Param,
@@ -47,7 +47,7 @@ const OF_DURATIONS: &[(&str, &[Param])] = &[
     ("String", NONE),
 ];
 
-/// What the method `name` of `value` takes; `None` where there is no such method.
+/// Returns the parameters of the method `name` of `value`, or `None` if there is no such method.
 pub(crate) fn find(value: &Value<'_>, name: &str) -> Option<&'static [Param]> {
     let table = match value {
         Value::Time(_) => OF_TIMES,
@@ -58,10 +58,10 @@ pub(crate) fn find(value: &Value<'_>, name: &str) -> Option<&'static [Param]> {
     table.iter().find(|(method, _)| *method == name).map(|(_, params)| *params)
 }
 
-/// Calls a method that was found, with arguments that fit.
+/// Calls a method that [`find`] has found. The arguments must match its parameters.
 ///
 /// # Errors
-/// A result out of range.
+/// The result is out of range.
 pub(crate) fn call<'r>(value: &Value<'r>, name: &str, a: &[Value<'r>]) -> Result<Value<'r>, String> {
     match value {
         Value::Time(time) => of_time(time, name, a),

@@ -1,4 +1,4 @@
-//! What a template reads, found before it runs: parsers extract only labels that somebody uses.
+//! Static analysis of a template's inputs, so that parser stages extract only the labels in use.
 
 use crate::{
     ast::{Command, Node, Pipe, Term, TermKind, Tree},
@@ -9,7 +9,7 @@ use crate::{
 #[derive(Debug, Default)]
 pub(crate) struct Used {
     pub(crate) labels: Vec<LabelId>,
-    /// The labels as a whole are used as a value.
+    /// Whether the whole label set is used as a value.
     pub(crate) all_labels: bool,
     pub(crate) line: bool,
 }
@@ -46,11 +46,11 @@ impl Used {
 
     fn term(&mut self, term: &Term) {
         match &term.kind {
-            // A field of anything else than the labels is taken for one of theirs: too many do no harm.
+            // Treat every field as a label, even if the dot is something else. Extra labels do no harm.
             TermKind::Field(path) => self.labels.extend(path.label),
             TermKind::Variable(name, path) => match path.label {
                 Some(label) => self.labels.push(label),
-                // Other variables hold the labels only where a dot or `$` was given to them.
+                // Other variables can hold the labels only by assignment from the dot or `$`.
                 None => self.all_labels |= name == "$",
             },
             TermKind::Dot => self.all_labels = true,

@@ -1,5 +1,5 @@
-//! From tokens to the tree, with the messages of Go's `text/template`: `structure` reads text, actions and
-//! control structures, `pipeline` what stands in an action; here is what both need.
+//! Parser with the error messages of Go's `text/template`. `structure` parses text, actions and control structures, and
+//! `pipeline` parses the contents of an action. This file has their shared state and helpers.
 
 mod pipeline;
 mod structure;
@@ -14,12 +14,12 @@ use crate::{
     row::LabelId,
 };
 
-/// How deep parentheses and control structures may nest: the tree is walked recursively.
+/// Maximum nesting depth of parentheses and control structures. Needed because the tree is walked recursively.
 const DEPTH_MAX: usize = 50;
 
 type Parsed<T> = Result<T, String>;
 
-/// Parses `text`; `template` is the name messages call it by, `library` has the functions it may use.
+/// Parses `text`. `template` is its name in error messages, and `library` has the functions it may use.
 pub(crate) fn parse(
     template: &'static str,
     text: &str,
@@ -35,7 +35,7 @@ pub(crate) fn parse(
         ranges: 0,
         depth: 0,
         library,
-        // While the dot is the labels of the row.
+        // Only in queries does the dot start as the row's labels.
         dot_is_labels: library == Library::Queries,
         action_line: 0,
         defined: BTreeMap::new(),
@@ -54,7 +54,7 @@ struct Parser<'n> {
     depth: usize,
     library: Library,
     dot_is_labels: bool,
-    /// The line on which the present action began; 0 outside of actions.
+    /// Line on which the current action began, or 0 outside of actions.
     action_line: usize,
     defined: BTreeMap<String, Vec<Node>>,
 }
@@ -68,7 +68,7 @@ impl Parser<'_> {
         self.token().kind
     }
 
-    /// The token here; moves on, but never behind the last one.
+    /// Returns the current token and advances, but never past the last token.
     fn next(&mut self) -> Token {
         let token = self.token().clone();
         if self.at + 1 < self.tokens.len() {

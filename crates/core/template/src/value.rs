@@ -1,12 +1,12 @@
-//! What flows through a template: values with Go's kinds, so that types are told apart where Go does.
+//! Template values. They carry Go's kinds, so that types are distinct wherever they are in Go.
 //!
-//! Texts are borrowed from the row or the template where they can be. What a function makes is owned.
+//! Strings borrow from the row or the template where possible. Function results are owned.
 
 use std::{borrow::Cow, collections::BTreeMap, rc::Rc};
 
 use crate::{go::cast, gotime::Time};
 
-/// How long the result of one row may become; lines cannot be longer when they are written.
+/// Maximum output for one row. Pushed lines cannot be longer either.
 pub(crate) const OUTPUT_BYTES_MAX: usize = 1 << 20;
 
 /// A value of a template.
@@ -31,12 +31,12 @@ pub(crate) enum Value<'r> {
     Labels,
 }
 
-/// Go's integer types as far as templates meet them.
+/// The Go integer types that occur in templates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IntKind {
     Int,
     Int64,
-    /// A byte of a text.
+    /// A byte of a string.
     Uint8,
     Month,
     Weekday,
@@ -44,7 +44,7 @@ pub(crate) enum IntKind {
     Duration,
 }
 
-/// What comparisons tell apart.
+/// The kinds that comparisons distinguish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BasicKind {
     Bool,
@@ -67,7 +67,7 @@ impl<'r> Value<'r> {
         Self::Int(n, IntKind::Int64)
     }
 
-    /// The type's name in Go.
+    /// Returns the name of the value's Go type.
     pub(crate) fn type_name(&self) -> &'static str {
         match self {
             Self::Nil | Self::Null => "interface {}",
@@ -86,7 +86,7 @@ impl<'r> Value<'r> {
         matches!(self, Self::Nil | Self::Null)
     }
 
-    /// `None` for what cannot be ordered.
+    /// Returns the kind for comparisons, or `None` if the value cannot be ordered.
     pub(crate) fn basic_kind(&self) -> Option<BasicKind> {
         Some(match self {
             Self::Bool(_) => BasicKind::Bool,
@@ -98,7 +98,7 @@ impl<'r> Value<'r> {
         })
     }
 
-    /// What `if`, `and`, `or`, `not` make of it: not empty and not zero.
+    /// Returns the truth value for `if`, `and`, `or` and `not`: true unless empty or zero.
     pub(crate) fn truth(&self) -> bool {
         match self {
             Self::Nil | Self::Null => false,
@@ -109,17 +109,17 @@ impl<'r> Value<'r> {
             Self::List(list) => !list.is_empty(),
             Self::Map(map) => !map.is_empty(),
             Self::TextMap(map) => !map.is_empty(),
-            // A struct; labels are collected before anybody asks.
+            // A struct is always true. Labels are converted to a map before their truth is tested.
             Self::Time(_) | Self::Labels => true,
         }
     }
 
-    /// What `default` replaces. Unlike [`Self::truth`] a structure is never full.
+    /// Returns whether `default` replaces the value. A struct is never empty.
     pub(crate) fn is_empty(&self) -> bool {
         !matches!(self, Self::Time(_)) && !self.truth()
     }
 
-    /// As a whole number, the way the functions that take any value read it: 0 for what is none.
+    /// Converts to an integer for functions that accept any value. Returns 0 if the value is not numeric.
     pub(crate) fn to_int(&self) -> i64 {
         match self {
             Self::Bool(b) => i64::from(*b),
@@ -130,7 +130,7 @@ impl<'r> Value<'r> {
         }
     }
 
-    /// As a number, the way the functions that take any value read it: 0 for what is none.
+    /// Converts to a float for functions that accept any value. Returns 0 if the value is not numeric.
     pub(crate) fn to_float(&self) -> f64 {
         match self {
             Self::Bool(b) => f64::from(u8::from(*b)),
@@ -141,7 +141,7 @@ impl<'r> Value<'r> {
         }
     }
 
-    /// How many elements or bytes; `None` where Go's `len` fails.
+    /// Returns the number of elements or bytes, or `None` where Go's `len` fails.
     pub(crate) fn len(&self) -> Option<usize> {
         Some(match self {
             Self::Text(text) => text.len(),
@@ -167,7 +167,7 @@ impl IntKind {
 }
 
 impl Value<'_> {
-    /// The text of an argument whose parameter is a text.
+    /// Returns the value of a string argument.
     pub(crate) fn as_text(&self) -> &str {
         match self {
             Self::Text(text) => text,
@@ -175,7 +175,7 @@ impl Value<'_> {
         }
     }
 
-    /// The number of an argument whose parameter is an integer.
+    /// Returns the value of an integer argument.
     pub(crate) fn as_int(&self) -> i64 {
         match self {
             Self::Int(n, _) => *n,
@@ -183,7 +183,7 @@ impl Value<'_> {
         }
     }
 
-    /// The instant of an argument whose parameter is a time.
+    /// Returns the value of a time argument.
     pub(crate) fn as_time(&self) -> Time {
         match self {
             Self::Time(time) => time.clone(),

@@ -1,4 +1,4 @@
-//! Queries over the few lines of a test.
+//! Evaluation of queries over a test's input lines.
 
 use skald_logql::{MetricEvaluator, MetricParams, MetricResult, parse, parse_matchers_allow_empty};
 use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
@@ -6,25 +6,25 @@ use skald_template::Sample;
 
 use super::InputStream;
 
-/// Series in one answer; tests have a handful.
+/// Maximum number of series in a result. Tests have only a few.
 const SERIES_MAX: usize = 10_000;
 
-/// Lines in one test; a mistyped count must not fill the memory.
+/// Maximum number of lines in a test, so that a mistyped count cannot exhaust memory.
 const LINES_MAX: usize = 1_000_000;
 
-/// The labels in a text such as `{app="web"}`.
+/// Parses labels such as `{app="web"}`.
 ///
 /// # Errors
-/// Why the text has none.
+/// The text is not a valid label set.
 pub(super) fn labels(text: &str) -> Result<Labels, String> {
     let matchers = parse_matchers_allow_empty(text).map_err(|error| format!("labels '{text}': {error}"))?;
     Ok(Labels::from_pairs(matchers.iter().map(|m| (m.name().to_owned(), m.value().to_owned()))))
 }
 
-/// All lines of a test.
+/// Builds the rows of a test.
 ///
 /// # Errors
-/// Which stream is wrong.
+/// A stream's labels are invalid, or there are too many lines.
 pub(super) fn rows(streams: &[InputStream]) -> Result<Rows, String> {
     let mut builder = RowsBuilder::new();
     for stream in streams {
@@ -37,7 +37,7 @@ pub(super) fn rows(streams: &[InputStream]) -> Result<Rows, String> {
             }
             entries.extend((0..entry.count).map(|i| (at(i), entry)));
         }
-        // Rows of a stream come in the order of time.
+        // The rows of a stream must be in timestamp order.
         entries.sort_by_key(|(at, _)| *at);
         for (at, entry) in entries {
             let metadata = entry.metadata.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
@@ -48,10 +48,10 @@ pub(super) fn rows(streams: &[InputStream]) -> Result<Rows, String> {
     Ok(builder.finish())
 }
 
-/// The answer of a metric query at the instant `now`.
+/// Evaluates a metric query at `now`.
 ///
 /// # Errors
-/// Why the query fails.
+/// The query is invalid or fails.
 pub(super) fn instant(query: &str, now: i64, rows: &Rows) -> Result<Vec<Sample>, String> {
     let run = || {
         let at = Timestamp(now);

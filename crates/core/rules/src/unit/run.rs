@@ -1,4 +1,4 @@
-//! Runs a test: the groups are evaluated from the begin of time to the last instant it asks about.
+//! Runs a test by evaluating the groups from time 0 up to each time that it checks.
 
 use std::fmt::Write as _;
 
@@ -13,15 +13,15 @@ use super::{
 };
 use crate::{AlertSet, AlertState, AlertingRule, RecordingRule, Rule, RuleGroup, RuleKind};
 
-/// Queries that the templates of one evaluation may ask.
+/// Maximum number of template queries per evaluation.
 const TEMPLATE_QUERIES_MAX: usize = 100;
 
 impl UnitTest {
-    /// Runs the test over `groups`; what is not as expected, each as a text for people. Groups without an
-    /// interval have `interval`.
+    /// Runs the test over `groups` and returns a readable message for each failed expectation. `interval` is the
+    /// default evaluation interval.
     ///
     /// # Errors
-    /// What makes the test itself impossible.
+    /// The test cannot run, for example because it names an unknown rule.
     pub fn run(&self, groups: &[RuleGroup], interval: Period) -> Result<Vec<String>, String> {
         let rows = rows(&self.input_streams)?;
         let mut failures = Vec::new();
@@ -56,7 +56,7 @@ impl UnitTest {
         Ok(failures)
     }
 
-    /// The alerts of a rule that fire at `until`.
+    /// Returns the alerts of a rule that are firing at `until`.
     fn firing(
         &self,
         group: &RuleGroup,
@@ -104,7 +104,7 @@ impl UnitTest {
     }
 }
 
-/// The rules of a name, with their groups.
+/// Returns the rules with this kind and name, each with its group.
 fn named<'g>(groups: &'g [RuleGroup], kind: RuleKind, name: &str) -> Result<Vec<(&'g RuleGroup, &'g Rule)>, String> {
     let all = groups.iter().flat_map(|group| group.rules.iter().map(move |rule| (group, rule)));
     let found: Vec<_> = all.filter(|(_, rule)| rule.kind() == kind && rule.name() == name).collect();
@@ -119,7 +119,7 @@ fn compare(about: &str, expected: &[ExpectedSample], got: &[Sample]) -> Result<O
     Ok((expected != got).then(|| difference(about, &expected, &got)))
 }
 
-/// One line each, sorted.
+/// Formats samples, one per line, sorted.
 fn show_samples(samples: Vec<(Labels, f64)>) -> String {
     let line = |(labels, value): (Labels, f64)| format!("    {labels} {}\n", format_value(value));
     let mut lines: Vec<String> = samples.into_iter().map(line).collect();

@@ -1,4 +1,4 @@
-//! Calls of functions and methods, and what their parameters make of arguments.
+//! Function and method calls, and the conversion of arguments to parameter types.
 
 use super::{At, Execution};
 use crate::{
@@ -9,10 +9,10 @@ use crate::{
     value::{IntKind, OUTPUT_BYTES_MAX, Value},
 };
 
-/// What a regular expression costs that is not a constant of the template.
+/// Cost in steps of compiling a regular expression that is not a constant.
 const REGEX_STEPS: usize = 5_000;
 impl<'r> Execution<'r, '_> {
-    /// Calls a function. Messages of the function itself show the whole command.
+    /// Calls a function. Errors from the function itself quote the whole command.
     pub(super) fn call(
         &mut self,
         function: Function,
@@ -103,7 +103,7 @@ impl<'r> Execution<'r, '_> {
         }
     }
 
-    /// `and`, `or`: the first argument whose truth is `until`, else the last; later ones are not looked at.
+    /// Short-circuits `and` and `or`: returns the first argument whose truth is `until`, or else the last.
     fn choice(
         &mut self,
         until: bool,
@@ -143,7 +143,7 @@ impl<'r> Execution<'r, '_> {
         Ok(values)
     }
 
-    /// A term as an argument; `None` asks nothing of its type.
+    /// Evaluates a term as an argument. A `param` of `None` accepts any type.
     pub(super) fn argument(
         &mut self,
         term: &'r Term,
@@ -175,7 +175,7 @@ impl<'r> Execution<'r, '_> {
         }
     }
 
-    /// A constant becomes what the parameter wants, if it can.
+    /// Converts a constant to the parameter's type, if possible.
     fn typed_constant(&self, term: &'r Term, param: Option<Param>) -> Result<Value<'r>, String> {
         match (param, &term.kind) {
             (Some(Param::Text), TermKind::Text { value, .. }) => Ok(Value::text(value.as_str())),
@@ -193,7 +193,8 @@ impl<'r> Execution<'r, '_> {
         }
     }
 
-    /// `value`, if it has the type the parameter wants. `invalid`: no value is none at all, not an empty interface.
+    /// Checks `value` against the parameter's type. If `invalid` is set, nil is reported as Go's invalid value rather
+    /// than as an empty interface.
     fn validated(&self, value: Value<'r>, param: Param, invalid: bool) -> Result<Value<'r>, String> {
         let fits = match (param, &value) {
             (Param::Any | Param::Reflect, _)

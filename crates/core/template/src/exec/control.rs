@@ -10,7 +10,7 @@ use crate::{
     value::Value,
 };
 
-/// How deep lists and invocations may nest while running.
+/// Maximum nesting depth of lists and invocations at run time.
 const DEPTH_MAX: usize = 100;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Flow {
@@ -86,7 +86,7 @@ impl<'r> Execution<'r, '_> {
         let outer = self.variables.len();
         let value = self.pipe(&branch.pipe, dot)?;
         let value = self.collected(value);
-        // Iterations are counted as they go: a number may be large.
+        // Iterate lazily and charge each step, because a range over an integer may be huge.
         let elements: Box<dyn Iterator<Item = (Value<'r>, Value<'r>)>> = match &value {
             Value::List(list) => {
                 let list = Rc::clone(list);
@@ -146,7 +146,7 @@ impl<'r> Execution<'r, '_> {
             if pipe.assigns {
                 self.assign(name, value.clone())?;
             } else {
-                // What the pipeline declared stands below, with the value of the whole.
+                // The pipeline has already pushed its variables, set to the whole collection. Overwrite them.
                 let at = self.variables.len() - pipe.variables.len() + i;
                 self.variables[at] = (name, value.clone());
             }

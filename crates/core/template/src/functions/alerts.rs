@@ -1,4 +1,4 @@
-//! The functions Prometheus gives to templates of alerts.
+//! Prometheus' functions for alert templates.
 
 use std::{collections::BTreeMap, net::IpAddr, rc::Rc};
 
@@ -15,7 +15,7 @@ use crate::{
 };
 
 pub(super) static TABLE: &[Definition] = &[
-    // --- whoever expands the alert
+    // --- environment
     host("query", &[Text], |a, host| host.query(a[0].as_text())),
     host("externalURL", &[], |_, host| owned(host.around.external_url)),
     host("pathPrefix", &[], |_, host| owned(path_of(host.around.external_url))),
@@ -38,7 +38,7 @@ pub(super) static TABLE: &[Definition] = &[
         let named = a.iter().enumerate().map(|(i, value)| (format!("arg{i}"), value.clone()));
         Ok(Value::Map(Rc::new(named.collect::<BTreeMap<_, _>>())))
     }),
-    // --- texts
+    // --- strings
     Definition {
         name: "reReplaceAll",
         params: &[Text, Text, Text],
@@ -99,7 +99,7 @@ fn label_of(sample: &Value<'_>, name: &str) -> String {
     }
 }
 
-/// The path of a URL, without a slash at its end.
+/// Returns the path of a URL without a trailing slash.
 fn path_of(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     rest.find('/').map_or("", |at| rest[at..].trim_end_matches('/'))
@@ -109,7 +109,7 @@ fn link<'r>(expression: &str, tab: u8) -> Value<'r> {
     Value::text(format!("/graph?g0.expr={}&g0.tab={tab}", encoding::url(expression)))
 }
 
-/// Both parts of `host:port` or `[host]:port`.
+/// Splits `host:port` or `[host]:port`.
 fn host_and_port(text: &str) -> Option<(&str, &str)> {
     let (host, port) = text.rsplit_once(':')?;
     match host.strip_prefix('[') {
@@ -118,7 +118,7 @@ fn host_and_port(text: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// The first part of a host's name; addresses stay whole.
+/// Strips the domain from a host name. IP addresses are unchanged.
 fn without_domain(text: &str) -> String {
     let (host, port) = host_and_port(text).map_or((text, None), |(host, port)| (host, Some(port)));
     if host.parse::<IpAddr>().is_ok() {
@@ -128,7 +128,7 @@ fn without_domain(text: &str) -> String {
     port.map_or_else(|| name.to_owned(), |port| format!("{name}:{port}"))
 }
 
-/// What can be read as a number; durations are seconds.
+/// Converts a value to a float. Durations become seconds.
 fn number(value: &Value<'_>) -> Result<f64, String> {
     match value {
         Value::Float(n) => Ok(*n),
@@ -140,12 +140,12 @@ fn number(value: &Value<'_>) -> Result<f64, String> {
     }
 }
 
-/// Four digits that count.
+/// Formats with four significant digits.
 fn short(n: f64) -> Result<String, String> {
     gofmt::sprintf("%.4g", &[Value::Float(n)])
 }
 
-/// A number and the prefix that keeps it near 1: one of `large`, or of `small` where there are such.
+/// Formats a number with a unit prefix: from `large` for magnitudes of 1 and above, otherwise from `small`.
 fn scaled(mut n: f64, base: f64, large: &[&str], small: &[&str]) -> Result<String, String> {
     let mut prefix = "";
     if n != 0.0 && n.is_finite() {
@@ -168,7 +168,7 @@ fn scaled(mut n: f64, base: f64, large: &[&str], small: &[&str]) -> Result<Strin
     Ok(format!("{}{prefix}", short(n)?))
 }
 
-/// `1d 2h 3m 4s`, or a fraction of seconds.
+/// Formats seconds as `1d 2h 3m 4s`, or with a prefix (`1.5ms`) below one second.
 fn spoken_duration(seconds: f64) -> Result<String, String> {
     if !seconds.is_finite() {
         return short(seconds);
@@ -187,7 +187,7 @@ fn spoken_duration(seconds: f64) -> Result<String, String> {
     })
 }
 
-/// Seconds since 1970 as an instant, to the millisecond as Prometheus keeps time.
+/// Converts seconds since the epoch to a time, rounded to Prometheus' millisecond precision.
 fn instant(seconds: f64) -> Time {
     let millis = (seconds * 1000.0).round() as i64;
     Time::unix(millis.div_euclid(1000), (millis.rem_euclid(1000) * 1_000_000) as u32)

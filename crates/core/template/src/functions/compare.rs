@@ -1,4 +1,4 @@
-//! Comparison with Go's rules: kinds must agree, except that integers of any size compare.
+//! Comparison by Go's rules: kinds must match, except that integers of any size are comparable.
 
 use std::cmp::Ordering;
 
@@ -17,7 +17,7 @@ pub(super) static TABLE: &[Definition] = &[
     plain("ge", &[Reflect, Reflect], |a| less(&a[0], &a[1]).map(|less| Value::Bool(!less))),
 ];
 
-/// Whether the first equals one of the others.
+/// Returns whether the first value equals any of the others.
 fn equal_to_any(values: &[Value<'_>]) -> Result<bool, String> {
     let (first, others) = (&values[0], &values[1..]);
     if others.is_empty() {
@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn kinds_must_agree() {
         let t = |s: &'static str| Value::text(s);
-        // Both sides, then whether they are equal and whether the first is less.
+        // Two operands, then the expected results of `equal` and `less`.
         type Case = (Value<'static>, Value<'static>, Result<bool, &'static str>, Result<bool, &'static str>);
         let cases: &[Case] = &[
             (Value::int(1), Value::int64(1), Ok(true), Ok(false)),

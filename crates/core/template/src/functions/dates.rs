@@ -1,4 +1,4 @@
-//! Instants: read and written by Go's layouts.
+//! Functions that parse and format times with Go's layouts.
 
 use super::{
     Body, Definition,
@@ -21,7 +21,7 @@ pub(super) static TABLE: &[Definition] = &[
             let time = match &a[1] {
                 Value::Time(time) => time.in_zone(Zone::Utc),
                 Value::Int(seconds, _) => Time::unix(*seconds, 0),
-                // Whatever else it is, it is taken for no date at all.
+                // Any other type counts as no date, which means now.
                 _ => Time::utc(now),
             };
             Ok(Value::text(format::format(&time, a[0].as_text())))
@@ -38,12 +38,12 @@ pub(super) static TABLE: &[Definition] = &[
     plain("unixToTime", &[Text], |a| unix_to_time(a[0].as_text()).map(Value::Time)),
 ];
 
-/// What does not fit the layout is the zero time.
+/// Parses a time. Returns the zero time if the text does not match the layout.
 fn read(layout: &str, text: &str, zone: &Zone) -> Time {
     parse::parse(layout, text, zone).unwrap_or_else(Time::zero)
 }
 
-/// Days, seconds, milli-, micro- or nanoseconds, as the number of digits says.
+/// Parses a Unix time. The number of digits selects the unit: days, seconds, milli-, micro- or nanoseconds.
 fn unix_to_time(epoch: &str) -> Result<Time, String> {
     let refused = |why: &str| Err(format!("unable to parse time '{epoch}': {why}"));
     let Ok(n) = epoch.parse::<i64>() else {

@@ -1,7 +1,7 @@
-//! Decimal arithmetic on the shortest decimals of floats: 0.1 + 0.2 is 0.3.
+//! Decimal arithmetic on the shortest decimal form of floats, so that 0.1 + 0.2 is 0.3.
 //!
-//! Exact while mantissas fit 128 bits; beyond that the result is the one of binary arithmetic, which
-//! differs from it in the last digits at most.
+//! Exact while mantissas fit in 128 bits. Beyond that it falls back to binary arithmetic, which differs only in the
+//! last digits.
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Op {
@@ -21,10 +21,10 @@ struct Decimal {
     exponent: i32,
 }
 
-/// Applies `op` from the left to the right.
+/// Applies `op` from left to right.
 ///
 /// # Errors
-/// Division by zero, and values that are no numbers.
+/// Division by zero, or an operand that is NaN or infinite.
 pub(super) fn fold(numbers: &[f64], op: Op) -> Result<f64, String> {
     let Some((&first, rest)) = numbers.split_first() else { return Ok(0.0) };
     let mut binary = first;
@@ -63,7 +63,7 @@ impl Decimal {
         format!("{}e{}", self.mantissa, self.exponent).parse().expect("digits and an exponent")
     }
 
-    /// The same number with a smaller exponent.
+    /// Rescales to a smaller exponent without changing the value.
     fn scaled(self, exponent: i32) -> Option<Self> {
         let factor = 10i128.checked_pow(u32::try_from(self.exponent - exponent).ok()?)?;
         Some(Self { mantissa: self.mantissa.checked_mul(factor)?, exponent })
@@ -82,7 +82,7 @@ impl Decimal {
                 Some(Self { mantissa, exponent })
             }
             Op::Div => {
-                // With one place more than is kept, rounded half away from zero.
+                // Compute one extra place, then round half away from zero.
                 let exponent = -QUOTIENT_PLACES - 1;
                 let shift = self.exponent - other.exponent - exponent;
                 let ten = |power: i32| 10i128.checked_pow(u32::try_from(power).ok()?);

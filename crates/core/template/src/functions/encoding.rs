@@ -1,4 +1,4 @@
-//! Texts made safe for other places: base64, URLs, HTML, JavaScript.
+//! Encoding and escaping: base64, URLs, HTML, JavaScript.
 
 use std::fmt::Write as _;
 
@@ -31,7 +31,7 @@ pub(super) static TABLE: &[Definition] = &[
     variadic("js", &[], Reflect, |a| Ok(Value::text(javascript(&joined(a))))),
 ];
 
-/// All arguments as one text.
+/// Concatenates the arguments like `print`.
 fn joined(values: &[Value<'_>]) -> String {
     match values {
         [Value::Text(text)] => text.clone().into_owned(),
@@ -49,7 +49,7 @@ fn base64(bytes: &[u8]) -> String {
     STANDARD.encode(bytes)
 }
 
-/// The text, or what is wrong with it; missing padding is put right.
+/// Decodes base64, tolerating missing padding. Fails with Go's error message.
 fn unbase64(text: &str) -> Result<String, String> {
     let digits: Vec<u8> = text.bytes().filter(|b| !matches!(b, b'\r' | b'\n')).collect();
     let body = digits.iter().rposition(|b| *b != b'=').map_or(0, |last| last + 1);

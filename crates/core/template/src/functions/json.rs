@@ -1,11 +1,11 @@
-//! `fromJson`: a strict reader of JSON. What is no JSON is no value.
+//! `fromJson`, a strict JSON parser. Invalid JSON yields no value.
 
 use std::{collections::BTreeMap, rc::Rc};
 
 use super::{Definition, Param::Text, plain};
 use crate::{go::cast, value::Value};
 
-/// How deep values may nest.
+/// Maximum nesting depth.
 const DEPTH_MAX: usize = 100;
 
 pub(super) static TABLE: &[Definition] =

@@ -1,4 +1,4 @@
-//! `and`, `or`, `not`, `default`, and what gives the row itself.
+//! `and`, `or`, `not`, `default`, `call`, and access to the row's line and timestamp.
 
 use super::{Body, Definition, Param, plain, variadic};
 use crate::value::Value;

@@ -1,4 +1,4 @@
-//! Arithmetic. Integers are 64 bits wide and wrap; the `…f` functions add up decimals, not binary fractions.
+//! Arithmetic. Integers are 64 bits wide and wrap. The `…f` functions use decimal rather than binary arithmetic.
 
 use super::{
     Definition,
@@ -43,7 +43,7 @@ fn folded<'r>(a: &[Value<'r>], op: decimal::Op) -> Result<Value<'r>, String> {
     decimal::fold(&numbers, op).map(Value::Float)
 }
 
-/// NaN wins over every number.
+/// Returns the minimum or maximum, or NaN if any argument is NaN.
 fn extreme<'r>(a: &[Value<'r>], better: fn(&f64, &f64) -> bool) -> Value<'r> {
     let best = |m: f64, n: f64| {
         if m.is_nan() || n.is_nan() {
@@ -57,7 +57,7 @@ fn extreme<'r>(a: &[Value<'r>], better: fn(&f64, &f64) -> bool) -> Value<'r> {
     Value::Float(a.iter().map(Value::to_float).reduce(best).unwrap_or_default())
 }
 
-/// Rounds up what is at least `on` beyond the last place.
+/// Rounds to `places` decimals, upwards if the remaining fraction is at least `threshold`.
 fn round(value: f64, places: i64, on: f64) -> f64 {
     let scale = 10f64.powi(places.clamp(-400, 400) as i32);
     let digit = scale * value;

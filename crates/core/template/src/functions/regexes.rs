@@ -1,4 +1,4 @@
-//! Regular expressions. A constant one is compiled with the template.
+//! Regular expression functions. Constant patterns are compiled with the template.
 
 use regex::{NoExpand, Regex, Replacer};
 
@@ -26,7 +26,7 @@ pub(super) static TABLE: &[Definition] = &[
     },
 ];
 
-/// Replaces match by match, so that a result that grows too long is noticed on the way.
+/// Replaces one match at a time, to detect an oversized result early.
 pub(super) fn replace_all<'r>(
     regex: &Regex,
     source: &str,

@@ -21,7 +21,7 @@ fn start<'r>(item: &Value<'r>, what: &str) -> Result<Value<'r>, String> {
     if item.is_nil() { Err(format!("{what} of untyped nil")) } else { Ok(item.clone()) }
 }
 
-/// A place in a sequence of `len` elements.
+/// Converts a value to a position in a sequence of `len` elements.
 fn position(at: &Value<'_>, len: usize) -> Result<usize, String> {
     match at {
         Value::Int(n, _) if usize::try_from(*n).is_ok_and(|n| n <= len) => Ok(*n as usize),
@@ -81,7 +81,7 @@ fn slice<'r>(a: &[Value<'r>]) -> Result<Value<'r>, String> {
         return Err(format!("invalid slice index: {to} > {most}"));
     }
     Ok(match item {
-        // Half a character is no text: the cut moves to its begin.
+        // A bound inside a character moves back to its start, to keep the string valid UTF-8.
         Value::Text(text) => Value::text(text[text.floor_char_boundary(from)..text.floor_char_boundary(to)].to_owned()),
         Value::List(list) => Value::List(Rc::new(list[from..to].to_vec())),
         item => item,

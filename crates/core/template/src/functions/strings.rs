@@ -1,4 +1,4 @@
-//! Text: the old names take the text first, the newer ones last, so that they stand in pipelines.
+//! String functions. The old names take the string first. The newer ones take it last, for use in pipelines.
 
 use super::{
     Definition,
@@ -43,7 +43,7 @@ fn owned<'r>(text: &str) -> Result<Value<'r>, String> {
     Ok(Value::text(text.to_owned()))
 }
 
-/// Any of the characters of a text.
+/// Returns a predicate that matches any character of the string `value`.
 fn set<'a>(value: &'a Value<'_>) -> impl Fn(char) -> bool + 'a + Copy {
     let set = value.as_text();
     move |c| set.contains(c)
@@ -53,7 +53,7 @@ fn replace<'r>(source: &str, from: &str, to: &str, count: i64) -> Result<Value<'
     let most = if count < 0 { usize::MAX } else { count as usize };
     let found = if from.is_empty() { source.chars().count() + 1 } else { source.len() / from.len() };
     if to.len() > from.len() {
-        // The exact number is only counted where the bound is in sight.
+        // Count the matches exactly only if the estimate exceeds the limit.
         if bounded(source.len() + found.min(most).saturating_mul(to.len())).is_err() {
             bounded(source.len() + source.matches(from).count().min(most).saturating_mul(to.len()))?;
         }
@@ -69,19 +69,18 @@ fn without_suffix<'a>(source: &'a str, suffix: &str) -> &'a str {
     source.strip_suffix(suffix).unwrap_or(source)
 }
 
-/// A letter in upper case. One that would become several stays as it is, as in Go.
+/// Uppercases a character. As in Go, it is unchanged if its upper case has several characters.
 fn upper_char(c: char) -> char {
     let mut upper = c.to_uppercase();
     upper.next().filter(|_| upper.next().is_none()).unwrap_or(c)
 }
 
-/// All letters in upper case.
+/// Uppercases a string.
 pub(super) fn upper(source: &str) -> String {
     source.chars().map(upper_char).collect()
 }
 
-/// The first letter of every word in upper case; a word begins behind anything but letters, digits and
-/// underscores.
+/// Uppercases the first letter of every word. Words consist of letters, digits and underscores.
 pub(super) fn title(source: &str) -> String {
     let mut out = String::with_capacity(source.len());
     let mut begins = true;
@@ -91,13 +90,13 @@ pub(super) fn title(source: &str) -> String {
         } else {
             out.push(c);
         }
-        // What separates words: beyond ASCII only blanks do.
+        // Outside ASCII, only whitespace separates words.
         begins = if c.is_ascii() { !c.is_ascii_alphanumeric() && c != '_' } else { c.is_whitespace() };
     }
     out
 }
 
-/// The first `len` bytes, or the last ones for a negative length. Never cuts a character in two.
+/// Returns the first `len` bytes, or the last ones if `len` is negative. Never splits a character.
 fn trunc(len: i64, source: &str) -> &str {
     let wanted = usize::try_from(len.unsigned_abs()).unwrap_or(usize::MAX);
     if wanted >= source.len() {
@@ -110,7 +109,7 @@ fn trunc(len: i64, source: &str) -> &str {
     }
 }
 
-/// Bytes from `start` up to `end`; negative means: from the begin, to the end. Never cuts a character in two.
+/// Returns the bytes from `start` to `end`. A negative bound is open. Never splits a character.
 fn substr(start: i64, end: i64, source: &str) -> Result<&str, String> {
     let panic = |what: String| Err(format!("runtime error: slice bounds out of range {what}"));
     let len = source.len() as i64;
@@ -149,7 +148,7 @@ fn indent(spaces: i64, source: &str) -> Result<String, String> {
     Ok(format!("{pad}{}", source.replace('\n', &format!("\n{pad}"))))
 }
 
-/// Pads or cuts to `width` characters; a negative width leaves the text.
+/// Pads or truncates to `width` characters. A negative width leaves the string unchanged.
 fn align(width: i64, source: &str, left: bool) -> Result<String, String> {
     let Ok(width) = usize::try_from(width) else { return Ok(source.to_owned()) };
     let have = source.chars().count();

@@ -1,4 +1,4 @@
-//! Texts with units as numbers.
+//! Functions that convert sizes and durations to numbers.
 
 use super::{Definition, Param::Text, plain};
 use crate::{

@@ -1,16 +1,17 @@
-//! Sizes in bytes as the language reads them: `5KB` is 5000, `5KiB` is 5120.
+//! Byte sizes in LogQL notation: `5KB` is 5000, `5KiB` is 5120.
 
-/// Reads a size: a decimal number and a unit, decimal (`kB MB GB TB PB EB`, also without the B) or
-/// binary (`KiB MiB …`), any case, a blank between them allowed. Without a unit it is bytes. `None`
-/// for anything else. Fractions of a byte are cut.
+/// Parses a size, or returns `None` if it is invalid.
+///
+/// A size is a decimal number, an optional space and a case-insensitive unit. Units are decimal (`kB MB GB TB PB EB`,
+/// also without the B) or binary (`KiB MiB …`), and the default is bytes. Fractions of a byte are truncated.
 pub fn parse(text: &str) -> Option<u64> {
     read(text).ok()
 }
 
-/// The same.
+/// Like [`parse`], with an error message.
 ///
 /// # Errors
-/// The text clients know: of the number, of the unit, of a size that is too large.
+/// Loki's message for an invalid number, an unknown unit or a size that is too large.
 pub fn read(text: &str) -> Result<u64, String> {
     let number = text.find(|c: char| !c.is_ascii_digit() && c != '.' && c != ',').unwrap_or(text.len());
     let digits = text[..number].replace(',', "");
@@ -38,7 +39,7 @@ pub fn read(text: &str) -> Result<u64, String> {
     if bytes < u64::MAX as f64 { Ok(bytes as u64) } else { Err(format!("too large: {text}")) }
 }
 
-/// Writes a size so that reading it gives the same number again: `1.5MB`, `20kB`, `4KiB`, `1537B`.
+/// Formats a size so that it parses back exactly: `1.5MB`, `20kB`, `4KiB`, `1537B`.
 pub fn format(bytes: u64) -> String {
     const DECIMAL: &[(&str, u64)] = &[
         ("PB", 1_000_000_000_000_000),

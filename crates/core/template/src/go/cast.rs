@@ -1,24 +1,24 @@
-//! Numbers from text as Go's `strconv` reads them.
+//! Number parsing compatible with Go's `strconv`.
 
-/// A whole number with the prefixes `0x`, `0o`, `0b` and a leading zero for octal; zeros behind a point
-/// are ignored. 0 for anything else.
+/// Parses an integer, or returns 0. Accepts the prefixes `0x`, `0o` and `0b`, and a leading zero for octal. A decimal
+/// fraction is ignored.
 pub(crate) fn int(text: &str) -> i64 {
     parse_int(whole_part(text)).unwrap_or(0)
 }
 
-/// A number; 0 for what is none.
+/// Parses a float, or returns 0.
 pub(crate) fn float(text: &str) -> f64 {
     parse_float(text).unwrap_or(0.0)
 }
 
-/// A decimal number without what stands behind its point; everything else stays.
+/// Strips the fraction from a decimal number. Other text is unchanged.
 fn whole_part(text: &str) -> &str {
     let Some((whole, fraction)) = text.split_once('.') else { return text };
     let digits = |text: &str| text.bytes().all(|b| b.is_ascii_digit());
     if digits(whole.strip_prefix(['-', '+']).unwrap_or(whole)) && digits(fraction) { whole } else { text }
 }
 
-/// A whole number in the notation its prefix says; `None` for anything else and for what does not fit.
+/// Parses an integer in the base given by its prefix. Returns `None` if it is invalid or overflows.
 pub(crate) fn parse_int(text: &str) -> Option<i64> {
     let (negative, digits) = match text.as_bytes().first()? {
         b'-' => (true, &text[1..]),
@@ -37,7 +37,7 @@ pub(crate) fn parse_int(text: &str) -> Option<i64> {
     i64::try_from(if negative { -value } else { value }).ok()
 }
 
-/// The digits without underscores, which may stand between digits where a prefix says the notation.
+/// Strips underscores, which are allowed between digits only in a number with a base prefix.
 fn underscores(body: &str, digits: &str) -> Option<String> {
     if !body.contains('_') {
         return Some(body.to_owned());
@@ -47,8 +47,8 @@ fn underscores(body: &str, digits: &str) -> Option<String> {
     placed.then(|| body.replace('_', ""))
 }
 
-/// A number as `strconv.ParseFloat` reads it; `None` for what is none. Overflow is infinite, which
-/// Go reports as out of range.
+/// Parses a float like `strconv.ParseFloat`, or returns `None`. Overflow yields infinity, whereas Go reports it as out
+/// of range.
 pub fn parse_float(text: &str) -> Option<f64> {
     if let Some(number) = short_decimal(text.as_bytes()) {
         return Some(number);
@@ -61,8 +61,10 @@ pub fn parse_float(text: &str) -> Option<f64> {
     if named || unsigned.starts_with(|c: char| c.is_ascii_digit() || c == '.') { text.parse().ok() } else { None }
 }
 
-/// `1234.5`, as most numbers in logs are. A float holds 15 digits and the power of ten of their fraction exactly, so
-/// that their quotient is the nearest float (Clinger, "How to read floating point numbers accurately", 1990).
+/// Fast path for numbers like `1234.5`, the most common in logs.
+///
+/// Up to 15 digits and the power of ten that scales them are both exact as floats, so their quotient is correctly
+/// rounded (Clinger, "How to read floating point numbers accurately", 1990).
 fn short_decimal(text: &[u8]) -> Option<f64> {
     const DIGITS_MAX: usize = 15;
     const POWERS: [f64; DIGITS_MAX + 1] =
@@ -82,7 +84,7 @@ fn short_decimal(text: &[u8]) -> Option<f64> {
     (count > 0).then(|| digits as f64 / POWERS[fraction])
 }
 
-/// `1.8p3`, without its prefix.
+/// Parses a hexadecimal float without its prefix, such as `1.8p3`.
 fn hex_float(text: &str) -> Option<f64> {
     let (mantissa, exponent) = text.split_once(['p', 'P'])?;
     let exponent: i32 = exponent.parse().ok()?;

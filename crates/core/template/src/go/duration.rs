@@ -1,5 +1,5 @@
-//! Durations as the language reads and writes them: Prometheus notation (`1w2d`, `5m30s`) and Go
-//! notation (`1.5h`, `100us`), always as nanoseconds.
+//! Parsing and formatting of durations in Prometheus notation (`1w2d`, `5m30s`) and Go notation (`1.5h`, `100us`). All
+//! values are nanoseconds.
 
 use std::fmt::Write as _;
 
@@ -14,10 +14,10 @@ const DAY: i64 = 24 * HOUR;
 const PROMETHEUS_UNITS: &[(&str, i64)] =
     &[("y", 365 * DAY), ("w", 7 * DAY), ("d", DAY), ("h", HOUR), ("m", MINUTE), ("s", SECOND), ("ms", MILLISECOND)];
 
-/// Reads a Prometheus duration: whole numbers with units in descending order.
+/// Parses a Prometheus duration: integers with units in descending order.
 ///
 /// # Errors
-/// The text Prometheus gives.
+/// Prometheus' error message.
 pub fn parse_prometheus(text: &str) -> Result<i64, String> {
     if text == "0" {
         return Ok(0);
@@ -47,15 +47,15 @@ pub fn parse_prometheus(text: &str) -> Result<i64, String> {
     Ok(total)
 }
 
-/// Reads a Go duration: signed decimal numbers with units `ns us µs ms s m h`. `None` for anything else.
+/// Parses a Go duration: signed decimal numbers with units `ns us µs ms s m h`. Returns `None` if it is invalid.
 pub fn parse_go(text: &str) -> Option<i64> {
     read_go(text).ok()
 }
 
-/// The same.
+/// Like [`parse_go`], with an error message.
 ///
 /// # Errors
-/// The text Go gives.
+/// Go's error message.
 pub fn read_go(text: &str) -> Result<i64, String> {
     let quoted = || super::literal::quote(text);
     let invalid = || format!("time: invalid duration {}", quoted());
@@ -70,7 +70,7 @@ pub fn read_go(text: &str) -> Result<i64, String> {
     if rest.is_empty() {
         return Err(invalid());
     }
-    // One more than the largest fits a negative duration.
+    // `i128`, because the magnitude of a negative duration can be `i64::MAX + 1`.
     let mut total: i128 = 0;
     while !rest.is_empty() {
         let whole_len = rest.bytes().take_while(u8::is_ascii_digit).count();
@@ -103,7 +103,7 @@ pub fn read_go(text: &str) -> Result<i64, String> {
         let whole: i64 = if whole.is_empty() { 0 } else { whole.parse().map_err(|_| invalid())? };
         total += i128::from(whole) * i128::from(unit);
         if !fraction.is_empty() {
-            // Eighteen digits are more than nanoseconds of an hour can show.
+            // Eighteen digits exceed nanosecond precision even for hours.
             let digits = &fraction[..fraction.len().min(18)];
             let scale = 10f64.powi(digits.len() as i32);
             let part = digits.parse::<u64>().map_err(|_| invalid())? as f64 * (unit as f64 / scale);
@@ -116,19 +116,19 @@ pub fn read_go(text: &str) -> Result<i64, String> {
     i64::try_from(if negative { -total } else { total }).map_err(|_| invalid())
 }
 
-/// Nanoseconds as seconds, as Go divides them.
+/// Converts nanoseconds to seconds with the same rounding as Go.
 #[inline]
 pub fn seconds(nanos: i64) -> f64 {
     (nanos / SECOND) as f64 + (nanos % SECOND) as f64 / 1e9
 }
 
-/// Reads a duration literal of the language: Prometheus notation first, else Go's.
+/// Parses a LogQL duration literal, trying Prometheus notation first and then Go's.
 pub fn parse_literal(text: &str) -> Option<i64> {
     parse_prometheus(text).ok().or_else(|| parse_go(text))
 }
 
-/// Writes in Prometheus notation what Prometheus notation can say, else (parts below a millisecond) in Go's. A
-/// negative duration has a sign in front.
+/// Formats in Prometheus notation, or in Go's if there is a fraction of a millisecond. A negative duration gets a
+/// leading minus.
 pub fn format_prometheus(nanos: i64) -> String {
     if nanos % MILLISECOND != 0 {
         return format_go(nanos);
@@ -142,7 +142,7 @@ pub fn format_prometheus(nanos: i64) -> String {
     let mut out = String::new();
     let mut rest = nanos;
     for &(unit, size) in PROMETHEUS_UNITS {
-        // Years and weeks only where nothing is left over, so that 8d does not become 1w1d.
+        // Use years and weeks only if they divide evenly, so that 8d does not become 1w1d.
         if size > DAY && rest % size != 0 {
             continue;
         }
@@ -154,7 +154,7 @@ pub fn format_prometheus(nanos: i64) -> String {
     out
 }
 
-/// Writes as Go does: `5m0s`, `1.5s`, `250ms`, `100µs`.
+/// Formats like Go: `5m0s`, `1.5s`, `250ms`, `100µs`.
 pub fn format_go(nanos: i64) -> String {
     if nanos == 0 {
         return "0s".to_owned();

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-/// Quotes as Go's `%q` does, so that [`unquote`] gives the same text.
+/// Quotes like Go's `%q`. [`unquote`] is the inverse.
 pub fn quote(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('"');
@@ -30,8 +30,8 @@ pub fn quote(text: &str) -> String {
     out
 }
 
-/// The text between double quotes, escapes resolved; `None` for an unknown or cut escape. Bytes that
-/// are no UTF-8 (`\xff`) become the replacement character.
+/// Resolves the escapes in the body of a double-quoted string. Returns `None` for an unknown or truncated escape.
+/// Invalid UTF-8 (`\xff`) becomes the replacement character.
 pub fn unquote(body: &str) -> Option<String> {
     if !body.contains('\\') {
         return Some(body.to_owned());
@@ -75,8 +75,8 @@ pub fn unquote(body: &str) -> Option<String> {
     Some(String::from_utf8(out).unwrap_or_else(|e| String::from_utf8_lossy(e.as_bytes()).into_owned()))
 }
 
-/// True when every escape between double quotes is one of Go's with all its digits; it may still
-/// stand for no character.
+/// Returns whether every escape in the body of a double-quoted string has valid Go syntax. Does not check that its
+/// value is a valid character.
 pub fn escapes_are_known(body: &str) -> bool {
     let mut rest = body;
     while let Some(at) = rest.find('\\') {
@@ -104,19 +104,19 @@ fn digits(chars: &mut std::str::Chars<'_>, count: usize, radix: u32) -> Option<u
     (0..count).try_fold(0u32, |n, _| n.checked_mul(radix)?.checked_add(chars.next()?.to_digit(radix)?))
 }
 
-/// A sample value as responses carry it: the shortest decimal that reads back, never with an exponent, `NaN`,
-/// `+Inf`, `-Inf`.
+/// Formats a sample value for responses: the shortest decimal that round-trips, without an exponent, or `NaN`, `+Inf`
+/// or `-Inf`.
 pub fn format_value(value: f64) -> String {
     format_float(value, false)
 }
 
-/// A number as Go prints it by default: an exponent below 1e-4 and from 1e21 on.
+/// Formats a number in Go's default format, with an exponent below 1e-4 and from 1e21 up.
 pub fn format_number(value: f64) -> String {
     let abs = value.abs();
     format_float(value, abs != 0.0 && !(1e-4..1e21).contains(&abs))
 }
 
-/// A number as Go writes it in its general format: an exponent below 1e-4 and from 1e6 on.
+/// Formats a number in Go's general format, with an exponent below 1e-4 and from 1e6 up.
 pub fn format_general(value: f64) -> String {
     let abs = value.abs();
     format_float(value, abs != 0.0 && !(1e-4..1e6).contains(&abs))

@@ -1,8 +1,8 @@
 //! Regular expressions of Go's dialect (RE2), compiled with the `regex` crate.
 //!
-//! The two dialects differ where it is not visible at once: `\d`, `\w`, `\s`, `\b` are ASCII in Go,
-//! `[a&&b]` and `\<` mean something else, a stray `{` is literal in Go. [`translate`] rewrites a Go
-//! pattern so that both mean the same, and refuses what Go refuses.
+//! The dialects differ subtly. In Go, `\d`, `\w`, `\s` and `\b` are ASCII only, `[a&&b]` and `\<` have another meaning,
+//! and a stray `{` is literal. [`translate`] rewrites a Go pattern to an equivalent one and rejects the patterns that
+//! Go rejects.
 
 mod class;
 
@@ -11,12 +11,12 @@ use regex_syntax::hir::Hir;
 
 use class::{NAME_END, perl_class, push_literal};
 
-/// Bound on one compiled program: hostile patterns fail instead of eating memory.
+/// Size limit of a compiled program, so that hostile patterns fail instead of exhausting memory.
 const COMPILED_BYTES_MAX: usize = 10 << 20;
-/// Go's bound on `{n,m}`.
+/// Go's limit for the counts in `{n,m}`.
 const REPEAT_MAX: u32 = 1000;
 
-/// Compiles a pattern that must match a whole text.
+/// Compiles a pattern that must match the whole string.
 ///
 /// # Errors
 /// The pattern is invalid or too large.
@@ -29,7 +29,7 @@ pub fn compile_anchored(pattern: &str, dot_matches_newline: bool) -> Result<Rege
         .map_err(|e| refused(pattern, &e))
 }
 
-/// Compiles a pattern that may match anywhere in bytes; those that belong to no character match nothing.
+/// Compiles an unanchored pattern for bytes. Invalid UTF-8 bytes never match.
 ///
 /// # Errors
 /// The pattern is invalid or too large.
@@ -38,7 +38,7 @@ pub fn compile_bytes(pattern: &str) -> Result<bytes::Regex, String> {
     bytes::RegexBuilder::new(&translated).size_limit(COMPILED_BYTES_MAX).build().map_err(|e| refused(pattern, &e))
 }
 
-/// Compiles a pattern that may match anywhere in a text.
+/// Compiles an unanchored pattern for strings.
 ///
 /// # Errors
 /// The pattern is invalid or too large.
@@ -47,7 +47,7 @@ pub fn compile_text(pattern: &str) -> Result<Regex, String> {
     RegexBuilder::new(&translated).size_limit(COMPILED_BYTES_MAX).build().map_err(|e| refused(pattern, &e))
 }
 
-/// A pattern as the tree of what it matches; `None` for one that does not compile.
+/// Parses a pattern into its high-level syntax tree. Returns `None` if it is invalid.
 pub fn tree(pattern: &str) -> Option<Hir> {
     let translated = translate(pattern).ok()?;
     regex_syntax::ParserBuilder::new().utf8(false).build().parse(&translated).ok()
@@ -57,7 +57,7 @@ fn refused(pattern: &str, error: &regex::Error) -> String {
     match error {
         regex::Error::CompiledTooBig(_) => format!("error parsing regexp: expression too large: `{pattern}`"),
         error => {
-            // The last line of a multi-line message holds the reason; the rest draws the pattern.
+            // The last line of a multi-line message is the reason. The other lines illustrate the pattern.
             let text = error.to_string();
             let reason = text.lines().last().unwrap_or_default();
             format!("error parsing regexp: {}: `{pattern}`", reason.trim_start_matches("error: "))
@@ -65,10 +65,10 @@ fn refused(pattern: &str, error: &regex::Error) -> String {
     }
 }
 
-/// The same pattern in the dialect of the `regex` crate.
+/// Translates a pattern to the dialect of the `regex` crate.
 ///
 /// # Errors
-/// Constructs that Go refuses.
+/// The pattern has a construct that Go rejects.
 pub fn translate(pattern: &str) -> Result<String, String> {
     let chars: Vec<char> = pattern.chars().collect();
     let last_name_end = chars.windows(2).rposition(|pair| pair == NAME_END).unwrap_or(0);
@@ -81,19 +81,19 @@ pub fn translate(pattern: &str) -> Result<String, String> {
 struct Scanner<'a> {
     pattern: &'a str,
     chars: Vec<char>,
-    /// The place of the last `:]`, 0 without any: behind it no class is looked for.
+    /// Position of the last `:]`, or 0 if there is none. The search for named classes stops there.
     last_name_end: usize,
     at: usize,
     out: String,
 }
 
 impl Scanner<'_> {
-    /// An error that shows the whole pattern.
+    /// Returns an error that quotes the whole pattern.
     fn error<T>(&self, reason: &str) -> Result<T, String> {
         Err(format!("error parsing regexp: {reason}: `{}`", self.pattern))
     }
 
-    /// An error that shows the characters from `from` up to `to`.
+    /// Returns an error that quotes the characters `from..to`.
     fn error_at<T>(&self, reason: &str, from: usize, to: usize) -> Result<T, String> {
         let shown: String = self.chars[from..to.min(self.chars.len())].iter().collect();
         Err(format!("error parsing regexp: {reason}: `{shown}`"))
@@ -104,9 +104,9 @@ impl Scanner<'_> {
     }
 
     fn run(&mut self) -> Result<(), String> {
-        // Where the piece before begins if it is a repetition, which may not be repeated once more.
+        // Start of the previous piece if it is a repetition operator, which cannot be repeated again.
         let mut repeated: Option<usize> = None;
-        // Nothing before that could be repeated.
+        // True while there is no preceding operand to repeat.
         let mut begins = true;
         let mut depth = 0usize;
         while let Some(c) = self.peek(0) {
@@ -117,7 +117,7 @@ impl Scanner<'_> {
                 '\\' => self.escape()?,
                 '[' => self.class()?,
                 '(' => {
-                    // Flags alone, `(?i)`, open nothing.
+                    // Bare flags such as `(?i)` do not open a group.
                     depth += usize::from(self.group()?);
                 }
                 ')' => {
@@ -145,7 +145,7 @@ impl Scanner<'_> {
                     self.out.push_str("\\}");
                     self.at += 1;
                 }
-                // A `]` that closes nothing is literal in both dialects; blanks and `#` are plain.
+                // An unmatched `]` is literal in both dialects, as are spaces and `#`.
                 c => {
                     self.out.push(c);
                     self.at += 1;
@@ -157,7 +157,7 @@ impl Scanner<'_> {
         if depth > 0 { self.error("missing closing )") } else { Ok(()) }
     }
 
-    /// Whether an operator of `len` characters here has something to repeat.
+    /// Checks that the repetition operator of `len` characters at the cursor has an operand.
     fn may_repeat(&self, begins: bool, repeated: Option<usize>, len: usize) -> Result<(), String> {
         let end = self.at + len + usize::from(self.peek(len) == Some('?'));
         match repeated {
@@ -181,7 +181,7 @@ impl Scanner<'_> {
         self.at = end;
     }
 
-    /// The length of `{n}`, `{n,}`, `{n,m}` here, `None` when the brace is literal.
+    /// Returns the length of the `{n}`, `{n,}` or `{n,m}` at the cursor, or `None` if the brace is literal.
     fn counted(&self) -> Result<Option<usize>, String> {
         let inside = |c: &char| c.is_ascii_digit() || *c == ',';
         let body: String = self.chars[self.at + 1..].iter().copied().take_while(inside).collect();
@@ -202,7 +202,7 @@ impl Scanner<'_> {
         if valid { Ok(Some(len + 1)) } else { self.error_at("invalid repeat count", self.at, self.at + len + 1) }
     }
 
-    /// Copies what opens a group; false for flags that open none.
+    /// Copies the opening of a group. Returns false for bare flags, which do not open one.
     fn group(&mut self) -> Result<bool, String> {
         if self.peek(1) != Some('?') {
             self.copy(1);
@@ -259,7 +259,7 @@ impl Scanner<'_> {
         Ok(())
     }
 
-    /// An escape that means the same inside and outside of classes; `c` follows the backslash.
+    /// Translates an escape that is the same inside and outside of classes. `c` follows the backslash.
     fn character_escape(&mut self, c: char) -> Result<(), String> {
         match c {
             'a' | 'f' | 't' | 'n' | 'r' | 'v' => self.copy(2),
@@ -306,7 +306,7 @@ impl Scanner<'_> {
         Ok(())
     }
 
-    /// `\123`: octal, at least two digits or a leading zero; `\1` alone would be a back reference.
+    /// Translates an octal escape (`\123`). It needs two digits or a leading zero, since `\1` would be a backreference.
     fn octal(&mut self) -> Result<(), String> {
         let digits: String =
             self.chars[self.at + 1..].iter().take(3).take_while(|c| ('0'..='7').contains(*c)).collect();

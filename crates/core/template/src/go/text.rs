@@ -1,14 +1,14 @@
-//! Bytes as text, the way Go reads them: each byte that belongs to no character is one U+FFFD.
+//! Lossy UTF-8 decoding as in Go, where each invalid byte becomes one U+FFFD.
 //!
-//! `String::from_utf8_lossy` makes one U+FFFD of several such bytes, which a regular expression that counts
-//! characters can tell.
+//! `String::from_utf8_lossy` may replace several bytes with one U+FFFD. The difference is visible to a regular
+//! expression that counts characters.
 
 use std::borrow::Cow;
 
-/// The character that stands for a byte that belongs to none.
+/// Replacement character for an invalid UTF-8 byte.
 pub const FOREIGN: char = '\u{fffd}';
 
-/// `bytes` as text.
+/// Decodes `bytes`, replacing each invalid byte.
 #[inline]
 pub fn text(bytes: &[u8]) -> Cow<'_, str> {
     match std::str::from_utf8(bytes) {
@@ -21,7 +21,7 @@ pub fn text(bytes: &[u8]) -> Cow<'_, str> {
     }
 }
 
-/// Appends `bytes` with `foreign` in place of each byte that belongs to no character.
+/// Appends `bytes`, with `replacement` for each invalid byte.
 #[inline]
 pub fn push(out: &mut String, bytes: &[u8], foreign: char) {
     for chunk in bytes.utf8_chunks() {

@@ -1,4 +1,4 @@
-//! One value by one verb.
+//! Formatting of one value with one verb.
 
 use super::{float, number, spec::Spec};
 use crate::{
@@ -7,7 +7,7 @@ use crate::{
     value::{IntKind, Value},
 };
 
-/// Appends `value` as `verb` says; a verb that does not fit is said in the text.
+/// Appends `value` formatted with `verb`. A mismatched verb is reported in the output.
 pub(super) fn write(value: &Value<'_>, verb: char, spec: &Spec, out: &mut String) {
     if value.is_nil() {
         return if verb == 'T' || verb == 'v' { spec.pad("<nil>", out) } else { bad(value, verb, spec, out) };
@@ -60,7 +60,7 @@ pub(super) fn write(value: &Value<'_>, verb: char, spec: &Spec, out: &mut String
     }
 }
 
-/// What is inside of a collection: there a missing value keeps its type.
+/// Appends an element of a collection. Under `%#v`, a nil element is printed with its type.
 fn inner(value: &Value<'_>, verb: char, spec: &Spec, out: &mut String) {
     if value.is_nil() && spec.sharp_v {
         out.push_str("interface {}(nil)");
@@ -89,7 +89,7 @@ fn write_map<'a>(
     out.push(if spec.sharp_v { '}' } else { ']' });
 }
 
-/// The text of values that say themselves how they are written.
+/// Returns the text of a value whose Go type has a `String` method.
 fn own_text(value: &Value<'_>) -> Option<String> {
     let name = |names: &[&str], n: i64, what: &str| {
         let name = usize::try_from(n).ok().and_then(|n| names.get(n));
@@ -124,7 +124,7 @@ fn text(shown: &str, verb: char, spec: &Spec, out: &mut String, value: &Value<'_
     }
 }
 
-/// Every byte as two digits; a blank asks for blanks between them, `#` for prefixes.
+/// Formats each byte as two hex digits. The space flag separates the bytes, and `#` adds prefixes.
 fn hex(bytes: &[u8], upper: bool, spec: &Spec) -> String {
     let bytes = &bytes[..spec.precision.map_or(bytes.len(), |n| n.min(bytes.len()))];
     let prefix = if upper { "0X" } else { "0x" };

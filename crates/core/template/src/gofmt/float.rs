@@ -1,8 +1,8 @@
-//! Floats: shortest or with a precision, plain or with an exponent.
+//! Float formatting: shortest or fixed precision, with or without an exponent.
 
 use super::spec::Spec;
 
-/// Appends a float by a verb; false for a verb that is not for floats.
+/// Appends a float formatted with `verb`. Returns false if the verb does not apply to floats.
 pub(super) fn write(n: f64, verb: char, spec: &Spec, out: &mut String) -> bool {
     let digits = match verb {
         'v' => general(n, spec.precision, 'e'),
@@ -34,7 +34,7 @@ pub(super) fn write(n: f64, verb: char, spec: &Spec, out: &mut String) -> bool {
     if spec.plus || !text.starts_with('+') {
         let missing = spec.width.unwrap_or(0).saturating_sub(text.len());
         if spec.zero && !spec.minus && missing > 0 {
-            // The sign stands before the zeros.
+            // The sign precedes the zero padding.
             out.push_str(&text[..1]);
             out.extend(std::iter::repeat_n('0', missing));
             out.push_str(&text[1..]);
@@ -77,7 +77,7 @@ fn exponential(n: f64, precision: Option<usize>, e: char) -> String {
     format!("{mantissa}{e}{sign}{power:0>2}")
 }
 
-/// `%g`: an exponent where the number is small or has more digits before the point than are shown.
+/// `%g`: uses an exponent if the number is small or has more integer digits than the precision.
 fn general(n: f64, precision: Option<usize>, e: char) -> String {
     if let Some(name) = special(n) {
         return name.to_owned();
@@ -92,7 +92,7 @@ fn general(n: f64, precision: Option<usize>, e: char) -> String {
     let mantissa = if mantissa.contains('.') { mantissa.trim_end_matches('0').trim_end_matches('.') } else { mantissa };
     let shown = mantissa.bytes().filter(u8::is_ascii_digit).count() as i64;
     let most = match precision {
-        // The shortest form decides as if it had six digits.
+        // The shortest form chooses the notation as if the precision were six.
         None => 6,
         Some(precision) if precision as i64 > shown && shown > power => shown,
         Some(precision) => precision as i64,
@@ -108,7 +108,7 @@ fn general(n: f64, precision: Option<usize>, e: char) -> String {
     }
 }
 
-/// `%x`: mantissa and exponent to the base of two.
+/// `%x`: hexadecimal mantissa and power-of-two exponent.
 fn hexadecimal(n: f64, precision: Option<usize>, upper: bool) -> String {
     if let Some(name) = special(n) {
         return name.to_owned();
@@ -136,7 +136,7 @@ fn hexadecimal(n: f64, precision: Option<usize>, upper: bool) -> String {
         Some(precision) if precision < 13 => {
             let drop = 4 * (13 - precision) as u32;
             let whole = lead << 52 | fraction;
-            // To the nearest, ties to even.
+            // Round to nearest, ties to even.
             let half = 1u64 << (drop - 1);
             let low = whole & ((1 << drop) - 1);
             let mut kept = whole >> drop;
@@ -158,7 +158,7 @@ fn hexadecimal(n: f64, precision: Option<usize>, upper: bool) -> String {
     if upper { text.to_uppercase() } else { text }
 }
 
-/// `%b`: the mantissa as a whole number and the exponent that goes with it.
+/// `%b`: integer mantissa and power-of-two exponent.
 fn binary(n: f64) -> String {
     if let Some(name) = special(n) {
         return name.to_owned();
@@ -171,7 +171,7 @@ fn binary(n: f64) -> String {
     format!("{sign}{mantissa}p{power:+}")
 }
 
-/// `#`: a decimal point always, and for `%g` the zeros at the end.
+/// Applies the `#` flag: always prints a decimal point, and keeps trailing zeros for `%g`.
 fn with_point(text: &str, verb: char, precision: Option<usize>) -> String {
     let split = text.find(['e', 'E', 'p', 'P']).unwrap_or(text.len());
     let (digits, tail) = text.split_at(split);
@@ -182,7 +182,7 @@ fn with_point(text: &str, verb: char, precision: Option<usize>) -> String {
     }
     if matches!(verb, 'v' | 'g' | 'G') {
         let significant = digits.bytes().filter(u8::is_ascii_digit).skip_while(|b| *b == b'0').count();
-        // A lone zero before the point counts once.
+        // A lone zero counts as one significant digit.
         let significant = if !point && digits.len() == 2 && digits.ends_with('0') { 1 } else { significant };
         let missing = precision.unwrap_or(6).saturating_sub(significant);
         out.extend(std::iter::repeat_n('0', missing));

@@ -1,17 +1,17 @@
-//! Whole numbers and characters.
+//! Formatting of integers and characters.
 
 use super::spec::Spec;
 use crate::go::literal::quote;
 
-/// A number as text.
+/// A formatted number.
 pub(super) enum Padded {
-    /// With its padding.
+    /// Already padded.
     Done(String),
-    /// Still to be padded.
+    /// Not yet padded.
     Open(String),
 }
 
-/// A number by a verb; `None` for a verb that is not for numbers.
+/// Formats an integer with `verb`. Returns `None` if the verb does not apply to integers.
 pub(super) fn write(n: i64, verb: char, spec: &Spec) -> Option<Padded> {
     let character = || u32::try_from(n).ok().and_then(char::from_u32).unwrap_or('\u{fffd}');
     Some(match verb {
@@ -90,7 +90,7 @@ fn digits(n: i64, radix: u64, verb: char, spec: &Spec) -> String {
     out
 }
 
-/// Everything beyond ASCII as an escape.
+/// Escapes all non-ASCII characters.
 pub(super) fn ascii(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {

@@ -1,6 +1,6 @@
 //! Flags, width and precision of a verb, and padding.
 
-/// What stands between `%` and the verb.
+/// The flags, width and precision between `%` and the verb.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Spec {
     pub(super) plus: bool,
@@ -8,7 +8,7 @@ pub(super) struct Spec {
     pub(super) sharp: bool,
     pub(super) space: bool,
     pub(super) zero: bool,
-    /// `%+v`, `%#v`: the flag asks for another form, not for a sign or prefix.
+    /// In `%+v` and `%#v`, the flag selects another format instead of a sign or prefix.
     pub(super) plus_v: bool,
     pub(super) sharp_v: bool,
     pub(super) width: Option<usize>,
@@ -21,7 +21,7 @@ impl Spec {
         self.pad_with(text, self.zero, out);
     }
 
-    /// The same, padded with blanks only.
+    /// Like [`Self::pad`], but ignores the zero flag.
     pub(super) fn pad_blank(&self, text: &str, out: &mut String) {
         self.pad_with(text, false, out);
     }
@@ -37,7 +37,7 @@ impl Spec {
         }
     }
 
-    /// The text up to the precision in characters.
+    /// Truncates `text` to the precision in characters.
     pub(super) fn cut<'a>(&self, text: &'a str) -> &'a str {
         match self.precision.and_then(|n| text.char_indices().nth(n)) {
             Some((end, _)) => &text[..end],

@@ -1,16 +1,16 @@
-//! `printf`: reads the format and hands every verb its argument.
+//! `printf`: parses the format string and matches verbs with arguments.
 
 use super::{argument, spec::Spec};
 use crate::value::{OUTPUT_BYTES_MAX, Value};
 
-/// The largest width and precision. Go goes up to a million; the formatting of the standard library, which is what
-/// writes numbers here, panics beyond 65 535, and some verbs add a few digits of their own.
+/// Maximum width and precision. Go allows a million, but Rust's formatting, which writes the numbers here, panics above
+/// 65 535, and some verbs add a few digits.
 const NUMBER_MAX: i64 = 60_000;
 
-/// Go's `Sprintf`. What does not fit is said in the text, as in Go.
+/// Go's `Sprintf`. As in Go, mismatched verbs and arguments are reported in the output.
 ///
 /// # Errors
-/// A result that is too long.
+/// The result is too long.
 pub(crate) fn sprintf(format: &str, arguments: &[Value<'_>]) -> Result<String, String> {
     let mut printer = Printer { format, at: 0, arguments, next: 0, reordered: false, out: String::new() };
     printer.run()?;
@@ -21,17 +21,17 @@ struct Printer<'a, 'v> {
     format: &'a str,
     at: usize,
     arguments: &'a [Value<'v>],
-    /// Which argument is the next one.
+    /// Index of the next argument.
     next: usize,
-    /// Some verb named its argument.
+    /// Whether any verb had an explicit argument index.
     reordered: bool,
     out: String,
 }
 
-/// What the present verb said about which argument it wants.
+/// State of the current verb's explicit argument index.
 #[derive(Default)]
 struct Choice {
-    /// An index came last.
+    /// Whether the item parsed last was an index.
     after: bool,
     bad: bool,
 }
@@ -89,7 +89,7 @@ impl Printer<'_, '_> {
             choice.after = false;
         } else if let Some(width) = self.number() {
             spec.width = usize::try_from(width).ok();
-            // `%[3]2d`: the index belongs right before the verb.
+            // `%[3]2d`: the index must directly precede the verb.
             choice.bad |= choice.after;
         }
         if self.peek() == Some(b'.') {
@@ -154,7 +154,7 @@ impl Printer<'_, '_> {
         }
     }
 
-    /// `[n]`: the next argument is the n-th.
+    /// Parses `[n]`, which selects the n-th argument.
     fn index(&mut self, choice: &mut Choice) {
         if self.peek() != Some(b'[') {
             return;
@@ -176,7 +176,7 @@ impl Printer<'_, '_> {
         }
     }
 
-    /// Digits here; a number that is too large counts as none.
+    /// Parses the digits at the cursor. A number that is too large counts as absent.
     fn number(&mut self) -> Option<i64> {
         let digits = self.format[self.at..].bytes().take_while(u8::is_ascii_digit).count();
         let text = &self.format[self.at..self.at + digits];
@@ -187,7 +187,7 @@ impl Printer<'_, '_> {
         text.parse().ok().filter(|n| *n <= NUMBER_MAX)
     }
 
-    /// The next argument as a width or precision.
+    /// Consumes the next argument as a width or precision.
     fn argument_number(&mut self) -> Option<i64> {
         let value = self.arguments.get(self.next)?;
         self.next += 1;

@@ -1,4 +1,4 @@
-//! Writing instants by a layout.
+//! Formatting of times with a layout.
 
 use std::fmt::Write as _;
 
@@ -7,15 +7,15 @@ use super::{
     layout::{self, Chunk, OffsetForm},
 };
 
-/// The layout by which Go prints a time where nobody says how.
+/// Go's default layout.
 const DEFAULT: &str = "2006-01-02 15:04:05.999999999 -0700 MST";
 
-/// The instant as Go prints it.
+/// Formats a time with the default layout.
 pub(crate) fn string(time: &Time) -> String {
     format(time, DEFAULT)
 }
 
-/// The instant by a layout.
+/// Formats a time with `layout`.
 pub(crate) fn format(time: &Time, layout: &str) -> String {
     let civil = time.civil();
     let zone = time.zone.at(time.seconds);
@@ -27,7 +27,7 @@ pub(crate) fn format(time: &Time, layout: &str) -> String {
     while let Some((before, chunk, behind)) = layout::next(rest) {
         out.push_str(before);
         rest = behind;
-        // Writing to a text cannot fail.
+        // Writing to a `String` cannot fail.
         let _ = match chunk {
             Chunk::LongMonth => write!(out, "{month}"),
             Chunk::Month => write!(out, "{}", &month[..3]),
@@ -78,7 +78,7 @@ fn write_offset(out: &mut String, offset: i32, form: OffsetForm) -> std::fmt::Re
         return out.write_char('Z');
     }
     let colon = if form.colon { ":" } else { "" };
-    // Parts of a minute count only where seconds are shown.
+    // An offset below one minute affects the sign only if seconds are printed.
     let sign = if offset / 60 < 0 || (form.seconds && offset < 0) { '-' } else { '+' };
     let abs = offset.unsigned_abs();
     write!(out, "{sign}{:02}", abs / 3600)?;

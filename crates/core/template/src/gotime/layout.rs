@@ -1,6 +1,6 @@
-//! Go's layouts: a date is described by how Monday, 2 January 2006, 15:04:05 -0700 would be written.
+//! Go's time layouts. A layout is the reference time, Monday, 2 January 2006, 15:04:05 -0700, in the desired format.
 
-/// A part of a layout that stands for something.
+/// A placeholder in a layout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Chunk {
     LongMonth,
@@ -26,21 +26,21 @@ pub(super) enum Chunk {
     UpperPm,
     LowerPm,
     ZoneName,
-    /// `-0700` and its kin.
+    /// `-0700` and its variants.
     Offset(OffsetForm),
-    /// `.000`: so many digits, always; the separator is a point or comma.
+    /// `.000`: a fixed number of digits. The separator is a point or comma.
     Fraction {
         digits: usize,
         separator: char,
     },
-    /// `.999`: so many digits, zeros at the end left out.
+    /// `.999`: up to this number of digits, without trailing zeros.
     TrimmedFraction {
         digits: usize,
         separator: char,
     },
 }
 
-/// How an offset is written.
+/// Format of a zone offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct OffsetForm {
     /// `Z` for UTC.
@@ -54,7 +54,7 @@ const fn offset(zulu: bool, colon: bool, minutes: bool, seconds: bool) -> Chunk 
     Chunk::Offset(OffsetForm { zulu, colon, minutes, seconds })
 }
 
-/// Longer ones before those they begin with.
+/// The placeholders. Each comes before any other that is its prefix.
 const CHUNKS: &[(&str, Chunk)] = &[
     ("January", Chunk::LongMonth),
     ("Jan", Chunk::Month),
@@ -91,14 +91,14 @@ const CHUNKS: &[(&str, Chunk)] = &[
     ("Z07", offset(true, false, false, false)),
 ];
 
-/// Splits `layout` at its first chunk: what stands before it, the chunk, what follows.
+/// Splits `layout` into the text before its first chunk, the chunk, and the rest.
 pub(super) fn next(layout: &str) -> Option<(&str, Chunk, &str)> {
     for (i, c) in layout.char_indices() {
         let rest = &layout[i..];
         if let Some((chunk, len)) = chunk_here(rest, c) {
             return Some((&layout[..i], chunk, &rest[len..]));
         }
-        // An underscore before the year is itself, not the blank of `_2`.
+        // An underscore before the year is literal, not the padding of `_2`.
         if let Some(behind) = rest.strip_prefix("_2006") {
             return Some((&layout[..i + 1], Chunk::LongYear, behind));
         }
@@ -114,13 +114,13 @@ fn chunk_here(rest: &str, first: char) -> Option<(Chunk, usize)> {
         return None;
     }
     let (text, chunk) = CHUNKS.iter().find(|(text, _)| rest.starts_with(text))?;
-    // `Jan` and `Mon` inside of other words are not meant: `Month`, `Janet`.
+    // `Jan` and `Mon` are literal at the start of other words, such as `Janet` and `Month`.
     let inside_word = matches!(chunk, Chunk::Month | Chunk::Weekday)
         && rest[text.len()..].starts_with(|c: char| c.is_ascii_lowercase());
     (!inside_word).then_some((*chunk, text.len()))
 }
 
-/// `.000` or `.999`, where no further digit follows.
+/// Recognizes `.000` or `.999`, unless another digit follows.
 fn fraction(rest: &str, separator: char) -> Option<(Chunk, usize)> {
     let digit = rest[1..].chars().next().filter(|c| matches!(c, '0' | '9'))?;
     let digits = rest[1..].chars().take_while(|c| *c == digit).count();

@@ -1,11 +1,11 @@
-//! Reading instants by a layout.
+//! Parsing of times with a layout.
 
 use super::{
     DAY_SECONDS, MONTHS, Time, WEEKDAYS, Zone, days_from_civil, days_in, is_leap,
     layout::{self, Chunk, OffsetForm},
 };
 
-/// What has been read so far.
+/// The fields parsed so far.
 #[derive(Default)]
 struct Parts {
     year: i64,
@@ -23,8 +23,8 @@ struct Parts {
     zone_name: String,
 }
 
-/// The instant a text says by a layout, in `zone` where the text names none. `None` for a text that
-/// does not fit the layout.
+/// Parses `text` with `layout`, using `zone` if the text specifies none. Returns `None` if the text does not match the
+/// layout.
 pub(crate) fn parse(layout: &str, text: &str, zone: &Zone) -> Option<Time> {
     let mut parts = Parts::default();
     let (mut layout, mut text) = (layout, text);
@@ -40,7 +40,7 @@ pub(crate) fn parse(layout: &str, text: &str, zone: &Zone) -> Option<Time> {
     parts.time(zone)
 }
 
-/// `text` behind `prefix`; a blank of the prefix stands for any number of them, none included at the end.
+/// Strips `prefix` from `text`. A space in the prefix matches one or more spaces, or the end of the text.
 fn skip<'a>(mut text: &'a str, prefix: &str) -> Option<&'a str> {
     let mut prefix = prefix;
     while let Some(c) = prefix.chars().next() {
@@ -58,7 +58,7 @@ fn skip<'a>(mut text: &'a str, prefix: &str) -> Option<&'a str> {
     Some(text)
 }
 
-/// One or two digits; two where `fixed`.
+/// Parses one or two digits, or exactly two if `fixed`.
 fn number(text: &str, fixed: bool) -> Option<(i64, &str)> {
     let digits = text.bytes().take(2).take_while(u8::is_ascii_digit).count();
     if digits == 0 || (fixed && digits < 2) {
@@ -73,7 +73,7 @@ fn digits(text: &str, count: usize) -> Option<(i64, &str)> {
     Some((head.parse().ok()?, &text[count..]))
 }
 
-/// The index of the name at the begin of the text, whatever its case.
+/// Finds the name that `text` starts with, ignoring case. Returns its index and the remaining text.
 fn name<'a>(names: &[&str], len: Option<usize>, text: &'a str) -> Option<(usize, &'a str)> {
     let short = |name: &str| len.unwrap_or(name.len());
     let at = names.iter().position(|name| {
@@ -83,7 +83,7 @@ fn name<'a>(names: &[&str], len: Option<usize>, text: &'a str) -> Option<(usize,
     Some((at, &text[short(names[at])..]))
 }
 
-/// Reads what `chunk` stands for; `layout` is what follows it. Gives what is left of the text.
+/// Parses one chunk into `parts` and returns the remaining text. `layout` is the layout after the chunk.
 fn read<'a>(chunk: Chunk, text: &'a str, layout: &str, parts: &mut Parts) -> Option<&'a str> {
     let within = |n: i64, from: i64, to: i64| (from..=to).contains(&n).then_some(n);
     Some(match chunk {
@@ -184,7 +184,7 @@ fn optional_fraction<'a>(text: &'a str, parts: &mut Parts) -> &'a str {
     &body[count..]
 }
 
-/// Digits behind a point as nanoseconds; further ones are cut.
+/// Converts fractional digits to nanoseconds, truncating after the ninth.
 fn nanos(digits: &str) -> u32 {
     let kept = &digits[..digits.len().min(9)];
     kept.parse::<u32>().unwrap_or_default() * 10u32.pow(9 - kept.len() as u32)
@@ -222,7 +222,7 @@ fn offset<'a>(text: &'a str, form: OffsetForm, parts: &mut Parts) -> Option<&'a 
     Some(rest)
 }
 
-/// `CEST`, `GMT+3`, `+03`: how long the zone's name is.
+/// Returns the length of a leading zone name, such as `CEST`, `GMT+3` or `+03`.
 fn zone_name_len(text: &str) -> Option<usize> {
     // The only names that are not all in capitals.
     if text.starts_with("ChST") || text.starts_with("MeST") {
@@ -266,7 +266,7 @@ impl Parts {
                 day -= u16::from(days_in(self.year, month));
                 month += 1;
             }
-            // Both ways of saying the date must agree.
+            // The day of the year must agree with the month and day.
             if self.month.is_some_and(|m| m != month) || self.day.is_some_and(|d| u16::from(d) != day) {
                 return None;
             }
@@ -293,7 +293,7 @@ impl Parts {
             if let Some(offset) = zone.named_offset(&self.zone_name, local) {
                 return time(local - i64::from(offset), zone.clone());
             }
-            // A name from elsewhere says nothing, unless it says its offset.
+            // An abbreviation unknown in this zone has offset 0, unless it includes an offset (`GMT+2`).
             let hours: i32 = self.zone_name.strip_prefix("GMT").and_then(|h| h.parse().ok()).unwrap_or(0);
             return time(local - i64::from(hours) * 3600, Zone::fixed(&self.zone_name, hours * 3600));
         }
@@ -360,7 +360,7 @@ mod tests {
         assert_eq!(format(&time.in_zone(Zone::Utc), "15:04"), "10:00");
         let winter = parse("2006-01-02 MST", "2022-08-26 CET", &berlin).unwrap();
         assert_eq!(winter.seconds, 1_661_472_000 - 3600);
-        // An hour that does not exist, and one that is there twice.
+        // An hour that is skipped, and an hour that occurs twice.
         assert!(parse("2006-01-02 15:04", "2022-03-27 02:30", &berlin).is_some());
         assert!(parse("2006-01-02 15:04", "2022-10-30 02:30", &berlin).is_some());
     }

@@ -1,4 +1,4 @@
-//! Time zones: UTC, fixed offsets as texts carry them, and those of the database compiled in.
+//! Time zones: UTC, fixed offsets from parsed times, and the zones of the bundled database.
 
 use std::rc::Rc;
 
@@ -7,10 +7,10 @@ use jiff::{
     tz::{TimeZone, TimeZoneDatabase},
 };
 
-/// How far from UTC a zone may be believed to be, in seconds.
+/// Maximum offset from UTC, in seconds.
 const OFFSET_MAX: i32 = 25 * 3600;
 
-/// Where a clock stands.
+/// A time zone.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Zone {
     Utc,
@@ -18,17 +18,17 @@ pub(crate) enum Zone {
     Named(Rc<TimeZone>),
 }
 
-/// What a zone's clock shows at an instant.
+/// A zone's offset and abbreviation at an instant.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Offset {
     /// Seconds east of UTC.
     pub(super) offset: i32,
-    /// `CEST`; may be empty.
+    /// Abbreviation such as `CEST`. May be empty.
     pub(super) name: Rc<str>,
 }
 
 impl Zone {
-    /// A zone by its name in the database; `None` if there is none.
+    /// Looks up a zone in the database.
     pub(crate) fn load(name: &str) -> Option<Self> {
         if matches!(name, "" | "UTC" | "Local") {
             return Some(Self::Utc);
@@ -36,12 +36,12 @@ impl Zone {
         TimeZoneDatabase::bundled().get(name).ok().map(|zone| Self::Named(Rc::new(zone)))
     }
 
-    /// A zone that a text names by its offset.
+    /// Creates a zone with a fixed offset.
     pub(super) fn fixed(name: &str, offset: i32) -> Self {
         Self::Fixed { name: name.into(), offset: offset.clamp(-OFFSET_MAX, OFFSET_MAX) }
     }
 
-    /// What the zone's clock shows at an instant, in seconds since the epoch.
+    /// Returns the offset in effect at `seconds` since the epoch.
     pub(super) fn at(&self, seconds: i64) -> Offset {
         match self {
             Self::Utc => Offset { offset: 0, name: "UTC".into() },
@@ -55,15 +55,15 @@ impl Zone {
         }
     }
 
-    /// The instant at which the zone's clock shows `local` (seconds as if it were UTC). Where a clock
-    /// is put back there are two, where it is put forward none: then it is one that is near.
+    /// Converts the wall-clock time `local` (seconds, as if it were UTC) to seconds since the epoch. If a clock change
+    /// repeats or skips that time, returns a nearby instant.
     pub(super) fn unix(&self, local: i64) -> i64 {
         let guess = i64::from(self.at(local).offset);
         let offset = i64::from(self.at(local.saturating_sub(guess)).offset);
         local.saturating_sub(if offset == guess { guess } else { offset })
     }
 
-    /// The offset that the abbreviation `name` means in this zone at about `local`.
+    /// Returns the offset of the abbreviation `name` in this zone around the time `local`.
     pub(super) fn named_offset(&self, name: &str, local: i64) -> Option<i32> {
         let half_year = 182 * 86_400;
         [0, half_year, -half_year].into_iter().find_map(|shift| {
@@ -85,7 +85,7 @@ mod tests {
         assert_eq!(berlin.unix(1_661_486_015), 1_661_486_015 - 7200);
         assert_eq!(Zone::load("Nowhere/Else"), None);
         assert_eq!(Zone::load(""), Some(Zone::Utc));
-        // Beyond what the database knows.
+        // Outside the range of the database.
         berlin.at(i64::MAX);
         berlin.at(i64::MIN);
     }

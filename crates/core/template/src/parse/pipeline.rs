@@ -1,4 +1,4 @@
-//! What stands in an action: pipelines of commands, their terms and variables.
+//! Parsing of an action's contents: pipelines, commands, terms and variables.
 
 use super::{Parsed, Parser};
 use crate::{
@@ -9,11 +9,11 @@ use crate::{
     lex::{Kind, Token},
 };
 
-/// How many variables may be known at once: a name is looked for among all of them.
+/// Maximum number of variables in scope. Needed because lookup is a linear search.
 const VARIABLES_MAX: usize = 1000;
 
 impl Parser<'_> {
-    /// `$x := command | command` up to a token of kind `end`.
+    /// Parses `$x := command | command` up to a token of kind `end`.
     pub(super) fn pipeline(&mut self, context: &str, end: Kind) -> Parsed<Pipe> {
         let at = self.peek_word().at;
         let mut pipe = Pipe { at, variables: Vec::new(), assigns: false, commands: Vec::new() };
@@ -55,7 +55,7 @@ impl Parser<'_> {
         }
     }
 
-    /// `$x :=`, `$x =`, and for a range `$i, $x :=`.
+    /// Parses `$x :=`, `$x =`, or in a range `$i, $x :=`.
     fn declarations(&mut self, pipe: &mut Pipe, context: &str) -> Parsed<()> {
         loop {
             if self.peek_word().kind != Kind::Variable {
@@ -94,7 +94,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Operands with blanks between them, up to a `|` (which is taken) or the end.
+    /// Parses space-separated operands up to the end of the pipeline or a `|`, which it consumes.
     fn command(&mut self) -> Parsed<Command> {
         let mut command = Command { at: self.peek_word().at, terms: Vec::new() };
         loop {
@@ -124,7 +124,7 @@ impl Parser<'_> {
         Ok(command)
     }
 
-    /// A term with the fields behind it.
+    /// Parses a term and the fields that follow it.
     fn operand(&mut self) -> Parsed<Option<Term>> {
         let Some(term) = self.term()? else { return Ok(None) };
         if self.kind() != Kind::Field {

@@ -1,4 +1,4 @@
-//! Text and actions, control structures and definitions.
+//! Parsing of text, actions, control structures and definitions.
 
 use super::{Parsed, Parser};
 use crate::{
@@ -7,12 +7,12 @@ use crate::{
     lex::{Kind, Token},
 };
 
-/// How a list of nodes ended.
+/// The action that ended a list of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Closing {
     End,
     Else,
-    /// `{{else` before `if` or `with`, which is still to be read.
+    /// `{{else` followed by an `if` or `with` that is not yet consumed.
     ElseControl,
 }
 
@@ -42,7 +42,7 @@ impl Parser<'_> {
         Ok(nodes)
     }
 
-    /// Nodes up to an `end` or `else`.
+    /// Parses nodes up to an `end` or `else`.
     fn list(&mut self) -> Parsed<(Vec<Node>, Closing)> {
         let mut nodes = Vec::new();
         while self.peek_word().kind != Kind::End {
@@ -105,7 +105,7 @@ impl Parser<'_> {
         })
     }
 
-    /// A lone `{{.name}}` is told apart so that it can be copied.
+    /// Builds the node for an action. A lone `{{.name}}` gets a special node that only copies the label.
     fn action_node(&self, mut pipe: Pipe) -> Node {
         let lone = match pipe.commands.as_mut_slice() {
             [command] if pipe.variables.is_empty() => match command.terms.as_slice() {
@@ -129,7 +129,7 @@ impl Parser<'_> {
         Ok(if token.text == "break" { Node::Break } else { Node::Continue })
     }
 
-    /// Runs `parse` where the dot may be something else than the labels.
+    /// Runs `parse` in a scope where the dot may not be the labels.
     fn with_other_dot<T>(&mut self, parse: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<T> {
         let before = std::mem::replace(&mut self.dot_is_labels, false);
         let result = parse(self);
@@ -172,7 +172,7 @@ impl Parser<'_> {
         Ok(Branch { pipe, body, otherwise })
     }
 
-    /// The body of a template of its own, with no variables but `$`.
+    /// Parses the body of a named template, in which only the variable `$` is in scope.
     fn definition(&mut self, name: String, context: &str) -> Parsed<()> {
         let variables = std::mem::replace(&mut self.variables, vec!["$".to_owned()]);
         let ranges = std::mem::take(&mut self.ranges);

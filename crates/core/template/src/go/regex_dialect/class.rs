@@ -1,18 +1,18 @@
-//! Bracketed classes: everything that Go takes literally inside is escaped.
+//! Translation of bracketed character classes. Escapes every character that is literal in Go.
 
 use super::Scanner;
 
-/// What may stand in `[[:…:]]`.
+/// Valid names in `[[:…:]]`.
 const NAMED: [&str; 14] = [
     "alnum", "alpha", "ascii", "blank", "cntrl", "digit", "graph", "lower", "print", "punct", "space", "upper", "word",
     "xdigit",
 ];
 
-/// The end of the name of a class, such as `[:alpha:]`.
+/// Terminator of a named class such as `[:alpha:]`.
 pub(super) const NAME_END: [char; 2] = [':', ']'];
 
 impl Scanner<'_> {
-    /// A class, from its opening bracket to the closing one.
+    /// Translates a class from its opening bracket to its closing bracket.
     pub(super) fn class(&mut self) -> Result<(), String> {
         let start = self.at;
         self.copy(1);
@@ -29,7 +29,7 @@ impl Scanner<'_> {
                     self.copy(1);
                     return Ok(());
                 }
-                // Behind the last `:]` no class has a name.
+                // No named class can start after the last `:]`.
                 '[' if self.peek(1) == Some(':') && self.at + 2 <= self.last_name_end => {
                     let name = &self.chars[self.at + 2..];
                     let end = name.windows(2).position(|pair| pair == NAME_END).unwrap_or(name.len());
@@ -53,7 +53,7 @@ impl Scanner<'_> {
                         return self.error_at("invalid character class range", self.at - 1, self.at + 2);
                     }
                     self.copy(1);
-                    // The end of the range, be it another dash.
+                    // The upper end of the range, which may itself be a dash.
                     if self.peek(0) != Some('\\') {
                         self.literal();
                     }
@@ -69,7 +69,7 @@ impl Scanner<'_> {
         self.at += 1;
     }
 
-    /// True where a dash stands between two ends of a range.
+    /// Returns whether the dash at the cursor joins the two ends of a range.
     fn range_follows(&self, first: bool) -> bool {
         let before_is_class = self.at >= 2
             && self.chars[self.at - 2] == '\\'
@@ -92,7 +92,7 @@ impl Scanner<'_> {
     }
 }
 
-/// What a Perl class means in Go; negated classes begin with `^`.
+/// Returns the characters of a Perl class in Go. Negated classes begin with `^`.
 pub(super) fn perl_class(c: char) -> &'static str {
     match c {
         'd' => "0-9",
@@ -104,7 +104,7 @@ pub(super) fn perl_class(c: char) -> &'static str {
     }
 }
 
-/// Appends `c` so that it stands for itself inside and outside of classes.
+/// Appends `c`, escaped so that it is literal both inside and outside of classes.
 pub(super) fn push_literal(out: &mut String, c: char) {
     if c.is_ascii_punctuation() && c != '_' && c != '<' && c != '>' && c != '"' && c != '\'' && c != '`' && c != '/' {
         out.push('\\');

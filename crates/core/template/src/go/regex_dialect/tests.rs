@@ -39,7 +39,7 @@ fn same_meaning_as_go() {
     ];
     for (pattern, text, expect) in cases {
         if *pattern == "[a--b]" {
-            // A range from `a` to `-` runs backwards: refused, as in Go.
+            // The range from `a` to `-` is reversed, so it is rejected, as in Go.
             assert!(compile_text(pattern).is_err());
             continue;
         }
