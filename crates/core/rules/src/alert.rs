@@ -78,7 +78,7 @@ impl AlertSet {
     ///
     /// # Errors
     /// Two alerts have the same labels. The set is then unchanged.
-    pub fn step(&mut self, found: Vec<Found>, hold: i64, keep: i64, now: i64) -> Result<bool, String> {
+    pub fn step(&mut self, found: Vec<Found>, pending_for: i64, keep_firing_for: i64, now: i64) -> Result<bool, String> {
         let present: BTreeSet<Labels> = found.iter().map(|found| found.labels.clone()).collect();
         if present.len() != found.len() {
             return Err("vector contains metrics with the same labelset after applying alert labels".to_owned());
@@ -109,12 +109,12 @@ impl AlertSet {
         self.alerts.retain(|labels, alert| {
             let before = (alert.state, alert.missing_since);
             let kept = if present.contains(labels) {
-                if alert.state == AlertState::Pending && now - alert.active_at >= hold {
+                if alert.state == AlertState::Pending && now - alert.active_at >= pending_for {
                     (alert.state, alert.fired_at) = (AlertState::Firing, Some(now));
                 }
                 true
             } else {
-                alert.miss(keep, now)
+                alert.miss(keep_firing_for, now)
             };
             changed |= !kept || before != (alert.state, alert.missing_since);
             kept
@@ -167,11 +167,11 @@ impl AlertSet {
 
 impl Alert {
     /// Handles an evaluation that did not find the alert. Returns false if the alert should be removed.
-    fn miss(&mut self, keep: i64, now: i64) -> bool {
+    fn miss(&mut self, keep_firing_for: i64, now: i64) -> bool {
         match self.state {
             AlertState::Pending => false,
             AlertState::Firing => {
-                if now - *self.missing_since.get_or_insert(now) >= keep {
+                if now - *self.missing_since.get_or_insert(now) >= keep_firing_for {
                     (self.state, self.resolved_at) = (AlertState::Resolved, Some(now));
                 }
                 true
@@ -239,9 +239,9 @@ mod tests {
     }
 
     #[test]
-    fn lives() {
+    fn state_transitions() {
         // Each case has `for`, `keep_firing_for`, and the alerts found and expected at times 0, 1, 2 …
-        for (hold, keep, steps) in [
+        for (pending_for, keep_firing_for, steps) in [
             (0, 0, &[("a", "A"), ("a", "A"), ("", "."), ("", "."), ("a", "A")][..]),
             (2, 0, &[("a", "a"), ("ab", "ab"), ("ab", "Ab"), ("b", ".B"), ("b", ".B"), ("", "..")]),
             (2, 0, &[("a", "a"), ("a", "a"), ("", ""), ("a", "a"), ("a", "a"), ("a", "A")]),
@@ -249,21 +249,21 @@ mod tests {
         ] {
             let mut set = AlertSet::default();
             for (now, (names, expect)) in steps.iter().enumerate() {
-                set.step(found(names), hold, keep, now as i64).unwrap();
-                assert_eq!(show(&set), *expect, "for {hold}, keep {keep}, at {now} of {steps:?}");
+                set.step(found(names), pending_for, keep_firing_for, now as i64).unwrap();
+                assert_eq!(show(&set), *expect, "for {pending_for}, keep_firing_for {keep_firing_for}, at {now} of {steps:?}");
             }
         }
     }
 
     #[test]
-    fn instants() {
+    fn timestamps() {
         let mut set = AlertSet::default();
         for (now, names) in [(10, "a"), (20, "a"), (30, "a"), (40, "")] {
             set.step(found(names), 15, 0, now).unwrap();
         }
         let alert = set.iter().next().unwrap();
         assert_eq!((alert.active_at, alert.fired_at, alert.resolved_at), (10, Some(30), Some(40)));
-        assert!(set.series().is_empty(), "what is over has no series");
+        assert!(set.series().is_empty(), "resolved alerts have no series");
         set.step(Vec::new(), 15, 0, 40 + RESOLVED_KEPT_NS).unwrap();
         assert_eq!(set.iter().count(), 1);
         set.step(Vec::new(), 15, 0, 41 + RESOLVED_KEPT_NS).unwrap();
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn one_alert_twice_is_refused() {
+    fn duplicate_alerts_are_rejected() {
         let mut set = AlertSet::default();
         set.step(found("a"), 0, 0, 1).unwrap();
         assert!(set.step(found("bb"), 0, 0, 2).unwrap_err().contains("same labelset"));
@@ -283,13 +283,13 @@ mod tests {
 
         /// Handover relies on this: the new ruler reads the state that the previous one saved at the last change.
         #[test]
-        fn what_was_written_down_goes_on(
-            history in prop::collection::vec("a?b?", 1..40), hold in 0_i64..6, keep in 0_i64..6,
+        fn saved_state_is_complete(
+            history in prop::collection::vec("a?b?", 1..40), pending_for in 0_i64..6, keep_firing_for in 0_i64..6,
         ) {
             let (mut set, mut written) = (AlertSet::default(), String::new());
             for (now, names) in history.iter().enumerate() {
                 let before = set.clone();
-                let changed = set.step(found(names), hold, keep, now as i64).unwrap();
+                let changed = set.step(found(names), pending_for, keep_firing_for, now as i64).unwrap();
                 prop_assert_eq!(changed, set != before, "at {}", now);
                 if changed {
                     written = yaml_serde::to_string(&set).unwrap();

@@ -44,27 +44,27 @@ impl AlertingRule {
     ///
     /// # Errors
     /// Returns a template's query whose result is missing. Add the result to the environment and call again.
-    pub fn found(&self, samples: &[Sample], around: &Surroundings<'_>) -> Result<Vec<Found>, String> {
-        samples.iter().map(|sample| self.alert(sample, around)).collect()
+    pub fn found(&self, samples: &[Sample], environment: &Surroundings<'_>) -> Result<Vec<Found>, String> {
+        samples.iter().map(|sample| self.alert(sample, environment)).collect()
     }
 
-    fn alert(&self, sample: &Sample, around: &Surroundings<'_>) -> Result<Found, String> {
+    fn alert(&self, sample: &Sample, environment: &Surroundings<'_>) -> Result<Found, String> {
         let own = |(name, _): &(&str, &str)| *name != "__name__";
         let mut labels: BTreeMap<String, String> =
             sample.labels.iter().filter(own).map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         for (name, template) in &self.labels {
-            labels.insert(name.clone(), expand(template, sample, around)?);
+            labels.insert(name.clone(), expand(template, sample, environment)?);
         }
         labels.insert(ALERT_NAME.to_owned(), self.name.clone());
-        let annotations = self.annotations.iter().map(|(name, t)| Ok((name.clone(), expand(t, sample, around)?)));
+        let annotations = self.annotations.iter().map(|(name, t)| Ok((name.clone(), expand(t, sample, environment)?)));
         let annotations = annotations.collect::<Result<_, String>>()?;
         Ok(Found { labels: Labels::from_pairs(labels), annotations, value: sample.value })
     }
 }
 
 /// Renders a template. If it fails, the error becomes its text, so that the alert is not lost.
-fn expand(template: &AlertTemplate, sample: &Sample, around: &Surroundings<'_>) -> Result<String, String> {
-    match template.render(sample, around) {
+fn expand(template: &AlertTemplate, sample: &Sample, environment: &Surroundings<'_>) -> Result<String, String> {
+    match template.render(sample, environment) {
         Ok(text) => Ok(text),
         Err(RenderError::Failed(message)) => Ok(format!("<error expanding template: {message}>")),
         Err(RenderError::Unanswered(query)) => Err(query),
@@ -95,11 +95,11 @@ rules:
         let sample =
             Sample { labels: Labels::from_pairs([("app", "shop"), ("pod", "p1"), ("__name__", "n")]), value: 6.0 };
         let (external_labels, mut answers) = (BTreeMap::new(), Answers::new());
-        for expect_asked in [true, false] {
-            let around =
+        for expect_query in [true, false] {
+            let environment =
                 Surroundings { external_labels: &external_labels, external_url: "", now: 0, answers: &answers };
-            let found = rule.found(std::slice::from_ref(&sample), &around);
-            if expect_asked {
+            let found = rule.found(std::slice::from_ref(&sample), &environment);
+            if expect_query {
                 assert_eq!(found.unwrap_err(), "q");
                 answers.insert("q".to_owned(), Ok(Vec::new()));
                 continue;

@@ -93,7 +93,7 @@ pub fn listing_from_yaml(text: &str) -> Result<BTreeMap<String, Vec<RuleGroup>>,
 }
 
 fn yaml(value: &impl Serialize) -> String {
-    yaml_serde::to_string(value).expect("groups hold nothing YAML cannot express")
+    yaml_serde::to_string(value).expect("rule groups are always serializable as YAML")
 }
 
 #[cfg(test)]
@@ -118,7 +118,7 @@ groups:
 "#;
 
     #[test]
-    fn a_file_comes_back_as_it_was() {
+    fn a_file_round_trips() {
         let file = RuleFile::parse(FILE).unwrap();
         let group = &file.groups[0];
         assert_eq!(group.rules[0].hold.to_string(), "5m");
@@ -129,7 +129,7 @@ groups:
     }
 
     #[test]
-    fn files_that_are_refused() {
+    fn files_that_are_rejected() {
         let rule = r#"{alert: A, expr: 'count_over_time({a="b"}[1m])'}"#;
         for (text, expect) in [
             ("", None),

@@ -68,7 +68,7 @@ mod tests {
     use crate::Found;
 
     #[test]
-    fn sent_when_it_begins_again_and_again_and_when_it_ends() {
+    fn sent_on_firing_resend_and_resolution() {
         let found = || Found { labels: Labels::from_pairs([("a", "b")]), annotations: BTreeMap::new(), value: 1.0 };
         let (mut alerts, mut notices) = (AlertSet::default(), Notices::default());
         // For the times 0, 10, 20 …: whether the alert is found, and `ends_at` of the notification, if any.

@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_of_them_fits() {
+    fn any_selector_may_match() {
         let labels = BTreeMap::from([("severity".to_owned(), "page".to_owned())]);
         for (selectors, expect) in [
             (&[][..], true),

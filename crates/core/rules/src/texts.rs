@@ -54,7 +54,7 @@ mod tests {
     use crate::RuleGroup;
 
     #[test]
-    fn texts_as_people_write_them() {
+    fn scalars_and_merge_keys() {
         for (labels, expect) in [
             ("{a: 1.10, b: true, c: 0x10, d: , e: 'x'}", Ok("a=1.10 b=true c=0x10 d= e=x")),
             ("", Ok("")),

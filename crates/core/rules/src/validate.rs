@@ -86,7 +86,7 @@ mod tests {
     use crate::RuleGroup;
 
     #[test]
-    fn rules_that_are_refused() {
+    fn rules_that_are_rejected() {
         const COUNT: &str = r#"expr: 'count_over_time({a="b"}[1m])'"#;
         let cases = [
             (format!("alert: A, {COUNT}"), ""),

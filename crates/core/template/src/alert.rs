@@ -66,14 +66,14 @@ impl AlertTemplate {
     ///
     /// # Errors
     /// A query result is missing, or execution failed.
-    pub fn render(&self, sample: &Sample, around: &Surroundings<'_>) -> Result<String, RenderError> {
+    pub fn render(&self, sample: &Sample, environment: &Surroundings<'_>) -> Result<String, RenderError> {
         let tree = match &self.0 {
             Form::Plain(text) => return Ok(text.clone()),
             Form::Tree(tree) => tree,
         };
-        let host = Host { around, unanswered: RefCell::default() };
+        let host = Host { environment, unanswered: RefCell::default() };
         let mut out = Vec::new();
-        match Execution::new(tree, FILE, &NoRow { now: around.now }, &mut out).run_alert(dot(sample, around), &host) {
+        match Execution::new(tree, FILE, &NoRow { now: environment.now }, &mut out).run_alert(dot(sample, environment), &host) {
             Ok(()) => Ok(String::from_utf8_lossy(&out).into_owned()),
             Err(message) => Err(match host.unanswered.take() {
                 Some(query) => RenderError::Unanswered(query),
@@ -115,11 +115,11 @@ impl Row for NoRow {
 }
 
 /// Builds the initial value of the dot.
-fn dot<'r>(sample: &Sample, around: &Surroundings<'_>) -> Value<'r> {
+fn dot<'r>(sample: &Sample, environment: &Surroundings<'_>) -> Value<'r> {
     let fields = [
         ("Labels", text_map(&sample.labels)),
-        ("ExternalLabels", Value::TextMap(Rc::new(around.external_labels.clone()))),
-        ("ExternalURL", Value::text(around.external_url.to_owned())),
+        ("ExternalLabels", Value::TextMap(Rc::new(environment.external_labels.clone()))),
+        ("ExternalURL", Value::text(environment.external_url.to_owned())),
         ("Value", Value::Float(sample.value)),
     ];
     Value::Map(Rc::new(fields.map(|(name, value)| (name.to_owned(), value)).into()))
@@ -134,14 +134,14 @@ mod tests {
 
     fn render(text: &str, answers: &Answers) -> Result<String, RenderError> {
         let external_labels = BTreeMap::from([("cluster".to_owned(), "eu".to_owned())]);
-        let around = Surroundings {
+        let environment = Surroundings {
             external_labels: &external_labels,
             external_url: "http://grafana:3000/graf",
             now: 1_435_065_584_128_000_000,
             answers,
         };
         let sample = Sample { labels: Labels::from_pairs([("instance", "db-1.eu:9100")]), value: 1_234.5 };
-        AlertTemplate::parse(text).map_err(RenderError::Failed)?.render(&sample, &around)
+        AlertTemplate::parse(text).map_err(RenderError::Failed)?.render(&sample, &environment)
     }
 
     #[test]
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_query_without_an_answer_is_named() {
+    fn missing_query_result_is_reported() {
         let text = "{{ range query \"a\" }}x{{ end }}{{ query \"b\" }}";
         let mut answers = Answers::new();
         for query in ["a", "b"] {

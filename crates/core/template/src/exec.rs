@@ -132,7 +132,7 @@ impl<'r, 'o> Execution<'r, 'o> {
         self.at = At::Pipe(pipe);
         let mut value = None;
         for command in &pipe.commands {
-            value = Some(dug(self.command(command, dot, value)?));
+            value = Some(unwrap_interface(self.command(command, dot, value)?));
         }
         let value = value.unwrap_or(Value::Nil);
         for name in &pipe.variables {
@@ -291,7 +291,7 @@ impl<'r, 'o> Execution<'r, 'o> {
     }
 
     /// Converts the row's labels to a map for use as a value. Other values are unchanged.
-    fn collected(&self, value: Value<'r>) -> Value<'r> {
+    fn materialize(&self, value: Value<'r>) -> Value<'r> {
         match value {
             Value::Labels => Value::TextMap(Rc::new(self.row.all_labels())),
             value => value,
@@ -300,6 +300,6 @@ impl<'r, 'o> Execution<'r, 'o> {
 }
 
 /// Unwraps an interface value: an empty interface becomes no value.
-fn dug(value: Value<'_>) -> Value<'_> {
+fn unwrap_interface(value: Value<'_>) -> Value<'_> {
     if matches!(value, Value::Null) { Value::Nil } else { value }
 }

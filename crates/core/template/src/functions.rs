@@ -71,11 +71,11 @@ pub(crate) enum Body {
     /// The first argument is a regular expression.
     Regex(WithRegex),
     /// Needs the current time.
-    Dated(WithNow),
+    WithNow(WithNow),
     /// Needs the alert's environment.
     Host(WithHost),
     /// `and`, `or`.
-    Choice {
+    ShortCircuit {
         /// The truth value that stops evaluation.
         until: bool,
     },
@@ -120,7 +120,7 @@ static FAMILIES: [&[Definition]; 11] = [
 ];
 
 /// Go's built-in functions, available in every template.
-const OF_GO: [&str; 19] = [
+const GO_BUILTINS: [&str; 19] = [
     "and", "call", "eq", "ge", "gt", "html", "index", "js", "le", "len", "lt", "ne", "not", "or", "print", "printf",
     "println", "slice", "urlquery",
 ];
@@ -130,7 +130,7 @@ impl Function {
         let common = || FAMILIES.iter().copied().flatten();
         let found = match library {
             Library::Queries => common().find(|definition| definition.name == name),
-            Library::Alerts => (alerts::TABLE.iter().chain(common().filter(|d| OF_GO.contains(&d.name))))
+            Library::Alerts => (alerts::TABLE.iter().chain(common().filter(|d| GO_BUILTINS.contains(&d.name))))
                 .find(|definition| definition.name == name),
         };
         found.map(Self)
@@ -152,7 +152,7 @@ const fn variadic(name: &'static str, params: &'static [Param], rest: Param, bod
 }
 
 /// Checks the size of a call's result against the output limit. A larger result could not be printed anyway.
-fn bounded(bytes: usize) -> Result<(), String> {
+fn check_size(bytes: usize) -> Result<(), String> {
     let max = crate::value::OUTPUT_BYTES_MAX;
     if bytes > max { Err(format!("result longer than {max} bytes")) } else { Ok(()) }
 }
@@ -172,7 +172,7 @@ mod tests {
 
     /// Covers the functions in Loki's reference and Go's built-ins.
     #[test]
-    fn everything_loki_knows_is_known() {
+    fn all_loki_functions_are_defined() {
         let names = "ToLower ToUpper Replace Trim TrimLeft TrimRight TrimPrefix TrimSuffix TrimSpace regexReplaceAll \
             regexReplaceAllLiteral count urldecode urlencode bytes duration duration_seconds unixEpochMillis \
             unixEpochNanos toDateInZone unixToTime alignLeft alignRight b64dec b64enc lower upper title trunc substr \
@@ -186,6 +186,6 @@ mod tests {
         assert!(Function::find(Library::Queries, "env").is_none());
         assert!(Function::find(Library::Queries, "humanize").is_none());
         assert!(Function::find(Library::Alerts, "alignLeft").is_none());
-        assert!(OF_GO.iter().all(|name| Function::find(Library::Alerts, name).is_some()));
+        assert!(GO_BUILTINS.iter().all(|name| Function::find(Library::Alerts, name).is_some()));
     }
 }

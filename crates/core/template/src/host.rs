@@ -37,7 +37,7 @@ pub(crate) fn text_map<'r>(labels: &Labels) -> Value<'r> {
 
 /// Gives functions access to the environment during one rendering.
 pub(crate) struct Host<'a> {
-    pub(crate) around: &'a Surroundings<'a>,
+    pub(crate) environment: &'a Surroundings<'a>,
     /// The query at which rendering stopped.
     pub(crate) unanswered: RefCell<Option<String>>,
 }
@@ -45,7 +45,7 @@ pub(crate) struct Host<'a> {
 impl Host<'_> {
     /// Returns the result of a query as a list of samples.
     pub(crate) fn query<'r>(&self, text: &str) -> Result<Value<'r>, String> {
-        match self.around.answers.get(text) {
+        match self.environment.answers.get(text) {
             Some(Ok(samples)) => {
                 let sample = |s: &Sample| {
                     let fields = [("Labels", text_map(&s.labels)), ("Value", Value::Float(s.value))];

@@ -121,8 +121,8 @@ impl<'a> Lexer<'a> {
 
     fn comment(&mut self, inside: usize) -> Result<(), String> {
         let end = self.rest()[inside..].find("*/").ok_or("unclosed comment")?;
-        let behind = &self.rest()[inside + end + 2..];
-        let delim = right_delim(behind).ok_or("comment ends before closing delimiter")?;
+        let after = &self.rest()[inside + end + 2..];
+        let delim = right_delim(after).ok_or("comment ends before closing delimiter")?;
         self.skip(inside + end + 2);
         self.close(delim);
         Ok(())
@@ -225,10 +225,10 @@ impl<'a> Lexer<'a> {
 
     /// Checks that a valid terminator follows the name of `len` bytes.
     fn terminated(&self, len: usize) -> Result<(), String> {
-        let behind = &self.rest()[len..];
-        match behind.chars().next() {
+        let after = &self.rest()[len..];
+        match after.chars().next() {
             None | Some(' ' | '\t' | '\r' | '\n' | '.' | ',' | '|' | ':' | ')' | '(') => Ok(()),
-            Some(_) if behind.starts_with("}}") => Ok(()),
+            Some(_) if after.starts_with("}}") => Ok(()),
             Some(c) => Err(format!("bad character {}", code_point(c))),
         }
     }

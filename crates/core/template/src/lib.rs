@@ -21,7 +21,7 @@ mod gotime;
 mod host;
 mod lex;
 mod methods;
-mod needed;
+mod usage;
 mod parse;
 mod row;
 mod template;

@@ -9,7 +9,7 @@ use crate::{
 
 const NONE: &[Param] = &[];
 
-const OF_TIMES: &[(&str, &[Param])] = &[
+const TIME_METHODS: &[(&str, &[Param])] = &[
     ("Add", &[Param::Duration]),
     ("AddDate", &[Param::Int, Param::Int, Param::Int]),
     ("After", &[Param::Time]),
@@ -37,7 +37,7 @@ const OF_TIMES: &[(&str, &[Param])] = &[
     ("YearDay", NONE),
 ];
 
-const OF_DURATIONS: &[(&str, &[Param])] = &[
+const DURATION_METHODS: &[(&str, &[Param])] = &[
     ("Hours", NONE),
     ("Microseconds", NONE),
     ("Milliseconds", NONE),
@@ -50,8 +50,8 @@ const OF_DURATIONS: &[(&str, &[Param])] = &[
 /// Returns the parameters of the method `name` of `value`, or `None` if there is no such method.
 pub(crate) fn find(value: &Value<'_>, name: &str) -> Option<&'static [Param]> {
     let table = match value {
-        Value::Time(_) => OF_TIMES,
-        Value::Int(_, IntKind::Duration) => OF_DURATIONS,
+        Value::Time(_) => TIME_METHODS,
+        Value::Int(_, IntKind::Duration) => DURATION_METHODS,
         Value::Int(_, IntKind::Month | IntKind::Weekday) if name == "String" => return Some(NONE),
         _ => return None,
     };
@@ -64,8 +64,8 @@ pub(crate) fn find(value: &Value<'_>, name: &str) -> Option<&'static [Param]> {
 /// The result is out of range.
 pub(crate) fn call<'r>(value: &Value<'r>, name: &str, a: &[Value<'r>]) -> Result<Value<'r>, String> {
     match value {
-        Value::Time(time) => of_time(time, name, a),
-        Value::Int(nanos, IntKind::Duration) => Ok(of_duration(*nanos, name)),
+        Value::Time(time) => call_on_time(time, name, a),
+        Value::Int(nanos, IntKind::Duration) => Ok(call_on_duration(*nanos, name)),
         value => {
             let mut text = String::new();
             super::gofmt::print(value, &mut text);
@@ -74,7 +74,7 @@ pub(crate) fn call<'r>(value: &Value<'r>, name: &str, a: &[Value<'r>]) -> Result
     }
 }
 
-fn of_time<'r>(time: &Time, name: &str, a: &[Value<'r>]) -> Result<Value<'r>, String> {
+fn call_on_time<'r>(time: &Time, name: &str, a: &[Value<'r>]) -> Result<Value<'r>, String> {
     let civil = time.civil();
     let other = || a[0].as_time();
     let order = |time: &Time, other: &Time| (time.seconds, time.nanos).cmp(&(other.seconds, other.nanos));
@@ -113,7 +113,7 @@ fn of_time<'r>(time: &Time, name: &str, a: &[Value<'r>]) -> Result<Value<'r>, St
     })
 }
 
-fn of_duration<'r>(nanos: i64, name: &str) -> Value<'r> {
+fn call_on_duration<'r>(nanos: i64, name: &str) -> Value<'r> {
     match name {
         "Hours" => Value::Float(duration::seconds(nanos) / 3600.0),
         "Minutes" => Value::Float(duration::seconds(nanos) / 60.0),

@@ -6,7 +6,7 @@ use crate::{
     ast::{Node, Tree},
     exec::Execution,
     functions::Library,
-    needed, parse,
+    usage, parse,
     row::{LabelId, Row},
 };
 
@@ -27,7 +27,7 @@ impl Template {
     /// Go's message for the syntax error.
     pub fn parse(file: &'static str, text: &str, mut label_id: impl FnMut(&str) -> LabelId) -> Result<Self, String> {
         let tree = parse::parse(file, text, Library::Queries, &mut label_id)?;
-        let used = needed::Used::of(&tree);
+        let used = usage::Used::of(&tree);
         let labels = (!used.all_labels).then(|| used.labels.into());
         Ok(Self { tree: Arc::new(tree), file, labels, reads_line: used.line })
     }

@@ -18,7 +18,7 @@ use axum::{
     routing::{MethodRouter, get},
 };
 
-use crate::serve::{Files, Life};
+use crate::serve::{Files, CachePolicy};
 
 /// What the browser may do for the page: run our modules, ask this server, and make no markup of any text.
 pub const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
@@ -39,7 +39,7 @@ impl Page {
     /// The page itself.
     pub fn home(&self) -> MethodRouter {
         let files = Arc::clone(&self.0);
-        get(move |headers: HeaderMap| async move { files.answer(files::HOME, Life::Checked, &headers) })
+        get(move |headers: HeaderMap| async move { files.respond(files::HOME, CachePolicy::Revalidate, &headers) })
     }
 
     /// What the page and the status pages load.
@@ -55,8 +55,8 @@ async fn asset(
 ) -> axum::response::Response {
     let (version, name) = path.rsplit_once('/').unwrap_or(("", &path));
     // During an upgrade a page of one version may ask a process of another one, whose file must not be kept.
-    let life = if version == files.version() { Life::Forever } else { Life::Checked };
-    files.answer(name, life, &headers)
+    let policy = if version == files.version() { CachePolicy::Immutable } else { CachePolicy::Revalidate };
+    files.respond(name, policy, &headers)
 }
 
 #[cfg(test)]

@@ -17,11 +17,11 @@ use crate::{
 
 /// How long a browser may use its copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Life {
+pub(crate) enum CachePolicy {
     /// As long as it likes: another version has another address.
-    Forever,
+    Immutable,
     /// After asking whether it is the newest.
-    Checked,
+    Revalidate,
 }
 
 struct File {
@@ -60,21 +60,21 @@ impl Files {
     }
 
     /// The file `name` for a client that sent `headers`.
-    pub(crate) fn answer(&self, name: &str, life: Life, headers: &HeaderMap) -> Response {
+    pub(crate) fn respond(&self, name: &str, policy: CachePolicy, headers: &HeaderMap) -> Response {
         let Some(file) = self.files.get(name) else {
             return (StatusCode::NOT_FOUND, "404 page not found\n").into_response();
         };
         let sent = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok()).unwrap_or_default();
         let etag = format!("\"{}\"", self.version);
-        let is_known = sent(header::IF_NONE_MATCH).contains(&etag);
+        let is_cached = sent(header::IF_NONE_MATCH).contains(&etag);
         let mut response = match sent(header::ACCEPT_ENCODING).contains("gzip") {
-            _ if is_known => StatusCode::NOT_MODIFIED.into_response(),
+            _ if is_cached => StatusCode::NOT_MODIFIED.into_response(),
             true => ([(header::CONTENT_ENCODING, "gzip")], file.gzip.clone()).into_response(),
             false => file.plain.clone().into_response(),
         };
-        let cache = match life {
-            Life::Forever => "public, max-age=31536000, immutable",
-            Life::Checked => "no-cache",
+        let cache = match policy {
+            CachePolicy::Immutable => "public, max-age=31536000, immutable",
+            CachePolicy::Revalidate => "no-cache",
         };
         let out = response.headers_mut();
         for (name, value) in [

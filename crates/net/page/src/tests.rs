@@ -42,7 +42,7 @@ fn every_file_of_the_folder_is_served() {
 }
 
 #[tokio::test]
-async fn the_page_leads_to_files_that_may_be_kept() {
+async fn the_page_links_to_immutable_files() {
     let home = text(get("/", &[]).await).await;
     assert!(home.contains("<base href=\"./\">") && !home.contains('{'), "{home}");
     let addresses = home.split('"').filter(|text| text.starts_with("assets/"));
@@ -60,7 +60,7 @@ async fn the_page_leads_to_files_that_may_be_kept() {
 }
 
 #[tokio::test]
-async fn other_addresses_are_asked_again() {
+async fn unversioned_urls_are_revalidated() {
     // The status pages know no version, and a page of another version must work as well.
     for path in ["/assets/status.css", "/assets/0123/main.js", "/"] {
         let first = get(path, &[]).await;

@@ -61,7 +61,7 @@ fn run(query: &str, rows: &Rows, limit: usize, interval_ns: i64, budget: &Budget
 }
 
 #[test]
-fn what_grows_with_the_data_is_charged() {
+fn memory_that_grows_with_the_data_is_charged() {
     let rows = rows(4_000, 40);
     // Queries that need more than this, each for another reason.
     let beyond = [
@@ -89,7 +89,7 @@ fn what_grows_with_the_data_is_charged() {
 }
 
 #[test]
-fn what_is_let_go_is_given_back() {
+fn released_memory_is_refunded() {
     // The best lines come last: all others enter and leave again.
     let rows = rows(4_000, 1);
     let (result, most) = run("{app=~\".+\"} | logfmt", &rows, 10, 0, &Budget::new(60_000));
@@ -102,7 +102,7 @@ fn what_is_let_go_is_given_back() {
 }
 
 #[test]
-fn the_best_of_many_series_need_no_room_for_all() {
+fn topk_needs_no_memory_for_all_series() {
     let rows = rows(4_000, 40);
     const MAX: u64 = 4_000_000;
     let sums = "sum by (n) (count_over_time({app=~\".+\"} | logfmt [10s]))";
@@ -113,7 +113,7 @@ fn the_best_of_many_series_need_no_room_for_all() {
 }
 
 #[test]
-fn texts_say_what_to_change() {
+fn errors_suggest_a_fix() {
     let memory = QueryError::Memory { limit: 512 << 20 };
     assert_eq!(
         memory.to_string(),

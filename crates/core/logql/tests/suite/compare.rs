@@ -13,9 +13,9 @@ use skald_logql::{
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 
 use crate::{
-    foreign,
+    raw_bytes,
     generate::{self, Choices, Coverage},
-    reference::{self, Line, LogQuestion, Map, MetricQuestion, Point, Row},
+    reference::{self, Line, LogRequest, Map, MetricRequest, Point, Row},
 };
 
 pub(crate) const SECOND: i64 = 1_000_000_000;
@@ -40,12 +40,12 @@ pub(crate) fn cases(normally: u32) -> u32 {
 }
 
 /// Lots into which a run is split, so that a run that fails shows several differences, each shrunk.
-const LOTS: u32 = 10;
+const GROUPS: u32 = 10;
 
-/// Where the cases of a lot begin: each lot has others, the same ones in every run where the run has a seed.
-fn seed_of(lot: u32) -> RngSeed {
+/// Where the cases of a group begin: each group has others, the same ones in every run where the run has a seed.
+fn seed_of(group: u32) -> RngSeed {
     match ProptestConfig::default().rng_seed {
-        RngSeed::Fixed(seed) => RngSeed::Fixed(seed.wrapping_mul(LOTS.into()).wrapping_add(lot.into())),
+        RngSeed::Fixed(seed) => RngSeed::Fixed(seed.wrapping_mul(GROUPS.into()).wrapping_add(group.into())),
         RngSeed::Random => RngSeed::Random,
     }
 }
@@ -54,10 +54,10 @@ fn seed_of(lot: u32) -> RngSeed {
 pub(crate) fn run(count: u32, check: impl Fn(&Seed, &mut Coverage) -> Result<(), String>) -> Coverage {
     let coverage = RefCell::new(Coverage::default());
     let mut failures = Vec::new();
-    for lot in 0..LOTS {
+    for group in 0..GROUPS {
         let config = ProptestConfig {
-            cases: count.div_ceil(LOTS),
-            rng_seed: seed_of(lot),
+            cases: count.div_ceil(GROUPS),
+            rng_seed: seed_of(group),
             failure_persistence: None,
             max_shrink_iters: 20_000,
             ..ProptestConfig::default()
@@ -73,7 +73,7 @@ pub(crate) fn run(count: u32, check: impl Fn(&Seed, &mut Coverage) -> Result<(),
             TestError::Abort(reason) => format!("gave up: {reason}"),
         }));
     }
-    assert!(failures.is_empty(), "{} lots of {LOTS} fail\n\n{}", failures.len(), failures.join("\n\n"));
+    assert!(failures.is_empty(), "{} groups of {GROUPS} fail\n\n{}", failures.len(), failures.join("\n\n"));
     coverage.into_inner()
 }
 
@@ -91,9 +91,9 @@ pub(crate) fn batches(rows: &[Row], cuts: &[u16]) -> Vec<Rows> {
     }
     for row in rows {
         let values: Vec<(&str, Vec<u8>)> =
-            row.metadata.iter().map(|(name, value)| (name.as_str(), foreign::to_bytes(value))).collect();
+            row.metadata.iter().map(|(name, value)| (name.as_str(), raw_bytes::to_bytes(value))).collect();
         let metadata = values.iter().map(|(name, value)| (*name, value.as_slice()));
-        let line = foreign::to_bytes(&row.line);
+        let line = raw_bytes::to_bytes(&row.line);
         builder.push(&labels(&row.stream), Timestamp(row.time), row.arrival, &line, metadata);
     }
     let whole = builder.finish();
@@ -108,15 +108,15 @@ pub(crate) fn batches(rows: &[Row], cuts: &[u16]) -> Vec<Rows> {
 pub(crate) fn show_rows(rows: &[Row]) -> String {
     let row = |row: &Row| {
         let metadata = if row.metadata.is_empty() { String::new() } else { format!("{} ", labels(&row.metadata)) };
-        foreign::escaped(&format!("row {} {metadata}{}ns | {}\n", labels(&row.stream), row.time, row.line))
+        raw_bytes::escaped(&format!("row {} {metadata}{}ns | {}\n", labels(&row.stream), row.time, row.line))
     };
     rows.iter().map(row).collect()
 }
 
 /// Streams that match, as storage selects them; columns that nobody asked for are gone.
 pub(crate) fn selected(rows: &[Row], matchers: &[skald_logql::Matcher], lines: bool, metadata: bool) -> Vec<Row> {
-    let wanted = |row: &&Row| matchers.iter().all(|matcher| matcher.matches(&labels(&row.stream)));
-    let mut rows: Vec<Row> = rows.iter().filter(wanted).cloned().collect();
+    let is_selected = |row: &&Row| matchers.iter().all(|matcher| matcher.matches(&labels(&row.stream)));
+    let mut rows: Vec<Row> = rows.iter().filter(is_selected).cloned().collect();
     for row in &mut rows {
         if !lines {
             row.line.clear();
@@ -136,13 +136,13 @@ fn map<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> Map {
     labels.map(|(n, v)| (n.to_owned(), value(n, v))).collect()
 }
 
-fn log_answer(expr: &skald_logql::LogExpr, question: &LogQuestion, batches: &[Rows]) -> Result<Vec<Line>, QueryError> {
+fn log_result(expr: &skald_logql::LogExpr, request: &LogRequest, batches: &[Rows]) -> Result<Vec<Line>, QueryError> {
     let params = LogParams {
-        start: Timestamp(question.start),
-        end: Timestamp(question.end),
-        direction: question.direction,
-        limit: question.limit,
-        interval_ns: question.interval,
+        start: Timestamp(request.start),
+        end: Timestamp(request.end),
+        direction: request.direction,
+        limit: request.limit,
+        interval_ns: request.interval,
     };
     let mut evaluator = LogEvaluator::new(expr, params)?;
     for batch in batches {
@@ -154,12 +154,12 @@ fn log_answer(expr: &skald_logql::LogExpr, question: &LogQuestion, batches: &[Ro
         metadata: map(entry.structured_metadata()),
         parsed: map(entry.parsed()),
         time: entry.timestamp().0,
-        text: foreign::from_bytes(entry.line()),
+        text: raw_bytes::from_bytes(entry.line()),
     };
     let answer = evaluator.finish();
     let lines = |answer: &LogEntries| answer.iter().map(line).collect::<Vec<Line>>();
-    let travelled = LogEntries::decode(&answer.encode().into()).expect("what was encoded can be read");
-    assert_eq!(lines(&travelled), lines(&answer));
+    let decoded = LogEntries::decode(&answer.encode().into()).expect("encoded entries decode");
+    assert_eq!(lines(&decoded), lines(&answer));
     Ok(lines(&answer))
 }
 
@@ -186,7 +186,7 @@ fn check_log(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     let direction = choices.pick(&[Direction::Forward, Direction::Backward]);
     let limit = choices.pick(&[1000, 1000, 5, 2, 1]);
     let interval = choices.pick(&[0, 0, 0, 10, 2]) * SECOND;
-    let question = LogQuestion { start, end, direction, limit, interval };
+    let request = LogRequest { start, end, direction, limit, interval };
     choices.note(if direction == Direction::Forward { "forward" } else { "backward" });
     if limit < 1000 {
         choices.note("limit");
@@ -202,17 +202,17 @@ fn check_log(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     let Expr::Log(parsed) = parse(&text).map_err(|error| format!("{text}\n{error}"))? else {
         return Err(format!("{text}\nreads back as a metric query"));
     };
-    let expect = reference::log(&log, &question, &rows);
+    let expect = reference::log(&log, &request, &rows);
     if expect.is_empty() {
         choices.note("nothing found");
     }
     let batches = batches(&selected(&rows, &log.matchers, true, true), &seed.cuts);
-    let got = log_answer(&parsed, &question, &batches).map_err(|error| format!("{text}\n{error}"))?;
+    let got = log_result(&parsed, &request, &batches).map_err(|error| format!("{text}\n{error}"))?;
     let (expect, got) = (grouped(&expect), grouped(&got));
     if expect == got {
         return Ok(());
     }
-    Err(format!("{}{text}\n{question:?}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows)))
+    Err(format!("{}{text}\n{request:?}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows)))
 }
 
 #[test]
@@ -221,16 +221,16 @@ fn log_queries_agree_with_the_reference() {
 }
 
 /// What the engine answers; series with points.
-pub(crate) fn metric_answer(
+pub(crate) fn metric_result(
     expr: &MetricExpr,
-    question: &MetricQuestion,
+    request: &MetricRequest,
     rows: &[Row],
     cuts: &[u16],
 ) -> Result<Vec<Point>, QueryError> {
     let params = MetricParams {
-        start: Timestamp(question.start),
-        end: Timestamp(question.end),
-        step_ns: question.step,
+        start: Timestamp(request.start),
+        end: Timestamp(request.end),
+        step_ns: request.step,
         max_series: 10_000,
     };
     let mut evaluator = MetricEvaluator::new(&Expr::Metric(expr.clone()), params)?;
@@ -240,15 +240,15 @@ pub(crate) fn metric_answer(
             evaluator.push(need.index, &batch)?;
         }
     }
-    Ok(points(evaluator.finish()?, question))
+    Ok(points(evaluator.finish()?, request))
 }
 
-pub(crate) fn points(result: MetricResult, question: &MetricQuestion) -> Vec<Point> {
+pub(crate) fn points(result: MetricResult, request: &MetricRequest) -> Vec<Point> {
     match result {
-        MetricResult::Scalar { value, .. } => vec![Point { labels: Map::new(), time: question.start, value }],
+        MetricResult::Scalar { value, .. } => vec![Point { labels: Map::new(), time: request.start, value }],
         MetricResult::Vector(samples) => samples
             .iter()
-            .map(|s| Point { labels: map(s.labels.iter()), time: question.start, value: s.value })
+            .map(|s| Point { labels: map(s.labels.iter()), time: request.start, value: s.value })
             .collect(),
         MetricResult::Matrix(series) => {
             let point = |labels: &Labels, (ms, value): &(i64, f64)| Point {
@@ -278,65 +278,65 @@ pub(crate) fn same(expect: &[Point], got: &[Point]) -> bool {
 }
 
 /// The steps of a query.
-pub(crate) fn question(choices: &mut Choices<'_>) -> MetricQuestion {
+pub(crate) fn request(choices: &mut Choices<'_>) -> MetricRequest {
     let start = choices.pick(&[45, 30, 60, 45, 30, 10, 0]) * SECOND;
     if choices.once_in(3) {
         choices.note("instant");
-        return MetricQuestion { start, end: start, step: 0, forgiving: false };
+        return MetricRequest { start, end: start, step: 0, lenient: false };
     }
     choices.note("range query");
     let step = choices.pick(&[10, 5, 30, 1, 7]) * SECOND;
     let end = start + choices.pick(&[30, 10, 60, 0, 3]) * SECOND;
-    MetricQuestion { start, end, step, forgiving: false }
+    MetricRequest { start, end, step, lenient: false }
 }
 
-/// A question and an expression.
-pub(crate) fn metric_query(choices: &mut Choices<'_>) -> (MetricQuestion, MetricExpr) {
-    let question = question(choices);
+/// A request and an expression.
+pub(crate) fn metric_query(choices: &mut Choices<'_>) -> (MetricRequest, MetricExpr) {
+    let request = request(choices);
     let depth = choices.below(4);
     let expr = generate::metric(choices, depth, false);
     expr.for_each_range(&mut |range| {
-        if question.step > range.range.range_ns {
+        if request.step > range.range.range_ns {
             choices.note("step larger than range");
         }
-        if question.end - question.start < range.range.range_ns {
+        if request.end - request.start < range.range.range_ns {
             choices.note("range larger than query");
         }
     });
-    (question, expr)
+    (request, expr)
 }
 
 fn check_metric(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     let rows = generate::rows(&seed.rows, coverage);
-    let (question, expr) = metric_query(&mut Choices::new(&seed.query, coverage));
+    let (request, expr) = metric_query(&mut Choices::new(&seed.query, coverage));
     let text = Expr::Metric(expr.clone()).to_string();
     let Expr::Metric(parsed) = parse(&text).map_err(|error| format!("{text}\n{error}"))? else {
         return Err(format!("{text}\nreads back as a log query"));
     };
-    let expect = reference::metric(&expr, &question, &rows);
+    let expect = reference::metric(&expr, &request, &rows);
     match &expect {
         Ok(points) if points.is_empty() => coverage.note("nothing found"),
         Ok(_) => {}
-        Err(_) => coverage.note("refused"),
+        Err(_) => coverage.note("rejected"),
     }
-    let got = metric_answer(&parsed, &question, &rows, &seed.cuts);
+    let got = metric_result(&parsed, &request, &rows, &seed.cuts);
     let agrees = |expect: &Result<Vec<Point>, Vec<String>>| match (expect, &got) {
-        (Ok(expect), Ok(got)) => same(expect, got) && in_order(&expr, &question, got),
+        (Ok(expect), Ok(got)) => same(expect, got) && in_order(&expr, &request, got),
         (Err(errors), Err(got)) => errors.iter().any(|error| got.to_string().starts_with(error)),
         _ => false,
     };
     // A parser that found all it was asked for need not see that the line is broken behind it.
-    let forgiving = || reference::metric(&expr, &MetricQuestion { forgiving: true, ..question }, &rows);
-    let agree = agrees(&expect) || (expect.is_err() && agrees(&forgiving()));
+    let lenient = || reference::metric(&expr, &MetricRequest { lenient: true, ..request }, &rows);
+    let agree = agrees(&expect) || (expect.is_err() && agrees(&lenient()));
     if agree {
         return Ok(());
     }
     let got = got.map_err(|error| error.to_string());
-    Err(format!("{}{text}\n{question:?}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows)))
+    Err(format!("{}{text}\n{request:?}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows)))
 }
 
 /// Whether an instant query that sorts is sorted; NaN comes last.
-fn in_order(expr: &MetricExpr, question: &MetricQuestion, got: &[Point]) -> bool {
+fn in_order(expr: &MetricExpr, request: &MetricRequest, got: &[Point]) -> bool {
     let MetricExpr::Vector(vector) = expr else { return true };
     let values: Vec<f64> = got.iter().map(|point| point.value).collect();
     let ordered = |pair: &[f64]| match vector.op {
@@ -345,7 +345,7 @@ fn in_order(expr: &MetricExpr, question: &MetricQuestion, got: &[Point]) -> bool
         VectorOp::SortDesc => pair[0] >= pair[1],
         _ => true,
     };
-    question.step > 0 || values.windows(2).all(ordered) || !matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc)
+    request.step > 0 || values.windows(2).all(ordered) || !matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc)
 }
 
 #[test]

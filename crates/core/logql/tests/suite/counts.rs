@@ -7,25 +7,25 @@ use skald_model::{RowsBuilder, Timestamp};
 
 use crate::{
     compare::{
-        SECOND, Seed, batches, cases, labels, metric_answer, metric_query, points, run, same, selected, show_rows,
+        SECOND, Seed, batches, cases, labels, metric_result, metric_query, points, run, same, selected, show_rows,
     },
-    foreign,
+    raw_bytes,
     generate::{self, Choices, Coverage},
-    reference::{Map, MetricQuestion, Point, Row},
+    reference::{Map, MetricRequest, Point, Row},
 };
 
 /// What the engine answers when rows of `cell_ns` nanoseconds come together wherever that is possible.
-fn counted_answer(
+fn counted_result(
     expr: &MetricExpr,
-    question: &MetricQuestion,
+    request: &MetricRequest,
     rows: &[Row],
     cell_ns: i64,
     coverage: &mut Coverage,
 ) -> Result<Vec<Point>, QueryError> {
     let params = MetricParams {
-        start: Timestamp(question.start),
-        end: Timestamp(question.end),
-        step_ns: question.step,
+        start: Timestamp(request.start),
+        end: Timestamp(request.end),
+        step_ns: request.step,
         max_series: 10_000,
     };
     let mut evaluator = MetricEvaluator::new(&Expr::Metric(expr.clone()), params)?;
@@ -35,7 +35,7 @@ fn counted_answer(
         for row in &mut rows {
             row.metadata.retain(|name, _| matters(name));
             if need.only_lengths {
-                row.line = "\0".repeat(foreign::to_bytes(&row.line).len());
+                row.line = "\0".repeat(raw_bytes::to_bytes(&row.line).len());
             }
         }
         let mut cells: BTreeMap<(Map, Map, usize), (i64, RowCounts)> = BTreeMap::new();
@@ -51,7 +51,7 @@ fn counted_answer(
                         let cell = cells.entry((stream, row.metadata.clone(), steps)).or_default();
                         cell.0 = until;
                         cell.1.rows += 1;
-                        cell.1.line_bytes += foreign::to_bytes(&row.line).len() as u64;
+                        cell.1.line_bytes += raw_bytes::to_bytes(&row.line).len() as u64;
                     }
                 }
                 false
@@ -61,7 +61,7 @@ fn counted_answer(
         let mut counted = RowsBuilder::new();
         for ((stream, metadata, _), (time, _)) in &cells {
             let values: Vec<(&str, Vec<u8>)> =
-                metadata.iter().map(|(name, value)| (name.as_str(), foreign::to_bytes(value))).collect();
+                metadata.iter().map(|(name, value)| (name.as_str(), raw_bytes::to_bytes(value))).collect();
             let metadata = values.iter().map(|(name, value)| (*name, value.as_slice()));
             counted.push(&labels(stream), Timestamp(*time), 0, b"", metadata);
         }
@@ -74,16 +74,16 @@ fn counted_answer(
             evaluator.push(need.index, &batch)?;
         }
     }
-    Ok(points(evaluator.finish()?, question))
+    Ok(points(evaluator.finish()?, request))
 }
 
 fn check(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     let rows = generate::rows(&seed.rows, coverage);
     let mut choices = Choices::new(&seed.query, coverage);
     let cell_ns = choices.pick(&[10, 5, 1, 3]) * SECOND;
-    let (question, expr) = metric_query(&mut choices);
-    let expect = metric_answer(&expr, &question, &rows, &seed.cuts);
-    let got = counted_answer(&expr, &question, &rows, cell_ns, coverage);
+    let (request, expr) = metric_query(&mut choices);
+    let expect = metric_result(&expr, &request, &rows, &seed.cuts);
+    let got = counted_result(&expr, &request, &rows, cell_ns, coverage);
     let agree = match (&expect, &got) {
         (Ok(expect), Ok(got)) => same(expect, got),
         // Which of several errors is seen first depends on the order of reading.
@@ -91,10 +91,10 @@ fn check(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
         _ => false,
     };
     let text = Expr::Metric(expr).to_string();
-    let told = || {
-        format!("{}{text}\n{question:?} cells of {cell_ns}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows))
+    let report = || {
+        format!("{}{text}\n{request:?} cells of {cell_ns}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows))
     };
-    if agree { Ok(()) } else { Err(told()) }
+    if agree { Ok(()) } else { Err(report()) }
 }
 
 #[test]

@@ -6,7 +6,7 @@ use skald_worked_cases::{LogOptions, Shown};
 use crate::cases::{labels, run_log};
 
 /// What the answer of one line may cost in bytes: a template's result and its message.
-const ANSWER_BYTES_MAX: usize = 2 << 20;
+const RESULT_BYTES_MAX: usize = 2 << 20;
 
 fn answer(query: &str, line: &str) -> String {
     run_log(query, &LogOptions::default(), Shown::Entries, &[rows(line)]).unwrap()
@@ -62,7 +62,7 @@ fn templates_that_never_stop() {
         let query = format!("{{app=\"x\"}} | line_format `{template}` | keep app");
         let answer = answer(&query, "line");
         assert!(answer.contains("TemplateFormatErr"), "{template}: {}", &answer[..answer.len().min(300)]);
-        assert!(answer.len() < ANSWER_BYTES_MAX, "{template}");
+        assert!(answer.len() < RESULT_BYTES_MAX, "{template}");
     }
 }
 
@@ -97,7 +97,7 @@ fn lines_that_nest() {
 
 #[test]
 fn large_queries_and_expressions() {
-    let refused = [
+    let rejected = [
         format!("{{app=\"x\"}} |= \"{}\"", "x".repeat(140_000)),
         "{app=\"x\"} |~ `((a{1000}){1000}){1000}`".to_owned(),
         format!("{{app=\"x\"}} |~ `{}`", "(".repeat(100_000)),
@@ -109,7 +109,7 @@ fn large_queries_and_expressions() {
         format!("{{app=\"x\"}} | json x=`a{}`", ".a".repeat(60_000)),
         "1.1".repeat(40_000),
     ];
-    for query in refused {
+    for query in rejected {
         assert!(parse(&query).is_err(), "{}", &query[..40]);
     }
     let long = [

@@ -7,7 +7,7 @@ mod cases;
 mod columns;
 mod compare;
 mod counts;
-mod foreign;
+mod raw_bytes;
 mod generate;
 mod hostile;
 mod reference;

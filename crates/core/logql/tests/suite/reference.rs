@@ -19,8 +19,8 @@ mod window;
 
 use std::{cell::RefCell, collections::BTreeMap, collections::HashMap};
 
-pub(crate) use log::{Line, LogQuestion, log};
-pub(crate) use metric::{MetricQuestion, Point, metric};
+pub(crate) use log::{Line, LogRequest, log};
+pub(crate) use metric::{MetricRequest, Point, metric};
 use regex::Regex;
 
 /// Names and values.
@@ -43,7 +43,7 @@ thread_local! {
 
 /// Compiles a regular expression, or finds it compiled.
 fn regex(pattern: &str) -> Regex {
-    REGEXES.with_borrow_mut(|known| {
-        known.entry(pattern.to_owned()).or_insert_with(|| Regex::new(pattern).unwrap()).clone()
+    REGEXES.with_borrow_mut(|cache| {
+        cache.entry(pattern.to_owned()).or_insert_with(|| Regex::new(pattern).unwrap()).clone()
     })
 }

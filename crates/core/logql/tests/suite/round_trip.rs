@@ -228,7 +228,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn trees_survive_their_text(expr in prop_oneof![log().prop_map(Expr::Log), metric().prop_map(Expr::Metric)]) {
+    fn trees_round_trip(expr in prop_oneof![log().prop_map(Expr::Log), metric().prop_map(Expr::Metric)]) {
         let text = expr.to_string();
         prop_assert_eq!(parse(&text), Ok(expr.clone()), "{}", text);
         let laid_out = pretty(&expr);

@@ -8,10 +8,10 @@ use skald_model::Timestamp;
 
 use crate::{
     compare::{
-        SECOND, Seed, batches, cases, labels, metric_answer, metric_query, points, run, same, selected, show_rows,
+        SECOND, Seed, batches, cases, labels, metric_result, metric_query, points, run, same, selected, show_rows,
     },
     generate::{self, Choices, Coverage},
-    reference::{Map, MetricQuestion, Point, Row},
+    reference::{Map, MetricRequest, Point, Row},
 };
 
 /// Every way of merging must have been tried.
@@ -26,17 +26,17 @@ fn name(merge: Merge) -> &'static str {
     }
 }
 
-fn params(question: &MetricQuestion) -> MetricParams {
+fn params(request: &MetricRequest) -> MetricParams {
     MetricParams {
-        start: Timestamp(question.start),
-        end: Timestamp(question.end),
-        step_ns: question.step,
+        start: Timestamp(request.start),
+        end: Timestamp(request.end),
+        step_ns: request.step,
         max_series: 10_000,
     }
 }
 
-fn evaluate(expr: &MetricExpr, question: &MetricQuestion, rows: &[Row]) -> Result<MetricResult, QueryError> {
-    let mut evaluator = MetricEvaluator::new(&Expr::Metric(expr.clone()), params(question))?;
+fn evaluate(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Result<MetricResult, QueryError> {
+    let mut evaluator = MetricEvaluator::new(&Expr::Metric(expr.clone()), params(request))?;
     for need in evaluator.needs().to_vec() {
         let rows = selected(rows, &need.selector.matchers, need.needs_lines, need.needs_metadata);
         for batch in batches(&rows, &[]) {
@@ -49,7 +49,7 @@ fn evaluate(expr: &MetricExpr, question: &MetricQuestion, rows: &[Row]) -> Resul
 /// What a frontend does: leaves over shards, those that overlap again over everything.
 fn distributed(
     expr: &MetricExpr,
-    question: &MetricQuestion,
+    request: &MetricRequest,
     rows: &[Row],
     shards: usize,
     coverage: &mut Coverage,
@@ -61,31 +61,31 @@ fn distributed(
         let shard_of = |row: &Row| labels(&row.stream).hash64() as usize % shards;
         let shard = |shard: usize| {
             let rows: Vec<Row> = rows.iter().filter(|row| shard_of(row) == shard).cloned().collect();
-            evaluate(&leaf.expr, question, &rows)
+            evaluate(&leaf.expr, request, &rows)
         };
-        let whole = || Ok::<_, QueryError>(vec![evaluate(&leaf.expr, question, rows)?]);
+        let whole = || Ok::<_, QueryError>(vec![evaluate(&leaf.expr, request, rows)?]);
         let parts =
             if leaf.merge == Merge::Whole { whole()? } else { (0..shards).map(shard).collect::<Result<_, _>>()? };
-        let answer = match distribution.merge(i, &params(question), parts)? {
+        let answer = match distribution.merge(i, &params(request), parts)? {
             Some(answer) => answer,
             None => {
                 coverage.note("overlap");
-                let answer = distribution.merge(i, &params(question), whole()?)?;
+                let answer = distribution.merge(i, &params(request), whole()?)?;
                 answer.expect("a leaf that was run whole does not overlap")
             }
         };
         merged.push(answer);
     }
-    distribution.combine(&params(question), merged)
+    distribution.combine(&params(request), merged)
 }
 
 fn check_shards(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     let rows = generate::rows(&seed.rows, coverage);
     let mut choices = Choices::new(&seed.query, coverage);
     let shards = 1 + choices.below(5);
-    let (question, expr) = metric_query(&mut choices);
-    let expect = metric_answer(&expr, &question, &rows, &seed.cuts);
-    let got = distributed(&expr, &question, &rows, shards, coverage).map(|result| points(result, &question));
+    let (request, expr) = metric_query(&mut choices);
+    let expect = metric_result(&expr, &request, &rows, &seed.cuts);
+    let got = distributed(&expr, &request, &rows, shards, coverage).map(|result| points(result, &request));
     let agree = match (&expect, &got) {
         (Ok(expect), Ok(got)) => same(expect, got),
         // Which of several errors is seen first depends on the order of reading.
@@ -93,9 +93,9 @@ fn check_shards(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
         _ => false,
     };
     let text = Expr::Metric(expr).to_string();
-    let told =
-        || format!("{}{text}\n{question:?} shards {shards}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows));
-    if agree { Ok(()) } else { Err(told()) }
+    let report =
+        || format!("{}{text}\n{request:?} shards {shards}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows));
+    if agree { Ok(()) } else { Err(report()) }
 }
 
 #[test]
@@ -119,12 +119,12 @@ fn a_series_in_two_shards_is_noticed() {
     let Ok(Expr::Metric(expr)) = parse("quantile_over_time(0.5, {app=\"a\"} | logfmt | unwrap n [10s])") else {
         panic!()
     };
-    let question = MetricQuestion { start: 5 * SECOND, end: 5 * SECOND, step: 0, forgiving: false };
+    let request = MetricRequest { start: 5 * SECOND, end: 5 * SECOND, step: 0, lenient: false };
     let mut coverage = Coverage::default();
     for shards in 1..=8 {
-        let answer = distributed(&expr, &question, &rows, shards, &mut coverage).unwrap();
+        let answer = distributed(&expr, &request, &rows, shards, &mut coverage).unwrap();
         let labels = pairs(&[("app", "a"), ("env", "x")]);
-        assert_eq!(points(answer, &question), [Point { labels, time: question.start, value: 2.5 }], "{shards} shards");
+        assert_eq!(points(answer, &request), [Point { labels, time: request.start, value: 2.5 }], "{shards} shards");
     }
     coverage.assert_seen(["overlap"]);
 }
@@ -133,30 +133,30 @@ fn check_times(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     let rows = generate::rows(&seed.rows, coverage);
     let mut choices = Choices::new(&seed.query, coverage);
     let cut = choices.below(8) as i64;
-    let (question, expr) = metric_query(&mut choices);
-    if question.step == 0 {
+    let (request, expr) = metric_query(&mut choices);
+    if request.step == 0 {
         return Ok(());
     }
-    let middle = question.start + cut * question.step;
-    let first = MetricQuestion { end: middle.min(question.end), ..question };
-    let mut got = metric_answer(&expr, &first, &rows, &seed.cuts);
-    if middle + question.step <= question.end {
+    let middle = request.start + cut * request.step;
+    let first = MetricRequest { end: middle.min(request.end), ..request };
+    let mut got = metric_result(&expr, &first, &rows, &seed.cuts);
+    if middle + request.step <= request.end {
         coverage.note("two parts");
-        let second = MetricQuestion { start: middle + question.step, ..question };
+        let second = MetricRequest { start: middle + request.step, ..request };
         got = got.and_then(|mut got| {
-            got.extend(metric_answer(&expr, &second, &rows, &seed.cuts)?);
+            got.extend(metric_result(&expr, &second, &rows, &seed.cuts)?);
             Ok(got)
         });
     }
-    let expect = metric_answer(&expr, &question, &rows, &seed.cuts);
+    let expect = metric_result(&expr, &request, &rows, &seed.cuts);
     let agree = match (&expect, &got) {
         (Ok(expect), Ok(got)) => same(expect, got),
         (Err(_), Err(_)) => true,
         _ => false,
     };
     let text = Expr::Metric(expr).to_string();
-    let told = || format!("{}{text}\n{question:?} cut {cut}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows));
-    if agree { Ok(()) } else { Err(told()) }
+    let report = || format!("{}{text}\n{request:?} cut {cut}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows));
+    if agree { Ok(()) } else { Err(report()) }
 }
 
 #[test]

@@ -76,13 +76,13 @@ impl UnitTest {
             let samples = instant(&rule.expr, now - offset, rows)?;
             let mut answers = Answers::new();
             let found = loop {
-                let around = Surroundings {
+                let environment = Surroundings {
                     external_labels: &self.external_labels,
                     external_url: &self.external_url,
                     now,
                     answers: &answers,
                 };
-                match compiled.found(&samples, &around) {
+                match compiled.found(&samples, &environment) {
                     Ok(found) => break found,
                     Err(query) if answers.len() < TEMPLATE_QUERIES_MAX => {
                         let answer = instant(&query, now, rows);

@@ -35,8 +35,8 @@ impl<'r> Execution<'r, '_> {
             }
             _ => {}
         }
-        if let Body::Choice { until } = definition.body {
-            return self.choice(until, arguments, dot, last);
+        if let Body::ShortCircuit { until } = definition.body {
+            return self.short_circuit(until, arguments, dot, last);
         }
         let mut values: smallvec::SmallVec<[Value<'r>; 4]> = smallvec::SmallVec::new();
         let param = |i: usize| params.get(i).copied().or(definition.rest).unwrap_or(Param::Any);
@@ -44,7 +44,7 @@ impl<'r> Execution<'r, '_> {
             values.push(self.argument(term, Some(param(i)), dot)?);
         }
         if let Some(last) = last {
-            values.push(self.validated(last, param(arguments.len()), true)?);
+            values.push(self.check_type(last, param(arguments.len()), true)?);
         }
         for value in &values {
             self.charge_value(value)?;
@@ -69,7 +69,7 @@ impl<'r> Execution<'r, '_> {
             Body::Line => Ok(Value::Text(text(self.row.line()))),
             Body::Timestamp => Ok(Value::Time(gotime::Time::utc(self.row.timestamp()))),
             Body::Now => Ok(Value::Time(gotime::Time::utc(self.row.now()))),
-            Body::Dated(body) => body(&values, self.row.now()),
+            Body::WithNow(body) => body(&values, self.row.now()),
             Body::Host(body) => match self.host {
                 Some(host) => body(&values, host),
                 None => Err("only alerts can ask".to_owned()),
@@ -83,7 +83,7 @@ impl<'r> Execution<'r, '_> {
                     _ => Err("call of nil".to_owned()),
                 }
             }
-            Body::Choice { .. } => Ok(Value::Nil),
+            Body::ShortCircuit { .. } => Ok(Value::Nil),
         };
         match result {
             Ok(value) => {
@@ -104,7 +104,7 @@ impl<'r> Execution<'r, '_> {
     }
 
     /// Short-circuits `and` and `or`: returns the first argument whose truth is `until`, or else the last.
-    fn choice(
+    fn short_circuit(
         &mut self,
         until: bool,
         arguments: &'r [Term],
@@ -138,7 +138,7 @@ impl<'r> Execution<'r, '_> {
             values.push(self.argument(term, Some(*param), dot)?);
         }
         if let (Some(last), Some(param)) = (last, params.last()) {
-            values.push(self.validated(last, *param, true)?);
+            values.push(self.check_type(last, *param, true)?);
         }
         Ok(values)
     }
@@ -170,8 +170,8 @@ impl<'r> Execution<'r, '_> {
             TermKind::Bool(_) | TermKind::Number(_) | TermKind::Text { .. } => return self.typed_constant(term, param),
         };
         match param {
-            Some(param) => self.validated(value, param, invalid),
-            None => Ok(self.collected(value)),
+            Some(param) => self.check_type(value, param, invalid),
+            None => Ok(self.materialize(value)),
         }
     }
 
@@ -195,7 +195,7 @@ impl<'r> Execution<'r, '_> {
 
     /// Checks `value` against the parameter's type. If `invalid` is set, nil is reported as Go's invalid value rather
     /// than as an empty interface.
-    fn validated(&self, value: Value<'r>, param: Param, invalid: bool) -> Result<Value<'r>, String> {
+    fn check_type(&self, value: Value<'r>, param: Param, invalid: bool) -> Result<Value<'r>, String> {
         let fits = match (param, &value) {
             (Param::Any | Param::Reflect, _)
             | (Param::Text, Value::Text(_))
@@ -206,7 +206,7 @@ impl<'r> Execution<'r, '_> {
             _ => false,
         };
         if fits {
-            return Ok(self.collected(value));
+            return Ok(self.materialize(value));
         }
         let want = param.type_name();
         if value.is_nil() && invalid {

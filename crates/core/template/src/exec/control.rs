@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use super::{At, Execution, dug};
+use super::{At, Execution, unwrap_interface};
 use crate::{
     ast::{Branch, Invocation, Node, Pipe},
     go::literal::quote,
@@ -58,7 +58,7 @@ impl<'r> Execution<'r, '_> {
     }
 
     fn print(&mut self, value: Value<'r>) {
-        match self.collected(value) {
+        match self.materialize(value) {
             Value::Text(text) => self.out.extend_from_slice(text.as_bytes()),
             Value::Nil | Value::Null => self.out.extend_from_slice(b"<no value>"),
             value => {
@@ -72,7 +72,7 @@ impl<'r> Execution<'r, '_> {
     fn if_or_with(&mut self, branch: &'r Branch, dot: &Value<'r>, with: bool) -> Result<Flow, String> {
         let mark = self.variables.len();
         let value = self.pipe(&branch.pipe, dot)?;
-        let value = self.collected(value);
+        let value = self.materialize(value);
         let flow = if value.truth() {
             self.list(&branch.body, if with { &value } else { dot })
         } else {
@@ -85,7 +85,7 @@ impl<'r> Execution<'r, '_> {
     fn range(&mut self, branch: &'r Branch, dot: &Value<'r>) -> Result<(), String> {
         let outer = self.variables.len();
         let value = self.pipe(&branch.pipe, dot)?;
-        let value = self.collected(value);
+        let value = self.materialize(value);
         // Iterate lazily and charge each step, because a range over an integer may be huge.
         let elements: Box<dyn Iterator<Item = (Value<'r>, Value<'r>)>> = match &value {
             Value::List(list) => {
@@ -138,8 +138,8 @@ impl<'r> Execution<'r, '_> {
     fn loop_variables(&mut self, pipe: &'r Pipe, index: Value<'r>, element: &Value<'r>) -> Result<(), String> {
         let values: &[(usize, Value<'r>)] = match pipe.variables.len() {
             0 => &[],
-            1 => &[(0, dug(element.clone()))],
-            _ => &[(0, index), (1, dug(element.clone()))],
+            1 => &[(0, unwrap_interface(element.clone()))],
+            _ => &[(0, index), (1, unwrap_interface(element.clone()))],
         };
         for (i, value) in values {
             let name = pipe.variables[*i].as_str();

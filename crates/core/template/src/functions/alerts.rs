@@ -17,9 +17,9 @@ use crate::{
 pub(super) static TABLE: &[Definition] = &[
     // --- environment
     host("query", &[Text], |a, host| host.query(a[0].as_text())),
-    host("externalURL", &[], |_, host| owned(host.around.external_url)),
-    host("pathPrefix", &[], |_, host| owned(path_of(host.around.external_url))),
-    host("now", &[], |_, host| Ok(Value::Float(duration::seconds(host.around.now)))),
+    host("externalURL", &[], |_, host| owned(host.environment.external_url)),
+    host("pathPrefix", &[], |_, host| owned(path_of(host.environment.external_url))),
+    host("now", &[], |_, host| Ok(Value::Float(duration::seconds(host.environment.now)))),
     // --- samples
     plain("first", &[Any], |a| match &a[0] {
         Value::List(list) if !list.is_empty() => Ok(list[0].clone()),
@@ -63,7 +63,7 @@ pub(super) static TABLE: &[Definition] = &[
     // --- numbers
     plain("humanize", &[Any], |a| scaled(number(&a[0])?, 1000.0, &LARGE, &SMALL).map(Value::text)),
     plain("humanize1024", &[Any], |a| scaled(number(&a[0])?, 1024.0, &BINARY, &[]).map(Value::text)),
-    plain("humanizeDuration", &[Any], |a| spoken_duration(number(&a[0])?).map(Value::text)),
+    plain("humanizeDuration", &[Any], |a| humanize_duration(number(&a[0])?).map(Value::text)),
     plain("humanizePercentage", &[Any], |a| Ok(Value::text(format!("{}%", short(number(&a[0])? * 100.0)?)))),
     plain("humanizeTimestamp", &[Any], |a| {
         let seconds = number(&a[0])?;
@@ -169,7 +169,7 @@ fn scaled(mut n: f64, base: f64, large: &[&str], small: &[&str]) -> Result<Strin
 }
 
 /// Formats seconds as `1d 2h 3m 4s`, or with a prefix (`1.5ms`) below one second.
-fn spoken_duration(seconds: f64) -> Result<String, String> {
+fn humanize_duration(seconds: f64) -> Result<String, String> {
     if !seconds.is_finite() {
         return short(seconds);
     }

@@ -17,7 +17,7 @@ pub(super) static TABLE: &[Definition] = &[
         name: "date",
         params: &[Text, Any],
         rest: None,
-        body: Body::Dated(|a, now| {
+        body: Body::WithNow(|a, now| {
             let time = match &a[1] {
                 Value::Time(time) => time.in_zone(Zone::Utc),
                 Value::Int(seconds, _) => Time::unix(*seconds, 0),
@@ -45,12 +45,12 @@ fn read(layout: &str, text: &str, zone: &Zone) -> Time {
 
 /// Parses a Unix time. The number of digits selects the unit: days, seconds, milli-, micro- or nanoseconds.
 fn unix_to_time(epoch: &str) -> Result<Time, String> {
-    let refused = |why: &str| Err(format!("unable to parse time '{epoch}': {why}"));
+    let parse_error = |why: &str| Err(format!("unable to parse time '{epoch}': {why}"));
     let Ok(n) = epoch.parse::<i64>() else {
         let digits = epoch.strip_prefix(['+', '-']).unwrap_or(epoch);
         let number = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
         let why = if number { "value out of range" } else { "invalid syntax" };
-        return refused(&format!("strconv.ParseInt: parsing {}: {why}", quote(epoch)));
+        return parse_error(&format!("strconv.ParseInt: parsing {}: {why}", quote(epoch)));
     };
     let parts = |per_second: i64| {
         let nanos = n.rem_euclid(per_second) * (1_000_000_000 / per_second);
@@ -62,6 +62,6 @@ fn unix_to_time(epoch: &str) -> Result<Time, String> {
         13 => parts(1_000),
         16 => parts(1_000_000),
         19 => parts(1_000_000_000),
-        _ => refused("%!w(<nil>)"),
+        _ => parse_error("%!w(<nil>)"),
     }
 }

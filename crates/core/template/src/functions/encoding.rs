@@ -14,18 +14,18 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use super::{
     Definition,
     Param::{Reflect, Text},
-    bounded, plain, variadic,
+    check_size, plain, variadic,
 };
 use crate::{go::literal::quote, gofmt, value::Value};
 
 pub(super) static TABLE: &[Definition] = &[
     plain("b64enc", &[Text], |a| {
-        bounded(a[0].as_text().len() / 3 * 4)?;
+        check_size(a[0].as_text().len() / 3 * 4)?;
         Ok(Value::text(base64(a[0].as_text().as_bytes())))
     }),
-    plain("b64dec", &[Text], |a| Ok(Value::text(unbase64(a[0].as_text()).unwrap_or_else(|error| error)))),
+    plain("b64dec", &[Text], |a| Ok(Value::text(decode_base64(a[0].as_text()).unwrap_or_else(|error| error)))),
     plain("urlencode", &[Text], |a| Ok(Value::text(url(a[0].as_text())))),
-    plain("urldecode", &[Text], |a| unurl(a[0].as_text()).map(Value::text)),
+    plain("urldecode", &[Text], |a| decode_url(a[0].as_text()).map(Value::text)),
     variadic("urlquery", &[], Reflect, |a| Ok(Value::text(url(&joined(a))))),
     variadic("html", &[], Reflect, |a| Ok(Value::text(html(&joined(a))))),
     variadic("js", &[], Reflect, |a| Ok(Value::text(javascript(&joined(a))))),
@@ -50,7 +50,7 @@ fn base64(bytes: &[u8]) -> String {
 }
 
 /// Decodes base64, tolerating missing padding. Fails with Go's error message.
-fn unbase64(text: &str) -> Result<String, String> {
+fn decode_base64(text: &str) -> Result<String, String> {
     let digits: Vec<u8> = text.bytes().filter(|b| !matches!(b, b'\r' | b'\n')).collect();
     let body = digits.iter().rposition(|b| *b != b'=').map_or(0, |last| last + 1);
     let corrupt = |at: usize| Err(format!("illegal base64 data at input byte {at}"));
@@ -74,7 +74,7 @@ pub(super) fn url(source: &str) -> String {
 }
 
 /// Go's `url.QueryUnescape`. Hand-written because `percent-encoding` accepts invalid escapes, which Go rejects.
-fn unurl(source: &str) -> Result<String, String> {
+fn decode_url(source: &str) -> Result<String, String> {
     let bytes = source.as_bytes();
     let mut out = Vec::with_capacity(bytes.len());
     let mut at = 0;
@@ -140,21 +140,21 @@ mod tests {
     fn base64_both_ways() {
         for (plain, coded) in [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foobar", "Zm9vYmFy")] {
             assert_eq!(base64(plain.as_bytes()), coded);
-            assert_eq!(unbase64(coded).as_deref(), Ok(plain));
-            assert_eq!(unbase64(coded.trim_end_matches('=')).as_deref(), Ok(plain));
+            assert_eq!(decode_base64(coded).as_deref(), Ok(plain));
+            assert_eq!(decode_base64(coded.trim_end_matches('=')).as_deref(), Ok(plain));
         }
-        assert_eq!(unbase64("Zh==").as_deref(), Ok("f"));
+        assert_eq!(decode_base64("Zh==").as_deref(), Ok("f"));
         for (text, at) in [("Zm9v!", 4), ("*", 0), ("Z", 1), ("Zg==x", 2)] {
-            assert_eq!(unbase64(text), Err(format!("illegal base64 data at input byte {at}")), "{text}");
+            assert_eq!(decode_base64(text), Err(format!("illegal base64 data at input byte {at}")), "{text}");
         }
     }
 
     #[test]
     fn urls() {
         assert_eq!(url("a b/ü~"), "a+b%2F%C3%BC~");
-        assert_eq!(unurl("a%20b+c").as_deref(), Ok("a b c"));
-        assert_eq!(unurl("a%zz"), Err("invalid URL escape \"%zz\"".to_owned()));
-        assert_eq!(unurl("a%2"), Err("invalid URL escape \"%2\"".to_owned()));
+        assert_eq!(decode_url("a%20b+c").as_deref(), Ok("a b c"));
+        assert_eq!(decode_url("a%zz"), Err("invalid URL escape \"%zz\"".to_owned()));
+        assert_eq!(decode_url("a%2"), Err("invalid URL escape \"%2\"".to_owned()));
     }
 
     #[test]

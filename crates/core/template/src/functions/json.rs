@@ -14,7 +14,7 @@ pub(super) static TABLE: &[Definition] =
 fn read<'r>(text: &str) -> Option<Value<'r>> {
     let mut reader = Reader { text, at: 0 };
     let value = reader.value(0)?;
-    reader.blank();
+    reader.skip_whitespace();
     (reader.at == text.len()).then_some(value)
 }
 
@@ -28,14 +28,14 @@ impl Reader<'_> {
         self.text.as_bytes().get(self.at).copied()
     }
 
-    fn blank(&mut self) {
+    fn skip_whitespace(&mut self) {
         while matches!(self.peek(), Some(b' ' | b'\t' | b'\n' | b'\r')) {
             self.at += 1;
         }
     }
 
     fn accept(&mut self, byte: u8) -> Option<()> {
-        self.blank();
+        self.skip_whitespace();
         (self.peek()? == byte).then(|| self.at += 1)
     }
 
@@ -48,7 +48,7 @@ impl Reader<'_> {
         if depth > DEPTH_MAX {
             return None;
         }
-        self.blank();
+        self.skip_whitespace();
         match self.peek()? {
             b'{' => {
                 self.at += 1;
@@ -57,7 +57,7 @@ impl Reader<'_> {
                     return Some(Value::Map(Rc::new(map)));
                 }
                 loop {
-                    self.blank();
+                    self.skip_whitespace();
                     let key = self.string()?;
                     self.accept(b':')?;
                     map.insert(key, self.value(depth + 1)?);

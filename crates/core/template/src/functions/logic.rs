@@ -8,13 +8,13 @@ pub(super) static TABLE: &[Definition] = &[
         name: "and",
         params: &[Param::Reflect],
         rest: Some(Param::Reflect),
-        body: Body::Choice { until: false },
+        body: Body::ShortCircuit { until: false },
     },
     Definition {
         name: "or",
         params: &[Param::Reflect],
         rest: Some(Param::Reflect),
-        body: Body::Choice { until: true },
+        body: Body::ShortCircuit { until: true },
     },
     plain("not", &[Param::Reflect], |a| Ok(Value::Bool(!a[0].truth()))),
     variadic("default", &[Param::Any], Param::Any, |a| {

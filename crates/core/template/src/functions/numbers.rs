@@ -26,8 +26,8 @@ pub(super) static TABLE: &[Definition] = &[
     plain("ceil", &[Any], |a| Ok(Value::Float(a[0].to_float().ceil()))),
     plain("floor", &[Any], |a| Ok(Value::Float(a[0].to_float().floor()))),
     variadic("round", &[Any, Int], Float, |a| {
-        let on = a.get(2).map_or(0.5, Value::to_float);
-        Ok(Value::Float(round(a[0].to_float(), a[1].as_int(), on)))
+        let threshold = a.get(2).map_or(0.5, Value::to_float);
+        Ok(Value::Float(round(a[0].to_float(), a[1].as_int(), threshold)))
     }),
 ];
 
@@ -58,9 +58,9 @@ fn extreme<'r>(a: &[Value<'r>], better: fn(&f64, &f64) -> bool) -> Value<'r> {
 }
 
 /// Rounds to `places` decimals, upwards if the remaining fraction is at least `threshold`.
-fn round(value: f64, places: i64, on: f64) -> f64 {
+fn round(value: f64, places: i64, threshold: f64) -> f64 {
     let scale = 10f64.powi(places.clamp(-400, 400) as i32);
     let digit = scale * value;
-    let rounded = if digit.fract() >= on { digit.ceil() } else { digit.floor() };
+    let rounded = if digit.fract() >= threshold { digit.ceil() } else { digit.floor() };
     rounded / scale
 }

@@ -2,7 +2,7 @@
 
 use regex::{NoExpand, Regex, Replacer};
 
-use super::{Body, Definition, Param::Text, bounded};
+use super::{Body, Definition, Param::Text, check_size};
 use crate::value::Value;
 
 pub(super) static TABLE: &[Definition] = &[
@@ -39,7 +39,7 @@ pub(super) fn replace_all<'r>(
         out.push_str(&source[at..found.start()]);
         replacement.replace_append(&captures, &mut out);
         at = found.end();
-        bounded(out.len())?;
+        check_size(out.len())?;
     }
     out.push_str(&source[at..]);
     Ok(Value::text(out))

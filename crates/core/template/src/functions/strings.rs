@@ -3,7 +3,7 @@
 use super::{
     Definition,
     Param::{Int, Text},
-    bounded, plain,
+    check_size, plain,
 };
 use crate::value::Value;
 
@@ -50,15 +50,15 @@ fn set<'a>(value: &'a Value<'_>) -> impl Fn(char) -> bool + 'a + Copy {
 }
 
 fn replace<'r>(source: &str, from: &str, to: &str, count: i64) -> Result<Value<'r>, String> {
-    let most = if count < 0 { usize::MAX } else { count as usize };
+    let limit = if count < 0 { usize::MAX } else { count as usize };
     let found = if from.is_empty() { source.chars().count() + 1 } else { source.len() / from.len() };
     if to.len() > from.len() {
         // Count the matches exactly only if the estimate exceeds the limit.
-        if bounded(source.len() + found.min(most).saturating_mul(to.len())).is_err() {
-            bounded(source.len() + source.matches(from).count().min(most).saturating_mul(to.len()))?;
+        if check_size(source.len() + found.min(limit).saturating_mul(to.len())).is_err() {
+            check_size(source.len() + source.matches(from).count().min(limit).saturating_mul(to.len()))?;
         }
     }
-    Ok(Value::text(if count < 0 { source.replace(from, to) } else { source.replacen(from, to, most) }))
+    Ok(Value::text(if count < 0 { source.replace(from, to) } else { source.replacen(from, to, limit) }))
 }
 
 fn without_prefix<'a>(source: &'a str, prefix: &str) -> &'a str {
@@ -83,29 +83,29 @@ pub(super) fn upper(source: &str) -> String {
 /// Uppercases the first letter of every word. Words consist of letters, digits and underscores.
 pub(super) fn title(source: &str) -> String {
     let mut out = String::with_capacity(source.len());
-    let mut begins = true;
+    let mut word_start = true;
     for c in source.chars() {
-        if begins {
+        if word_start {
             out.push(upper_char(c));
         } else {
             out.push(c);
         }
         // Outside ASCII, only whitespace separates words.
-        begins = if c.is_ascii() { !c.is_ascii_alphanumeric() && c != '_' } else { c.is_whitespace() };
+        word_start = if c.is_ascii() { !c.is_ascii_alphanumeric() && c != '_' } else { c.is_whitespace() };
     }
     out
 }
 
 /// Returns the first `len` bytes, or the last ones if `len` is negative. Never splits a character.
 fn trunc(len: i64, source: &str) -> &str {
-    let wanted = usize::try_from(len.unsigned_abs()).unwrap_or(usize::MAX);
-    if wanted >= source.len() {
+    let keep = usize::try_from(len.unsigned_abs()).unwrap_or(usize::MAX);
+    if keep >= source.len() {
         return source;
     }
     if len < 0 {
-        &source[source.ceil_char_boundary(source.len() - wanted)..]
+        &source[source.ceil_char_boundary(source.len() - keep)..]
     } else {
-        &source[..source.floor_char_boundary(wanted)]
+        &source[..source.floor_char_boundary(keep)]
     }
 }
 
@@ -137,14 +137,14 @@ fn substr(start: i64, end: i64, source: &str) -> Result<&str, String> {
 
 fn repeat(count: i64, source: &str) -> Result<String, String> {
     let Ok(count) = usize::try_from(count) else { return Err("strings: negative Repeat count".to_owned()) };
-    bounded(count.saturating_mul(source.len()))?;
+    check_size(count.saturating_mul(source.len()))?;
     Ok(source.repeat(count))
 }
 
 fn indent(spaces: i64, source: &str) -> Result<String, String> {
     let lines = source.matches('\n').count() + 1;
     let pad = repeat(spaces, " ")?;
-    bounded(source.len() + lines.saturating_mul(pad.len()))?;
+    check_size(source.len() + lines.saturating_mul(pad.len()))?;
     Ok(format!("{pad}{}", source.replace('\n', &format!("\n{pad}"))))
 }
 

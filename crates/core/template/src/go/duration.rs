@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_duration() {
+    fn go_error_messages() {
         let cases = [
             ("", "time: invalid duration \"\""),
             ("x", "time: invalid duration \"x\""),

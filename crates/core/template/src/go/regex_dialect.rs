@@ -26,7 +26,7 @@ pub fn compile_anchored(pattern: &str, dot_matches_newline: bool) -> Result<Rege
         .dot_matches_new_line(dot_matches_newline)
         .size_limit(COMPILED_BYTES_MAX)
         .build()
-        .map_err(|e| refused(pattern, &e))
+        .map_err(|e| compile_error(pattern, &e))
 }
 
 /// Compiles an unanchored pattern for bytes. Invalid UTF-8 bytes never match.
@@ -35,7 +35,7 @@ pub fn compile_anchored(pattern: &str, dot_matches_newline: bool) -> Result<Rege
 /// The pattern is invalid or too large.
 pub fn compile_bytes(pattern: &str) -> Result<bytes::Regex, String> {
     let translated = translate(pattern)?;
-    bytes::RegexBuilder::new(&translated).size_limit(COMPILED_BYTES_MAX).build().map_err(|e| refused(pattern, &e))
+    bytes::RegexBuilder::new(&translated).size_limit(COMPILED_BYTES_MAX).build().map_err(|e| compile_error(pattern, &e))
 }
 
 /// Compiles an unanchored pattern for strings.
@@ -44,7 +44,7 @@ pub fn compile_bytes(pattern: &str) -> Result<bytes::Regex, String> {
 /// The pattern is invalid or too large.
 pub fn compile_text(pattern: &str) -> Result<Regex, String> {
     let translated = translate(pattern)?;
-    RegexBuilder::new(&translated).size_limit(COMPILED_BYTES_MAX).build().map_err(|e| refused(pattern, &e))
+    RegexBuilder::new(&translated).size_limit(COMPILED_BYTES_MAX).build().map_err(|e| compile_error(pattern, &e))
 }
 
 /// Parses a pattern into its high-level syntax tree. Returns `None` if it is invalid.
@@ -53,7 +53,7 @@ pub fn tree(pattern: &str) -> Option<Hir> {
     regex_syntax::ParserBuilder::new().utf8(false).build().parse(&translated).ok()
 }
 
-fn refused(pattern: &str, error: &regex::Error) -> String {
+fn compile_error(pattern: &str, error: &regex::Error) -> String {
     match error {
         regex::Error::CompiledTooBig(_) => format!("error parsing regexp: expression too large: `{pattern}`"),
         error => {
@@ -107,7 +107,7 @@ impl Scanner<'_> {
         // Start of the previous piece if it is a repetition operator, which cannot be repeated again.
         let mut repeated: Option<usize> = None;
         // True while there is no preceding operand to repeat.
-        let mut begins = true;
+        let mut no_operand = true;
         let mut depth = 0usize;
         while let Some(c) = self.peek(0) {
             let start = self.at;
@@ -126,13 +126,13 @@ impl Scanner<'_> {
                     self.copy(1);
                 }
                 '*' | '+' | '?' => {
-                    self.may_repeat(begins, repeated, 1)?;
+                    self.check_repetition(no_operand, repeated, 1)?;
                     self.repetition_end(1);
                     repeats = true;
                 }
                 '{' => match self.counted()? {
                     Some(len) => {
-                        self.may_repeat(begins, repeated, len)?;
+                        self.check_repetition(no_operand, repeated, len)?;
                         self.repetition_end(len);
                         repeats = true;
                     }
@@ -152,17 +152,17 @@ impl Scanner<'_> {
                 }
             }
             repeated = repeats.then_some(start);
-            begins = opens;
+            no_operand = opens;
         }
         if depth > 0 { self.error("missing closing )") } else { Ok(()) }
     }
 
     /// Checks that the repetition operator of `len` characters at the cursor has an operand.
-    fn may_repeat(&self, begins: bool, repeated: Option<usize>, len: usize) -> Result<(), String> {
+    fn check_repetition(&self, no_operand: bool, repeated: Option<usize>, len: usize) -> Result<(), String> {
         let end = self.at + len + usize::from(self.peek(len) == Some('?'));
         match repeated {
             Some(start) => self.error_at("invalid nested repetition operator", start, end),
-            None if begins => self.error_at("missing argument to repetition operator", self.at, end),
+            None if no_operand => self.error_at("missing argument to repetition operator", self.at, end),
             None => Ok(()),
         }
     }

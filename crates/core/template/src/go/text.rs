@@ -23,10 +23,10 @@ pub fn text(bytes: &[u8]) -> Cow<'_, str> {
 
 /// Appends `bytes`, with `replacement` for each invalid byte.
 #[inline]
-pub fn push(out: &mut String, bytes: &[u8], foreign: char) {
+pub fn push(out: &mut String, bytes: &[u8], replacement: char) {
     for chunk in bytes.utf8_chunks() {
         out.push_str(chunk.valid());
-        out.extend(std::iter::repeat_n(foreign, chunk.invalid().len()));
+        out.extend(std::iter::repeat_n(replacement, chunk.invalid().len()));
     }
 }
 
@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_foreign_byte_is_one_character() {
+    fn every_invalid_byte_is_one_character() {
         let cases: &[(&[u8], &str)] = &[
             (b"plain", "plain"),
             ("\u{fffd}é☃".as_bytes(), "\u{fffd}é☃"),

@@ -15,7 +15,7 @@ pub(super) fn write(value: &Value<'_>, verb: char, spec: &Spec, out: &mut String
     if verb == 'T' {
         return text(value.type_name(), 's', spec, out, value);
     }
-    if let Some(shown) = own_text(value)
+    if let Some(shown) = stringer_text(value)
         && matches!(verb, 'v' | 's' | 'x' | 'X' | 'q')
         && !spec.sharp_v
     {
@@ -90,7 +90,7 @@ fn write_map<'a>(
 }
 
 /// Returns the text of a value whose Go type has a `String` method.
-fn own_text(value: &Value<'_>) -> Option<String> {
+fn stringer_text(value: &Value<'_>) -> Option<String> {
     let name = |names: &[&str], n: i64, what: &str| {
         let name = usize::try_from(n).ok().and_then(|n| names.get(n));
         name.map_or_else(|| format!("%!{what}({n})"), |name| (*name).to_owned())

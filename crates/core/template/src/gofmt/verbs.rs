@@ -30,7 +30,7 @@ struct Printer<'a, 'v> {
 
 /// State of the current verb's explicit argument index.
 #[derive(Default)]
-struct Choice {
+struct IndexState {
     /// Whether the item parsed last was an index.
     after: bool,
     bad: bool,
@@ -72,8 +72,8 @@ impl Printer<'_, '_> {
 
     fn verb(&mut self) {
         let mut spec = self.flags();
-        let mut choice = Choice::default();
-        self.index(&mut choice);
+        let mut index = IndexState::default();
+        self.index(&mut index);
         if self.peek() == Some(b'*') {
             self.at += 1;
             match self.argument_number() {
@@ -86,30 +86,30 @@ impl Printer<'_, '_> {
                 }
                 None => self.out.push_str("%!(BADWIDTH)"),
             }
-            choice.after = false;
+            index.after = false;
         } else if let Some(width) = self.number() {
             spec.width = usize::try_from(width).ok();
             // `%[3]2d`: the index must directly precede the verb.
-            choice.bad |= choice.after;
+            index.bad |= index.after;
         }
         if self.peek() == Some(b'.') {
             self.at += 1;
             // `%[3].2d`
-            choice.bad |= choice.after;
-            self.index(&mut choice);
+            index.bad |= index.after;
+            self.index(&mut index);
             if self.peek() == Some(b'*') {
                 self.at += 1;
                 match self.argument_number() {
                     Some(precision) if precision >= 0 => spec.precision = Some(precision as usize),
                     Some(_) | None => self.out.push_str("%!(BADPREC)"),
                 }
-                choice.after = false;
+                index.after = false;
             } else {
                 spec.precision = Some(self.number().and_then(|n| usize::try_from(n).ok()).unwrap_or(0));
             }
         }
-        if !choice.after {
-            self.index(&mut choice);
+        if !index.after {
+            self.index(&mut index);
         }
         let Some(verb) = self.format[self.at..].chars().next() else {
             self.out.push_str("%!(NOVERB)");
@@ -120,7 +120,7 @@ impl Printer<'_, '_> {
             self.out.push('%');
             return;
         }
-        if choice.bad {
+        if index.bad {
             self.out.push_str(&format!("%!{verb}(BADINDEX)"));
             return;
         }
@@ -155,24 +155,24 @@ impl Printer<'_, '_> {
     }
 
     /// Parses `[n]`, which selects the n-th argument.
-    fn index(&mut self, choice: &mut Choice) {
+    fn index(&mut self, index: &mut IndexState) {
         if self.peek() != Some(b'[') {
             return;
         }
         self.reordered = true;
         let rest = &self.format[self.at + 1..];
         let Some(end) = rest.find(']') else {
-            choice.bad = true;
+            index.bad = true;
             self.at += 1;
             return;
         };
         self.at += end + 2;
-        choice.after = true;
+        index.after = true;
         let number =
             rest[..end].parse::<usize>().ok().filter(|n| rest.starts_with(|c: char| c.is_ascii_digit()) && *n > 0);
         match number {
             Some(n) if n <= self.arguments.len() => self.next = n - 1,
-            _ => choice.bad = true,
+            _ => index.bad = true,
         }
     }
 

@@ -24,9 +24,9 @@ pub(crate) fn format(time: &Time, layout: &str) -> String {
     let weekday = WEEKDAYS[usize::from(civil.weekday)];
     let mut out = String::with_capacity(layout.len() + 16);
     let mut rest = layout;
-    while let Some((before, chunk, behind)) = layout::next(rest) {
+    while let Some((before, chunk, after)) = layout::next(rest) {
         out.push_str(before);
-        rest = behind;
+        rest = after;
         // Writing to a `String` cannot fail.
         let _ = match chunk {
             Chunk::LongMonth => write!(out, "{month}"),

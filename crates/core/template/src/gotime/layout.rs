@@ -99,8 +99,8 @@ pub(super) fn next(layout: &str) -> Option<(&str, Chunk, &str)> {
             return Some((&layout[..i], chunk, &rest[len..]));
         }
         // An underscore before the year is literal, not the padding of `_2`.
-        if let Some(behind) = rest.strip_prefix("_2006") {
-            return Some((&layout[..i + 1], Chunk::LongYear, behind));
+        if let Some(after) = rest.strip_prefix("_2006") {
+            return Some((&layout[..i + 1], Chunk::LongYear, after));
         }
     }
     None

@@ -28,9 +28,9 @@ struct Parts {
 pub(crate) fn parse(layout: &str, text: &str, zone: &Zone) -> Option<Time> {
     let mut parts = Parts::default();
     let (mut layout, mut text) = (layout, text);
-    while let Some((before, chunk, behind)) = layout::next(layout) {
+    while let Some((before, chunk, after)) = layout::next(layout) {
         text = skip(text, before)?;
-        layout = behind;
+        layout = after;
         text = read(chunk, text, layout, &mut parts)?;
     }
     let left = skip(text, layout)?;
@@ -204,19 +204,19 @@ fn offset<'a>(text: &'a str, form: OffsetForm, parts: &mut Parts) -> Option<&'a 
     };
     let mut rest = &text[1..];
     let mut total = 0;
-    for (unit, wanted, most) in [(3600, true, 24), (60, form.minutes, 60), (1, form.seconds, 60)] {
-        if !wanted {
+    for (unit, present, max) in [(3600, true, 24), (60, form.minutes, 60), (1, form.seconds, 60)] {
+        if !present {
             continue;
         }
         if form.colon && unit < 3600 {
             rest = rest.strip_prefix(':')?;
         }
-        let (n, behind) = digits(rest, 2)?;
-        if n > most {
+        let (n, after) = digits(rest, 2)?;
+        if n > max {
             return None;
         }
         total += n as i32 * unit;
-        rest = behind;
+        rest = after;
     }
     parts.offset = Some(sign * total);
     Some(rest)
@@ -256,8 +256,8 @@ impl Parts {
             self.hour = 0;
         }
         if let Some(year_day) = self.year_day {
-            let most = if is_leap(self.year) { 366 } else { 365 };
-            if year_day == 0 || year_day > most {
+            let max = if is_leap(self.year) { 366 } else { 365 };
+            if year_day == 0 || year_day > max {
                 return None;
             }
             let mut day = year_day;
@@ -333,7 +333,7 @@ mod tests {
             let got = parse(layout, text, &Zone::Utc);
             assert_eq!(got.as_ref().map(string).as_deref(), Some(expect), "{layout} {text}");
         }
-        let refused = [
+        let rejected = [
             ("2006-01-02", "2021-13-02"),
             ("2006-01-02", "2021-02-30"),
             ("2006-01-02", "2021-1-02"),
@@ -347,7 +347,7 @@ mod tests {
             ("Mon", "xyz"),
             ("MST", "abc"),
         ];
-        for (layout, text) in refused {
+        for (layout, text) in rejected {
             assert!(parse(layout, text, &Zone::Utc).is_none(), "{layout} {text}");
         }
     }

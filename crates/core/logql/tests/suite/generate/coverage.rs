@@ -84,7 +84,7 @@ const METRIC: &[&str] = &[
     "step larger than range",
     "range larger than query",
     "nothing found",
-    "refused",
+    "rejected",
 ];
 
 /// How often each construct was generated.

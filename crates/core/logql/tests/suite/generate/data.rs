@@ -5,7 +5,7 @@ use super::{
     words::{AMOUNTS, VALUES, WORDS},
 };
 use crate::{
-    foreign,
+    raw_bytes,
     reference::{Map, Row},
 };
 
@@ -48,8 +48,8 @@ fn row(choices: &mut Choices<'_>, arrival: u64) -> Row {
         );
     }
     // Neighbours may make a character.
-    let line = foreign::from_bytes(&foreign::to_bytes(&line(choices)));
-    if foreign::as_read(&line) != line {
+    let line = raw_bytes::from_bytes(&raw_bytes::to_bytes(&line(choices)));
+    if raw_bytes::as_read(&line) != line {
         choices.note("bytes that are no text");
     }
     Row { stream, time, arrival, line, metadata }

@@ -12,7 +12,7 @@ use super::{
     Choices,
     words::{LABELS, QUANTITIES, VALUES},
 };
-use crate::foreign;
+use crate::raw_bytes;
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -214,7 +214,7 @@ fn matcher(choices: &mut Choices<'_>) -> Matcher {
         return Matcher::new(name, op, choices.pick(&patterns)).unwrap();
     }
     let op = choices.pick(&[MatchOp::Eq, MatchOp::Ne]);
-    Matcher::new(name, op, &foreign::as_read(choices.pick(VALUES))).unwrap()
+    Matcher::new(name, op, &raw_bytes::as_read(choices.pick(VALUES))).unwrap()
 }
 
 /// A label filter, nested up to `depth`.

@@ -81,11 +81,11 @@ fn set(operation: &Binary, left: Vector, right: Vector) -> Vector {
 }
 
 /// The one series of `vector` with a signature; noted as an error where it is not the only one.
-fn only<'a>(vector: &'a Vector, wanted: &Map, matching: Option<&VectorMatching>) -> Option<&'a (Map, f64)> {
-    vector.iter().find(|(labels, _)| signature(labels, matching) == *wanted)
+fn only<'a>(vector: &'a Vector, target: &Map, matching: Option<&VectorMatching>) -> Option<&'a (Map, f64)> {
+    vector.iter().find(|(labels, _)| signature(labels, matching) == *target)
 }
 
-fn refuse_duplicates(vector: &Vector, matching: Option<&VectorMatching>, errors: &mut Vec<String>) {
+fn reject_duplicates(vector: &Vector, matching: Option<&VectorMatching>, errors: &mut Vec<String>) {
     let mut signatures: Vec<Map> = vector.iter().map(|(labels, _)| signature(labels, matching)).collect();
     signatures.sort();
     if signatures.windows(2).any(|pair| pair[0] == pair[1]) {
@@ -99,7 +99,7 @@ fn refuse_duplicates(vector: &Vector, matching: Option<&VectorMatching>, errors:
 
 fn one_to_one(operation: &Binary, left: &Vector, right: &Vector, errors: &mut Vec<String>) -> Vector {
     let matching = operation.matching.as_ref();
-    refuse_duplicates(right, matching, errors);
+    reject_duplicates(right, matching, errors);
     let mut out: Vector = Vec::new();
     let mut matched: Vec<Map> = Vec::new();
     for (labels, value) in left {
@@ -128,7 +128,7 @@ fn many_to_one(
 ) -> Vector {
     let matching = operation.matching.as_ref();
     let (many, one) = if many_left { (left, right) } else { (right, left) };
-    refuse_duplicates(one, matching, errors);
+    reject_duplicates(one, matching, errors);
     let mut out: Vector = Vec::new();
     let mut used: Vec<Map> = Vec::new();
     for (labels, value) in many {

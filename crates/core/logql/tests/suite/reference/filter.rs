@@ -44,18 +44,18 @@ pub(super) fn label_filter(filter: &LabelFilter, record: &mut Record) -> bool {
     }
 }
 
-fn quantity(record: &mut Record, name: &str, op: CompareOp, wanted: f64, read: impl Fn(&str) -> Option<f64>) -> bool {
+fn quantity(record: &mut Record, name: &str, op: CompareOp, target: f64, read: impl Fn(&str) -> Option<f64>) -> bool {
     let Some(text) = record.get(name) else { return false };
     let Some(value) = read(&text) else {
         record.fail("LabelFilterErr");
         return true;
     };
     match op {
-        CompareOp::Eq => value == wanted,
-        CompareOp::Ne => value != wanted,
-        CompareOp::Gt => value > wanted,
-        CompareOp::Gte => value >= wanted,
-        CompareOp::Lt => value < wanted,
-        CompareOp::Lte => value <= wanted,
+        CompareOp::Eq => value == target,
+        CompareOp::Ne => value != target,
+        CompareOp::Gt => value > target,
+        CompareOp::Gte => value >= target,
+        CompareOp::Lt => value < target,
+        CompareOp::Lte => value <= target,
     }
 }

@@ -79,9 +79,9 @@ impl Reader<'_> {
         self.at = self.text.len() - self.text[self.at..].trim_start_matches([' ', '\t', '\n', '\r']).len();
     }
 
-    fn take(&mut self, wanted: char) -> bool {
+    fn take(&mut self, target: char) -> bool {
         self.blank();
-        let found = self.text[self.at..].starts_with(wanted);
+        let found = self.text[self.at..].starts_with(target);
         self.at += usize::from(found);
         found
     }

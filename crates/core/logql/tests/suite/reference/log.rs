@@ -9,7 +9,7 @@ use super::{Map, Row, filter::matches, pipeline, record::Record};
 
 /// What is asked beside the expression.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LogQuestion {
+pub(crate) struct LogRequest {
     pub(crate) start: i64,
     pub(crate) end: i64,
     pub(crate) direction: Direction,
@@ -31,14 +31,14 @@ pub(crate) struct Line {
 
 /// Streams that match.
 pub(super) fn selected<'a>(log: &'a LogExpr, rows: &'a [Row]) -> impl Iterator<Item = &'a Row> {
-    let wanted =
+    let is_selected =
         |row: &&Row| log.matchers.iter().all(|m| matches(m, row.stream.get(m.name()).map_or("", String::as_str)));
-    rows.iter().filter(wanted)
+    rows.iter().filter(is_selected)
 }
 
 /// The lines in the order in which they are shown, over all streams.
-pub(crate) fn log(expr: &LogExpr, question: &LogQuestion, rows: &[Row]) -> Vec<Line> {
-    let LogQuestion { start, end, direction, limit, interval } = *question;
+pub(crate) fn log(expr: &LogExpr, request: &LogRequest, rows: &[Row]) -> Vec<Line> {
+    let LogRequest { start, end, direction, limit, interval } = *request;
     let inside = |time: i64| if start == end { time == start } else { start <= time && time < end };
     let mut rows: Vec<&Row> = selected(expr, rows).filter(|row| inside(row.time)).collect();
     // Between streams with equal timestamps the hash of the stream decides.

@@ -14,12 +14,12 @@ use super::{
 
 /// What is asked beside the expression; `step` 0 is an instant query at `start`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct MetricQuestion {
+pub(crate) struct MetricRequest {
     pub(crate) start: i64,
     pub(crate) end: i64,
     pub(crate) step: i64,
     /// Errors of parsers may go unnoticed.
-    pub(crate) forgiving: bool,
+    pub(crate) lenient: bool,
 }
 
 /// One value of an answer.
@@ -40,8 +40,8 @@ pub(super) enum Value {
 }
 
 /// The points of the answer in no particular order, or every reason there is to refuse it.
-pub(crate) fn metric(expr: &MetricExpr, question: &MetricQuestion, rows: &[Row]) -> Result<Vec<Point>, Vec<String>> {
-    let MetricQuestion { start, end, step, forgiving } = *question;
+pub(crate) fn metric(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Result<Vec<Point>, Vec<String>> {
+    let MetricRequest { start, end, step, lenient } = *request;
     let mut times = vec![start];
     while step > 0 && times[times.len() - 1] + step <= end {
         times.push(times[times.len() - 1] + step);
@@ -49,7 +49,7 @@ pub(crate) fn metric(expr: &MetricExpr, question: &MetricQuestion, rows: &[Row])
     let mut samples = Samples::new();
     let mut errors = Vec::new();
     expr.for_each_range(&mut |range| {
-        let found = window::samples(range, rows, &times, forgiving);
+        let found = window::samples(range, rows, &times, lenient);
         errors.extend(found.iter().filter_map(|sample| sample.error.map(|error| format!("pipeline error: '{error}'"))));
         samples.insert(std::ptr::from_ref(range), found);
     });

@@ -8,15 +8,15 @@ use super::{
     record::{Record, sanitize},
     regex, template, text,
 };
-use crate::foreign::{self, as_parsed, as_read};
+use crate::raw_bytes::{self, as_parsed, as_read};
 
-/// Applies all stages; false where one drops the record. With `forgiving`, parsers that may stop early
+/// Applies all stages; false where one drops the record. With `lenient`, parsers that may stop early
 /// mark no errors: in a metric query nobody need see what lies behind the labels it uses.
-pub(super) fn run(stages: &[Stage], record: &mut Record, forgiving: bool) -> bool {
-    stages.iter().all(|stage| apply(stage, record, forgiving))
+pub(super) fn run(stages: &[Stage], record: &mut Record, lenient: bool) -> bool {
+    stages.iter().all(|stage| apply(stage, record, lenient))
 }
 
-fn apply(stage: &Stage, record: &mut Record, forgiving: bool) -> bool {
+fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {
     let line = record.line.clone();
     match stage {
         Stage::LineFilter(filter) => return text::line_filter(filter, &line),
@@ -32,8 +32,8 @@ fn apply(stage: &Stage, record: &mut Record, forgiving: bool) -> bool {
                     _ => {}
                 }
             });
-            if read.is_err() && !forgiving {
-                record.fail_anew("JSONParserErr", true);
+            if read.is_err() && !lenient {
+                record.replace_error("JSONParserErr", true);
             }
         }
         Stage::Json(extractions) => {
@@ -41,12 +41,12 @@ fn apply(stage: &Stage, record: &mut Record, forgiving: bool) -> bool {
                 return true;
             }
             if !line.starts_with(['{', '[', '"']) {
-                record.fail_anew("JSONParserErr", false);
+                record.replace_error("JSONParserErr", false);
                 return true;
             }
             for extraction in extractions {
                 match json::lookup(&line, &extraction.source) {
-                    Some(value) => record.parse_over(&extraction.label, &as_parsed(&value.text())),
+                    Some(value) => record.parse_overwriting(&extraction.label, &as_parsed(&value.text())),
                     None if record.get(&extraction.label).is_none() => record.set(&extraction.label, ""),
                     None => {}
                 }
@@ -71,7 +71,7 @@ fn apply(stage: &Stage, record: &mut Record, forgiving: bool) -> bool {
                     record.parse(&key, &value);
                 }
                 for extraction in extractions.iter().filter(|e| e.source == key || e.source == sanitize(&key)) {
-                    record.parse_over(&extraction.label, &value);
+                    record.parse_overwriting(&extraction.label, &value);
                 }
             }
             for extraction in extractions {
@@ -79,8 +79,8 @@ fn apply(stage: &Stage, record: &mut Record, forgiving: bool) -> bool {
                     record.parsed.entry(extraction.label.clone()).or_default();
                 }
             }
-            if failed && !(forgiving && extractions.is_empty()) {
-                record.fail_anew("LogfmtParserErr", true);
+            if failed && !(lenient && extractions.is_empty()) {
+                record.replace_error("LogfmtParserErr", true);
             }
         }
         Stage::Regexp(pattern) => {
@@ -98,10 +98,10 @@ fn apply(stage: &Stage, record: &mut Record, forgiving: bool) -> bool {
         }
         Stage::Unpack => unpack(record, &line),
         // What is left may join to characters.
-        Stage::Decolorize => record.line = foreign::from_bytes(&foreign::to_bytes(&text::decolorize(&line))),
+        Stage::Decolorize => record.line = raw_bytes::from_bytes(&raw_bytes::to_bytes(&text::decolorize(&line))),
         Stage::LineFormat(template) => match template::render(template, record) {
             Ok(line) => record.line = line,
-            Err(()) => record.fail_anew("TemplateFormatErr", true),
+            Err(()) => record.replace_error("TemplateFormatErr", true),
         },
         Stage::LabelFormat(formats) => {
             // All templates of the stage see the labels as they were before the first one of them.
@@ -124,7 +124,7 @@ fn apply(stage: &Stage, record: &mut Record, forgiving: bool) -> bool {
                         });
                         match &rendered[i] {
                             Ok(value) => record.set(&format.label, value),
-                            Err(()) => record.fail_anew("TemplateFormatErr", true),
+                            Err(()) => record.replace_error("TemplateFormatErr", true),
                         }
                     }
                 }
@@ -132,14 +132,14 @@ fn apply(stage: &Stage, record: &mut Record, forgiving: bool) -> bool {
         }
         Stage::Drop(items) => {
             for item in items {
-                let (name, gone) = match item {
+                let (name, dropped) = match item {
                     NameOrMatcher::Name(name) => (name.as_str(), true),
                     NameOrMatcher::Matcher(matcher) => {
                         (matcher.name(), record.get(matcher.name()).is_some_and(|value| matches(matcher, &value)))
                     }
                 };
                 match name {
-                    _ if !gone => {}
+                    _ if !dropped => {}
                     "__error__" => record.error = None,
                     "__error_details__" => record.details = false,
                     name => record.remove(name),
@@ -150,7 +150,7 @@ fn apply(stage: &Stage, record: &mut Record, forgiving: bool) -> bool {
             for name in record.names() {
                 let value = record.get(&name).unwrap_or_default();
                 let kept = items.iter().any(|item| match item {
-                    NameOrMatcher::Name(wanted) => *wanted == name,
+                    NameOrMatcher::Name(target) => *target == name,
                     NameOrMatcher::Matcher(matcher) => matcher.name() == name && matches(matcher, &value),
                 });
                 if !kept {
@@ -173,7 +173,7 @@ fn unpack(record: &mut Record, line: &str) {
         }
     });
     if read.is_err() || !line.starts_with('{') {
-        record.fail_anew("JSONParserErr", true);
+        record.replace_error("JSONParserErr", true);
         return;
     }
     let Some((_, entry)) = fields.iter().find(|(key, _)| key == "_entry").cloned() else { return };

@@ -1,7 +1,7 @@
 //! A row on its way through a pipeline: three categories of labels, the line, the error.
 
 use super::{Map, Row};
-use crate::foreign;
+use crate::raw_bytes;
 
 /// Stands for any text of `__error_details__`: the specification does not say them.
 pub(crate) const SOME_DETAILS: &str = "*";
@@ -28,7 +28,7 @@ impl Record {
             line: row.line.clone(),
             stored: row.stream.clone(),
             stream: row.stream.clone(),
-            metadata: row.metadata.iter().map(|(name, value)| (clash(name), foreign::as_read(value))).collect(),
+            metadata: row.metadata.iter().map(|(name, value)| (clash(name), raw_bytes::as_read(value))).collect(),
             parsed: Map::new(),
             error: None,
             details: false,
@@ -53,7 +53,7 @@ impl Record {
     }
 
     /// An error that is there goes.
-    pub(super) fn fail_anew(&mut self, error: &'static str, details: bool) {
+    pub(super) fn replace_error(&mut self, error: &'static str, details: bool) {
         self.error = Some(error);
         self.details = details;
     }
@@ -74,7 +74,7 @@ impl Record {
     }
 
     /// What an expression of a parser asked for: replaces.
-    pub(super) fn parse_over(&mut self, name: &str, value: &str) {
+    pub(super) fn parse_overwriting(&mut self, name: &str, value: &str) {
         let name = self.parser_name(name);
         self.parsed.insert(name, value.to_owned());
     }

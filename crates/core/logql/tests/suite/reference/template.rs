@@ -1,7 +1,7 @@
 //! The templates that queries are generated with: fields, and one function over a field.
 
 use super::record::Record;
-use crate::foreign;
+use crate::raw_bytes;
 
 /// Fills in a template; `Err` where a function fails.
 pub(super) fn render(template: &str, record: &Record) -> Result<String, ()> {
@@ -24,7 +24,7 @@ fn evaluate(action: &str, record: &Record) -> Result<String, ()> {
     }
     let value = match operand.strip_prefix('.') {
         Some(name) => record.get(name).unwrap_or_default(),
-        None if operand == "__line__" => foreign::as_read(&record.line),
+        None if operand == "__line__" => raw_bytes::as_read(&record.line),
         None => {
             assert_eq!(operand, "__timestamp__ | unixEpochNanos");
             record.time.to_string()

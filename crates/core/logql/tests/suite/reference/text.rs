@@ -5,35 +5,35 @@ use std::net::IpAddr;
 use skald_logql::syntax::ast::{LineFilter, LineFilterOp, LineFilterText};
 
 use super::regex;
-use crate::foreign;
+use crate::raw_bytes;
 
 pub(super) fn line_filter(filter: &LineFilter, line: &str) -> bool {
     let one = |text: &LineFilterText| match text {
         LineFilterText::Ip(pattern) => has_address(pattern, line),
         LineFilterText::Text(text) => match filter.op {
-            LineFilterOp::Contains | LineFilterOp::NotContains => foreign::as_read(line).contains(text.as_str()),
-            LineFilterOp::Regex | LineFilterOp::NotRegex => regex(text).is_match(&foreign::as_read(line)),
-            LineFilterOp::Pattern | LineFilterOp::NotPattern => fits(&pieces(text), &foreign::to_bytes(line)),
+            LineFilterOp::Contains | LineFilterOp::NotContains => raw_bytes::as_read(line).contains(text.as_str()),
+            LineFilterOp::Regex | LineFilterOp::NotRegex => regex(text).is_match(&raw_bytes::as_read(line)),
+            LineFilterOp::Pattern | LineFilterOp::NotPattern => fits(&pieces(text), &raw_bytes::to_bytes(line)),
         },
     };
     filter.alternatives.iter().any(one) != filter.op.is_negative()
 }
 
 /// Whether any IPv4 address in the text is the one, or in the network or range, that is asked for.
-pub(super) fn has_address(wanted: &str, text: &str) -> bool {
+pub(super) fn has_address(target: &str, text: &str) -> bool {
     let number = |text: &str| {
         text.parse::<IpAddr>().ok().map(|ip| match ip {
             IpAddr::V4(v4) => u128::from(u32::from(v4)),
             IpAddr::V6(v6) => u128::from(v6),
         })
     };
-    let (low, high) = if let Some((base, bits)) = wanted.split_once('/') {
+    let (low, high) = if let Some((base, bits)) = target.split_once('/') {
         let host = (1u128 << (32 - bits.parse::<u32>().unwrap())) - 1;
         (number(base).unwrap() & !host, number(base).unwrap() | host)
-    } else if let Some((low, high)) = wanted.split_once('-') {
+    } else if let Some((low, high)) = target.split_once('-') {
         (number(low).unwrap(), number(high).unwrap())
     } else {
-        (number(wanted).unwrap(), number(wanted).unwrap())
+        (number(target).unwrap(), number(target).unwrap())
     };
     let addresses = regex(r"[0-9]+\.[0-9]+\.[0-9]+\.[0-9]+");
     addresses.find_iter(text).filter_map(|found| number(found.as_str())).any(|ip| low <= ip && ip <= high)

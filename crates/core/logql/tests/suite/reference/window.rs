@@ -8,7 +8,7 @@ use skald_logql::{
 };
 
 use super::{Map, Row, filter::label_filter, log::selected, metric::Vector, pipeline, quantity, record::Record};
-use crate::foreign;
+use crate::raw_bytes;
 
 /// A line that counts.
 pub(super) struct Sample {
@@ -21,16 +21,16 @@ pub(super) struct Sample {
 }
 
 /// The samples of rows that lie in the window of any step, in the order of the rows.
-pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], forgiving: bool) -> Vec<Sample> {
+pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], lenient: bool) -> Vec<Sample> {
     let log = &range.range.selector;
     let mut out = Vec::new();
     for row in selected(log, rows).filter(|row| times.iter().any(|time| inside(range, row.time, *time))) {
         let mut record = Record::new(row);
-        if !pipeline::run(&log.stages, &mut record, forgiving) {
+        if !pipeline::run(&log.stages, &mut record, lenient) {
             continue;
         }
         let bytes = matches!(range.op, RangeOp::BytesOverTime | RangeOp::BytesRate);
-        let mut value = if bytes { foreign::to_bytes(&record.line).len() as f64 } else { 1.0 };
+        let mut value = if bytes { raw_bytes::to_bytes(&record.line).len() as f64 } else { 1.0 };
         if let Some(unwrap) = &range.range.unwrap {
             let Some(text) = record.get(&unwrap.label).filter(|text| !text.is_empty()) else { continue };
             let read = match unwrap.conversion {
@@ -39,7 +39,7 @@ pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], for
                 Conversion::Duration | Conversion::DurationSeconds => quantity::duration(&text).map(|ns| ns / 1e9),
             };
             if read.is_none() {
-                record.fail_anew("SampleExtractionErr", true);
+                record.replace_error("SampleExtractionErr", true);
             }
             value = read.unwrap_or(0.0);
             if !unwrap.filters.iter().all(|filter| label_filter(filter, &mut record)) {

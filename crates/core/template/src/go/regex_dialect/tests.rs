@@ -49,7 +49,7 @@ fn same_meaning_as_go() {
 }
 
 #[test]
-fn says_what_go_says() {
+fn errors_match_go() {
     let cases = [
         ("(", "missing closing ): `(`"),
         ("a)b", "unexpected ): `a)b`"),
@@ -81,7 +81,7 @@ fn says_what_go_says() {
 }
 
 #[test]
-fn refuses_what_go_refuses() {
+fn rejects_the_same_patterns_as_go() {
     for pattern in ["(", "a**", "a{1001}", r"\1", "(?=a)", "(?P<a.b>x)", r"\Z", r"\C", "[a", "a\\", "(?x)a", r"\y"] {
         assert!(compile_text(pattern).is_err(), "{pattern}");
     }
