@@ -78,7 +78,13 @@ impl AlertSet {
     ///
     /// # Errors
     /// Two alerts have the same labels. The set is then unchanged.
-    pub fn step(&mut self, found: Vec<Found>, pending_for: i64, keep_firing_for: i64, now: i64) -> Result<bool, String> {
+    pub fn step(
+        &mut self,
+        found: Vec<Found>,
+        pending_for: i64,
+        keep_firing_for: i64,
+        now: i64,
+    ) -> Result<bool, String> {
         let present: BTreeSet<Labels> = found.iter().map(|found| found.labels.clone()).collect();
         if present.len() != found.len() {
             return Err("vector contains metrics with the same labelset after applying alert labels".to_owned());
@@ -250,7 +256,11 @@ mod tests {
             let mut set = AlertSet::default();
             for (now, (names, expect)) in steps.iter().enumerate() {
                 set.step(found(names), pending_for, keep_firing_for, now as i64).unwrap();
-                assert_eq!(show(&set), *expect, "for {pending_for}, keep_firing_for {keep_firing_for}, at {now} of {steps:?}");
+                assert_eq!(
+                    show(&set),
+                    *expect,
+                    "for {pending_for}, keep_firing_for {keep_firing_for}, at {now} of {steps:?}"
+                );
             }
         }
     }

@@ -73,7 +73,9 @@ impl AlertTemplate {
         };
         let host = Host { environment, unanswered: RefCell::default() };
         let mut out = Vec::new();
-        match Execution::new(tree, FILE, &NoRow { now: environment.now }, &mut out).run_alert(dot(sample, environment), &host) {
+        match Execution::new(tree, FILE, &NoRow { now: environment.now }, &mut out)
+            .run_alert(dot(sample, environment), &host)
+        {
             Ok(()) => Ok(String::from_utf8_lossy(&out).into_owned()),
             Err(message) => Err(match host.unanswered.take() {
                 Some(query) => RenderError::Unanswered(query),

@@ -21,10 +21,10 @@ mod gotime;
 mod host;
 mod lex;
 mod methods;
-mod usage;
 mod parse;
 mod row;
 mod template;
+mod usage;
 mod value;
 
 pub use alert::{AlertTemplate, RenderError};

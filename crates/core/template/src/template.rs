@@ -6,8 +6,9 @@ use crate::{
     ast::{Node, Tree},
     exec::Execution,
     functions::Library,
-    usage, parse,
+    parse,
     row::{LabelId, Row},
+    usage,
 };
 
 /// A parsed template. Cheap to clone.

@@ -1,27 +1,27 @@
-// Skald's query API, which is Loki's: one function for each question, and one kind of error.
+// Client for Skald's Loki-compatible query API, with one function per request and one error type.
 
 import { compare } from './now.js';
 import { settings } from './settings.js';
 
-/** Parameters above this go into a form: not every proxy takes long addresses. */
+/** Maximum length of a query string. Longer parameters are sent as a form, because some proxies reject long URLs. */
 const ADDRESS_MAX = 4000;
 
-/** A question that has no answer. `status` is 0 when nobody answered. */
+/** A failed request. `status` is 0 if there was no response. */
 export class ApiError extends Error {
   /** @param {number} status @param {string} text */
   constructor(status, text) {
     super(text);
     this.status = status;
-    /** Where in the query as written it is wrong. @type {number | null} */
+    /** Offset of the error in the query as the user wrote it. @type {number | null} */
     this.place = null;
   }
 
-  /** Where in the query it is wrong, from 0; null when the text does not say. @param {string} query */
+  /** Returns the error's zero-based offset in the query, or null if the message has none. @param {string} query */
   offset(query) {
     const match = /parse error at line (\d+), col (\d+)/.exec(this.message);
     if (!match) return null;
     const [line, column] = [Number(match[1]), Number(match[2])];
-    // Counted from 1, in characters of the line; line 0 stands for the first one.
+    // Lines and columns start at 1, and columns count characters. Line 0 means the first line.
     const before = query
       .split('\n')
       .slice(0, Math.max(0, line - 1))
@@ -29,7 +29,7 @@ export class ApiError extends Error {
     return Math.min(query.length, before.length + (line > 1 ? 1 : 0) + Math.max(0, column - 1));
   }
 
-  /** The text without what `offset` has said. */
+  /** The message without its position prefix. */
   get reason() {
     return this.message.replace(/^parse error at line \d+, col \d+: (?:syntax error: )?/, '').trim();
   }
@@ -38,7 +38,7 @@ export class ApiError extends Error {
 /** @typedef {Record<string, string | number | boolean | undefined>} Parameters */
 
 /**
- * Asks the path below the page's own address.
+ * Sends a request to a path relative to the page's base URL.
  *
  * @param {string} path
  * @param {Parameters} parameters
@@ -48,7 +48,7 @@ export class ApiError extends Error {
 export async function ask(path, parameters, signal) {
   const form = new URLSearchParams();
   for (const [name, value] of Object.entries(parameters)) if (value !== undefined) form.set(name, String(value));
-  // Labels, structured metadata and parsed fields come apart.
+  // Request labels, structured metadata and parsed fields separately.
   /** @type {Record<string, string>} */
   const headers = { 'X-Loki-Response-Encoding-Flags': 'categorize-labels' };
   if (settings.tenant) headers['X-Scope-OrgID'] = settings.tenant;
@@ -57,7 +57,7 @@ export async function ask(path, parameters, signal) {
   let answer, text;
   try {
     answer = await fetch(address, long ? { method: 'POST', body: form, headers, signal } : { headers, signal });
-    // Before the text, which may take long on a slow line.
+    // Compare the clocks before reading the body, which may take long on a slow connection.
     compare(answer);
     text = await answer.text();
   } catch (error) {
@@ -65,14 +65,14 @@ export async function ask(path, parameters, signal) {
     throw new ApiError(0, 'Skald does not answer.');
   }
   if (!answer.ok) {
-    // What is between here and Skald answers with pages.
+    // Proxies in front of Skald respond with HTML error pages.
     const isPage = answer.headers.get('content-type')?.startsWith('text/html');
     throw new ApiError(answer.status, isPage || !text.trim() ? `${answer.status} ${answer.statusText}` : text.trim());
   }
   return text ? JSON.parse(text) : {};
 }
 
-/** The address of a live tail. @param {Parameters} parameters */
+/** Returns the URL of a live tail. @param {Parameters} parameters */
 export function tailAddress(parameters) {
   const address = new URL('loki/api/v1/tail', document.baseURI);
   address.protocol = address.protocol.replace('http', 'ws');
@@ -80,7 +80,7 @@ export function tailAddress(parameters) {
   return address;
 }
 
-/** Milliseconds as the API takes them. @param {number} ms */
+/** Converts milliseconds to the API's nanosecond format. @param {number} ms */
 export function nanos(ms) {
   return `${Math.trunc(ms)}000000`;
 }
@@ -91,7 +91,7 @@ export function within({ from, to }) {
 }
 
 /**
- * Names of labels in streams that `query` selects.
+ * Returns the label names of the streams that `query` selects.
  *
  * @param {import('./time.js').Span} span @param {string} [query] @param {AbortSignal} [signal]
  * @returns {Promise<string[]>}

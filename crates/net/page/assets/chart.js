@@ -1,4 +1,4 @@
-// Lines by level over time, stacked. A click narrows the range to one bar, a drag to several.
+// Stacked chart of line counts by level. A click narrows the time range to one bar, a drag to several.
 
 import { announce, el, show, svg } from './dom.js';
 import { LEVELS } from './levels.js';
@@ -63,7 +63,7 @@ export class Chart {
       return [...LEVELS].reverse().map((level) => {
         const lines = bar.levels.get(level);
         if (!lines) return null;
-        // Few errors among many lines must still be seen.
+        // A minimum height keeps a few errors visible among many lines.
         const height = Math.max(1.5, (lines / most) * (HEIGHT - 6));
         bottom -= height;
         return svg('rect', {
@@ -108,7 +108,7 @@ export class Chart {
     if (this.bars.length) this.mark(this.barAt(event));
   }
 
-  /** Shows what a bar, or what a drag up to it, holds. @param {number} at */
+  /** Highlights a bar, or the dragged range up to it, and shows its counts. @param {number} at */
   mark(at) {
     this.at = at;
     const [first, last] = [Math.min(at, this.begun ?? at), Math.max(at, this.begun ?? at)];

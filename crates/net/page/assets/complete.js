@@ -1,20 +1,20 @@
-// What may stand at a place of a query, found by what stands before it; names and values come from the lines there are.
+// Query completion, based on the tokens before the caret. Label names and values come from the stored lines.
 
 import { ask, labelNames, labelValues, within } from './api.js';
 import { quote, tokens } from './logql.js';
 
 /**
  * @typedef {object} Choice
- * @property {string} text what is shown
- * @property {string} insert what takes the place of what was typed
+ * @property {string} text text shown in the menu
+ * @property {string} insert replacement for the typed text
  * @property {string} [about]
- * @property {number} [back] how far the caret then goes back
+ * @property {number} [back] number of characters to move the caret back afterwards
  */
 
 /** @typedef {{ from: number, typed: string, choices: Choice[] | Promise<Choice[]> }} Completion */
 /** @typedef {import('./logql.js').Token} Token */
 
-/** `¦` is where the caret goes. */
+/** `¦` marks the caret's position after insertion. */
 const FILTERS = [
   ['|= "¦"', 'lines that contain a text'],
   ['!= "¦"', 'lines without a text'],
@@ -139,7 +139,11 @@ export function complete(query, caret, span) {
   return null;
 }
 
-/** The matchers that are written already: what else there is to choose depends on them. @param {Token[]} before @param {number} open */
+/**
+ * Returns a selector of the matchers typed so far, to narrow the suggestions.
+ *
+ * @param {Token[]} before @param {number} open
+ */
 function others(before, open) {
   const matchers = [];
   for (let at = open + 1; at + 2 < before.length; at += 4) {
@@ -150,7 +154,11 @@ function others(before, open) {
   return matchers.length ? `{${matchers.join(', ')}}` : undefined;
 }
 
-/** Whether names of labels stand here: `by (`, `without (`, `unwrap`, `drop`, `keep`. @param {Token[]} before @param {boolean} isTyping */
+/**
+ * Returns whether a label name is expected: after `by (`, `without (`, `unwrap`, `drop` or `keep`.
+ *
+ * @param {Token[]} before @param {boolean} isTyping
+ */
 function isNaming(before, isTyping) {
   const rest = isTyping ? before.slice(0, -1) : before;
   const last = rest.at(-1)?.text ?? '';
@@ -162,7 +170,7 @@ function isNaming(before, isTyping) {
   );
 }
 
-/** The part of the query that finds lines, up to the last stage. @param {string} query @param {Token[]} before */
+/** Returns the log query at the caret, without its last stage. @param {string} query @param {Token[]} before */
 function found(query, before) {
   const open = before.findLastIndex((token) => token.text === '{');
   if (open >= 0) {
@@ -171,12 +179,17 @@ function found(query, before) {
       .slice(before[open].start, Math.max(end, before.find((token, at) => at > open && token.text === '}')?.end ?? 0))
       .trim();
   }
-  // The labels of `by (` stand before what they belong to.
+  // The labels of `by (` precede their log query, so search the whole text.
   const match = /\{[^}]*\}[^[]*/.exec(query);
   return match?.[0].trim().replace(/\|\s*$/, '') ?? '{}';
 }
 
-/** Labels and fields of the lines that the query finds. @param {string} query @param {Token[]} before @param {import('./time.js').Span} span @returns {Promise<Choice[]>} */
+/**
+ * Returns the labels and fields of the lines that the query selects.
+ *
+ * @param {string} query @param {Token[]} before @param {import('./time.js').Span} span
+ * @returns {Promise<Choice[]>}
+ */
 async function names(query, before, span) {
   const lines = found(query, before);
   const [fields, labels] = await Promise.all([
@@ -203,7 +216,7 @@ async function fieldValues(name, query, before, span) {
   return (await ask(path, { query: found(query, before), line_limit: 1000, limit: 100, ...within(span) })).values ?? [];
 }
 
-/** The choices that what was typed may become, the likeliest first. @param {Choice[]} choices @param {string} typed */
+/** Returns the choices that contain the typed text, prefixes first. @param {Choice[]} choices @param {string} typed */
 export function matching(choices, typed) {
   const text = typed.toLowerCase();
   const place = (/** @type {Choice} */ choice) => choice.text.toLowerCase().indexOf(text);

@@ -1,4 +1,4 @@
-// How many lines of each level there are over time: what the chart draws, and what narrows a query to one level.
+// Line counts by level over time, for the chart and the level filters.
 
 import { ask, nanos } from './api.js';
 import { LEVELS, levelOf } from './levels.js';
@@ -8,7 +8,11 @@ import { duration, stepFor } from './time.js';
 /** @typedef {import('./levels.js').Level} Level */
 /** @typedef {import('./time.js').Span} Span */
 /** @typedef {{ from: number, to: number, total: number, levels: Map<Level, number> }} Bar */
-/** @typedef {{ level: Level, lines: number, stage: string }} LevelCount `stage` finds its lines; empty: none does */
+/**
+ * `stage` filters for the lines of this level. It is empty if no stage can.
+ *
+ * @typedef {{ level: Level, lines: number, stage: string }} LevelCount
+ */
 /** @typedef {{ bars: Bar[], total: number, levels: LevelCount[] }} Counts */
 
 /**
@@ -20,10 +24,10 @@ import { duration, stepFor } from './time.js';
  */
 export async function countLevels(query, span, width, signal) {
   const step = stepFor(span, Math.max(20, Math.min(120, width / 9)));
-  // Lines that a stage could not read count as well.
+  // Also count lines on which a stage failed.
   const takesApart = tokens(query).some((token, at, all) => token.kind === 'word' && all[at - 1]?.text === '|');
   const whole = takesApart ? withStage(query, '| drop __error__, __error_details__') : query;
-  // Bars begin at round times, so that they stay what they are when the range moves on.
+  // Align bars to round times, so that they stay stable when the range moves.
   const first = Math.floor(span.from / step) * step;
   const length = Math.ceil((span.to - first) / step);
   const parameters = {
@@ -48,7 +52,7 @@ export async function countLevels(query, span, width, signal) {
     levels.set(level, count);
     count.values.add(metric.detected_level);
     for (const [time, value] of values) {
-      // A point counts what came before it.
+      // A point counts the step that ends at its time.
       const bar = bars[Math.round((time * 1000 - first) / step) - 1];
       if (!bar) continue;
       count.lines += Number(value);
@@ -66,7 +70,7 @@ export async function countLevels(query, span, width, signal) {
   };
 }
 
-/** The stage that keeps lines of these levels, as the server has named them. @param {(string | undefined)[]} names */
+/** Returns a stage that keeps lines with these `detected_level` values. @param {(string | undefined)[]} names */
 function stageOf(names) {
   if (names.some((name) => !name || !/^\w+$/.test(name))) return '';
   return names.length === 1

@@ -1,4 +1,4 @@
-// What an unfolded line shows: each of its fields, with what can be done with it.
+// Details of an expanded line: its fields, each with actions.
 
 import { copy, el } from './dom.js';
 import { fieldsOf } from './fields.js';
@@ -9,7 +9,7 @@ import { precise } from './time.js';
 /** @typedef {import('./lines.js').Line} Line */
 
 /**
- * A field of a line and how the query gets at it.
+ * A field of a line and its origin, which determines how a query can access it.
  *
  * @typedef {object} Row
  * @property {string} name
@@ -22,7 +22,7 @@ import { precise } from './time.js';
  * @typedef {object} Actions
  * @property {() => string} query the query that found the line
  * @property {(query: string) => void} run
- * @property {(line: Line) => void} surround shows what is around the line
+ * @property {(line: Line) => void} surround shows the line's context
  */
 
 /** @param {Line} line @param {Actions} actions */
@@ -67,19 +67,19 @@ function buttonOf(event) {
   return /** @type {HTMLButtonElement} */ (event.currentTarget);
 }
 
-/** A line as JSON lines have it. @param {Line} line */
+/** Converts a line to its JSON Lines representation. @param {Line} line */
 export function asObject(line) {
   const timestamp = `${new Date(line.ms).toISOString().slice(0, 20)}${line.ns.slice(-9)}Z`;
   const metadata = Object.keys(line.metadata).length ? line.metadata : undefined;
   return { timestamp, line: line.text, labels: line.stream, metadata };
 }
 
-/** What the query has found in the line, or else what is there to find. @param {Line} line @returns {Row[]} */
+/** Returns the fields that the query parsed, or else those detected in the line. @param {Line} line @returns {Row[]} */
 function content(line) {
   const parsed = rowsOf(line.parsed, 'parsed');
   if (parsed.length) return parsed;
   const { parser, fields } = fieldsOf(plain(line.text));
-  // A field of the name of a label gets another one in queries.
+  // In queries, a field that collides with a label gets a suffix.
   const named = (/** @type {string} */ name) =>
     name in line.stream || name in line.metadata ? `${name}_extracted` : name;
   return fields.map(({ name, value, canFilter }) => ({
@@ -114,7 +114,7 @@ function field(row, actions) {
   );
 }
 
-/** The query with the stage that finds the field. @param {string} query @param {Row} row */
+/** Adds the parser stage that extracts the field, if it is missing. @param {string} query @param {Row} row */
 function finding(query, { origin }) {
   const isThere = (origin !== 'json' && origin !== 'logfmt') || hasStage(query, origin);
   return isThere ? query : withStage(query, `| ${origin}`);

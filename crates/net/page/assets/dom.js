@@ -1,10 +1,10 @@
-// Elements from code. Whatever text they get stays text: nothing here, or anywhere else on the page, parses markup.
+// DOM helpers. Text always stays text: no code on the page parses markup.
 
 /** @typedef {Node | string | number | null | undefined | false} Child */
 /** @typedef {Record<string, unknown>} Attributes */
 
 /**
- * An element with attributes, listeners (`onclick`) and children. Attributes that are `false` or missing are left out.
+ * Creates an element with attributes, listeners (`onclick`) and children. Omits `false` and missing attributes.
  *
  * @template {keyof HTMLElementTagNameMap} K
  * @param {K} tag
@@ -17,7 +17,7 @@ export function el(tag, attributes, ...children) {
 }
 
 /**
- * The same for drawings.
+ * Like `el`, for SVG elements.
  *
  * @template {keyof SVGElementTagNameMap} K
  * @param {K} tag
@@ -42,7 +42,7 @@ function fill(element, attributes, children) {
     if (typeof value === 'function') {
       element.addEventListener(name.slice(2), /** @type {EventListener} */ (value));
     } else if (name.startsWith('aria-')) {
-      // These have the words `true` and `false`.
+      // ARIA attributes take the strings `true` and `false`.
       element.setAttribute(name, String(value));
     } else if (value !== false) {
       element.setAttribute(name, value === true ? '' : String(value));
@@ -59,7 +59,7 @@ function shown(children) {
 }
 
 /**
- * Puts `children` in place of what `parent` holds.
+ * Replaces the children of `parent`.
  *
  * @param {Element} parent
  * @param {...Child} children
@@ -69,7 +69,7 @@ export function show(parent, ...children) {
 }
 
 /**
- * The element of the page with this id.
+ * Returns the element with this id.
  *
  * @template {typeof HTMLElement} T
  * @param {string} id
@@ -82,13 +82,13 @@ export function byId(id, type) {
   return /** @type {InstanceType<T>} */ (found);
 }
 
-/** Says something to screen readers. @param {string} text */
+/** Announces a message to screen readers. @param {string} text */
 export function announce(text) {
   byId('announcer', HTMLElement).textContent = text;
 }
 
 /**
- * Copies text; says on the button that it did.
+ * Copies text to the clipboard and confirms it on the button.
  *
  * @param {HTMLButtonElement} button
  * @param {string} text
@@ -99,7 +99,7 @@ export async function copy(button, text) {
     await navigator.clipboard.writeText(text);
     button.textContent = 'Copied';
   } catch {
-    // Without HTTPS browsers keep the clipboard to themselves, except for what is selected.
+    // Without HTTPS the clipboard API is unavailable, but a selection can still be copied.
     const area = el('textarea', { class: 'offscreen' });
     area.value = text;
     document.body.append(area);

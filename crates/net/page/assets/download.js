@@ -1,4 +1,4 @@
-// Lines as a file, oldest first as in the files that they come from.
+// Downloads lines as a file, oldest first as in a log file.
 
 import { asObject } from './details.js';
 import { el } from './dom.js';
@@ -15,6 +15,6 @@ export function download(lines, form) {
   const address = URL.createObjectURL(blob);
   const newest = new Date(lines[0]?.ms ?? Date.now()).toISOString().slice(0, 19).replaceAll(':', '-');
   el('a', { href: address, download: `lines-${newest}.${form === 'json' ? 'jsonl' : 'txt'}` }).click();
-  // The browser has begun to read it by then.
+  // The download has started by then.
   setTimeout(() => URL.revokeObjectURL(address), 60e3);
 }

@@ -1,11 +1,11 @@
-// The box for LogQL: a text area above a coloured copy of its text, completion below the caret, and errors below the
-// place they are about.
+// The LogQL editor: a text area over a highlighted copy of its text, with a completion menu below the caret and errors
+// below their position.
 
 import { complete, matching } from './complete.js';
 import { announce, byId, el, show } from './dom.js';
 import { tokens } from './logql.js';
 
-/** Waits for a pause in typing before it asks the server. */
+/** Debounce delay before requesting completions. */
 const PAUSE_MS = 90;
 
 export class Editor {
@@ -22,12 +22,12 @@ export class Editor {
     this.choices = [];
     this.from = 0;
     this.at = 0;
-    /** Whether the arrows have chosen: only then Enter takes what is in the menu, and does not run the query. */
+    /** Whether an arrow key has selected a choice. Only then does Enter accept it instead of running the query. */
     this.hasChosen = false;
     this.asked = 0;
     this.timer = 0;
     this.area.addEventListener('input', () => {
-      // Enter runs what was typed, and does not take what was chosen before.
+      // After typing, Enter runs the query instead of accepting an earlier selection.
       this.hasChosen = false;
       this.paint();
       this.clear();
@@ -50,7 +50,7 @@ export class Editor {
     this.paint();
   }
 
-  /** @param {number} [wrong] where an error is */
+  /** @param {number} [wrong] offset of an error */
   paint(wrong = -1) {
     const text = this.area.value;
     /** @type {(Node | string)[]} */
@@ -64,11 +64,11 @@ export class Editor {
     }
     out.push(text.slice(last));
     if (wrong >= text.trimEnd().length) out.push(el('span', { class: 'wrong' }, '\u00a0'));
-    // A line feed at the end has a line only if something follows.
+    // A trailing line feed is rendered only if something follows it.
     show(this.copy, ...out, '\n');
   }
 
-  /** Says what is wrong, and where. @param {string} text @param {number | null} offset */
+  /** Shows an error at its position. @param {string} text @param {number | null} offset */
   complain(text, offset) {
     this.paint(offset ?? -1);
     show(this.problem, el('span', null, text));
@@ -103,7 +103,7 @@ export class Editor {
     if (!completion) return this.close();
     try {
       const choices = await completion.choices;
-      // Something was typed meanwhile.
+      // Discard the result if the user has typed or left in the meantime.
       if (asked !== this.asked || document.activeElement !== this.area) return;
       this.choices = matching(choices, completion.typed);
     } catch {
@@ -144,7 +144,7 @@ export class Editor {
     menu.style.top = `${caret.bottom - box.top + 4}px`;
   }
 
-  /** Where a character stands on the screen. @param {number} offset */
+  /** Returns the screen position of a character. @param {number} offset */
   place(offset) {
     const range = document.createRange();
     const walker = document.createTreeWalker(this.copy, NodeFilter.SHOW_TEXT);
@@ -165,7 +165,7 @@ export class Editor {
     const caret = this.area.selectionStart;
     this.area.focus();
     this.area.setSelectionRange(this.from, caret);
-    // The only way in which Ctrl-Z takes it back.
+    // Only `execCommand` makes the insertion undoable with Ctrl-Z.
     if (!document.execCommand('insertText', false, choice.insert))
       this.area.setRangeText(choice.insert, this.from, caret, 'end');
     const at = this.from + choice.insert.length - (choice.back ?? 0);

@@ -1,9 +1,9 @@
-// The fields of a line that is JSON or logfmt, with the names that the stages `json` and `logfmt` give them.
+// Extracts the fields of a JSON or logfmt line, named as the `json` and `logfmt` stages name them.
 
 /** @typedef {{ name: string, value: string, canFilter: boolean }} Field */
 /** @typedef {{ parser: 'json' | 'logfmt' | '', fields: Field[] }} Found */
 
-/** Lines have more fields than this only by accident. */
+/** Maximum number of fields. Lines have more only by accident. */
 const FIELDS_MAX = 500;
 
 /** @param {string} text @returns {Found} */
@@ -16,7 +16,7 @@ export function fieldsOf(text) {
       flatten(JSON.parse(trimmed), '', fields);
       return { parser: 'json', fields };
     } catch {
-      // Looks like JSON and is none.
+      // Not valid JSON after all.
     }
   }
   const fields = logfmt(trimmed);
@@ -31,7 +31,7 @@ function flatten(object, prefix, out) {
     if (value !== null && typeof value === 'object' && !Array.isArray(value)) {
       flatten(/** @type {Record<string, unknown>} */ (value), name, out);
     } else {
-      // The stage leaves lists out, and what is null.
+      // The `json` stage skips arrays and nulls.
       const canFilter = !Array.isArray(value) && value !== null;
       out.push({ name, value: typeof value === 'string' ? value : JSON.stringify(value), canFilter });
     }
@@ -47,7 +47,7 @@ function clean(name) {
 function logfmt(text) {
   const pair = /([^\s="]+)=("(?:[^"\\]|\\.)*"|[^\s"]*)(?=\s|$)/g;
   const pairs = [...text.matchAll(pair)].slice(0, FIELDS_MAX);
-  // A line of prose with one `=` in it is none.
+  // Prose with a stray `=` is not logfmt.
   const covered = pairs.reduce((sum, match) => sum + match[0].length + 1, 0);
   if (!pairs.length || covered * 2 < text.length) return [];
   return pairs.map(([, name, value]) => ({

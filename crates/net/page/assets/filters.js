@@ -1,5 +1,5 @@
-// The query as people see it who know no LogQL: a label and its value each on a button, and a text that lines contain.
-// All of it changes the query in the box above, which stays what counts.
+// Query controls for users unfamiliar with LogQL: a button per label matcher and an input for a text filter. They only
+// edit the query in the editor, which remains the source of truth.
 
 import { labelNames, labelValues } from './api.js';
 import { byId, el, show } from './dom.js';
@@ -25,7 +25,7 @@ export class Filters {
     this.text.addEventListener('change', take);
   }
 
-  /** Follows the query. */
+  /** Updates the controls from the query. */
   draw() {
     const query = this.query();
     const found = parts(query);
@@ -89,7 +89,7 @@ export class Filters {
         panel.querySelector('input')?.focus();
       }),
     ]);
-    // An open panel is part of what would be replaced.
+    // Do not redraw while a panel is open, because that would remove it.
     if (!this.chips.querySelector(':popover-open')) show(this.chips, ...chips, add);
   }
 }

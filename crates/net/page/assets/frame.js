@@ -1,4 +1,4 @@
-// The fixed parts of the page, and which of them are shown.
+// The page's fixed elements and their visibility.
 
 import { byId, el, show } from './dom.js';
 
@@ -34,7 +34,7 @@ export const buttons = {
   link: button('link'),
 };
 
-/** Shows the part that has the answer, and what belongs to it. @param {'start' | 'lines' | 'metric'} name @param {boolean} [hasChart] */
+/** Shows the elements of one kind of result. @param {'start' | 'lines' | 'metric'} name @param {boolean} [hasChart] */
 export function reveal(name, hasChart = false) {
   parts.start.hidden = name !== 'start';
   parts.found.hidden = name === 'start';
@@ -43,13 +43,17 @@ export function reveal(name, hasChart = false) {
   for (const element of [parts.lines, parts.end, buttons.wrap, buttons.download]) element.hidden = name !== 'lines';
 }
 
-/** Says something above the answer; nothing: takes it back. @param {...import('./dom.js').Child} message */
+/** Shows a notice above the result. An empty message hides it. @param {...import('./dom.js').Child} message */
 export function notify(...message) {
   parts.notice.hidden = !message.some(Boolean);
   show(parts.notice, ...message);
 }
 
-/** Asks for one line of text there. @param {string} question @param {string} known @param {(answer: string) => void} answered */
+/**
+ * Prompts for one line of text in the notice area.
+ *
+ * @param {string} question @param {string} known @param {(answer: string) => void} answered
+ */
 export function inquire(question, known, answered) {
   const input = el('input', { id: 'answer', type: 'text', value: known, spellcheck: false, autocomplete: 'off' });
   const submit = (/** @type {Event} */ event) => {

@@ -1,6 +1,6 @@
-// Levels of lines: one name for each, and the order in which charts stack them.
+// Log levels: their canonical names and their order in charts.
 
-/** From the most serious to the least; charts stack them the other way round. */
+/** From most to least severe. Charts stack them in reverse. */
 export const LEVELS = /** @type {const} */ (['critical', 'error', 'warn', 'info', 'debug', 'trace', 'unknown']);
 
 /** @typedef {typeof LEVELS[number]} Level */
@@ -28,7 +28,7 @@ const NAMES = {
   trace: 'trace',
 };
 
-/** The level that labels tell. @param {Record<string, string | undefined>} labels @returns {Level} */
+/** Returns the level given by the labels. @param {Record<string, string | undefined>} labels @returns {Level} */
 export function levelOf(labels) {
   const named = [labels.detected_level, labels.level, labels.severity].find((name) => name && name !== 'unknown');
   return NAMES[named?.toLowerCase() ?? ''] ?? 'unknown';

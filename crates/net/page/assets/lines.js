@@ -1,4 +1,4 @@
-// Lines as the API sends them, made into rows for the list.
+// Converts lines from API responses to rows of the list.
 
 import { levelOf } from './levels.js';
 
@@ -7,11 +7,11 @@ import { levelOf } from './levels.js';
 /**
  * @typedef {object} Line
  * @property {string} ns its timestamp in nanoseconds
- * @property {number} ms the same in milliseconds
+ * @property {number} ms its timestamp in milliseconds
  * @property {string} text
  * @property {Labels} stream the labels of its stream
- * @property {Labels} metadata what was sent beside the line
- * @property {Labels} parsed what stages of the query found in it
+ * @property {Labels} metadata structured metadata
+ * @property {Labels} parsed labels extracted by the query's stages
  * @property {import('./levels.js').Level} level
  */
 
@@ -20,7 +20,7 @@ import { levelOf } from './levels.js';
 
 const NOTHING = Object.freeze({});
 
-/** The lines of an answer, newest first. @param {Stream[]} streams @returns {Line[]} */
+/** Returns the lines of a response, newest first. @param {Stream[]} streams @returns {Line[]} */
 export function linesOf(streams) {
   const lines = streams.flatMap(({ stream, values }) =>
     values.map(([ns, text, extra]) => {
@@ -46,19 +46,19 @@ export function newestFirst(a, b) {
   return b.ns.length - a.ns.length || (a.ns < b.ns ? 1 : -1);
 }
 
-/** What tells one line from another. @param {Line} line */
+/** Returns a key that identifies a line. @param {Line} line */
 export function keyOf(line) {
   return `${line.ns}\n${JSON.stringify(line.stream)}\n${line.text}`;
 }
 
-/** `more` without the lines that `known` has. @param {Line[]} more @param {Line[]} known */
+/** Returns the lines of `more` that are not in `known`. @param {Line[]} more @param {Line[]} known */
 export function onlyNew(more, known) {
   if (!more.length) return more;
   const edge = new Set(known.filter((line) => line.ns >= more[more.length - 1].ns && line.ns <= more[0].ns).map(keyOf));
   return edge.size ? more.filter((line) => !edge.has(keyOf(line))) : more;
 }
 
-/** The labels whose values differ among lines, those first that people know a program by. @param {Line[]} lines */
+/** Returns a label that differs among the lines, preferring one that names the program. @param {Line[]} lines */
 export function telling(lines) {
   const first = lines[0]?.stream ?? {};
   /** @type {Set<string>} */
@@ -72,7 +72,7 @@ export function telling(lines) {
   return known.find((name) => differing.has(name)) ?? [...differing].find((name) => !/level/.test(name)) ?? null;
 }
 
-/** The selector of one stream. @param {Labels} stream */
+/** Returns the selector of one stream. @param {Labels} stream */
 export function selectorOf(stream) {
   return `{${Object.entries(stream)
     .map(([name, value]) => `${name}=${JSON.stringify(value)}`)

@@ -1,5 +1,5 @@
-// The list of lines. Of thousands only those in sight are in the document: each row has a height, measured where it is
-// not the common one, and the sum of those above says where it stands. The window scrolls, not a box in it.
+// Virtualized list of lines: only the visible rows are in the document. Rows have a default height or a measured one,
+// and are positioned by the sum of the heights above them. The list scrolls with the window.
 
 import { announce, el } from './dom.js';
 import { telling } from './lines.js';
@@ -9,14 +9,14 @@ import { clock } from './time.js';
 
 /** @typedef {import('./lines.js').Line} Line */
 
-/** Rows above and below the window that are ready before they are seen. */
+/** Number of rows rendered beyond each edge of the window. */
 const SPARE = 12;
 
 export class List {
   /**
    * @param {HTMLElement} root
-   * @param {(line: Line, index: number) => Node} details what an unfolded line shows
-   * @param {() => void} atEnd called when the last lines come into sight
+   * @param {(line: Line, index: number) => Node} details renders the details of an expanded line
+   * @param {() => void} atEnd called when the last lines become visible
    */
   constructor(root, details, atEnd) {
     this.root = root;
@@ -32,10 +32,10 @@ export class List {
     this.heights = new WeakMap();
     /** @type {Map<Line, HTMLElement>} */
     this.rows = new Map();
-    /** Where each row begins, and behind them the end of all. */
+    /** Top offset of each row, followed by the total height. */
     this.tops = new Float64Array(1);
     this.rowHeight = 22;
-    /** The row that the keyboard is on. @type {Line | null} */
+    /** The row with the keyboard cursor. @type {Line | null} */
     this.current = null;
     /** @type {string | null} */
     this.source = null;
@@ -44,7 +44,7 @@ export class List {
     addEventListener('scroll', () => this.plan(), { passive: true });
     let width = innerWidth;
     addEventListener('resize', () => {
-      // On a phone the height changes whenever the bar with the address comes and goes.
+      // On phones the height changes whenever the address bar appears or hides. That needs no new layout.
       if (width === innerWidth) return this.plan();
       width = innerWidth;
       this.relayout();
@@ -52,7 +52,7 @@ export class List {
     root.addEventListener('keydown', (event) => this.key(event));
   }
 
-  /** Shows other lines. @param {Line[]} lines @param {string[]} marked */
+  /** Replaces the lines. @param {Line[]} lines @param {string[]} marked */
   set(lines, marked) {
     this.marked = marked;
     this.open.clear();
@@ -68,7 +68,11 @@ export class List {
     this.plan();
   }
 
-  /** Adds newer lines at the top, of all keeping `most`; what is being read stays where it is. @param {Line[]} lines @param {number} most */
+  /**
+   * Adds newer lines at the top and truncates the list to `most`. The visible rows stay in place.
+   *
+   * @param {Line[]} lines @param {number} most
+   */
   prepend(lines, most) {
     const above = this.root.getBoundingClientRect().top < 0;
     const before = this.root.offsetHeight;
@@ -79,7 +83,7 @@ export class List {
     this.draw();
   }
 
-  /** Forgets all that was measured, as after another width or another way to wrap. */
+  /** Discards all measurements, after a change of width or wrapping. */
   relayout() {
     this.heights = new WeakMap();
     this.forget();
@@ -109,7 +113,7 @@ export class List {
     }
   }
 
-  /** Makes all rows anew when they are drawn next. */
+  /** Removes all rows, so that the next draw recreates them. */
   forget() {
     for (const row of this.rows.values()) {
       this.resized.unobserve(row);
@@ -125,7 +129,7 @@ export class List {
     });
   }
 
-  /** The row at this distance from the top. @param {number} y */
+  /** Returns the index of the row at this offset from the top. @param {number} y */
   indexAt(y) {
     let [low, high] = [0, this.lines.length];
     while (low < high) {
@@ -142,7 +146,7 @@ export class List {
     const last = Math.min(this.lines.length, this.indexAt(top + innerHeight) + 1 + SPARE);
     /** @type {Set<Line>} */
     const wanted = new Set(this.lines.slice(first, last));
-    // The row with the focus stays, or the keyboard would lose its place.
+    // Keep the focused row, or the keyboard focus would be lost.
     if (this.current && this.rows.get(this.current)?.contains(document.activeElement)) wanted.add(this.current);
     for (const [line, row] of this.rows) {
       if (wanted.has(line)) continue;
@@ -150,7 +154,7 @@ export class List {
       row.remove();
       this.rows.delete(line);
     }
-    // In the document they stand in their order, too: that is how they are read out.
+    // Keep the rows in order in the document too, for screen readers.
     let place = this.root.firstElementChild;
     for (let at = first; at < last; at += 1) {
       const line = this.lines[at];
@@ -210,7 +214,7 @@ export class List {
 
   /** @param {Line} line */
   click(line) {
-    // Who selects text to copy it does not want it to move.
+    // Do not toggle while the user is selecting text.
     if (getSelection()?.isCollapsed === false) return;
     this.toggle(line);
   }
@@ -236,7 +240,7 @@ export class List {
     head?.focus({ preventScroll: true });
   }
 
-  /** Moves the keyboard to another row. @param {number} by */
+  /** Moves the keyboard cursor. @param {number} by */
   move(by) {
     if (!this.lines.length) return;
     const at = this.current ? this.lines.indexOf(this.current) : -1;

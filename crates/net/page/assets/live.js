@@ -1,4 +1,4 @@
-// A live tail on the page: new lines at the top, or waiting while it pauses.
+// The live tail view. New lines are added at the top, or buffered while it is paused.
 
 import { within } from './api.js';
 import { el, show } from './dom.js';
@@ -10,13 +10,13 @@ import { count, several } from './numbers.js';
 import { query, sent } from './query.js';
 import { follow } from './tail.js';
 
-/** Lines to begin with. */
+/** Number of lines loaded initially. */
 const FIRST = 100;
 
-/** Lines that are kept, and as many that wait. */
+/** Maximum number of lines in the list, and also in the pause buffer. */
 const KEPT_MAX = 5000;
 
-/** Lines among which a new one is looked for, as it may come twice. */
+/** Number of recent lines against which new ones are deduplicated. */
 const RECENT = 2000;
 
 /** @typedef {import('./lines.js').Line} Line */
@@ -29,16 +29,20 @@ export class Live {
     this.waiting = [];
     this.isPaused = false;
     this.dropped = 0;
-    // One button for all redraws: a click is lost when its element is replaced between press and release.
+    // Reuse the button across redraws. A click is lost if its element is replaced between press and release.
     this.button = el('button', { onclick: () => this.toggle() }, 'Pause');
     this.counts = el('span', null);
     show(parts.paused, this.button, this.counts);
   }
 
-  /** Ends with `signal`. @param {string} text @param {import('./time.js').Span} span @param {AbortSignal} signal @param {() => void} shown */
+  /**
+   * Runs the live tail until `signal` aborts.
+   *
+   * @param {string} text @param {import('./time.js').Span} span @param {AbortSignal} signal @param {() => void} shown
+   */
   async start(text, span, signal, shown) {
     Object.assign(this, { waiting: [], isPaused: false, dropped: 0 });
-    // The tail goes on where these lines end, or now where they are of an earlier time.
+    // The tail starts at the end of the range, or now if the range is in the past.
     const late = now() - span.to;
     const begun = performance.now() - (late > 0 && late < 1000 ? late : 0);
     const { result } = await query(text, span, { ...within(span), limit: FIRST, direction: 'backward' }, signal);

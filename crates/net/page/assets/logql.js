@@ -1,5 +1,5 @@
-// LogQL as far as the page edits it: tokens, the selector and the first text filter, and what one more condition looks
-// like. The server knows the language; what it says about a query counts.
+// The part of LogQL that the page needs to edit queries: tokens, the selector, the first line filter, and adding
+// conditions. Only the server validates queries.
 
 /** @typedef {'string' | 'word' | 'number' | 'operator' | 'comment'} Kind */
 /** @typedef {{ kind: Kind, text: string, start: number, end: number, isOpen?: boolean }} Token */
@@ -41,7 +41,7 @@ export function quote(text) {
   return JSON.stringify(text);
 }
 
-/** The text of a literal. @param {string} literal */
+/** Returns the value of a string literal. @param {string} literal */
 export function unquote(literal) {
   if (literal.startsWith('`')) return literal.slice(1, literal.endsWith('`') ? -1 : undefined);
   try {
@@ -51,7 +51,7 @@ export function unquote(literal) {
   }
 }
 
-/** Whether `query` finds lines rather than numbers. @param {string} query */
+/** Returns whether `query` is a log query rather than a metric query. @param {string} query */
 export function findsLines(query) {
   const first = tokens(query).find((token) => token.kind !== 'comment' && token.text !== '(');
   return first?.text === '{';
@@ -60,12 +60,16 @@ export function findsLines(query) {
 /**
  * @typedef {object} Parts
  * @property {Matcher[]} matchers
- * @property {number} open where the selector's `{` is
- * @property {number} close where its `}` is
- * @property {{ text: string, start: number, end: number } | null} contains the `|=` right behind the selector
+ * @property {number} open offset of the selector's `{`
+ * @property {number} close offset of its `}`
+ * @property {{ text: string, start: number, end: number } | null} contains the `|=` directly after the selector
  */
 
-/** The parts of a query for lines that the page has controls for; null where it has another form. @param {string} query @returns {Parts | null} */
+/**
+ * Returns the parts of a log query that the page has controls for, or null if the query has another form.
+ *
+ * @param {string} query @returns {Parts | null}
+ */
 export function parts(query) {
   const all = tokens(query).filter((token) => token.kind !== 'comment');
   if (all[0]?.text !== '{') return null;
@@ -87,7 +91,7 @@ export function parts(query) {
   return { matchers, open: all[0].start, close: close.start, contains };
 }
 
-/** The query that also selects by one more label. @param {string} query @param {string} name @param {string} op @param {string} value */
+/** Adds a label matcher. @param {string} query @param {string} name @param {string} op @param {string} value */
 export function withMatcher(query, name, op, value) {
   const found = parts(query);
   const matcher = `${name}${op}${quote(value)}`;
@@ -101,7 +105,7 @@ export function withMatcher(query, name, op, value) {
   return `${query.slice(0, found.open)}{${others}${others.trim() ? ', ' : ''}${matcher}${query.slice(found.close)}`;
 }
 
-/** The query without its matcher number `index`. @param {string} query @param {number} index */
+/** Removes the matcher at `index`. @param {string} query @param {number} index */
 export function withoutMatcher(query, index) {
   const found = parts(query);
   if (!found) return query;
@@ -110,7 +114,7 @@ export function withoutMatcher(query, index) {
   return left.length ? `{${left.join(', ')}${query.slice(found.close)}` : '';
 }
 
-/** The query whose lines contain `text`. @param {string} query @param {string} text */
+/** Sets the first line filter to `text`. @param {string} query @param {string} text */
 export function withText(query, text) {
   const found = parts(query);
   if (!found) return query;
@@ -120,19 +124,19 @@ export function withText(query, text) {
   return before + filter + (after && !/^\s/.test(after) ? ` ${after}` : after);
 }
 
-/** The query with one more stage at its end. @param {string} query @param {string} stage */
+/** Appends a stage. @param {string} query @param {string} stage */
 export function withStage(query, stage) {
   const last = tokens(query).at(-1);
   return `${query.trimEnd()}${last?.kind === 'comment' ? '\n' : ' '}${stage}`;
 }
 
-/** Whether a stage of this name takes lines apart. @param {string} query @param {string} name */
+/** Returns whether the query has a stage with this name. @param {string} query @param {string} name */
 export function hasStage(query, name) {
   const all = tokens(query);
   return all.some((token, at) => token.text === name && all[at - 1]?.text === '|');
 }
 
-/** The texts that lines contain by `|=`: to be marked in them. @param {string} query */
+/** Returns the texts of the `|=` filters, for highlighting. @param {string} query */
 export function searched(query) {
   const all = tokens(query);
   const isSearched = (/** @type {Token} */ token, /** @type {number} */ at) =>
@@ -145,7 +149,8 @@ export function searched(query) {
 }
 
 /**
- * Grafana's words for times, so that queries can be taken from there. `back` says where in `query` a place of `text` is.
+ * Expands Grafana's time variables, so that queries can be pasted from Grafana. `back` maps an offset in `text` to the
+ * offset in `query`.
  *
  * @param {string} query @param {string} step @param {string} range
  */

@@ -1,8 +1,7 @@
-// The page: what is asked goes to the server, what comes back to the part that shows it. Each part has a module of its
-// own; this one holds the state and the order of things.
+// Entry point of the page. It holds the state, runs queries and passes results to the views, each in its own module.
 //
-// `state` is the address, `query` a question on its way, `search`, `live`, `metric` and `start` show answers, `frame` has
-// the fixed elements. `logql` knows the language as far as `editor`, `filters` and `details` change a query.
+// `state` maps the state to the URL, and `query` sends a query. `search`, `live`, `metric` and `start` show results.
+// `frame` has the fixed elements. `editor`, `filters` and `details` edit the query with the help of `logql`.
 
 import { ApiError, nanos } from './api.js';
 import { Chart } from './chart.js';
@@ -30,14 +29,14 @@ import { surround } from './surround.js';
 import { askForTenant, isAboutTenant } from './tenants.js';
 import { describe, resolve, stepFor } from './time.js';
 
-/** Between two attempts to reach a server that has gone. */
+/** Retry interval while the server is unavailable. */
 const AGAIN_MS = 3000;
 
 let state = read(location.search);
-/** The times that are shown: fixed when a query runs. */
+/** The time range shown, resolved when a query runs. */
 let span = resolve(state);
 let running = new AbortController();
-/** How the last query was run, and what it cost. */
+/** Explanation of the last query: its execution and cost. */
 let account = '';
 
 const ask = (/** @type {string} */ text) => go({ query: text });
@@ -67,10 +66,10 @@ const remember = (/** @type {import('./metric.js').View} */ view) => {
 const metric = new Metric(parts.metric, remember, narrow);
 
 /**
- * Asks something else, which the back button takes back.
+ * Changes the state, adds a history entry and runs the query.
  *
  * @param {Partial<import('./state.js').State>} change
- * @param {import('./time.js').Range | null} [wider] the times that a click in the chart has narrowed
+ * @param {import('./time.js').Range | null} [wider] the time range before it was narrowed in the chart
  */
 function go(change, wider = change.from ? null : (history.state?.wider ?? null)) {
   state = { ...state, live: false, ...change };
@@ -91,7 +90,7 @@ async function run() {
   drawTools();
   notify();
   document.title = text ? `${text} · Skald` : 'Skald';
-  // What was there stays until the new answer comes, so that nothing flickers.
+  // Keep the old result until the new one arrives, to avoid flicker.
   parts.progress.hidden = false;
   const shown = () => {
     if (!signal.aborted) parts.progress.hidden = true;
@@ -105,14 +104,14 @@ async function run() {
     if (!signal.aborted) fail(/** @type {Error} */ (error), signal);
   }
   shown();
-  // The answer has told that the clock here is wrong, and with it the times that were asked for.
+  // The response showed that the local clock is wrong, so the requested time range was wrong too.
   if (!signal.aborted && Math.abs(now() - Date.now() - ahead) > 1000) run();
 }
 
 /** @param {string} text @param {AbortSignal} signal */
 async function calculate(text, signal) {
   const step = stepFor(span, POINTS_MAX);
-  // Counted back from the end: a last point of less time than the others would look like a fall.
+  // Align steps to the end of the range. A last point that covers less time would look like a drop.
   const from = span.to - Math.max(1, Math.floor((span.to - span.from) / step)) * step;
   const parameters = { start: nanos(from + step), end: nanos(span.to), step: step / 1000, explain: true };
   const answer = await query(text, span, parameters, signal);

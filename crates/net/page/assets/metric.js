@@ -1,4 +1,4 @@
-// Answers of metric queries: lines, stacked bars, or a table.
+// Shows the result of a metric query as lines, stacked bars or a table.
 
 import { el, show } from './dom.js';
 import { count, short } from './numbers.js';
@@ -8,10 +8,10 @@ import { plot } from './plot.js';
 /** @typedef {{ name: string, colour: string, points: Map<number, number>, last: number, least: number, most: number, mean: number }} Series */
 /** @typedef {'lines' | 'bars' | 'table'} View */
 
-/** More than these would be no picture; the table has all. */
+/** Maximum number of series drawn. More would be unreadable, and the table lists all. */
 const DRAWN_MAX = 50;
 
-/** Colours that have a name in the stylesheet. */
+/** Number of series colours in the stylesheet. */
 const COLOURS = 10;
 
 const VIEWS = /** @type {const} */ (['lines', 'bars', 'table']);

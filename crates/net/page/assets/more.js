@@ -1,4 +1,4 @@
-// Settings of this browser, other pages of the server, and which keys do what.
+// The menu with browser settings, links to other pages and keyboard shortcuts.
 
 import { el } from './dom.js';
 import { popup } from './popup.js';

@@ -1,6 +1,6 @@
-// Numbers for people.
+// Number formatting.
 
-/** With thousands apart. @param {number} n */
+/** Formats with thousands separators. @param {number} n */
 export function count(n) {
   return n.toLocaleString('en').replaceAll(',', '\u202f');
 }
@@ -15,7 +15,7 @@ export function bytes(n) {
   return scaled(n, 1000, [' B', ' kB', ' MB', ' GB', ' TB', ' PB']);
 }
 
-/** Short, for axes and cells. @param {number} n */
+/** Formats compactly, for axes and table cells. @param {number} n */
 export function short(n) {
   if (!Number.isFinite(n)) return String(n);
   if (n !== 0 && Math.abs(n) < 0.01) return n.toExponential(1);

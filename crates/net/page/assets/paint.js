@@ -1,15 +1,14 @@
-// The text of a line with what makes it easier to read: the colours that programs write for terminals, and marks
-// where it has the text that was searched for.
+// Renders the text of a line with ANSI colours and highlighted search terms.
 
 import { el } from './dom.js';
 
-/** Nobody reads more of a line at once; what is unfolded shows all. */
+/** Maximum number of characters shown of a collapsed line. An expanded line shows all. */
 const SHOWN_MAX = 4000;
 
-// biome-ignore lint/suspicious/noControlCharactersInRegex: sequences for terminals begin with one
+// biome-ignore lint/suspicious/noControlCharactersInRegex: ANSI escape sequences begin with one
 const ESCAPE = /\x1b\[([\d;:]*)([A-Za-z])|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)/g;
 
-/** Without sequences for terminals. @param {string} text */
+/** Strips ANSI escape sequences. @param {string} text */
 export function plain(text) {
   return text.replace(ESCAPE, '');
 }
@@ -70,7 +69,7 @@ function styled(style, codes) {
     else if (code >= 30 && code <= 37) next.colour = `ansi${code - 30}`;
     else if (code >= 90 && code <= 97) next.colour = `ansi${code - 82}`;
     else if (code === 38 || code === 48) {
-      // One of 256 colours, or red, green and blue. Of the 256 the first sixteen have names.
+      // A 256-colour or RGB code. Only the first sixteen of the 256 colours have a class.
       const named = code === 38 && codes[at + 1] === 5 && codes[at + 2] < 16;
       if (named) next.colour = `ansi${codes[at + 2]}`;
       at += codes[at + 1] === 5 ? 2 : 4;

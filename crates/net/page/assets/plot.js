@@ -1,5 +1,5 @@
-// Numbers over time as a picture: curves, or bars on top of one another. What is below the mouse is told beside it; a
-// drag narrows the time.
+// Plots series as curves or stacked bars. A tooltip shows the values under the pointer, and a drag narrows the time
+// range.
 
 import { el, show, svg } from './dom.js';
 import { short } from './numbers.js';
@@ -11,11 +11,11 @@ import { ticks, writeTime } from './time.js';
 
 const HEIGHT = 300;
 
-/** Room for the values of the axis. */
+/** Margin for the axis labels. */
 const LEFT = 52;
 const RIGHT = 8;
 
-/** Series that are told of one moment. */
+/** Maximum number of series in the tooltip. */
 const TOLD_MAX = 12;
 
 /** A drag shorter than this is a click. */
@@ -53,7 +53,7 @@ export function plot(series, { span, step, width, isStacked }, narrow) {
   const drawing = svg('svg', { width, height: HEIGHT + 24 }, band, ...lines, ...marks, ...shapes, cursor);
   const figure = el('div', { class: 'figure', role: 'img', 'aria-label': label }, drawing, tip);
 
-  /** Where a drag began. @type {number | null} */
+  /** Position at which a drag began. @type {number | null} */
   let begun = null;
   const place = (/** @type {PointerEvent} */ event) => event.clientX - figure.getBoundingClientRect().left;
   const time = (/** @type {number} */ at) => span.from + ((at - LEFT) / room) * (span.to - span.from);
@@ -82,7 +82,7 @@ export function plot(series, { span, step, width, isStacked }, narrow) {
     begun = null;
     band.setAttribute('width', '0');
     if (!isDrag) return;
-    // Nobody wants milliseconds, unless there is nothing else.
+    // Round to seconds unless the range is very short.
     const unit = time(to) - time(from) > 10e3 ? 1000 : 1;
     const round = (/** @type {number} */ at) => Math.round(time(at) / unit) * unit;
     narrow({ from: Math.max(span.from, round(from)), to: Math.min(span.to, round(to)) });
@@ -94,7 +94,11 @@ export function plot(series, { span, step, width, isStacked }, narrow) {
   return figure;
 }
 
-/** Says what the series have at a moment, the largest first. @param {HTMLElement} tip @param {Series[]} series @param {number} time */
+/**
+ * Shows the values at `time` in the tooltip, largest first.
+ *
+ * @param {HTMLElement} tip @param {Series[]} series @param {number} time
+ */
 function tell(tip, series, time) {
   const value = (/** @type {Series} */ one) => one.points.get(time) ?? 0;
   const there = series.filter((one) => one.points.has(time)).sort((a, b) => value(b) - value(a));
@@ -106,7 +110,11 @@ function tell(tip, series, time) {
   tip.hidden = false;
 }
 
-/** A line with gaps where there is no value. @param {Series} one @param {Scale} x @param {Scale} y @param {number} step */
+/**
+ * Draws a line with gaps for missing values.
+ *
+ * @param {Series} one @param {Scale} x @param {Scale} y @param {number} step
+ */
 function curve(one, x, y, step) {
   const points = [...one.points];
   const alone = [];
@@ -132,7 +140,7 @@ function bars(series, times, x, y, each) {
       if (!value) return null;
       const bottom = y(sum);
       sum += value;
-      // A value is about the time before it.
+      // A value covers the step that ends at its time.
       const left = Math.max(LEFT, x(time) - each);
       const width = Math.max(1, x(time) - left - (each > 4 ? 1 : 0));
       const height = Math.max(0.5, bottom - y(sum));

@@ -1,4 +1,4 @@
-// Panels that a button opens: below it, closed by Escape or by a click elsewhere, which the browser does.
+// Panels that open below a button. The browser closes them on Escape or a click outside.
 
 import { el, show } from './dom.js';
 
@@ -6,7 +6,7 @@ import { el, show } from './dom.js';
  * Makes `button` open a panel. `build` fills it each time, and may call `close`.
  *
  * @param {HTMLElement} button
- * @param {string} label what the panel is for, for screen readers
+ * @param {string} label name of the panel for screen readers
  * @param {(close: () => void) => import('./dom.js').Child[]} build
  */
 export function popup(button, label, build) {
@@ -23,7 +23,7 @@ export function popup(button, label, build) {
     panel.remove();
   });
   button.addEventListener('click', () => {
-    // The click that closed it by going elsewhere, namely here, does not open it again.
+    // A click on the button closes an open panel as an outside click. It must not reopen it.
     if (performance.now() - closedAt < 200 && button.matches(':hover')) return;
     button.after(panel);
     show(panel, ...build(close));
@@ -34,7 +34,7 @@ export function popup(button, label, build) {
   });
 }
 
-/** Puts a panel below an element, and inside the window. @param {HTMLElement} panel @param {Element} anchor */
+/** Positions a panel below an element, within the window. @param {HTMLElement} panel @param {Element} anchor */
 export function place(panel, anchor) {
   const at = anchor.getBoundingClientRect();
   const left = Math.max(8, Math.min(at.left, document.documentElement.clientWidth - panel.offsetWidth - 8));
@@ -44,7 +44,7 @@ export function place(panel, anchor) {
 }
 
 /**
- * A list to choose from, with a field that narrows it; arrows move, Enter takes.
+ * Creates a list of options with a filter input. Arrow keys move the selection, and Enter accepts it.
  *
  * @param {string} label
  * @param {Promise<string[]>} options

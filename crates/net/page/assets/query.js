@@ -1,23 +1,23 @@
-// A query on its way: Grafana's words for times replaced, the time it took, and errors about the text as it was written.
+// Sends a query: expands Grafana's time variables, measures the duration and maps error positions to the original text.
 
 import { ApiError, ask } from './api.js';
 import { withVariables } from './logql.js';
 import { seconds } from './numbers.js';
 import { duration, stepFor } from './time.js';
 
-/** Points that a curve has at the most. */
+/** Maximum number of points in a curve. */
 export const POINTS_MAX = 160;
 
 /** @typedef {import('./time.js').Span} Span */
 /**
  * @typedef {object} Answer
  * @property {any[]} result
- * @property {boolean} isFull whether it has as many lines as were asked for, so that there may be more
+ * @property {boolean} isFull whether the limit was reached, so that there may be more lines
  * @property {string} took
- * @property {string} account how it was run, and what it cost
+ * @property {string} account explanation of the query's execution and cost
  */
 
-/** The text that the server understands. @param {string} query @param {Span} span */
+/** Returns the query as sent to the server, with variables expanded. @param {string} query @param {Span} span */
 export function sent(query, span) {
   const range = Math.max(1000, Math.round((span.to - span.from) / 1000) * 1000);
   return withVariables(query, duration(stepFor(span, POINTS_MAX)), duration(range));
@@ -41,7 +41,7 @@ export async function query(written, span, parameters, signal) {
     const lines = result.reduce((sum, { values }) => sum + values.length, 0);
     return { result, isFull: lines >= Number(parameters.limit), took, account: answer.data.stats?.explanation ?? '' };
   } catch (error) {
-    // A tenant may have to do with fewer lines at once; the rest comes as they are scrolled to.
+    // Retry with the tenant's lower limit. The remaining lines load on scroll.
     const most = /max entries limit.* \(\d+ > (\d+)\)/.exec(/** @type {Error} */ (error).message)?.[1];
     if (most) return query(written, span, { ...parameters, limit: most }, signal);
     const offset = error instanceof ApiError ? error.offset(text) : null;

@@ -1,4 +1,4 @@
-// The panel with time ranges.
+// The time range picker.
 
 import { el } from './dom.js';
 import { now } from './now.js';
@@ -85,7 +85,11 @@ export function rangePanel(button, current, chosen) {
   });
 }
 
-/** Times on a clock go into links as milliseconds, which mean the same in every zone. @param {string} text @param {number | null} ms */
+/**
+ * Returns a time's form in links. Absolute times become milliseconds, which do not depend on the zone.
+ *
+ * @param {string} text @param {number | null} ms
+ */
 function stored(text, ms) {
   return text.trim().startsWith('now') ? text.trim() : String(ms);
 }

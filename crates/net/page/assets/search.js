@@ -1,4 +1,4 @@
-// An answer of lines: the newest first, counted by level beside them, the older ones as they are scrolled to.
+// Shows the result of a log query: lines newest first, with counts by level. Older lines load on scroll.
 
 import { nanos, within } from './api.js';
 import { countLevels } from './counts.js';
@@ -9,13 +9,13 @@ import { searched, withStage } from './logql.js';
 import { count, short } from './numbers.js';
 import { query, sent } from './query.js';
 
-/** Lines of the first answer: enough for several screens, soon there. */
+/** Limit of the first request: enough for several screens, and still fast. */
 const FIRST = 500;
 
-/** Lines of each further one, which is asked for while the last ones come into sight. */
+/** Limit of each further request, which is sent when the last lines become visible. */
 const NEXT = 1000;
 
-/** Lines of one where more than those share a nanosecond, as they do when an agent counts in seconds. */
+/** Limit used if more than `NEXT` lines share a timestamp, as when an agent has only second precision. */
 const MOST = 5000;
 
 export class Search {
@@ -27,30 +27,31 @@ export class Search {
     this.query = '';
     this.span = { from: 0, to: 0 };
     this.signal = new AbortController().signal;
-    /** Lines that the chart has counted; null while it has not. @type {number | null} */
+    /** Total number of lines counted for the chart, or null while pending. @type {number | null} */
     this.total = null;
     this.took = '';
-    /** Whether there are older lines, and whether they have been asked for. */
+    /** Whether there are older lines, and whether a request for them is in flight. */
     this.older = { isThere: false, isAsked: false };
   }
 
   /**
-   * Returns how the query was run.
+   * Runs the query and returns its explanation.
    *
-   * @param {string} text @param {import('./time.js').Span} span @param {AbortSignal} signal @param {() => void} shown called when the lines are there
+   * @param {string} text @param {import('./time.js').Span} span @param {AbortSignal} signal
+   * @param {() => void} shown called once the lines are displayed
    */
   async start(text, span, signal, shown) {
     Object.assign(this, { query: text, span, signal, total: null });
-    // Beside the lines, which do not wait for it.
+    // Count concurrently, so that the lines do not wait for the chart.
     const counting = countLevels(sent(text, span).text, span, document.body.clientWidth, signal);
-    // Where both fail, one message is enough.
+    // If both requests fail, one message is enough.
     counting.catch(() => {});
     const parameters = { ...within(span), limit: FIRST, direction: 'backward', explain: true };
     const { result, isFull, took, account } = await query(text, span, parameters, signal);
     const lines = linesOf(result);
     this.took = took;
     this.older = { isThere: isFull, isAsked: false };
-    // The chart keeps its place while it is counted.
+    // Reserve the chart's space while the counts are pending.
     reveal('lines', lines.length > 0);
     this.list.set(lines, searched(text));
     this.summarize();
@@ -64,13 +65,13 @@ export class Search {
       this.drawLevels(levels);
       this.summarize();
     } catch {
-      // Lines without a chart are still lines.
+      // The lines are useful without the chart.
       if (!signal.aborted) parts.chart.hidden = true;
     }
     return account;
   }
 
-  /** Asks for older lines, when the last ones are in sight. */
+  /** Loads older lines. Called when the last ones are visible. */
   async more() {
     const { list, query: text, signal, span } = this;
     const last = list.lines.at(-1);
@@ -78,7 +79,8 @@ export class Search {
     this.older.isAsked = true;
     parts.end.textContent = 'Looking for older lines …';
     try {
-      // Up to and with the last line: others may have its nanosecond. If that has no end, on with what is before it.
+      // Include the last line's timestamp, which other lines may share. If even `MOST` lines bring nothing new, skip to
+      // earlier timestamps.
       const [upTo, before] = [String(BigInt(last.ns) + 1n), last.ns];
       const older = async (/** @type {string} */ end, /** @type {number} */ limit) => {
         const parameters = { start: nanos(span.from), end, limit, direction: 'backward' };
@@ -101,7 +103,11 @@ export class Search {
     }
   }
 
-  /** How many lines of each level there are; a click shows one level alone, another one all again. @param {import('./counts.js').LevelCount[]} levels */
+  /**
+   * Draws a button with the line count of each level. A click toggles a filter for that level.
+   *
+   * @param {import('./counts.js').LevelCount[]} levels
+   */
   drawLevels(levels) {
     const buttons = levels.map(({ level, lines, stage }) => {
       const isAlone = stage !== '' && this.query.includes(stage);

@@ -1,8 +1,8 @@
-// What this browser remembers: choices of the person, which belong in no link.
+// Personal settings, stored in the browser and kept out of links.
 
 /**
  * @typedef {object} Settings
- * @property {string} tenant whose logs; empty where the server tells no tenants apart
+ * @property {string} tenant the selected tenant; empty if the server is not multi-tenant
  * @property {'' | 'light' | 'dark'} theme
  * @property {'' | 'utc'} zone
  * @property {'' | 'wrap'} wrap
@@ -16,7 +16,7 @@ for (const name of Object.keys(settings)) {
     const value = localStorage.getItem(`skald.${name}`);
     if (value) Object.assign(settings, { [name]: value });
   } catch {
-    // Nothing is remembered here.
+    // Local storage is unavailable.
   }
 }
 
@@ -31,6 +31,6 @@ export function choose(name, value) {
     if (value) localStorage.setItem(`skald.${name}`, value);
     else localStorage.removeItem(`skald.${name}`);
   } catch {
-    // It holds until the page is closed.
+    // Without local storage, the setting lasts until the page is closed.
   }
 }

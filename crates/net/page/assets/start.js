@@ -1,5 +1,5 @@
-// What is there before anything is asked: the services and labels that have lines, the largest first. Where there are
-// none at all, the commands that push the first line; it is shown as soon as it comes.
+// The start page: services and labels that have lines, largest first. On an empty server it shows commands that push a
+// first line, and refreshes as soon as one arrives.
 
 import { ask, labelNames, within } from './api.js';
 import { copy, el, show } from './dom.js';
@@ -8,10 +8,10 @@ import { quote } from './logql.js';
 import { now } from './now.js';
 import { bytes, several } from './numbers.js';
 
-/** How often an empty server is asked whether a line has come. */
+/** Interval for polling an empty server. */
 const LOOK_MS = 2000;
 
-/** How far back a server without lines in the range is searched for any. */
+/** Lookback for older lines when the time range has none. */
 const PAST_MS = 30 * 86400e3;
 
 /** @typedef {import('./time.js').Span} Span */

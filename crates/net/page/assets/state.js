@@ -1,4 +1,4 @@
-// What is asked, and how it is shown: all of it is in the address, so that a link shows others the same.
+// The query and view state. All of it is in the URL, so that a link reproduces the page.
 
 /**
  * @typedef {object} State
@@ -25,7 +25,7 @@ export function read(search) {
   };
 }
 
-/** The address of a state, without its host. @param {State} state */
+/** Returns the path and query string for a state. @param {State} state */
 export function write(state) {
   const parameters = new URLSearchParams();
   for (const [name, value] of Object.entries(state)) {

@@ -1,4 +1,4 @@
-// What surrounds a line: its own stream before and after it, without the filters that found it.
+// The context of a line: the unfiltered lines of its stream before and after it.
 
 import { ask, nanos } from './api.js';
 import { el, show } from './dom.js';
@@ -6,10 +6,10 @@ import { keyOf, linesOf, selectorOf } from './lines.js';
 import { painted } from './paint.js';
 import { clock } from './time.js';
 
-/** Lines that each step shows. */
+/** Number of lines loaded at a time. */
 const STEP = 25;
 
-/** How far away they may be. */
+/** Maximum time distance searched per request. */
 const REACH_MS = 86400e3;
 
 /** @typedef {import('./lines.js').Line} Line */
@@ -30,7 +30,7 @@ export function surround(line) {
     older,
   );
   const edges = { forward: line, backward: line };
-  /** What is shown, so that no line of the same nanosecond comes twice. */
+  /** Keys of the lines shown, to deduplicate lines with the same timestamp. */
   const known = new Set([keyOf(line)]);
 
   /** @param {'forward' | 'backward'} direction */

@@ -1,32 +1,32 @@
-// Lines as they come. Over a websocket, as Grafana and logcli do it; browsers can name no tenant there, and not every
-// proxy lets one through, so that otherwise new lines are asked for each second.
+// Receives new lines over a WebSocket, like Grafana and logcli. Falls back to polling every second, because browsers
+// cannot set the tenant header on a WebSocket and some proxies block them.
 
 import { ask, nanos, tailAddress } from './api.js';
 import { linesOf, onlyNew } from './lines.js';
 import { now } from './now.js';
 import { settings } from './settings.js';
 
-/** Between two questions where there is no websocket. */
+/** Polling interval without a WebSocket. */
 const ASK_MS = 1000;
 
-/** How far back a question looks for lines that came late. */
+/** Lookback of each poll, to catch late lines. */
 const LATE_MS = 5000;
 
-/** Lines of one message or answer. */
+/** Maximum number of lines per message or response. */
 const LIMIT = 1000;
 
-/** Between two attempts when the connection has ended. */
+/** Delay before reconnecting. */
 const AGAIN_MS = 2000;
 
 /** @typedef {import('./lines.js').Line} Line */
 
 /**
- * Follows `query` until `signal` ends it.
+ * Follows `query` until `signal` aborts.
  *
  * @param {string} query
  * @param {number} since
  * @param {(lines: Line[], dropped: number) => void} got
- * @param {(problem: string) => void} state an empty text: it runs
+ * @param {(problem: string) => void} state called with an error message, or an empty string while healthy
  * @param {AbortSignal} signal
  */
 export async function follow(query, since, got, state, signal) {
@@ -57,7 +57,7 @@ export async function follow(query, since, got, state, signal) {
 
 /**
  * @param {string} query @param {number} since @param {(lines: Line[], dropped: number) => void} got @param {() => void} open @param {AbortSignal} signal
- * @returns {Promise<{ opened: boolean, reason: string }>} when it has ended
+ * @returns {Promise<{ opened: boolean, reason: string }>} resolves when the connection closes
  */
 function listen(query, since, got, open, signal) {
   return new Promise((resolve) => {
@@ -81,7 +81,7 @@ function listen(query, since, got, open, signal) {
 async function poll(query, since, got, state, signal) {
   /** @type {Line[]} */
   let known = [];
-  // Up to when lines were asked for: long ago after an outage, or in a tab that nobody looked at.
+  // End of the last polled range. It may be long ago after an outage or in a background tab.
   let seen = since;
   while (!signal.aborted) {
     const moment = now();
@@ -98,7 +98,7 @@ async function poll(query, since, got, state, signal) {
       known = found;
       seen = moment;
       state('');
-      // A full answer has left out older ones, nobody knows how many.
+      // A full response omits an unknown number of older lines, so no drop count is reported.
       got(lines, 0);
     } catch (error) {
       if (signal.aborted) return;

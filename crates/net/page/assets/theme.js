@@ -1,8 +1,8 @@
-// Dark or light as chosen, before anything is painted. Without a choice the system decides.
+// Applies the chosen theme before the first paint. The default is the system's theme.
 
 try {
   const theme = localStorage.getItem('skald.theme');
   if (theme) document.documentElement.dataset.theme = theme;
 } catch {
-  // A browser that keeps nothing for pages shows the system's theme.
+  // Without local storage, use the system's theme.
 }

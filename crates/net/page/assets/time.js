@@ -1,4 +1,4 @@
-// Times: what people write (`now-1h`, `2026-03-01 12:00`), what the API takes (nanoseconds), what is shown.
+// Conversions between user input (`now-1h`, `2026-03-01 12:00`), API timestamps (nanoseconds) and displayed times.
 
 import { now } from './now.js';
 import { settings } from './settings.js';
@@ -9,7 +9,7 @@ import { settings } from './settings.js';
 const UNITS = { s: 1e3, m: 60e3, h: 3600e3, d: 86400e3, w: 604800e3 };
 const NAMES = { s: 'second', m: 'minute', h: 'hour', d: 'day', w: 'week', M: 'month', y: 'year' };
 
-/** The ranges that one click chooses. */
+/** The preset time ranges. */
 export const QUICK = ['5m', '15m', '30m', '1h', '3h', '6h', '12h', '24h', '2d', '7d', '30d', '90d'];
 
 /** Steps between the points of a chart, in milliseconds. */
@@ -19,10 +19,10 @@ const STEPS = [
 ];
 
 /**
- * A time in milliseconds; null when `text` is none. `isEnd` decides what `now/d` means: the day's begin or its end.
+ * Parses a time to milliseconds, or returns null. `isEnd` makes `now/d` the end of the day instead of its start.
  *
  * @param {string} text
- * @param {number} moment what `now` stands for
+ * @param {number} moment the value of `now`
  * @param {boolean} [isEnd]
  * @returns {number | null}
  */
@@ -50,10 +50,10 @@ export function parseTime(text, moment, isEnd = false) {
 }
 
 /**
- * What stands behind `now`: `-1h`, `-1d/d`, `/d`.
+ * Parses the suffix of `now`: `-1h`, `-1d/d`, `/d`.
  *
  * @param {string} rest
- * @param {number} moment what `now` stands for
+ * @param {number} moment the value of `now`
  * @param {boolean} isEnd
  */
 function relative(rest, moment, isEnd) {
@@ -69,7 +69,7 @@ function relative(rest, moment, isEnd) {
   return round ? rounded(time, round, isEnd) : time.getTime();
 }
 
-/** The begin, or the end, of the unit around `time`. @param {Date} time @param {string} unit @param {boolean} isEnd */
+/** Rounds `time` to the start or end of a unit. @param {Date} time @param {string} unit @param {boolean} isEnd */
 function rounded(time, unit, isEnd) {
   const utc = settings.zone === 'utc';
   const shift = utc ? 0 : time.getTimezoneOffset() * 60e3;
@@ -96,14 +96,14 @@ function rounded(time, unit, isEnd) {
 
 /** @param {Range} range @returns {Span} */
 export function resolve(range) {
-  // One moment for both ends, or an hour would be a millisecond more or less.
+  // Read the clock once for both ends, or an hour could be off by a millisecond.
   const moment = now();
   const to = parseTime(range.to, moment, true) ?? moment;
   const from = parseTime(range.from, moment) ?? to - UNITS.h;
   return from < to ? { from, to } : { from: to, to: from + 1 };
 }
 
-/** `Last 15 minutes`, or both ends. @param {Range} range */
+/** Describes a range as `Last 15 minutes` or by its two ends. @param {Range} range */
 export function describe(range) {
   const match = /^now-(\d+)([smhdwMy])$/.exec(range.from);
   if (match && range.to === 'now') {
@@ -113,37 +113,37 @@ export function describe(range) {
   if (range.from === 'now/d' && range.to === 'now/d') return 'Today';
   const { from, to } = resolve(range);
   const [begin, end] = [writeTime(from), writeTime(to)];
-  // The day is not said twice.
+  // Do not repeat the date.
   return begin.slice(0, 10) === end.slice(0, 10) ? `${begin} – ${end.slice(11)}` : `${begin} – ${end}`;
 }
 
-/** Day and time in the chosen zone, as `parseTime` reads them. @param {number} ms */
+/** Formats date and time in the chosen zone, in a form that `parseTime` accepts. @param {number} ms */
 export function writeTime(ms) {
   const text = zoned(ms).toISOString();
   const seconds = text.endsWith(':00.000Z') ? 16 : text.endsWith('.000Z') ? 19 : 23;
   return text.slice(0, seconds).replace('T', ' ');
 }
 
-/** A date whose UTC parts are those of the chosen zone. @param {number} ms */
+/** Returns a date shifted so that its UTC fields show the chosen zone. @param {number} ms */
 function zoned(ms) {
   const bounded = Math.max(-8.64e15, Math.min(8.64e15, ms));
   return new Date(settings.zone === 'utc' ? bounded : bounded - new Date(bounded).getTimezoneOffset() * 60e3);
 }
 
-/** The time of a line: with its day where that is not today's. @param {number} ms */
+/** Formats the time of a line, with the date unless it is today. @param {number} ms */
 export function clock(ms) {
   const text = zoned(ms).toISOString();
   const today = zoned(now()).toISOString().slice(0, 10);
   return text.startsWith(today) ? text.slice(11, 23) : `${text.slice(5, 10)} ${text.slice(11, 23)}`;
 }
 
-/** With all nine digits of the second. @param {string} ns */
+/** Formats a time with nanosecond precision. @param {string} ns */
 export function precise(ns) {
   const text = zoned(Number(ns.slice(0, -6))).toISOString();
   return `${text.slice(0, 10)} ${text.slice(11, 20)}${ns.slice(-9)}${settings.zone === 'utc' ? ' UTC' : ''}`;
 }
 
-/** A mark on the time axis, as short as `step` allows. @param {number} ms @param {number} step */
+/** Formats a tick label, as short as `step` allows. @param {number} ms @param {number} step */
 export function tick(ms, step) {
   const text = zoned(ms).toISOString();
   if (step >= UNITS.d) return text.slice(5, 10);
@@ -151,10 +151,10 @@ export function tick(ms, step) {
   return text.slice(11, 19);
 }
 
-/** Marks for an axis with room for `most` of them. @param {Span} span @param {number} most */
+/** Returns the ticks for an axis with room for `most` of them. @param {Span} span @param {number} most */
 export function ticks({ from, to }, most) {
   const step = STEPS.find((step) => (to - from) / step <= most) ?? STEPS[STEPS.length - 1];
-  // Days begin at midnight of the zone.
+  // Align ticks to midnight in the chosen zone.
   const shift = zoned(from).getTime() - from;
   const marks = [];
   for (let at = Math.ceil((from + shift) / step) * step - shift; at < to; at += step)
@@ -162,12 +162,12 @@ export function ticks({ from, to }, most) {
   return marks;
 }
 
-/** The step that gives a chart up to `most` points. @param {Span} span @param {number} most */
+/** Returns the step that gives a chart up to `most` points. @param {Span} span @param {number} most */
 export function stepFor({ from, to }, most) {
   return STEPS.find((step) => (to - from) / step <= most) ?? Math.ceil((to - from) / most / UNITS.d) * UNITS.d;
 }
 
-/** As LogQL writes it. @param {number} ms */
+/** Formats a LogQL duration. @param {number} ms */
 export function duration(ms) {
   for (const unit of /** @type {const} */ (['d', 'h', 'm', 's'])) {
     if (ms >= UNITS[unit] && ms % UNITS[unit] === 0) return `${ms / UNITS[unit]}${unit}`;

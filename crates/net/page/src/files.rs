@@ -1,11 +1,11 @@
-//! The files below `assets/`, inside the program.
+//! The files in `assets/`, embedded in the binary.
 
-/// The page itself.
+/// The HTML page.
 pub(crate) const HOME: &str = "index.html";
 
 macro_rules! files {
     ($($name:literal),+ $(,)?) => {
-        /// All files: name and text.
+        /// Name and contents of every file.
         pub(crate) const ALL: &[(&str, &str)] = &[$(($name, include_str!(concat!("../assets/", $name)))),+];
     };
 }

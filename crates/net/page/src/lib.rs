@@ -1,10 +1,10 @@
-//! The page where people search their logs: static files that speak Loki's query API from the browser.
+//! The log search page: static files that call Loki's query API from the browser.
 //!
-//! Everything is below `assets/`: one ES module for each job, with its types in comments. This crate only
-//! serves the files; it knows nothing of queries. `assets/main.js` is where to begin reading there.
+//! The page is in `assets/`, with one ES module per job and types in JSDoc comments. Start reading at `assets/main.js`.
+//! The Rust code knows nothing about queries: `files` embeds the assets and `serve` serves them.
 //!
-//! What a log line, a label or an error says reaches the page as text and never as markup. The browser is told
-//! so, too: see [`POLICY`].
+//! Log lines, labels and errors are always inserted as text, never as markup. [`POLICY`] makes the browser enforce
+//! this.
 
 mod files;
 mod serve;
@@ -18,9 +18,10 @@ use axum::{
     routing::{MethodRouter, get},
 };
 
-use crate::serve::{Files, CachePolicy};
+use crate::serve::{CachePolicy, Files};
 
-/// What the browser may do for the page: run our modules, ask this server, and make no markup of any text.
+/// Content security policy. Allows only our own modules and requests to this server, and forbids parsing text as
+/// markup.
 pub const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                           base-uri 'self'; form-action 'self'; frame-ancestors 'none'; \
                           require-trusted-types-for 'script'; trusted-types 'none'";
@@ -30,19 +31,19 @@ pub const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self
 pub struct Page(Arc<Files>);
 
 impl Page {
-    /// `root` leads from the page's own address to the folder that it stands for: `./`, which also holds behind a proxy
-    /// that serves the page elsewhere, or `/skald/` for a page at `/skald` and `/skald/`.
+    /// Creates the page. `root` is its base URL, resolved against the page's own URL. `./` also works behind a proxy
+    /// that serves the page under another path. `/skald/` suits a page at both `/skald` and `/skald/`.
     pub fn new(root: &str) -> Self {
         Self(Arc::new(Files::new(root)))
     }
 
-    /// The page itself.
+    /// Returns the handler of the HTML page.
     pub fn home(&self) -> MethodRouter {
         let files = Arc::clone(&self.0);
         get(move |headers: HeaderMap| async move { files.respond(files::HOME, CachePolicy::Revalidate, &headers) })
     }
 
-    /// What the page and the status pages load.
+    /// Returns the routes of the assets that the search and status pages load.
     pub fn assets(&self) -> Router {
         Router::new().route("/assets/{*path}", get(asset)).with_state(Arc::clone(&self.0))
     }
@@ -54,7 +55,7 @@ async fn asset(
     headers: HeaderMap,
 ) -> axum::response::Response {
     let (version, name) = path.rsplit_once('/').unwrap_or(("", &path));
-    // During an upgrade a page of one version may ask a process of another one, whose file must not be kept.
+    // During an upgrade, a page may request a file from a process of another version. That file must not be cached.
     let policy = if version == files.version() { CachePolicy::Immutable } else { CachePolicy::Revalidate };
     files.respond(name, policy, &headers)
 }

@@ -1,4 +1,4 @@
-//! Answers with a file: compressed where the client takes it, and not sent again where it has it.
+//! Serves files, with gzip compression and ETag revalidation.
 
 use std::{collections::HashMap, io::Write};
 
@@ -15,12 +15,12 @@ use crate::{
     files::{ALL, HOME},
 };
 
-/// How long a browser may use its copy.
+/// Browser caching policy of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CachePolicy {
-    /// As long as it likes: another version has another address.
+    /// Cache indefinitely. Another version has another URL.
     Immutable,
-    /// After asking whether it is the newest.
+    /// Revalidate before each use.
     Revalidate,
 }
 
@@ -30,10 +30,10 @@ struct File {
     gzip: Bytes,
 }
 
-/// All files by their names.
+/// All files, by name.
 pub(crate) struct Files {
     files: HashMap<&'static str, File>,
-    /// A hash of all files, part of the addresses that the page loads them from.
+    /// Hash of all files, included in the asset URLs.
     version: String,
 }
 
@@ -59,7 +59,7 @@ impl Files {
         &self.version
     }
 
-    /// The file `name` for a client that sent `headers`.
+    /// Builds the response with the file `name` for a request with `headers`.
     pub(crate) fn respond(&self, name: &str, policy: CachePolicy, headers: &HeaderMap) -> Response {
         let Some(file) = self.files.get(name) else {
             return (StatusCode::NOT_FOUND, "404 page not found\n").into_response();
@@ -94,8 +94,8 @@ impl Files {
     }
 }
 
-/// The page with its own address, and with all modules named: the browser then loads them at once, instead of
-/// finding one import after the other.
+/// Fills in the page's base URL and version, and adds a preload link for each module. The browser then loads them in
+/// parallel instead of discovering imports one by one.
 fn home(text: &str, root: &str, version: &str) -> String {
     let modules = ALL.iter().filter(|(name, _)| name.ends_with(".js") && !name.ends_with("theme.js"));
     let preloads: String =

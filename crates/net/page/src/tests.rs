@@ -1,4 +1,4 @@
-//! The files as a client gets them.
+//! Tests of the served files, from a client's point of view.
 
 use std::{collections::BTreeSet, io::Read};
 
@@ -61,7 +61,7 @@ async fn the_page_links_to_immutable_files() {
 
 #[tokio::test]
 async fn unversioned_urls_are_revalidated() {
-    // The status pages know no version, and a page of another version must work as well.
+    // The status pages use unversioned URLs, and a page of another version must work too.
     for path in ["/assets/status.css", "/assets/0123/main.js", "/"] {
         let first = get(path, &[]).await;
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Limits of a query: what is beyond them fails loudly, with the text that says what to change.
+//! Query limits. A query that exceeds one fails with a message that suggests a fix.
 
 use skald_logql::{
     Budget, Expr, LogEvaluator, LogParams, MetricEvaluator, MetricParams, QueryError, StatusClass, parse,
@@ -7,7 +7,7 @@ use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 
 const SECOND: i64 = 1_000_000_000;
 
-/// Rows of streams `a0`, `a1`, …, a second apart, each with a number of its own.
+/// Builds rows of streams `a0`, `a1`, …, one second apart, each with a unique number.
 fn rows(count: usize, streams: usize) -> Rows {
     let mut builder = RowsBuilder::new();
     for stream in 0..streams {
@@ -20,7 +20,7 @@ fn rows(count: usize, streams: usize) -> Rows {
     builder.finish()
 }
 
-/// Runs a query over rows that come in small batches; also says what was in use at most.
+/// Runs a query over small batches of rows. Also returns the peak memory use.
 fn run(query: &str, rows: &Rows, limit: usize, interval_ns: i64, budget: &Budget) -> (Result<usize, QueryError>, u64) {
     let batches: Vec<Rows> = (0..rows.len()).step_by(100).map(|i| rows.slice(i..(i + 100).min(rows.len()))).collect();
     let end = Timestamp(100_000 * SECOND);
@@ -63,7 +63,7 @@ fn run(query: &str, rows: &Rows, limit: usize, interval_ns: i64, budget: &Budget
 #[test]
 fn memory_that_grows_with_the_data_is_charged() {
     let rows = rows(4_000, 40);
-    // Queries that need more than this, each for another reason.
+    // Each query exceeds the limit for a different reason.
     let beyond = [
         ("series", "count_over_time({app=~\".+\"} | logfmt [1s])"),
         ("windows", "count_over_time({app=~\".+\"}[1h])"),
@@ -90,7 +90,7 @@ fn memory_that_grows_with_the_data_is_charged() {
 
 #[test]
 fn released_memory_is_refunded() {
-    // The best lines come last: all others enter and leave again.
+    // The newest lines come last, so every other line is buffered and then evicted.
     let rows = rows(4_000, 1);
     let (result, most) = run("{app=~\".+\"} | logfmt", &rows, 10, 0, &Budget::new(60_000));
     assert_eq!(result, Ok(10));

@@ -1,5 +1,5 @@
-//! Runs the files in `tests/cases`, one or more for each part of the reference's chapter on the language.
-//! Their notation is that of `skald-worked-cases`.
+//! Runs the files in `tests/cases`, at least one for each section of the reference's LogQL chapter. They use the
+//! notation of `skald-worked-cases`.
 
 use std::{collections::BTreeMap, fmt::Write as _, path::Path};
 
@@ -56,7 +56,7 @@ pub(crate) fn run_log(
     Ok(show_log(&evaluator.finish(), shown))
 }
 
-/// Entries by their labels, as responses list them.
+/// Formats entries sorted by labels, as in responses.
 fn show_log(entries: &LogEntries, shown: Shown) -> String {
     let all = |entry: &LogEntry<'_>| Labels::from_all_pairs(entry.labels());
     let mut entries: Vec<LogEntry<'_>> = entries.iter().collect();
@@ -90,7 +90,7 @@ pub(crate) fn run_metric(
     let mut evaluator = MetricEvaluator::new(&parse(query)?, params)?;
     for need in evaluator.needs().to_vec() {
         for batch in batches {
-            // What storage does: streams that match, in time order.
+            // Select the matching streams in time order, as storage does.
             let mut selected: Vec<u32> = Vec::new();
             for (stream, range) in batch.streams() {
                 if need.selector.matchers.iter().all(|m| m.matches(stream)) {
@@ -118,7 +118,7 @@ pub(crate) fn run_metric(
     Ok(out)
 }
 
-/// Asks what a case asks.
+/// Runs the command of a case.
 fn run(command: &Command<'_>, batches: &[Rows]) -> Result<String, QueryError> {
     match command {
         Command::Log(shown, options, query) => run_log(query, options, *shown, batches),
@@ -129,12 +129,12 @@ fn run(command: &Command<'_>, batches: &[Rows]) -> Result<String, QueryError> {
     }
 }
 
-/// Says what a case answers otherwise.
+/// Runs a case and describes the mismatch, if any.
 fn check(case: &Case) -> Option<String> {
     let mut builder = RowsBuilder::new();
     case.rows.iter().for_each(|row| push_row(&mut builder, row));
     let rows = builder.finish();
-    // Rows at once, and row by row: how rows are cut into batches never matters.
+    // Run with one batch and with one row per batch. Batch boundaries must not affect the result.
     let singly: Vec<Rows> = (0..rows.len()).map(|i| rows.slice(i..i + 1)).collect();
     let command = Command::read(&case.command);
     [std::slice::from_ref(&rows), &singly].into_iter().find_map(|batches| {
@@ -156,7 +156,7 @@ fn worked_cases() {
     assert!(failures.is_empty(), "{} of {} cases failed\n\n{}", failures.len(), cases.len(), failures.join("\n"));
 }
 
-/// The reference has twelve parts about the language, and the last one here is what generated queries found.
+/// The reference has twelve sections on the language. The thirteenth part has cases found by generated queries.
 #[test]
 fn every_part_of_the_reference_has_cases() {
     const CASES_MIN: usize = 600;

@@ -1,4 +1,4 @@
-//! Generated queries over generated lines: rows that a page of columns selects and groups, against the rows themselves.
+//! Checks that filtering and grouping on a page's columns agree with row-by-row evaluation, on generated input.
 
 use std::{cell::Cell, ops::Range, sync::Arc};
 
@@ -15,7 +15,7 @@ use crate::{
     generate::{self, Choices, Coverage, forms},
 };
 
-/// Rows as a folded object.
+/// Rows stored as a folded object.
 struct Stored {
     object: Bytes,
     index: SectionIndex,
@@ -57,7 +57,7 @@ impl Stored {
     }
 }
 
-/// Rows, stored rows, and the syntax of most lines.
+/// Generates rows. Returns them, their stored form, and the syntax of most lines.
 fn data(seed: &Seed, coverage: &mut Coverage) -> (Rows, Stored, usize) {
     let numbers = seed.rows.concat();
     let mut choices = Choices::new(&numbers, coverage);
@@ -75,7 +75,7 @@ fn difference(query: &str, rows: &Rows, expect: &str, got: &str) -> Result<(), S
     Err(format!("{query}\n{}\nexpected {expect:.900}\ngot      {got:.900}", lines.join("\n")))
 }
 
-/// Pushes `stored` as a querier does. Counts the pages whose groups saved most of the work.
+/// Pushes `stored` as a querier does. `saved` counts the pages where grouping saved most of the work.
 fn push_stored(stored: &Stored, evaluator: &mut MetricEvaluator, saved: &Cell<u32>) -> Result<(), QueryError> {
     for need in evaluator.needs().to_vec() {
         let condition = stored.condition(&need.selector);
@@ -113,7 +113,7 @@ fn groups_count_as_their_rows_do() {
             let mut evaluator = MetricEvaluator::new(&expr, params).unwrap();
             match push(&mut evaluator) {
                 Ok(()) => format!("{:?} {:?}", evaluator.rows_left(0).pop(), evaluator.finish()),
-                // The series that an error names has only the labels that were read.
+                // The series named in an error has only the labels that were read, so compare just the kind.
                 Err(QueryError::Pipeline { kind, .. }) => kind,
                 Err(error) => error.to_string(),
             }
@@ -124,7 +124,7 @@ fn groups_count_as_their_rows_do() {
     assert!(saved.get() > count / 8, "groups saved work in only {} pages", saved.get());
 }
 
-/// Timestamp and line of the rows that a log query finds.
+/// Returns the timestamp and line of each row that a log query finds.
 fn found(log: &LogExpr, batches: &[Rows]) -> Vec<(i64, String)> {
     let params = LogParams {
         start: Timestamp(SECOND),
@@ -164,7 +164,7 @@ fn filters_select_exactly_the_rows_that_pass() {
             columns.selection.retain(|row, _| passed.contains(&grouped.groups[row]));
             let selected = [columns.rows().unwrap()];
             selective.set(selective.get() + u32::from((1..before).contains(&selected[0].len())));
-            // A row too many would move the horizon of a query past rows of its answer.
+            // An extra row would move the query's horizon past rows of its result.
             difference(&query, &rows, &found(&log, &selected).len().to_string(), &selected[0].len().to_string())?;
             batches.extend(selected);
         }

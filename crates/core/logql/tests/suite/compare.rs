@@ -1,4 +1,4 @@
-//! Generated queries over generated data: the engine against the reference.
+//! Compares the engine with the reference implementation on generated queries and data.
 
 use std::{cell::RefCell, collections::BTreeMap};
 
@@ -13,14 +13,14 @@ use skald_logql::{
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 
 use crate::{
-    raw_bytes,
     generate::{self, Choices, Coverage},
+    raw_bytes,
     reference::{self, Line, LogRequest, Map, MetricRequest, Point, Row},
 };
 
 pub(crate) const SECOND: i64 = 1_000_000_000;
 
-/// Numbers that make one case: the query, the data, how rows are cut into batches.
+/// Random numbers that determine one case: the query, the data and the batch boundaries.
 #[derive(Clone, Debug)]
 pub(crate) struct Seed {
     pub(crate) query: Vec<u16>,
@@ -34,15 +34,15 @@ pub(crate) fn seeds() -> impl Strategy<Value = Seed> {
     (numbers(40, 120), rows, numbers(0, 4)).prop_map(|(query, rows, cuts)| Seed { query, rows, cuts })
 }
 
-/// How many cases a run has.
+/// Returns the number of cases in a run.
 pub(crate) fn cases(normally: u32) -> u32 {
     if std::env::var_os("SKALD_TEST_LONG").is_some() { normally * 5 } else { normally }
 }
 
-/// Lots into which a run is split, so that a run that fails shows several differences, each shrunk.
+/// Number of independent groups in a run, so that a failing run reports several shrunk differences.
 const GROUPS: u32 = 10;
 
-/// Where the cases of a group begin: each group has others, the same ones in every run where the run has a seed.
+/// Returns the seed of a group. Groups have distinct seeds, which are reproducible if the run's seed is fixed.
 fn seed_of(group: u32) -> RngSeed {
     match ProptestConfig::default().rng_seed {
         RngSeed::Fixed(seed) => RngSeed::Fixed(seed.wrapping_mul(GROUPS.into()).wrapping_add(group.into())),
@@ -50,7 +50,7 @@ fn seed_of(group: u32) -> RngSeed {
     }
 }
 
-/// Runs generated cases; those that fail are shrunk and shown.
+/// Runs generated cases. Failures are shrunk and reported.
 pub(crate) fn run(count: u32, check: impl Fn(&Seed, &mut Coverage) -> Result<(), String>) -> Coverage {
     let coverage = RefCell::new(Coverage::default());
     let mut failures = Vec::new();
@@ -81,7 +81,7 @@ pub(crate) fn labels(map: &Map) -> Labels {
     Labels::from_pairs(map.iter())
 }
 
-/// Rows as batches, cut where `cuts` say. Some have so many metadata keys before them that theirs get no columns.
+/// Splits rows into batches at `cuts`. Some cases first add so many metadata keys that the rows' own get no columns.
 pub(crate) fn batches(rows: &[Row], cuts: &[u16]) -> Vec<Rows> {
     let mut builder = RowsBuilder::new();
     let first = cuts.first().map_or(0, |cut| usize::from(cut % 2));
@@ -104,7 +104,7 @@ pub(crate) fn batches(rows: &[Row], cuts: &[u16]) -> Vec<Rows> {
     ends.windows(2).map(|pair| whole.slice(pair[0]..pair[1])).collect()
 }
 
-/// Rows as the paragraphs in `tests/cases` write them.
+/// Formats rows in the notation of `tests/cases`.
 pub(crate) fn show_rows(rows: &[Row]) -> String {
     let row = |row: &Row| {
         let metadata = if row.metadata.is_empty() { String::new() } else { format!("{} ", labels(&row.metadata)) };
@@ -113,7 +113,7 @@ pub(crate) fn show_rows(rows: &[Row]) -> String {
     rows.iter().map(row).collect()
 }
 
-/// Streams that match, as storage selects them; columns that nobody asked for are gone.
+/// Selects the matching streams as storage does, and clears the columns that were not requested.
 pub(crate) fn selected(rows: &[Row], matchers: &[skald_logql::Matcher], lines: bool, metadata: bool) -> Vec<Row> {
     let is_selected = |row: &&Row| matchers.iter().all(|matcher| matcher.matches(&labels(&row.stream)));
     let mut rows: Vec<Row> = rows.iter().filter(is_selected).cloned().collect();
@@ -130,7 +130,7 @@ pub(crate) fn selected(rows: &[Row], matchers: &[skald_logql::Matcher], lines: b
 
 fn map<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> Map {
     let value = |name: &str, value: &str| {
-        // Texts of errors are not specified.
+        // Error details are unspecified.
         if name == "__error_details__" { "*".to_owned() } else { value.to_owned() }
     };
     labels.map(|(n, v)| (n.to_owned(), value(n, v))).collect()
@@ -163,14 +163,14 @@ fn log_result(expr: &skald_logql::LogExpr, request: &LogRequest, batches: &[Rows
     Ok(lines(&answer))
 }
 
-/// By the labels that make a stream of the answer, within it as shown.
+/// Groups lines by the labels of their result stream, keeping their order.
 fn grouped(lines: &[Line]) -> BTreeMap<(Map, Map), Vec<Line>> {
     let mut groups: BTreeMap<(Map, Map), Vec<Line>> = BTreeMap::new();
     for line in lines {
         groups.entry((line.labels.clone(), line.stream.clone())).or_default().push(line.clone());
     }
     for ((labels, _), lines) in &mut groups {
-        // Their texts left out, different details have become one group.
+        // Masking the details has merged groups that differed only in them.
         if labels.contains_key("__error_details__") {
             lines.sort_by(|a, b| (a.time, &a.text).cmp(&(b.time, &b.text)));
         }
@@ -220,7 +220,7 @@ fn log_queries_agree_with_the_reference() {
     run(cases(2_000), check_log).assert_log();
 }
 
-/// What the engine answers; series with points.
+/// Evaluates a metric query with the engine.
 pub(crate) fn metric_result(
     expr: &MetricExpr,
     request: &MetricRequest,
@@ -261,7 +261,7 @@ pub(crate) fn points(result: MetricResult, request: &MetricRequest) -> Vec<Point
     }
 }
 
-/// Equal, or as near as two orders of adding up may lie.
+/// Returns whether two values are equal, up to the rounding error of a different summation order.
 pub(crate) fn near(a: f64, b: f64) -> bool {
     a == b || (a.is_nan() && b.is_nan()) || (a - b).abs() <= 1e-9 * a.abs().max(b.abs()) + 1e-12
 }
@@ -277,7 +277,7 @@ pub(crate) fn same(expect: &[Point], got: &[Point]) -> bool {
     expect.len() == got.len() && expect.iter().zip(&got).all(equal)
 }
 
-/// The steps of a query.
+/// Generates the time range and step of a query.
 pub(crate) fn request(choices: &mut Choices<'_>) -> MetricRequest {
     let start = choices.pick(&[45, 30, 60, 45, 30, 10, 0]) * SECOND;
     if choices.once_in(3) {
@@ -290,7 +290,7 @@ pub(crate) fn request(choices: &mut Choices<'_>) -> MetricRequest {
     MetricRequest { start, end, step, lenient: false }
 }
 
-/// A request and an expression.
+/// Generates a request and an expression.
 pub(crate) fn metric_query(choices: &mut Choices<'_>) -> (MetricRequest, MetricExpr) {
     let request = request(choices);
     let depth = choices.below(4);
@@ -325,7 +325,7 @@ fn check_metric(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
         (Err(errors), Err(got)) => errors.iter().any(|error| got.to_string().starts_with(error)),
         _ => false,
     };
-    // A parser that found all it was asked for need not see that the line is broken behind it.
+    // A parser may stop once it has all requested labels, and so miss a later syntax error in the line.
     let lenient = || reference::metric(&expr, &MetricRequest { lenient: true, ..request }, &rows);
     let agree = agrees(&expect) || (expect.is_err() && agrees(&lenient()));
     if agree {
@@ -335,7 +335,7 @@ fn check_metric(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     Err(format!("{}{text}\n{request:?}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows)))
 }
 
-/// Whether an instant query that sorts is sorted; NaN comes last.
+/// Checks the order of an instant `sort` or `sort_desc` result. NaN comes last.
 fn in_order(expr: &MetricExpr, request: &MetricRequest, got: &[Point]) -> bool {
     let MetricExpr::Vector(vector) = expr else { return true };
     let values: Vec<f64> = got.iter().map(|point| point.value).collect();

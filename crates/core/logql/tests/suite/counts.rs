@@ -1,4 +1,4 @@
-//! Rows that come counted, as histograms have them, against rows that come one by one.
+//! Checks that pre-counted rows, as stored in histograms, give the same result as individual rows.
 
 use std::collections::BTreeMap;
 
@@ -7,14 +7,14 @@ use skald_model::{RowsBuilder, Timestamp};
 
 use crate::{
     compare::{
-        SECOND, Seed, batches, cases, labels, metric_result, metric_query, points, run, same, selected, show_rows,
+        SECOND, Seed, batches, cases, labels, metric_query, metric_result, points, run, same, selected, show_rows,
     },
-    raw_bytes,
     generate::{self, Choices, Coverage},
+    raw_bytes,
     reference::{Map, MetricRequest, Point, Row},
 };
 
-/// What the engine answers when rows of `cell_ns` nanoseconds come together wherever that is possible.
+/// Evaluates a query with rows counted in cells of `cell_ns` nanoseconds wherever possible.
 fn counted_result(
     expr: &MetricExpr,
     request: &MetricRequest,
@@ -86,14 +86,13 @@ fn check(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     let got = counted_result(&expr, &request, &rows, cell_ns, coverage);
     let agree = match (&expect, &got) {
         (Ok(expect), Ok(got)) => same(expect, got),
-        // Which of several errors is seen first depends on the order of reading.
+        // The first error depends on the read order.
         (Err(_), Err(_)) => true,
         _ => false,
     };
     let text = Expr::Metric(expr).to_string();
-    let report = || {
-        format!("{}{text}\n{request:?} cells of {cell_ns}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows))
-    };
+    let report =
+        || format!("{}{text}\n{request:?} cells of {cell_ns}\nexpected {expect:?}\ngot      {got:?}", show_rows(&rows));
     if agree { Ok(()) } else { Err(report()) }
 }
 

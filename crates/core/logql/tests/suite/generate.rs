@@ -1,5 +1,5 @@
-//! Queries and data made from a list of numbers, so that shorter lists and smaller numbers mean simpler
-//! cases and a failing case shrinks by itself.
+//! Generators of queries and data, driven by a list of numbers. Shorter lists and smaller numbers give simpler cases,
+//! so failures shrink automatically.
 
 mod coverage;
 mod data;
@@ -13,7 +13,7 @@ pub(crate) use data::rows;
 pub(crate) use metric::metric;
 pub(crate) use stages::log;
 
-/// Numbers to choose by; when they are used up, every choice is the first one.
+/// A source of choices. Once its numbers run out, it always picks the first option.
 pub(crate) struct Choices<'a> {
     numbers: &'a [u16],
     pub(crate) coverage: &'a mut Coverage,
@@ -24,7 +24,7 @@ impl<'a> Choices<'a> {
         Self { numbers, coverage }
     }
 
-    /// A number below `bound`; 0 is the simplest.
+    /// Returns a number below `bound`. 0 is the simplest.
     pub(crate) fn below(&mut self, bound: usize) -> usize {
         match self.numbers.split_first() {
             Some((first, rest)) => {
@@ -35,17 +35,17 @@ impl<'a> Choices<'a> {
         }
     }
 
-    /// True once in `times`; false is simpler.
+    /// Returns true once in `times`. False is simpler.
     pub(crate) fn once_in(&mut self, times: usize) -> bool {
         self.below(times) == times - 1
     }
 
-    /// One of a list; the first is the simplest.
+    /// Picks an element. The first is the simplest.
     pub(crate) fn pick<T: Copy>(&mut self, list: &[T]) -> T {
         list[self.below(list.len())]
     }
 
-    /// Some of a list, at least one.
+    /// Picks between one and `most` distinct elements.
     pub(crate) fn some<T: Copy + PartialEq>(&mut self, list: &[T], most: usize) -> Vec<T> {
         let mut out = Vec::new();
         for _ in 0..=self.below(most) {
@@ -57,7 +57,7 @@ impl<'a> Choices<'a> {
         out
     }
 
-    /// Notes that a construct was made.
+    /// Records that a construct was generated.
     pub(crate) fn note(&mut self, construct: &'static str) {
         self.coverage.note(construct);
     }

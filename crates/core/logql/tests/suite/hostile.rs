@@ -1,11 +1,11 @@
-//! Queries and lines that mean harm: they cost bounded time, memory and stack, and fail alone.
+//! Hostile queries and lines must take bounded time, memory and stack, and must not affect other queries.
 
 use skald_logql::parse;
 use skald_worked_cases::{LogOptions, Shown};
 
 use crate::cases::{labels, run_log};
 
-/// What the answer of one line may cost in bytes: a template's result and its message.
+/// Maximum size of the result for one line: a template's output and its error message.
 const RESULT_BYTES_MAX: usize = 2 << 20;
 
 fn answer(query: &str, line: &str) -> String {
@@ -18,7 +18,7 @@ fn rows(line: &str) -> skald_model::Rows {
     builder.finish()
 }
 
-/// Templates that are refused while the query is read.
+/// Templates that are rejected at parse time.
 #[test]
 fn templates_that_nest_or_do_not_end() {
     let templates = [
@@ -39,7 +39,7 @@ fn templates_that_nest_or_do_not_end() {
     }
 }
 
-/// Templates that are read, but may not run as long as they ask for.
+/// Templates that parse, but exceed an execution limit.
 #[test]
 fn templates_that_never_stop() {
     let templates = [

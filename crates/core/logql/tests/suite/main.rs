@@ -1,4 +1,4 @@
-//! LogQL from outside: worked cases in data files, and properties of generated queries and data.
+//! Black-box tests of LogQL: worked cases in data files, and properties of generated queries and data.
 
 #![cfg(test)]
 
@@ -7,9 +7,9 @@ mod cases;
 mod columns;
 mod compare;
 mod counts;
-mod raw_bytes;
 mod generate;
 mod hostile;
+mod raw_bytes;
 mod reference;
 mod round_trip;
 mod shards;

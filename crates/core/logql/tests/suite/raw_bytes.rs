@@ -1,10 +1,10 @@
-//! Any bytes written as text: one that belongs to no character is a private character, so that cases can be
-//! generated, read and shrunk as text.
+//! Arbitrary bytes encoded as a string, so that cases can be generated, read and shrunk as text. Each invalid UTF-8
+//! byte maps to a private-use character.
 
-/// The private character of byte 0.
+/// The private-use character for byte 0.
 const FIRST: u32 = 0xf_0000;
 
-/// The byte that a private character stands for.
+/// Returns the byte that a private-use character encodes.
 fn byte(c: char) -> Option<u8> {
     u8::try_from(u32::from(c).checked_sub(FIRST)?).ok()
 }
@@ -13,12 +13,12 @@ fn replaced(text: &str, by: impl Fn(u8) -> String) -> String {
     text.chars().map(|c| byte(c).map_or_else(|| c.to_string(), &by)).collect()
 }
 
-/// The bytes of such a text.
+/// Decodes a string to bytes.
 pub(crate) fn to_bytes(text: &str) -> Vec<u8> {
     text.chars().flat_map(|c| byte(c).map_or_else(|| c.to_string().into_bytes(), |byte| vec![byte])).collect()
 }
 
-/// Bytes as such a text.
+/// Encodes bytes as a string.
 pub(crate) fn from_bytes(bytes: &[u8]) -> String {
     let mut out = String::new();
     for chunk in bytes.utf8_chunks() {
@@ -28,17 +28,17 @@ pub(crate) fn from_bytes(bytes: &[u8]) -> String {
     out
 }
 
-/// The text as Go reads its bytes.
+/// Replaces each invalid byte with U+FFFD, as Go does.
 pub(crate) fn as_read(text: &str) -> String {
     replaced(text, |_| "\u{fffd}".to_owned())
 }
 
-/// The text as the parsers of keys and values give it.
+/// Replaces each invalid byte with a space, as the key-value parsers do.
 pub(crate) fn as_parsed(text: &str) -> String {
     replaced(text, |_| " ".to_owned())
 }
 
-/// The text for people.
+/// Escapes invalid bytes for display.
 pub(crate) fn escaped(text: &str) -> String {
     replaced(text, |byte| format!("\\x{byte:02x}"))
 }

@@ -1,8 +1,8 @@
-//! A second LogQL to compare the engine with: row by row, step by step, slow and without cleverness.
+//! A simple, slow reference implementation of LogQL to compare the engine with. It works row by row and step by step.
 //!
-//! It follows the specification and shares nothing with the engine but the tree of the query and the
-//! label sets of answers: its readers of JSON, logfmt, patterns, templates and quantities are its own,
-//! windows are filtered by their definition at every step, and nothing is ever merged from parts.
+//! It follows the specification and shares only the syntax tree and the label sets of results with the engine. It has
+//! its own parsers for JSON, logfmt, patterns, templates and quantities, recomputes every window at every step, and
+//! never merges partial results.
 
 mod binary;
 mod filter;
@@ -23,10 +23,10 @@ pub(crate) use log::{Line, LogRequest, log};
 pub(crate) use metric::{MetricRequest, Point, metric};
 use regex::Regex;
 
-/// Names and values.
+/// Label names and values.
 pub(crate) type Map = BTreeMap<String, String>;
 
-/// A stored row. Line and values are written as [`crate::foreign`] has it.
+/// A stored row. The line and values are encoded as in [`crate::raw_bytes`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Row {
     pub(crate) stream: Map,
@@ -37,11 +37,11 @@ pub(crate) struct Row {
 }
 
 thread_local! {
-    /// Compiling is what takes time with regular expressions.
+    /// Cache of compiled regular expressions, whose compilation is the slow part.
     static REGEXES: RefCell<HashMap<String, Regex>> = RefCell::default();
 }
 
-/// Compiles a regular expression, or finds it compiled.
+/// Compiles a regular expression, or returns it from the cache.
 fn regex(pattern: &str) -> Regex {
     REGEXES.with_borrow_mut(|cache| {
         cache.entry(pattern.to_owned()).or_insert_with(|| Regex::new(pattern).unwrap()).clone()

@@ -1,4 +1,4 @@
-//! Generated trees: written and read again they are the same, in one line and laid out.
+//! Generated syntax trees must round-trip through both the one-line and the pretty format.
 
 use proptest::prelude::*;
 use skald_logql::{
@@ -76,7 +76,7 @@ fn line_filter() -> impl Strategy<Value = LineFilter> {
     ]);
     let word = "[a-z]{1,5}".prop_map(LineFilterText::Text);
     let other = (op, prop::collection::vec(word, 1..3)).prop_map(|(op, alternatives)| LineFilter { op, alternatives });
-    // Negative filters have one text.
+    // Negative filters have no alternatives.
     prop_oneof![plain, other].prop_map(|mut filter| {
         let texts = if filter.op.is_negative() { 1 } else { filter.alternatives.len() };
         filter.alternatives.truncate(texts);
@@ -89,7 +89,7 @@ fn extractions(least: usize) -> impl Strategy<Value = Vec<Extraction>> {
         .prop_map(|pairs| pairs.into_iter().map(|(label, source)| Extraction { label, source }).collect())
 }
 
-/// Those of `logfmt`, which knows no paths.
+/// Extractions for `logfmt`, which has no paths.
 fn keys() -> impl Strategy<Value = Vec<Extraction>> {
     prop::collection::vec((name(), "[a-z]{1,3}|\"[a-z.]{1,3}\""), 0..3)
         .prop_map(|pairs| pairs.into_iter().map(|(label, source)| Extraction { label, source }).collect())
@@ -133,7 +133,7 @@ fn stage() -> impl Strategy<Value = Stage> {
 fn log() -> impl Strategy<Value = LogExpr> {
     (prop::collection::vec(matcher(), 0..3), prop::collection::vec(stage(), 0..4)).prop_map(|(mut matchers, mut stages)| {
         matchers.push(Matcher::new("app", MatchOp::Eq, "x").unwrap());
-        // No text means this: `| keep a != "b"` is one stage with a matcher.
+        // Remove stages that cannot be written: `| keep a != "b"` parses as one stage with a matcher.
         let mut after_names = false;
         stages.retain(|stage| {
             let ambiguous = after_names

@@ -1,4 +1,4 @@
-//! Evaluation over shards of streams and over parts of time against evaluation at once.
+//! Checks that evaluation split by stream shard or by time agrees with unsplit evaluation.
 
 use skald_logql::{
     Expr, MetricEvaluator, MetricExpr, MetricParams, MetricResult, QueryError, parse,
@@ -8,13 +8,13 @@ use skald_model::Timestamp;
 
 use crate::{
     compare::{
-        SECOND, Seed, batches, cases, labels, metric_result, metric_query, points, run, same, selected, show_rows,
+        SECOND, Seed, batches, cases, labels, metric_query, metric_result, points, run, same, selected, show_rows,
     },
     generate::{self, Choices, Coverage},
     reference::{Map, MetricRequest, Point, Row},
 };
 
-/// Every way of merging must have been tried.
+/// Returns the coverage name of a merge strategy. Every strategy must be exercised.
 fn name(merge: Merge) -> &'static str {
     match merge {
         Merge::Sum => "merged: sum",
@@ -46,7 +46,7 @@ fn evaluate(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Result<
     evaluator.finish()
 }
 
-/// What a frontend does: leaves over shards, those that overlap again over everything.
+/// Evaluates as a frontend does: each leaf per shard, then unsharded if the shards' results overlap.
 fn distributed(
     expr: &MetricExpr,
     request: &MetricRequest,
@@ -88,7 +88,7 @@ fn check_shards(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
     let got = distributed(&expr, &request, &rows, shards, coverage).map(|result| points(result, &request));
     let agree = match (&expect, &got) {
         (Ok(expect), Ok(got)) => same(expect, got),
-        // Which of several errors is seen first depends on the order of reading.
+        // The first error depends on the read order.
         (Err(_), Err(_)) => true,
         _ => false,
     };
@@ -107,7 +107,7 @@ fn shards_of_streams_agree_with_the_whole() {
 #[test]
 fn a_series_in_two_shards_is_noticed() {
     let pairs = |pairs: &[(&str, &str)]| pairs.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect::<Map>();
-    // The label that one stream has, the lines of the other bring.
+    // One stream has the label `env`, and the other gets it by parsing its lines.
     let row = |stream: &[(&str, &str)], time: i64, line: &str| Row {
         stream: pairs(stream),
         time: time * SECOND,

@@ -1,8 +1,8 @@
-//! Which constructs of the language were generated, and which should have been.
+//! Tracks which LogQL constructs were generated, and checks that none is missing.
 
 use std::collections::BTreeMap;
 
-/// What selectors and pipelines are made of, in queries of either kind.
+/// Constructs of selectors and pipelines, common to log and metric queries.
 const PIPELINE: &[&str] = &[
     "bytes that are no text",
     "matcher =",
@@ -49,10 +49,10 @@ const PIPELINE: &[&str] = &[
     "keep matcher",
 ];
 
-/// What only log queries have.
+/// Constructs specific to log queries.
 const LOG: &[&str] = &["backward", "forward", "limit", "interval", "nothing found", "one instant"];
 
-/// What only metric queries have; operations are listed by the names the language gives them.
+/// Constructs specific to metric queries. Operations are added separately, by their LogQL names.
 const METRIC: &[&str] = &[
     "unwrap",
     "unwrap bytes()",
@@ -87,7 +87,7 @@ const METRIC: &[&str] = &[
     "rejected",
 ];
 
-/// How often each construct was generated.
+/// Number of times each construct was generated.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Coverage(BTreeMap<&'static str, u64>);
 
@@ -102,17 +102,17 @@ impl Coverage {
         }
     }
 
-    /// One line per construct.
+    /// Formats the counts, one line per construct.
     fn report(&self) -> String {
         self.0.iter().map(|(construct, count)| format!("{count:>7} {construct}\n")).collect()
     }
 
-    /// Fails where a construct of log queries was never generated.
+    /// Asserts that every construct of log queries was generated.
     pub(crate) fn assert_log(&self) {
         self.assert_seen(PIPELINE.iter().chain(LOG).copied());
     }
 
-    /// Fails where a construct of metric queries was never generated.
+    /// Asserts that every construct of metric queries was generated.
     pub(crate) fn assert_metric(&self) {
         use skald_logql::syntax::ast::{BinaryOp, RangeOp, VectorOp};
         let ranges = RangeOp::ALL.iter().map(|op| op.name());
@@ -121,7 +121,7 @@ impl Coverage {
         self.assert_seen(PIPELINE.iter().chain(METRIC).copied().chain(ranges).chain(vectors).chain(binaries));
     }
 
-    /// Fails where one of these never happened.
+    /// Asserts that each of `constructs` was generated.
     pub(crate) fn assert_seen(&self, constructs: impl IntoIterator<Item = &'static str>) {
         println!("{}", self.report());
         let missing: Vec<_> = constructs.into_iter().filter(|construct| !self.0.contains_key(construct)).collect();
@@ -129,7 +129,7 @@ impl Coverage {
     }
 }
 
-/// The name of a binary operator, apart from that of a line filter.
+/// Returns a name for a binary operator that does not collide with a line filter's.
 pub(super) fn binary_name(op: skald_logql::syntax::ast::BinaryOp) -> &'static str {
     match op.name() {
         "!=" => "binary !=",

@@ -1,4 +1,4 @@
-//! Rows: few streams, lines of every shape, times on the borders of windows.
+//! Row generator: a few streams, lines of every format, and timestamps on window boundaries.
 
 use super::{
     Choices,
@@ -11,7 +11,7 @@ use crate::{
 
 const SECOND: i64 = 1_000_000_000;
 
-/// Rows as storage hands them out: by stream, time and arrival, copies dropped.
+/// Generates rows as storage returns them: deduplicated and sorted by stream, time and arrival.
 pub(crate) fn rows(numbers: &[Vec<u16>], coverage: &mut super::Coverage) -> Vec<Row> {
     let row = |(i, numbers): (usize, &Vec<u16>)| row(&mut Choices::new(numbers, coverage), i as u64);
     let mut rows: Vec<Row> = numbers.iter().enumerate().map(row).collect();
@@ -47,7 +47,7 @@ fn row(choices: &mut Choices<'_>, arrival: u64) -> Row {
             choices.pick(&["info", "error", "10", "0.5", "1KB", "z", "z\u{f00e9}"]).to_owned(),
         );
     }
-    // Neighbours may make a character.
+    // Adjacent invalid bytes may form a valid character, so encode again.
     let line = raw_bytes::from_bytes(&raw_bytes::to_bytes(&line(choices)));
     if raw_bytes::as_read(&line) != line {
         choices.note("bytes that are no text");
@@ -84,7 +84,7 @@ fn words(choices: &mut Choices<'_>) -> String {
 const KEYS: &[&str] =
     &["n", "n", "level", "size", "dur", "size", "msg", "app", "1st", "a.b", "addr", "trace", "env", " n "];
 
-/// A value for a key: mostly a quantity where one is expected.
+/// Picks a value for a key, usually a quantity if the key suggests one.
 fn value(choices: &mut Choices<'_>, key: &str) -> &'static str {
     let amount = matches!(key, "n" | "size" | "dur") && !choices.once_in(4);
     choices.pick(if amount { AMOUNTS } else { VALUES })

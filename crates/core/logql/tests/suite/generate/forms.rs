@@ -1,15 +1,16 @@
-//! Many lines of few forms, so that their values become columns of every type; and queries made of their own pieces.
+//! Generates many lines of a few forms, so that their values become columns of every type, and queries built from
+//! fragments of those lines.
 
 use skald_logql::syntax::quote;
 use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
 
 use super::{Choices, words::VALUES};
 
-/// Keys of lines, and labels of queries.
+/// Keys in lines. `NAMES` has the labels in queries.
 const KEYS: [&str; 9] = ["n", "level", "dur", "msg", "app", "app_extracted", "a.b", "size", "__error__"];
 const NAMES: [&str; 10] = ["n", "level", "dur", "n", "msg", "app", "app_extracted", "n_extracted", "o_n", "__error__"];
 
-/// A line in which `#` and a digit stand for a value of the key with that number.
+/// Generates a line form, in which `#` and a digit is a placeholder for a value of the key with that index.
 fn form(choices: &mut Choices<'_>, syntax: usize) -> String {
     const JSON: [&str; 9] =
         ["\"#\"", "\"#\"", "\"#\"", "\"#\"", "#", "[#,\"#\"]", "null", "\"\"", "0,\"o\":{\"n\":\"#\"}"];
@@ -53,7 +54,7 @@ fn value(kind: usize, random: u64) -> String {
     }
 }
 
-/// Sorted rows of two streams within 50 seconds, mostly of one `syntax`.
+/// Generates sorted rows of two streams within 50 seconds, mostly of one `syntax`.
 pub(crate) fn rows(choices: &mut Choices<'_>, syntax: usize) -> Rows {
     let mut state = choices.below(60_000) as u64;
     let mut random = move || {
@@ -100,7 +101,7 @@ fn piece(choices: &mut Choices<'_>, rows: &Rows) -> String {
     line.iter().skip(choices.below(line.len().max(1))).take(choices.pick(&[1, 2, 3, 5, 9, 20])).collect()
 }
 
-/// A pattern that some line matches, with these captures. Its literals mostly begin at punctuation.
+/// Generates a pattern with these captures that matches some line. Its literals usually begin at punctuation.
 fn pattern(choices: &mut Choices<'_>, rows: &Rows, captures: &[&str]) -> String {
     let mut line = some_line(choices, rows).into_iter().peekable();
     let mut pattern: String = line.by_ref().take(choices.pick(&[0, 0, 1, 5])).collect();
@@ -117,7 +118,7 @@ fn pattern(choices: &mut Choices<'_>, rows: &Rows, captures: &[&str]) -> String 
     pattern + "<_>"
 }
 
-/// A log query over `rows`.
+/// Generates a log query over `rows`.
 pub(crate) fn log(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> String {
     let mut query = "{app=~\".+\"}".to_owned();
     query += &match choices.below(10) {
@@ -161,7 +162,7 @@ pub(crate) fn log(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> Stri
     query
 }
 
-/// A metric query over `rows`.
+/// Generates a metric query over `rows`.
 pub(crate) fn metric(choices: &mut Choices<'_>, rows: &Rows, syntax: usize) -> String {
     let grouping = match choices.once_in(3) {
         true => format!("without ({})", choices.some(&NAMES, 9).join(",")),

@@ -1,7 +1,7 @@
-//! Metric queries.
+//! Metric query generator.
 //!
-//! Where a result turns on whether two values are equal (comparisons, `topk`, remainders, differences),
-//! operands are exact: aggregations whose value is the same double however it is computed.
+//! Some results depend on whether two values are equal (comparisons, `topk`, remainders, differences). Their operands
+//! are *exact*: aggregations that yield the same double however they are computed.
 
 use skald_logql::{
     LogExpr, MetricExpr,
@@ -20,7 +20,7 @@ use super::{
 
 const SECOND: i64 = 1_000_000_000;
 
-/// An expression up to `depth` operators deep.
+/// Generates an expression up to `depth` operators deep.
 pub(crate) fn metric(choices: &mut Choices<'_>, depth: usize, exact: bool) -> MetricExpr {
     if depth == 0 {
         return range(choices, exact);
@@ -59,8 +59,8 @@ fn grouping(choices: &mut Choices<'_>) -> Grouping {
     Grouping { without: choices.once_in(3), labels: labels.into_iter().map(str::to_owned).collect() }
 }
 
-/// Where an error is dropped, so are its details: their texts would tell series apart, and the reference does not know
-/// them.
+/// Drops `__error_details__` wherever `__error__` is dropped. The details would distinguish series, and the reference
+/// does not model them.
 fn drop_details(selector: &mut LogExpr) {
     let is_error = |item: &NameOrMatcher| matches!(item, NameOrMatcher::Name(name) if name == "__error__");
     for stage in &mut selector.stages {
@@ -97,7 +97,7 @@ fn range(choices: &mut Choices<'_>, exact: bool) -> MetricExpr {
     drop_details(&mut selector);
     let unwrap = unwraps.then(|| unwrap(choices, exact));
     if unwraps && !choices.once_in(4) {
-        // Where values come from.
+        // Add a parser that extracts the values to unwrap.
         selector.stages.insert(0, parser(choices));
     }
     let range_ns = choices.pick(&[30, 60, 100, 20, 60, 30, 10, 60, 1, 7]) * SECOND;
@@ -140,7 +140,7 @@ fn unwrap(choices: &mut Choices<'_>, exact: bool) -> Unwrap {
         Conversion::DurationSeconds => "unwrap duration_seconds()",
     });
     let mut filters = Vec::new();
-    // Most values are no numbers: without this nearly every query would fail.
+    // Most values are not numbers, so nearly every query would fail without this filter.
     if !choices.once_in(4) {
         choices.note("unwrap filter");
         let matcher = skald_logql::Matcher::new("__error__", skald_logql::MatchOp::Eq, "").unwrap();
@@ -179,7 +179,7 @@ fn binary(choices: &mut Choices<'_>, depth: usize, exact: bool) -> MetricExpr {
         true => choices.pick(&[Add, Sub, Gt, Eq, Ne, Gte, Lt, Lte, And, Or, Unless]),
         false => choices.pick(BinaryOp::ALL),
     };
-    // Everything but these turns on small differences.
+    // All other operators are sensitive to rounding errors.
     let exact = exact || !matches!(op, Add | Mul | And | Or | Unless);
     choices.note(binary_name(op));
     let return_bool = op.comparison().is_some() && choices.once_in(3);
@@ -188,7 +188,7 @@ fn binary(choices: &mut Choices<'_>, depth: usize, exact: bool) -> MetricExpr {
     }
     let side = metric(choices, depth - 1, exact);
     if !op.is_set() && choices.once_in(3) {
-        // Powers only to numbers: results stay within what doubles hold.
+        // Use only literal exponents, to keep results within the range of a double.
         let left = choices.once_in(2) && op != Pow;
         choices.note(if left { "number with vector" } else { "vector with number" });
         let value = match op {
@@ -203,7 +203,7 @@ fn binary(choices: &mut Choices<'_>, depth: usize, exact: bool) -> MetricExpr {
         choices.note("vector with number");
         return folded(Binary { op, left: side, right: MetricExpr::Literal(2.0), return_bool, matching: None });
     }
-    // Both sides alike, so that something matches.
+    // Often use the same expression on both sides, so that series match.
     let other = if choices.once_in(2) { side.clone() } else { metric(choices, depth - 1, exact) };
     let matching = match choices.below(3) {
         0 => None,
@@ -231,7 +231,7 @@ fn binary(choices: &mut Choices<'_>, depth: usize, exact: bool) -> MetricExpr {
     folded(Binary { op, left: side, right: other, return_bool, matching })
 }
 
-/// What the parser would not accept or would fold away gets a vector in the place of a number.
+/// Builds the expression, replacing a literal with `vector()` where the parser would reject or constant-fold it.
 fn folded(mut binary: Binary) -> MetricExpr {
     let literal = |expr: &MetricExpr| matches!(expr, MetricExpr::Literal(_));
     if literal(&binary.left) && literal(&binary.right) || binary.op.is_set() {

@@ -1,4 +1,4 @@
-//! Selectors and the stages of pipelines.
+//! Generators of selectors and pipeline stages.
 
 use skald_logql::{
     LogExpr, MatchOp, Matcher,
@@ -16,14 +16,14 @@ use crate::raw_bytes;
 
 const SECOND: i64 = 1_000_000_000;
 
-/// A selector with up to `most` stages.
+/// Generates a selector with up to `most` stages.
 pub(crate) fn log(choices: &mut Choices<'_>, most: usize) -> LogExpr {
     let matchers = matchers(choices);
     let mut stages: Vec<Stage> = Vec::new();
     for _ in 0..choices.below(most + 1).min(choices.below(most + 1)) {
         let stage = stage(choices);
         let names = matches!(stages.last(), Some(Stage::Drop(_) | Stage::Keep(_)));
-        // `| keep a != "b"` is one stage with a matcher.
+        // `| keep a != "b"` would parse as one stage with a matcher.
         let negative = matches!(&stage, Stage::LineFilter(f) if matches!(f.op, LineFilterOp::NotContains | LineFilterOp::NotRegex));
         if !(names && negative) {
             stages.push(stage);
@@ -108,7 +108,7 @@ fn stage(choices: &mut Choices<'_>) -> Stage {
     }
 }
 
-/// A parser that finds all fields.
+/// Generates a parser that extracts all fields.
 pub(super) fn parser(choices: &mut Choices<'_>) -> Stage {
     if choices.once_in(3) {
         choices.note("logfmt");
@@ -217,7 +217,7 @@ fn matcher(choices: &mut Choices<'_>) -> Matcher {
     Matcher::new(name, op, &raw_bytes::as_read(choices.pick(VALUES))).unwrap()
 }
 
-/// A label filter, nested up to `depth`.
+/// Generates a label filter nested up to `depth`.
 pub(super) fn label_filter(choices: &mut Choices<'_>, depth: usize) -> LabelFilter {
     let several = |choices: &mut Choices<'_>, join: fn(LabelFilter, LabelFilter) -> LabelFilter| {
         let first = label_filter(choices, depth - 1);
@@ -267,7 +267,7 @@ pub(super) fn label_filter(choices: &mut Choices<'_>, depth: usize) -> LabelFilt
     }
 }
 
-/// A template of fields, functions and text.
+/// Generates a template of fields, functions and text.
 fn template(choices: &mut Choices<'_>, fails: &'static str) -> String {
     if choices.once_in(12) {
         choices.note(fails);

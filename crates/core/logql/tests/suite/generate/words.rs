@@ -1,4 +1,4 @@
-//! The words that queries and data have in common, so that queries find something.
+//! Vocabulary shared by queries and data, so that queries have matches.
 
 /// Labels of streams, metadata and lines.
 pub(super) const LABELS: &[&str] =
@@ -7,8 +7,8 @@ pub(super) const LABELS: &[&str] =
 /// Labels whose values are mostly quantities.
 pub(super) const QUANTITIES: &[&str] = &["n", "n", "n", "size", "size", "dur", "o_n", "level"];
 
-/// Values of labels, from plain to strange; [`crate::foreign`] says how bytes that are no text are written. Numbers are
-/// sums of few powers of two, so that sums are exact.
+/// Label values, from common to unusual. Invalid UTF-8 is encoded as in [`crate::raw_bytes`]. Numbers are sums of a few
+/// powers of two, so that adding them is exact.
 pub(super) const VALUES: &[&str] = &[
     "10",
     "info",

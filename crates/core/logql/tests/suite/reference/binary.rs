@@ -46,7 +46,7 @@ fn arithmetic(op: BinaryOp, left: f64, right: f64) -> f64 {
     }
 }
 
-/// The value, or nothing where a comparison filters it out.
+/// Applies the operator. Returns `None` if a comparison filters the sample out.
 fn combine(operation: &Binary, left: f64, right: f64, kept: f64) -> Option<f64> {
     let value = arithmetic(operation.op, left, right);
     let compares = matches!(
@@ -59,7 +59,7 @@ fn combine(operation: &Binary, left: f64, right: f64, kept: f64) -> Option<f64> 
     }
 }
 
-/// The labels by which series find one another.
+/// Returns the labels on which series are matched.
 fn signature(labels: &Map, matching: Option<&VectorMatching>) -> Map {
     let used = |name: &String| matching.is_none_or(|matching| matching.labels.contains(name) == matching.on);
     labels.iter().filter(|(name, _)| used(name)).map(|(name, value)| (name.clone(), value.clone())).collect()
@@ -80,7 +80,7 @@ fn set(operation: &Binary, left: Vector, right: Vector) -> Vector {
     }
 }
 
-/// The one series of `vector` with a signature; noted as an error where it is not the only one.
+/// Returns the series of `vector` with this signature. Duplicates are reported by `reject_duplicates`.
 fn only<'a>(vector: &'a Vector, target: &Map, matching: Option<&VectorMatching>) -> Option<&'a (Map, f64)> {
     vector.iter().find(|(labels, _)| signature(labels, matching) == *target)
 }
@@ -112,7 +112,7 @@ fn one_to_one(operation: &Binary, left: &Vector, right: &Vector, errors: &mut Ve
             );
         }
         matched.push(signature.clone());
-        // `on` keeps what it names, `ignoring` drops it: the signature.
+        // The result's labels are the signature: `on` keeps the listed labels and `ignoring` drops them.
         out.extend(combine(operation, *value, *other, *value).map(|value| (signature, value)));
     }
     out

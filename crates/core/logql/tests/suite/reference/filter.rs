@@ -7,7 +7,7 @@ use skald_logql::{
 
 use super::{quantity, record::Record, regex, text};
 
-/// A matcher of a selector, `drop` or `keep`: the whole value, `.` matches newlines.
+/// Applies a matcher of a selector, `drop` or `keep`. Patterns are anchored, and `.` matches newlines.
 pub(super) fn matches(matcher: &Matcher, value: &str) -> bool {
     compare(matcher, value, "(?s)")
 }
@@ -22,7 +22,7 @@ fn compare(matcher: &Matcher, value: &str, flags: &str) -> bool {
     }
 }
 
-/// Whether a record passes; may mark it.
+/// Returns whether a record passes. May set its error.
 pub(super) fn label_filter(filter: &LabelFilter, record: &mut Record) -> bool {
     match filter {
         LabelFilter::Matcher(matcher) => compare(matcher, &record.get(matcher.name()).unwrap_or_default(), ""),
@@ -36,7 +36,7 @@ pub(super) fn label_filter(filter: &LabelFilter, record: &mut Record) -> bool {
             record.get(name).is_some_and(|value| text::has_address(pattern, &value) != *negative)
         }
         LabelFilter::And(filters) => {
-            // Every one is evaluated, since each may mark the record.
+            // No short-circuiting, since each filter may set the record's error.
             let passed: Vec<bool> = filters.iter().map(|filter| label_filter(filter, record)).collect();
             passed.into_iter().all(|passed| passed)
         }

@@ -1,6 +1,6 @@
-//! JSON as the language reads it: fields in their order, raw numbers, partial results before an error.
+//! JSON with LogQL's semantics: ordered fields, raw numbers, and partial results before an error.
 
-/// A value; numbers, booleans and everything skipped are raw text.
+/// A JSON value. Numbers, booleans and skipped values are kept as raw text.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Json {
     Object(Vec<(String, Json)>, String),
@@ -10,7 +10,7 @@ pub(super) enum Json {
 }
 
 impl Json {
-    /// The value as an expression yields it.
+    /// Returns the label value that a `json` expression extracts.
     pub(super) fn text(&self) -> String {
         match self {
             Self::Object(_, raw) | Self::Array(_, raw) => raw.clone(),
@@ -21,15 +21,15 @@ impl Json {
     }
 }
 
-/// Reads an object, and tells `visit` of each field, path and value, as soon as it is complete; fields of
-/// objects inside come before the object's end is seen. `Err` where it is no object or breaks off.
+/// Parses an object and calls `visit` with the path and value of each field as soon as it is complete. Nested fields
+/// are visited before their object ends. Fails if the text is not an object or is truncated.
 pub(super) fn object(text: &str, visit: &mut dyn FnMut(&[String], &Json)) -> Result<(), ()> {
     let mut reader = Reader { text, at: 0, into_arrays: false };
     reader.blank();
     reader.object(&mut Vec::new(), visit).map(|_| ())
 }
 
-/// The first value that `path` leads to, be the text broken behind it. A step is `.name`, `["name"]` or `[n]`.
+/// Returns the first value at `path`, even if the text after it is invalid. A step is `.name`, `["name"]` or `[n]`.
 pub(super) fn lookup(text: &str, path: &str) -> Option<Json> {
     let steps: Vec<String> = super::regex(r#"\["[^"]*"\]|\[[0-9]+\]|[a-z0-9_]+"#)
         .find_iter(path)
@@ -41,7 +41,7 @@ pub(super) fn lookup(text: &str, path: &str) -> Option<Json> {
             found = Some(value.clone());
         }
     };
-    // Whether the text breaks off behind it does not matter.
+    // Errors after the value do not matter.
     let _ = Reader { text, at: 0, into_arrays: true }.value(&mut Vec::new(), &mut visit);
     found
 }
@@ -70,7 +70,7 @@ pub(super) fn unescape(text: &str) -> Option<String> {
 struct Reader<'a> {
     text: &'a str,
     at: usize,
-    /// Items of arrays are told of too, as steps `[n]`.
+    /// Whether array items are visited too, as steps `[n]`.
     into_arrays: bool,
 }
 
@@ -106,7 +106,7 @@ impl Reader<'_> {
             path.pop();
             fields.push((key, value));
             more = self.take(',');
-            // A comma may stand before the end.
+            // A trailing comma is allowed.
             if self.take('}') {
                 break;
             }
@@ -120,7 +120,7 @@ impl Reader<'_> {
     fn value(&mut self, path: &mut Vec<String>, visit: &mut dyn FnMut(&[String], &Json)) -> Result<Json, ()> {
         self.blank();
         match self.text[self.at..].chars().next().ok_or(())? {
-            // Of an object that breaks off nothing is told, unless a path is looked up.
+            // The fields of a truncated nested object are visited only in path lookups.
             '{' if self.into_arrays || self.ends() => self.object(path, visit),
             '{' => Err(()),
             '[' => {
@@ -156,7 +156,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Whether the object that begins here has its closing brace.
+    /// Returns whether the object at the cursor has a closing brace.
     fn ends(&self) -> bool {
         let strings = super::regex(r#""((?:[^"\\]|\\.)*)""#);
         let rest = strings.replace_all(&self.text[self.at..], "");
@@ -167,7 +167,7 @@ impl Reader<'_> {
         })
     }
 
-    /// The text between quotes, escapes as they are.
+    /// Parses a string and returns its body without resolving escapes.
     fn string(&mut self) -> Result<&str, ()> {
         let found = super::regex(r#"^"((?:[^"\\]|\\.)*)""#).captures(&self.text[self.at..]).ok_or(())?;
         self.at += found[0].len();

@@ -1,4 +1,4 @@
-//! Log queries: which lines, in which order, how many.
+//! Log queries: selection, order and limit.
 
 use std::cmp::Reverse;
 
@@ -7,7 +7,7 @@ use skald_model::{Direction, Labels};
 
 use super::{Map, Row, filter::matches, pipeline, record::Record};
 
-/// What is asked beside the expression.
+/// Parameters of a log query.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogRequest {
     pub(crate) start: i64,
@@ -17,7 +17,7 @@ pub(crate) struct LogRequest {
     pub(crate) interval: i64,
 }
 
-/// A line of the answer.
+/// A line of the result.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Line {
     /// All labels.
@@ -29,19 +29,19 @@ pub(crate) struct Line {
     pub(crate) text: String,
 }
 
-/// Streams that match.
+/// Returns the rows of the matching streams.
 pub(super) fn selected<'a>(log: &'a LogExpr, rows: &'a [Row]) -> impl Iterator<Item = &'a Row> {
     let is_selected =
         |row: &&Row| log.matchers.iter().all(|m| matches(m, row.stream.get(m.name()).map_or("", String::as_str)));
     rows.iter().filter(is_selected)
 }
 
-/// The lines in the order in which they are shown, over all streams.
+/// Returns the lines of all streams in result order.
 pub(crate) fn log(expr: &LogExpr, request: &LogRequest, rows: &[Row]) -> Vec<Line> {
     let LogRequest { start, end, direction, limit, interval } = *request;
     let inside = |time: i64| if start == end { time == start } else { start <= time && time < end };
     let mut rows: Vec<&Row> = selected(expr, rows).filter(|row| inside(row.time)).collect();
-    // Between streams with equal timestamps the hash of the stream decides.
+    // The stream hash breaks ties between equal timestamps.
     let hash = |row: &Row| Labels::from_pairs(row.stream.iter()).hash64();
     match direction {
         Direction::Forward => rows.sort_by_key(|row| (row.time, hash(row), row.arrival)),

@@ -1,4 +1,4 @@
-//! Metric queries: every step on its own, from the samples of its windows.
+//! Metric queries. Each step is evaluated independently from the samples in its windows.
 
 use std::collections::HashMap;
 
@@ -12,17 +12,17 @@ use super::{
     window::{self, Sample},
 };
 
-/// What is asked beside the expression; `step` 0 is an instant query at `start`.
+/// Parameters of a metric query. A `step` of 0 is an instant query at `start`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MetricRequest {
     pub(crate) start: i64,
     pub(crate) end: i64,
     pub(crate) step: i64,
-    /// Errors of parsers may go unnoticed.
+    /// Whether parser errors are ignored.
     pub(crate) lenient: bool,
 }
 
-/// One value of an answer.
+/// One value of a result.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Point {
     pub(crate) labels: Map,
@@ -33,13 +33,13 @@ pub(crate) struct Point {
 /// Series at one step.
 pub(super) type Vector = Vec<(Map, f64)>;
 
-/// What an expression is at one step.
+/// Value of an expression at one step.
 pub(super) enum Value {
     Number(f64),
     Vector(Vector),
 }
 
-/// The points of the answer in no particular order, or every reason there is to refuse it.
+/// Returns the points of the result in any order, or all errors with which the query may fail.
 pub(crate) fn metric(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -> Result<Vec<Point>, Vec<String>> {
     let MetricRequest { start, end, step, lenient } = *request;
     let mut times = vec![start];
@@ -68,7 +68,7 @@ pub(crate) fn metric(expr: &MetricExpr, request: &MetricRequest, rows: &[Row]) -
 /// The samples of every range aggregation.
 type Samples = HashMap<*const RangeAggregation, Vec<Sample>>;
 
-/// Whether a sum may group by the label whose values it adds up, which other aggregations do not see.
+/// Returns whether this is a sum that can group by the unwrapped label. Other aggregations do not see that label.
 fn keeps_unwrapped(op: VectorOp, range: &RangeAggregation) -> bool {
     let adds_up = matches!(range.op, RangeOp::SumOverTime | RangeOp::Rate);
     op == VectorOp::Sum && adds_up && range.range.unwrap.is_some() && range.grouping.is_none()

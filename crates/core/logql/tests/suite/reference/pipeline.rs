@@ -10,8 +10,8 @@ use super::{
 };
 use crate::raw_bytes::{self, as_parsed, as_read};
 
-/// Applies all stages; false where one drops the record. With `lenient`, parsers that may stop early
-/// mark no errors: in a metric query nobody need see what lies behind the labels it uses.
+/// Applies all stages and returns false if one drops the record. With `lenient`, parsers that may stop early set no
+/// errors, because a metric query need not parse past the labels it uses.
 pub(super) fn run(stages: &[Stage], record: &mut Record, lenient: bool) -> bool {
     stages.iter().all(|stage| apply(stage, record, lenient))
 }
@@ -23,7 +23,7 @@ fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {
         Stage::LabelFilter(filter) => return label_filter(filter, record),
         Stage::Json(extractions) if extractions.is_empty() => {
             let read = json::object(&line, &mut |path, value| {
-                // Blank keys are no part of a name.
+                // Blank keys are omitted from the name.
                 let path: Vec<&str> = path.iter().map(|key| key.trim()).filter(|key| !key.is_empty()).collect();
                 match value {
                     Json::Text(_) | Json::Bare(_) if !path.is_empty() && *value != Json::Bare("null".to_owned()) => {
@@ -66,7 +66,7 @@ fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {
                     continue;
                 }
                 let value = as_parsed(&value);
-                // A key that is no text becomes no label.
+                // A key with invalid UTF-8 does not become a label.
                 if extractions.is_empty() && as_read(&key) == key {
                     record.parse(&key, &value);
                 }
@@ -97,14 +97,14 @@ fn apply(stage: &Stage, record: &mut Record, lenient: bool) -> bool {
             }
         }
         Stage::Unpack => unpack(record, &line),
-        // What is left may join to characters.
+        // The remaining bytes may form valid characters, so encode again.
         Stage::Decolorize => record.line = raw_bytes::from_bytes(&raw_bytes::to_bytes(&text::decolorize(&line))),
         Stage::LineFormat(template) => match template::render(template, record) {
             Ok(line) => record.line = line,
             Err(()) => record.replace_error("TemplateFormatErr", true),
         },
         Stage::LabelFormat(formats) => {
-            // All templates of the stage see the labels as they were before the first one of them.
+            // All templates of the stage see the labels as they were before the first template.
             let mut rendered = None;
             for (i, format) in formats.iter().enumerate() {
                 match &format.source {

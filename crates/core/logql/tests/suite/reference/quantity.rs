@@ -1,4 +1,4 @@
-//! Numbers, durations and sizes as texts.
+//! Parsers of numbers, durations and sizes.
 
 use super::regex;
 
@@ -6,7 +6,7 @@ pub(super) fn number(text: &str) -> Option<f64> {
     text.parse().ok()
 }
 
-/// A Go duration in nanoseconds.
+/// Parses a Go duration to nanoseconds.
 pub(super) fn duration(text: &str) -> Option<f64> {
     let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
     let sign = if text.starts_with('-') { -1.0 } else { 1.0 };
@@ -31,7 +31,7 @@ pub(super) fn duration(text: &str) -> Option<f64> {
     Some(sign * total.trunc())
 }
 
-/// A size in bytes.
+/// Parses a size to bytes.
 pub(super) fn bytes(text: &str) -> Option<f64> {
     let found = regex(r"^([0-9]+\.?[0-9]*|\.[0-9]+) *([a-zA-Z]*)$").captures(text)?.extract::<2>().1;
     let unit = found[1].to_lowercase();

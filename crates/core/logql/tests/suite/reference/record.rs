@@ -1,9 +1,9 @@
-//! A row on its way through a pipeline: three categories of labels, the line, the error.
+//! State of a row in a pipeline: three categories of labels, the line and the error.
 
 use super::{Map, Row};
 use crate::raw_bytes;
 
-/// Stands for any text of `__error_details__`: the specification does not say them.
+/// Placeholder for `__error_details__`, whose text is unspecified.
 pub(crate) const SOME_DETAILS: &str = "*";
 
 pub(super) struct Record {
@@ -35,7 +35,7 @@ impl Record {
         }
     }
 
-    /// Parsed before metadata before stream.
+    /// Looks up a label. Parsed labels take precedence over metadata, and metadata over stream labels.
     pub(super) fn get(&self, name: &str) -> Option<String> {
         match name {
             "__error__" => self.error.map(str::to_owned),
@@ -44,7 +44,7 @@ impl Record {
         }
     }
 
-    /// An error that is there stays.
+    /// Sets the error unless there already is one.
     pub(super) fn fail(&mut self, error: &'static str) {
         if self.error.is_none() {
             self.error = Some(error);
@@ -52,13 +52,13 @@ impl Record {
         }
     }
 
-    /// An error that is there goes.
+    /// Sets the error, replacing any earlier one.
     pub(super) fn replace_error(&mut self, error: &'static str, details: bool) {
         self.error = Some(error);
         self.details = details;
     }
 
-    /// The name under which a parser stores a label.
+    /// Returns the name under which a parser stores a label.
     pub(super) fn parser_name(&self, name: &str) -> String {
         if self.stored.contains_key(name) || self.metadata.contains_key(name) {
             format!("{name}_extracted")
@@ -67,19 +67,19 @@ impl Record {
         }
     }
 
-    /// What a parser found under a key: the first one of a name stays.
+    /// Stores a parsed field. The first value for a name wins.
     pub(super) fn parse(&mut self, key: &str, value: &str) {
         let name = self.parser_name(&sanitize(key));
         self.parsed.entry(name).or_insert_with(|| value.to_owned());
     }
 
-    /// What an expression of a parser asked for: replaces.
+    /// Stores the value of a parser expression, replacing any earlier one.
     pub(super) fn parse_overwriting(&mut self, name: &str, value: &str) {
         let name = self.parser_name(name);
         self.parsed.insert(name, value.to_owned());
     }
 
-    /// Sets a label as formatting does: nothing else of that name is left.
+    /// Sets a label as `label_format` does, removing the name from all other categories.
     pub(super) fn set(&mut self, name: &str, value: &str) {
         self.remove(name);
         self.parsed.insert(name.to_owned(), value.to_owned());
@@ -96,7 +96,7 @@ impl Record {
         maps.into_iter().flat_map(|map| map.keys().cloned()).collect()
     }
 
-    /// The visible labels of each category, errors among the parsed ones.
+    /// Returns the visible labels of each category. Error labels count as parsed.
     pub(super) fn categories(&self) -> [Map; 3] {
         let visible = |map: &Map, above: &[&Map]| -> Map {
             let hidden = |name: &String| above.iter().any(|map| map.contains_key(name));
@@ -111,18 +111,18 @@ impl Record {
         [visible(&self.stream, &[&self.metadata, &self.parsed]), visible(&self.metadata, &[&self.parsed]), parsed]
     }
 
-    /// All visible labels.
+    /// Returns all visible labels.
     pub(super) fn labels(&self) -> Map {
         self.categories().into_iter().flatten().collect()
     }
 
-    /// The labels of a series: those that are not empty.
+    /// Returns the non-empty labels, which identify a series.
     pub(super) fn series(&self) -> Map {
         self.labels().into_iter().filter(|(_, value)| !value.is_empty()).collect()
     }
 }
 
-/// A label name from a key.
+/// Converts a key to a label name.
 pub(super) fn sanitize(key: &str) -> String {
     let key = key.trim();
     let clean: String = key.chars().map(|c| if c == '_' || c.is_ascii_alphanumeric() { c } else { '_' }).collect();

@@ -1,9 +1,9 @@
-//! The templates that queries are generated with: fields, and one function over a field.
+//! The template subset in generated queries: fields, optionally piped into one function.
 
 use super::record::Record;
 use crate::raw_bytes;
 
-/// Fills in a template; `Err` where a function fails.
+/// Renders a template. Returns `Err` if a function fails.
 pub(super) fn render(template: &str, record: &Record) -> Result<String, ()> {
     let mut out = String::new();
     let mut rest = template;
@@ -33,7 +33,7 @@ fn evaluate(action: &str, record: &Record) -> Result<String, ()> {
     Ok(match function {
         "" => value,
         "lower" | "ToLower" => value.to_lowercase(),
-        // Letters one by one, so that none becomes two.
+        // Convert each character separately, so that none expands to several.
         "upper" => value
             .chars()
             .map(|c| if c.to_uppercase().count() == 1 { c.to_uppercase().next().unwrap() } else { c })

@@ -1,4 +1,4 @@
-//! Text of lines: line filters, addresses, patterns, logfmt, escape sequences.
+//! Operations on lines: line filters, IP addresses, patterns, logfmt and escape sequences.
 
 use std::net::IpAddr;
 
@@ -19,7 +19,7 @@ pub(super) fn line_filter(filter: &LineFilter, line: &str) -> bool {
     filter.alternatives.iter().any(one) != filter.op.is_negative()
 }
 
-/// Whether any IPv4 address in the text is the one, or in the network or range, that is asked for.
+/// Returns whether any IPv4 address in `text` matches `target`, which is an address, network or range.
 pub(super) fn has_address(target: &str, text: &str) -> bool {
     let number = |text: &str| {
         text.parse::<IpAddr>().ok().map(|ip| match ip {
@@ -43,7 +43,7 @@ pub(super) fn has_address(target: &str, text: &str) -> bool {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Piece {
     Literal(String),
-    /// `_` for one without a name.
+    /// A capture. Its name is `_` if it is unnamed.
     Capture(String),
 }
 
@@ -64,7 +64,7 @@ pub(super) fn pieces(pattern: &str) -> Vec<Piece> {
     out
 }
 
-/// Whether the whole line is made of the pieces, every gap at least one byte.
+/// Returns whether the pieces match the whole line. Each capture takes at least one byte.
 fn fits(pieces: &[Piece], line: &[u8]) -> bool {
     match pieces {
         [] => line.is_empty(),
@@ -73,7 +73,7 @@ fn fits(pieces: &[Piece], line: &[u8]) -> bool {
     }
 }
 
-/// What `| pattern` finds: captures reach to the next literal, or over the rest of the line.
+/// Returns the captures of `| pattern`. Each extends to the next literal or to the end of the line.
 pub(super) fn captures(pattern: &str, line: &str) -> Vec<(String, String)> {
     let pieces = pieces(pattern);
     let mut rest = line;
@@ -106,7 +106,7 @@ pub(super) fn captures(pattern: &str, line: &str) -> Vec<(String, String)> {
     out
 }
 
-/// The pairs of a logfmt line; `Err` is a bad one.
+/// Returns the pairs of a logfmt line, with `Err` for each malformed pair.
 pub(super) fn logfmt(line: &str) -> Vec<Result<(String, String), ()>> {
     let mut out = Vec::new();
     let mut rest = line;
@@ -126,7 +126,7 @@ pub(super) fn logfmt(line: &str) -> Vec<Result<(String, String), ()>> {
         } else {
             out.push(Err(()));
             let opened = regex("^[^\u{0}-\u{20}=\"]+=\"").is_match(rest);
-            // Nothing closes the quotes: all that is left belongs to the bad pair.
+            // After an unclosed quote, the rest of the line belongs to the malformed pair.
             let end = if opened { rest.len() } else { rest.find(|c: char| c <= ' ').unwrap_or(rest.len()) };
             rest = &rest[end..];
         }

@@ -14,7 +14,7 @@ use super::{
 pub(super) fn aggregate(aggregation: &VectorAggregation, vector: Vector) -> Vector {
     let mut groups: BTreeMap<Map, Vector> = BTreeMap::new();
     for (labels, value) in vector {
-        // Without a grouping all are one group without labels.
+        // Without a grouping, all series form one group with no labels.
         let group = match &aggregation.grouping {
             Some(grouping) => grouped(&labels, Some(grouping)),
             None => Map::new(),
@@ -47,7 +47,7 @@ pub(super) fn aggregate(aggregation: &VectorAggregation, vector: Vector) -> Vect
     out
 }
 
-/// The first `k` in an order of values; NaN loses against all, of equal values the smaller label set wins.
+/// Returns the first `k` series by value. NaN comes last, and the smaller label set wins ties.
 fn best(mut members: Vector, k: usize, order: impl Fn(f64, f64) -> Option<Ordering>) -> Vector {
     members.sort_by(|(a_labels, a), (b_labels, b)| {
         let values = a.is_nan().cmp(&b.is_nan()).then(order(*a, *b).unwrap_or(Ordering::Equal));

@@ -10,17 +10,17 @@ use skald_logql::{
 use super::{Map, Row, filter::label_filter, log::selected, metric::Vector, pipeline, quantity, record::Record};
 use crate::raw_bytes;
 
-/// A line that counts.
+/// A line's contribution to a range aggregation.
 pub(super) struct Sample {
     pub(super) time: i64,
-    /// All labels it has.
+    /// All labels of the line.
     labels: Map,
     value: f64,
-    /// Fails the query.
+    /// An error that fails the query.
     pub(super) error: Option<&'static str>,
 }
 
-/// The samples of rows that lie in the window of any step, in the order of the rows.
+/// Returns the samples of the rows in any step's window, in row order.
 pub(super) fn samples(range: &RangeAggregation, rows: &[Row], times: &[i64], lenient: bool) -> Vec<Sample> {
     let log = &range.range.selector;
     let mut out = Vec::new();
@@ -57,14 +57,14 @@ fn inside(range: &RangeAggregation, sample: i64, step: i64) -> bool {
     end - range.range.range_ns < sample && sample <= end
 }
 
-/// The labels that are left of a set; all without a grouping.
+/// Applies a grouping to a label set. Without a grouping, all labels remain.
 pub(super) fn grouped(labels: &Map, grouping: Option<&Grouping>) -> Map {
     let Some(grouping) = grouping else { return labels.clone() };
     let kept = |name: &String| grouping.labels.contains(name) != grouping.without;
     labels.iter().filter(|(name, _)| kept(name)).map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-/// The series at one step.
+/// Returns the series at one step.
 pub(super) fn at(range: &RangeAggregation, samples: &[Sample], step: i64) -> Vector {
     let mut groups: BTreeMap<Map, Vec<(i64, f64)>> = BTreeMap::new();
     for sample in samples.iter().filter(|sample| inside(range, sample.time, step)) {
@@ -105,7 +105,7 @@ fn value(range: &RangeAggregation, mut samples: Vec<(i64, f64)>, end: i64) -> f6
     }
 }
 
-/// A sum as exact as a double can say it, in whatever order the values come.
+/// Sums to full double precision, regardless of the order of the values.
 pub(super) fn sum(values: &[f64]) -> f64 {
     let plain: f64 = values.iter().sum();
     if !plain.is_finite() {
@@ -131,15 +131,15 @@ pub(super) fn sum(values: &[f64]) -> f64 {
     parts.iter().sum()
 }
 
-/// The smallest or largest; NaN only where there is nothing else.
+/// Returns the minimum or maximum. The result is NaN only if there is no other value.
 pub(super) fn extreme(values: &[f64], better: fn(f64, f64) -> bool) -> f64 {
     let numbers = values.iter().copied().filter(|value| !value.is_nan());
     numbers.reduce(|best, value| if better(value, best) { value } else { best }).unwrap_or(f64::NAN)
 }
 
-/// Of the population.
+/// Returns the population variance.
 pub(super) fn variance(values: &[f64]) -> f64 {
-    // Distances from the first value: equal values have no variance, however large they are.
+    // Use distances from the first value, so that equal values have zero variance however large they are.
     let distances: Vec<f64> = values.iter().map(|value| value - values[0]).collect();
     let mean = distances.iter().sum::<f64>() / values.len() as f64;
     let variance = distances.iter().map(|distance| (distance - mean).powi(2)).sum::<f64>() / values.len() as f64;
@@ -161,7 +161,7 @@ fn quantile(q: f64, mut values: Vec<f64>) -> f64 {
     values[low] * (1.0 - weight) + values[high] * weight
 }
 
-/// The increase of a counter between `start` and `end`, extrapolated.
+/// Returns the extrapolated increase of a counter between `start` and `end`.
 fn counter(samples: &[(i64, f64)], start: i64, end: i64) -> f64 {
     let (first, last) = (samples[0], samples[samples.len() - 1]);
     if samples.len() < 2 || first.0 == last.0 {
@@ -192,7 +192,7 @@ fn counter(samples: &[(i64, f64)], start: i64, end: i64) -> f64 {
     increase * ((sampled + to_start + to_end) / sampled)
 }
 
-/// The series that says that there is none.
+/// Returns the result of `absent_over_time`.
 pub(super) fn absent(range: &RangeAggregation, present: &Vector) -> Vector {
     if !present.is_empty() {
         return Vec::new();
