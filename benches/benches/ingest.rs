@@ -1,5 +1,5 @@
-//! The first steps of a push, each by itself: reading bodies, appending to the write-ahead log. Prints MB
-//! of lines per CPU-second beside the limit that must hold. Run with `cargo bench -p skald-bench --bench ingest`.
+//! Benchmarks the first steps of a push in isolation: parsing bodies and appending to the WAL. Prints MB of lines per
+//! CPU-second next to the required minimum. Run with `cargo bench -p skald-bench --bench ingest`.
 #![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 #[allow(dead_code)] // lines are not counted here
@@ -21,9 +21,9 @@ use skald_wal::{Owner, Record, Rotated, SyncMode, Wal, WalDir, WalOptions};
 
 const BODIES: u64 = 32;
 const BODY_BYTES: u64 = 1 << 20;
-/// Pushes that wait for the log at once: they share its fdatasync.
+/// Number of concurrent appends, which share one fdatasync.
 const WAITING: usize = 16;
-/// Long enough for the kernel's ticks of CPU time.
+/// Minimum CPU time of a measurement, well above the kernel's tick.
 const SECONDS_MIN: f64 = 0.5;
 
 fn main() {
@@ -86,7 +86,7 @@ fn read(api: PushApi, content_type: &str, body: &Bytes) {
     std::hint::black_box(payload.parse(&Limits::default(), Timestamp(0)).unwrap().streams.len());
 }
 
-/// The lines of a push as an export of one service, with what libraries say of each record.
+/// Converts a push into an OTLP export of one service, with the fields that libraries typically add to a record.
 fn export(body: &Bytes) -> Bytes {
     let bounds = PayloadLimits { body_bytes_max: usize::MAX, decompressed_bytes_max: usize::MAX };
     let payload = Payload::open(PushApi::V1, "application/x-protobuf", "", body.clone(), bounds).unwrap();
@@ -106,7 +106,7 @@ fn export(body: &Bytes) -> Bytes {
     serde_json::json!({ "resourceLogs": [{ "resource": resource, "scopeLogs": logs }] }).to_string().into()
 }
 
-/// Runs `work` over `line_bytes` for a while, three times, and prints the best rate by the process's CPU time.
+/// Measures `work`, which processes `line_bytes`, three times and prints the best rate per CPU-second.
 fn report(name: &str, limit: f64, line_bytes: u64, mut work: impl FnMut()) {
     let used = || server::cpu_seconds(std::process::id()).unwrap();
     let measure = || {

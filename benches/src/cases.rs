@@ -1,9 +1,8 @@
-//! `skald-bench cases`: the worked cases of LogQL, asked of a server over HTTP.
+//! `skald-bench cases`: runs the LogQL worked cases against a server over HTTP.
 //!
-//! The cases say what the language means; this shows whether a server agrees. Every set of rows belongs
-//! to a tenant of its own, so the server must take tenants from requests (`auth_enabled: true`) and
-//! lines of any age (`reject_old_samples: false`), and must add no labels (`discover_service_name: []`,
-//! `discover_log_levels: false`).
+//! The cases specify the language, and this command checks a server against them. Each set of rows gets its own tenant.
+//! The server must therefore read tenants from requests (`auth_enabled: true`), accept lines of any age
+//! (`reject_old_samples: false`) and add no labels (`discover_service_name: []`, `discover_log_levels: false`).
 
 mod answer;
 
@@ -36,10 +35,10 @@ pub(crate) struct Options {
 }
 
 const SECOND: i64 = 1_000_000_000;
-/// Cases with times before this (in 2001) count from some hour of today; others mean the date they say.
+/// Times before this one (in 2001) are offsets from a recent hour. Later times are absolute.
 const DATES_FROM: i64 = 1_000_000_000 * SECOND;
 
-/// Where a case's data lie on the server.
+/// Location of a case's data on the server.
 struct Place {
     tenant: String,
     /// Nanoseconds added to the times of the case.
@@ -78,7 +77,7 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     Ok(())
 }
 
-/// Servers lay queries out in lines of their own.
+/// Compares two results. Whitespace in formatted queries is ignored, because servers break lines differently.
 fn agrees(command: &str, got: &str, expected: &str) -> bool {
     let laid_out = command.starts_with("parse ") || command.starts_with("pretty ");
     let text = |text: &str| if laid_out { text.replace([' ', '\n'], "") } else { text.to_owned() };
@@ -115,7 +114,7 @@ async fn push(http: &reqwest::Client, url: &str, rows: &[Row], tenant: String, n
     Ok(Place { tenant, shift })
 }
 
-/// The server's answer in the notation of the cases.
+/// Runs `command` and returns the result in the notation of the cases.
 async fn ask(http: &reqwest::Client, url: &str, place: &Place, command: &Command<'_>) -> Result<String> {
     let time = |text: &str| (nanos(text) + place.shift).to_string();
     let (path, parameters) = match command {
@@ -154,7 +153,7 @@ async fn ask(http: &reqwest::Client, url: &str, place: &Place, command: &Command
     if shown == Shown::Parts {
         request = request.header("x-loki-response-encoding-flags", "categorize-labels");
     }
-    // A server that cannot encode its answer closes the connection: that is an answer too.
+    // A server that cannot encode its response closes the connection. That counts as a result.
     let Ok(response) = request.send().await else { return Ok("no answer\n".to_owned()) };
     Ok(answer::show(&response.text().await.unwrap_or_default(), shown, place.shift))
 }

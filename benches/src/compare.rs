@@ -1,11 +1,10 @@
-//! `skald-bench compare`: the same data and the same queries to two Loki-compatible URLs, and every
-//! difference between their answers.
+//! `skald-bench compare`: sends the same data and queries to two Loki-compatible URLs and prints every difference
+//! between their responses.
 //!
-//! The data are generated here (all line formats, odd lines among them, structured metadata) and pushed
-//! to both; a label of its own keeps a run apart from what the servers held before. The queries are the
-//! data file `benches/compare/queries.txt`. Two answers agree when their statuses are equal and, for a
-//! success, type and result are: streams and series in the same order, numbers to nine digits; for an
-//! error, the text.
+//! The generated data covers all line formats, malformed lines and structured metadata. A unique label separates each
+//! run from older data on the servers. The queries come from `benches/compare/queries.txt`. Two responses agree if
+//! their statuses are equal and so are their error texts, or their result types and results. Streams and series must be
+//! in the same order, and numbers are compared to nine digits.
 
 mod answer;
 mod data;
@@ -78,7 +77,7 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     Ok(())
 }
 
-/// Prints how many were asked and how many agreed, by group and in all.
+/// Prints the number of requests and of agreeing responses, per group and in total.
 pub(crate) fn summary(groups: &str, asked: &str, counts: &BTreeMap<&str, (usize, usize)>) {
     println!("\n{groups:<40} {asked:>8} {:>8}", "agree");
     for (group, (asked, agreed)) in counts {
@@ -97,7 +96,7 @@ async fn ask(http: &reqwest::Client, url: &str, case: &Case) -> Answer {
     }
     let response = match request.send().await {
         Ok(response) => response,
-        // A server that cannot encode its answer closes the connection: that is an answer too.
+        // A server that cannot encode its response closes the connection. That counts as a result.
         Err(error) if !error.is_connect() => return Answer::read(0, "the connection was closed without an answer"),
         Err(error) => return Answer::read(0, &format!("no connection: {error}")),
     };

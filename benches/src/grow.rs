@@ -1,8 +1,8 @@
-//! `skald-bench grow`: cost of the things that users bring, at 1, 10 and 100 times the usual.
+//! `skald-bench grow`: measures the cost of each workload at 1, 10 and 100 times its usual size.
 //!
-//! Each row is one kind of thing, brought to a server of its own. What one of them costs must not rise with
-//! their number: a row where it does is marked, and the command fails. Answers are checked, so that a refusal
-//! does not pass for a cheap success.
+//! Each row is one workload, run against a fresh server. The cost per item must not rise with the number of items. If
+//! it does, the row is marked and the command fails. Responses are checked, so that a rejection is not mistaken for a
+//! cheap success.
 
 mod bring;
 mod thing;
@@ -30,16 +30,16 @@ pub(crate) struct Options {
 /// Multiples of the usual amount.
 const FACTORS: [u64; 3] = [1, 10, 100];
 
-/// Rise of the cost of one thing among ten times as many that is no fault: tables outgrow the processor's caches.
+/// Tolerated rise of the cost per item at ten times the size, because larger tables outgrow the CPU caches.
 const RISE_MAX: f64 = 1.6;
 
-/// CPU time that says nothing: the grain of the kernel's clock, and the server's own housekeeping.
+/// Noise in CPU time, from the resolution of the kernel's clock and the server's background work.
 const CPU_GRAIN_SECONDS: f64 = 0.1;
 
-/// Memory that a server may take for the first thing of a kind.
+/// Memory that a server may allocate for the first item of a workload.
 const MEMORY_GRAIN_MIB: f64 = 32.0;
 
-/// Cost of a number of things to the server.
+/// The server's cost for a number of items.
 #[derive(Clone, Copy)]
 struct Cost {
     things: f64,
@@ -48,7 +48,7 @@ struct Cost {
 }
 
 impl Cost {
-    /// True when one thing costs more here than among the fewer ones of `before`, beyond what measuring loses.
+    /// Returns whether the cost per item exceeds that of the smaller run `before` by more than measurement noise.
     fn rises_from(self, before: Self) -> bool {
         let rises =
             |now: f64, then: f64, grain: f64| now - grain > RISE_MAX * then.max(grain) * self.things / before.things;
@@ -85,7 +85,7 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     if rising.is_empty() { Ok(()) } else { bail!("cost grows faster than the number of: {}", rising.join(", ")) }
 }
 
-/// Brings `number` things to a new server, in as many rounds as make the cost visible.
+/// Runs a workload of `number` items against a new server, for enough rounds to make the cost measurable.
 async fn measure(skald: Option<PathBuf>, thing: Thing, number: u64) -> Result<Cost> {
     let store = S3Server::start(SocketAddr::from(([127, 0, 0, 1], 0))).await?;
     let files = tempfile::tempdir()?;
@@ -96,7 +96,7 @@ async fn measure(skald: Option<PathBuf>, thing: Thing, number: u64) -> Result<Co
     let server = Server::new(&process.url)?;
     thing.prepare(&server, number).await?;
     let rounds = thing.rounds(number);
-    // Things in the configuration are read by the start.
+    // The configuration is read at startup, so its cost includes the startup.
     let cpu_before = if thing.is_read_at_start() { 0.0 } else { server::cpu_seconds(pid)? };
     server::forget_peak(pid)?;
     let (resident, _) = server::resident_mib(pid)?;
@@ -106,7 +106,7 @@ async fn measure(skald: Option<PathBuf>, thing: Thing, number: u64) -> Result<Co
     let cpu_seconds = server::cpu_seconds(pid)? - cpu_before;
     let (_, peak) = server::resident_mib(pid)?;
     process.stop().await?;
-    // Memory is what one round needs: the next one finds it free again.
+    // Memory is not divided by the rounds, because each round reuses the memory of the previous one.
     Ok(Cost { things: number as f64, cpu_seconds: cpu_seconds / rounds as f64, memory_mib: (peak - resident).max(0.0) })
 }
 
@@ -118,12 +118,12 @@ mod tests {
     fn only_more_for_each_is_a_rise() {
         let cost = |things, cpu_seconds, memory_mib| Cost { things, cpu_seconds, memory_mib };
         let cases = [
-            // Ten times as many for ten times as much.
+            // Ten times the items at ten times the cost.
             (cost(10.0, 1.0, 100.0), cost(100.0, 10.0, 1000.0), false),
-            // A hundred times as much: of CPU, of memory.
+            // A hundred times the CPU time, then a hundred times the memory.
             (cost(10.0, 1.0, 100.0), cost(100.0, 100.0, 1000.0), true),
             (cost(10.0, 1.0, 100.0), cost(100.0, 10.0, 10_000.0), true),
-            // Too little to tell.
+            // Within the noise.
             (cost(10.0, 0.001, 0.1), cost(100.0, 0.09, 9.0), false),
         ];
         for (i, (before, now, expected)) in cases.into_iter().enumerate() {

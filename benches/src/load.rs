@@ -1,4 +1,4 @@
-//! `skald-bench load`: pushes and the report of what they cost.
+//! `skald-bench load`: pushes lines and reports the server's resource usage.
 
 use std::{
     path::{Path, PathBuf},
@@ -19,7 +19,7 @@ use crate::{
     server,
 };
 
-/// MB of lines per CPU-second of the server that the design asks for, up to and including the flush.
+/// Design target in MB of lines per server CPU-second, including the flush.
 const BUDGET_MB_PER_CPU_SECOND: f64 = 200.0;
 
 #[derive(Args)]
@@ -62,14 +62,13 @@ pub(crate) struct Options {
     flush: bool,
 }
 
-/// Longest time that one body is pushed again and again before the run is given up.
+/// Time for which one body is retried before the run fails.
 const RETRY_FOR: Duration = Duration::from_secs(120);
 
-/// Pause before a push is repeated where the server names none.
+/// Retry delay if the response has no `Retry-After` header.
 const RETRY_AFTER_DEFAULT: Duration = Duration::from_secs(1);
 
-/// Bodies made before the clock starts; more are made between measured batches, so that making them
-/// does not compete with the server for the processor.
+/// Number of bodies generated between timed batches, so that generation does not compete with the server for CPU.
 const BODIES_AHEAD: u64 = 64;
 
 pub(crate) async fn run(options: Options) -> Result<()> {
@@ -109,12 +108,12 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     report(&options, &pushed, cpu_before)
 }
 
-/// What a run has pushed.
+/// Totals of a run.
 struct Pushed {
     line_bytes: u64,
     lines: u64,
     took: Duration,
-    /// Pushes that the server asked to repeat.
+    /// Number of retried pushes.
     repeated: u64,
 }
 
@@ -173,8 +172,8 @@ impl Pusher {
         Ok(Self { http, url: format!("{url}/loki/api/v1/push"), org_id, repeated: AtomicU64::new(0) })
     }
 
-    /// Pushes every body, `concurrency` at a time. A body that the server wants later is pushed again,
-    /// as agents do; one that it refuses ends the run.
+    /// Pushes all bodies, `concurrency` at a time. Retries after 429 and 5xx, as agents do. Any other rejection ends
+    /// the run.
     pub(crate) async fn push_all(self: &Arc<Self>, bodies: Vec<Body>, concurrency: usize) -> Result<()> {
         let bodies = Arc::new(bodies);
         let next = Arc::new(AtomicU64::new(0));
@@ -220,13 +219,13 @@ impl Pusher {
     }
 }
 
-/// The pause that the server asks for.
+/// Parses the `Retry-After` header.
 fn retry_after(response: &reqwest::Response) -> Option<Duration> {
     let seconds = response.headers().get("retry-after")?.to_str().ok()?.trim().parse().ok()?;
     Some(Duration::from_secs(seconds))
 }
 
-/// Asks for a flush and waits until the object store stops growing, since Loki's flush answers at once.
+/// Requests a flush and waits until the object store stops growing, because Loki's flush returns immediately.
 async fn flush(http: &reqwest::Client, url: &str, objects: Option<&Path>) -> Result<()> {
     http.post(format!("{url}/flush")).send().await.context("flushing")?.error_for_status().context("flushing")?;
     let Some(folder) = objects else { return Ok(()) };

@@ -1,12 +1,14 @@
 //! Whole-system benchmarks, most of them against any Loki-compatible URL.
 //!
-//! `load` pushes generated logs and reports what they cost the server: MB of lines per second and per
-//! CPU-second, resident memory, bytes stored per raw byte, objects written. `query` runs a set of
-//! queries over such data and reports latencies. `compare` shows where two servers answer differently,
-//! `cases` where one answers otherwise than the worked cases of LogQL say. `storage` starts a server of its
-//! own and shows what the storage engine must show beside its limits; `grow` shows what things cost when there are many
-//! of them. Nothing here is a test: figures depend on
-//! the machine, so quote ratios from one run and the command that made them.
+//! - `load` pushes generated logs and reports MB of lines per second and per CPU-second, resident memory, bytes stored
+//!   per raw byte and objects written.
+//! - `query` runs a set of queries over that data and reports latencies.
+//! - `compare` shows where the responses of two servers differ.
+//! - `cases` shows where a server deviates from the LogQL worked cases.
+//! - `storage` starts its own server and measures the storage engine against its targets.
+//! - `grow` shows how cost scales with the size of a workload.
+//!
+//! These are not tests. Figures depend on the machine, so quote ratios from one run, with the command used.
 
 mod cases;
 mod compare;
@@ -47,7 +49,7 @@ enum Command {
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    // Installing twice is the only failure, and then one is installed.
+    // Fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let outcome = match Arguments::parse().command {
         Command::Cases(options) => cases::run(options).await,

@@ -1,4 +1,4 @@
-//! The all-in-one program as a process of this one.
+//! Runs the all-in-one binary as a child process.
 
 use std::{
     net::{Ipv4Addr, TcpListener},
@@ -11,14 +11,14 @@ use anyhow::{Context, Result, bail, ensure};
 use reqwest::StatusCode;
 use skald_testkit::s3;
 
-/// The bucket that it uses.
+/// The server's bucket.
 pub(crate) const BUCKET: &str = "skald";
-/// Longest start and longest stop.
+/// Timeout for startup and for shutdown.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Between two looks.
+/// Polling interval.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// The program, running or not. Dropping it kills it; its folder goes with it.
+/// A server process, running or not. Dropping it kills the process and deletes its directory.
 pub(crate) struct Process {
     pub(crate) url: String,
     program: PathBuf,
@@ -29,8 +29,8 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// `program` with its objects at `endpoint`; by default the one beside this program. `more` settings come last,
-    /// so that they win.
+    /// Configures `program` to use the object store at `endpoint`. The default program is the `skald` next to this
+    /// executable. The settings in `more` come last and take precedence.
     pub(crate) fn new(program: Option<PathBuf>, endpoint: &str, more: &[(&str, String)]) -> Result<Self> {
         let beside = || std::env::current_exe().map(|own| own.with_file_name("skald"));
         let program = program.map_or_else(beside, Ok).context("where this program is")?;
@@ -63,12 +63,12 @@ impl Process {
         Ok(Self { url, program, arguments, folder, child: None, http: reqwest::Client::new() })
     }
 
-    /// Its process id.
+    /// Returns the process ID.
     pub(crate) fn id(&self) -> Result<u32> {
         Ok(self.child.as_ref().context("the server does not run")?.id())
     }
 
-    /// Starts it and waits until it is ready.
+    /// Starts the server and waits until it is ready.
     pub(crate) async fn start(&mut self) -> Result<()> {
         let log = std::fs::File::create(self.folder.path().join("log")).context("a log file")?;
         let mut command = Command::new(&self.program);
@@ -88,7 +88,7 @@ impl Process {
         Ok(())
     }
 
-    /// Stops it in order.
+    /// Shuts the server down gracefully.
     pub(crate) async fn stop(&mut self) -> Result<()> {
         let id = self.id()?.to_string();
         ensure!(Command::new("kill").arg(id).status().context("kill")?.success(), "the server takes no signal");
@@ -103,7 +103,7 @@ impl Process {
         Ok(())
     }
 
-    /// Starts it anew with nothing cached.
+    /// Restarts the server with empty caches.
     pub(crate) async fn restart_cold(&mut self) -> Result<()> {
         self.stop().await?;
         match std::fs::remove_dir_all(self.folder.path().join("cache")) {
@@ -112,7 +112,7 @@ impl Process {
         }
     }
 
-    /// `POST path`; the status if it is one of success.
+    /// Sends `POST path` and returns the status. Fails on 4xx and 5xx.
     pub(crate) async fn post(&self, path: &str) -> Result<StatusCode> {
         let answer = self.http.post(format!("{}{path}", self.url)).send().await.with_context(|| path.to_owned())?;
         Ok(answer.error_for_status().with_context(|| path.to_owned())?.status())
@@ -122,17 +122,17 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         if let Some(mut child) = self.child.take() {
-            // Both fail only for a process that is gone.
+            // Both calls fail only if the process has already exited.
             let _ = child.kill();
             let _ = child.wait();
         }
     }
 }
 
-/// Ports that nobody uses at the moment.
+/// Returns ports that are currently free.
 fn free_ports() -> Result<[u16; 3]> {
     let listen = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    // All are held until all are known, so that they differ.
+    // Keep all listeners open until the ports are read, so that the ports are distinct.
     let held = [listen()?, listen()?, listen()?];
     let [a, b, c] = held.each_ref().map(TcpListener::local_addr);
     Ok([a?.port(), b?.port(), c?.port()])

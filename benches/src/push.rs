@@ -8,19 +8,19 @@ use prost::Message;
 use skald_bench_corpus::{self as corpus, Kind, Random};
 use skald_http_formats::logproto;
 
-/// A body and what is in it.
+/// An encoded body, with the size and number of its lines.
 pub(crate) struct Body {
     pub(crate) bytes: Bytes,
     pub(crate) line_bytes: u64,
     pub(crate) lines: u64,
 }
 
-/// What the bodies of one run have in common.
+/// Parameters shared by all bodies of a run.
 pub(crate) struct Plan {
     pub(crate) streams: u64,
     pub(crate) streams_per_body: u64,
     pub(crate) body_bytes: u64,
-    /// Seconds since the epoch of the first line, and how many seconds the data span.
+    /// Time of the first line, in seconds since the epoch. `span` is the duration of the data in seconds.
     pub(crate) start: i64,
     pub(crate) span: i64,
     pub(crate) bodies: u64,
@@ -37,11 +37,11 @@ pub(crate) fn labels(n: u64) -> String {
     format!(r#"{{app="{app}", cluster="bench", namespace="ns-{}", pod="{app}-{n:05}"}}"#, n % 13)
 }
 
-/// Body number `index` of the run: the same for the same plan.
+/// Generates body number `index`. The result is deterministic for a given plan.
 pub(crate) fn body(plan: &Plan, index: u64) -> Result<Body> {
     let mut r = Random::new(index.wrapping_mul(0x1234_5678_9abc_def1));
     let per_stream = plan.body_bytes / plan.streams_per_body;
-    // Time moves on with the bodies, so that data arrive in order as from agents.
+    // Time advances with the index, so that data arrives in order, as it does from agents.
     let base = plan.start + (index as i128 * plan.span as i128 / plan.bodies as i128) as i64;
     let width = (plan.span / plan.bodies as i64).max(1) as u64;
     let (mut line_bytes, mut lines) = (0, 0);
@@ -73,7 +73,7 @@ pub(crate) fn body(plan: &Plan, index: u64) -> Result<Body> {
     Ok(Body { bytes: bytes.into(), line_bytes, lines })
 }
 
-/// A 32-digit identifier that one line of body `index` has, and no other line of the run.
+/// Returns a 32-digit ID that occurs in one line of body `index` and in no other line of the run.
 pub(crate) fn identifier(plan: &Plan, index: u64) -> Result<String> {
     let body = snap::raw::Decoder::new().decompress_vec(&body(plan, index)?.bytes).context("a body")?;
     let request = logproto::PushRequest::decode(&body[..]).context("a body")?;

@@ -69,7 +69,7 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     Ok(())
 }
 
-/// How many streams or series the answer has.
+/// Runs `query` and returns the number of streams or series in the result.
 async fn ask(http: &reqwest::Client, options: &Options, query: &str, start: Duration, end: Duration) -> Result<usize> {
     let parameters = [
         ("query", query.to_owned()),
@@ -97,7 +97,7 @@ async fn ask(http: &reqwest::Client, options: &Options, query: &str, start: Dura
     Ok(body["data"]["result"].as_array().map_or(0, Vec::len))
 }
 
-/// Percent-encoding of everything that is not a letter or digit.
+/// Percent-encodes everything except ASCII letters and digits.
 pub(crate) fn escape(text: &str) -> String {
     text.bytes()
         .map(|b| if b.is_ascii_alphanumeric() { (b as char).to_string() } else { format!("%{b:02X}") })

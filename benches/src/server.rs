@@ -1,4 +1,4 @@
-//! What a server process uses, read from `/proc`.
+//! Resource usage of a server process, read from `/proc`.
 
 use std::{fs, path::Path};
 
@@ -10,13 +10,13 @@ const TICKS_PER_SECOND: f64 = 100.0;
 /// CPU seconds (user and system) of process `pid` so far.
 pub(crate) fn cpu_seconds(pid: u32) -> Result<f64> {
     let text = fs::read_to_string(format!("/proc/{pid}/stat")).with_context(|| format!("no process {pid}"))?;
-    // The second field is the name in parentheses and may hold blanks.
+    // The second field is the program name in parentheses and may contain spaces.
     let rest = text.rsplit(')').next().unwrap_or_default();
     let field = |n: usize| rest.split_whitespace().nth(n).and_then(|v| v.parse::<f64>().ok()).unwrap_or(0.0);
     Ok((field(11) + field(12)) / TICKS_PER_SECOND)
 }
 
-/// Resident memory of process `pid` in MiB: now, and at its peak.
+/// Current and peak resident memory of process `pid`, in MiB.
 pub(crate) fn resident_mib(pid: u32) -> Result<(f64, f64)> {
     let text = fs::read_to_string(format!("/proc/{pid}/status")).with_context(|| format!("no process {pid}"))?;
     let field = |name: &str| {
@@ -26,18 +26,18 @@ pub(crate) fn resident_mib(pid: u32) -> Result<(f64, f64)> {
     Ok((field("VmRSS:"), field("VmHWM:")))
 }
 
-/// Begins the peak of process `pid`'s resident memory anew.
+/// Resets the peak resident memory of process `pid`.
 pub(crate) fn forget_peak(pid: u32) -> Result<()> {
     let path = format!("/proc/{pid}/clear_refs");
     fs::write(&path, "5").with_context(|| path)
 }
 
-/// Files and bytes below `folder`.
+/// Counts the files below `folder` and their bytes.
 pub(crate) fn stored(folder: &Path) -> Result<(u64, u64)> {
     let (mut files, mut bytes) = (0, 0);
     for entry in fs::read_dir(folder).with_context(|| format!("cannot read {}", folder.display()))? {
         let entry = entry?;
-        // Files come and go while the server works.
+        // The running server may have deleted the file.
         let Ok(meta) = entry.metadata() else { continue };
         if meta.is_dir() {
             let (f, b) = stored(&entry.path())?;

@@ -1,7 +1,7 @@
-//! `skald-bench storage`: what the storage engine must show, in one run beside its limits.
+//! `skald-bench storage`: measures the storage engine against its performance targets.
 //!
-//! Starts an object store over HTTP in this process and the all-in-one `skald` beside it, loads it, folds,
-//! and asks. Answers are checked, so that a fast wrong one is no result.
+//! Starts an S3 server in this process and the all-in-one `skald` as a child, then pushes, folds and queries. Results
+//! are checked, so that a fast but wrong query does not count.
 
 mod asking;
 mod shares;
@@ -58,25 +58,25 @@ pub(crate) struct Options {
 }
 
 const BODY_BYTES: u64 = 1_000_000;
-/// Bodies made at a time, while the server is not measured.
+/// Number of bodies generated at a time, while the server is not being measured.
 const BODIES_AHEAD: u64 = 64;
-/// Pushes under way at once.
+/// Number of concurrent pushes.
 const PUSHES: usize = 4;
-/// A bucket that did not change for so long has everything that was flushed.
+/// A flush is considered complete once the bucket has not changed for this long.
 const QUIET: Duration = Duration::from_secs(3);
-/// Between two folds while lines come.
+/// Interval between folds during the load.
 const FOLD_EVERY: Duration = Duration::from_secs(5);
 /// Seconds that the data span.
 const SPAN: i64 = 6 * 3600;
 const DAY: i64 = 24 * 3600;
-/// Identifiers looked for that no line has: so many that 99 of 100 says the same in every run.
+/// Number of searches for absent IDs, enough for a stable 99th percentile.
 const ABSENT_IDS: u64 = 1000;
-/// Identifiers looked for that one line has.
+/// Number of searches for IDs that occur in one line.
 const PRESENT_IDS: u64 = 21;
 const ABSENT_WORDS: [&str; 5] = ["OOMKilled", "deadlock", "certificate expired", "broken pipe", "NXDOMAIN"];
-/// Cold queries, each the first one of a new process.
+/// Number of cold queries. Each is the first query of a new process.
 const COLD_RUNS: u64 = 3;
-/// One body in so many comes late, and half as many in a thousand are pushed twice.
+/// One body in this many arrives late, and one in five times as many is pushed twice.
 const LATE: u64 = 200;
 
 pub(crate) async fn run(options: Options) -> Result<()> {
@@ -88,7 +88,7 @@ pub(crate) async fn run(options: Options) -> Result<()> {
             streams: options.streams,
             streams_per_body: options.streams_per_body,
             body_bytes: BODY_BYTES,
-            // On a minute, so that all lines are in whole ones.
+            // Align to a minute, so that all lines fall into whole minutes.
             start: (push::now()? - SPAN) / 60 * 60,
             span: SPAN,
             bodies: (options.megabytes * 1_000_000).div_ceil(BODY_BYTES),
@@ -118,17 +118,17 @@ struct Run {
     process: Process,
     store: S3Server,
     plan: Plan,
-    /// Pushed and not repeated.
+    /// Lines and bytes pushed, excluding repeated pushes.
     lines: u64,
     bytes: u64,
 }
 
-/// A figure that must not be larger than `limit`.
+/// Prints a figure that must not exceed `limit`.
 fn at_most(name: &str, value: f64, limit: f64) {
     println!("{name:<50} {value:>10.3} {limit:>7} {:>7.2}", value / limit);
 }
 
-/// A figure that must not be smaller than `limit`; here, too, a ratio above 1 misses it.
+/// Prints a figure that must reach `limit`. As in [`at_most`], a ratio above 1 is a miss.
 fn at_least(name: &str, value: f64, limit: f64) {
     println!("{name:<50} {value:>10.3} {limit:>7.2} {:>7.2}", limit / value);
 }
@@ -142,7 +142,7 @@ impl Run {
         Asker::new(&self.process.url, self.plan.start, self.plan.start + SPAN + 60)
     }
 
-    /// Pushes bodies `numbers` of `plan`; the lines and bytes in them.
+    /// Pushes the bodies `numbers` of `plan` and returns their total lines and bytes.
     async fn push(&self, plan: &Plan, numbers: impl Iterator<Item = u64>) -> Result<(u64, u64)> {
         let pusher = Arc::new(Pusher::new(&self.process.url, None)?);
         let (mut lines, mut bytes) = (0, 0);
@@ -157,10 +157,10 @@ impl Run {
         Ok((lines, bytes))
     }
 
-    /// Everything that was pushed becomes objects of the bucket.
+    /// Flushes all pushed lines to the bucket.
     async fn flush(&self) -> Result<()> {
         self.process.post("/flush").await?;
-        // The answer does not wait for the uploads.
+        // The response does not wait for the uploads.
         let mut before = Vec::new();
         loop {
             let objects = self.store.handle.objects(BUCKET);
@@ -173,13 +173,13 @@ impl Run {
         Ok(())
     }
 
-    /// Everything that was flushed becomes folded segments.
+    /// Folds all flushed objects into segments.
     async fn fold(&self) -> Result<()> {
         while self.process.post("/compactor/run").await? != StatusCode::NO_CONTENT {}
         Ok(())
     }
 
-    /// CPU-seconds of the server so far, and MB of memory at its peak.
+    /// Returns the server's CPU-seconds so far and its peak memory in MB.
     fn used(&self) -> Result<(f64, f64)> {
         let id = self.process.id()?;
         Ok((server::cpu_seconds(id)?, server::resident_mib(id)?.1 * 1.048_576))
@@ -214,7 +214,7 @@ impl Run {
         Ok(())
     }
 
-    /// By label and minute, from indexes alone. `limit`: milliseconds for each GB.
+    /// Measures counts by label and minute, which need only indexes. `limit` is in milliseconds per GB.
     async fn count(&self, limit: f64) -> Result<()> {
         let lines = self.asker().fastest(&Question::by_label("count_over_time")).await?;
         ensure!(lines.sum == self.lines as f64, "{} lines were counted, {} pushed", lines.sum, self.lines);
@@ -235,7 +235,7 @@ impl Run {
         Ok(())
     }
 
-    /// Needles with warm indexes and filters.
+    /// Measures needle searches with warm indexes and filters.
     async fn find(&self) -> Result<()> {
         let (asker, gigabytes) = (self.asker(), self.gigabytes());
         let mut random = Random::new(7);
@@ -267,7 +267,7 @@ impl Run {
         Ok(())
     }
 
-    /// A needle that no filter knows, so that every line is read.
+    /// Measures a full scan, using a needle that no filter can rule out.
     async fn scan(&self) -> Result<()> {
         let before = server::cpu_seconds(self.process.id()?)?;
         let scan = self.asker().ask(&Question::find("~~")).await?;
@@ -277,7 +277,7 @@ impl Run {
         Ok(())
     }
 
-    /// The first query of a new process with empty caches, from a bucket that takes its time.
+    /// Measures the first query of a new process with empty caches, against a bucket with `latency`.
     async fn cold(&mut self, latency: Duration) -> Result<()> {
         let (mut milliseconds, mut requests) = (0f64, 0);
         for run in 1..=COLD_RUNS {
@@ -285,8 +285,8 @@ impl Run {
             self.process.restart_cold().await?;
             let asker = self.asker();
             self.store.handle.set_latency(latency);
-            // Nobody but queries reads folded segments so soon after a start; compactors and gateways look for what is
-            // new, and do so without queries too.
+            // Count only reads of folded segments, which only queries make so soon after startup. Compactors and
+            // gateways poll for new objects regardless of queries.
             let (reads, segments) = (Arc::new(AtomicU64::new(0)), format!("/{BUCKET}/seg/"));
             let made = reads.clone();
             self.store.handle.decide(move |_, path| {
@@ -304,7 +304,7 @@ impl Run {
         Ok(())
     }
 
-    /// Lines that come hours after their time, and pushes that agents repeat.
+    /// Measures counts after lines that arrive hours late and pushes that agents repeat.
     async fn late(&mut self) -> Result<()> {
         let late = Plan { bodies: self.plan.bodies.div_ceil(LATE), ..self.plan };
         let first = self.plan.bodies;

@@ -1,7 +1,7 @@
-//! The short form of `skald-bench grow`: ten times as many things take ten times as much memory, not more.
+//! A quick version of `skald-bench grow`: ten times the items must take no more than ten times the memory.
 //!
-//! Counts bytes that are allocated, which are the same on every machine, instead of time. Each row of [`THINGS`] is
-//! a kind of thing that users bring, and the first code that meets it.
+//! Counts allocated bytes instead of time, because they are the same on every machine. Each row of [`THINGS`] names a
+//! kind of item and runs the first code that handles it.
 #![cfg(test)]
 
 use std::fmt::Write;
@@ -13,17 +13,16 @@ use skald_logql::LineConditions;
 use skald_model::{CommitVector, Labels, Rows, RowsBuilder, StreamBatchBuilder, TenantId, Timestamp};
 use skald_segment::{Level, ObjectWriter, SectionKey, WriterOptions};
 
-/// Bound on what ten times as many things take, in multiples of ten times as much: buffers that double may be half
-/// empty.
+/// Tolerated factor above linear growth, because buffers that double may be half empty.
 const RISE_MAX: f64 = 2.0;
 
-/// The smaller number of things; the larger is ten times as many.
+/// The smaller number of items. The larger is ten times this.
 const FEW: usize = 300;
 
-/// Code that meets so many things.
+/// Code that handles a given number of items.
 type Meet = fn(usize);
 
-/// Kinds of things, and the code that meets them.
+/// Kinds of items, each with the code that handles them.
 const THINGS: [(&str, Meet); 9] = [
     ("streams in a push", |n| read_push(n, |i| format!(r#"{{"stream":{{"pod":"{i}"}},"values":[["1","x"]]}}"#))),
     ("entries in a push", |n| read_push(1, |_| stream_of(n, |i| format!(r#"["{i}","x"]"#)))),
@@ -41,7 +40,7 @@ fn ten_times_as_many_take_ten_times_as_much() {
     let allocated = |work: Meet, n| allocation_counter::measure(|| work(n)).bytes_total as f64;
     let mut rising = String::new();
     for (name, work) in THINGS {
-        // The first call also makes what a process makes only once, so it is not counted.
+        // The first call includes one-time initialization, so it is not counted.
         work(1);
         let (few, many) = (allocated(work, FEW), allocated(work, 10 * FEW));
         assert!(few > 0.0, "{name}: nothing was counted");
@@ -65,7 +64,7 @@ fn tenants_with_limits_of_their_own() {
     assert!(many <= 10.0 * RISE_MAX * few, "{few} bytes for {FEW} tenants, {many} for ten times as many");
 }
 
-/// Reads a JSON push of `streams`, however much of it is refused.
+/// Parses a JSON push of `streams`, ignoring rejections.
 fn read_push(streams: usize, stream: impl Fn(usize) -> String) {
     let streams: Vec<String> = (0..streams).map(stream).collect();
     let body = Bytes::from(format!(r#"{{"streams":[{}]}}"#, streams.join(",")));
@@ -79,7 +78,7 @@ fn stream_of(entries: usize, entry: impl Fn(usize) -> String) -> String {
     format!(r#"{{"stream":{{"app":"a"}},"values":[{}]}}"#, entries.join(","))
 }
 
-/// Rows of one stream, each with a name of its own.
+/// Builds rows of one stream, each with a distinct metadata name.
 fn rows_with_names(rows: usize) -> Rows {
     let labels = Labels::from_pairs([("app", "a")]);
     let mut builder = RowsBuilder::new();
@@ -89,7 +88,7 @@ fn rows_with_names(rows: usize) -> Rows {
     builder.finish()
 }
 
-/// The rows as flushed objects hold them.
+/// Encodes the rows as a flushed object.
 fn object(rows: &Rows) -> Vec<u8> {
     let mut writer = ObjectWriter::new(Vec::new(), WriterOptions::default()).unwrap();
     let tenant = TenantId::new("a").unwrap();
@@ -100,7 +99,7 @@ fn object(rows: &Rows) -> Vec<u8> {
     writer.finish(None).unwrap().0
 }
 
-/// The rows as distributors encode them.
+/// Encodes the rows as distributors do and returns the number of full batches.
 fn batches(rows: &Rows) -> usize {
     let mut builder = StreamBatchBuilder::default();
     let mut batches = 0;
@@ -114,7 +113,7 @@ fn batches(rows: &Rows) -> usize {
     batches
 }
 
-/// Reads a query that looks for one of so many words, and derives what lines must contain.
+/// Parses a query with `words` alternatives and derives its line conditions.
 fn filter(words: usize) {
     let words: Vec<String> = (0..words).map(|i| format!("word{i:05}")).collect();
     let query = format!(r#"{{app="a"}} |~ "{}""#, words.join("|"));

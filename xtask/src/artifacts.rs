@@ -1,15 +1,14 @@
-//! What a build made, read from cargo's messages: which programs are tests, and of which suite.
+//! Finds the test executables of a build, and their suites, in cargo's JSON messages.
 //!
-//! Cargo runs tests of a selection of packages only after unifying features for that selection, which
-//! compiles dependencies again for every selection. One build of the whole workspace, whose test
-//! programs are then run directly, compiles everything once.
+//! Cargo unifies features for each selection of packages, so testing several selections recompiles dependencies.
+//! Building the whole workspace once and running the test executables directly avoids that.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-/// What a test program belongs to, by the folder of its package.
+/// The suite of a test executable, determined by its package's directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Suite {
     /// Tests of one crate: unit, property, golden files.
@@ -36,31 +35,31 @@ impl Suite {
     }
 }
 
-/// A program made of tests.
+/// A test executable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TestProgram {
-    /// Its package's folder, from the top of the workspace, and its target: `crates/core/model lib skald_model`.
+    /// The package's path in the workspace and the target, such as `crates/core/model lib skald_model`.
     pub(crate) name: String,
-    /// Where its package lies; it runs there.
+    /// The package's directory, in which the executable runs.
     pub(crate) package: PathBuf,
-    /// The program itself.
+    /// Path of the executable.
     pub(crate) executable: PathBuf,
-    /// What it belongs to.
+    /// The suite that it belongs to.
     pub(crate) suite: Suite,
 }
 
-/// Everything a run needs from a build.
+/// The outputs of a build that a test run needs.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Artifacts {
-    /// Test programs in the order of their names.
+    /// Test executables, sorted by name.
     pub(crate) tests: Vec<TestProgram>,
-    /// The folder of the programs that users run.
+    /// Directory of the product's binaries.
     pub(crate) binaries: Option<PathBuf>,
 }
 
 impl Artifacts {
-    /// Reads the messages of `cargo build --message-format=json…`, one per line; lines that are no
-    /// JSON are what a build script or a wrapper printed.
+    /// Parses the output of `cargo build --message-format=json…`, one message per line. Skips lines that are not JSON,
+    /// which come from build scripts or wrappers.
     pub(crate) fn parse(messages: &str, workspace: &Path) -> Result<Self> {
         let mut out = Self::default();
         for line in messages.lines().filter(|line| line.starts_with('{')) {
@@ -84,7 +83,7 @@ impl Artifacts {
             }
             return Ok(());
         }
-        // Benchmarks and examples are compiled so that they cannot rot; running them is no test.
+        // Benchmarks and examples are compiled to keep them building, but are not run.
         if !matches!(kind, "lib" | "bin" | "test") {
             return Ok(());
         }

@@ -1,16 +1,16 @@
-//! `cargo xtask chart-readme`: the README of the Helm chart, from the comments of its `values.yaml`.
+//! `cargo xtask chart-readme`: generates the Helm chart's README from the comments in `values.yaml`.
 //!
-//! A comment that begins with `# -- ` describes the key below it; every value gets a row. The reader
-//! knows just the YAML that `values.yaml` is written in: blocks by indentation, everything else inline.
+//! A comment that begins with `# -- ` describes the key below it, and every value gets a row. The parser supports only
+//! the YAML used in `values.yaml`: indented blocks, with everything else inline.
 
 use std::{fmt::Write, fs, path::Path};
 
 use anyhow::{Context, Result};
 
-/// Where the chart lies.
+/// Path of the chart.
 const CHART: &str = "deploy/helm/skald";
 
-/// What stands before the table.
+/// Text before the table.
 const HEAD: &str = "\
 <!-- Written by `cargo xtask chart-readme` from values.yaml. -->
 
@@ -61,7 +61,7 @@ pub(crate) fn readme(values: &str) -> String {
 
 fn rows(values: &str) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
-    // Indentation and name of the blocks around a line.
+    // Indentation and name of the enclosing blocks.
     let mut blocks: Vec<(usize, &str)> = Vec::new();
     let mut what = String::new();
     for line in values.lines() {
@@ -72,7 +72,7 @@ fn rows(values: &str) -> Vec<Row> {
         } else if let Some(more) = text.strip_prefix("# ").filter(|_| !what.is_empty()) {
             what = format!("{what} {more}");
         } else if let Some(item) = text.strip_prefix("- ") {
-            // Items of a list stand for the value of the key above them.
+            // List items form the default of the preceding key.
             if let Some(row) = rows.last_mut() {
                 let before = row.default.trim_end_matches(']').to_owned();
                 row.default = if before.is_empty() { format!("[{item}]") } else { format!("{before}, {item}]") };
@@ -85,7 +85,7 @@ fn rows(values: &str) -> Vec<Row> {
             if !value.is_empty() || !what.is_empty() {
                 rows.push(Row { key, default: value.to_owned(), what: std::mem::take(&mut what) });
             } else {
-                // Where items follow, they need a row to go to; where a block follows, the row goes again.
+                // Add a placeholder row for any list items that follow. It is removed below if it stays empty.
                 rows.push(Row { key, default: String::new(), what: String::new() });
             }
         }

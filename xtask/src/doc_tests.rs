@@ -1,14 +1,14 @@
-//! Whether there are any tests in documentation. Running them means one rustdoc per crate, half a
-//! minute that says nothing as long as all code blocks are other languages.
+//! Detects whether any doctests exist. Running doctests takes one rustdoc per crate and half a minute, which is wasted
+//! if no code block is Rust.
 
 use std::{fs, path::Path};
 
 use anyhow::{Context, Result};
 
-/// Words after the three backticks with which rustdoc still compiles a block.
+/// Code block attributes with which rustdoc still compiles a block.
 const RUST: [&str; 5] = ["rust", "no_run", "should_panic", "compile_fail", "edition2024"];
 
-/// True when a source file below `folder` has a documentation test.
+/// Returns whether any source file below `folder` has a doctest.
 pub(crate) fn exist_below(folder: &Path) -> Result<bool> {
     for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let path = entry.with_context(|| folder.display().to_string())?.path();
@@ -26,7 +26,7 @@ pub(crate) fn exist_below(folder: &Path) -> Result<bool> {
     Ok(false)
 }
 
-/// True when `source` has a block that rustdoc would compile. `ignore` counts: it shows up as skipped.
+/// Returns whether `source` has a doctest. `ignore` blocks count, because they are reported as skipped.
 fn has_one(source: &str) -> bool {
     let mut inside = false;
     for line in source.lines() {

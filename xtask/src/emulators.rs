@@ -1,5 +1,5 @@
-//! Emulators of Azure's and Google's object stores, for the tests of both: Azurite from npm, `gcp-storage-emulator`
-//! from PyPI, both below the target folder.
+//! Installs the Azure and Google object store emulators below the target directory: Azurite from npm and
+//! `gcp-storage-emulator` from PyPI.
 
 use std::{
     fs,
@@ -17,13 +17,13 @@ use crate::{
 /// The last release that runs on the Node of Debian 12 and 13.
 const AZURITE: &str = "azurite@3.35.0";
 
-/// What that needs is taken as it was on this day, so that every machine gets the same.
+/// Azurite's dependencies are resolved as of this date, so that every machine gets the same versions.
 const NPM_DAY: &str = "2026-12-01";
 
-/// The packages of the other one, with their versions.
+/// Pinned packages of the Google emulator.
 const PYTHON_PACKAGES: &str = "tests/testkit/emulators.txt";
 
-/// Installs both unless they are there; their folder.
+/// Installs both emulators if needed and returns their directory.
 pub(crate) fn ensure(root: &Path) -> Result<PathBuf> {
     let folder = target(root).join("emulators");
     azurite(&folder.join("azurite"))?;

@@ -1,12 +1,12 @@
-//! Developer commands: `cargo xtask test`, `cargo xtask dev-cluster` and small helpers of the two.
+//! Developer commands: `cargo xtask test`, `cargo xtask dev-cluster` and their helpers.
 //!
-//! - `test`: the phases of a whole run, built once and in one order; what CI runs.
-//! - `dev_cluster`: builds the programs and hands over to the one that keeps a cluster running.
-//! - `chart_readme`: the README of the Helm chart, from the comments of its values.
-//! - `page_tools`: a browser, and what checks the files of the search page.
-//! - `tidy`: tests that keep `ARCHITECTURE.md`, `README.md` and the manifests in step.
+//! - `test`: builds once and runs all checks and tests in order, as CI does.
+//! - `dev_cluster`: builds the binaries and runs a local cluster.
+//! - `chart_readme`: generates the Helm chart's README from the comments in its values.
+//! - `page_tools`: installs a browser and the checkers for the search page.
+//! - `tidy`: tests that keep `ARCHITECTURE.md`, `README.md` and the manifests consistent.
 //!
-//! This crate has few dependencies on purpose: it is compiled before anything else, by itself.
+//! This crate has few dependencies, because it is compiled on its own before anything else.
 
 mod artifacts;
 mod chart_readme;

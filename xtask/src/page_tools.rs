@@ -1,5 +1,5 @@
-//! What the tests of the search page need: Chromium with its driver, from the distribution's packages, and a type
-//! checker and a linter from the npm registry, below the target folder.
+//! Installs the tools for the search page tests. Chromium and its driver come from the distribution. A type checker and
+//! a linter come from npm and go below the target directory.
 
 use std::{
     env, fs,
@@ -11,12 +11,12 @@ use anyhow::{Context, Result};
 
 use crate::{system::ensure_program, tools::succeed};
 
-/// The tools by version and hash.
+/// Files that pin the tools by version and hash.
 const PACKAGES: [&str; 2] = ["tests/page/package.json", "tests/page/package-lock.json"];
 
-/// Installs what is not there in the wanted versions; the folder of the programs.
+/// Installs the tools if they are missing or outdated, and returns their directory.
 pub(crate) fn ensure(root: &Path) -> Result<PathBuf> {
-    // The driver's package brings the browser.
+    // The driver's package depends on the browser.
     ensure_program("chromedriver", "chromium-driver")?;
     ensure_program("npm", "npm")?;
     let target = env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from);

@@ -1,4 +1,4 @@
-//! One step of a run: its commands, its share of the time, and what they said about tests.
+//! One phase of a test run: its commands, time budget and test counts.
 
 use std::{
     io::{BufRead, BufReader, Write},
@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::{artifacts::TestProgram, summary::Counts};
 
-/// What a phase took and found.
+/// The result of a finished phase.
 pub(crate) struct Done {
     pub(crate) name: &'static str,
     pub(crate) took: Duration,
@@ -19,7 +19,7 @@ pub(crate) struct Done {
     pub(crate) ok: bool,
 }
 
-/// A phase under way.
+/// A running phase.
 pub(crate) struct Phase {
     name: &'static str,
     share: Duration,
@@ -29,21 +29,21 @@ pub(crate) struct Phase {
 }
 
 impl Phase {
-    /// Begins a phase that should take no more than `share_minutes`.
+    /// Starts a phase with a time budget of `share_minutes`.
     pub(crate) fn begin(name: &'static str, share_minutes: u64) -> Self {
         println!("\n=== {name} (share {share_minutes} min)");
         let share = Duration::from_secs(share_minutes * 60);
         Self { name, share, start: Instant::now(), counts: Counts::default(), ok: true }
     }
 
-    /// Runs a command that is a check as a whole; what it prints is shown as it comes.
+    /// Runs a pass-or-fail command and streams its output.
     pub(crate) fn check(&mut self, mut command: Command) -> Result<()> {
         let status = command.status().with_context(|| format!("cannot start {command:?}"))?;
         self.ok &= status.success();
         Ok(())
     }
 
-    /// Runs a command as a check and returns what it printed on standard output.
+    /// Runs a pass-or-fail command and returns its standard output.
     pub(crate) fn output(&mut self, mut command: Command) -> Result<String> {
         let child = command.stdout(Stdio::piped()).spawn().with_context(|| format!("cannot start {command:?}"))?;
         let output = child.wait_with_output().with_context(|| format!("waiting for {command:?}"))?;
@@ -51,15 +51,15 @@ impl Phase {
         String::from_utf8(output.stdout).context("cargo prints UTF-8")
     }
 
-    /// Runs cargo's own test command, shows what it prints and counts the tests it reports.
+    /// Runs a `cargo test` command, streams its output and counts the reported tests.
     pub(crate) fn cargo_test(&mut self, command: Command) -> Result<()> {
         let ran = run(command, true)?;
         self.add(ran.counts, ran.ok);
         Ok(())
     }
 
-    /// Runs one test program. Its output is shown as it comes when `live`, else only if it fails. A
-    /// program that ends without a result counts as one failure.
+    /// Runs one test executable. Its output is streamed if `live`, and otherwise shown only on failure. An executable
+    /// that exits without a result line counts as one failure.
     pub(crate) fn test(&mut self, test: &TestProgram, command: Command, live: bool) -> Result<()> {
         let start = Instant::now();
         let mut ran = run(command, live)?;
@@ -82,7 +82,7 @@ impl Phase {
         self.ok &= ok;
     }
 
-    /// True while nothing has failed.
+    /// Returns whether nothing has failed so far.
     pub(crate) fn is_ok(&self) -> bool {
         self.ok
     }
@@ -93,24 +93,24 @@ impl Phase {
     }
 }
 
-/// What one command did.
+/// The outcome of one command.
 struct Ran {
     ok: bool,
     counts: Counts,
-    /// How many `test result:` lines there were.
+    /// Number of `test result:` lines.
     results: u64,
-    /// Everything it printed, unless it was shown as it came.
+    /// The captured output, unless it was streamed.
     text: String,
 }
 
-/// Runs `command` with both its outputs in one pipe, so that they stay in order.
+/// Runs `command` with standard output and standard error in one pipe, so that they stay in order.
 fn run(mut command: Command, live: bool) -> Result<Ran> {
     let (reader, writer) = std::io::pipe().context("a pipe")?;
     let mut out = Ran { ok: false, counts: Counts::default(), results: 0, text: String::new() };
     command.stdin(Stdio::null()).stdout(writer.try_clone().context("a pipe")?).stderr(writer);
     let mut child = command.spawn().with_context(|| format!("cannot start {command:?}"))?;
     let shown = format!("{command:?}");
-    // The command holds both writing ends; while it lives here, reading would never end.
+    // `command` holds both write ends of the pipe. Without this drop, reading would never reach the end.
     drop(command);
     for line in BufReader::new(reader).split(b'\n') {
         let line = line.context("reading what the command prints")?;
@@ -149,13 +149,13 @@ mod tests {
     fn a_test_program_is_judged_by_what_it_says_and_how_it_ends() {
         const OK: &str = "test result: ok. 3 passed; 0 failed; 0 ignored; 0 measured; 0 filtered out";
         const BAD: &str = "test result: FAILED. 2 passed; 2 failed; 0 ignored; 0 measured; 0 filtered out";
-        // Script; whether it is well, passed, failed.
+        // (script, success, passed, failed)
         let cases = [
             (format!("echo '{OK}'"), true, 3, 0),
             (format!("echo '{BAD}' >&2; exit 101"), false, 2, 2),
             (format!("echo '{OK}'; exit 1"), false, 3, 1),
             ("kill -9 $$".to_owned(), false, 0, 1),
-            // Says nothing: nobody knows what it tested.
+            // No result line, so it is unknown whether any test ran.
             ("true".to_owned(), false, 0, 1),
         ];
         let (package, executable) = (PathBuf::new(), PathBuf::new());

@@ -1,4 +1,4 @@
-//! Counts tests as the standard test harness reports them, and sums a run up.
+//! Counts the tests that the standard test harness reports, and summarizes a run.
 
 use std::time::Duration;
 
@@ -13,8 +13,7 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    /// Adds what a `test result:` line of the standard test harness says, and returns true; other
-    /// lines say nothing.
+    /// Adds the counts of a `test result:` line and returns true. Returns false for any other line.
     pub(crate) fn read(&mut self, line: &str) -> bool {
         let Some(rest) = line.trim_start().strip_prefix("test result:") else { return false };
         let mut found = false;
@@ -40,8 +39,7 @@ impl Counts {
     }
 }
 
-/// Prints a line per phase and, last, the one line that sums up. Returns whether all is well: a test
-/// that is ignored is not.
+/// Prints one line per phase and a final total. Returns whether the run passed. An ignored test fails the run.
 pub(crate) fn print(phases: &[Done]) -> bool {
     println!("\n=== summary");
     for phase in phases {
@@ -53,15 +51,15 @@ pub(crate) fn print(phases: &[Done]) -> bool {
     ok
 }
 
-/// Too slow is no failure, because machines differ, but it is said.
+/// Formats a phase. Exceeding the budget is flagged but is not a failure, because machines differ.
 fn row(name: &str, verdict: &str, took: Duration, share: Duration) -> String {
     let [minutes, share_minutes] = [took, share].map(|time| time.as_secs_f64() / 60.0);
     let late = if took > share { ", TOO SLOW" } else { "" };
     format!("{name:<28} {verdict:<7} {minutes:>6.1} min (share {share_minutes:.0} min{late})")
 }
 
-/// The last line of a run, and whether all is well. A phase that fails without a failed test (such as
-/// formatting) counts as one failure.
+/// Returns the last line of a run and whether the run passed. A phase that fails without a failed test, such as
+/// formatting, counts as one failure.
 fn verdict(phases: &[Done]) -> (String, bool) {
     let mut total = Counts::default();
     phases.iter().for_each(|phase| total.add(phase.counts));

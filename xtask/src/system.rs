@@ -1,4 +1,4 @@
-//! Programs from the distribution's packages: found, or installed without leaving a service behind.
+//! Finds or installs programs from the distribution's packages, without leaving services running.
 
 use std::{env, ffi::OsString, path::Path, process::Command};
 
@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::tools::succeed;
 
-/// The programs that tests run, each with Debian's package. That of the driver brings the browser.
+/// The programs that tests run, each with its Debian package. The driver's package depends on the browser.
 pub(crate) const PROGRAMS: [(&str, &str); 12] = [
     ("redis-server", "redis-server"),
     ("prometheus", "prometheus"),
@@ -22,10 +22,10 @@ pub(crate) const PROGRAMS: [(&str, &str); 12] = [
     ("rpmbuild", "rpm"),
 ];
 
-/// Packages that enable and start a service of their name. Tests start their own.
+/// Packages that enable and start a service of the same name. Tests start their own instances.
 const SERVICES: [&str; 4] = ["redis-server", "prometheus", "prometheus-alertmanager", "nginx"];
 
-/// `PATH` with the folder of nginx, which Debian gives to root only.
+/// Returns `PATH` with the directory of nginx, which Debian puts only on root's path.
 pub(crate) fn path() -> OsString {
     let mut path = env::var_os("PATH").unwrap_or_default();
     path.push(":/usr/sbin");
@@ -36,7 +36,7 @@ fn is_found(program: &str) -> bool {
     env::split_paths(&path()).any(|folder| folder.join(program).is_file())
 }
 
-/// The packages of those `programs` that are not there.
+/// Returns the packages of the `programs` that are not installed.
 pub(crate) fn missing<'a>(programs: &[(&str, &'a str)]) -> Vec<&'a str> {
     programs.iter().filter(|(program, _)| !is_found(program)).map(|(_, package)| *package).collect()
 }
@@ -46,7 +46,7 @@ pub(crate) fn ensure_program(program: &str, package: &str) -> Result<()> {
     install(&missing(&[(program, package)]))
 }
 
-/// Installs `packages`, which takes root unless there are none.
+/// Installs `packages`. Requires root unless the list is empty.
 pub(crate) fn install(packages: &[&str]) -> Result<()> {
     if packages.is_empty() {
         return Ok(());
@@ -61,7 +61,7 @@ pub(crate) fn install(packages: &[&str]) -> Result<()> {
     run("apt-get", &["-qq", "update"])?;
     let install = [&["-qq", "install", "-y", "--no-install-recommends"], packages].concat();
     let installed = run("apt-get", &install).with_context(|| format!("install by hand: {names}"));
-    // An installation that failed halfway has enabled services, too.
+    // A partly failed installation may also have enabled services.
     for service in packages.iter().filter(|package| SERVICES.contains(package) && is_found(package)) {
         if let Err(error) = disable(service) {
             eprintln!("warning: disable the service {service} by hand: {error:#}");
@@ -74,7 +74,7 @@ fn disable(service: &str) -> Result<()> {
     if Path::new("/run/systemd/system").exists() {
         return run("systemctl", &["disable", "--now", "--quiet", service]);
     }
-    // This also removes the links that a systemd would follow.
+    // This also removes the links that systemd would use.
     run("update-rc.d", &[service, "disable"])?;
     run("invoke-rc.d", &["--quiet", service, "stop"])
 }

@@ -1,7 +1,7 @@
-//! `cargo xtask test`: every check and test, each phase with its share of the time.
+//! `cargo xtask test`: runs every check and test, in phases with time budgets.
 //!
-//! Everything is compiled once, in the phases `lint` (checked) and `build` (compiled); the test
-//! programs are then run directly. See [`crate::artifacts`] for why cargo does not run them.
+//! Everything is checked once in the `lint` phase and compiled once in `build`. The test executables are then run
+//! directly. [`crate::artifacts`] explains why cargo does not run them.
 
 use std::{
     env,
@@ -20,8 +20,7 @@ use crate::{
     summary, system, tools,
 };
 
-/// Phases that run test programs: name, share in minutes, suite, and whether output is shown as it
-/// comes because one program takes minutes.
+/// The test phases: name, budget in minutes, suite, and whether to stream output because one executable takes minutes.
 const SUITES: [(&str, u64, Suite, bool); 5] = [
     ("unit and property tests", 2, Suite::Unit, false),
     ("conformance", 1, Suite::Conformance, false),
@@ -30,7 +29,7 @@ const SUITES: [(&str, u64, Suite, bool); 5] = [
     ("deployment, documents and search page", 1, Suite::Deploy, false),
 ];
 
-/// Runs everything; false when not everything passed.
+/// Runs all phases and returns whether they passed.
 pub(crate) fn run(long: bool) -> Result<bool> {
     let root = workspace()?;
     let missing = system::missing(&system::PROGRAMS);
@@ -46,7 +45,7 @@ pub(crate) fn run(long: bool) -> Result<bool> {
         build.output(cargo(&["build", "--workspace", "--all-targets", "--message-format=json-render-diagnostics"]))?;
     let built = build.is_ok();
     done.push(build.end());
-    // Without programs every later phase would only repeat the compiler's errors.
+    // After a failed build, later phases would only repeat the compiler's errors.
     if built {
         let artifacts = Artifacts::parse(&messages, &root)?;
         let binaries = artifacts.binaries.clone().context("no program `skald`")?;
@@ -63,7 +62,7 @@ pub(crate) fn run(long: bool) -> Result<bool> {
     Ok(summary::print(&done))
 }
 
-/// Says what the run will cost, before it changes anything.
+/// Prints the run's time, disk and installation requirements before anything is changed.
 fn announce(missing: &[&str], target: &Path, long: bool) {
     let time = if long { "more than an hour" } else { "about 35 minutes, 10 once it is built" };
     let packages = match missing {
@@ -77,7 +76,8 @@ fn announce(missing: &[&str], target: &Path, long: bool) {
     println!("            with apt-get: {packages}\n");
 }
 
-/// Some tests use Skald's usual ports on loopback addresses of their own, and would talk to a server that has them on all.
+/// Checks that no server has bound Skald's default ports on all addresses. Some tests use those ports on their own
+/// loopback addresses and would reach that server.
 fn ensure_free_ports() -> Result<()> {
     for port in [3100, 9095, 7946] {
         let bound = TcpListener::bind((Ipv4Addr::new(127, 255, 0, 1), port));
@@ -114,13 +114,13 @@ fn check(name: &'static str, share: u64, command: Command) -> Result<Done> {
     Ok(phase.end())
 }
 
-/// What test programs are told by their environment.
+/// The environment of test executables.
 struct Environment {
     /// The programs that cluster tests start.
     binaries: PathBuf,
     /// Helm and the validator of Kubernetes objects.
     deploy_tools: PathBuf,
-    /// What checks the files of the search page.
+    /// Checkers for the search page's files.
     page_tools: PathBuf,
     /// Emulators of object stores.
     emulators: PathBuf,
@@ -129,7 +129,7 @@ struct Environment {
 }
 
 impl Environment {
-    /// `test` as cargo would start it.
+    /// Returns a command that starts `test` as cargo would.
     fn command(&self, test: &TestProgram) -> Command {
         let mut command = Command::new(&test.executable);
         command.current_dir(&test.package).env("CARGO_MANIFEST_DIR", &test.package);
@@ -143,32 +143,32 @@ impl Environment {
     }
 }
 
-/// Tells the test kit where the programs are, so that it need not ask cargo.
+/// Variable with the binaries' directory, so that the test kit need not run cargo.
 pub(crate) const BINARIES: &str = "SKALD_BIN_DIR";
 
 /// Multiplies the cases of random tests; see `tests/effort`.
 const LONG: &str = "SKALD_TEST_LONG";
 
-/// By so much with `--long`: tests that take ten minutes then take more than an hour.
+/// Multiplier for `--long`. Tests that normally take ten minutes then take over an hour.
 const LONG_FACTOR: &str = "10";
 
-/// Tells the tests of the chart where helm is.
+/// Variable with helm's directory, for the chart tests.
 const DEPLOY_TOOLS: &str = "SKALD_DEPLOY_TOOLS";
 
-/// Tells the tests of the search page where its tools are.
+/// Variable with the directory of the search page tools.
 const PAGE_TOOLS: &str = "SKALD_PAGE_TOOLS";
 
-/// Tells the test kit where emulators of object stores are.
+/// Variable with the directory of the object store emulators.
 const EMULATORS: &str = "SKALD_EMULATORS";
 
-/// A cargo command at the top of the workspace.
+/// Returns a cargo command that runs in the workspace root.
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments).current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
     command
 }
 
-/// The top of the workspace, as cargo's messages spell it.
+/// The workspace root, spelled as in cargo's messages.
 pub(crate) fn workspace() -> Result<PathBuf> {
     let own = Path::new(env!("CARGO_MANIFEST_DIR"));
     Ok(own.parent().context("xtask lies in the workspace")?.to_owned())

@@ -1,5 +1,5 @@
-//! Mixed logs as services write them: JSON access logs, logfmt, klog, and plain text. Most lines carry
-//! a 128-bit random id, because real ones do and nothing compresses it.
+//! Generates realistic mixed logs: JSON access logs, logfmt, klog and plain text. Most lines carry a random 128-bit ID,
+//! as real lines do, which is incompressible.
 
 mod random;
 
@@ -33,10 +33,10 @@ const MESSAGES: [&str; 8] = [
 ];
 const PODS: [&str; 6] = ["checkout", "catalog", "frontend", "payments", "search", "shipping"];
 
-/// Which form the lines of a stream have.
+/// Line format of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Access logs, an object a line.
+    /// Access logs, one JSON object per line.
     Json,
     /// `key=value`.
     Logfmt,
@@ -47,7 +47,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Half JSON, a quarter logfmt, the rest text of two sorts.
+    /// Assigns a format to a stream: half are JSON, a quarter logfmt, the rest klog and plain text.
     pub fn of_stream(stream: u64) -> Self {
         match stream % 8 {
             0..=3 => Self::Json,

@@ -1,16 +1,16 @@
 //! A small seeded generator, so that two runs push the same bytes.
 
-/// SplitMix64 (Steele, Lea, Flood 2014): good enough for text, and the same on every machine.
+/// SplitMix64 (Steele, Lea, Flood 2014). Good enough for text, and identical on every machine.
 #[derive(Clone, Debug)]
 pub struct Random(u64);
 
 impl Random {
-    /// The same numbers for the same seed.
+    /// Creates a generator. Equal seeds give equal sequences.
     pub fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    /// The next number.
+    /// Returns the next number.
     #[allow(clippy::should_implement_trait)] // It never ends, so it is no iterator that callers would want.
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -20,17 +20,17 @@ impl Random {
         z ^ (z >> 31)
     }
 
-    /// A number below `bound`.
+    /// Returns a number below `bound`.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.next() % bound
     }
 
-    /// One of several, each as likely.
+    /// Picks an element uniformly at random.
     pub fn pick<'a, T>(&mut self, of: &'a [T]) -> &'a T {
         &of[self.below(of.len() as u64) as usize]
     }
 
-    /// A number below `bound`, small ones more often.
+    /// Returns a number below `bound`, skewed towards small values.
     pub fn skewed(&mut self, bound: u64) -> u64 {
         let unit = (self.next() >> 11) as f64 / (1u64 << 53) as f64;
         (unit * unit * unit * bound as f64) as u64

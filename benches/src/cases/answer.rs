@@ -1,4 +1,4 @@
-//! Answers in the notation of the worked cases.
+//! Formats responses in the notation of the worked cases.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use skald_logql::syntax::duration;
 use skald_model::LabelsBuilder;
 use skald_worked_cases::Shown;
 
-/// What `body` says, times counted from `shift` nanoseconds on.
+/// Formats the response `body`, with times relative to `shift` nanoseconds.
 pub(super) fn show(body: &str, shown: Shown, shift: i64) -> String {
     let Ok(answer) = serde_json::from_str::<Value>(body) else { return error(body) };
     match (&answer["data"], answer["error"].as_str()) {

@@ -1,24 +1,23 @@
-//! An answer in a form in which two can be compared.
+//! Normalizes responses for comparison.
 
 use std::fmt;
 
 use serde_json::Value;
 
-/// Relative difference up to which two sample values are the same: both sides add up in an order of
-/// their own.
+/// Relative tolerance for sample values, because the two servers sum in different orders.
 const TOLERANCE: f64 = 1e-9;
 
-/// What a server answered.
+/// A server's normalized response.
 pub(crate) enum Answer {
-    /// Type of the result and its parts in their order, each with its labels.
+    /// A query result: its type, and its streams or series in order, each with its labels.
     Result { kind: String, parts: Vec<(String, Vec<Point>)> },
-    /// Any other JSON, its lists sorted: none of them has an order that is promised.
+    /// Any other JSON. Its lists are sorted, because the API does not guarantee their order.
     Document(Value),
-    /// Status and text.
+    /// An error status and its text.
     Error { status: u16, text: String },
 }
 
-/// A line or a sample: its time as text, and what stands there.
+/// A line or a sample, with its timestamp as text.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Point {
     Line(String, String),
@@ -101,7 +100,7 @@ fn sorted(value: Value) -> Value {
 fn point(kind: &str, value: &Value) -> Point {
     match value.as_array() {
         Some(pair) if kind != "streams" => sample(pair),
-        // A third element holds the categories of labels.
+        // An optional third element holds the categorized labels.
         Some(parts) => {
             let text: Vec<String> = parts
                 .iter()

@@ -1,14 +1,14 @@
-//! Generated data with everything in it that queries may trip over.
+//! Generates test data with edge cases for queries.
 
 use serde_json::{Value, json};
 use skald_bench_corpus::{self as corpus, Kind, Random};
 
-/// Minutes the data span, ending some minutes before now so that nothing lies in the future.
+/// Time span of the data. It ends before the present, so that no line is in the future.
 const SPAN_MINUTES: i64 = 40;
 /// Minutes between the end of the data and now.
 const AGE_MINUTES: i64 = 10;
 
-/// Lines that formats disagree about: broken, nested, repeated, empty, escaped, coloured.
+/// Lines on which parsers may disagree: malformed, nested, repeated, empty, escaped or coloured.
 const ODD: [&str; 34] = [
     "",
     " ",
@@ -46,18 +46,18 @@ const ODD: [&str; 34] = [
     "trailing space ",
 ];
 
-/// Bodies to push, and where the data lie.
+/// Generated push bodies, with the label and time range that select them.
 pub(crate) struct Data {
     /// JSON push bodies.
     pub(crate) bodies: Vec<String>,
     /// The label value that marks this run.
     pub(crate) run: String,
-    /// Seconds since the epoch: first and last possible line, on minutes.
+    /// Time range of the lines, in seconds since the epoch, aligned to minutes.
     pub(crate) start: i64,
     pub(crate) end: i64,
 }
 
-/// Streams of every format over the span; the same for the same seed and minute.
+/// Generates streams of every format. The lines are deterministic for a given seed and minute.
 pub(crate) fn generate(seed: u64, now: i64) -> Data {
     let end = (now / 60 - AGE_MINUTES) * 60;
     let start = end - SPAN_MINUTES * 60;
@@ -87,7 +87,7 @@ pub(crate) fn generate(seed: u64, now: i64) -> Data {
                     Some(kind) => corpus::line(&mut text, kind, *seconds, &mut r),
                     None => text = (*r.pick(&ODD)).to_owned(),
                 }
-                // One nanosecond a line keeps equal seconds apart: the order of equal times is not at issue.
+                // Add a nanosecond per line to make timestamps unique. The order of equal timestamps is not compared.
                 let time = (seconds * 1_000_000_000 + i as i64).to_string();
                 match r.below(4) {
                     0 => json!([time, text, {"trace": format!("t{}", r.below(5)), "size": r.below(2000).to_string()}]),

@@ -1,10 +1,10 @@
-//! The requests of a comparison, from a data file.
+//! Parses the requests of a comparison from a data file.
 //!
-//! `# name` begins a section. Every other line is a query, in which `$S` stands for matchers that select
-//! this run's data and `$J`, `$L`, `$K`, `$T`, `$O` for those of one format. A log query is asked forward,
-//! backward and with labels by category, anything else as a range and at an instant; all are given to
-//! `format_query` as well. A line that begins with a slash is one request as it stands, its parameters
-//! behind ` & `; without a `start` it is about the time of the data.
+//! `# name` starts a section. Every other line is a query. `$S` expands to matchers that select this run's data, and
+//! `$J`, `$L`, `$K`, `$T` and `$O` to matchers for one format. A log query runs forward, backward and with categorized
+//! labels. Any other query runs as a range query and an instant query. All are also sent to `format_query`. A line that
+//! starts with a slash is a literal request, with each parameter after ` & `. Without a `start` parameter it covers the
+//! time range of the data.
 
 use anyhow::{Result, bail};
 
@@ -13,17 +13,17 @@ use super::data::Data;
 /// One request.
 pub(crate) struct Case {
     pub(crate) section: String,
-    /// The line of the file, filled.
+    /// The line from the file, with placeholders expanded.
     pub(crate) query: String,
-    /// How it is asked.
+    /// Request kind, such as `forward` or `instant`.
     pub(crate) kind: &'static str,
     pub(crate) path: String,
     pub(crate) parameters: Vec<(String, String)>,
 }
 
-/// The kind of request that wants labels by category.
+/// The request kind with categorized labels.
 pub(crate) const CATEGORIZED: &str = "categorized";
-/// Lines asked for by a log query.
+/// Line limit of a log query.
 const LIMIT: &str = "500";
 /// Seconds between the points of a range.
 const STEP: &str = "300";
@@ -49,7 +49,7 @@ pub(crate) fn parse(text: &str, data: &Data) -> Result<Vec<Case>> {
         let query = fill(line, &data.run);
         let kinds: &[&str] = match query.as_bytes()[0] {
             b'/' => &["request"],
-            // What begins with a brace reads lines; an error may begin with anything and is asked as it is.
+            // Log queries start with a brace. Invalid queries may start with anything and are sent unchanged.
             b'{' => &LOG,
             _ => &METRIC,
         };

@@ -1,4 +1,4 @@
-//! Bringing things to a server, as users' programs do.
+//! Runs workloads against a server, as real clients would.
 
 use std::fmt::Write;
 
@@ -9,22 +9,22 @@ use skald_testkit::{Client, Line};
 use super::thing::Thing;
 use crate::{push, query::escape};
 
-/// The tenant where there is only one.
+/// Tenant of single-tenant workloads.
 const TENANT: &str = "fake";
 /// Streams or entries in one body.
 const BODY: u64 = 1000;
-/// Lines of the data that queries are asked about, in each hour.
+/// Lines per hour in the queried data.
 const LINES_AN_HOUR: u64 = 2000;
-/// Hours that these data span.
+/// Hours spanned by the queried data.
 const HOURS: u64 = 100;
-/// Streams whose labels are listed while retention rules grow.
+/// Number of streams whose labels are listed in the retention rules workload.
 const STREAMS_WITH_RULES: u64 = 10_000;
-/// Lines that every tail would show, and the length of each.
+/// Number and length of the lines that match every live tail.
 const TAILED: (u64, usize) = (20_000, 500);
 
 const SECOND: i64 = 1_000_000_000;
 
-/// A server, and the second at which the run began.
+/// A client of the server, with the start time of the run in seconds.
 pub(super) struct Server {
     url: String,
     client: Client,
@@ -37,7 +37,7 @@ impl Server {
         Ok(Self { url: url.to_owned(), client: client(url, TENANT)?, http: reqwest::Client::new(), now: push::now()? })
     }
 
-    /// Pushes streams as JSON; `entries` writes what stands between the brackets of `values`.
+    /// Pushes `streams`, a comma-separated list of JSON objects, and checks that the response has `status`.
     async fn push(&self, streams: &str, status: u16) -> Result<()> {
         let body = format!(r#"{{"streams":[{}]}}"#, streams.trim_end_matches(','));
         let (got, text) = self.client.push_body(body.into_bytes(), "application/json").await?;
@@ -63,7 +63,7 @@ impl Server {
         Ok(())
     }
 
-    /// Pushes lines of [`HOURS`] hours, so many in each, and stores them.
+    /// Pushes [`LINES_AN_HOUR`] lines for each of the last [`HOURS`] hours.
     async fn push_hours(&self) -> Result<()> {
         for hour in 0..HOURS as i64 {
             let begin = (self.now - 3600 * (hour + 1)) * SECOND;
@@ -78,7 +78,7 @@ impl Server {
         Ok(())
     }
 
-    /// The number of lines of the last `hours` that pass `filter`. A form, since filters may be longer than a URL.
+    /// Counts the lines of the last `hours` that pass `filter`. Posts a form, because a filter may not fit in a URL.
     async fn count(&self, filter: &str, hours: u64) -> Result<f64> {
         let query = format!(r#"sum(count_over_time({{app="hours"}} {filter} [{hours}h]))"#);
         let form = format!("query={}&time={}", escape(&query), self.now * SECOND);
@@ -93,7 +93,7 @@ impl Server {
     }
 }
 
-/// Enough of an answer to recognise it.
+/// Truncates a response for an error message.
 fn beginning(text: &str) -> &str {
     &text[..text.floor_char_boundary(300)]
 }
@@ -103,7 +103,7 @@ fn client(url: &str, tenant: &str) -> Result<Client> {
 }
 
 impl Thing {
-    /// Data that things are brought to, which are not measured.
+    /// Pushes the data that the workload needs. This is not measured.
     pub(super) async fn prepare(self, server: &Server, number: u64) -> Result<()> {
         match self {
             Self::Alternatives | Self::Hours | Self::Panels => server.push_hours().await,
@@ -113,7 +113,7 @@ impl Thing {
         }
     }
 
-    /// Brings `number` of them once.
+    /// Runs one round with `number` items.
     pub(super) async fn bring(self, server: &Server, number: u64) -> Result<()> {
         let at = server.now * SECOND;
         match self {
@@ -133,7 +133,7 @@ impl Thing {
                 Ok(())
             }
             Self::LineKilobytes => {
-                // Many lines of that length, so that the bytes can be measured.
+                // Push many lines of that length to make the cost measurable.
                 let text = "0123456789abcdef".repeat(64 * number as usize);
                 for i in 0..200 {
                     let line = Line { timestamp: at + i, text: text.clone() };
@@ -201,7 +201,7 @@ impl Thing {
                 ensure!(values == 97, "{values} values of a label that has 97");
                 Ok(())
             }
-            // The start has read it.
+            // The file was read at startup.
             Self::Overrides => Ok(()),
             Self::RuleGroups => {
                 for group in 0..number {

@@ -1,11 +1,11 @@
-//! The kinds of things: how many are usual, the limit on them, and what the server is told.
+//! The workloads, with their usual sizes, limits and server settings.
 
 use std::{fmt::Write, fs, path::Path};
 
 use anyhow::{Context, Result};
 use clap::ValueEnum;
 
-/// A kind of thing that users bring more and more of.
+/// A dimension in which usage grows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Thing {
     Streams,
@@ -25,11 +25,11 @@ pub(super) enum Thing {
     RuleGroups,
 }
 
-/// Rounds of the smallest number, so that their cost can be told from the clock's grain.
+/// Rounds at the smallest size, enough to lift the cost above the clock's resolution.
 const ROUNDS_MAX: u64 = 100;
 
 impl Thing {
-    /// All of them, in the order of the report.
+    /// All workloads, in report order.
     pub(super) const ALL: [Self; 15] = [
         Self::Streams,
         Self::Tenants,
@@ -69,7 +69,7 @@ impl Thing {
         }
     }
 
-    /// The usual number.
+    /// Typical number of items.
     pub(super) const fn usual(self) -> u64 {
         match self {
             Self::LineKilobytes | Self::Hours | Self::Panels => 1,
@@ -81,7 +81,7 @@ impl Thing {
         }
     }
 
-    /// The setting that bounds them, with its default.
+    /// The setting that limits the number of items, with its default.
     pub(super) fn limit(self) -> &'static str {
         match self {
             Self::Streams | Self::ListedStreams => "max_global_streams_per_user 5000",
@@ -99,7 +99,7 @@ impl Thing {
         }
     }
 
-    /// Number of times that `number` of them are brought: many where they leave nothing behind, to be measured better.
+    /// Number of rounds for `number` items. Workloads that leave no state behind are repeated for precision.
     pub(super) fn rounds(self, number: u64) -> u64 {
         match self {
             Self::RefusedLabels
@@ -113,12 +113,12 @@ impl Thing {
         }
     }
 
-    /// True for things in the configuration, which the start of a server reads.
+    /// Returns whether the items are part of the configuration, which the server reads at startup.
     pub(super) fn is_read_at_start(self) -> bool {
         self == Self::Overrides
     }
 
-    /// Settings of a server that is brought `number` of them; files go to `folder`.
+    /// Server settings for `number` items. Any files are written to `folder`.
     pub(super) fn settings(self, number: u64, folder: &Path) -> Result<Vec<(&'static str, String)>> {
         let mut settings = vec![("limits_config.max_concurrent_tail_requests", "0".to_owned())];
         match self {

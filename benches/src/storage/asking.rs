@@ -1,4 +1,4 @@
-//! Questions to the server, and what they cost it.
+//! Runs queries and measures their cost.
 
 use std::time::{Duration, Instant};
 
@@ -7,44 +7,44 @@ use serde_json::Value;
 
 use crate::query::escape;
 
-/// Runs of a question of which the fastest counts; the first ones warm the caches up.
+/// Number of runs of a query, of which the fastest counts. The first runs warm the caches.
 const RUNS: usize = 7;
 
-/// A query, and how many lines it wants at most.
+/// A query and its line limit.
 pub(super) struct Question {
     query: String,
     limit: u64,
 }
 
-/// What came back.
+/// Measurements of one query run.
 pub(super) struct Answer {
     pub(super) milliseconds: f64,
-    /// Lines, or values.
+    /// Number of lines or samples.
     pub(super) entries: u64,
-    /// Of all values.
+    /// Sum of all samples.
     pub(super) sum: f64,
-    /// Pages of lines that were read.
+    /// Number of line pages read.
     pub(super) pages: f64,
 }
 
 impl Question {
-    /// The latest lines of one selector.
+    /// Selects the latest lines of one selector.
     pub(super) fn latest(limit: u64) -> Self {
         Self { query: r#"{app="checkout"}"#.to_owned(), limit }
     }
 
-    /// `function` of every minute by label.
+    /// Computes `function` per minute and label.
     pub(super) fn by_label(function: &str) -> Self {
         Self { query: format!(r#"sum by (app) ({function}({{cluster="bench"}}[1m]))"#), limit: 100 }
     }
 
-    /// Lines that contain `needle`.
+    /// Selects lines that contain `needle`.
     pub(super) fn find(needle: &str) -> Self {
         Self { query: format!(r#"{{cluster="bench"}} |= "{needle}""#), limit: 100 }
     }
 }
 
-/// Asks one server about one stretch of time.
+/// A query client for one server and time range.
 pub(super) struct Asker {
     http: reqwest::Client,
     url: String,
@@ -58,7 +58,7 @@ impl Asker {
         Self { http: reqwest::Client::new(), url: url.to_owned(), start, end }
     }
 
-    /// The answer that came fastest.
+    /// Runs the query several times and returns the fastest run.
     pub(super) async fn fastest(&self, question: &Question) -> Result<Answer> {
         let mut fastest = self.ask(question).await?;
         for _ in 1..RUNS {
@@ -70,7 +70,7 @@ impl Asker {
         Ok(fastest)
     }
 
-    /// Asks once; the results cache is passed by.
+    /// Runs the query once, bypassing the results cache.
     pub(super) async fn ask(&self, question: &Question) -> Result<Answer> {
         let parameters = [
             ("query", question.query.clone()),
@@ -99,7 +99,7 @@ impl Asker {
         let body: Value = serde_json::from_str(&text).context("the answer is not JSON")?;
         let streams = body["data"]["result"].as_array().into_iter().flatten();
         let values: Vec<&Value> = streams.flat_map(|stream| stream["values"].as_array()).flatten().collect();
-        // Of a metric the second part of a value is a number in quotes.
+        // In a metric result, the second element of a pair is a quoted number.
         let number = |value: &&Value| value[1].as_str().and_then(|text| text.parse::<f64>().ok());
         let pages = body["data"]["stats"]["querier"]["store"]["totalChunksDownloaded"].as_f64();
         Ok(Answer {

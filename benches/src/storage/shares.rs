@@ -1,4 +1,4 @@
-//! What the columns of folded objects take.
+//! Size of each column in folded objects.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use skald_segment::{Directory, Located, SectionIndex, describe};
 
-/// Stored bytes by column, the most first.
+/// Returns the stored bytes per column, largest first.
 pub(super) fn shares(objects: impl Iterator<Item = Bytes>) -> Result<Vec<(String, u64)>> {
     let mut shares: BTreeMap<String, u64> = BTreeMap::new();
     for object in objects {

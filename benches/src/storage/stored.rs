@@ -1,4 +1,4 @@
-//! What lies in the bucket after everything was folded.
+//! Reports the contents of the bucket after the final fold.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -10,7 +10,8 @@ use skald_testkit::s3::S3Handle;
 use super::{Run, at_most, shares::shares};
 use crate::process::BUCKET;
 
-/// The random parts of these lines and the least possible filter take 0.155 of them (`docs/decisions/field-columns.md`).
+/// Target for stored bytes per line byte. The random parts of the lines and the smallest possible filter already take
+/// 0.155 (`docs/decisions/field-columns.md`).
 const STORED_MAX: f64 = 0.175;
 
 impl Run {
@@ -29,7 +30,7 @@ impl Run {
         at_most("text filters, of lines", filters.sum::<u64>() as f64 / self.bytes as f64, 0.0126);
         at_most("segment objects per GB", live.len() as f64 / self.gigabytes(), 20.0);
         let (merged, folded) = (count("seg/") - live.len(), count("log/"));
-        // Readers with an older view may still want them.
+        // Readers with an older view may still need these objects.
         println!("{:<50} {:>10}", "merged or folded objects, deleted after a while", merged + folded);
         println!("{:<50} {:>10}", "other objects", objects.len() - live.len() - merged - folded);
         Ok(())

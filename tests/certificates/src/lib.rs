@@ -1,4 +1,5 @@
-//! Authorities and certificates for tests and the dev cluster, made by `openssl` so that no private key is committed.
+//! Certificate authorities and certificates for tests and the dev cluster. They are generated with `openssl`, so that
+//! no private key is committed.
 
 use std::{
     fs,
@@ -10,7 +11,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 
-/// The days for which certificates are valid.
+/// Validity period of certificates, in days.
 pub const DAYS: u32 = 30;
 
 /// A minimal configuration for `openssl ca` that keeps the extensions of a request.
@@ -31,7 +32,7 @@ commonName = supplied
 /// A certificate authority.
 pub struct Authority {
     folder: TempDir,
-    /// Its own certificate, PEM.
+    /// The CA certificate, as PEM.
     pub pem: String,
 }
 
@@ -40,24 +41,24 @@ pub struct Authority {
 pub struct Issued {
     /// The certificate.
     pub cert: String,
-    /// The key.
+    /// The private key.
     pub key: String,
 }
 
 impl Authority {
-    /// A new authority called `name`.
+    /// Creates an authority called `name`.
     pub fn new(name: &str) -> Result<Self> {
         let folder = tempfile::tempdir().context("a folder for an authority")?;
         let own = request(folder.path(), name, &["basicConstraints=critical,CA:TRUE", "keyUsage=keyCertSign"], None)?;
         Ok(Self { folder, pem: own.cert })
     }
 
-    /// A certificate for servers and clients with `names`, which are host names or IP addresses.
+    /// Issues a server and client certificate for `names`, which are host names or IP addresses.
     pub fn issue(&self, names: &[&str]) -> Result<Issued> {
         self.issue_for(names, "serverAuth,clientAuth")
     }
 
-    /// As [`Authority::issue`], with an extended key usage as `openssl` writes it.
+    /// Like [`Authority::issue`], with an extended key usage in `openssl` syntax.
     pub fn issue_for(&self, names: &[&str], usage: &str) -> Result<Issued> {
         let entry = |name: &&str| format!("{}:{name}", if name.parse::<IpAddr>().is_ok() { "IP" } else { "DNS" });
         let names = format!("subjectAltName={}", names.iter().map(entry).collect::<Vec<_>>().join(","));
@@ -87,7 +88,7 @@ impl Authority {
 }
 
 impl Issued {
-    /// Writes `tls.crt` and `tls.key` into `folder`, one after the other; returns their paths.
+    /// Writes `tls.crt` and then `tls.key` into `folder`, and returns their paths.
     pub fn write(&self, folder: &Path) -> Result<(PathBuf, PathBuf)> {
         let (cert, key) = (folder.join("tls.crt"), folder.join("tls.key"));
         fs::write(&cert, &self.cert).and_then(|()| fs::write(&key, &self.key)).context("writing a certificate")?;
@@ -95,14 +96,14 @@ impl Issued {
     }
 }
 
-/// 32 random bytes in base64, as a key for gossip.
+/// Generates a gossip key: 32 random bytes in base64.
 pub fn random_key() -> Result<String> {
     Ok(run(Command::new("openssl").args(["rand", "-base64", "32"]))?.trim().to_owned())
 }
 
-/// The complaints of `openssl s_client` about a port that refuses it; it shows `identity`, and has more `arguments`.
-/// HTTP clients will not do for this: in TLS 1.3 the alert follows the handshake, and they may report only a closed
-/// connection.
+/// Runs `openssl s_client` with `identity` and extra `arguments` against a port that rejects it, and returns its error
+/// output. HTTP clients are unsuitable here: in TLS 1.3 the alert follows the handshake, so they may report only a
+/// closed connection.
 pub fn refusal(port: SocketAddr, identity: Option<&Issued>, arguments: &[&str]) -> Result<String> {
     let folder = tempfile::tempdir().context("a folder for a certificate")?;
     let mut command = Command::new("openssl");
@@ -114,7 +115,8 @@ pub fn refusal(port: SocketAddr, identity: Option<&Issued>, arguments: &[&str]) 
     Ok(String::from_utf8_lossy(&command.output().context("openssl cannot be started")?.stderr).into_owned())
 }
 
-/// Makes a key and a certificate in `folder`, signed by the authority in the folder `signer` or by itself.
+/// Generates a key and a certificate in `folder`. The certificate is signed by the authority in the directory `signer`,
+/// or self-signed.
 fn request(folder: &Path, name: &str, extensions: &[&str], signer: Option<&Path>) -> Result<Issued> {
     let mut command = Command::new("openssl");
     command.current_dir(folder).args(["req", "-x509", "-config", "/dev/null", "-nodes", "-days", &DAYS.to_string()]);

@@ -1,11 +1,12 @@
-//! Bodies byte for byte as agents send them, made from their documented formats and not by our own code.
+//! Pushes bodies exactly as agents send them, built from their documented formats without Skald's encoders.
 
 use anyhow::{Result, ensure};
 use skald_testkit::{Client, Line, load::now};
 
 use crate::cluster;
 
-/// Fluent Bit's `out_loki` with `line_format json` and structured metadata: compact JSON, keys in its order.
+/// Encodes a body of Fluent Bit's `out_loki` with `line_format json` and structured metadata: compact JSON with Fluent
+/// Bit's key order.
 fn fluent_bit(lines: &[Line]) -> Vec<u8> {
     let value = |l: &Line| format!(r#"["{}","{}",{{"trace":"t1"}}]"#, l.timestamp, l.text.replace('"', "\\\""));
     let values: Vec<_> = lines.iter().map(value).collect();
@@ -20,14 +21,14 @@ fn varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
-/// A protobuf field of texts, bytes or a message.
+/// Appends a length-delimited protobuf field.
 fn field(out: &mut Vec<u8>, number: u8, bytes: &[u8]) {
     out.push(number << 3 | 2);
     varint(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
 }
 
-/// Promtail's client: protobuf `logproto.PushRequest` in one raw snappy block.
+/// Encodes a Promtail body: a protobuf `logproto.PushRequest` in one raw snappy block.
 fn promtail(lines: &[Line]) -> Vec<u8> {
     let mut stream = Vec::new();
     field(&mut stream, 1, br#"{filename="/var/log/syslog", job="promtail"}"#);
@@ -46,8 +47,8 @@ fn promtail(lines: &[Line]) -> Vec<u8> {
     snappy(&request)
 }
 
-/// The `otlphttp` exporter of the OpenTelemetry Collector, without compression: one resource, one scope,
-/// a record for each line with severity, an attribute and a trace.
+/// Encodes an uncompressed body of the OpenTelemetry Collector's `otlphttp` exporter. It has one resource, one scope,
+/// and one record per line with a severity, an attribute and a trace ID.
 fn opentelemetry(lines: &[Line]) -> Vec<u8> {
     fn message(fields: &[(u8, &[u8])]) -> Vec<u8> {
         let mut out = Vec::new();

@@ -1,4 +1,4 @@
-//! Ingesters that die, one or more.
+//! Failures of one or more ingesters.
 
 use std::time::{Duration, Instant};
 
@@ -7,11 +7,11 @@ use skald_testkit::{Line, Load, Service, Topology, load::now};
 
 use crate::{PATIENCE, cluster, cluster_of};
 
-/// Some queries on a busy machine, one of whose ingesters does not answer.
+/// Time allowed for a few queries on a busy machine while one ingester is unresponsive.
 const PROMPTLY: Duration = Duration::from_secs(20);
 
-/// kill -9 of one ingester during load loses nothing and doubles nothing, counts stay exact meanwhile, and
-/// it comes back, replays and rejoins.
+/// Killing one ingester under load neither loses nor duplicates lines, and counts stay exact. After a restart the
+/// ingester replays its WAL and rejoins.
 #[tokio::test(flavor = "multi_thread")]
 async fn kill_one_ingester_during_load() -> Result<()> {
     let (_turn, mut cluster) = cluster().await;
@@ -35,7 +35,7 @@ async fn kill_one_ingester_during_load() -> Result<()> {
     oracle.check_counts(&client).await
 }
 
-/// All ingesters are restarted one after the other, during load.
+/// Restarts all ingesters one at a time under load.
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_restart_of_all_ingesters() -> Result<()> {
     let (_turn, mut cluster) = cluster().await;
@@ -52,7 +52,7 @@ async fn rolling_restart_of_all_ingesters() -> Result<()> {
     oracle.check_counts(&client).await
 }
 
-/// With one of three ingesters dead answers are complete; with two dead a query fails and says so.
+/// With one of three ingesters down, results are complete. With two down, queries fail with an error.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_dead_is_tolerated_two_are_not() -> Result<()> {
     let (_turn, mut cluster) = cluster().await;
@@ -75,11 +75,11 @@ async fn one_dead_is_tolerated_two_are_not() -> Result<()> {
     Ok(())
 }
 
-/// An ingester loses its disk while another one is down: the only copies of some lines may be on the disk of that one,
-/// and queries fail until it is back. Then everybody flushes, and again one may die.
+/// An ingester loses its disk while another is down. Some lines may then exist only on the disk of the second, so
+/// queries fail until it returns. After all ingesters have flushed, one failure is tolerated again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_disk_counts_until_the_others_have_flushed() -> Result<()> {
-    // Nothing is flushed because of its age.
+    // Prevent flushes by age.
     let (_turn, mut cluster) = cluster_of(Topology::quick().with("ingester.memtable_age", "1h")).await;
     let client = cluster.client("t")?;
     let time = now();
@@ -107,8 +107,8 @@ async fn a_lost_disk_counts_until_the_others_have_flushed() -> Result<()> {
     Ok(())
 }
 
-/// A partition: one ingester stands still until the others take it for dead, and comes back with what it
-/// had. Pushes and queries go on throughout, and nothing is lost or doubled, also when another one dies after.
+/// Simulates a partition: one ingester is paused until the others consider it dead, then resumes with its state intact.
+/// Pushes and queries succeed throughout. No line is lost or duplicated, even if another ingester then dies.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_ingester_that_was_cut_off_comes_back() -> Result<()> {
     let (_turn, mut cluster) = cluster().await;
@@ -117,7 +117,7 @@ async fn an_ingester_that_was_cut_off_comes_back() -> Result<()> {
     load.wait_for(200, PATIENCE).await?;
 
     cluster.process("ingester-1")?.pause()?;
-    // Nobody has noticed yet, and queries do not wait for it.
+    // The failure is not yet detected, but queries must not wait for the paused ingester.
     let paused = Instant::now();
     load.snapshot().check_counts(&client).await?;
     let took = paused.elapsed();
@@ -137,7 +137,7 @@ async fn an_ingester_that_was_cut_off_comes_back() -> Result<()> {
     load.wait_for(200, PATIENCE).await?;
     load.snapshot().check_counts(&client).await?;
 
-    // Now the one that came back is needed for every quorum.
+    // The resumed ingester is now needed for every quorum.
     cluster.process("ingester-2")?.kill();
     load.wait_for(200, PATIENCE).await?;
     load.snapshot().check_lines(&client).await?;
@@ -147,8 +147,8 @@ async fn an_ingester_that_was_cut_off_comes_back() -> Result<()> {
     oracle.check_counts(&client).await
 }
 
-/// Six ingesters in three zones: with all of one zone dead answers are complete and pushes go on, although
-/// more ingesters are gone than may be without zones. With one more of another zone dead a query says so.
+/// Six ingesters run in three zones. With a whole zone down, results are complete and pushes succeed, although that
+/// many failures would not be tolerated without zones. A further failure in another zone makes queries fail.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_whole_zone_may_die() -> Result<()> {
     let topology = Topology { ingesters: 6, zones: 3, ..Topology::quick() };
@@ -171,7 +171,7 @@ async fn a_whole_zone_may_die() -> Result<()> {
     let (status, text) = client.get("/loki/api/v1/query_range", &[("query", r#"{app="load"}"#)]).await?;
     ensure!(status >= 500, "with ingesters of two zones dead: {status} {text}");
 
-    // The first zone is back, the second one is down by one.
+    // The first zone returns, while the second still lacks one ingester.
     for name in ["ingester-1", "ingester-4"] {
         let ingester = cluster.process(name)?;
         ingester.start()?;

@@ -9,7 +9,7 @@ use skald_testkit::{Access, Cluster, Line, Load, Service, Topology, load::now};
 
 use crate::{PATIENCE, cluster_of};
 
-/// Between two looks, and two pushes.
+/// Interval between polls and between pushes.
 const LOOK: Duration = Duration::from_millis(50);
 
 async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
@@ -22,7 +22,7 @@ async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Resu
     tokio::time::timeout(PATIENCE, looks).await.with_context(|| format!("waiting until {what}"))?
 }
 
-/// Waits until every process has taken the `count`th change of each of `settings`.
+/// Waits until every process has reloaded each of `settings` at least `count` times.
 async fn reloaded(cluster: &Cluster, settings: &[&str], count: usize) -> Result<()> {
     for (process, setting) in cluster.processes().iter().flat_map(|p| settings.iter().map(move |s| (p, s))) {
         until(&format!("{} has read {setting}", process.name()), async || {
@@ -35,7 +35,7 @@ async fn reloaded(cluster: &Cluster, settings: &[&str], count: usize) -> Result<
     Ok(())
 }
 
-/// Authority, certificate and the key of gossip are replaced as `docs/security.md` says. No push is tried twice.
+/// Rotates the authority, certificate and gossip key as `docs/security.md` describes. Pushes are not retried.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<()> {
     let (_turn, mut cluster) = cluster_of(Topology { closed: true, ..Topology::quick() }).await;
@@ -58,7 +58,7 @@ async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<(
     };
     let (done, mut pushed) = (std::cell::Cell::new(false), Vec::new());
     let pushes = until("the rotation is over", async || {
-        // One client keeps its connections, and one makes a new handshake.
+        // One client reuses its connections, and the other makes a new handshake.
         for client in [&kept, &cluster.client("t")?] {
             let line = [Line { timestamp: now(), text: format!("n={}", pushed.len()) }];
             let (status, text) = client.push_once(&[("app", "closed")], &line).await?;
@@ -75,7 +75,7 @@ async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<(
     }
     tailed.sort();
     ensure!(tailed == pushed, "the tail that was open all the time shows other lines");
-    // Processes that know only the new secrets are let in, and make new connections to the others.
+    // Processes that have only the new secrets can join and open new connections to the others.
     for name in cluster.names(Service::Querier) {
         cluster.process(&name)?.restart(PATIENCE).await?;
         cluster.process(&name)?.wait_sees("index-gateway-0", "ACTIVE", PATIENCE).await?;
@@ -84,7 +84,7 @@ async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<(
     Ok(())
 }
 
-/// Rulers call frontends and one another over HTTP, and are the only ones that a push and a query leave out.
+/// Rulers call frontends and each other over HTTP. They are the only role that a push and a query do not exercise.
 #[tokio::test(flavor = "multi_thread")]
 async fn rulers_get_in_and_strangers_do_not() -> Result<()> {
     let (_turn, mut cluster) = cluster_of(Topology { closed: true, rulers: 2, ..Topology::quick() }).await;
@@ -119,7 +119,7 @@ async fn rulers_get_in_and_strangers_do_not() -> Result<()> {
     Ok(())
 }
 
-/// The three rollouts of `docs/security.md`, during load.
+/// Performs the three rollouts of `docs/security.md` under load.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_running_cluster_is_closed_in_three_rollouts() -> Result<()> {
     let topology =
@@ -132,7 +132,7 @@ async fn a_running_cluster_is_closed_in_three_rollouts() -> Result<()> {
     let users = cluster.secrets().context("a closed cluster")?.folder().join("users.yaml").display().to_string();
     for step in ["accept", "send", "none"] {
         cluster.set("server.tls_transition", step);
-        // The login comes last, when all clients have one.
+        // Enable authentication last, once all clients have credentials.
         cluster.set("auth.users_file", if step == "none" { &users } else { "" });
         for service in Service::ALL {
             for name in cluster.names(service) {
@@ -142,7 +142,7 @@ async fn a_running_cluster_is_closed_in_three_rollouts() -> Result<()> {
         }
         let oracle = load.finish().await?;
         oracle.check_lines(&client).await?;
-        // Clients move to https while both are taken.
+        // Clients switch to HTTPS while both schemes are accepted.
         client = cluster.client("t")?;
         load = Load::start(cluster.client("t")?);
     }

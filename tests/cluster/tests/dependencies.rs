@@ -1,4 +1,4 @@
-//! Redis, the object store and room on the disk, gone for a while.
+//! Temporary loss of Redis, the object store and disk space.
 
 use std::time::Duration;
 
@@ -7,13 +7,13 @@ use skald_testkit::{Line, Load, Service, Topology, load::now};
 
 use crate::{PATIENCE, cluster, cluster_of};
 
-/// How long the object store is away: many flush periods of these clusters.
+/// Duration of the object store outage, which spans many flush periods.
 const OUTAGE: Duration = Duration::from_secs(60);
 
-/// A disk that a test fills quickly, and that holds what its load writes during an outage many times.
+/// Disk size: small enough to fill quickly, but many times the data written during an outage.
 const VOLUME_BYTES: u64 = 64 << 20;
 
-/// A dead Redis fails nothing.
+/// A Redis outage causes no failures.
 #[tokio::test(flavor = "multi_thread")]
 async fn redis_down() -> Result<()> {
     let (_turn, mut cluster) = cluster().await;
@@ -33,10 +33,11 @@ async fn redis_down() -> Result<()> {
     oracle.check_counts(&client).await
 }
 
-/// How slow it is when it comes back: everybody has work for it.
+/// Latency of the object store after the outage, when every process has a backlog.
 const LATENCY: Duration = Duration::from_millis(100);
 
-/// With the object store down pushes go on and nothing is lost; flushes catch up afterwards, be it slow or not.
+/// During an object store outage, pushes succeed and nothing is lost. Flushes catch up afterwards, even if the store is
+/// slow.
 #[tokio::test(flavor = "multi_thread")]
 async fn object_store_down() -> Result<()> {
     let (_turn, cluster) = cluster().await;
@@ -64,8 +65,8 @@ async fn object_store_down() -> Result<()> {
     oracle.check_lines(&client).await
 }
 
-/// The disks of all ingesters are full, and the object store, which would make room, is away: pushes fail for
-/// the time being. Nothing acknowledged is lost, not even by kill -9, and the object store's return is enough to go on.
+/// Pushes fail while all ingester disks are full and the object store is down, so that flushes cannot free space. No
+/// acknowledged line is lost, even after kill -9, and the cluster recovers once the object store returns.
 #[tokio::test(flavor = "multi_thread")]
 async fn disks_full() -> Result<()> {
     let (_turn, mut cluster) = cluster_of(Topology { volume_bytes: Some(VOLUME_BYTES), ..Topology::quick() }).await;
@@ -79,7 +80,7 @@ async fn disks_full() -> Result<()> {
         cluster.process(name)?.fill_disk()?;
     }
     let (start, mut last_lines) = (now(), Vec::new());
-    // The last block of a file may take a few more.
+    // The last block of a file may still have room for a few lines.
     let (status, text) = loop {
         let line = Line { timestamp: now(), text: format!("line {}", last_lines.len()) };
         match client.push_once(&[("app", "full")], std::slice::from_ref(&line)).await? {
@@ -103,7 +104,7 @@ async fn disks_full() -> Result<()> {
     }
     load.wait_for(200, PATIENCE).await?;
     let got = client.lines(r#"{app="full"}"#, start, now(), 1000).await?;
-    // The refused one may be there or not.
+    // The rejected line may or may not have been stored.
     ensure!(got.starts_with(&last_lines) && got.len() <= last_lines.len() + 1, "{got:?}, expected {last_lines:?}");
     let oracle = load.finish().await?;
     oracle.check_lines(&client).await?;

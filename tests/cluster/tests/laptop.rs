@@ -1,4 +1,4 @@
-//! What somebody starts who has just built it: the program without a configuration, and the cluster on a laptop.
+//! First steps after a build: the binary without a configuration, and the dev cluster.
 
 use std::{
     fs,
@@ -18,10 +18,10 @@ use tokio::{
 
 use crate::{PATIENCE, TURN};
 
-/// Between two attempts at something that may take a moment.
+/// Polling interval.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// A program in a terminal: what it prints is read, and Ctrl-C ends it.
+/// A program run as if in a terminal: its output is read, and SIGINT stops it.
 pub(crate) struct Started(Child);
 
 impl Started {
@@ -34,7 +34,7 @@ impl Started {
         self.0.id().context("it has ended")
     }
 
-    /// Everything it prints up to a line with `last`.
+    /// Returns the output up to the first line that contains `last`.
     pub(crate) async fn printed(&mut self, last: &str) -> Result<String> {
         let mut lines = BufReader::new(self.0.stdout.take().context("read before")?).lines();
         let mut text = String::new();
@@ -46,7 +46,7 @@ impl Started {
             anyhow::Ok(())
         };
         timeout(PATIENCE, reading).await.with_context(|| format!("no {last:?}"))??;
-        // It may print more, which must not fail.
+        // Keep draining the output, so that later writes do not fail.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
         Ok(text)
     }
@@ -60,7 +60,7 @@ impl Started {
     }
 }
 
-/// Only the address is given, so that others may use the port meanwhile, and what the machine must not decide.
+/// Sets only the listen address, to leave the port free for others, and the disk threshold.
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_configuration_nothing_is_lost_by_a_restart() -> Result<()> {
     let _turn = TURN.lock().await;
@@ -72,7 +72,7 @@ async fn without_a_configuration_nothing_is_lost_by_a_restart() -> Result<()> {
     let mut pushed = Vec::new();
     for life in 0..3 {
         let mut command = Command::new(Binaries::locate()?.all_in_one());
-        // How full the machine's own disk is must not decide a test.
+        // The test must not depend on how full the host's disk is.
         command.args([&format!("-server.http_listen_address={address}"), "-ingester.wal.disk_full_threshold=1"]);
         command.current_dir(&folder);
         let mut skald = Started::new(&mut command)?;
@@ -106,7 +106,7 @@ async fn read_write_and_backend_are_a_cluster() -> Result<()> {
     let folder = tempfile::tempdir().context("a folder")?;
     let addresses = [own_address(), own_address(), own_address()];
     let [read, write, backend] = addresses.map(|address| format!("http://{address}:3100"));
-    // Each port has an address of its own, and the others must be told the right one.
+    // Each port is bound to a different address, so each process must advertise the right one.
     let beside = |address: Ipv4Addr, step| Ipv4Addr::from_bits(address.to_bits() + step);
     let mut processes = Vec::new();
     for (target, address) in ["read", "write", "backend"].into_iter().zip(addresses) {
@@ -143,7 +143,7 @@ async fn read_write_and_backend_are_a_cluster() -> Result<()> {
     let (begun, rules) = (now(), Client::new(Vec::new(), vec![backend], "ignored")?);
     let lines: Vec<_> = (0..3).map(|n| Line { timestamp: now(), text: format!("line {n}") }).collect();
     let evaluated = async {
-        // Until the three have met, pushes and queries are refused.
+        // Pushes and queries are rejected until the three processes have discovered each other.
         ensure!(client.push(&[("app", "a")], &lines, 100).await?, "pushes are refused");
         while !rules.get("/prometheus/api/v1/alerts", &[]).await?.1.contains("firing") {
             sleep(LOOK).await;
@@ -183,11 +183,11 @@ async fn the_cluster_on_a_laptop_leaves_nothing_behind() -> Result<()> {
     Ok(())
 }
 
-/// Where `/proc` shows the processes that `parent` has started.
+/// Returns the `/proc` directories of the children of `parent`.
 fn children(parent: u32) -> Result<Vec<PathBuf>> {
     let entries = fs::read_dir("/proc").context("/proc")?.filter_map(|entry| Some(entry.ok()?.path()));
     let is_child = |path: &PathBuf| {
-        // The program's name may hold brackets; behind it stand the state and the parent.
+        // The program name may contain parentheses. It is followed by the state and the parent's ID.
         let stat = fs::read_to_string(path.join("stat")).unwrap_or_default();
         let fields = stat.rsplit_once(')').map(|(_, fields)| fields.to_owned()).unwrap_or_default();
         fields.split_whitespace().nth(1) == Some(&parent.to_string())

@@ -1,5 +1,5 @@
-//! Every limit of a tenant as its user meets it: a small one refuses and says what came, what is allowed and which
-//! setting says so; `0` is no limit. The process has a configuration file of two lines.
+//! Tests every tenant limit from the client's side. A small limit rejects a request with the actual value, the allowed
+//! value and the setting's name. `0` disables the limit. The process runs with a minimal configuration file.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -16,11 +16,11 @@ use crate::{PATIENCE, TURN, laptop::Started};
 const LOOK: Duration = Duration::from_millis(50);
 const HOUR: i64 = 3_600_000_000_000;
 
-/// Actions of a tenant that a small limit refuses.
+/// A tenant's action that exceeds a small limit.
 enum Act {
-    /// Pushes a stream with these labels, this long ago, with a line of so many bytes and these metadata.
+    /// Pushes one line, given the stream's labels, an offset from now, the line's length and its metadata.
     Push(&'static [(&'static str, &'static str)], i64, usize, &'static [(&'static str, &'static str)]),
-    /// Has two streams, and asks this.
+    /// Pushes two streams, then sends a request with this path and these parameters.
     Ask(&'static str, &'static [(&'static str, &'static str)]),
     /// Writes two groups of two rules.
     Rule,
@@ -31,8 +31,8 @@ enum Act {
 const APP: &[(&str, &str)] = &[("app", "x")];
 const ALL: &str = r#"{app=~".+"}"#;
 
-/// The limit; its settings with `_` for its value; a small value; what that refuses; what the refusal holds beside the
-/// limit's name.
+/// A limit's name, its settings with `_` in place of the value, a small value, an action that exceeds it, and the texts
+/// that the error must contain besides the name.
 type Case = (&'static str, &'static str, &'static str, Act, &'static [&'static str]);
 
 const CASES: [Case; 19] = [
@@ -147,7 +147,7 @@ const CASES: [Case; 19] = [
     ),
 ];
 
-/// Limits that refuse nothing, with `0` for none or all.
+/// Limits that never reject a request, where `0` means none or all.
 const SHAPES: [&str; 6] = [
     "ingestion_tenant_shard_size",
     "max_query_lookback",
@@ -157,7 +157,7 @@ const SHAPES: [&str; 6] = [
     "tsdb_max_bytes_per_shard",
 ];
 
-/// Limits that cannot be `0`, so that the file is refused, and the one that allows nothing then.
+/// Limits for which `0` is either invalid or allows nothing.
 const NEVER_ZERO: [&str; 5] =
     ["creation_grace_period", "ingestion_burst_size_mb", "ingestion_rate_mb", "max_query_parallelism", "query_timeout"];
 
@@ -177,7 +177,7 @@ async fn small_limits_refuse_by_name_and_zero_is_none() -> Result<()> {
     let url = format!("http://{address}:3100");
     let mut command = Command::new(Binaries::locate()?.all_in_one());
     command.args(["-config.file=skald.yaml", &format!("-server.http_listen_address={address}")]);
-    // How full the machine's own disk is must not decide a test.
+    // The test must not depend on how full the host's disk is.
     let skald = Started::new(command.arg("-ingester.wal.disk_full_threshold=1").current_dir(&folder))?;
     let client = |tenant: &str| Client::new(vec![url.clone()], vec![url.clone()], tenant);
     let ready = async {
@@ -199,7 +199,7 @@ async fn small_limits_refuse_by_name_and_zero_is_none() -> Result<()> {
     ensure!(run(&client("strict")?, &soon).await?.is_some_and(|text| text.contains("timestamp too new")), "not strict");
     ensure!(run(&client("any")?, &soon).await?.is_none(), "the default leaves no grace");
 
-    // No limit is missing above.
+    // Check that this test covers every numeric limit.
     let (_, config) = client("any")?.get("/config", &[("mode", "defaults")]).await?;
     let block = config.split("\nlimits_config:\n").nth(1).context("no limits")?;
     let numbers = block.lines().take_while(|line| line.starts_with(' ')).filter_map(|line| {
@@ -211,7 +211,7 @@ async fn small_limits_refuse_by_name_and_zero_is_none() -> Result<()> {
     skald.interrupt().await
 }
 
-/// The text of a refusal, if there is one.
+/// Performs `act` and returns the error text if it is rejected.
 async fn run(client: &Client, act: &Act) -> Result<Option<String>> {
     let time = now();
     match act {

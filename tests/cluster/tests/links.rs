@@ -1,12 +1,12 @@
-//! A role's program holds the code of its role and not that of others: the linker left it out. Told
-//! by the symbol tables, so that no tool is needed.
+//! Checks that each role's binary links only the code of that role. Reads the symbol tables directly, so that no
+//! external tool is needed.
 
 use std::{collections::BTreeSet, fs};
 
 use skald_testkit::{Binaries, Service};
 
-/// Crates with code that only some roles need. All programs read selectors in their configuration and check the object
-/// store in it, so LogQL and the clients of stores are in every one.
+/// Crates that only some roles need. LogQL and the object store clients are in every binary, because all of them parse
+/// selectors and validate the object store in their configuration.
 const CRATES: [&str; 14] = [
     "skald_cache",
     "skald_catalog",
@@ -24,7 +24,8 @@ const CRATES: [&str; 14] = [
     "skald_ruler",
 ];
 
-/// Which of [`CRATES`] a role's program has. Those that read the object store look at their start where the catalog is.
+/// Returns the [`CRATES`] that a role's binary must contain. Roles that read the object store locate the catalog at
+/// startup.
 fn needed(service: Service) -> &'static [&'static str] {
     match service {
         Service::Distributor => &["skald_distributor"],
@@ -38,7 +39,7 @@ fn needed(service: Service) -> &'static [&'static str] {
     }
 }
 
-/// An unsigned little-endian number of `len` bytes at `at`.
+/// Reads an unsigned little-endian integer of `len` bytes at offset `at`.
 fn number(bytes: &[u8], at: usize, len: usize) -> usize {
     let mut wide = [0; 8];
     wide[..len].copy_from_slice(&bytes[at..at + len]);
@@ -51,7 +52,7 @@ fn functions(elf: &[u8]) -> Vec<&str> {
     const FUNCTION: u8 = 2;
     assert_eq!(&elf[..6], b"\x7fELF\x02\x01", "a 64-bit little-endian ELF file");
     let (table, size, count) = (number(elf, 0x28, 8), number(elf, 0x3a, 2), number(elf, 0x3c, 2));
-    // Of a section: type, the section it refers to, offset and length.
+    // A section's type, linked section, offset and length.
     let section = |index: usize| {
         let at = table + index * size;
         (number(elf, at + 4, 4), number(elf, at + 40, 4), number(elf, at + 24, 8), number(elf, at + 32, 8))
@@ -69,8 +70,8 @@ fn functions(elf: &[u8]) -> Vec<&str> {
     defined.map(name).collect()
 }
 
-/// Which of [`CRATES`] have functions among `functions`. Both manglings of Rust write a crate as its
-/// length and its name.
+/// Returns the [`CRATES`] that define any of `functions`. Both Rust mangling schemes encode a crate as its length
+/// followed by its name.
 fn found(functions: &[&str]) -> BTreeSet<&'static str> {
     let has = |name: &str| {
         let mangled = format!("{}{name}", name.len());

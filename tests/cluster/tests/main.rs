@@ -1,8 +1,8 @@
-//! The cluster as users run it: real processes, replication factor 3, an S3 endpoint, Redis, and
-//! everything that happens to them in a year. The oracle is always the list of acknowledged lines.
+//! End-to-end tests of a cluster with real processes, replication factor 3, an S3 endpoint and Redis, under the
+//! failures and operations of production. The oracle is always the list of acknowledged lines.
 //!
-//! Every test has a cluster of its own; they take turns, because one cluster fills the machine. With
-//! `SKALD_TEST_CLOSED=1` all those clusters are closed ones.
+//! Each test starts its own cluster. Tests run one at a time, because one cluster saturates the machine. With
+//! `SKALD_TEST_CLOSED=1`, all clusters are closed (TLS and authentication).
 
 mod agents;
 mod availability;
@@ -26,12 +26,13 @@ use std::time::Duration;
 use skald_testkit::{Cluster, Topology};
 use tokio::sync::{Mutex, MutexGuard};
 
-/// Bound on everything a test waits for: seconds, unless something is broken.
+/// Timeout for every wait. Waits take seconds unless something is broken.
 const PATIENCE: Duration = Duration::from_secs(180);
 
 static TURN: Mutex<()> = Mutex::const_new(());
 
-/// The next turn, and a cluster with short timers. In this order, so that the cluster goes before the turn does.
+/// Takes the test lock and starts a cluster with short timers. The tuple is ordered so that, once destructured, the
+/// cluster is dropped before the lock.
 async fn cluster() -> (MutexGuard<'static, ()>, Cluster) {
     cluster_of(Topology::quick()).await
 }
@@ -41,7 +42,7 @@ async fn cluster_of(topology: Topology) -> (MutexGuard<'static, ()>, Cluster) {
     exactly(Topology { closed, ..topology }).await
 }
 
-/// For tests that decide themselves whether their cluster is closed.
+/// Starts `topology` unchanged, ignoring `SKALD_TEST_CLOSED`.
 async fn exactly(topology: Topology) -> (MutexGuard<'static, ()>, Cluster) {
     let turn = TURN.lock().await;
     (turn, Cluster::start(topology).await.expect("a cluster starts"))

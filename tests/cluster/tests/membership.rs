@@ -1,11 +1,11 @@
-//! Ingesters that come and go.
+//! Adding and removing ingesters.
 
 use anyhow::Result;
 use skald_testkit::{Load, Service};
 
 use crate::{PATIENCE, cluster};
 
-/// Out from three to four and in again, with queries throughout.
+/// Scales from three ingesters to four and back, with queries throughout.
 #[tokio::test(flavor = "multi_thread")]
 async fn scale_out_and_in() -> Result<()> {
     let (_turn, mut cluster) = cluster().await;

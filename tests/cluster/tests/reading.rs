@@ -1,4 +1,4 @@
-//! Exact answers wherever rows lie: in memory, in flushed objects, in folded segments.
+//! Results are exact whether rows are in memory, in flushed objects or in folded segments.
 
 use std::time::Duration;
 
@@ -18,8 +18,8 @@ async fn wait_for_object(cluster: &Cluster, prefix: &str) -> Result<()> {
     Ok(())
 }
 
-/// A thousand lines with one timestamp come back in order, forward, and reversed backward: from memory, from
-/// flushed objects, after folding.
+/// A thousand lines with one timestamp keep their order in forward queries and are reversed in backward queries. This
+/// holds in memory, after a flush and after a fold.
 #[tokio::test(flavor = "multi_thread")]
 async fn equal_timestamps_keep_their_order() -> Result<()> {
     let topology = Topology::quick().with("ingester.memtable_age", "4s");
@@ -42,8 +42,8 @@ async fn equal_timestamps_keep_their_order() -> Result<()> {
     Ok(())
 }
 
-/// Lines pushed in three waves, so that some are folded, some flushed and some in memory when they are read;
-/// retries of one push are stored once.
+/// Pushes three waves, so that a query reads folded, flushed and in-memory lines together. Repeated pushes are
+/// deduplicated.
 #[tokio::test(flavor = "multi_thread")]
 async fn exact_across_memory_and_segments() -> Result<()> {
     let (_turn, cluster) = cluster().await;

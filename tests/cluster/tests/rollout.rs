@@ -1,6 +1,6 @@
-//! What a rollout and a scale-down on Kubernetes do to processes, signal by signal, with the settings of
-//! the chart: ingesters keep their place and their log when they stop (`unregister_on_shutdown: false`),
-//! and leave for good only when they were prepared for it.
+//! Replays the signals of a Kubernetes rollout and scale-down, with the chart's settings. Ingesters keep their ring
+//! entry and their log on shutdown (`unregister_on_shutdown: false`). They leave permanently only after
+//! `prepare_shutdown`.
 
 use std::time::Duration;
 
@@ -10,15 +10,15 @@ use tokio::sync::MutexGuard;
 
 use crate::{PATIENCE, cluster_of};
 
-/// Between two looks at the ring.
+/// Interval between polls of the ring.
 const LOOK: Duration = Duration::from_millis(50);
 
 async fn cluster() -> (MutexGuard<'static, ()>, Cluster) {
     cluster_of(Topology::quick().with("ingester.lifecycler.unregister_on_shutdown", "false")).await
 }
 
-/// An upgrade of everything: each process gets SIGTERM, ends, starts again with its data and is ready
-/// before the next one goes; during load.
+/// Upgrades every service under load. Each process gets SIGTERM, exits, restarts with its data and becomes ready before
+/// the next one stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn rollout_of_every_service() -> Result<()> {
     let (_turn, mut cluster) = cluster().await;
@@ -29,7 +29,7 @@ async fn rollout_of_every_service() -> Result<()> {
         for name in cluster.names(service) {
             cluster.process(&name)?.restart(PATIENCE).await?;
             if service == Service::IndexGateway {
-                // There is one, so that nobody can be asked before its return has got about.
+                // There is only one gateway, so queries fail until gossip has announced its return.
                 for querier in cluster.names(Service::Querier) {
                     cluster.process(&querier)?.wait_sees(&name, "ACTIVE", PATIENCE).await?;
                 }
@@ -43,8 +43,8 @@ async fn rollout_of_every_service() -> Result<()> {
     oracle.check_counts(&client).await
 }
 
-/// A scale-down: the youngest ingester is prepared, gets SIGTERM, flushes, leaves the ring, and its volume
-/// is deleted; during load. A preparation that was taken back leaves everything as it was.
+/// Scales down under load. The newest ingester is prepared, gets SIGTERM, flushes and leaves the ring, and its volume
+/// is deleted. A cancelled preparation has no effect.
 #[tokio::test(flavor = "multi_thread")]
 async fn scale_down_with_prepare_shutdown() -> Result<()> {
     let (_turn, mut cluster) = cluster().await;

@@ -1,4 +1,4 @@
-//! Rules, with a real Alertmanager and a real Prometheus at their end, both with TLS and log-ins.
+//! Rules that deliver to a real Alertmanager and a real Prometheus, both with TLS and authentication.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -9,25 +9,25 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::{PATIENCE, cluster_of};
 
-/// Groups, so many that each of two rulers has some.
+/// Number of rule groups, enough that each of two rulers owns some.
 const GROUPS: usize = 8;
 
-/// Between two evaluations of a group. All groups are evaluated at the same instants; a busy machine has so
-/// long for it before one is left out.
+/// Evaluation interval. All groups are evaluated at the same instants, so a busy machine has this long before it skips
+/// an evaluation.
 const INTERVAL: Duration = Duration::from_secs(3);
 
-/// So long Alertmanager believes what it was told last: four times `common.ring.heartbeat_timeout`. Another ruler must
-/// have taken over by then, which takes it that timeout and an evaluation.
+/// Time for which Alertmanager keeps an alert without an update: four times `common.ring.heartbeat_timeout`. Another
+/// ruler must take over within this time, which takes that timeout plus one evaluation.
 const BELIEVED: Duration = Duration::from_secs(20);
 
-/// Between two looks at somebody's answer.
+/// Polling interval.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// Alerts fire, are shown by Alertmanager, survive the death of a ruler without a gap, and resolve; the series
-/// recorded meanwhile are in Prometheus, and at most one interval of any is missing.
+/// Alerts fire, reach Alertmanager, survive a ruler failure without a gap, and resolve. The recorded series reach
+/// Prometheus, with gaps of at most one interval.
 #[tokio::test(flavor = "multi_thread")]
 async fn alerts_and_series_survive_a_ruler() -> Result<()> {
-    // With users, only rulers may ask a ruler for its own groups.
+    // Disable authentication, under which only rulers may list a ruler's own groups.
     let topology = Topology { rulers: 0, ..Topology::quick() }.with("auth.users_file", "");
     let (_turn, mut cluster) = cluster_of(topology).await;
     let alertmanager = cluster.receiver(Receiver::Alertmanager).await?;
@@ -43,7 +43,7 @@ async fn alerts_and_series_survive_a_ruler() -> Result<()> {
     let rulers = [cluster.add(Service::Ruler)?, cluster.add(Service::Ruler)?];
     cluster.wait_ready().await?;
 
-    // Errors fire soon, and are over soon; the window is longer than a busy machine keeps pushes waiting.
+    // Alerts fire and resolve quickly, but the window is longer than any push delay on a busy machine.
     let http = cluster.http()?;
     let surviving = cluster.process(&rulers[1])?.http_url();
     for group in 0..GROUPS {
@@ -63,7 +63,7 @@ async fn alerts_and_series_survive_a_ruler() -> Result<()> {
     ensure!((1..GROUPS).contains(&evaluated), "{evaluated} of {GROUPS} groups are evaluated by the first ruler");
     let killed = now();
     cluster.process(&rulers[0])?.kill();
-    // Until the other ruler has all groups, and beyond the time for which Alertmanager believes the dead one.
+    // Watch until the other ruler owns all groups and the alerts of the dead ruler would have expired.
     let begun = Instant::now();
     while begun.elapsed() < BELIEVED + INTERVAL || own_groups(&http, &surviving).await? < GROUPS {
         ensure!(begun.elapsed() < PATIENCE, "the other ruler does not take the groups over");
@@ -106,7 +106,7 @@ fn client_of_prometheus(server: &ReceiverProcess) -> Value {
 async fn push_errors(client: Client) {
     loop {
         let line = Line { timestamp: now(), text: "level=error msg=boom".to_owned() };
-        // One that fails is followed by another soon enough.
+        // Ignore failures, because the next push follows shortly.
         let _ = client.push(&[("app", "shop")], &[line], 3).await;
         sleep(Duration::from_millis(200)).await;
     }
@@ -124,7 +124,7 @@ async fn get(http: &reqwest::Client, url: &str) -> Result<Value> {
     answer.json().await.with_context(|| url.to_owned())
 }
 
-/// How many groups a ruler evaluates itself.
+/// Returns the number of groups that a ruler evaluates itself.
 async fn own_groups(http: &reqwest::Client, ruler: &str) -> Result<usize> {
     Ok(get(http, &format!("{ruler}/ruler/groups")).await?.as_array().context("groups")?.len())
 }
@@ -149,7 +149,7 @@ async fn wait_for(alertmanager: &ReceiverProcess, expect: &BTreeSet<String>) -> 
     }
 }
 
-/// Every group's series has a sample for each interval, and nowhere two are missing in a row.
+/// Checks that every group has a series, and that no series misses two consecutive samples.
 async fn recorded_without_gaps(prometheus: &ReceiverProcess) -> Result<()> {
     let answer = prometheus.json("/api/v1/query?query=shop:errors:count10s[1h]").await?;
     let series = answer["data"]["result"].as_array().with_context(|| answer.to_string())?;
@@ -163,7 +163,7 @@ async fn recorded_without_gaps(prometheus: &ReceiverProcess) -> Result<()> {
     Ok(())
 }
 
-/// Whole seconds since 1970 of a time such as `2026-01-31T10:00:00Z`.
+/// Parses a time such as `2026-01-31T10:00:00Z` into seconds since the epoch.
 fn seconds(text: &str) -> Result<i64> {
     let timestamp: jiff::Timestamp = text.parse().with_context(|| text.to_owned())?;
     Ok(timestamp.as_second())

@@ -1,4 +1,4 @@
-//! Large metric queries are divided among queriers by stream; nobody can tell from their answers.
+//! Large metric queries are sharded by stream across queriers without changing their results.
 
 use std::{fs, time::Duration};
 
@@ -10,7 +10,7 @@ use crate::{PATIENCE, cluster_of};
 
 const SECOND: i64 = 1_000_000_000;
 
-/// Every way of merging the answers of shards, and queries whose parts merge in different ways.
+/// Queries that cover every way of merging shard results, including mixed ways within one query.
 const QUERIES: [&str; 14] = [
     "sum(count_over_time({app=~\".+\"}[10m]))",
     "sum by (app) (rate({app=~\".+\"} |= \"n=\" [10m]))",
@@ -41,13 +41,13 @@ async fn answer(client: &Client, query: &str, range: Option<(i64, i64)>, at: i64
     Ok((body["data"]["result"].clone(), shards))
 }
 
-/// Two tenants have the same lines, folded, flushed and in memory; queries of one of them are divided.
+/// Two tenants have the same folded, flushed and in-memory lines. Only one tenant's queries are sharded.
 #[tokio::test(flavor = "multi_thread")]
 async fn divided_queries_have_the_same_answers() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let overrides = folder.path().join("overrides.yaml");
-    // So little that the first lines that are stored are enough to divide a query by: how many more are stored by
-    // then depends on the machine.
+    // The shard size is so small that the first stored lines suffice. The number stored after those depends on the
+    // machine.
     fs::write(&overrides, "overrides:\n  divided:\n    tsdb_max_bytes_per_shard: 1KB\n")?;
     let topology = Topology::quick().with("runtime_config.file", &overrides.to_string_lossy());
     let (_turn, cluster) = cluster_of(topology).await;

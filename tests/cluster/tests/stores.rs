@@ -1,5 +1,5 @@
-//! The object stores of Azure and Google: lines are pushed, flushed, folded and found again, also by processes whose own
-//! disks are empty.
+//! Azure and Google object stores: lines are pushed, flushed, folded and read back, including by processes with empty
+//! disks.
 
 use std::{fs, sync::Arc, time::Duration};
 
@@ -18,10 +18,10 @@ use tokio::{
 
 use crate::{PATIENCE, TURN, cluster_of, laptop::Started};
 
-/// Between two looks into the bucket.
+/// Interval between polls of the bucket.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// Waits until the bucket holds folded objects; those they were made of stay for a while.
+/// Waits until the bucket holds a folded segment. Its source objects remain for a while.
 async fn folded(store: Arc<dyn BlobStore>) -> Result<()> {
     let folding = async {
         while store.list("seg/", None, 1).await?.is_empty() {
@@ -32,7 +32,7 @@ async fn folded(store: Arc<dyn BlobStore>) -> Result<()> {
     timeout(PATIENCE, folding).await.context("nothing is folded")?
 }
 
-/// A cluster, whose processes compete for the container.
+/// Uses a cluster, whose processes write to the container concurrently.
 #[tokio::test(flavor = "multi_thread")]
 async fn azure_serves_a_cluster() -> Result<()> {
     let emulator = Emulator::azure().await?;
@@ -61,7 +61,7 @@ async fn azure_serves_a_cluster() -> Result<()> {
     oracle.check_counts(&client).await
 }
 
-/// One process, since the emulator overwrites where it should create; that is a warning then, not an error.
+/// Uses a single process, because the emulator ignores create-only conditions. For one process that is only a warning.
 #[tokio::test(flavor = "multi_thread")]
 async fn google_serves_a_process() -> Result<()> {
     let _turn = TURN.lock().await;
@@ -84,7 +84,7 @@ async fn google_serves_a_process() -> Result<()> {
     for life in 0..2 {
         let mut command = Command::new(Binaries::locate()?.all_in_one());
         command.args(settings.clone().map(|(path, value)| format!("-{path}={value}")));
-        // As Google's own clients are told.
+        // Google's own clients read this variable too.
         command.env("STORAGE_EMULATOR_HOST", emulator.url()).current_dir(emulator.folder());
         let mut skald = Started::new(&mut command)?;
         skald.printed("Ctrl-C").await?;

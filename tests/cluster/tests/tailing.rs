@@ -1,12 +1,12 @@
-//! Live tails as users have them: through the query frontend, which passes them on to a querier.
+//! Live tails through the query frontend, which proxies them to a querier.
 
 use anyhow::{Result, ensure};
 use skald_testkit::{Line, load::now};
 
 use crate::cluster;
 
-/// What is stored and what is pushed while the tail is open comes once, though three ingesters have it; what
-/// other streams get does not come.
+/// Stored and newly pushed lines each arrive once, although three ingesters have them. Lines of other streams do not
+/// arrive.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_tail_through_the_frontend_gets_every_line_once() -> Result<()> {
     let (_turn, cluster) = cluster().await;

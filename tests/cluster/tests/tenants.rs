@@ -1,4 +1,4 @@
-//! Two tenants do not see each other.
+//! Tenant isolation.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ async fn tenants_do_not_mix() -> Result<()> {
     }
     for tenant in tenants {
         let client = cluster.client(tenant)?;
-        // Twice, so that the second answer may come from caches.
+        // Query twice, so that the second response may come from caches.
         for _ in 0..2 {
             let lines = client.lines(r#"{app="x"}"#, time, time + 1, 10).await?;
             ensure!(lines == [line(tenant)], "{tenant} sees {lines:?}");
@@ -32,7 +32,7 @@ async fn tenants_do_not_mix() -> Result<()> {
     let (status, text) = cluster.client("bad/tenant")?.get("/loki/api/v1/labels", &[]).await?;
     ensure!(status == 400 && text.contains("unsupported character"), "{status} {text}");
 
-    // A process that has seen neither tenant and has no bucket knows their parts of it.
+    // A process that has served neither tenant and has no bucket access still reports their storage usage.
     let url = format!("{}/tenants", cluster.process("query-scheduler-0")?.http_url());
     let flushed = async {
         let mut looks = tokio::time::interval(Duration::from_millis(100));

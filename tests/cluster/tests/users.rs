@@ -1,4 +1,4 @@
-//! Users: their rights, the selectors that bound what they see, and queries over several tenants.
+//! Users: their rights, the selectors that restrict their access, and multi-tenant queries.
 
 mod bounds;
 mod processes;
@@ -24,7 +24,7 @@ use tokio_tungstenite::{
 
 use crate::PATIENCE;
 
-/// Between two looks at something that takes a moment.
+/// Polling interval.
 const LOOK: Duration = Duration::from_millis(100);
 
 type Params<'a> = [(&'a str, &'a str)];
@@ -39,7 +39,7 @@ fn user(name: &str, tenants: &[&str], rights: &[&str], selectors: &Value) -> Val
     json!({"name": name, "tokens": tokens, "tenants": tenants, "rights": rights, "selectors": selectors})
 }
 
-/// Writes a users file with `users` and with `admin`, who may do everything; returns its path.
+/// Writes a users file with `users` and an `admin` with all rights, and returns its path.
 fn users_file(folder: &Path, mut users: Vec<Value>) -> Result<String> {
     users.push(user("admin", &["*"], &["push", "query", "rules", "delete", "operate"], &json!({})));
     let file = folder.join("users.yaml");
@@ -70,7 +70,7 @@ impl Skald {
         let (folder, address) = (tempfile::tempdir()?, own_address());
         let mut command = Command::new(Binaries::locate()?.all_in_one());
         command.arg(format!("-auth.users_file={}", users_file(folder.path(), users)?));
-        // How full the machine's own disk is must not decide a test.
+        // The test must not depend on how full the host's disk is.
         command.args([&format!("-server.http_listen_address={address}"), "-ingester.wal.disk_full_threshold=1"]);
         command.arg("-auth_enabled=true").args(settings).current_dir(&folder).stdin(Stdio::null());
         command.stdout(Stdio::null()).stderr(fs::File::create(folder.path().join("log"))?);
@@ -92,7 +92,7 @@ impl Skald {
     }
 }
 
-/// A user's requests to one process; an empty name or tenant is not sent.
+/// A user's client for one process. An empty user name or tenant is not sent.
 struct Caller {
     http: reqwest::Client,
     url: String,
@@ -101,7 +101,7 @@ struct Caller {
 
 impl Caller {
     fn new(url: &str, user: &str, tenant: &str) -> Self {
-        // Fails only when there is a provider already, which serves as well.
+        // Fails only if a provider is already installed, which is fine.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let login = (!user.is_empty()).then(|| ("authorization", format!("Bearer {}", token(user))));
         let tenant = (!tenant.is_empty()).then(|| ("x-scope-orgid", tenant.to_owned()));
@@ -131,7 +131,7 @@ impl Caller {
     async fn tail(&self, params: &Params<'_>) -> Result<Tail> {
         let url = Url::parse_with_params(&format!("{}/loki/api/v1/tail", self.url.replace("http", "ws")), params)?;
         let mut request = url.as_str().into_client_request()?;
-        // As a browser does on the server's own page.
+        // Send the origin that a browser sends from the server's own page.
         request.headers_mut().insert("origin", self.url.parse()?);
         for (name, value) in &self.headers {
             request.headers_mut().insert(*name, value.parse()?);
@@ -148,7 +148,7 @@ async fn answer(request: RequestBuilder) -> Result<(u16, String)> {
 struct Tail(WebSocketStream<MaybeTlsStream<TcpStream>>);
 
 impl Tail {
-    /// The next lines, sorted, as soon as they are at least `count`.
+    /// Waits for at least `count` more lines and returns them sorted.
     async fn lines(&mut self, count: usize) -> Result<Vec<String>> {
         let mut all = Vec::new();
         while all.len() < count {

@@ -1,4 +1,4 @@
-//! What every [`BlobStore`] promises, numbered as in its documentation.
+//! The conformance suite for [`BlobStore`]. Guarantees are numbered as in the trait's documentation.
 
 use std::io::Write;
 
@@ -6,11 +6,11 @@ use bytes::Bytes;
 use futures::future::join_all;
 use skald_blob::{BlobError, BlobStore, OBJECT_BYTES_MAX, ProbeResult, probe_create_only};
 
-/// Concurrent creates of one key, and how often. Few rounds already show a store without a lock.
+/// Number of concurrent creates of one key. A few rounds (`RACES`) suffice to expose a store without locking.
 const RACERS: usize = 8;
 const RACES: usize = 20;
 
-/// Checks all promises but durability on an empty store, and leaves objects behind.
+/// Checks all guarantees except durability. Needs an empty store and leaves objects behind.
 pub async fn blob_suite(store: &dyn BlobStore) {
     blob_suite_without_conditions(store).await;
     conditions(store).await;
@@ -18,7 +18,7 @@ pub async fn blob_suite(store: &dyn BlobStore) {
     assert_eq!(probe_create_only(store).await, ProbeResult::Atomic);
 }
 
-/// The part that does not need creates to fail: for emulators that overwrite whatever they are asked.
+/// Runs the checks that need no conditional writes, for emulators that always overwrite.
 pub async fn blob_suite_without_conditions(store: &dyn BlobStore) {
     reads(store).await;
     writes(store).await;
@@ -87,7 +87,7 @@ async fn writes(store: &dyn BlobStore) {
     store.put("create/a", body(30)).await.unwrap();
     assert_eq!(store.get("create/a").await.unwrap(), body(30));
 
-    // Sparse, so it costs nothing; it must be refused before it is read.
+    // The file is sparse, so it takes no space. It must be rejected before it is read.
     let large = tempfile::NamedTempFile::new().unwrap();
     large.as_file().set_len(OBJECT_BYTES_MAX + 1).unwrap();
     let error = store.create_from_file("create/large", large.path()).await.unwrap_err();
@@ -95,7 +95,7 @@ async fn writes(store: &dyn BlobStore) {
     assert!(store.head("create/large").await.is_err());
 }
 
-/// A create leaves what stands there, however it came there.
+/// A create never replaces an existing object, however that object was written.
 async fn conditions(store: &dyn BlobStore) {
     let taken = |result: Result<(), BlobError>| matches!(result, Err(BlobError::AlreadyExists { .. }));
     store.create("taken/a", body(10)).await.unwrap();
@@ -111,7 +111,7 @@ async fn conditions(store: &dyn BlobStore) {
     assert_eq!(store.get("taken/put").await.unwrap(), body(5));
 }
 
-/// Promise 1: of concurrent creates at most one succeeds, and its content stands.
+/// Guarantee 1: at most one of several concurrent creates succeeds, and its content is stored.
 async fn races(store: &dyn BlobStore) {
     for race in 0..RACES {
         let key = format!("race/{race}");
@@ -125,7 +125,7 @@ async fn races(store: &dyn BlobStore) {
     }
 }
 
-/// Promise 4: sorted by the bytes of whole keys, across what a file system calls directories.
+/// Guarantee 4: listings are sorted bytewise by whole key, across file system directories.
 async fn listing(store: &dyn BlobStore) {
     let mut keys =
         ["a", "a-b", "a.b", "a0", "b/c", "b/c-d", "b/d/e", "b-c/x", "b0/x", "z"].map(|k| format!("list/{k}"));

@@ -1,4 +1,4 @@
-//! What every [`Cache`] promises.
+//! The conformance suite for [`Cache`].
 
 use bytes::Bytes;
 use skald_cache::{Cache, Found};
@@ -25,7 +25,7 @@ pub async fn cache_suite(cache: &dyn Cache, settle: impl AsyncFn()) {
     for (key, value) in &table {
         assert_eq!(cache.get(key).await.as_ref(), Some(value), "{key}");
     }
-    // In the order asked for, with gaps and repetitions.
+    // Values are returned in request order, including misses and repeated keys.
     let keys = ["none", "page/b/1", "page/a/1", "none", "page/b/1"].map(str::to_owned);
     let (one, two) = (Some(table[0].1.clone()), Some(table[1].1.clone()));
     let found = cache.get_many(&keys).await;

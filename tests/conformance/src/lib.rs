@@ -1,9 +1,9 @@
-//! One suite per contract: every implementation of a trait keeps the same promises.
+//! One conformance suite per trait, which every implementation must pass.
 //!
-//! A suite is a function over the trait that panics where a promise is broken; `tests/` runs it for
-//! each implementation, the ones that only tests use included, since a double that promises more
-//! than the real thing makes the tests above it worthless.
-// A suite that panics fails the test that runs it, which is what it is for.
+//! A suite is a function that takes the trait and panics if a guarantee is violated. `tests/` runs it for each
+//! implementation. That includes test doubles, because a double with stronger guarantees than the real implementation
+//! invalidates the tests that use it.
+// A suite reports a failure by panicking.
 #![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 pub mod blob;

@@ -1,4 +1,4 @@
-//! The chart as objects: the cases of values it is tested with, and what is asked of an object.
+//! Renders the Helm chart for each test case of values, and provides accessors for the resulting objects.
 
 use std::{collections::BTreeMap, sync::OnceLock};
 
@@ -8,16 +8,16 @@ use serde_json::Value;
 
 use crate::tools;
 
-/// Where the chart lies.
+/// Path of the chart.
 pub const CHART: &str = "deploy/helm/skald";
 
-/// A case: its name, and what is said to helm after the chart.
+/// A test case: its name and its helm arguments.
 pub type Case = (&'static str, &'static [&'static str]);
 
 /// A case's name, and the objects that it renders to.
 pub type Rendered = (&'static str, Vec<Object>);
 
-/// What the chart is tested with: every file of values, both modes, every switch on and off.
+/// The test cases: every values file, both modes, and every switch on and off.
 pub const CASES: [Case; 13] = [
     ("defaults", &[]),
     ("minikube", &["-f", "deploy/helm/skald/values-minikube.yaml"]),
@@ -90,25 +90,25 @@ pub const CASES: [Case; 13] = [
     ),
 ];
 
-/// An object as helm rendered it.
+/// A rendered Kubernetes object.
 #[derive(Clone, Debug)]
 pub struct Object(pub Value);
 
-/// Labels, or what a selector asks for.
+/// Labels, or a label selector.
 pub type Labels = BTreeMap<String, String>;
 
 impl Object {
-    /// Its kind.
+    /// The object's kind.
     pub fn kind(&self) -> &str {
         self.text("/kind")
     }
 
-    /// Its name.
+    /// The object's name.
     pub fn name(&self) -> &str {
         self.text("/metadata/name")
     }
 
-    /// The text at `pointer`, empty when there is none.
+    /// The string at `pointer`, or an empty string.
     pub fn text(&self, pointer: &str) -> &str {
         self.0.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
     }
@@ -125,7 +125,7 @@ impl Object {
         map.into_iter().flatten().map(|(key, value)| (key.clone(), text(value))).collect()
     }
 
-    /// True for what makes pods.
+    /// Returns whether the object is a Deployment or a StatefulSet.
     pub fn is_workload(&self) -> bool {
         matches!(self.kind(), "Deployment" | "StatefulSet")
     }
@@ -144,7 +144,7 @@ impl Object {
     }
 }
 
-/// True when `labels` has everything that `selector` asks for; an empty selector matches nothing.
+/// Returns whether `selector` matches `labels`. An empty selector matches nothing.
 pub fn selects(selector: &Labels, labels: &Labels) -> bool {
     !selector.is_empty() && selector.iter().all(|(key, value)| labels.get(key) == Some(value))
 }
@@ -152,7 +152,7 @@ pub fn selects(selector: &Labels, labels: &Labels) -> bool {
 /// Every case, rendered once per process.
 ///
 /// # Errors
-/// When helm refuses a case; the error names it.
+/// If helm rejects a case. The error names the case.
 pub fn cases() -> Result<&'static [Rendered]> {
     static RENDERED: OnceLock<Result<Vec<Rendered>, String>> = OnceLock::new();
     let one = |(name, arguments): Case| Ok((name, render(arguments).context(name)?));
@@ -163,25 +163,25 @@ pub fn cases() -> Result<&'static [Rendered]> {
 /// Renders the chart for the release `skald` in the namespace `logs`.
 ///
 /// # Errors
-/// When helm refuses the values, or prints something else than YAML.
+/// If helm rejects the values or prints invalid YAML.
 pub fn render(arguments: &[&str]) -> Result<Vec<Object>> {
     objects(&render_text(arguments)?)
 }
 
-/// As [`render`], as helm prints it.
+/// Like [`render`], but returns helm's raw output.
 ///
 /// # Errors
-/// When helm refuses the values.
+/// If helm rejects the values.
 pub fn render_text(arguments: &[&str]) -> Result<String> {
     let mut all = vec!["template", "skald", CHART, "--namespace", "logs"];
     all.extend(arguments);
     tools::helm(&all)
 }
 
-/// The objects in a text of several documents.
+/// Parses multi-document YAML into objects.
 ///
 /// # Errors
-/// When it is not YAML.
+/// If the text is not valid YAML.
 pub fn objects(text: &str) -> Result<Vec<Object>> {
     let documents = yaml_serde::Deserializer::from_str(text).map(Value::deserialize);
     let documents: Vec<Value> = documents.collect::<Result<_, _>>().context("YAML")?;

@@ -1,4 +1,4 @@
-//! `docs/http-api.md`, from the server's own description of its API. `cargo run -p skald-deploy-tests` writes it.
+//! Generates `docs/http-api.md` from the server's OpenAPI document. Run `cargo run -p skald-deploy-tests` to update it.
 
 pub mod example;
 
@@ -10,10 +10,10 @@ use yaml_serde::Value;
 use self::example::Example;
 use crate::read;
 
-/// The page.
+/// Path of the generated page.
 pub const PAGE: &str = "docs/http-api.md";
 
-/// What the server describes its API with.
+/// Path of the OpenAPI document.
 const SOURCE: &str = "crates/bin/skald/src/api/openapi.yaml";
 
 const HEAD: &str = "\
@@ -27,25 +27,25 @@ const METHODS: [&str; 4] = ["get", "post", "put", "delete"];
 
 /// One method of one path.
 pub struct Operation<'a> {
-    /// `get` and the like.
+    /// The lowercase method, such as `get`.
     pub method: &'a str,
-    /// With `{names}` of what varies.
+    /// The path template, with `{name}` placeholders.
     pub path: &'a str,
-    /// What the document says of it.
+    /// The OpenAPI operation object.
     pub node: &'a Value,
-    /// What it says of the path.
+    /// The OpenAPI path item.
     item: &'a Value,
 }
 
-/// The server's description.
+/// Reads the OpenAPI document.
 ///
 /// # Errors
-/// When it is no YAML.
+/// If it is not valid YAML.
 pub fn document() -> Result<Value> {
     yaml_serde::from_str(&read(SOURCE)?).context(SOURCE)
 }
 
-/// Everything that can be asked for, in the order of the document.
+/// Returns all operations in document order.
 pub fn operations(document: &Value) -> Vec<Operation<'_>> {
     let paths = document["paths"].as_mapping().into_iter().flatten();
     let paths = paths.filter_map(|(path, item)| Some((path.as_str()?, item)));
@@ -59,10 +59,10 @@ pub fn operations(document: &Value) -> Vec<Operation<'_>> {
         .collect()
 }
 
-/// The page as it must be.
+/// Generates the page.
 ///
 /// # Errors
-/// When the description lacks something that the page needs.
+/// If the document lacks a field that the page needs.
 pub fn page() -> Result<String> {
     let document = document()?;
     let operations = operations(&document);
@@ -85,7 +85,7 @@ fn text<'a>(node: &'a Value, key: &str) -> Result<&'a str> {
     node[key].as_str().with_context(|| format!("no {key}"))
 }
 
-/// What `node` says, or what the reference that it is leads to.
+/// Returns the target of `node` if it is a `$ref`, otherwise `node` itself.
 fn resolved<'a>(document: &'a Value, node: &'a Value) -> Result<&'a Value> {
     let Some(reference) = node["$ref"].as_str() else { return Ok(node) };
     let mut at = document;
@@ -160,7 +160,7 @@ fn parameters(out: &mut String, document: &Value, operation: &Operation<'_>) -> 
     Ok(())
 }
 
-/// The fields of a form that the body must be.
+/// Returns the fields of a form-encoded request body.
 fn form(node: &Value) -> Vec<(&str, &Value)> {
     let fields = &node["requestBody"]["content"]["application/x-www-form-urlencoded"]["schema"]["properties"];
     fields.as_mapping().into_iter().flatten().filter_map(|(name, schema)| Some((name.as_str()?, schema))).collect()

@@ -1,9 +1,9 @@
-//! `docs/loki-keys.md`: each key of Loki's that is not Skald's, and what becomes of it. `cargo run -p skald-deploy-tests`
-//! writes it.
+//! Generates `docs/loki-keys.md`, which lists how Skald handles each Loki key that it does not share. Run `cargo run -p
+//! skald-deploy-tests` to update it.
 
 use skald_config::{Weight, When};
 
-/// The page.
+/// Path of the generated page.
 pub const PAGE: &str = "docs/loki-keys.md";
 
 const HEAD: &str = "\
@@ -20,7 +20,7 @@ What becomes of the keys in a configuration file of Loki's. Those that mean the 
 |---|---|
 ";
 
-/// The tables of keys without effect: the title, what becomes of such keys, and which they are.
+/// The tables of keys that have no effect: title, introduction and classes of keys.
 const EFFECTLESS: [(&str, &str, &[Weight]); 4] = [
     (
         "Keys that are refused",
@@ -48,7 +48,7 @@ const EFFECTLESS: [(&str, &str, &[Weight]); 4] = [
     ),
 ];
 
-/// The page as it must be.
+/// Generates the page.
 pub fn page() -> String {
     let mut out = HEAD.to_owned();
     for (from, to) in skald_config::other_names() {

@@ -1,4 +1,4 @@
-//! Writes the pages that are made from the code; a test tells when they are out of date.
+//! Regenerates the reference pages. A test fails when they are out of date.
 
 use anyhow::{Context, Result};
 use skald_deploy_tests::{references, root};

@@ -1,9 +1,8 @@
-//! Commands in the pages of `docs/`.
+//! Extracts and runs the commands in the pages of `docs/`.
 //!
-//! A block that begins with `sh test` is run: all such blocks of a page as one script, in a folder of
-//! its own that shows the repository's `config`, `deploy` and `docs`. The pages say `127.0.0.1`; the
-//! script says another loopback address, so that nothing meets what else runs on the machine. Other
-//! `sh` blocks need Docker or a cluster; tests check what they name instead.
+//! All `sh test` blocks of a page run as one script, in a temporary directory with links to the repository's `config`,
+//! `deploy` and `docs`. The script replaces `127.0.0.1` with another loopback address, to avoid other servers on the
+//! machine. Plain `sh` blocks need Docker or a cluster, so tests only check the names in them.
 
 use std::{
     fs,
@@ -18,20 +17,20 @@ use anyhow::{Context, Result, ensure};
 
 use crate::root;
 
-/// How long the script of one page may take: seconds, unless something is broken.
+/// Timeout for the script of one page, which takes seconds unless something is broken.
 const PATIENCE: Duration = Duration::from_secs(240);
 
-/// What every script begins with. How full the machine's own disk is must not decide a test.
+/// Start of every script. Tests must not depend on how full the host's disk is.
 const PREAMBLE: &str = "set -euo pipefail\nshopt -s expand_aliases\n\
                         alias skald='skald -ingester.wal.disk_full_threshold=1'\n";
 
-/// Between two looks whether it has ended.
+/// Interval between checks whether the script has exited.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// Names of the pages, without those about formats.
+/// Returns the paths of the pages directly in `docs/`, which excludes the format pages.
 ///
 /// # Errors
-/// When the folder cannot be read.
+/// If the directory cannot be read.
 pub fn names() -> Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(root().join("docs")).context("docs")? {
@@ -49,7 +48,7 @@ pub fn names() -> Result<Vec<String>> {
 pub struct Block {
     /// Whether tests run it.
     pub runs: bool,
-    /// What stands in it.
+    /// The commands.
     pub text: String,
 }
 
@@ -74,24 +73,24 @@ pub fn blocks(page: &str) -> Vec<Block> {
     out
 }
 
-/// Commands of a block, with continued lines joined and comments left out.
+/// Splits a block into commands, joining continued lines and skipping comments.
 pub fn commands(text: &str) -> Vec<String> {
     let joined = text.replace("\\\n", " ");
     let lines = joined.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     lines.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
 }
 
-/// Runs the blocks of `page` that are to be run; what they printed. `path` are folders of programs.
+/// Runs the `sh test` blocks of `page` and returns their output. `path` is prepended to `PATH`.
 ///
 /// # Errors
-/// When a command fails or the script takes too long; the error holds what it printed.
+/// If a command fails or the script times out. The error includes the output.
 pub fn run(page: &str, path: &[PathBuf], address: Ipv4Addr) -> Result<String> {
     let folder = tempfile::tempdir().context("a folder")?;
     for shown in ["config", "deploy", "docs"] {
         symlink(root().canonicalize()?.join(shown), folder.path().join(shown)).context("a link")?;
     }
     let text: String = blocks(page).into_iter().filter(|block| block.runs).map(|block| block.text).collect();
-    // In place, so that it gets the other address as well.
+    // Inline the sourced script, so that its address is replaced too.
     let text = text.replace(". docs/start.sh\n", &crate::read("docs/start.sh")?);
     let script = format!("{PREAMBLE}{}", text.replace("127.0.0.1", &address.to_string()));
     let inherited = std::env::var_os("PATH").unwrap_or_default();
@@ -111,7 +110,7 @@ pub fn run(page: &str, path: &[PathBuf], address: Ipv4Addr) -> Result<String> {
             None => std::thread::sleep(LOOK),
         }
     };
-    // Everything that the page left running is in the group. It fails when nothing was left.
+    // Kill the process group to stop any background processes. This fails if there are none.
     let _ = Command::new("kill").args(["-KILL", "--", &format!("-{}", child.id())]).stderr(Stdio::null()).status();
     if ended.is_none() {
         child.wait().context("waiting for bash")?;

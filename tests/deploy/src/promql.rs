@@ -1,7 +1,7 @@
-//! The selectors in a PromQL expression. A reader of tokens, not a parser: enough to say which metrics
-//! must exist, with which labels.
+//! Extracts the selectors from a PromQL expression. A tokenizer is enough to find the metrics and labels that must
+//! exist, so there is no parser.
 
-/// One selector: a metric, and the labels it asks for.
+/// A metric with its label matchers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Selector {
     /// The metric's name.
@@ -10,13 +10,13 @@ pub struct Selector {
     pub labels: Vec<(String, String)>,
 }
 
-/// Words that stand before a list of labels.
+/// Keywords followed by a list of labels.
 const GROUPINGS: [&str; 6] = ["by", "without", "on", "ignoring", "group_left", "group_right"];
 
-/// Words between two operands.
+/// Keywords between two operands.
 const OPERATORS: [&str; 6] = ["and", "or", "unless", "bool", "offset", "atan2"];
 
-/// The selectors of `expression`, in its order.
+/// Returns the selectors of `expression` in order.
 pub fn selectors(expression: &str) -> Vec<Selector> {
     let tokens = tokens(expression);
     let mut found: Vec<Selector> = Vec::new();
@@ -39,7 +39,7 @@ pub fn selectors(expression: &str) -> Vec<Selector> {
     found
 }
 
-/// `label operator value`, separated by commas.
+/// Parses comma-separated `label operator value` matchers.
 fn matchers(tokens: &[String]) -> Vec<(String, String)> {
     let matcher = |part: &[String]| {
         let [label, operator, value] = part else { return None };
@@ -49,7 +49,7 @@ fn matchers(tokens: &[String]) -> Vec<(String, String)> {
     tokens.split(|token| token == ",").filter_map(matcher).collect()
 }
 
-/// The place behind the next `end` at or after `at`.
+/// Returns the index after the first `end` at or after `at`.
 fn skip_to(tokens: &[String], at: usize, end: &str) -> usize {
     tokens[at..].iter().position(|token| token == end).map_or(tokens.len(), |found| at + found + 1)
 }
@@ -58,7 +58,7 @@ fn is_name(token: &str) -> bool {
     token.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_' || c == ':')
 }
 
-/// Names, numbers with their units, strings, operators, each on its own.
+/// Splits `text` into names, numbers with units, strings and operators.
 fn tokens(text: &str) -> Vec<String> {
     let mut out = Vec::new();
     let mut rest = text.trim_start();

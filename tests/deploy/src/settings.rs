@@ -1,5 +1,5 @@
-//! `docs/configuration.md`: every setting and every flag, from the sources that define them.
-//! `cargo run -p skald-deploy-tests` writes it.
+//! Generates `docs/configuration.md` from the source code of the settings and flags. Run `cargo run -p
+//! skald-deploy-tests` to update it.
 
 mod source;
 
@@ -15,7 +15,7 @@ use skald_limits::Period;
 
 use self::source::{Block, Field};
 
-/// The page.
+/// Path of the generated page.
 pub const PAGE: &str = "docs/configuration.md";
 
 const HEAD: &str = "\
@@ -37,10 +37,10 @@ struct Row {
     what: String,
 }
 
-/// The page as it must be.
+/// Generates the page.
 ///
 /// # Errors
-/// When a setting has no comment, or one that names another default than the code has.
+/// If a setting has no comment, or its comment states a different default than the code.
 pub fn page() -> Result<String> {
     let blocks = source::blocks()?;
     let defaults = serde_json::to_value(Config::default()).context("a configuration as a tree")?;
@@ -56,7 +56,7 @@ pub fn page() -> Result<String> {
         write!(out, "\n## `{}`\n\n{}\n", field.name, field.doc)?;
         write_table(&mut out, &rows(&blocks, block, &field.name, &defaults[&field.name], &mut larger)?)?;
     }
-    // What stands in lists and maps; it may hold more of the kind.
+    // Document the element types of lists and maps, which may contain further such types.
     let mut shown = BTreeSet::new();
     while let Some((kind, path)) = larger.pop_first() {
         if !shown.insert(kind.clone()) {
@@ -77,8 +77,8 @@ fn write_table(out: &mut String, rows: &[Row]) -> Result<()> {
     Ok(())
 }
 
-/// The settings of a block and of those in it. `larger` collects structs that stand in lists and maps, with the
-/// path of a setting that has them.
+/// Returns the rows of a block and its nested blocks. Element structs of lists and maps are added to `larger`, each
+/// with the path of a setting that uses it.
 fn rows(
     blocks: &BTreeMap<String, Block>,
     block: &Block,
@@ -95,7 +95,7 @@ fn rows(
             out.extend(rows(blocks, inner, prefix, defaults, larger)?);
             continue;
         }
-        // What an `Option` or a list holds, or the values of a map.
+        // The inner type of an `Option` or a list, or the value type of a map.
         let held = field.kind.trim_end_matches('>').rsplit(['<', ' ']).next().unwrap_or_default();
         if blocks.get(held).is_some_and(|block| !block.fields.is_empty()) {
             larger.entry(held.to_owned()).or_insert_with(|| path.clone());
@@ -107,10 +107,10 @@ fn rows(
     Ok(out)
 }
 
-/// The comment without the default, which has a column of its own.
+/// Returns a field's comment without the default, which has its own column.
 ///
 /// # Errors
-/// When there is no comment, or one that names another default.
+/// If the comment is missing or states a different default.
 fn meaning(field: &Field, default: &str) -> Result<String> {
     ensure!(!field.doc.is_empty(), "a setting without a comment");
     let Some(rest) = field.doc.strip_prefix("Default ") else { return Ok(field.doc.clone()) };
@@ -118,7 +118,7 @@ fn meaning(field: &Field, default: &str) -> Result<String> {
         let plain = rest.strip_prefix("empty").or_else(|| rest.strip_prefix("none"));
         return Ok(plain.and_then(sentence).unwrap_or_else(|| field.doc.clone()));
     };
-    // A default that depends on others is empty in the code.
+    // A default derived from other settings is empty in the code.
     let known = default.trim_matches('`');
     let unset = ["", "empty", "none"].contains(&known);
     let times = (known.parse::<Period>(), said.parse::<Period>());
@@ -130,7 +130,7 @@ fn meaning(field: &Field, default: &str) -> Result<String> {
     Ok(sentence(rest).filter(|_| !unset).unwrap_or_else(|| field.doc.clone()))
 }
 
-/// What follows a default as a sentence of its own; `None` where it goes on about the default.
+/// Turns the text after a default into a sentence. Returns `None` if the text continues to describe the default.
 fn sentence(rest: &str) -> Option<String> {
     if rest.is_empty() || rest == "." {
         return Some(String::new());
@@ -141,7 +141,7 @@ fn sentence(rest: &str) -> Option<String> {
     Some(first.to_uppercase().chain(letters).collect())
 }
 
-/// A default as it would be written in the file.
+/// Formats a default as it would appear in the configuration file.
 fn default_text(value: &Value) -> String {
     match value {
         Value::Null => "none".to_owned(),

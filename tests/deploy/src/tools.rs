@@ -1,5 +1,5 @@
-//! Programs that are no part of this workspace: `helm` and `kubernetes-validate`, from PyPI, in a folder
-//! below the target folder where `cargo xtask test` and `cargo xtask deploy-tools` put them.
+//! Runs the external tools `helm` and `kubernetes-validate`. `cargo xtask test` and `cargo xtask deploy-tools` install
+//! them from PyPI below the target directory.
 
 use std::{
     env,
@@ -11,13 +11,13 @@ use anyhow::{Context, Result, ensure};
 
 use crate::root;
 
-/// Names the folder of the programs; `cargo xtask test` sets it.
+/// Environment variable with the tools' directory, set by `cargo xtask test`.
 const FOLDER: &str = "SKALD_DEPLOY_TOOLS";
 
-/// The folder of the programs.
+/// Returns the tools' directory.
 ///
 /// # Errors
-/// When they are not there; the error says how to get them.
+/// If a tool is missing. The error explains how to install it.
 pub fn folder() -> Result<PathBuf> {
     let target = || env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from);
     let folder = env::var_os(FOLDER).map_or_else(|| target().join("deploy-tools/bin"), PathBuf::from);
@@ -28,10 +28,10 @@ pub fn folder() -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Runs helm at the top of the workspace, reading and writing no settings of the user's; what it printed.
+/// Runs helm in the workspace root, isolated from the user's settings, and returns its output.
 ///
 /// # Errors
-/// When it fails; the error holds what it said.
+/// If helm fails. The error includes its output.
 pub fn helm(arguments: &[&str]) -> Result<String> {
     let nowhere = Path::new("/nonexistent");
     let mut command = Command::new(folder()?.join("helm"));
@@ -42,10 +42,10 @@ pub fn helm(arguments: &[&str]) -> Result<String> {
     output(command)
 }
 
-/// Validates files of Kubernetes objects against the schemas of `version`, or of the newest that the tool knows, strictly.
+/// Strictly validates files of Kubernetes objects against the schemas of `version`, by default the newest available.
 ///
 /// # Errors
-/// Everything that is wrong with them.
+/// If validation fails. The error lists all violations.
 pub fn validate(files: &[PathBuf], version: Option<&str>) -> Result<String> {
     let mut command = Command::new(folder()?.join("kubernetes-validate"));
     command.args(["--strict", "--no-warn"]).args(version.map(|version| format!("--kubernetes-version={version}")));
@@ -53,10 +53,10 @@ pub fn validate(files: &[PathBuf], version: Option<&str>) -> Result<String> {
     output(command)
 }
 
-/// What `command` printed on standard output.
+/// Runs `command` and returns its standard output.
 ///
 /// # Errors
-/// When it fails; the error holds both outputs.
+/// If the command fails. The error includes its standard output and standard error.
 pub fn output(mut command: Command) -> Result<String> {
     let output = command.output().with_context(|| format!("{command:?}"))?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();

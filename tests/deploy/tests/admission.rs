@@ -1,21 +1,21 @@
-//! Who lets the chart's pods in: namespaces with Kubernetes' Pod Security Standard `restricted`, and OpenShift with its
-//! constraints `restricted-v2`.
+//! The chart's pods are admitted under the Kubernetes Pod Security Standard `restricted` and OpenShift's
+//! `restricted-v2` constraints.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use skald_deploy_tests::chart::{CASES, Object, cases, render, render_text};
 
-/// The kinds of volumes that `restricted` allows, and OpenShift as well.
+/// Volume types allowed by both `restricted` and OpenShift.
 const VOLUMES: [&str; 8] =
     ["configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "persistentVolumeClaim", "projected", "secret"];
 
-/// The keys of a pod or a container by which it would share something with its node.
+/// Keys that make a pod share a namespace with its node.
 const SHARED: [&str; 3] = ["hostNetwork", "hostPID", "hostIPC"];
 
-/// Settings of a security context that `restricted` fixes to values which the chart has no need for.
+/// Security context settings that `restricted` constrains and the chart does not need.
 const UNUSED: [&str; 6] = ["privileged", "procMount", "seLinuxOptions", "sysctls", "windowsOptions", "appArmorProfile"];
 
-/// The pod that `object` makes, or is.
+/// Returns the pod spec of a workload or a pod.
 fn pod(object: &Object) -> Option<&Value> {
     match object.kind() {
         "Pod" => object.0.pointer("/spec"),
@@ -23,7 +23,7 @@ fn pod(object: &Object) -> Option<&Value> {
     }
 }
 
-/// What the standard asks of a pod: <https://kubernetes.io/docs/concepts/security/pod-security-standards/>.
+/// Checks a pod against the standard: <https://kubernetes.io/docs/concepts/security/pod-security-standards/>.
 fn is_restricted(pod: &Value) -> Result<()> {
     let all = |list: &str| pod[list].as_array().cloned().unwrap_or_default();
     ensure!(SHARED.iter().all(|key| pod.get(key).is_none()), "it shares something with its node");
@@ -58,7 +58,7 @@ fn the_policy_restricted_lets_every_pod_in() -> Result<()> {
     Ok(())
 }
 
-/// OpenShift gives a namespace a range of user ids, and a group for its volumes; a pod that names another is refused.
+/// OpenShift assigns each namespace a range of user IDs and a volume group, and rejects pods that request others.
 #[test]
 fn openshift_chooses_the_ids_of_every_pod() -> Result<()> {
     for (case, arguments) in CASES {
@@ -77,7 +77,7 @@ fn openshift_chooses_the_ids_of_every_pod() -> Result<()> {
     Ok(())
 }
 
-/// Whoever runs it, a process can write where it must: to volumes, which belong to the pod's group.
+/// All written paths are on volumes owned by the pod's group, so any user ID can write to them.
 #[test]
 fn whatever_is_written_lies_on_a_volume() -> Result<()> {
     for (case, objects) in cases()? {
@@ -99,7 +99,7 @@ fn whatever_is_written_lies_on_a_volume() -> Result<()> {
     Ok(())
 }
 
-/// Any key of the context can be taken out or set, as for a policy of somebody's own.
+/// Any key of the security context can be removed or set, for example to satisfy a custom policy.
 #[test]
 fn the_context_of_pods_is_a_value() -> Result<()> {
     let all = render(&["--set", "podSecurityContext.runAsUser=null,podSecurityContext.fsGroup=2000"])?;
@@ -110,7 +110,7 @@ fn the_context_of_pods_is_a_value() -> Result<()> {
     Ok(())
 }
 
-/// `helm upgrade --reuse-values` renders with the values of the chart before, which had none of these.
+/// `helm upgrade --reuse-values` renders with the previous chart's values, which lack these keys.
 #[test]
 fn values_of_an_older_chart_make_the_same_pods() -> Result<()> {
     let now = render_text(&[])?;

@@ -1,4 +1,4 @@
-//! The switch that closes the chart, and the closed Compose file, with the secrets of `deploy/secrets.sh`.
+//! The chart with `closed.enabled` and the closed Compose file, using secrets from `deploy/secrets.sh`.
 
 use std::{fs, path::Path, process::Command, time::Duration};
 
@@ -14,18 +14,18 @@ use crate::{gateway::Gateway, programs};
 
 const CLOSED: &str = "closed.enabled=true,closed.secret=users,closed.tlsSecret=mine";
 
-/// Bound on everything that is waited for, and the time between two looks.
+/// Timeout for every wait.
 const PATIENCE: Duration = Duration::from_secs(120);
 const LOOK: Duration = Duration::from_millis(50);
 
-/// Makes secrets for `names` in `folder`.
+/// Generates secrets for `names` in `folder`.
 pub(crate) fn secrets(folder: &Path, names: &[&str]) -> Result<()> {
     let mut command = Command::new(root().join("deploy/secrets.sh"));
     command.arg(folder).args(names);
     tools::output(command).map(drop)
 }
 
-/// A process's configuration with its secrets in `folder`.
+/// Rewrites a configuration to read its secrets from `folder`.
 pub(crate) fn with_secrets(config: &str, folder: &Path) -> String {
     let here = format!("{}/", folder.display());
     config.replace("/etc/skald-tls/", &here).replace("/etc/skald-users/", &here)
@@ -35,7 +35,8 @@ fn find<'a>(all: &'a [Object], kind: &str, name: &str) -> Result<&'a Object> {
     all.iter().find(|o| o.kind() == kind && o.name() == name).with_context(|| format!("no {kind} {name}"))
 }
 
-/// Processes, gateway and monitor call only what the pods of the step before answer, and only the last step refuses.
+/// In each step, processes, gateway and monitor use only protocols that the pods of the previous step accept. Only the
+/// last step rejects plain or anonymous requests.
 #[test]
 fn each_step_of_the_transition_fits_the_one_before() -> Result<()> {
     for (step, scheme, is_strict) in [("accept", "http", false), ("send", "https", false), ("none", "https", true)] {
@@ -76,7 +77,7 @@ fn the_certificate_of_cert_manager_is_mounted_and_names_what_is_called() -> Resu
     Ok(())
 }
 
-/// The rendered configuration, the rendered nginx and the script of `helm test`, as they run.
+/// Runs the rendered configuration, the rendered nginx and the `helm test` script.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_closed_chart_runs_and_follows_a_new_certificate() -> Result<()> {
     let arguments = ["--set", CLOSED, "--set", "mode=single,storage.backend=filesystem"];
@@ -128,7 +129,7 @@ async fn the_closed_chart_runs_and_follows_a_new_certificate() -> Result<()> {
     ensure!(client("agent")?.push_once(&[("app", "a")], &lines).await?.0 == 204, "a push of the agent");
     ensure!(client("grafana")?.tail(r#"{app="a"}"#, lines[0].timestamp).await?.next().await? == lines, "the tail");
 
-    // A new authority: this is answered only when nginx and the process have both read it.
+    // Rotate the authority. The request succeeds only after both nginx and the server have reloaded it.
     fs::remove_file(here.join("ca.key"))?;
     secrets(&here, &names)?;
     answered("admin", &format!("{}/status", gateway.url)).await

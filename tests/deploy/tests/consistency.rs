@@ -1,4 +1,4 @@
-//! Objects of one rendering fit one another.
+//! The rendered objects are consistent with each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,7 @@ fn names_are_unique_and_short_enough() -> Result<()> {
     every_case(|all| {
         let mut seen = BTreeSet::new();
         for object in all {
-            // The name of a StatefulSet is continued by a number and a hash in labels of its pods.
+            // Pod labels append a number or a hash to the name of a StatefulSet.
             let longest = if object.kind() == "StatefulSet" { 52 } else { 63 };
             ensure!(object.name().len() <= longest, "{} {} is too long", object.kind(), object.name());
             ensure!(seen.insert((object.kind(), object.name())), "{} {} twice", object.kind(), object.name());
@@ -77,7 +77,7 @@ fn services_reach_ports_that_are_open() -> Result<()> {
                 ensure!(open.contains(target), "{}: {} does not open {target}", service.name(), workload.name());
             }
         }
-        // Everybody of a cluster gossips with everybody else.
+        // All Skald processes of a cluster take part in gossip.
         if let Some(gossip) = of_kind(all, "Service").find(|service| service.name().ends_with("-gossip")) {
             let selector = gossip.labels("/spec/selector");
             let members = workloads(all).filter(|w| selects(&selector, &w.pod_labels())).count();
@@ -94,7 +94,7 @@ fn stateful_sets_have_their_headless_service() -> Result<()> {
         for set in of_kind(all, "StatefulSet") {
             let name = set.text("/spec/serviceName");
             let service = of_kind(all, "Service").find(|s| s.name() == name).with_context(|| format!("no {name}"))?;
-            // The development store has one pod, whose only address may as well be the Service's.
+            // The development store has a single pod, so its Service need not be headless.
             let one = set.0.pointer("/spec/replicas") == Some(&1.into());
             ensure!(one || service.text("/spec/clusterIP") == "None", "{name} is not headless");
             ensure!(selects(&service.labels("/spec/selector"), &set.pod_labels()), "{name} selects others");
@@ -150,7 +150,7 @@ fn nobody_may_do_more_than_its_work() -> Result<()> {
     })
 }
 
-/// Where nodes are set apart by labels and taints, and images come from a registry with a login, that holds for every pod.
+/// Node selectors, tolerations and image pull secrets apply to every pod.
 #[test]
 fn every_pod_finds_its_node_and_its_image() -> Result<()> {
     let all = render(&[
@@ -176,7 +176,7 @@ fn every_pod_finds_its_node_and_its_image() -> Result<()> {
 fn volumes_configs_and_secrets_exist() -> Result<()> {
     every_case(|all| {
         let exists = |kind: &str, name: &str| of_kind(all, kind).any(|object| object.name() == name);
-        // Made by the user, or by cert-manager.
+        // Secrets created by the user or by cert-manager.
         let given = |name: &str| {
             let is_issued = of_kind(all, "Certificate").any(|certificate| certificate.text("/spec/secretName") == name);
             is_issued || matches!(name, "mine" | "users" | "r" | "skald-credentials")
@@ -214,7 +214,7 @@ fn volumes_configs_and_secrets_exist() -> Result<()> {
     })
 }
 
-/// Drains and autoscalers name what exists, and leave somebody at work.
+/// Disruption budgets and autoscalers refer to existing workloads, and a drain leaves at least one pod running.
 #[test]
 fn budgets_and_autoscalers_fit() -> Result<()> {
     every_case(|all| {
@@ -234,8 +234,8 @@ fn budgets_and_autoscalers_fit() -> Result<()> {
     })
 }
 
-/// Where gateway and Ingress lead each path: both the same way, to a Service and a port that exist. Where users must
-/// log in at the gateway, the Ingress leads there.
+/// The gateway and the Ingress route each path to the same existing Service and port. If the gateway requires
+/// authentication, the Ingress routes to the gateway.
 #[test]
 fn gateway_and_ingress_lead_to_services() -> Result<()> {
     every_case(|all| {
@@ -267,7 +267,7 @@ fn gateway_and_ingress_lead_to_services() -> Result<()> {
     })
 }
 
-/// Paths of a gateway's configuration and the `host:port` they lead to.
+/// Maps the paths of a gateway configuration to their upstream `host:port`.
 fn routes(nginx: &str) -> BTreeMap<String, String> {
     let blocks = nginx.split("location ").skip(1);
     let route = |block: &str| {
@@ -279,7 +279,7 @@ fn routes(nginx: &str) -> BTreeMap<String, String> {
     blocks.filter_map(route).collect()
 }
 
-/// Ingesters of different zones: a set each, replicas shared out, nobody updated side by side.
+/// Each zone has its own StatefulSet with a share of the replicas, and zones are not updated concurrently.
 #[test]
 fn zones_have_a_set_each() -> Result<()> {
     let zones = r#"components.ingester={"replicas":7,"zones":[{"name":"a","nodeSelector":{"z":"1"}},{"name":"b"},{"name":"c"}]}"#;
@@ -293,7 +293,7 @@ fn zones_have_a_set_each() -> Result<()> {
         let zone = set.name().trim_start_matches("skald-ingester-");
         let argument = Value::from(format!("-ingester.availability-zone={zone}"));
         ensure!(entries(&set.containers()[0], "/args").contains(&argument), "{} does not say its zone", set.name());
-        // By this label the rollout-operator finds the pods of a set.
+        // The rollout-operator finds the pods of a set by this label.
         ensure!(set.pod_labels().get("name").is_some_and(|name| name == set.name()), "{} hides its pods", set.name());
     }
     ensure!(sets[0].text("/spec/template/spec/nodeSelector/z") == "1", "the zone's nodes are not asked for");

@@ -1,4 +1,4 @@
-//! The pages of `docs/`: what can run is run, what cannot is compared with what it names.
+//! Tests the pages of `docs/`. Commands are run where possible, and otherwise the names in them are checked.
 
 use std::{
     collections::BTreeSet,
@@ -13,7 +13,7 @@ use skald_deploy_tests::{
 };
 use skald_testkit::Binaries;
 
-/// Repositories of charts that are not ours: of agents, and of Grafana.
+/// Third-party chart repositories, for agents and Grafana.
 const EXTERNAL: [&str; 2] = ["grafana-community/", "fluent/"];
 
 /// Every `sh` block of every page, and the page's name.
@@ -25,7 +25,7 @@ fn blocks() -> Result<Vec<(String, pages::Block)>> {
     Ok(out)
 }
 
-/// An address that only this page of this process uses.
+/// Returns a loopback address unique to this page and process.
 fn address(number: usize) -> Ipv4Addr {
     let pid = std::process::id();
     Ipv4Addr::new(127, 230 + (pid % 20) as u8, (pid / 20 % 250) as u8, 1 + number as u8)
@@ -49,7 +49,7 @@ fn commands_that_can_run_do() -> Result<()> {
     Ok(())
 }
 
-/// The commands go on after a failure, as they do when somebody pastes them.
+/// Runs with `set +e`, because pasted commands continue after a failure.
 #[test]
 fn pages_leave_a_running_server_alone() -> Result<()> {
     let binaries = Binaries::locate()?.all_in_one();
@@ -66,7 +66,7 @@ fn pages_leave_a_running_server_alone() -> Result<()> {
     Ok(())
 }
 
-/// What is not run has a reason: it needs Docker, Kubernetes, a real Loki, root, or is what built the programs.
+/// A block may be skipped only if it needs Docker, Kubernetes, a real Loki or root, or if it builds the programs.
 #[test]
 fn only_commands_that_cannot_run_do_not() -> Result<()> {
     const NEEDED: [&str; 7] = ["sudo ", "docker ", "minikube ", "kubectl ", "helm ", "--against ", "cargo "];
@@ -77,7 +77,7 @@ fn only_commands_that_cannot_run_do_not() -> Result<()> {
     Ok(())
 }
 
-/// `helm install` and `helm upgrade` need a cluster; what they would send is rendered instead.
+/// `helm install` and `helm upgrade` need a cluster, so their manifests are only rendered.
 #[test]
 fn installations_render() -> Result<()> {
     let mut found = 0;
@@ -93,7 +93,7 @@ fn installations_render() -> Result<()> {
                 continue;
             }
             let mut all = vec!["template"];
-            // The production values name zones that are not the reader's, who installs a copy of them.
+            // Readers must install a copy of the production values, because the sample's zones are not theirs.
             let sample = format!("{CHART}/values-production-s3.yaml");
             ensure!(!command.contains(&sample), "{page} drops the reader's zones: {command}");
             all.extend(words.into_iter().map(|word| if word == "production.yaml" { &sample } else { word }));
@@ -105,7 +105,7 @@ fn installations_render() -> Result<()> {
     Ok(())
 }
 
-/// `kind/name` in a command names what some case of the chart renders.
+/// Every `kind/name` in a command refers to an object that some case of the chart renders.
 #[test]
 fn objects_in_commands_exist() -> Result<()> {
     let mut known = BTreeSet::new();
@@ -133,7 +133,7 @@ fn objects_in_commands_exist() -> Result<()> {
     Ok(())
 }
 
-/// Files that commands are given exist.
+/// Files named in commands exist.
 #[test]
 fn files_in_commands_exist() -> Result<()> {
     for (page, block) in blocks()? {
@@ -161,7 +161,7 @@ fn links_lead_somewhere() -> Result<()> {
     Ok(())
 }
 
-/// The page about upgrades says which tests prove its sequences; they exist.
+/// The tests that the upgrade page cites exist.
 #[test]
 fn proofs_exist() -> Result<()> {
     let page = read("docs/upgrade-and-scale-down.md")?;
@@ -180,7 +180,7 @@ fn proofs_exist() -> Result<()> {
     Ok(())
 }
 
-/// The pages name the chart's objects by the release they install.
+/// The pages refer to the chart's objects by the release name that they install.
 #[test]
 fn the_chart_is_installed_under_one_name() -> Result<()> {
     let all = render(&[])?;

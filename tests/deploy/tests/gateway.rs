@@ -1,4 +1,4 @@
-//! The chart's gateway as it runs: a real nginx in front of a running cluster.
+//! Runs the chart's gateway, a real nginx, in front of a running cluster.
 
 use std::{
     fs::File,
@@ -20,13 +20,13 @@ use tokio::{
 
 use crate::running::get;
 
-/// How long nginx may take to answer: a moment, unless something is broken.
+/// Timeout for nginx to start, which is quick unless something is broken.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Between two looks whether it does.
+/// Polling interval.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// How long Promtail and Fluent Bit wait for an answer.
+/// Request timeout of Promtail and Fluent Bit.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// A running nginx; dropping it kills it.
@@ -38,7 +38,7 @@ pub(crate) struct Gateway {
 }
 
 impl Gateway {
-    /// With the configuration that `arguments` render; names of Services stand for the processes of `cluster`.
+    /// Starts nginx as rendered with `arguments`, with Service names replaced by the processes of `cluster`.
     async fn start(cluster: &Cluster, arguments: &[&str]) -> Result<Self> {
         let address = |process: &Process| {
             let url = process.http_url();
@@ -47,12 +47,12 @@ impl Gateway {
         Self::in_front_of(&cluster.processes().iter().map(address).collect::<Vec<_>>(), arguments).await
     }
 
-    /// The same with the addresses that stand for Services. Of several for one the first is tried first.
+    /// Starts nginx with an explicit address for each Service. Several addresses for one Service are tried in order.
     async fn in_front_of(services: &[(String, String)], arguments: &[&str]) -> Result<Self> {
         Self::at(own_address(), services, arguments, None).await
     }
 
-    /// The same at `address`; a closed one has a folder of `secrets`.
+    /// Like `in_front_of`, but listens on `address`. With a `secrets` directory, the gateway uses TLS.
     pub(crate) async fn at(
         address: Ipv4Addr,
         services: &[(String, String)],
@@ -102,7 +102,7 @@ impl Gateway {
     }
 }
 
-/// What the container runs, with its files in `folder`.
+/// Returns the container's command, with its paths redirected to `folder`.
 fn command(all: &[Object], folder: &Path) -> Result<Command> {
     let gateway = all.iter().find(|object| object.name() == "skald-gateway" && object.kind() == "Deployment");
     let words = gateway.context("no gateway")?.list("/spec/template/spec/containers/0/command");
@@ -113,22 +113,22 @@ fn command(all: &[Object], folder: &Path) -> Result<Command> {
         .replace(" /tmp/", &format!(" {here}/"))
         .replace("/etc/skald-gateway/", &format!("{here}/"))
         .replace("/etc/skald-tls/", &format!("{here}/tls/"))
-        // As Kubernetes does.
+        // Unescape `$$`, as Kubernetes does.
         .replace("$$", "$")
-        // In its pod, too, all of it runs as one user, who can read the file of users.
+        // As in the pod, all processes run as one user, which can read the users file.
         .replace("daemon off;", "daemon off; user root;");
     let mut command = Command::new("/bin/sh");
     command.args(["-c", &script]);
     Ok(command)
 }
 
-/// In a cluster of IPv6 nobody has another address to ask at.
+/// In an IPv6-only cluster, nginx is reachable only at the pod's IPv6 address.
 #[test]
 fn nginx_listens_where_its_pod_is() -> Result<()> {
     let all = render(&[])?;
     for (ip, expected) in [("10.1.2.3", None), ("fd00::7", Some("listen [::]:8080;\n"))] {
         let folder = tempfile::tempdir().context("a folder")?;
-        // There is no nginx on this path.
+        // nginx is not on this `PATH`, so the script exits after its setup.
         let status = command(&all, folder.path())?.env("PATH", folder.path()).env("POD_IP", ip).status()?;
         ensure!(status.code() == Some(127), "{ip}: {status}");
         let written = std::fs::read_to_string(folder.path().join("listen-ipv6.conf")).ok();
@@ -137,13 +137,13 @@ fn nginx_listens_where_its_pod_is() -> Result<()> {
     Ok(())
 }
 
-/// A Service still leads to a pod whose node is lost, and its address answers nothing at all. A push is taken by another pod
-/// before agents give up.
+/// A Service keeps routing to a pod on a lost node, which never responds. Another pod must take the push before agents
+/// time out.
 #[tokio::test]
 async fn a_lost_pod_costs_no_push() -> Result<()> {
     let socket = TcpSocket::new_v4()?;
     socket.bind((own_address(), 0).into())?;
-    // Nobody accepts, so the first connection fills the queue, and the kernel ignores the next.
+    // Nothing accepts on this socket, so the first connection fills the backlog and the kernel ignores the next.
     let lost = socket.listen(0)?;
     let _first = TcpStream::connect(lost.local_addr()?).await?;
     let listener = TcpListener::bind((own_address(), 0)).await?;
@@ -161,10 +161,10 @@ async fn a_lost_pod_costs_no_push() -> Result<()> {
     Ok(())
 }
 
-/// Balancers that probe the top of the gateway go on sending pushes while the search page is away.
+/// Load balancers that probe `/` keep sending pushes while the search page is unavailable.
 #[tokio::test]
 async fn the_gateway_is_up_without_its_page() -> Result<()> {
-    // Nobody listens there.
+    // Nothing listens on this port.
     let nobody = format!("{}:1", own_address());
     let gateway = Gateway::in_front_of(&[("skald".to_owned(), nobody)], &["--set", "mode=single"]).await?;
     let (status, text) = get(format!("{}/", gateway.url)).await?;
@@ -174,20 +174,20 @@ async fn the_gateway_is_up_without_its_page() -> Result<()> {
 
 impl Drop for Gateway {
     fn drop(&mut self) {
-        // Its master process ends the workers when it is asked to, not when it is killed. Both fail only for a process
-        // that is gone.
+        // The nginx master stops its workers on SIGTERM, but not on SIGKILL. Both calls fail only if the process has
+        // already exited.
         let _ = Command::new("kill").arg(self.child.id().to_string()).stderr(Stdio::null()).status();
         let _ = self.child.wait();
     }
 }
 
-/// Agents and Grafana get everything they need from the one address.
+/// Agents and Grafana need only the gateway's address.
 pub(crate) async fn the_gateway_is_all_that_clients_need(cluster: &Cluster) -> Result<()> {
     let gateway = Gateway::start(cluster, &[]).await?;
     let client = Client::new(vec![gateway.url.clone()], vec![gateway.url.clone()], "deploy")?;
     let time = now();
     let mut tail = client.tail(r#"{app="gateway"}"#, time).await.context("a tail")?;
-    // More than nginx takes by default.
+    // The body exceeds the default limit of nginx.
     let lines: Vec<_> =
         (0..40).map(|i| Line { timestamp: time + i, text: format!("{i} {}", "x".repeat(50_000)) }).collect();
     ensure!(client.push(&[("app", "gateway")], &lines, 20).await?, "not acknowledged");
@@ -197,7 +197,7 @@ pub(crate) async fn the_gateway_is_all_that_clients_need(cluster: &Cluster) -> R
     every_path_leads_to_who_serves_it(&gateway).await
 }
 
-/// What the processes take, nginx lets through: raw quotes and umlauts, a slash too many, a query of a megabyte.
+/// nginx passes on every URL that Skald accepts: raw quotes and umlauts, a doubled slash, a 1 MB query.
 async fn urls_arrive_as_they_are_written(gateway: &Gateway) -> Result<()> {
     let address = gateway.url.trim_start_matches("http://");
     let long = format!("{{app=~\"gateway|{}\"}}", "x".repeat(100_000));
@@ -217,7 +217,7 @@ async fn urls_arrive_as_they_are_written(gateway: &Gateway) -> Result<()> {
     Ok(())
 }
 
-/// Each path is known to the role it leads to. Other answers than 404 are for the API's tests.
+/// Each path is routed to a role that serves it. Only routing is checked here, and the API tests cover the rest.
 async fn every_path_leads_to_who_serves_it(gateway: &Gateway) -> Result<()> {
     let mut asked = 0;
     for block in gateway.config.split("location ").skip(1).filter(|block| block.contains("proxy_pass")) {
@@ -240,12 +240,12 @@ async fn every_path_leads_to_who_serves_it(gateway: &Gateway) -> Result<()> {
     Ok(())
 }
 
-/// Who logs in is the tenant of that name, whatever the request says.
+/// The authenticated user name is the tenant, regardless of the request's tenant header.
 pub(crate) async fn users_are_tenants(cluster: &Cluster) -> Result<()> {
     let gateway = Gateway::start(cluster, &["--set", "gateway.basicAuthSecret=users"]).await?;
     let url = format!("{}/loki/api/v1/label/app/values", gateway.url);
     ensure!(get(url.clone()).await?.0 == 401, "nobody must log in");
-    // The search page shows nothing by itself; the browser asks for a user when the page asks for lines.
+    // The search page contains no data. The browser prompts for credentials when the page requests lines.
     let (status, page) = get(format!("{}/", gateway.url)).await?;
     ensure!(status == 200 && page.contains("<title>Skald</title>"), "no search page: {status} {page}");
     let request = reqwest::Client::new().get(url).header("x-scope-orgid", "another");

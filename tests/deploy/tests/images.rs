@@ -1,4 +1,4 @@
-//! Dockerfile and Compose file, read as their formats say.
+//! Static checks of the Dockerfile and the Compose file.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use skald_deploy_tests::{read, root};
 
 const FOLDER: &str = "deploy/docker";
 
-/// The Compose format as far as it is used; anything else is a mistake.
+/// The subset of the Compose format that is in use. Any other key is an error.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Compose {
@@ -110,7 +110,7 @@ fn the_compose_file_is_consistent() -> Result<()> {
             Some(DependsOn::When(map)) => map.iter().map(|(name, when)| (name, &*when.condition)).collect(),
         } {
             let other = compose.services.get(other).with_context(|| format!("{name} waits for {other}"))?;
-            // The image of Skald brings its own check.
+            // Skald's image has its own health check.
             let checked = other.healthcheck.is_some() || other.build.is_some();
             ensure!(condition != "service_healthy" || checked, "{name} waits for a check that is not there");
         }
@@ -131,7 +131,7 @@ fn the_compose_file_is_consistent() -> Result<()> {
     Ok(())
 }
 
-/// Agents, Prometheus and Grafana ask names and ports that the Compose file has.
+/// Agents, Prometheus and Grafana use names and ports that the Compose file defines.
 #[test]
 fn everybody_is_told_where_skald_is() -> Result<()> {
     let (promtail, fluent_bit) = (yaml("promtail.yaml")?, yaml("fluent-bit.yaml")?);
@@ -171,7 +171,7 @@ fn the_image_is_small_reproducible_and_runs_as_nobody() -> Result<()> {
     ensure!(build.ends_with(" AS build") && **run == "FROM ${RUNTIME}", "{build}, {run}");
     let has = |range: &[String], text: &str| range.iter().any(|line| line.contains(text));
     let (building, running) = (&all[*first..*last], &all[*last..]);
-    // Touched first, or the programs may be those of another checkout that the cache knows.
+    // Sources must be touched first, or the build cache may yield the binaries of another checkout.
     let fresh = "-exec touch {} + && RUSTFLAGS=";
     for text in ["--locked", "--release", "--remap-path-prefix", "SOURCE_DATE_EPOCH", "-p skald -p skaldctl", fresh] {
         ensure!(has(building, text), "the build has no {text}");
@@ -188,7 +188,7 @@ fn the_image_is_small_reproducible_and_runs_as_nobody() -> Result<()> {
     Ok(())
 }
 
-/// What the build needs is let into it: cargo reads the manifest of every member.
+/// The build context must include every workspace member, because cargo reads all their manifests.
 #[test]
 fn the_context_holds_every_member_of_the_workspace() -> Result<()> {
     let ignore = read(&format!("{FOLDER}/Dockerfile.dockerignore"))?;

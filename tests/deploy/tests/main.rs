@@ -1,18 +1,17 @@
-//! `deploy/` and `docs/` without Docker and without Kubernetes: everything that can be known before an
-//! installation is known here.
+//! Checks `deploy/` and `docs/` as far as possible without Docker or Kubernetes.
 //!
-//! - `render`: every case of values is valid for helm and for Kubernetes, and wrong values are refused.
-//! - `consistency`: objects fit one another: selectors, ports, probes, volumes, names.
-//! - `admission`: policies of namespaces, and OpenShift, let every pod in.
+//! - `render`: every case of values is valid for helm and for Kubernetes, and invalid values are rejected.
+//! - `consistency`: selectors, ports, probes, volumes and names match across objects.
+//! - `admission`: namespace policies and OpenShift admit every pod.
 //! - `programs`: the rendered arguments and files are accepted by the programs.
 //! - `monitoring`: rules and dashboard are well-formed.
 //! - `images`: Dockerfile and Compose file.
 //! - `packages`: the release job's files, and all shell scripts.
 //! - `documents`: commands and links of the pages, generated parts.
-//! - `running`: what rules and dashboard name exists in a running cluster, and probes are answered.
+//! - `running`: a running cluster exposes the metrics of rules and dashboard, and responds to probes.
 //! - `gateway`: the chart's nginx in front of that cluster.
 //! - `closed`: chart and Compose file with TLS and a login.
-//! - `upgrade`: what helm refuses to do to a cluster that is there.
+//! - `upgrade`: changes to an existing cluster that the chart rejects.
 
 mod admission;
 mod closed;

@@ -1,4 +1,4 @@
-//! Rules and dashboard are well-formed. Whether their metrics exist is asked in `running`.
+//! Rules and dashboard are well-formed. `running` checks that their metrics exist.
 
 use std::collections::BTreeSet;
 
@@ -85,7 +85,7 @@ pub(crate) fn dashboard() -> Result<Value> {
     serde_json::from_str(&read("deploy/helm/skald/files/dashboard.json")?).context("dashboard.json")
 }
 
-/// Every expression of rules and dashboard, and where it stands.
+/// Returns every expression of the rules and the dashboard, with the name of its alert or panel.
 pub(crate) fn expressions() -> Result<Vec<(String, String)>> {
     let mut out = Vec::new();
     for rule in rules()?.groups.into_iter().flat_map(|group| group.rules) {
@@ -144,7 +144,7 @@ fn alerts_say_what_to_do() -> Result<()> {
             for text in ["summary", "description"] {
                 ensure!(rule.annotations.get(text).is_some_and(|t| t.len() > 20), "{alert} has no {text}");
             }
-            // An annotation may only name labels that the expression leaves.
+            // An annotation may use only labels that the expression preserves.
             for label in rule.annotations.values().flat_map(|text| text.split("$labels.").skip(1)) {
                 let label: String = label.chars().take_while(|c| c.is_ascii_alphanumeric() || *c == '_').collect();
                 let kept = rule.expr.split("by (").skip(1).filter_map(|rest| rest.split_once(')'));

@@ -1,4 +1,4 @@
-//! The release job as far as it runs without root and without an optimised build. `deploy/release/try.sh` does the rest.
+//! The parts of the release job that need neither root nor an optimised build. `deploy/release/try.sh` tests the rest.
 
 use std::{fs, path::Path, process::Command};
 
@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use skald_deploy_tests::{root, tools};
 use skald_testkit::Binaries;
 
-/// The output of `script`, run at the top of the workspace with `argument` as `$1`.
+/// Runs `script` in the workspace root with `argument` as `$1`, and returns its output.
 fn shell(script: &str, argument: &Path) -> Result<String> {
     let mut command = Command::new("bash");
     command.args(["-euo", "pipefail", "-c", script, "bash"]).arg(argument).current_dir(root()).env("LC_ALL", "C.UTF-8");
@@ -26,7 +26,7 @@ fn the_packaged_configuration_is_valid() -> Result<()> {
     Ok(())
 }
 
-/// A tiny program stands for both: those of a test build take long to compress.
+/// A tiny program replaces both binaries, because test builds take long to compress.
 #[test]
 fn packages_hold_stripped_programs_a_unit_and_a_configuration() -> Result<()> {
     let folder = tempfile::tempdir()?;

@@ -1,4 +1,4 @@
-//! What the chart renders is accepted by the programs it starts.
+//! The binaries accept the arguments and files that the chart renders.
 
 use std::{collections::BTreeSet, path::Path, process::Command};
 
@@ -12,11 +12,11 @@ use skald_testkit::Binaries;
 
 use crate::closed;
 
-/// What the pods' environment holds; such that careless quoting shows.
+/// The pods' environment, with values that expose quoting mistakes.
 const ENVIRONMENT: [(&str, &str); 4] =
     [("POD_IP", "10.1.2.3"), ("S3_ACCESS_KEY", "0123"), ("S3_SECRET_KEY", "a#b: \"c"), ("REDIS_PASSWORD", "true")];
 
-/// Checks `arguments` with `-verify-config`; warnings count as failures, except that of a cluster that is being closed.
+/// Checks `arguments` with `-verify-config`. Any warning is a failure, except the one about a TLS transition.
 pub(crate) fn verify(arguments: &[String]) -> Result<()> {
     let mut command = Command::new(Binaries::locate()?.all_in_one());
     command.args(arguments).arg("-verify-config").envs(ENVIRONMENT).current_dir(root());
@@ -65,7 +65,7 @@ fn rendered_arguments_and_files_are_accepted() -> Result<()> {
     Ok(())
 }
 
-/// Ports and paths stand in the chart twice: in the configuration and in the pods.
+/// Ports and paths appear twice in the chart, in the configuration and in the pods, and must agree.
 #[test]
 fn pods_open_the_ports_of_the_configuration() -> Result<()> {
     let all = render(&[])?;
@@ -94,7 +94,7 @@ fn files_of_the_images_are_accepted() -> Result<()> {
     verify(&["-config.file=deploy/docker/skald.yaml".to_owned(), "-config.expand-env".to_owned()])
 }
 
-/// The health check of the image is a command that the program knows: 1 says not ready, 2 wrong usage.
+/// The image's health check is a valid command. Exit code 1 means not ready, and 2 means a usage error.
 #[test]
 fn the_health_check_is_understood() -> Result<()> {
     let dockerfile = skald_deploy_tests::read("deploy/docker/Dockerfile")?;
@@ -102,14 +102,14 @@ fn the_health_check_is_understood() -> Result<()> {
     let words: Vec<String> = serde_json::from_str(line).context("the health check")?;
     ensure!(words[0] == "/usr/bin/skaldctl", "{words:?}");
     let skaldctl = Binaries::locate()?.all_in_one().with_file_name("skaldctl");
-    // Nobody listens on port 1.
+    // Nothing listens on port 1.
     let arguments = words[1..].iter().map(|word| word.replace(":3100", ":1"));
     let output = Command::new(skaldctl).args(arguments).output().context("running skaldctl")?;
     ensure!(output.status.code() == Some(1), "{}", String::from_utf8_lossy(&output.stderr));
     Ok(())
 }
 
-/// The script of `helm test` finds what it pushed, and says when it cannot push.
+/// The `helm test` script fails if it cannot push.
 #[test]
 fn the_roundtrip_fails_where_nobody_answers() -> Result<()> {
     let script = Path::new("deploy/helm/skald/files/roundtrip.sh");

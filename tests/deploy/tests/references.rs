@@ -1,4 +1,4 @@
-//! The references say what the code does: they are written from it, every route is in them, and their examples are sent.
+//! The reference pages match the code: they are up to date, list every route, and their examples work.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -21,7 +21,7 @@ fn they_are_up_to_date() -> Result<()> {
     Ok(())
 }
 
-/// Routes that are written as texts; those that are put together are found by the examples.
+/// Collects routes written as string literals. Routes built at run time are covered by the examples.
 fn routes(folder: &Path, found: &mut BTreeSet<String>) -> Result<()> {
     for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let path = entry?.path();
@@ -40,7 +40,7 @@ fn routes(folder: &Path, found: &mut BTreeSet<String>) -> Result<()> {
     Ok(())
 }
 
-/// Asks a running cluster for everything that the reference shows, each at a process that it names.
+/// Sends every example of the reference to a process with the documented role.
 pub(crate) async fn examples_are_answered(cluster: &Cluster) -> Result<()> {
     let first = cluster.processes().first().context("no process")?;
     let (status, text) = get(format!("{}/openapi.json", first.http_url())).await?;

@@ -1,4 +1,4 @@
-//! Every case of values is valid for helm and for Kubernetes, and wrong values are refused.
+//! Every case of values is valid for helm and for Kubernetes, and invalid values are rejected.
 
 use std::path::PathBuf;
 
@@ -11,7 +11,7 @@ use skald_deploy_tests::{
 /// Kinds whose schemas come with an operator; their shape is checked in `monitoring` and `closed`.
 const OPERATOR_KINDS: [&str; 3] = ["ServiceMonitor", "PrometheusRule", "Certificate"];
 
-/// Checks `rendered` cases against the schemas of a version of Kubernetes, the newest without one.
+/// Validates `rendered` cases against the schemas of a Kubernetes version, by default the newest.
 fn validate(rendered: &[Rendered], version: Option<&str>) -> Result<()> {
     let folder = tempfile::tempdir().context("a folder")?;
     let mut files: Vec<PathBuf> = Vec::new();
@@ -72,7 +72,7 @@ fn wrong_values_are_refused_with_a_reason() -> Result<()> {
     Ok(())
 }
 
-/// An older cluster gets no field that it does not know. 1.27 is the oldest that the chart accepts.
+/// Older clusters get no fields that they do not support. The oldest supported version is 1.27.
 #[test]
 fn fields_follow_the_version_of_the_cluster() -> Result<()> {
     const PRODUCTION: &str = "deploy/helm/skald/values-production-s3.yaml";
@@ -92,7 +92,7 @@ fn values_are_few() -> Result<()> {
     Ok(())
 }
 
-/// Credentials lie in the Secret and nowhere else.
+/// Credentials appear only in the Secret.
 #[test]
 fn secrets_are_in_secrets() -> Result<()> {
     let keys =

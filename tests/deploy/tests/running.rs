@@ -1,5 +1,5 @@
-//! What rules, dashboard, gateway and probes name exists in a running cluster. One cluster serves all
-//! questions, because it takes seconds to start.
+//! A running cluster provides the metrics and paths that rules, dashboard, gateway and probes refer to. All checks
+//! share one cluster, because it takes seconds to start.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,10 +13,10 @@ use skald_testkit::{Cluster, Line, Service, Topology, load::now};
 
 use crate::{gateway, monitoring, references};
 
-/// Bound on everything that is waited for: seconds, unless something is broken.
+/// Timeout for every wait. Waits take seconds unless something is broken.
 const PATIENCE: Duration = Duration::from_secs(180);
 
-/// Between two looks at metrics.
+/// Interval between scrapes.
 const LOOK: Duration = Duration::from_millis(50);
 
 /// Labels that Prometheus and the operator add.
@@ -24,7 +24,7 @@ const SCRAPED: [&str; 3] = ["namespace", "job", "instance"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_running_cluster_has_what_deployment_asks_for() -> Result<()> {
-    // With retention, so that the delete API is there.
+    // Retention enables the delete API.
     let topology = Topology::quick()
         .with("compactor.retention_enabled", "true")
         .with("ruler.remote_write.enabled", "true")
@@ -46,7 +46,7 @@ async fn a_running_cluster_has_what_deployment_asks_for() -> Result<()> {
     metrics_exist(&mut cluster).await
 }
 
-/// Status and text of a GET for the tenant of this test.
+/// Sends a GET as this test's tenant and returns the status and body.
 pub(crate) async fn get(url: String) -> Result<(u16, String)> {
     let client = reqwest::Client::new();
     let answer = client.get(&url).header("x-scope-orgid", "deploy").send().await.with_context(|| url.clone())?;
@@ -77,12 +77,12 @@ fn the_script_of_helm_test_succeeds(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-/// Families have no series before something happened, so refusals, timeouts and a queue are brought about.
+/// A metric family has no series until its event occurs, so this provokes rejections, timeouts and queueing.
 async fn metrics_exist(cluster: &mut Cluster) -> Result<()> {
     let client = cluster.client("deploy")?;
     let mut exposed: Exposed = BTreeMap::new();
 
-    // A line from the seventies is refused, and counted.
+    // A line from 1970 is rejected and counted.
     let old = Line { timestamp: 1, text: "old".to_owned() };
     ensure!(client.push_once(&[("app", "deploy")], &[old]).await?.0 == 400, "an old line is taken");
 
@@ -97,7 +97,7 @@ async fn metrics_exist(cluster: &mut Cluster) -> Result<()> {
     wait_for(cluster, Service::Ruler, counted, &mut exposed).await?;
     wait_for(cluster, Service::Ruler, "loki_prometheus_notifications_dropped_total", &mut exposed).await?;
 
-    // An ingester that hangs: its copies of a push time out.
+    // Writes to a paused ingester time out.
     cluster.process("ingester-0")?.pause()?;
     let line = Line { timestamp: now(), text: "with one hanging".to_owned() };
     for stream in 0..20 {
@@ -109,7 +109,7 @@ async fn metrics_exist(cluster: &mut Cluster) -> Result<()> {
     wait_for(cluster, Service::Distributor, counted, &mut exposed).await?;
     cluster.process("ingester-0")?.resume()?;
 
-    // Without queriers the parts of a query wait.
+    // Without queriers, query tasks stay queued.
     scrape(cluster, None, &mut exposed).await?;
     for name in cluster.names(Service::Querier) {
         cluster.process(&name)?.stop().await?;
@@ -118,7 +118,7 @@ async fn metrics_exist(cluster: &mut Cluster) -> Result<()> {
     wait_for(cluster, Service::QueryScheduler, "loki_query_scheduler_queue_length", &mut exposed).await?;
     waiting.abort();
 
-    // The rest comes by itself, some of it with the first flush or fold.
+    // The remaining metrics appear unprompted, some with the first flush or fold.
     let rest = async {
         while !missing(&exposed)?.is_empty() {
             tokio::time::sleep(LOOK).await;
@@ -132,13 +132,13 @@ async fn metrics_exist(cluster: &mut Cluster) -> Result<()> {
     }
 }
 
-/// Series of a metric: the labels of each.
+/// The label sets of a metric's series.
 type Series = BTreeSet<BTreeMap<String, String>>;
 
-/// Everything that was exposed at some time, by metric.
+/// All series seen so far, by metric.
 type Exposed = BTreeMap<String, Series>;
 
-/// Adds what the processes that run, or those of one service, expose now.
+/// Scrapes all running processes, or only those of `service`, into `exposed`.
 async fn scrape(cluster: &Cluster, service: Option<Service>, exposed: &mut Exposed) -> Result<()> {
     let running = cluster.processes().iter().filter(|process| process.is_running());
     for process in running.filter(|process| service.is_none_or(|service| process.service() == service)) {
@@ -149,7 +149,7 @@ async fn scrape(cluster: &Cluster, service: Option<Service>, exposed: &mut Expos
     Ok(())
 }
 
-/// Waits until a process of `service` exposes `metric`, which only a look can tell.
+/// Polls until a process of `service` exposes `metric`.
 async fn wait_for(cluster: &Cluster, service: Service, metric: &str, exposed: &mut Exposed) -> Result<()> {
     let seen = async {
         while !exposed.contains_key(metric) {
@@ -161,7 +161,7 @@ async fn wait_for(cluster: &Cluster, service: Service, metric: &str, exposed: &m
     tokio::time::timeout(PATIENCE, seen).await.with_context(|| format!("no {metric} within {PATIENCE:?}"))?
 }
 
-/// What rules and dashboard name and nobody exposed.
+/// Returns the metrics and labels that rules and dashboard use but no process has exposed.
 fn missing(exposed: &Exposed) -> Result<Vec<String>> {
     let mut missing = Vec::new();
     for (place, expression) in monitoring::expressions()? {

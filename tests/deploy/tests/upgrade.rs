@@ -1,11 +1,11 @@
-//! What helm does, and refuses to do, to a cluster that is there.
+//! Helm upgrades of an existing cluster, and the changes that the chart rejects.
 
 use anyhow::{Result, ensure};
 use axum::{Json, Router, extract::Path, http::StatusCode, routing::get};
 use serde_json::{Value, json};
 use skald_deploy_tests::chart::{render, render_text};
 
-/// A StatefulSet as the API of Kubernetes shows it.
+/// A StatefulSet as the Kubernetes API returns it.
 fn set(name: &str, release: &str, component: &str, replicas: u32) -> Value {
     let labels = json!({"app.kubernetes.io/instance": release, "app.kubernetes.io/component": component});
     let size = if component == "ingester" { "10Gi" } else { "1Gi" };
@@ -17,7 +17,8 @@ fn set(name: &str, release: &str, component: &str, replicas: u32) -> Value {
     })
 }
 
-/// As much of that API as the chart asks; its address. Besides `sets` it has the queriers, scaled to seven.
+/// Starts a mock of the Kubernetes API calls that the chart makes, and returns its URL. The mock serves `sets` and a
+/// querier Deployment with seven replicas.
 async fn api(sets: Value) -> Result<String> {
     let kinds = json!({
         "kind": "APIResourceList", "apiVersion": "v1", "groupVersion": "apps/v1",
@@ -45,8 +46,8 @@ async fn api(sets: Value) -> Result<String> {
     Ok(format!("http://{address}"))
 }
 
-/// Ingesters that still hold lines must be prepared before they go, and an upgrade prepares nobody. Other volumes
-/// would be refused by Kubernetes when half of the objects are changed already.
+/// Ingesters with unflushed lines must be prepared before removal, which an upgrade does not do. Kubernetes would
+/// reject changed volumes only after half of the objects had been updated.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_an_upgrade_must_not_change() -> Result<()> {
     let there = [
@@ -69,7 +70,7 @@ async fn what_an_upgrade_must_not_change() -> Result<()> {
         ("components.ingester.volume.storageClass=fast", volumes),
         ("components.ingester.volume.accessModes={ReadWriteOncePod}", volumes),
     ] {
-        // In a thread of its own, so that the API answers meanwhile.
+        // Run helm on another thread, so that the mock API can respond.
         let server = api.clone();
         let arguments = move || render_text(&["--dry-run=server", "--kube-apiserver", &server, "--set", values]);
         let said =
@@ -79,7 +80,7 @@ async fn what_an_upgrade_must_not_change() -> Result<()> {
     Ok(())
 }
 
-/// Kubernetes takes a number of pods that one revision has and the next one lacks for 1, until the autoscaler acts.
+/// If a revision drops `replicas`, Kubernetes scales to one pod until the autoscaler acts.
 #[tokio::test(flavor = "multi_thread")]
 async fn autoscaled_pods_stay_over_an_upgrade() -> Result<()> {
     let api = api(json!([])).await?;

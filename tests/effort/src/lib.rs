@@ -1,16 +1,15 @@
-//! How many cases a random test takes: as many as it names, or a multiple of them where there is time.
+//! Scales the number of cases in randomized tests.
 //!
-//! `cargo xtask test --long` sets the variable [`LONG`] to 10; by hand it is
-//! `SKALD_TEST_LONG=10 cargo test -p <crate>`. Seeds count up from 0, so a longer run begins with the
-//! cases of a short one.
+//! `cargo xtask test --long` sets the variable [`LONG`] to 10. For one crate, run `SKALD_TEST_LONG=10 cargo test -p
+//! <crate>`. Seeds count up from 0, so a long run starts with the cases of a short one.
 
-/// The environment variable: by how much to multiply. Not set is once.
+/// Environment variable with the multiplier, which defaults to 1.
 pub const LONG: &str = "SKALD_TEST_LONG";
 
-/// `ordinary` cases, times what [`LONG`] says.
+/// Returns `ordinary` multiplied by the value of [`LONG`].
 ///
 /// # Panics
-/// When the variable is no positive number: a long run that is none would go unnoticed.
+/// If the variable is not a positive number. Otherwise a long run could silently be a short one.
 pub fn cases<N: TryFrom<u64> + Into<u64>>(ordinary: N) -> N {
     let factor = std::env::var(LONG).map_or(1, |text| parse(&text));
     let many = ordinary.into().saturating_mul(factor);

@@ -1,4 +1,4 @@
-//! Chromium without a window, driven over WebDriver: JSON over HTTP, which `chromedriver` takes.
+//! Headless Chromium, controlled through `chromedriver` with the WebDriver protocol (JSON over HTTP).
 
 use std::{
     fs,
@@ -18,16 +18,16 @@ use tokio::{
 
 use crate::client;
 
-/// Bound on everything that is waited for: fractions of a second, unless something is broken.
+/// Timeout for every wait. Waits take under a second unless something is broken.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Between two looks at the page.
+/// Interval between polls of the page.
 const LOOK: Duration = Duration::from_millis(30);
 
-/// The driver chooses a port that is free for IPv4, and ends when IPv6 has it taken; so often another one is tried.
+/// Attempts to start the driver. It picks a port that is free for IPv4, and exits if that port is taken for IPv6.
 const PORTS_MAX: usize = 10;
 
-/// No window, no graphics card, and nothing that the browser does for itself.
+/// Flags that disable the window, the GPU and background activity.
 const ARGUMENTS: [&str; 6] = [
     "--headless=new",
     "--disable-gpu",
@@ -37,19 +37,19 @@ const ARGUMENTS: [&str; 6] = [
     "--disable-background-networking",
 ];
 
-/// The name under which WebDriver hands out elements.
+/// The JSON key of element references in WebDriver.
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 
-/// Keys that write nothing, as WebDriver names them.
+/// Non-printing keys.
 #[derive(Clone, Copy, Debug)]
 pub enum Key {
-    /// Takes or runs.
+    /// The Enter key.
     Enter,
-    /// Closes.
+    /// The Escape key.
     Escape,
-    /// To the next element.
+    /// The Tab key.
     Tab,
-    /// Down by one.
+    /// The down arrow.
     Down,
 }
 
@@ -66,25 +66,25 @@ impl Key {
 
 /// A browser with one page.
 pub struct Browser {
-    // Ends when dropped, and the browser with it.
+    // Dropping this kills the driver and with it the browser.
     _driver: Child,
-    // What both write. They are killed, and tidy nothing up.
+    // Temporary files of the driver and the browser, which are killed and so cannot clean up.
     _folder: TempDir,
     http: reqwest::Client,
     session: String,
 }
 
 impl Browser {
-    /// Starts one with a window of this size.
+    /// Starts a browser with a viewport of this size.
     ///
     /// # Errors
-    /// When it does not start.
+    /// If the browser does not start.
     pub async fn start(width: u32, height: u32) -> Result<Self> {
         let folder = tempfile::tempdir().context("a folder")?;
         let (driver, port) = driver(folder.path()).await?;
         let http = client();
         let mut arguments = ARGUMENTS.to_vec();
-        // As root Chromium does not start with its sandbox.
+        // Chromium's sandbox does not work as root.
         if fs::metadata("/proc/self").context("/proc")?.uid() == 0 {
             arguments.push("--no-sandbox");
         }
@@ -98,7 +98,7 @@ impl Browser {
         let mut browser = Self { _driver: driver, _folder: folder, http, session: url.clone() };
         let session = browser.call("", wanted).await.context("no browser")?;
         browser.session = format!("{url}/{}", session["sessionId"].as_str().context("no session")?);
-        // A window is never narrower than 500 pixels; a page may be.
+        // A window is at least 500 pixels wide, so emulate the viewport size.
         let size = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 500});
         browser.devtools("Emulation.setDeviceMetricsOverride", size).await?;
         Ok(browser)
@@ -112,43 +112,43 @@ impl Browser {
         Ok(answer["value"].take())
     }
 
-    /// Calls the browser's own protocol.
+    /// Calls a Chrome DevTools Protocol method.
     ///
     /// # Errors
-    /// When it refuses.
+    /// If the browser rejects the call.
     pub async fn devtools(&self, method: &str, parameters: Value) -> Result<Value> {
         self.call("/goog/cdp/execute", json!({"cmd": method, "params": parameters})).await
     }
 
-    /// Opens an address, and waits until it is loaded.
+    /// Opens `url` and waits until it has loaded.
     ///
     /// # Errors
-    /// When that fails.
+    /// If navigation fails.
     pub async fn open(&self, url: &str) -> Result<()> {
         self.call("/url", json!({"url": url})).await.map(drop)
     }
 
-    /// The value of an expression in the page.
+    /// Evaluates a JavaScript expression in the page.
     ///
     /// # Errors
-    /// When it throws.
+    /// If the expression throws.
     pub async fn value(&self, expression: &str) -> Result<Value> {
         self.call("/execute/sync", json!({"script": format!("return {expression}"), "args": []})).await
     }
 
-    /// Runs a script in the page, and takes what the promise that it returns becomes.
+    /// Runs a script in the page and awaits the promise that it returns.
     ///
     /// # Errors
-    /// When it throws.
+    /// If the script throws.
     pub async fn run(&self, script: &str) -> Result<Value> {
         let script = format!("const done = arguments[0]; (() => {{ {script} }})().then(done, (e) => done(String(e)))");
         self.call("/execute/async", json!({"script": script, "args": []})).await
     }
 
-    /// Waits until an expression in the page is true, or anything but nothing; its value.
+    /// Waits until a JavaScript expression is neither null nor false, and returns its value.
     ///
     /// # Errors
-    /// When it never is; the error has what the page shows.
+    /// On timeout. The error includes the page's text.
     pub async fn until(&self, expression: &str) -> Result<Value> {
         let begun = Instant::now();
         loop {
@@ -164,10 +164,10 @@ impl Browser {
         }
     }
 
-    /// Waits until the element `css` has `text` in it.
+    /// Waits until a visible element that matches `css` contains `text`.
     ///
     /// # Errors
-    /// When it never has.
+    /// On timeout.
     pub async fn shows(&self, css: &str, text: &str) -> Result<()> {
         let expression = format!(
             "[...document.querySelectorAll({})].some((e) => e.checkVisibility() && e.innerText.includes({}))",
@@ -177,10 +177,10 @@ impl Browser {
         self.until(&expression).await.map(drop)
     }
 
-    /// Clicks the first element `css` that has `text` in it, as soon as it is there.
+    /// Waits for an element that matches `css` and contains `text`, and clicks the first one.
     ///
     /// # Errors
-    /// When there is none, or something else is in its way.
+    /// If there is no such element, or another element covers it.
     pub async fn click(&self, css: &str, text: &str) -> Result<()> {
         self.shows(css, text).await?;
         let find = format!(
@@ -193,10 +193,10 @@ impl Browser {
         self.call(&format!("/element/{id}/click"), json!({})).await.map(drop)
     }
 
-    /// Types into whatever has the focus.
+    /// Types `text` into the focused element.
     ///
     /// # Errors
-    /// When the browser refuses.
+    /// If the browser rejects the input.
     pub async fn write(&self, text: &str) -> Result<()> {
         let keys = text.chars().map(String::from);
         let keys =
@@ -205,18 +205,18 @@ impl Browser {
         self.call("/actions", actions).await.map(drop)
     }
 
-    /// Presses a key that writes nothing.
+    /// Presses a non-printing key.
     ///
     /// # Errors
-    /// When the browser refuses.
+    /// If the browser rejects the input.
     pub async fn press(&self, key: Key) -> Result<()> {
         self.write(key.code()).await
     }
 
-    /// Draws the mouse from one point of the window to another, with its button down.
+    /// Drags the mouse between two points of the window.
     ///
     /// # Errors
-    /// When the browser refuses.
+    /// If the browser rejects the input.
     pub async fn drag(&self, from: (i64, i64), to: (i64, i64)) -> Result<()> {
         let at = |(x, y)| json!({"type": "pointerMove", "duration": 20, "x": x, "y": y});
         let (down, up) = (json!({"type": "pointerDown", "button": 0}), json!({"type": "pointerUp", "button": 0}));
@@ -226,10 +226,10 @@ impl Browser {
             .map(drop)
     }
 
-    /// What the browser complained about, but for answers of the server, which the page shows itself.
+    /// Returns the browser's console messages, except for network errors, which the page displays itself.
     ///
     /// # Errors
-    /// When it does not tell.
+    /// If the log cannot be read.
     pub async fn problems(&self) -> Result<Vec<String>> {
         let log = self.call("/se/log", json!({"type": "browser"})).await?;
         let messages = log.as_array().context("no log")?.iter().filter(|entry| entry["source"] != "network");
@@ -237,7 +237,7 @@ impl Browser {
     }
 }
 
-/// A driver that writes below `folder`, and the port that it chose.
+/// Starts a driver with its temporary files in `folder`, and returns it with its port.
 async fn driver(folder: &Path) -> Result<(Child, u16)> {
     let mut command = Command::new("chromedriver");
     command.env("TMPDIR", folder);
@@ -251,7 +251,7 @@ async fn driver(folder: &Path) -> Result<(Child, u16)> {
     bail!("chromedriver finds no port")
 }
 
-/// The port that the driver says when it is ready; `None`: it has ended.
+/// Returns the port that the driver prints when it is ready, or `None` if it exits.
 async fn port(driver: &mut Child) -> Result<Option<u16>> {
     let mut lines = BufReader::new(driver.stdout.take().context("no output")?).lines();
     let reading = async {
@@ -264,7 +264,7 @@ async fn port(driver: &mut Child) -> Result<Option<u16>> {
         Ok(None)
     };
     let port = tokio::time::timeout(PATIENCE, reading).await.context("chromedriver does not start")??;
-    // It may print more, which must not fail.
+    // Keep draining the output, so that later writes do not fail.
     tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
     Ok(port)
 }

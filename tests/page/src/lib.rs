@@ -1,7 +1,7 @@
-//! What the tests of the page use: a browser and a server of their own.
+//! Support code for the search page tests: a browser and a server for each test.
 //!
-//! - [`Browser`]: Chromium, told what to do as WebDriver has it.
-//! - [`Skald`]: the program with everything in it, on a loopback address.
+//! - [`Browser`]: Chromium, controlled through WebDriver.
+//! - [`Skald`]: the all-in-one binary on a loopback address.
 //! - [`tools`]: the type checker and the linter of the page's files.
 
 mod browser;
@@ -11,9 +11,9 @@ pub mod tools;
 pub use browser::{Browser, Key};
 pub use server::{Skald, now};
 
-/// A client for HTTP.
+/// Creates an HTTP client.
 fn client() -> reqwest::Client {
-    // Says whose cryptography it uses, without which none can be made; fails only when that is said already.
+    // A client needs a crypto provider. This fails only if one is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     reqwest::Client::new()
 }

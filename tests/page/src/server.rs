@@ -1,4 +1,4 @@
-//! One process that does everything, as somebody starts it who tries Skald.
+//! An all-in-one server, as a new user would start it.
 
 use std::{net::Ipv4Addr, process::Stdio, time::Duration};
 
@@ -11,13 +11,13 @@ pub use skald_testkit::load::now;
 
 use crate::client;
 
-/// Bound on its start: seconds on a busy machine.
+/// Timeout for startup, which takes seconds on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Between two looks at whether it is ready.
+/// Interval between readiness checks.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// A server with a folder of its own.
+/// A server with its own data directory.
 pub struct Skald {
     address: Ipv4Addr,
     settings: Vec<String>,
@@ -26,10 +26,10 @@ pub struct Skald {
 }
 
 impl Skald {
-    /// Starts one with further `settings`, and waits until it is ready.
+    /// Starts a server with extra `settings` and waits until it is ready.
     ///
     /// # Errors
-    /// When it does not start.
+    /// If the server does not start.
     pub async fn start(settings: &[&str]) -> Result<Self> {
         let folder = tempfile::tempdir().context("a folder")?;
         let address = own_address();
@@ -40,23 +40,23 @@ impl Skald {
         Ok(server)
     }
 
-    /// Where its page is.
+    /// URL of the search page.
     pub fn url(&self) -> String {
         format!("http://{}:3100", self.address)
     }
 
-    /// Pushes one stream: each line with the time since it was written, in milliseconds.
+    /// Pushes one stream. Each line comes with its age in milliseconds.
     ///
     /// # Errors
-    /// When it is not acknowledged.
+    /// If the push is not acknowledged.
     pub async fn push(&self, labels: &[(&str, &str)], lines: &[(i64, &str)]) -> Result<()> {
         self.push_as("ignored", labels, lines).await
     }
 
-    /// As [`Skald::push`], for a tenant.
+    /// Like [`Skald::push`], for a given tenant.
     ///
     /// # Errors
-    /// When it is not acknowledged.
+    /// If the push is not acknowledged.
     pub async fn push_as(&self, tenant: &str, labels: &[(&str, &str)], lines: &[(i64, &str)]) -> Result<()> {
         let client = Client::new(vec![self.url()], vec![self.url()], tenant)?;
         let time = now();
@@ -67,23 +67,23 @@ impl Skald {
         Ok(())
     }
 
-    /// Ends it as a power cut would.
+    /// Kills the server with SIGKILL.
     ///
     /// # Errors
-    /// When the system does not let us.
+    /// If the process cannot be killed.
     pub async fn kill(&mut self) -> Result<()> {
         self.process.kill().await.context("killing it")
     }
 
-    /// Adds a setting for its next start.
+    /// Adds a setting for the next start.
     pub fn set(&mut self, setting: &str) {
         self.settings.push(setting.to_owned());
     }
 
-    /// Starts it again with what it had.
+    /// Restarts the server with its existing data.
     ///
     /// # Errors
-    /// When it does not start.
+    /// If the server does not start.
     pub async fn restart(&mut self) -> Result<()> {
         self.process = spawn(self.address, &self.settings, &self.folder)?;
         self.ready().await
@@ -102,7 +102,7 @@ impl Skald {
 
 fn spawn(address: Ipv4Addr, settings: &[String], folder: &TempDir) -> Result<Child> {
     let mut command = Command::new(Binaries::locate()?.all_in_one());
-    // How full the machine's own disk is must not decide a test.
+    // Tests must not depend on how full the host's disk is.
     command.args([&format!("-server.http_listen_address={address}"), "-ingester.wal.disk_full_threshold=1"]);
     command.args(settings).current_dir(folder).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.kill_on_drop(true).spawn().with_context(|| format!("starting {command:?}"))

@@ -1,5 +1,5 @@
-//! The type checker and the linter of the page's files, from the npm registry, in a folder below the target folder
-//! where `cargo xtask test` and `cargo xtask page-tools` put them.
+//! Runs the type checker and the linter for the page's files. `cargo xtask test` and `cargo xtask page-tools` install
+//! them from npm below the target directory.
 
 use std::{
     env,
@@ -9,13 +9,13 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-/// Names the folder of the programs; `cargo xtask test` sets it.
+/// Environment variable with the tools' directory, set by `cargo xtask test`.
 const FOLDER: &str = "SKALD_PAGE_TOOLS";
 
-/// The text of a checker for what screen readers and keyboards need, which runs in the page.
+/// Returns the source of the accessibility checker (axe-core), which runs in the page.
 ///
 /// # Errors
-/// When it is not there.
+/// If it is not installed.
 pub fn accessibility_checker() -> Result<String> {
     let path = folder().join("../axe-core/axe.min.js");
     std::fs::read_to_string(&path)
@@ -36,10 +36,10 @@ fn folder() -> PathBuf {
     env::var_os(FOLDER).map_or_else(|| target().join("page-tools/node_modules/.bin"), PathBuf::from)
 }
 
-/// Runs one of the programs in the folder of the page.
+/// Runs one of the tools in the page's directory.
 ///
 /// # Errors
-/// When it is not there, and everything that it finds wrong.
+/// If the tool is not installed or reports problems.
 pub fn run(program: &str, arguments: &[&str]) -> Result<()> {
     let program = folder().join(program);
     ensure!(program.exists(), "{} is not there; `cargo xtask page-tools` installs it", program.display());

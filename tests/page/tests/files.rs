@@ -1,9 +1,9 @@
-//! The files of the page: checked, and small.
+//! Static checks and the size budget of the page's files.
 
 use anyhow::{Context, Result, ensure};
 use skald_page_tests::{Browser, Skald, tools};
 
-/// What the first view may weigh on its way: it is there before somebody has looked up.
+/// Transfer budget of the first view, small enough to load without a noticeable delay.
 const FIRST_VIEW_BYTES_MAX: f64 = 100_000.0;
 
 #[test]
@@ -30,7 +30,7 @@ async fn the_first_view_is_light_and_loads_nothing_from_elsewhere() -> Result<()
         browser.value(&format!("{loaded}.filter((e) => !e.name.startsWith(location.origin)).length")).await?;
     ensure!(elsewhere == 0, "{elsewhere} files from elsewhere");
 
-    // Once loaded, the modules are kept until there is another version.
+    // Modules stay cached until the version changes.
     browser.open(&format!("{}/?from=now-3h", server.url())).await?;
     browser.shows("h2", "No lines yet").await?;
     let again = "performance.getEntries().filter((e) => e.name.endsWith('.js') && e.transferSize > 0).length";

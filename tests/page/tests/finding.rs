@@ -1,4 +1,4 @@
-//! From the first line pushed to the one that was looked for.
+//! Searching: from pushing the first line to finding a specific one.
 
 use anyhow::{Context, Result, ensure};
 use skald_page_tests::{Browser, Key, Skald};
@@ -6,7 +6,7 @@ use tokio::process::Command;
 
 const MINUTE_MS: i64 = 60_000;
 
-/// Lines of a shop over an hour, the newest one first.
+/// Starts a server with an hour of a shop's lines, pushed newest first, and a browser.
 async fn shop() -> Result<(Skald, Browser)> {
     let server = Skald::start(&[]).await?;
     let lines: Vec<_> =
@@ -30,7 +30,7 @@ async fn the_command_that_an_empty_server_shows_pushes_the_first_line() -> Resul
     let command = browser.value("document.querySelector('.command pre').innerText").await?;
     let done = Command::new("sh").args(["-c", command.as_str().context("a command")?]).output().await?;
     ensure!(done.status.success(), "{command}: {done:?}");
-    // By itself.
+    // The page refreshes without a reload.
     browser.click(".volumes button", "hello").await?;
     browser.shows("#lines .text", "hello, skald").await
 }
@@ -42,7 +42,7 @@ async fn somebody_who_knows_no_logql_finds_a_line() -> Result<()> {
     browser.click(".volumes button", "payments").await?;
     browser.shows("#summary", "2 lines").await?;
     browser.shows("#lines li:first-child .text", r#""id":7"#).await?;
-    // Another value of the same label, by keyboard.
+    // Select another value of the same label with the keyboard.
     browser.click(".chip button", "payments").await?;
     browser.shows(".panel li", "shop").await?;
     browser.write("sho").await?;
@@ -64,7 +64,7 @@ async fn a_field_and_the_chart_narrow_what_is_shown_and_a_link_shows_others_the_
     browser.open(&format!("{}/?query={{app%3D~\".%2B\"}}", server.url())).await?;
     browser.shows("#summary", "52 lines").await?;
 
-    // Only the lines of one user, by a field that the query did not know.
+    // Filter to one user by a field that the query does not parse yet.
     browser.click("#lines .line", "card refused").await?;
     browser.click("button[aria-label='only these: user_id 7']", "only these").await?;
     browser.shows("#summary", "1 line ").await?;
@@ -72,7 +72,7 @@ async fn a_field_and_the_chart_narrow_what_is_shown_and_a_link_shows_others_the_
     browser.value("history.back()").await?;
     browser.shows("#summary", "52 lines").await?;
 
-    // A bar of the chart, and a part of it.
+    // Zoom in by dragging across a bar of the chart.
     browser.until("document.querySelector('#chart rect.error')").await?;
     let middle = "(() => { const r = document.querySelector('#chart rect.error').getBoundingClientRect(); \
                   return [Math.round(r.x + r.width / 2), Math.round(r.y + 1)]; })()";

@@ -1,4 +1,4 @@
-//! Lines as they come.
+//! Live tail.
 
 use anyhow::{Result, ensure};
 use skald_page_tests::{Browser, Skald};
@@ -7,7 +7,7 @@ const PAUSED: &str = "#paused";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_lines_appear_and_wait_while_the_tail_pauses() -> Result<()> {
-    // Without tenants over a websocket, with them by asking.
+    // The page uses a WebSocket without tenants, and polls with them.
     for tenant in [None, Some("team")] {
         let settings: &[&str] = if tenant.is_some() { &["-auth_enabled=true"] } else { &[] };
         let server = Skald::start(settings).await?;
@@ -37,7 +37,7 @@ async fn new_lines_appear_and_wait_while_the_tail_pauses() -> Result<()> {
         let twice = "[...document.querySelectorAll('#lines .text')].map((e) => e.innerText).sort().join()";
         let lines = browser.value(twice).await?;
         ensure!(lines == "the first,the second,the third", "{lines}");
-        // It has the labels of its stream and no others, or nothing would be found there.
+        // A tailed line must have exactly its stream's labels, or the context query would find nothing.
         browser.click("#lines .line", "the second").await?;
         browser.click("#lines .open .actions button", "What surrounds it").await?;
         browser.shows("dialog li", "the first").await?;

@@ -1,4 +1,4 @@
-//! Reading: many lines, what is in one and around it, small windows, the keyboard.
+//! Viewing results: long lists, line details and context, small windows, keyboard use.
 
 use anyhow::{Context, Result, ensure};
 use skald_page_tests::{Browser, Key, Skald, tools};
@@ -12,7 +12,7 @@ async fn of_thousands_of_lines_only_those_in_sight_are_drawn() -> Result<()> {
     let browser = Browser::start(1280, 900).await?;
     browser.open(&format!("{}/?query={{app%3D\"many\"}}", server.url())).await?;
     browser.shows("#summary", "Newest 500 of 4\u{202f}000 lines").await?;
-    // Further ones come when the end is in sight.
+    // More lines load when the end of the list is visible.
     for _ in 0..5 {
         browser.value("scrollTo(0, document.body.scrollHeight)").await?;
         browser.until("!document.getElementById('end').innerText.includes('Looking')").await?;
@@ -26,7 +26,7 @@ async fn of_thousands_of_lines_only_those_in_sight_are_drawn() -> Result<()> {
     let drawn = browser.value("document.querySelectorAll('#lines li').length").await?;
     ensure!(drawn.as_u64().context("a number")? < 100, "{drawn} rows");
 
-    // Whatever is scrolled to is there within a frame. The machine may be busy with something else now and then.
+    // Any scroll position renders within a frame. Use the median, because the machine is sometimes busy.
     let jumps = "Array.from({ length: 60 }, (_, i) => { const begun = performance.now(); \
                  scrollTo(0, (i * 7919 % 4000) * 20); dispatchEvent(new Event('scroll')); \
                  document.body.getBoundingClientRect(); return performance.now() - begun; }) \
@@ -55,7 +55,7 @@ async fn colours_of_terminals_fields_and_neighbours_are_shown() -> Result<()> {
     browser.shows(".details tr", "so it is").await?;
     browser.click("#lines .line", r#""a":"#).await?;
     browser.shows(".details tr", "a_b").await?;
-    // The stream as it is, with what the query leaves out.
+    // The context shows the whole stream, including lines that the query filters out.
     browser.click("#lines .open:has(.text) .actions button", "What surrounds it").await?;
     browser.shows("dialog li", "before").await?;
     browser.shows("dialog li", "after").await?;
@@ -92,14 +92,14 @@ async fn a_small_window_and_a_keyboard_are_enough() -> Result<()> {
         "the focus is lost"
     );
     ensure!(browser.value(fits).await? == true, "an unfolded line is too wide");
-    // Everything that can be pressed has a name.
+    // Every control has an accessible name.
     let nameless = "[...document.querySelectorAll('button, input, textarea')].filter((e) => e.checkVisibility() && \
                     !(e.innerText || e.ariaLabel || e.labels?.length)).length";
     ensure!(browser.value(nameless).await? == 0, "something has no name for screen readers");
     Ok(())
 }
 
-/// Names, roles, contrast and order, as far as a program can tell.
+/// Checks names, roles, contrast and order, as far as that can be automated.
 #[tokio::test(flavor = "multi_thread")]
 async fn screen_readers_and_weak_eyes_find_their_way() -> Result<()> {
     let server = Skald::start(&[]).await?;

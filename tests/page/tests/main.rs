@@ -1,4 +1,4 @@
-//! The search page as people use it: in a browser, with a server of its own.
+//! End-to-end tests of the search page, each with a browser and its own server.
 
 mod files;
 mod finding;

@@ -1,9 +1,9 @@
-//! What goes wrong, and lines that mean harm.
+//! Errors, outages and malicious lines.
 
 use anyhow::{Result, ensure};
 use skald_page_tests::{Browser, Key, Skald};
 
-/// Would change the title of the page, were it markup.
+/// Text that changes the page title if it is interpreted as markup.
 const HARM: &str = "<img src=x onerror=\"document.title='harmed'\"><script>document.title='harmed'</script>";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -19,7 +19,7 @@ async fn markup_in_lines_labels_fields_and_errors_is_text() -> Result<()> {
     browser.shows(".details td", "<script>").await?;
     browser.click("#range", "Last 1 hour").await?;
     browser.press(Key::Escape).await?;
-    // The server quotes what it does not understand.
+    // Parse errors quote the offending input.
     for query in ["{app=\"a\"} | <img src=x onerror=alert(1)>", "{app=\"a\"} |~ \"<b>(\""] {
         browser
             .value(&format!("location.search = 'query=' + encodeURIComponent({})", serde_json::json!(query)))
@@ -63,7 +63,7 @@ async fn a_server_that_goes_away_is_waited_for() -> Result<()> {
     server.kill().await?;
     browser.click("#run", "Run").await?;
     browser.shows("#notice", "Skald does not answer").await?;
-    // What was found can still be read.
+    // Earlier results stay visible.
     browser.shows("#lines .text", "still here").await?;
     server.restart().await?;
     browser.until("document.getElementById('notice').hidden").await?;
@@ -76,10 +76,10 @@ async fn a_wrong_clock_and_a_small_limit_hide_no_line() -> Result<()> {
     let lines: Vec<_> = (0..25).map(|n| (n, "line")).collect();
     server.push(&[("app", "a")], &lines).await?;
     let browser = Browser::start(1280, 900).await?;
-    // Half an hour late.
+    // Set the browser's clock back by half an hour.
     let late = "const now = Date.now; Date.now = () => now() - 1800e3;";
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", serde_json::json!({"source": late})).await?;
     browser.open(&format!("{}/?query={{app%3D\"a\"}}&from=now-10m", server.url())).await?;
-    // The first ten, and the others because the end is in sight.
+    // The first ten lines load, then the rest because the end of the list is visible.
     browser.shows("#summary", "25 lines").await
 }

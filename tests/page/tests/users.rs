@@ -19,7 +19,7 @@ async fn a_user_chooses_among_own_tenants() -> Result<()> {
     server.restart().await?;
 
     let browser = Browser::start(1280, 900).await?;
-    // The browser remembers these as it does those of its dialog, and the tenant of somebody else.
+    // The browser caches URL credentials like those from its login dialog. Also store another user's tenant.
     browser.open(&format!("{}/loki/api/v1/whoami", server.url().replace("://", "://%3Cb%3Eal:secret@"))).await?;
     browser.value("localStorage.setItem('skald.tenant', 'bank')").await?;
     browser.open(&format!("{}/?query={{app%3D\"a\"}}", server.url())).await?;

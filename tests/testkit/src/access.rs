@@ -1,4 +1,4 @@
-//! A client's way into a cluster: nothing for an open one, the CA file and a token for a closed one.
+//! Client credentials for a cluster: none for an open cluster, a CA file and a token for a closed one.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -14,20 +14,20 @@ use tokio_util::either::Either;
 
 use crate::client::prepare_tls;
 
-/// A connection with TLS or without.
+/// A TLS or plain connection.
 pub(crate) type Stream = Either<tokio_rustls::client::TlsStream<TcpStream>, TcpStream>;
 
-/// A client's way into a cluster. The default is that into an open one.
+/// Client credentials for a cluster. The default is for an open cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
-    /// The signers of the servers' certificates; read for each new client.
+    /// CA certificates for verifying servers. The file is read for each new client.
     pub ca_file: Option<PathBuf>,
     /// The bearer token.
     pub token: Option<String>,
 }
 
 impl Access {
-    /// An HTTP client that trusts the cluster and logs in.
+    /// Returns a builder for an HTTP client that trusts the cluster's CA and sends the token.
     pub fn http(&self) -> Result<reqwest::ClientBuilder> {
         prepare_tls();
         let client = reqwest::Client::builder().default_headers(self.headers()?);
@@ -42,7 +42,7 @@ impl Access {
         self.token.iter().map(|token| Ok((AUTHORIZATION, format!("Bearer {token}").parse()?))).collect()
     }
 
-    /// A connection to the host of `url`, with TLS for `wss`.
+    /// Connects to the host of `url`, using TLS for `wss`.
     pub(crate) async fn connect(&self, url: &Uri) -> Result<Stream> {
         let host = url.host().context("a URL without a host")?;
         let stream = TcpStream::connect((host, url.port_u16().unwrap_or(80))).await?;

@@ -1,4 +1,4 @@
-//! A client as users have one: pushes with retries as agents do, queries as Grafana does.
+//! A client that pushes with retries like an agent and queries like Grafana.
 
 use std::{
     collections::BTreeMap,
@@ -16,10 +16,10 @@ use tokio_tungstenite::{
 
 use crate::{Access, access::Stream};
 
-/// How long one HTTP call may take: a moment, unless something is broken.
+/// Timeout for one HTTP request, which is quick unless something is broken.
 const CALL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Pushes to the distributors in turn and queries the frontends in turn, for one tenant.
+/// A client for one tenant. It sends pushes to distributors and queries to frontends, round-robin.
 pub struct Client {
     http: reqwest::Client,
     access: Access,
@@ -29,7 +29,7 @@ pub struct Client {
     turn: AtomicUsize,
 }
 
-/// A line as it was pushed, or as it came back.
+/// A pushed or returned line.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Line {
     /// Nanoseconds since the epoch.
@@ -39,12 +39,12 @@ pub struct Line {
 }
 
 impl Client {
-    /// A client of the services at these URLs.
+    /// Creates a client for the services at these URLs.
     pub fn new(distributors: Vec<String>, frontends: Vec<String>, tenant: &str) -> Result<Self> {
         Self::with_access(distributors, frontends, tenant, Access::default())
     }
 
-    /// The same for services that may be closed.
+    /// Creates a client with credentials, for a cluster that may be closed.
     pub fn with_access(
         distributors: Vec<String>,
         frontends: Vec<String>,
@@ -59,7 +59,7 @@ impl Client {
         &urls[self.turn.fetch_add(1, Ordering::Relaxed) % urls.len()]
     }
 
-    /// Pushes lines of one stream once; the status and the text of the answer.
+    /// Pushes lines of one stream without retrying. Returns the response's status and body.
     pub async fn push_once(&self, labels: &[(&str, &str)], lines: &[Line]) -> Result<(u16, String)> {
         let values: Vec<_> = lines.iter().map(|l| json!([l.timestamp.to_string(), l.text])).collect();
         let stream: BTreeMap<_, _> = labels.iter().copied().collect();
@@ -67,12 +67,12 @@ impl Client {
         self.push_body(body.to_string().into_bytes(), "application/json").await
     }
 
-    /// Pushes a ready body once.
+    /// Pushes an encoded body without retrying.
     pub async fn push_body(&self, body: Vec<u8>, content_type: &str) -> Result<(u16, String)> {
         self.push_body_to("/loki/api/v1/push", body, content_type).await
     }
 
-    /// Pushes a ready body once to another of the distributors' paths.
+    /// Posts an encoded body to `path` on a distributor without retrying.
     pub async fn push_body_to(&self, path: &str, body: Vec<u8>, content_type: &str) -> Result<(u16, String)> {
         let url = format!("{}{path}", self.next(&self.distributors));
         let request = self.http.post(url).header("content-type", content_type).header("x-scope-orgid", &self.tenant);
@@ -81,8 +81,8 @@ impl Client {
         Ok((status, response.text().await.unwrap_or_default()))
     }
 
-    /// Pushes until it is acknowledged, as agents do: again after 429, 5xx and lost connections, with the
-    /// same lines. `false` when `attempts` were not enough; the lines may or may not be stored then.
+    /// Pushes until acknowledged. Like an agent, retries the same lines after 429, 5xx and connection errors. Returns
+    /// `false` once `attempts` are exhausted, in which case the lines may or may not be stored.
     pub async fn push(&self, labels: &[(&str, &str)], lines: &[Line], attempts: usize) -> Result<bool> {
         let mut wait = Duration::from_millis(50);
         for _ in 0..attempts {
@@ -97,7 +97,7 @@ impl Client {
         Ok(false)
     }
 
-    /// A GET of the query API: status and text.
+    /// Sends a GET to a frontend and returns the status and body.
     pub async fn get(&self, path: &str, parameters: &[(&str, &str)]) -> Result<(u16, String)> {
         let query: Vec<_> = parameters.iter().map(|(n, v)| format!("{n}={}", escape(v))).collect();
         let url = format!("{}{path}?{}", self.next(&self.frontends), query.join("&"));
@@ -106,7 +106,7 @@ impl Client {
         Ok((status, response.text().await.context("reading an answer")?))
     }
 
-    /// As [`Client::get`], for an answer that must be JSON with status 200.
+    /// Like [`Client::get`], but requires status 200 and parses the body as JSON.
     pub async fn json(&self, path: &str, parameters: &[(&str, &str)]) -> Result<Value> {
         let (status, text) = self.get(path, parameters).await?;
         if status != 200 {
@@ -115,8 +115,8 @@ impl Client {
         serde_json::from_str(&text).with_context(|| format!("not JSON: {text}"))
     }
 
-    /// All lines of a log query in `[start, end)`, page by page as a client pages: forward, `page` lines at
-    /// a time. Pages overlap by whole timestamps, so lines of one timestamp must fit a page.
+    /// Returns all lines of a log query in `[start, end)`, paging forward `page` lines at a time. Pages overlap by one
+    /// timestamp, so all lines with the same timestamp must fit in a page.
     pub async fn lines(&self, query: &str, start: i64, end: i64, page: usize) -> Result<Vec<Line>> {
         let mut out: Vec<Line> = Vec::new();
         let mut from = start;
@@ -136,14 +136,14 @@ impl Client {
         }
     }
 
-    /// One page of a log query, sorted as the direction asks.
+    /// Returns one page of a log query, sorted in `direction`.
     pub async fn page(&self, query: &str, start: i64, end: i64, limit: usize, direction: &str) -> Result<Vec<Line>> {
         let (start, end, limit) = (start.to_string(), end.to_string(), limit.to_string());
         let parameters =
             [("query", query), ("start", &*start), ("end", &*end), ("limit", &*limit), ("direction", direction)];
         let body = self.json("/loki/api/v1/query_range", &parameters).await?;
         let mut lines = lines_of(&body["data"]["result"])?;
-        // Stable: lines of one timestamp keep the order in which their stream returned them.
+        // The sort is stable, so lines with equal timestamps keep their order within a stream.
         match direction {
             "backward" => lines.sort_by_key(|l| std::cmp::Reverse(l.timestamp)),
             _ => lines.sort_by_key(|l| l.timestamp),
@@ -151,7 +151,7 @@ impl Client {
         Ok(lines)
     }
 
-    /// Opens a live tail at a frontend, from the nanosecond `start` on.
+    /// Opens a live tail on a frontend, starting at `start` nanoseconds.
     pub async fn tail(&self, query: &str, start: i64) -> Result<Tail> {
         let frontend = self.next(&self.frontends).replacen("http", "ws", 1);
         let url = format!("{frontend}/loki/api/v1/tail?query={}&start={start}&limit=5000", escape(query));
@@ -163,7 +163,7 @@ impl Client {
         Ok(Tail(socket))
     }
 
-    /// The one value of an instant query that yields at most one series; 0 when it yields none.
+    /// Returns the value of an instant query with at most one series, or 0 if there is none.
     pub async fn instant(&self, query: &str, time: i64) -> Result<f64> {
         let time = time.to_string();
         let body = self.json("/loki/api/v1/query", &[("query", query), ("time", &time)]).await?;
@@ -180,7 +180,7 @@ impl Client {
 pub struct Tail(WebSocketStream<Stream>);
 
 impl Tail {
-    /// The next lines: those of one message, at least one. An error when the tail ends.
+    /// Returns the lines of the next non-empty message. Fails if the tail ends.
     pub async fn next(&mut self) -> Result<Vec<Line>> {
         loop {
             let message = tokio::time::timeout(CALL_TIMEOUT, self.0.next()).await.context("no sign of life")?;
@@ -198,7 +198,7 @@ impl Tail {
     }
 }
 
-/// The lines of streams as answers and messages have them, in their order.
+/// Extracts the lines, in order, from the streams of a query result or tail message.
 fn lines_of(streams: &Value) -> Result<Vec<Line>> {
     let mut lines = Vec::new();
     for stream in streams.as_array().context("no streams")? {
@@ -210,13 +210,13 @@ fn lines_of(streams: &Value) -> Result<Vec<Line>> {
     Ok(lines)
 }
 
-/// Says whose cryptography HTTP clients use, without which none can be made.
+/// Installs the crypto provider, which every HTTP client needs.
 pub(crate) fn prepare_tls() {
-    // Fails only when there is a provider already, which serves as well.
+    // Fails only if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
-/// Percent-encoding of everything that is not a letter or digit.
+/// Percent-encodes everything except ASCII letters and digits.
 fn escape(text: &str) -> String {
     text.bytes()
         .map(|b| if b.is_ascii_alphanumeric() { (b as char).to_string() } else { format!("%{b:02X}") })

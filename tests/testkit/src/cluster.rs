@@ -1,13 +1,13 @@
-//! A cluster in a box: the real binaries on loopback addresses, with an S3 endpoint and Redis.
+//! A local cluster: the real binaries on loopback addresses, with an S3 endpoint and Redis.
 //!
-//! - [`Binaries`]: where the programs are; builds them when asked.
-//! - [`Topology`]: how many of each service, and how it is set up.
-//! - [`Cluster`]: the running processes; start, kill -9, stop, pause, restart, add.
-//! - [`Process`]: one of them.
+//! - [`Binaries`]: locates the binaries and builds them if needed.
+//! - [`Topology`]: the number of processes per service, and their settings.
+//! - [`Cluster`]: the running processes.
+//! - [`Process`]: one process, which can be started, killed, stopped, paused and restarted.
 //! - [`Secrets`]: the files of a closed cluster.
 //!
-//! Every process has a loopback address of its own, so that all use the same ports, and a folder
-//! of its own for data and log. Used by the cluster tests and by `cargo xtask dev-cluster`.
+//! Each process has its own loopback address, so that all can use the same ports, and its own directory for data and
+//! log. The cluster tests and `cargo xtask dev-cluster` use this module.
 
 mod binaries;
 mod ports;
@@ -41,16 +41,16 @@ use crate::{
     s3::{S3Handle, S3Server},
 };
 
-/// How long a process may take until it says that it is ready; seconds, unless something is broken.
+/// Timeout for a process to become ready, which takes seconds unless something is broken.
 const READY_TIMEOUT: Duration = Duration::from_secs(180);
 
-/// The addresses of one cluster that its certificate names.
+/// Number of addresses that a cluster's certificate covers.
 const ADDRESSES_MAX: u8 = 64;
 
-/// Clusters of this test process, so that each gets addresses of its own.
+/// Counts the clusters of this process, to give each its own addresses.
 static CLUSTERS: AtomicU8 = AtomicU8::new(0);
 
-/// A running cluster. Dropping it kills what still runs; its folder goes with it.
+/// A running cluster. Dropping it kills its processes and deletes its directory.
 pub struct Cluster {
     topology: Topology,
     binaries: Binaries,
@@ -73,7 +73,7 @@ struct Network {
 }
 
 impl Network {
-    /// Addresses that no other cluster of this machine uses at the same time, as far as process ids tell.
+    /// Picks an address range from the process ID and a counter, so that concurrent clusters are unlikely to collide.
     fn new() -> Self {
         let pid = std::process::id();
         let cluster = CLUSTERS.fetch_add(1, Ordering::Relaxed);
@@ -87,7 +87,7 @@ impl Network {
     }
 }
 
-/// A loopback address for a server beside all clusters, another one with every call.
+/// Returns a new loopback address outside all clusters, for a standalone server.
 pub fn own_address() -> Ipv4Addr {
     Network::new().take()
 }
@@ -99,7 +99,7 @@ impl Cluster {
         Self::start_with(topology, binaries).await
     }
 
-    /// As [`Cluster::start`], with programs from elsewhere.
+    /// Like [`Cluster::start`], with the given binaries.
     pub async fn start_with(topology: Topology, binaries: Binaries) -> Result<Self> {
         prepare_tls();
         let mut network = Network::new();
@@ -125,18 +125,18 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Starts what rulers talk to, beside the cluster.
+    /// Starts an Alertmanager or a Prometheus for the rulers.
     pub async fn receiver(&mut self, receiver: Receiver) -> Result<ReceiverProcess> {
         let folder = self.folder.path().join(format!("{receiver:?}"));
         ReceiverProcess::start(receiver, self.network.take(), folder).await
     }
 
-    /// Changes a setting for processes that start from here on.
+    /// Changes a setting for processes that are added or reconfigured later.
     pub fn set(&mut self, path: &str, value: &str) {
         self.topology.settings.push((path.to_owned(), value.to_owned()));
     }
 
-    /// Closes the processes that start from here on.
+    /// Enables TLS and authentication for processes that are added or reconfigured later.
     pub fn close(&mut self) -> Result<()> {
         let Network { a, b, .. } = self.network;
         let addresses = (1..=ADDRESSES_MAX).map(|last| Ipv4Addr::new(127, a, b, last).to_string()).collect();
@@ -149,12 +149,12 @@ impl Cluster {
         self.secrets.as_ref()
     }
 
-    /// The way in.
+    /// Client credentials for this cluster.
     pub fn access(&self) -> Access {
         self.secrets.as_ref().map(Secrets::access).unwrap_or_default()
     }
 
-    /// An HTTP client that gets in.
+    /// Creates an HTTP client with this cluster's credentials.
     pub fn http(&self) -> Result<reqwest::Client> {
         self.access().http()?.build().context("an HTTP client")
     }
@@ -164,7 +164,7 @@ impl Cluster {
         self.ports.grpc
     }
 
-    /// The process `name`, which has the settings of this moment at its next start.
+    /// Applies the current settings to the process `name`, effective at its next start.
     pub fn reconfigure(&mut self, name: &str) -> Result<&mut Process> {
         let process = self.process(name)?;
         let (service, address, folder) = (process.service(), process.address(), process.folder().to_owned());
@@ -174,7 +174,7 @@ impl Cluster {
         Ok(process)
     }
 
-    /// Starts one more process of `service`; returns its name.
+    /// Starts another process of `service` and returns its name.
     pub fn add(&mut self, service: Service) -> Result<String> {
         let number = self.processes.iter().filter(|p| p.service() == service).count();
         let name = format!("{}-{number}", service.name());
@@ -202,7 +202,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// All processes, in the order of their start.
+    /// All processes, in start order.
     pub fn processes(&self) -> &[Process] {
         &self.processes
     }
@@ -232,17 +232,17 @@ impl Cluster {
         &self.s3.handle
     }
 
-    /// Where the object store answers.
+    /// Address of the object store.
     pub fn s3_address(&self) -> SocketAddr {
         self.s3.address()
     }
 
-    /// The Redis of the cluster, when it has one.
+    /// The cluster's Redis, if any.
     pub fn redis(&mut self) -> Option<&mut Redis> {
         self.redis.as_mut()
     }
 
-    /// Where Redis answers, when there is one.
+    /// Address of Redis, if any.
     pub fn redis_address(&self) -> Option<SocketAddr> {
         self.redis.as_ref().map(Redis::address)
     }
@@ -252,8 +252,8 @@ impl Cluster {
         self.folder.path().to_owned()
     }
 
-    /// The gossip addresses that everybody joins: those of the first two processes. With only one, that one
-    /// would find nobody when it starts again, and wait until the others look for it, which takes them a minute.
+    /// Returns the gossip seeds: the addresses of the first two processes. A single seed would have no peer to join
+    /// after its own restart, and would wait a minute for the others to find it.
     pub(crate) fn seeds(&self, own: Ipv4Addr) -> [Ipv4Addr; 2] {
         let first = self.processes.first().map_or(own, Process::address);
         // Addresses are handed out in order.
@@ -265,8 +265,8 @@ impl Cluster {
         self.processes.iter().filter(|p| p.service() == service).map(Process::address).collect()
     }
 
-    /// Stops every process in the order that loses nothing: those that take work first. One that does
-    /// not end well keeps no other from ending; the first such is the error.
+    /// Stops all processes in an order that loses no data, starting with those that accept work. Continues after a
+    /// failure and returns the first error.
     pub async fn stop(&mut self) -> Result<()> {
         let mut outcome = Ok(());
         for service in Service::STOP_ORDER {
@@ -284,7 +284,7 @@ impl Drop for Cluster {
         for process in &mut self.processes {
             process.kill();
         }
-        // A failed test shows what the processes said last.
+        // Show the end of each log when a test fails.
         if std::thread::panicking() {
             for process in &self.processes {
                 eprintln!("--- {}\n{}", process.name(), process.last_words());

@@ -1,5 +1,5 @@
-//! Emulators of the object stores of Azure and Google, as people run them beside their programs. `cargo xtask test`
-//! and `cargo xtask emulators` install them; each forgets everything when it ends.
+//! The common emulators of the Azure and Google object stores, with all data in memory. `cargo xtask test` and `cargo
+//! xtask emulators` install them.
 
 use std::{
     env,
@@ -20,22 +20,22 @@ use crate::{
     cluster::{own_address, workspace_root},
 };
 
-/// Names the folder of the programs; `cargo xtask test` sets it.
+/// Environment variable with the emulators' directory, set by `cargo xtask test`.
 const FOLDER: &str = "SKALD_EMULATORS";
 
-/// How long one may take to listen, with a machine that compiles beside it.
+/// Timeout for startup, allowing for a concurrent build.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Between two looks whether it listens.
+/// Interval between connection attempts.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// The account that Azurite has without being told, and its key, which its documentation prints.
+/// Azurite's default account. Its key is published in Azurite's documentation.
 pub const ACCOUNT: &str = "devstoreaccount1";
 /// See [`ACCOUNT`].
 pub const ACCOUNT_KEY: &str =
     "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw==";
 
-/// The bucket or container that each has.
+/// The bucket or container created in each emulator.
 pub const BUCKET: &str = "logs";
 
 /// A running emulator; dropping it kills it.
@@ -83,17 +83,17 @@ impl Emulator {
         Ok(emulator)
     }
 
-    /// Where it answers.
+    /// The base URL.
     pub fn url(&self) -> String {
         format!("http://{}", self.address)
     }
 
-    /// A folder that goes with it.
+    /// A temporary directory that is deleted with the emulator.
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// What Azure's portal would show of the account.
+    /// The account's connection string, in the format of the Azure portal.
     pub fn connection_string(&self) -> String {
         let endpoint = format!("{}/{ACCOUNT}", self.url());
         format!("DefaultEndpointsProtocol=http;AccountName={ACCOUNT};AccountKey={ACCOUNT_KEY};BlobEndpoint={endpoint};")
@@ -112,13 +112,13 @@ impl Emulator {
 
 impl Drop for Emulator {
     fn drop(&mut self) {
-        // Both fail only for a process that is gone.
+        // Both calls fail only if the process has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// A program below the folder of emulators.
+/// Returns the path of `program` in the emulators' directory, or an error if it is not installed.
 fn installed(program: &str) -> Result<PathBuf> {
     let target = || env::var_os("CARGO_TARGET_DIR").map_or_else(|| workspace_root().join("target"), PathBuf::from);
     let folder = env::var_os(FOLDER).map_or_else(|| target().join("emulators"), PathBuf::from);

@@ -1,11 +1,11 @@
-//! A cluster in a box: real binaries, an S3 endpoint, Redis, faults, clients.
+//! A local test cluster: real binaries, an S3 endpoint, Redis, fault injection and clients.
 //!
-//! - [`cluster`]: processes on loopback addresses, and everything that can happen to them.
-//! - [`client`]: pushes and queries as users' programs do.
-//! - [`load`]: a background load that knows what must come back.
+//! - [`cluster`]: processes on loopback addresses, and their lifecycle.
+//! - [`client`]: pushes and queries like real clients.
+//! - [`load`]: a background load with an oracle of acknowledged lines.
 //! - [`emulators`]: object stores of Azure and Google.
-//! - [`s3`]: the object store, in this process, with faults.
-// A test kit that panics fails the test that uses it, which is what it is for.
+//! - [`s3`]: an in-process object store with fault injection.
+// A panic in the test kit fails the calling test, as intended.
 #![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 mod access;

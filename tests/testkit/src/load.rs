@@ -1,8 +1,7 @@
-//! Load with an oracle: pushes lines in the background and knows which were acknowledged.
+//! A background load that records acknowledged lines in an oracle.
 //!
-//! Every line is unique and says so (`n=<number>`), so that a lost line and a doubled one are told
-//! apart from all others. A push that was never acknowledged may or may not be stored: its lines are
-//! allowed, once each, and not required.
+//! Every line has a unique number (`n=<number>`), so lost and duplicated lines can be identified. An unacknowledged
+//! push may or may not be stored, so each of its lines may appear at most once.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,16 +18,16 @@ use tokio::task::JoinHandle;
 
 use crate::client::{Client, Line};
 
-/// Attempts for one batch before it counts as never acknowledged; with the client's waits half a minute.
+/// Attempts before a batch counts as unacknowledged. With the client's backoff they take half a minute.
 const ATTEMPTS: usize = 40;
 
-/// Lines of one push.
+/// Lines per push.
 const BATCH: usize = 20;
 
 /// Streams that the load is spread over.
 pub const STREAMS: usize = 12;
 
-/// Between two pushes: several hundred lines a second, which a debug build serves on one core.
+/// Pause between pushes. It gives several hundred lines a second, which a debug build handles on one core.
 const PACE: Duration = Duration::from_millis(30);
 
 #[derive(Default)]
@@ -52,7 +51,7 @@ pub fn now() -> i64 {
 }
 
 impl Load {
-    /// Starts to push.
+    /// Starts pushing.
     pub fn start(client: Client) -> Self {
         let book = Arc::new(Mutex::new(Book::default()));
         let stop = Arc::new(AtomicBool::new(false));
@@ -61,12 +60,12 @@ impl Load {
         Self { book, stop, task, start }
     }
 
-    /// When the first line may have been written.
+    /// A lower bound on the timestamp of the first line.
     pub fn start_time(&self) -> i64 {
         self.start
     }
 
-    /// How many lines have been acknowledged so far.
+    /// Number of lines acknowledged so far.
     pub fn acknowledged(&self) -> usize {
         self.book.lock().acknowledged.len()
     }
@@ -84,14 +83,14 @@ impl Load {
         Ok(())
     }
 
-    /// What is acknowledged at this moment: what a query started later must return for the time until now.
+    /// Returns an oracle of the lines acknowledged so far, all of which a later query must return.
     pub fn snapshot(&self) -> Oracle {
         let book = self.book.lock();
         let (acknowledged, uncertain) = (book.acknowledged.clone(), book.uncertain.clone());
         Oracle { start: self.start, until: now(), acknowledged, uncertain }
     }
 
-    /// Stops pushing; what was acknowledged in all.
+    /// Stops pushing and returns the final oracle.
     pub async fn finish(self) -> Result<Oracle> {
         self.stop.store(true, Ordering::Relaxed);
         self.task.await??;
@@ -105,12 +104,12 @@ async fn push_until(client: Client, book: Arc<Mutex<Book>>, stop: Arc<AtomicBool
     while !stop.load(Ordering::Relaxed) {
         let stream = (number / BATCH % STREAMS).to_string();
         let lines = {
-            // The time is taken under the lock, so that a snapshot holds every line up to its own time.
+            // Read the clock under the lock, so that a snapshot holds every line up to its own time.
             let mut book = book.lock();
             let time = now();
             let line = |i| format!("level=info n={} stream={stream} msg=\"load\"", number + i);
             let lines: Vec<_> = (0..BATCH).map(|i| Line { timestamp: time, text: line(i) }).collect();
-            // In doubt until the answer is there: a query that runs meanwhile may see them.
+            // The lines are uncertain until the response arrives, but a concurrent query may see them.
             book.uncertain.extend(lines.iter().cloned());
             lines
         };
@@ -127,28 +126,28 @@ async fn push_until(client: Client, book: Arc<Mutex<Book>>, stop: Arc<AtomicBool
     Ok(())
 }
 
-/// The lines that must come back.
+/// The lines that queries must return.
 #[derive(Clone, Debug)]
 pub struct Oracle {
     start: i64,
-    /// Every line of the sets is from this time or before, and every line from before it is in them.
+    /// Time of the snapshot. The sets hold every earlier line and no later one.
     until: i64,
     acknowledged: BTreeSet<Line>,
     uncertain: BTreeSet<Line>,
 }
 
 impl Oracle {
-    /// How many lines must come back.
+    /// Number of acknowledged lines.
     pub fn len(&self) -> usize {
         self.acknowledged.len()
     }
 
-    /// True when nothing was acknowledged.
+    /// Returns whether no line was acknowledged.
     pub fn is_empty(&self) -> bool {
         self.acknowledged.is_empty()
     }
 
-    /// Reads everything back and compares: every acknowledged line once, nothing else.
+    /// Checks that a query returns every acknowledged line exactly once, and no line that was never pushed.
     pub async fn check_lines(&self, client: &Client) -> Result<()> {
         let lines = client.lines(r#"{app="load"}"#, self.start, self.until + 1, 1000).await?;
         let mut counts: BTreeMap<&Line, usize> = BTreeMap::new();
@@ -169,7 +168,7 @@ impl Oracle {
         Ok(())
     }
 
-    /// Compares `count_over_time` and `bytes_over_time` with the oracle. Lines in doubt may count or not.
+    /// Compares `count_over_time` and `bytes_over_time` with the oracle. Uncertain lines may or may not be counted.
     pub async fn check_counts(&self, client: &Client) -> Result<()> {
         let seconds = (self.until - self.start) / 1_000_000_000 + 60;
         let rows = |set: &BTreeSet<Line>| set.len() as f64;

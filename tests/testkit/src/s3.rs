@@ -1,8 +1,7 @@
-//! An S3 server in this process: in memory, over real HTTP, with signatures checked.
+//! An in-process, in-memory S3 server that uses real HTTP and checks signatures.
 //!
-//! Built on `s3s`, which knows the protocol; the objects are ours, so that conditional writes are
-//! decided under one lock, as S3 decides them, and faults can be injected ([`S3Handle`]): answers
-//! of 503, latency, answers lost after the work was done, a server that stands still.
+//! `s3s` implements the protocol. The storage is our own, so that conditional writes are atomic, as on S3, and
+//! [`S3Handle`] can inject faults: 503 responses, latency, responses lost after a write, and a stalled server.
 
 mod backend;
 mod faults;
@@ -20,25 +19,25 @@ use tokio::task::{AbortHandle, JoinSet};
 
 pub use faults::{Counts, S3Handle, Verdict};
 
-/// The access key every server of the kit knows.
+/// The access key ID that every server accepts.
 pub const ACCESS_KEY_ID: &str = "skald-test";
 
-/// Its secret.
+/// The matching secret key.
 pub const SECRET_ACCESS_KEY: &str = "skald-test-secret";
 
-/// A running server. Dropping it closes the port and every connection; the objects live on in its
-/// handle, and [`S3Server::restart`] serves them again.
+/// A running server. Dropping it closes the port and all connections. The objects remain in its handle, and
+/// [`S3Server::restart`] serves them again.
 pub struct S3Server {
     /// The URL for clients.
     pub endpoint: String,
-    /// Faults, counters and a look at the objects.
+    /// Access to faults, counters and objects.
     pub handle: S3Handle,
     address: SocketAddr,
     accepting: AbortHandle,
 }
 
 impl S3Server {
-    /// Serves an empty store on `address` (port 0: any). Buckets need not be created: each exists.
+    /// Serves an empty store on `address`, where port 0 picks a free port. Every bucket exists implicitly.
     pub async fn start(address: SocketAddr) -> anyhow::Result<S3Server> {
         S3Server::restart(address, S3Handle::default()).await
     }
@@ -54,7 +53,7 @@ impl S3Server {
         Ok(S3Server { endpoint: format!("http://{address}"), handle, address, accepting })
     }
 
-    /// Where it listens.
+    /// The listen address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -66,7 +65,7 @@ impl Drop for S3Server {
     }
 }
 
-/// Aborting it closes the listener and, through the set, every connection.
+/// Accepts connections. Aborting this task closes the listener and, by dropping the `JoinSet`, every connection.
 async fn accept(listener: TcpListener, service: S3Service, handle: S3Handle) {
     let mut connections = JoinSet::new();
     let service = Arc::new(service);
@@ -74,7 +73,7 @@ async fn accept(listener: TcpListener, service: S3Service, handle: S3Handle) {
         tokio::select! {
             accepted = listener.accept() => {
                 let Ok((stream, _)) = accepted else { continue };
-                // Small answers must not wait for acknowledgements.
+                // Disable Nagle's algorithm, which would delay small responses.
                 let _ = stream.set_nodelay(true);
                 let (service, handle) = (service.clone(), handle.clone());
                 connections.spawn(async move {
@@ -83,7 +82,7 @@ async fn accept(listener: TcpListener, service: S3Service, handle: S3Handle) {
                         async move { handle.serve(&service, request).await }
                     });
                     let server = auto::Builder::new(TokioExecutor::new());
-                    // An error is a client that went away, or a fault that was asked for.
+                    // An error is either a client disconnect or an injected fault.
                     let _ = server.serve_connection(TokioIo::new(stream), serve).await;
                 });
             }

@@ -1,13 +1,11 @@
-//! The worked cases of LogQL: rows, one query over them, and what it answers, in files that people read.
+//! Reads the LogQL worked cases: human-readable files of rows, a query and the expected result.
 //!
-//! `skald-logql` runs them in its tests, `skald-bench cases` asks them of a server. A case is a
-//! paragraph: `== title`, `row {stream} [{metadata}] 1s | line` for every row, then one command, then
-//! one line of answer each, or `error text`. Rows carry over to the next case until it has rows of its
-//! own. `␤` in a line is a newline, `␛` an escape, `∅` an empty line of an answer; lines that begin with
-//! `#` are comments.
+//! `skald-logql` runs them in its tests, and `skald-bench cases` runs them against a server. A case is a paragraph: `==
+//! title`, then `row {stream} [{metadata}] 1s | line` for each row, then one command, then the result lines or `error
+//! text`. A case without rows reuses those of the previous case. In a line, `␤` is a newline and `␛` an escape
+//! character. `∅` is an empty result line. Lines that begin with `#` are comments.
 //!
-//! | command | answers with |
-//! |---|---|
+//! | command | result |
 //! | `log [options] query` | labels, time and line of every entry; options are `backward`, `limit=2`, `interval=30s`, `from=1s`, `to=9s` |
 //! | `lines [options] query` | the lines alone |
 //! | `parts query` | stream labels, metadata and parsed labels of every entry |
@@ -21,35 +19,35 @@ use std::{fs, io, path::Path, rc::Rc};
 /// One case.
 #[derive(Clone, Debug)]
 pub struct Case {
-    /// Name of the file it stands in.
+    /// Name of the file that contains the case.
     pub file: String,
-    /// What it shows.
+    /// The case's title.
     pub title: String,
-    /// The rows it reads, shared with the cases that have the same.
+    /// The input rows, shared between cases that reuse them.
     pub rows: Rc<[Row]>,
-    /// The line that asks, see [`Command::read`].
+    /// The command line. See [`Command::read`].
     pub command: String,
-    /// The answer, every line with its newline.
+    /// The expected result, with a newline after every line.
     pub expected: String,
 }
 
-/// A stored line. Labels are in the notation of selectors, times are durations since the epoch.
+/// A stored line. Labels use selector syntax, and times are durations since the epoch.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// Labels of its stream.
+    /// The stream's labels.
     pub stream: String,
-    /// Its structured metadata; `{}` without.
+    /// The structured metadata, or `{}`.
     pub metadata: String,
-    /// When.
+    /// The timestamp.
     pub at: String,
     /// The text.
     pub line: String,
 }
 
-/// What a case asks, its times as they are written.
+/// A case's command, with times left unparsed.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command<'a> {
-    /// Lines, in one of three notations.
+    /// A log query, with one of three output formats.
     Log(Shown, LogOptions<'a>, &'a str),
     /// A metric query at one time.
     At(&'a str, &'a str),
@@ -57,11 +55,11 @@ pub enum Command<'a> {
     Range([&'a str; 3], &'a str),
     /// The canonical text of a query.
     Parse(String),
-    /// A query laid out.
+    /// The pretty-printed text of a query.
     Pretty(&'a str),
 }
 
-/// How an answer of lines is written down.
+/// Output format of a log query's result.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Shown {
     /// Labels, time and line.
@@ -75,15 +73,15 @@ pub enum Shown {
 /// Parameters of a log query.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogOptions<'a> {
-    /// From the end on.
+    /// Whether to return the newest lines first.
     pub backward: bool,
-    /// Most lines.
+    /// Maximum number of lines.
     pub limit: usize,
-    /// Time between lines; `0s` for all of them.
+    /// Minimum time between returned lines, or `0s` for all lines.
     pub interval: &'a str,
-    /// First time.
+    /// Start time, inclusive.
     pub from: &'a str,
-    /// Time behind the last.
+    /// End time, exclusive.
     pub to: &'a str,
 }
 
@@ -94,7 +92,7 @@ impl Default for LogOptions<'_> {
 }
 
 impl<'a> LogOptions<'a> {
-    /// Reads what stands before the query.
+    /// Parses the options that precede the query.
     fn read(text: &'a str) -> Self {
         let mut options = Self::default();
         for option in text.split_whitespace() {
@@ -112,7 +110,7 @@ impl<'a> LogOptions<'a> {
 }
 
 impl<'a> Command<'a> {
-    /// Reads the line that asks. Panics when it is none: the files are ours.
+    /// Parses a command line. Panics if it is invalid, because the files are part of this repository.
     pub fn read(line: &'a str) -> Self {
         let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
         let log = |shown| {
@@ -135,7 +133,7 @@ impl<'a> Command<'a> {
     }
 }
 
-/// All cases of the files in `folder`, in the order of the files' names.
+/// Reads all cases from the files in `folder`, ordered by file name.
 pub fn read(folder: &Path) -> io::Result<Vec<Case>> {
     let mut files = fs::read_dir(folder)?.map(|file| Ok(file?.path())).collect::<io::Result<Vec<_>>>()?;
     files.sort();
@@ -182,7 +180,7 @@ impl Row {
     }
 }
 
-/// `{…}` at the start of `text`, outside of quotes, and what follows.
+/// Splits `text` after a leading `{…}`, ignoring braces inside quotes.
 fn braces(text: &str) -> Option<(&str, &str)> {
     let text = text.trim_start();
     if !text.starts_with('{') {

@@ -1,10 +1,10 @@
-//! `docs/dependencies.md` gives a reason for every crate of others that the workspace names.
+//! `docs/dependencies.md` gives a reason for every third-party dependency of the workspace.
 
 use std::collections::BTreeSet;
 
 use super::read;
 
-/// Crates of others in `[workspace.dependencies]`.
+/// Returns the third-party crates in `[workspace.dependencies]`.
 fn named(manifest: &str) -> BTreeSet<String> {
     let (_, rest) = manifest.split_once("[workspace.dependencies]\n").expect("the workspace has dependencies");
     let body = &rest[..rest.find("\n[").unwrap_or(rest.len())];
@@ -13,7 +13,7 @@ fn named(manifest: &str) -> BTreeSet<String> {
     entries.filter(|entry| !ours(entry)).map(|(name, _)| name.trim().to_owned()).collect()
 }
 
-/// The first cells of the page's tables, where the second is not empty.
+/// Returns the crates in the page's tables that have a reason.
 fn explained(page: &str) -> BTreeSet<String> {
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `")?.split_once("` |"));
     rows.filter(|(_, reason)| !reason.trim_matches(['|', ' ']).is_empty()).map(|(name, _)| name.to_owned()).collect()

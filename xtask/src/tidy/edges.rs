@@ -1,4 +1,4 @@
-//! Which crate may use which, and what each must say about itself.
+//! Checks the allowed dependencies between crates, and that each crate is documented.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,7 +7,7 @@ use std::{
 
 use super::{crates, section};
 
-/// Names among the normal dependencies of a manifest.
+/// Returns the names in a manifest's `[dependencies]`.
 fn dependencies(manifest: &str) -> BTreeSet<String> {
     let start = manifest.find("[dependencies]").map_or(manifest.len(), |at| at + "[dependencies]".len());
     let body = &manifest[start..];
@@ -16,7 +16,7 @@ fn dependencies(manifest: &str) -> BTreeSet<String> {
     body.lines().map(name).filter(|n| !n.is_empty() && !n.starts_with('#')).collect()
 }
 
-/// Rows of two cells: crate, crates it may use.
+/// Parses the table of allowed edges into a map from each crate to the crates it may use.
 fn allowed() -> BTreeMap<String, BTreeSet<String>> {
     let cells = |line: &str| line.trim_matches('|').split('|').map(|c| c.trim().to_owned()).collect::<Vec<_>>();
     section("Allowed edges")
@@ -34,7 +34,7 @@ fn allowed() -> BTreeMap<String, BTreeSet<String>> {
 fn edges_are_those_of_the_table() {
     let (mut allowed, mut wrong) = (allowed(), String::new());
     for (name, krate) in crates() {
-        // The roots see everything.
+        // The composition roots may use every crate.
         if name == "skald" || name == "skaldctl" {
             continue;
         }

@@ -1,13 +1,13 @@
-//! Nothing in this repository names a folder of the machine it was written on.
+//! No file in this repository contains a path from a developer's machine.
 
 use std::{fs, path::Path};
 
 use super::root;
 
-/// Beginnings of such paths, in two parts so that this file does not hold them.
+/// Prefixes of such paths, split in two so that this file does not contain them.
 const FOLDERS: [(&str, &str); 4] = [("/wo", "rk/"), ("/ro", "ot/"), ("/ho", "me/"), ("/Us", "ers/")];
 
-/// The first such path in `text`: one that begins a word, so that URLs and relative paths are none.
+/// Returns the first such path in `text`. It must start a word, which excludes URLs and relative paths.
 fn machine_path(text: &str) -> Option<&str> {
     let begins_a_word = |at: usize| !text[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || "._-}$".contains(c));
     FOLDERS.iter().find_map(|(a, b)| {
@@ -18,7 +18,7 @@ fn machine_path(text: &str) -> Option<&str> {
     })
 }
 
-/// Looks at every text file below `folder`, except what git and builds leave there.
+/// Checks every text file below `folder`, except git metadata and build outputs.
 fn check(folder: &Path) {
     for entry in fs::read_dir(folder).expect("a readable folder") {
         let path = entry.expect("a readable folder").path();
@@ -28,7 +28,7 @@ fn check(folder: &Path) {
             if !is_build && !matches!(name.as_str(), ".git" | "target" | "data" | "node_modules") {
                 check(&path);
             }
-        // A worktree's `.git` is a file that names the machine's folder.
+        // A worktree's `.git` is a file that contains an absolute path.
         } else if name != ".git"
             && let Ok(text) = fs::read_to_string(&path)
         {

@@ -1,4 +1,4 @@
-//! Commands and links of the pages, and the pages about formats.
+//! Checks the commands and links in Markdown pages, and the format pages.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ use clap::CommandFactory;
 
 use super::{crates, read, root};
 
-/// The byte layouts that others must be able to read: the page, and the crate that writes them.
+/// The public byte formats, each with its page and the crate that writes it.
 const FORMATS: [(&str, &str); 3] = [
     ("docs/format/segment.md", "core/segment"),
     ("docs/format/wal.md", "store/wal"),
@@ -47,7 +47,7 @@ pub(super) fn markdown_files() -> Vec<PathBuf> {
     entries.map(|entry| entry.unwrap().path()).filter(|path| path.extension().is_some_and(|end| end == "md")).collect()
 }
 
-/// The word behind `flag`.
+/// Returns the word after `flag`.
 fn after<'a>(command: &'a str, flag: &str) -> Option<&'a str> {
     let mut words = command.split_whitespace().skip_while(|word| *word != flag);
     words.next().and(words.next())

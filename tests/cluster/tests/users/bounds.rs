@@ -1,5 +1,6 @@
-//! Every read endpoint, asked by users with random tenants, selectors and rights. The oracle is a tenant that holds only
-//! what the user may see, and for several tenants has a label in the place of `__tenant_id__`: the answers are equal.
+//! Calls every read endpoint as users with random tenants, selectors and rights. Each response must equal that of an
+//! oracle tenant, which holds only the streams that the user may see. For multi-tenant queries, the oracle has an
+//! ordinary label in place of `__tenant_id__`.
 
 use anyhow::{Context, Result, ensure};
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
@@ -15,7 +16,7 @@ const TENANTS: [&str; 3] = ["t0", "t1", "t2"];
 const STREAMS: usize = 36;
 const MINUTE_NS: i64 = 60_000_000_000;
 
-/// Labels and their values; a stream lacks the label of an empty one.
+/// Labels and their values. An empty value means that the stream lacks the label.
 const LABELS: [(&str, &[&str]); 3] =
     [("app", &["web", "db", "mail"]), ("env", &["prod", "dev", ""]), ("team", &["red", "a \"b\" \\c", ""])];
 
@@ -34,11 +35,11 @@ const METRICS: [&str; 10] = [
     "count by (env) (count_over_time($[1h])) / 2",
     "absent_over_time($[10m])",
     "sum by (app) (count_over_time($[1h])) / on () group_left sum(count_over_time({pod=~\".+\"}[3h]))",
-    // It fails, and its error names a stream.
+    // This query fails with an error that names a stream.
     "sum by (pod) (count_over_time($ | json [1h]))",
 ];
 
-/// A matcher as text, and by itself what it means.
+/// A label matcher, implemented independently of the server's.
 struct Matcher {
     label: &'static str,
     values: Vec<&'static str>,
@@ -65,7 +66,7 @@ impl Matcher {
     }
 }
 
-/// A user: tenants, each with its matchers.
+/// A user's tenants, each with its matchers.
 struct Case {
     tenants: Vec<(&'static str, Vec<Matcher>)>,
     may_query: bool,
@@ -98,7 +99,8 @@ impl Case {
     }
 }
 
-/// A stream with lines in the hour from `from_ns` on. Its metadata claims `env="prod"`, which must open no bound.
+/// Generates a stream with lines in the hour after `from_ns`. Its metadata may claim `env="prod"`, which must not
+/// satisfy a user's selector.
 fn stream(rng: &mut StdRng, labels: &Value, number: usize, from_ns: i64) -> Value {
     let line = |n: i64| {
         let time_ns = from_ns + (n * 10 + rng.random_range(0..10)) * MINUTE_NS + number as i64 + 1;
@@ -109,7 +111,7 @@ fn stream(rng: &mut StdRng, labels: &Value, number: usize, from_ns: i64) -> Valu
     json!({"stream": labels, "values": (0..6).map(line).collect::<Vec<_>>()})
 }
 
-/// Paths with their parameters.
+/// Generates request paths with their parameters.
 fn requests(rng: &mut StdRng, is_several: bool) -> Vec<(String, Vec<(&'static str, String)>)> {
     let mut selector = || {
         let mut matchers = vec!["pod=~\"pod.+\"".to_owned()];
@@ -153,7 +155,7 @@ fn requests(rng: &mut StdRng, is_several: bool) -> Vec<(String, Vec<(&'static st
     all
 }
 
-/// An answer without what depends on the layout of storage, or for errors on the order of work.
+/// Strips the parts of a response that depend on the storage layout or, for errors, on execution order.
 fn comparable((status, text): &(u16, String)) -> (u16, Value) {
     let mut value: Value = serde_json::from_str(text).unwrap_or_default();
     for pointer in ["/data/stats", "/stats", "/chunks"] {
@@ -169,7 +171,7 @@ async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<(
     let cases: Vec<Case> = (0..USERS).map(|number| Case::random(rng, number)).collect();
     let users = cases.iter().enumerate().map(|(number, case)| case.entry(&format!("u{number}"), rng)).collect();
     let _turn = TURN.lock().await;
-    // Small shards, so that large queries are among them.
+    // Use small shards, so that some queries are sharded.
     let settings = ["-querier.multi_tenant_queries_enabled=true", "-limits_config.tsdb_max_bytes_per_shard=1500"];
     let skald = Skald::start(users, &settings).await?;
 
@@ -179,7 +181,7 @@ async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<(
         let pairs = values.into_iter().filter(|(_, value)| !value.is_empty());
         labels.push(pairs.chain([("pod", format!("pod{number:02}"))]).collect::<Value>());
     }
-    // The first hour is in the bucket, where results are cached; the last one stays in memory.
+    // The first hour is flushed, so its results are cached. The last hour stays in memory.
     let start_ns = (now() / (60 * MINUTE_NS) - 5) * 60 * MINUTE_NS;
     for (hour, is_flushed) in [(0, true), (3, false)] {
         let of = |(number, labels): (usize, _)| {
@@ -226,7 +228,7 @@ async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<(
                 let (status, text) = caller.get(&path.replace("__tenant_id__", label), &all).await?;
                 anyhow::Ok((status, text.replace(STAND_IN, "__tenant_id__")))
             };
-            // Somebody who sees everything has just left results in the cache.
+            // Fill the results cache as an unrestricted user first.
             if path.ends_with("query_range") {
                 ask(&unbounded, "__tenant_id__").await?;
             }

@@ -1,4 +1,4 @@
-//! Users in a cluster, where processes ask one another over HTTP: rulers, and frontends that pass tails on.
+//! Users in a cluster, where rulers and tail-proxying frontends call other processes over HTTP.
 
 use anyhow::{Result, ensure};
 use reqwest::Method;
@@ -8,7 +8,7 @@ use skald_testkit::{Service, Topology, load::now};
 use super::{Caller, line_of, token, until, user, users_file};
 use crate::exactly;
 
-/// So many that each of two rulers has some.
+/// Number of rule groups, enough that each of two rulers owns some.
 const GROUPS: usize = 8;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -18,7 +18,7 @@ async fn rules_and_tails_work_across_processes() -> Result<()> {
     let file = users_file(folder.path(), vec![dev])?;
     let small = Topology { distributors: 1, queriers: 1, rulers: 2, redis: false, ..Topology::quick() };
     let (_turn, mut cluster) = exactly(small.with("auth.users_file", &file)).await;
-    // A querier without users, as during a rollout, behind a frontend of its own.
+    // Add a querier without a users file, as during a rollout, behind its own frontend.
     cluster.set("auth.users_file", "");
     let querier = cluster.add(Service::Querier)?;
     let querier = cluster.process(&querier)?.http_url();

@@ -1,4 +1,4 @@
-//! The right of every route; deletes and rules of users with a selector; the audit log.
+//! The right that each route requires, deletes and rules of users with a selector, and the audit log.
 
 use anyhow::{Context, Result, ensure};
 use reqwest::Method;
@@ -123,7 +123,7 @@ async fn operators_may_have_a_port_of_their_own() -> Result<()> {
     let _turn = TURN.lock().await;
     let skald = Skald::start(Vec::new(), &["-server.admin_listen_port=3101"]).await?;
     let operators = skald.url.replace(":3100", ":3101");
-    // The user, the path, and the status at the HTTP port and at the operators'.
+    // User, path, and expected status on the HTTP port and on the admin port.
     for (user, path, expect) in [
         ("", "/ready", [200, 200]),
         ("admin", "/metrics", [404, 200]),

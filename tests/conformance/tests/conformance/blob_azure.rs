@@ -1,4 +1,4 @@
-//! The Azure store against Azurite, and what it says when something is wrong.
+//! The Azure store against Azurite, including its error reporting.
 
 use std::{
     future::pending,
@@ -36,8 +36,8 @@ async fn blob_azure() {
     let emulator = Emulator::azure().await.unwrap();
     let store = AzureStore::new(&config(&emulator)).unwrap();
     blob_suite(&store).await;
-    // More keys than one page holds, and than one request deletes. Azurite lists from the beginning whatever it is
-    // asked, which the store must make up for.
+    // More keys than fit in one page or one delete request. Azurite ignores the start key of a listing, and the store
+    // must compensate.
     let keys: Vec<String> = (0..1100).map(|i| format!("pages/{i:05}")).collect();
     for chunk in keys.chunks(50) {
         try_join_all(chunk.iter().map(|key| store.put(key, Bytes::from_static(b"x")))).await.unwrap();
@@ -51,7 +51,7 @@ async fn blob_azure() {
     assert!(store.list("pages/", None, 1).await.unwrap().is_empty());
 }
 
-/// What the portal would give for the emulator's account: all rights on containers and objects, until 2099.
+/// A shared access signature for the emulator's account, with all rights on containers and objects until 2099.
 const SIGNATURE: &str = "sv=2020-12-06&ss=b&srt=co&sp=rwdlc&se=2099-01-01T00%3A00%3A00Z\
                          &sig=xqvbuQnDX6pV5NW3ub7LzGak6RXdrKffHLdaI62j1BM%3D";
 
@@ -100,7 +100,7 @@ async fn azure_says_what_is_wrong() {
     assert!(matches!(error, BlobError::Unavailable { .. }), "{error}");
 }
 
-/// An application with a secret is given a token, and shows it with each request.
+/// A service principal exchanges its secret for a token and sends the token with each request.
 #[tokio::test(flavor = "multi_thread")]
 async fn azure_gets_the_token_of_an_application() {
     let seen = Arc::new(Mutex::new(Vec::new()));
@@ -137,15 +137,15 @@ async fn azure_gets_the_token_of_an_application() {
     assert_eq!(seen[1..], ["/logs/a/b Bearer TOKEN x", "/logs/a/c Bearer TOKEN y"]);
 }
 
-/// The fate of the first request to a [`hanging_container`].
+/// The point at which the first request to a [`hanging_container`] hangs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Hang {
     Before,
     AfterWriting,
 }
 
-/// A container of one blob whose first request gets no answer, and the blob.
-/// Statuses: <https://learn.microsoft.com/rest/api/storageservices/blob-service-error-codes>.
+/// Returns a store for a one-blob container that never responds to its first request, and the blob. Status codes:
+/// <https://learn.microsoft.com/rest/api/storageservices/blob-service-error-codes>.
 async fn hanging_container(hang: Hang, blob: Option<Bytes>) -> (AzureStore, Arc<Mutex<Option<Bytes>>>) {
     let (blob, is_first) = (Arc::new(Mutex::new(blob)), Arc::new(AtomicBool::new(true)));
     let stored = blob.clone();

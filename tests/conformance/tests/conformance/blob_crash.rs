@@ -1,5 +1,5 @@
-//! The filesystem store over a disk that forgets: after a crash at any point, what was created is
-//! there whole, and nothing is there in part. And the proof that this would notice a missing sync.
+//! The filesystem store on a simulated disk. After a crash at any point, every created object is complete and no
+//! partial object exists. Further tests show that this check detects a missing sync.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,10 +12,10 @@ use skald_disk::{Disk, Loss, SimDisk};
 
 const DIRECTORY: &str = "/data";
 
-/// What may be found under a key after the crash.
+/// Allowed states of a key after the crash.
 #[derive(Default)]
 struct Expected {
-    /// Contents one of which is there; `None` stands for no object.
+    /// Allowed contents. `None` means that no object exists.
     any_of: Vec<Option<Bytes>>,
 }
 
@@ -23,8 +23,7 @@ fn open(disk: &SimDisk) -> Result<FilesystemStore, BlobError> {
     FilesystemStore::open(Arc::new(disk.clone()), Path::new(DIRECTORY))
 }
 
-/// Creates, overwrites and deletes a few objects until the disk stops, and says what must and what
-/// may be found.
+/// Creates, overwrites and deletes a few objects until the disk stops, and returns the allowed states of each key.
 async fn work(store: &FilesystemStore) -> BTreeMap<String, Expected> {
     let mut model: BTreeMap<String, Expected> = BTreeMap::new();
     for i in 0..4u8 {
@@ -52,8 +51,8 @@ async fn work(store: &FilesystemStore) -> BTreeMap<String, Expected> {
     model
 }
 
-/// Runs the work with a crash after `operations` disk operations; returns what is wrong afterwards,
-/// and whether the disk stopped before the work was done.
+/// Runs the workload and crashes after `operations` disk operations. Returns any violation, and whether the disk
+/// stopped before the workload finished.
 async fn crash_after(disk: SimDisk, operations: u64, loss: Loss) -> (Option<String>, bool) {
     let store = open(&disk).expect("nothing has failed yet");
     disk.stop_after(operations);
@@ -75,7 +74,7 @@ async fn crash_after(disk: SimDisk, operations: u64, loss: Loss) -> (Option<Stri
     (strange.map(|meta| format!("{} was never created", meta.key)), stopped)
 }
 
-/// Every crash point, with everything lost and with seeded parts kept; the first thing wrong.
+/// Crashes at every point, losing all unsynced data or a seeded part of it. Returns the first violation.
 async fn every_crash(seeds: u64, prepare: impl Fn(&SimDisk)) -> Option<String> {
     for operations in 0.. {
         let mut stopped = false;
@@ -99,8 +98,8 @@ async fn every_crash(seeds: u64, prepare: impl Fn(&SimDisk)) -> Option<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn blob_filesystem_over_a_simulated_disk() {
-    // The suite hands over real files, which this disk does not have, so they are not found: all
-    // else is checked by reading and writing through the same code.
+    // The suite passes real files, which the simulated disk lacks, so `FromMemory` reads them first. Everything else
+    // runs through the store's own code.
     let disk = SimDisk::new(1);
     let store = open(&disk).unwrap();
     blob_suite(&FromMemory(store)).await;

@@ -1,5 +1,5 @@
-//! The Google store against the emulator, and, since that knows no conditions, against a server that follows Google's
-//! documentation.
+//! The GCS store against the emulator and, because that lacks conditional writes, against a mock server that follows
+//! Google's documentation.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ async fn blob_gcs_emulator() {
     let emulator = Emulator::google().await.unwrap();
     let store = store(emulator.url());
     blob_suite_without_conditions(&store).await;
-    // Once the emulator keeps this promise of the real service, it can have the whole suite.
+    // Once the emulator supports conditional writes like the real service, run the whole suite against it.
     assert_eq!(probe_create_only(&store).await, ProbeResult::Ignored);
 }
 
@@ -51,7 +51,7 @@ async fn blob_gcs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_create_on_gcs_says_what_it_knows() {
     let (store, bucket) = server().await;
-    // (faults, requests, answer, whether the object is there)
+    // (faults, requests, outcome, whether the object exists)
     let table = [
         (vec![], 1, "ok", true),
         (vec![Fault::Refuse(429)], 2, "ok", true),

@@ -1,4 +1,4 @@
-//! The question asked at a start, against stores that only pretend to keep the promise.
+//! The startup probe against stores that only pretend to support create-only writes.
 
 use std::{io, ops::Range, path::Path, sync::Arc};
 
@@ -8,12 +8,12 @@ use skald_blob::{
 };
 use skald_disk::{DirEntry, DirLock, Disk, DiskFile, Metadata, RealDisk};
 
-/// What a pretender does with the condition of a create.
+/// A faulty store's handling of the create-only condition.
 #[derive(Clone, Copy)]
 enum Condition {
-    /// Nothing.
+    /// The condition is ignored.
     Ignored,
-    /// Looks first and writes then, and others come between.
+    /// The check and the write are separate steps, so other writers can interleave.
     CheckedWithoutLock,
 }
 
@@ -79,7 +79,7 @@ async fn pretenders_are_found_out_and_the_objection_says_what_to_do() {
         for word in ["If-None-Match", "conditional writes", "memberlist.join_members"] {
             assert!(objection.contains(word), "{objection}");
         }
-        // It cleans up behind itself.
+        // The probe deletes its objects.
         assert!(store.list("", None, 10).await.unwrap().is_empty());
     }
 }
@@ -95,7 +95,7 @@ async fn stores_without_a_server_pass() {
     }
 }
 
-/// A file system as on memory cards and in many network mounts: `link` answers EPERM.
+/// A file system on which `link` fails with EPERM, as on memory cards and many network mounts.
 struct NoLinks(RealDisk);
 
 impl Disk for NoLinks {

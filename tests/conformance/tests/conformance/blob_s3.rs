@@ -1,4 +1,4 @@
-//! The S3 store against the kit's server: the suite, and what it says when the server misbehaves.
+//! The S3 store against the test kit's server: the conformance suite, and error reporting under faults.
 
 use bytes::Bytes;
 use skald_blob::{BlobError, BlobStore, ProbeResult, S3Config, S3Store, probe_create_only};
@@ -9,7 +9,7 @@ use skald_testkit::{
 };
 
 async fn server() -> (S3Server, S3Config) {
-    // Nobody else takes the address while a test has its server down.
+    // Use a unique address, so that no other test binds it while the server is down.
     let server = S3Server::start((own_address(), 9000).into()).await.unwrap();
     let config = S3Config {
         bucket: "logs".into(),
@@ -47,7 +47,7 @@ async fn blob_s3() {
 async fn a_create_is_sent_once_and_says_what_it_knows() {
     let (server, config) = server().await;
     let store = S3Store::new(&config).unwrap();
-    // (fault, requests, answer, whether the object is there)
+    // (fault, requests, outcome, whether the object exists)
     let table = [
         (Verdict::Serve, 1, "ok", true),
         (Verdict::DropAnswer, 1, "ambiguous", true),
@@ -110,7 +110,7 @@ async fn a_read_that_hangs_is_asked_again_beside_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_that_hangs_is_sent_again_beside_it() {
-    // Length, fault, and whether the create knows that the object is its own. The long one stalls in mid-body.
+    // (length, fault, whether the create can tell that it wrote the object). The long body stalls halfway.
     let cases = [(4, Verdict::Hang, true), (12 << 20, Verdict::Hang, true), (4, Verdict::HangAfter, false)];
     let creates = cases.map(|(len, fault, is_sure)| async move {
         let (server, config) = server().await;
@@ -168,7 +168,7 @@ async fn a_server_comes_back_with_its_objects() {
     let (address, handle) = (server.address(), server.handle.clone());
     drop(server);
     let server = loop {
-        // The port is free once the aborted task is gone.
+        // The port is free once the aborted task has been dropped.
         match S3Server::restart(address, handle.clone()).await {
             Ok(server) => break server,
             Err(_) => tokio::task::yield_now().await,

@@ -1,5 +1,5 @@
-//! What the S3 store and the question asked at a start make of servers that lack something: each answer is the one that
-//! the service's documentation has, given by a server that does nothing else.
+//! The S3 store and the startup probe against servers that lack a feature. A minimal mock server returns the responses
+//! from each service's documentation.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -10,7 +10,7 @@ use std::thread;
 use bytes::Bytes;
 use skald_blob::{BlobError, BlobStore, ProbeResult, S3Config, S3Encryption, S3Options, S3Store, probe_create_only};
 
-/// Answers of `PUT` with `If-None-Match`, and to others.
+/// A mock's errors for `PUT` with `If-None-Match` and for any request, and whether it supports suffix ranges.
 #[derive(Clone, Copy)]
 struct Service {
     conditional: Option<(u16, &'static str)>,
@@ -29,7 +29,7 @@ struct Request {
 
 type Log = Arc<Mutex<Vec<Request>>>;
 
-/// Serves one bucket in memory, one request a connection, until the process ends.
+/// Serves one in-memory bucket, one request per connection, until the process exits.
 fn serve(service: Service) -> (S3Config, Log) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
@@ -106,7 +106,7 @@ async fn servers_that_lack_something_are_told_apart() {
     let broken = |status, code| Service { any: Some((status, code)), ..GOOD };
     let table = [
         (GOOD, "atomic", ""),
-        // https://www.backblaze.com/docs/cloud-storage-s3-compatible-api: headers that it does not know are refused.
+        // https://www.backblaze.com/docs/cloud-storage-s3-compatible-api: unknown headers are rejected.
         (refusing(501, "NotImplemented"), "unfit", "501 Not Implemented: NotImplemented: No."),
         (refusing(404, "NoSuchKey"), "unfit", "only where there is none"),
         (refusing(403, "AccessDenied"), "unfit", "MinIO"),

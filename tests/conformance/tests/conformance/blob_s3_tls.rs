@@ -1,4 +1,4 @@
-//! The S3 store over TLS: a CA of one's own, and a server that wants to know its clients. nginx ends TLS before the kit's
+//! The S3 store over TLS, with a private CA and client certificates. nginx terminates TLS in front of the test kit's
 //! server.
 
 use std::net::{Ipv4Addr, TcpStream};
@@ -12,7 +12,7 @@ use skald_testkit::s3::{ACCESS_KEY_ID, S3Server, SECRET_ACCESS_KEY};
 
 const PORT: u16 = 9443;
 
-/// Makes `ca`, and signed by it `server` for `address` and `client`, each as `.crt` and `.key`.
+/// Generates `.crt` and `.key` files for `ca`, and for `client` and `server` (at `address`), both signed by `ca`.
 fn certificates(folder: &Path, address: Ipv4Addr) {
     let openssl = |arguments: &str| {
         let done = Command::new("openssl").args(arguments.split(' ')).current_dir(folder).output();

@@ -7,14 +7,14 @@ use skald_cache::{MemoryCache, MemoryConfig, RedisCache, RedisConfig, RedisServe
 use skald_conformance::cache::cache_suite;
 use skald_testkit::{Redis, cluster::own_address};
 
-/// Only a failing test waits for so long.
+/// Timeout for draining writes, reached only by a failing test.
 const DRAIN: Duration = Duration::from_secs(60);
 
-/// Within this a server answers that runs, however busy the machine is.
+/// Timeout within which a running server responds, however busy the machine is.
 const ANSWER: Duration = Duration::from_secs(20);
 
 async fn redis() -> (Redis, Arc<RedisCache>) {
-    // It keeps nothing on disk.
+    // Redis writes nothing to this directory.
     let server = Redis::start((own_address(), 6379).into(), std::env::temp_dir(), false).await.unwrap();
     let servers = RedisServers::Nodes { urls: vec![format!("redis://{}", server.address())] };
     let config = RedisConfig { get_timeout: ANSWER, put_timeout: ANSWER, ..RedisConfig::new(servers) };

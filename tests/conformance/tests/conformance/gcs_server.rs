@@ -1,5 +1,5 @@
-//! A server that does what Google's documentation says of buckets, where the emulator does not: conditions, pages,
-//! listings from a key on. <https://cloud.google.com/storage/docs/json_api/v1/objects>
+//! A mock GCS server with the documented features that the emulator lacks: conditions, pagination and start offsets.
+//! <https://cloud.google.com/storage/docs/json_api/v1/objects>
 
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
@@ -19,29 +19,29 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-/// What becomes of the next request.
+/// A fault injected into the next request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// This status instead of any work.
+    /// Respond with this status without executing the request.
     Refuse(u16),
-    /// This status after the work was done.
+    /// Execute the request, then respond with this status.
     FailAfter(u16),
-    /// Never an answer.
+    /// Never respond.
     Hang,
 }
 
-/// The bucket, and how it misbehaves.
+/// The bucket's objects and pending faults.
 #[derive(Default)]
 pub(crate) struct Bucket {
     pub(crate) objects: Mutex<BTreeMap<String, Bytes>>,
     pub(crate) faults: Mutex<VecDeque<Fault>>,
-    /// What each request said who it comes from.
+    /// The `Authorization` header of each request.
     pub(crate) callers: Mutex<Vec<String>>,
 }
 
 type Parameters = Query<HashMap<String, String>>;
 
-/// Starts it on a port that the system chooses.
+/// Starts the server on an ephemeral port.
 pub(crate) async fn start() -> (SocketAddr, Arc<Bucket>) {
     let bucket = Arc::new(Bucket::default());
     let routes = Router::new()
@@ -115,7 +115,7 @@ async fn read(
     (StatusCode::PARTIAL_CONTENT, [(header::CONTENT_RANGE, range)], body.slice(start..end)).into_response()
 }
 
-/// The offset is listed itself; the token is the name that comes next.
+/// Lists objects. The start offset is inclusive, and the page token is the next name.
 async fn list(State(bucket): State<Arc<Bucket>>, Query(parameters): Parameters) -> Response {
     let objects = bucket.objects.lock();
     let from = parameters.get("pageToken").or(parameters.get("startOffset"));

@@ -1,5 +1,5 @@
 //! Runs every suite for every implementation, in one binary.
-// A test that panics has failed, which is what it is for.
+// Tests report failures by panicking.
 #![cfg(test)]
 
 mod blob_azure;
@@ -28,7 +28,7 @@ async fn blob_filesystem() {
     let directory = tempfile::tempdir().unwrap();
     let config = StoreConfig::Filesystem { directory: directory.path().join("data") };
     blob_suite(open(&config).unwrap().as_ref()).await;
-    // A second opening finds the same objects and leaves nothing under `tmp`.
+    // Reopening finds the same objects and leaves nothing under `tmp`.
     let again = open(&config).unwrap();
     assert!(!again.list("", None, 10).await.unwrap().is_empty());
     let left: Vec<_> = std::fs::read_dir(directory.path().join("data/tmp")).unwrap().collect();

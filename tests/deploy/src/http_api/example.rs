@@ -5,21 +5,21 @@ use yaml_serde::Value;
 
 use super::Operation;
 
-/// Stands in a body for this instant, in nanoseconds since 1970.
+/// Placeholder in a body for the current time, in nanoseconds since the epoch.
 const NOW: &str = "NOW";
 
-/// A request with the status that answers it.
+/// A request and its expected status.
 #[derive(Debug)]
 pub struct Example<'a> {
-    /// `get` and the like.
+    /// The lowercase method, such as `get`.
     pub method: &'a str,
-    /// With everything filled in.
+    /// The path, without placeholders.
     pub path: &'a str,
     /// Names and values of parameters in the URL.
     pub params: Vec<(&'a str, &'a str)>,
-    /// The type of the body, and the body, in which [`NOW`] may stand.
+    /// The content type and the body, which may contain [`NOW`].
     pub body: Option<(&'a str, &'a str)>,
-    /// The status of the answer.
+    /// The expected response status.
     pub status: u16,
 }
 
@@ -27,7 +27,7 @@ impl<'a> Example<'a> {
     /// The examples of an operation.
     ///
     /// # Errors
-    /// When one says less than a request needs, or expects a status that the operation does not name.
+    /// If an example is incomplete, or expects a status that the operation does not list.
     pub fn all(operation: &Operation<'a>) -> Result<Vec<Self>> {
         let examples = operation.node["x-examples"].as_sequence();
         examples.into_iter().flatten().map(|example| Self::read(operation, example)).collect()
@@ -45,12 +45,12 @@ impl<'a> Example<'a> {
         Ok(Self { method: operation.method, path, params, body, status: u16::try_from(status)? })
     }
 
-    /// Type and text of the body as it is sent at `now_ns`.
+    /// Returns the content type and the body, with `now_ns` as the current time.
     pub fn body_at(&self, now_ns: i64) -> Option<(&'a str, String)> {
         self.body.map(|(kind, body)| (kind, body.replace(NOW, &now_ns.to_string())))
     }
 
-    /// The request as a command for people.
+    /// Formats the request as a curl command.
     pub fn command(&self) -> String {
         let mut command = "curl".to_owned();
         match (self.method, self.params.is_empty()) {
@@ -76,7 +76,7 @@ impl<'a> Example<'a> {
     }
 }
 
-/// `text` as one word of a shell.
+/// Quotes `text` as one shell word.
 fn quoted(text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "=_-./:".contains(c);
     if text.chars().all(plain) { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }

@@ -1,12 +1,12 @@
-//! Settings as their source describes them: the structs of the configuration with the comment of each field.
+//! Reads the configuration structs and their field comments from the source code.
 //!
-//! The reader knows just the Rust that those files are written in: one field a line, comments above it.
+//! The parser supports only the style of those files: one field per line, with comments above it.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
 use anyhow::{Context, Result};
 
-/// Where the structs are.
+/// Directories that contain the structs.
 const FOLDERS: [&str; 2] = ["crates/net/config/src/blocks", "crates/core/limits/src"];
 
 /// A struct whose fields are settings.
@@ -20,14 +20,14 @@ pub(super) struct Block {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Field {
     pub(super) name: String,
-    /// Its type as it is written.
+    /// The field's type, as written.
     pub(super) kind: String,
     pub(super) doc: String,
-    /// Whether its own fields stand in its place.
+    /// Whether the field is `#[serde(flatten)]`.
     pub(super) flattened: bool,
 }
 
-/// All structs by their names.
+/// Returns all structs by name.
 pub(super) fn blocks() -> Result<BTreeMap<String, Block>> {
     let mut blocks = BTreeMap::new();
     for folder in FOLDERS {

@@ -1,4 +1,4 @@
-//! Where the programs are.
+//! Locates and builds the binaries.
 
 use std::{
     env,
@@ -19,15 +19,14 @@ pub struct Binaries {
     is_single_program: bool,
 }
 
-/// The top of the workspace.
+/// The workspace root.
 pub fn workspace_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 impl Binaries {
-    /// The programs in the folder that `SKALD_BIN_DIR` names, else those of this workspace: they are
-    /// then built once per process, so that a test never runs an old program; nothing happens when
-    /// they are fresh.
+    /// Uses the binaries in `SKALD_BIN_DIR` if it is set. Otherwise builds the workspace's binaries once per process,
+    /// so that a test never runs a stale one. The build does nothing if they are up to date.
     pub fn locate() -> Result<Self> {
         if let Some(folder) = env::var_os("SKALD_BIN_DIR") {
             return Ok(Self { folder: folder.into(), is_single_program: false });
@@ -49,15 +48,15 @@ impl Binaries {
         if self.is_single_program { self.all_in_one() } else { self.folder.join(format!("skald-{}", service.name())) }
     }
 
-    /// The program with everything in it.
+    /// Path of the all-in-one binary.
     pub fn all_in_one(&self) -> PathBuf {
         self.folder.join("skald")
     }
 }
 
-/// Builds with the whole workspace selected, and with `--examples`, although there are none, because
-/// cargo then counts the features of dev-dependencies: any other selection would unify features
-/// differently from a build of the tests and compile every dependency a second time.
+/// Builds the binaries. Selects the whole workspace and `--examples` (there are none), so that cargo includes the
+/// features of dev-dependencies. Any other selection would unify features differently from the test build and recompile
+/// every dependency.
 fn build() -> Result<PathBuf> {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(["build", "--quiet", "--workspace", "--bins", "--examples"]).current_dir(workspace_root());

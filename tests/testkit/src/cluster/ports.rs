@@ -1,13 +1,13 @@
-//! The ports of a cluster: the usual ones, unless a server of this machine has them on all its addresses.
+//! Chooses a cluster's ports: the defaults, unless another server has bound them on all addresses.
 
 use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::{Context, Result};
 
-/// Ports that are tried from the usual one upwards; too few for two kinds to meet.
+/// Number of ports tried from the default upwards, small enough that the ranges do not overlap.
 const TRIES: u16 = 50;
 
-/// The same for all processes, which differ by their addresses.
+/// Ports shared by all processes, which differ only in address.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ports {
     pub(super) http: u16,
@@ -18,7 +18,7 @@ pub(super) struct Ports {
 }
 
 impl Ports {
-    /// Tries them at `spare`, an address that no process will get.
+    /// Finds free ports by binding them on `spare`, an address that no process uses.
     pub(super) fn find(spare: Ipv4Addr) -> Result<Self> {
         let [http, grpc, gossip, s3, redis] = [3100, 9095, 7946, 9000, 6379].map(|usual| free(spare, usual));
         Ok(Self { http: http?, grpc: grpc?, gossip: gossip?, s3: s3?, redis: redis? })

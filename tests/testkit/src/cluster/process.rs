@@ -1,4 +1,4 @@
-//! One process: its program, its arguments, its folder, its life.
+//! The lifecycle of one cluster process.
 
 use std::{
     fs::{File, OpenOptions},
@@ -15,13 +15,13 @@ use anyhow::{Context, Result, bail, ensure};
 use super::{Service, volume::Volume};
 use crate::Access;
 
-/// How long a process may take from SIGTERM to its end; more than the waits of an orderly stop add up to.
+/// Timeout from SIGTERM to exit, longer than all waits of a graceful shutdown combined.
 const STOP_TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Between two looks at a condition that only a look can tell.
+/// Polling interval.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// How much of a log a failed test shows.
+/// Number of log bytes that a failed test shows.
 const LAST_WORDS_BYTES: u64 = 6000;
 
 /// A process of a cluster, running or not.
@@ -34,7 +34,7 @@ pub struct Process {
     folder: PathBuf,
     own_group: bool,
     access: Access,
-    /// Where its data lies, if not on the machine's disk.
+    /// A separate file system for the data, if any.
     volume: Option<Volume>,
     child: Option<Child>,
 }
@@ -55,63 +55,63 @@ impl Process {
         }
     }
 
-    /// Whether it starts in a process group of its own, out of reach of the terminal's Ctrl-C.
+    /// Sets whether the process gets its own process group, which the terminal's Ctrl-C does not reach.
     pub(super) fn set_own_group(&mut self, own_group: bool) {
         self.own_group = own_group;
     }
 
-    /// Sets the arguments of its next start, and the way into it from then on.
+    /// Sets the arguments for the next start, and the credentials to use from now on.
     pub(super) fn configure(&mut self, arguments: Vec<String>, access: Access) {
         (self.arguments, self.access) = (arguments, access);
     }
 
-    /// Gives it a small file system for its data, before its first start.
+    /// Puts the data on a small file system. Call this before the first start.
     pub(super) fn set_volume(&mut self, bytes: u64) -> Result<()> {
         self.volume = Some(Volume::new(&self.data(), bytes)?);
         Ok(())
     }
 
-    /// Its name, such as `ingester-1`.
+    /// The process name, such as `ingester-1`.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// What it is.
+    /// The service that the process runs.
     pub fn service(&self) -> Service {
         self.service
     }
 
-    /// Its loopback address.
+    /// The loopback address.
     pub fn address(&self) -> Ipv4Addr {
         *self.http.ip()
     }
 
-    /// Where it answers HTTP.
+    /// The base URL of the HTTP server.
     pub fn http_url(&self) -> String {
         format!("{}://{}", self.access.scheme(), self.http)
     }
 
-    /// Its folder with data and log.
+    /// The directory with the data and the log.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// The folder of its data.
+    /// The data directory.
     pub fn data(&self) -> PathBuf {
         self.folder.join("data")
     }
 
-    /// Its process id while it runs.
+    /// The process ID, if running.
     pub fn pid(&self) -> Option<u32> {
         self.child.as_ref().map(Child::id)
     }
 
-    /// True between start and end.
+    /// Returns whether the process was started and has not been stopped or killed.
     pub fn is_running(&self) -> bool {
         self.child.is_some()
     }
 
-    /// Starts it; its folder keeps what an earlier life left.
+    /// Starts the process, keeping any data from earlier runs.
     pub fn start(&mut self) -> Result<()> {
         ensure!(self.child.is_none(), "{} runs already", self.name);
         std::fs::create_dir_all(&self.folder).context("a folder for a process")?;
@@ -135,15 +135,15 @@ impl Process {
         Ok(())
     }
 
-    /// True when it was started and has ended by itself.
+    /// Returns whether the process has exited on its own.
     pub fn has_ended(&self) -> bool {
-        // Until somebody waits for it, an ended process is a zombie. The name before the state may hold brackets.
+        // An exited process is a zombie until it is reaped. The name before the state may contain parentheses.
         let stat = self.pid().map(|pid| std::fs::read_to_string(format!("/proc/{pid}/stat")));
         stat.is_some_and(|stat| stat.map_or(true, |stat| stat.rsplit(") ").next().is_some_and(|s| s.starts_with('Z'))))
     }
 
-    /// Waits until `/ready` answers 200. Ends early when the process does: another program on the
-    /// same port must not answer for it.
+    /// Waits until `/ready` returns 200. Fails as soon as the process exits, so that another server on the same port
+    /// cannot be mistaken for it.
     pub async fn wait_ready(&self, timeout: Duration) -> Result<()> {
         let url = format!("{}/ready", self.http_url());
         let client = self.access.http()?.build()?;
@@ -161,9 +161,9 @@ impl Process {
         bail!("{} is not ready after {timeout:?}: {last}\n{}", self.name, self.last_words())
     }
 
-    /// Waits until this process sees `id`, an ingester or an index gateway, in `state`, as its pages about rings
-    /// say: a process that is ready is of use to others only once gossip has told them. While an ingester counts as
-    /// missing because it lost its log, its state is `ACTIVE (lost its log)`.
+    /// Waits until this process's ring page shows the ingester or index gateway `id` in `state`. A ready process is
+    /// usable only after gossip has announced it. While an ingester counts as missing because it lost its log, its
+    /// state is `ACTIVE (lost its log)`.
     pub async fn wait_sees(&self, id: &str, state: &str, timeout: Duration) -> Result<()> {
         let page = if id.starts_with(Service::IndexGateway.name()) { "/indexgateway/ring" } else { "/ring" };
         let request =
@@ -188,16 +188,16 @@ impl Process {
         bail!("{} sees {id} {last} after {timeout:?}, not {state}", self.name)
     }
 
-    /// kill -9, and waits until it is gone.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
-            // Both fail only for a process that is gone.
+            // Both calls fail only if the process has already exited.
             let _ = child.kill();
             let _ = child.wait();
         }
     }
 
-    /// SIGTERM, and waits for a clean end.
+    /// Sends SIGTERM and waits for a successful exit.
     pub async fn stop(&mut self) -> Result<()> {
         self.signal("TERM")?;
         let deadline = Instant::now() + STOP_TIMEOUT;
@@ -214,24 +214,24 @@ impl Process {
         }
     }
 
-    /// Stops it and starts it again.
+    /// Stops the process, starts it again and waits until it is ready.
     pub async fn restart(&mut self, ready: Duration) -> Result<()> {
         self.stop().await?;
         self.start()?;
         self.wait_ready(ready).await
     }
 
-    /// SIGSTOP: it is there and does nothing.
+    /// Suspends the process with SIGSTOP.
     pub fn pause(&self) -> Result<()> {
         self.signal("STOP")
     }
 
-    /// SIGCONT.
+    /// Resumes the process with SIGCONT.
     pub fn resume(&self) -> Result<()> {
         self.signal("CONT")
     }
 
-    /// Fills the disk of its data to the last byte; for clusters with [`super::Topology::volume_bytes`].
+    /// Fills the data volume completely. Requires [`super::Topology::volume_bytes`].
     pub fn fill_disk(&self) -> Result<()> {
         self.volume.as_ref().context("it has no volume of its own")?.fill()
     }
@@ -248,17 +248,17 @@ impl Process {
         Ok(())
     }
 
-    /// Whether something listens on its HTTP port.
+    /// Returns whether the HTTP port accepts connections.
     pub fn listens(&self) -> bool {
         TcpStream::connect_timeout(&self.http.into(), LOOK).is_ok()
     }
 
-    /// Everything it has logged.
+    /// Path of the log file.
     pub fn log(&self) -> PathBuf {
         self.folder.join("log")
     }
 
-    /// The end of its log.
+    /// Returns the end of the log.
     pub fn last_words(&self) -> String {
         let read = || -> std::io::Result<String> {
             let mut file = File::open(self.log())?;

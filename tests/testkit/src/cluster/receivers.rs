@@ -1,5 +1,5 @@
-//! What a ruler talks to: a real Alertmanager, and a real Prometheus that takes remote writes. Both speak TLS only,
-//! and let in who shows a certificate and knows a password.
+//! A real Alertmanager and a real Prometheus with remote write, as targets for rulers. Both require TLS, a client
+//! certificate and a password.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
@@ -11,13 +11,13 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-/// How long either may take to answer.
+/// Timeout for startup.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Between two looks whether it does.
+/// Interval between readiness checks.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// Both receivers' settings for their port. The hash is that of [`ReceiverProcess::PASSWORD`], at the least cost.
+/// Web configuration of both receivers. The hash is [`ReceiverProcess::PASSWORD`] at the lowest bcrypt cost.
 const GUARD: &str = r#"
 tls_server_config:
   cert_file: certificate.pem
@@ -28,12 +28,12 @@ basic_auth_users:
   ruler: "$2b$04$1gBAOJS8FM3bcDf8E5a.7uliDwmz4eAsrmbA2LXFykDH2Z5RMS.eW"
 "#;
 
-/// Which of the two.
+/// The kind of receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Receiver {
-    /// Shows the alerts it is sent at `/api/v2/alerts`.
+    /// Lists received alerts at `/api/v2/alerts`.
     Alertmanager,
-    /// Keeps the series it is sent, and answers queries about them.
+    /// Stores received series and serves queries on them.
     Prometheus,
 }
 
@@ -52,7 +52,7 @@ impl Receiver {
         }
     }
 
-    /// Its configuration file.
+    /// Content of the configuration file.
     fn config(self) -> &'static str {
         match self {
             Self::Alertmanager => "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n",
@@ -77,13 +77,13 @@ pub struct ReceiverProcess {
 }
 
 impl ReceiverProcess {
-    /// Who is let in.
+    /// The user name for basic authentication.
     pub const USER: &str = "ruler";
 
-    /// With which password.
+    /// The password for basic authentication.
     pub const PASSWORD: &str = "let-me-in";
 
-    /// Starts `receiver` on `address`, with its data in `folder`, and waits until it answers.
+    /// Starts `receiver` on `address` with its data in `folder`, and waits until it is ready.
     pub async fn start(receiver: Receiver, address: Ipv4Addr, folder: PathBuf) -> Result<Self> {
         std::fs::create_dir_all(&folder).context("a folder")?;
         let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).context(name.to_owned());
@@ -113,27 +113,27 @@ impl ReceiverProcess {
         Ok(started)
     }
 
-    /// Where it answers.
+    /// The base URL.
     pub fn url(&self) -> String {
         format!("https://{}", self.address)
     }
 
-    /// The certificate that it shows and wants to be shown, a file.
+    /// Path of the certificate, which both the server and its clients present.
     pub fn certificate(&self) -> String {
         self.folder.join("certificate.pem").display().to_string()
     }
 
-    /// The key of the certificate, a file.
+    /// Path of the certificate's private key.
     pub fn key(&self) -> String {
         self.folder.join("key.pem").display().to_string()
     }
 
-    /// A file with the password.
+    /// Path of a file with the password.
     pub fn password_file(&self) -> String {
         self.folder.join("password").display().to_string()
     }
 
-    /// A GET whose answer is JSON.
+    /// Sends a GET and parses the response as JSON.
     pub async fn json(&self, path_and_query: &str) -> Result<Value> {
         let answer = self.get(path_and_query).await.with_context(|| path_and_query.to_owned())?;
         answer.json().await.with_context(|| path_and_query.to_owned())
@@ -147,13 +147,13 @@ impl ReceiverProcess {
 
 impl Drop for ReceiverProcess {
     fn drop(&mut self) {
-        // Both fail only for a process that is gone.
+        // Both calls fail only if the process has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// A certificate for `address` that vouches for itself, and its key.
+/// Generates a self-signed certificate for `address`, and its key.
 fn make_certificate(folder: &Path, address: Ipv4Addr) -> Result<()> {
     let request = format!(
         "[req]\nprompt = no\ndistinguished_name = name\nx509_extensions = extensions\n[name]\nCN = receiver\n\
@@ -170,7 +170,7 @@ fn make_certificate(folder: &Path, address: Ipv4Addr) -> Result<()> {
     Ok(())
 }
 
-/// A client that is let in.
+/// Creates a client that presents the certificate.
 fn client(folder: &Path) -> Result<reqwest::Client> {
     let read = |name: &str| std::fs::read(folder.join(name)).context(name.to_owned());
     let certificate = read("certificate.pem")?;

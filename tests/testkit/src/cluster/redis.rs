@@ -10,10 +10,10 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-/// How long Redis may take to listen.
+/// Timeout for startup.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Between two looks whether it listens.
+/// Interval between connection attempts.
 const LOOK: Duration = Duration::from_millis(20);
 
 /// A running Redis; dropping it kills it.
@@ -25,13 +25,13 @@ pub struct Redis {
 }
 
 impl Redis {
-    /// True when `redis-server` is on the PATH.
+    /// Returns whether `redis-server` is on the `PATH`.
     pub fn is_installed() -> bool {
         let path = std::env::var_os("PATH").unwrap_or_default();
         std::env::split_paths(&path).any(|folder| folder.join("redis-server").is_file())
     }
 
-    /// Starts it at `address`, keeping nothing on disk; `own_group` as in [`Topology::own_groups`].
+    /// Starts Redis at `address` without persistence. For `own_group`, see [`Topology::own_groups`].
     ///
     /// [`Topology::own_groups`]: super::Topology::own_groups
     pub async fn start(address: SocketAddr, folder: PathBuf, own_group: bool) -> Result<Self> {
@@ -41,7 +41,7 @@ impl Redis {
         Ok(redis)
     }
 
-    /// Starts it again after [`Redis::kill`].
+    /// Restarts Redis, for example after [`Redis::kill`].
     pub async fn restart(&mut self) -> Result<()> {
         self.kill();
         let (bind, port) = (self.address.ip().to_string(), self.address.port().to_string());
@@ -66,16 +66,16 @@ impl Redis {
         Ok(())
     }
 
-    /// kill -9.
+    /// Kills Redis with SIGKILL.
     pub fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
-            // Both fail only for a process that is gone.
+            // Both calls fail only if the process has already exited.
             let _ = child.kill();
             let _ = child.wait();
         }
     }
 
-    /// Where it answers.
+    /// The listen address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }

@@ -10,10 +10,10 @@ use skald_certificates::{Authority, random_key};
 
 use crate::Access;
 
-/// The name by which processes know one another.
+/// The TLS server name that processes expect of each other.
 const SERVER_NAME: &str = "skald";
 
-/// The token of the one user, who may do everything, and its SHA-256.
+/// The token of the only user, which has all rights, and the token's SHA-256.
 const TOKEN: &str = "skald-development";
 const TOKEN_HASH: &str = "b0e88c19ee6e34429e9a662fd6b8eb5822038469d74307a25e95780942d4ed15";
 
@@ -22,9 +22,9 @@ pub struct Secrets {
     folder: PathBuf,
     /// The addresses that the processes may get, for the certificate.
     addresses: Vec<String>,
-    /// The signer of the first certificate.
+    /// The authority that signed the initial certificate.
     pub authority: Authority,
-    /// The first key of gossip.
+    /// The initial gossip key.
     pub gossip_key: String,
 }
 
@@ -45,13 +45,13 @@ impl Secrets {
         self.write("ca.crt", &authorities.iter().map(|authority| authority.pem.as_str()).collect::<String>())
     }
 
-    /// Replaces the certificate and its key by new ones of `authority`.
+    /// Replaces the certificate and its key with new ones issued by `authority`.
     pub fn certify(&self, authority: &Authority) -> Result<()> {
         let names: Vec<&str> = self.addresses.iter().map(String::as_str).chain([SERVER_NAME]).collect();
         authority.issue(&names)?.write(&self.folder).map(drop)
     }
 
-    /// Replaces the keys of gossip.
+    /// Replaces the gossip keys.
     pub fn set_gossip_keys(&self, keys: &[&str]) -> Result<()> {
         self.write("gossip.keys", &keys.join("\n"))
     }
@@ -65,7 +65,7 @@ impl Secrets {
         Access { ca_file: Some(self.folder.join("ca.crt")), token: Some(TOKEN.to_owned()) }
     }
 
-    /// The settings that close a process.
+    /// Settings that enable TLS, gossip encryption and authentication.
     pub(super) fn settings(&self) -> Vec<(String, String)> {
         let files = [
             ("server.http_tls_config.cert_file", "tls.crt"),

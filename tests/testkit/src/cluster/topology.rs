@@ -1,4 +1,4 @@
-//! How many of each service, and how they are set up.
+//! The number of processes per service, and their settings.
 
 use std::{net::Ipv4Addr, path::Path};
 
@@ -15,7 +15,7 @@ pub enum Service {
     Ingester,
     /// Runs query tasks.
     Querier,
-    /// Answers the query API.
+    /// Serves the query API.
     QueryFrontend,
     /// Accepts pushes.
     Distributor,
@@ -26,7 +26,7 @@ pub enum Service {
 }
 
 impl Service {
-    /// All, in the order of starting: those that others need first.
+    /// All services in start order, dependencies first.
     pub const ALL: [Self; 8] = [
         Self::IndexGateway,
         Self::QueryScheduler,
@@ -38,7 +38,7 @@ impl Service {
         Self::Ruler,
     ];
 
-    /// All, in the order of stopping: those that take work first.
+    /// All services in shutdown order, starting with those that accept work.
     pub const STOP_ORDER: [Self; 8] = [
         Self::Ruler,
         Self::Distributor,
@@ -76,25 +76,26 @@ pub struct Topology {
     pub queriers: usize,
     /// Rulers.
     pub rulers: usize,
-    /// Copies of every stream.
+    /// Number of replicas of each stream.
     pub replication_factor: usize,
-    /// Zones that ingesters are spread over in turn, copies of a stream in distinct ones; 0: no zones.
+    /// Number of zones, or 0 for none. Ingesters are assigned round-robin, and a stream's replicas are in distinct
+    /// zones.
     pub zones: usize,
-    /// Gives every ingester a disk of its own of so many bytes, which [`super::Process::fill_disk`] fills.
+    /// If set, each ingester gets its own volume of this size, which [`super::Process::fill_disk`] fills.
     pub volume_bytes: Option<u64>,
-    /// Whether there is a Redis.
+    /// Whether to start Redis.
     pub redis: bool,
-    /// Whether the terminal's Ctrl-C passes the processes by, for an owner that catches it and stops
-    /// them in order. Elsewhere they had better end with their owner.
+    /// Whether processes get their own process groups, so that Ctrl-C reaches only the parent, which stops them in
+    /// order. Leave this off otherwise, so that they exit with their parent.
     pub own_groups: bool,
-    /// TLS on every port and call, encrypted gossip, and a login; see [`super::Secrets`].
+    /// Enables TLS on every port and call, gossip encryption and authentication. See [`super::Secrets`].
     pub closed: bool,
-    /// Settings by their path in the configuration file, after all others: `("ingester.memtable_age", "1s")`.
+    /// Settings that override all others, by configuration path, such as `("ingester.memtable_age", "1s")`.
     pub settings: Vec<(String, String)>,
 }
 
 impl Topology {
-    /// The cluster on a laptop: two distributors, three ingesters with three copies, two queriers.
+    /// The dev cluster: two distributors, three ingesters with replication factor 3, and two queriers.
     pub fn laptop() -> Self {
         let redis = super::Redis::is_installed();
         Self {
@@ -109,7 +110,7 @@ impl Topology {
             own_groups: false,
             closed: false,
             settings: vec![
-                // Heartbeats every second: who starts or dies is soon known.
+                // This gives a heartbeat every second, so that joins and failures are detected quickly.
                 ("common.ring.heartbeat_timeout".to_owned(), "12s".to_owned()),
                 (
                     "runtime_config.file".to_owned(),
@@ -119,26 +120,26 @@ impl Topology {
         }
     }
 
-    /// The same with timers so short that a test sees a flush, a fold and a failure within seconds.
+    /// Like [`Topology::laptop`], with short timers, so that flushes, folds and failure detection take seconds.
     pub fn quick() -> Self {
         let settings = [
-            // Longer than a busy machine keeps a process from running; two heartbeats a second.
+            // Longer than a scheduling stall on a busy machine. This gives two heartbeats a second.
             ("common.ring.heartbeat_timeout", "5s"),
             ("ingester.memtable_age", "1s"),
             ("compactor.compaction_interval", "1s"),
-            // How full the machine's own disk is must not decide a test.
+            // Tests must not depend on how full the host's disk is.
             ("ingester.wal.disk_full_threshold", "1"),
         ];
         settings.into_iter().fold(Self::laptop(), |topology, (path, value)| topology.with(path, value))
     }
 
-    /// With one more setting.
+    /// Adds a setting.
     pub fn with(mut self, path: &str, value: &str) -> Self {
         self.settings.push((path.to_owned(), value.to_owned()));
         self
     }
 
-    /// How many processes that makes, without the object store and Redis.
+    /// Number of processes, excluding the object store and Redis.
     pub fn processes(&self) -> usize {
         Service::ALL.into_iter().map(|service| self.count(service)).sum()
     }
@@ -153,7 +154,7 @@ impl Topology {
         }
     }
 
-    /// The arguments of one process: `config/cluster.yaml` and what differs between processes.
+    /// Returns the arguments of one process: `config/cluster.yaml` and the per-process settings.
     pub(super) fn arguments(
         &self,
         cluster: &Cluster,

@@ -9,18 +9,18 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-/// Mounts the file system and keeps it until the standard input ends, which it does with the test.
+/// Script that mounts the file system and keeps it until standard input closes at the end of the test.
 const HOLD: &str = r#"mount -t tmpfs -o size="$1" skald "$2" && echo mounted && exec cat"#;
 
-/// A file system in memory that is mounted in a namespace of its own: no rights are needed for it, and nothing is
-/// left behind. Processes on it may end and start again, as on a volume.
+/// A tmpfs in its own mount namespace, which needs no privileges and leaves nothing behind. Like a persistent volume,
+/// it survives restarts of the processes that use it.
 pub(super) struct Volume {
     holder: Child,
     place: PathBuf,
 }
 
 impl Volume {
-    /// One of `bytes` at the folder `place`, which only processes of [`Volume::program`] see.
+    /// Mounts `bytes` of space at `place`, visible only to processes started with [`Volume::program`].
     pub(super) fn new(place: &Path, bytes: u64) -> Result<Self> {
         std::fs::create_dir_all(place).context("a folder to mount on")?;
         let mut holder = Command::new("unshare")
@@ -38,7 +38,7 @@ impl Volume {
         Ok(volume)
     }
 
-    /// Runs `program` where the file system is seen; the process id is the program's own.
+    /// Returns a command that runs `program` in the volume's namespace. The child's process ID is that of `program`.
     pub(super) fn program(&self, program: &Path) -> Command {
         let mut command = Command::new("nsenter");
         command.args(["--user", "--mount", "--preserve-credentials", "--target", &self.holder.id().to_string()]);
@@ -46,7 +46,7 @@ impl Volume {
         command
     }
 
-    /// Takes all room that is left.
+    /// Fills all remaining space.
     pub(super) fn fill(&self) -> Result<()> {
         let mut ballast =
             File::options().create(true).append(true).open(self.ballast()).context("a file of ballast")?;
@@ -61,12 +61,12 @@ impl Volume {
         Ok(())
     }
 
-    /// Gives back what [`Volume::fill`] took.
+    /// Frees the space taken by [`Volume::fill`].
     pub(super) fn free(&self) -> Result<()> {
         std::fs::remove_file(self.ballast()).context("removing the ballast")
     }
 
-    /// As this process can reach it.
+    /// Path of the filler file, as seen from outside the namespace.
     fn ballast(&self) -> PathBuf {
         let root = PathBuf::from(format!("/proc/{}/root", self.holder.id()));
         root.join(self.place.strip_prefix("/").unwrap_or(&self.place)).join("ballast")
@@ -75,7 +75,7 @@ impl Volume {
 
 impl Drop for Volume {
     fn drop(&mut self) {
-        // Both fail only for a process that is gone.
+        // Both calls fail only if the process has already exited.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
     }

@@ -1,4 +1,4 @@
-//! The objects, and the part of S3 that our client and common tools use.
+//! In-memory object storage, with the subset of S3 that Skald and common tools use.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
@@ -11,11 +11,11 @@ use parking_lot::Mutex;
 use s3s::dto::*;
 use s3s::{Body, S3, S3Error, S3Request, S3Response, S3Result, s3_error};
 
-/// Keys in one page of a listing, as on S3.
+/// Maximum keys per page of a listing, as on S3.
 const PAGE_KEYS_MAX: usize = 1000;
 
-/// Everything stored. One lock for all keys: conditions and effects of a write are one step, as
-/// they are on S3, and no request holds it for longer than a map operation.
+/// All stored objects. One lock covers all keys, so that a conditional write is atomic, as on S3. Requests hold it only
+/// for a map operation.
 #[derive(Default)]
 pub(super) struct Objects {
     state: Mutex<State>,
@@ -25,7 +25,7 @@ pub(super) struct Objects {
 struct State {
     buckets: HashMap<String, BTreeMap<String, Stored>>,
     uploads: HashMap<String, BTreeMap<i32, Bytes>>,
-    /// Numbers ETags and uploads; a content hash would call equal contents the same version.
+    /// Source of ETags and upload IDs. A content hash would give equal contents the same version.
     counter: u64,
 }
 
@@ -110,8 +110,7 @@ fn blob(bytes: Bytes) -> StreamingBlob {
     StreamingBlob::from(Body::from(bytes))
 }
 
-/// The whole body; one that breaks off or whose signature or length is wrong is an error, and
-/// nothing is stored.
+/// Reads the whole body. A truncated body or a wrong signature or length is an error, so nothing is stored.
 async fn collect(body: Option<StreamingBlob>, length: Option<i64>) -> S3Result<Bytes> {
     let mut bytes = BytesMut::new();
     if let Some(mut body) = body {

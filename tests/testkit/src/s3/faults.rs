@@ -1,4 +1,4 @@
-//! Faults of the S3 server, decided per request before and after the real work, and its counters.
+//! Per-request fault injection and counters for the S3 server.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,32 +14,31 @@ use tokio::sync::watch;
 
 use super::backend::{Backend, Objects};
 
-/// What happens to a request.
+/// The handling of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It is served.
+    /// Serve the request normally.
     Serve,
-    /// It is answered 503 `SlowDown` without effect.
+    /// Respond with 503 `SlowDown` without executing the request.
     Refuse,
-    /// It is answered 500 `InternalError` after it took effect.
+    /// Execute the request, then respond with 500 `InternalError`.
     FailAfter,
-    /// It takes effect, and the connection closes without an answer.
+    /// Execute the request, then close the connection without responding.
     DropAnswer,
-    /// The connection closes without effect.
+    /// Close the connection without executing the request.
     DropRequest,
-    /// It gets neither an effect nor an answer, and the connection stays open.
+    /// Keep the connection open, neither executing the request nor responding.
     Hang,
-    /// It takes effect but gets no answer, and the connection stays open.
+    /// Execute the request, then keep the connection open without responding.
     HangAfter,
 }
 
-/// Requests that came in, by HTTP method, and bytes of object bodies that went out and in are the
-/// business of the client's counters, not of these.
+/// Request counters. Transferred bytes are counted by the client, not here.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Requests by method (`GET`, `PUT`, ...), faults included.
     pub requests: BTreeMap<String, u64>,
-    /// Requests that a fault struck.
+    /// Requests with an injected fault.
     pub faults: u64,
 }
 
@@ -55,10 +54,10 @@ impl Counts {
     }
 }
 
-/// Decides by method and path, which begins with the bucket.
+/// Chooses a verdict from the method and the path, which begins with the bucket.
 type Decide = Box<dyn FnMut(&str, &str) -> Verdict + Send>;
 
-/// The control side of a server. Clones share it.
+/// A handle that controls a server. Clones share their state.
 #[derive(Clone)]
 pub struct S3Handle {
     objects: Arc<Objects>,
@@ -68,7 +67,7 @@ pub struct S3Handle {
 
 struct State {
     decide: Decide,
-    /// So many requests to strike with this verdict, before `decide` is asked.
+    /// Number of upcoming requests that get this verdict instead of that of `decide`.
     next: (u64, Verdict),
     latency: Duration,
     counts: Counts,
@@ -87,37 +86,37 @@ impl Default for S3Handle {
 }
 
 impl S3Handle {
-    /// Strikes the next `requests` requests, whatever they are.
+    /// Applies `verdict` to the next `requests` requests of any kind.
     pub fn fail_next(&self, requests: u64, verdict: Verdict) {
         self.state.lock().next = (requests, verdict);
     }
 
-    /// Refuses every request until [`S3Handle::heal`].
+    /// Rejects every request until [`S3Handle::heal`].
     pub fn fail_all(&self) {
         self.decide(|_, _| Verdict::Refuse);
     }
 
-    /// Asks `decide` for every request, by method and path (`/bucket/key`).
+    /// Calls `decide` with the method and path (`/bucket/key`) of every request.
     pub fn decide(&self, decide: impl FnMut(&str, &str) -> Verdict + Send + 'static) {
         self.state.lock().decide = Box::new(decide);
     }
 
-    /// Delays every answer.
+    /// Delays every response.
     pub fn set_latency(&self, latency: Duration) {
         self.state.lock().latency = latency;
     }
 
-    /// Holds every request that comes, until [`S3Handle::resume`].
+    /// Blocks all incoming requests until [`S3Handle::resume`].
     pub fn pause(&self) {
         self.paused.send_replace(true);
     }
 
-    /// Lets held requests go on.
+    /// Releases blocked requests.
     pub fn resume(&self) {
         self.paused.send_replace(false);
     }
 
-    /// No faults any more; held requests go on.
+    /// Clears all faults and releases blocked requests.
     pub fn heal(&self) {
         let mut state = self.state.lock();
         state.decide = Box::new(|_, _| Verdict::Serve);
@@ -165,7 +164,7 @@ impl S3Handle {
         request: Request<Incoming>,
     ) -> Result<Response<Body>, anyhow::Error> {
         let (verdict, latency) = self.judge(request.method().as_str(), request.uri().path());
-        // The sender lives in `self`.
+        // This cannot fail, because `self` owns the sender.
         let _ = self.paused.subscribe().wait_for(|paused| !paused).await;
         tokio::time::sleep(latency).await;
         match verdict {
@@ -176,7 +175,7 @@ impl S3Handle {
                 std::future::pending().await
             }
             Verdict::Refuse => {
-                // Read to the end: a client that is still sending might not see the answer.
+                // Drain the body, because a client that is still sending might not see the response.
                 let _ = http_body_util::BodyExt::collect(request.into_body()).await;
                 Ok(error_answer(503, "SlowDown"))
             }

@@ -1,5 +1,5 @@
-//! What only the wire shows: signatures and faults. What the server answers to a client is checked
-//! by the conformance suite of the object store, which runs against it.
+//! Tests signatures and faults at the HTTP level. The object store conformance suite, which runs against this server,
+//! covers its S3 semantics.
 
 use std::time::{Duration, Instant};
 

@@ -1,9 +1,8 @@
-//! The microservices on one laptop, until Ctrl-C; `cargo xtask dev-cluster` builds and starts this.
+//! Runs the microservices on one machine until Ctrl-C. `cargo xtask dev-cluster` builds and starts this binary.
 //!
-//! It is the cluster of the tests with the timers of production: one process per service on a loopback
-//! address of its own, an S3 endpoint inside this process, Redis when it is installed, all data in a
-//! temporary folder. On a terminal a table of processes and of the ring is redrawn every second, else
-//! it is printed once.
+//! This is the test cluster with production timers. Each process has its own loopback address. The S3 endpoint runs in
+//! this process, Redis is used if installed, and all data is in a temporary directory. Tables of the processes and the
+//! ring are redrawn every second on a terminal, and otherwise printed once.
 
 mod processes;
 mod ring;
@@ -19,7 +18,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::{processes::Meter, ring::Ring, screen::Screen};
 
-/// Between two redraws of the table.
+/// Interval between redraws.
 const REDRAW: Duration = Duration::from_secs(1);
 
 #[derive(Parser)]
@@ -77,7 +76,7 @@ impl Stop {
     }
 }
 
-/// Where everything is, and a push and a query to copy.
+/// Formats the cluster's addresses, with an example push and query.
 fn guide(cluster: &Cluster, tenant: &str) -> Result<String> {
     let url = |service| -> Result<String> {
         let process = cluster.processes().iter().find(|p| p.service() == service);
@@ -105,7 +104,7 @@ fn guide(cluster: &Cluster, tenant: &str) -> Result<String> {
     ))
 }
 
-/// Shows the table until somebody wants to stop.
+/// Displays the tables until a stop signal arrives.
 async fn show_until(cluster: &Cluster, stop: &mut Stop) -> Result<()> {
     let client = cluster.access().http()?.timeout(REDRAW).build().context("an HTTP client")?;
     let mut meter = Meter::new()?;

@@ -1,4 +1,4 @@
-//! What the processes cost, from `/proc`, and whether they are ready, from `/ready`.
+//! Resource usage (from `/proc`) and readiness (from `/ready`) of the processes.
 
 use std::{collections::HashMap, fs, net::Ipv4Addr, time::Instant};
 
@@ -7,7 +7,7 @@ use skald_testkit::{Cluster, Process};
 
 use crate::table::table;
 
-/// One process at one moment.
+/// A sample of one process.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Row {
     name: String,
@@ -16,27 +16,27 @@ pub(crate) struct Row {
     ready: bool,
     /// Resident memory in bytes.
     resident: u64,
-    /// Share of one core since the last look, in percent.
+    /// CPU usage since the previous sample, in percent of one core.
     cpu: f64,
 }
 
-/// Remembers processor times, so that the next look can tell the share.
+/// Computes CPU usage from successive samples.
 pub(crate) struct Meter {
     /// Clock ticks per second of the times in `/proc`.
     ticks_per_second: f64,
     page_bytes: u64,
-    /// By process id: ticks used, and when they were read.
+    /// The last tick count of each process ID, and the time it was read.
     seen: HashMap<u32, (u64, Instant)>,
 }
 
 impl Meter {
-    /// Nothing seen yet.
+    /// Creates a meter with no samples.
     pub(crate) fn new() -> Result<Self> {
         let (ticks_per_second, page_bytes) = (getconf("CLK_TCK")? as f64, getconf("PAGESIZE")?);
         Ok(Self { ticks_per_second, page_bytes, seen: HashMap::new() })
     }
 
-    /// All processes of `cluster`, in the order of their start.
+    /// Samples all processes of `cluster`, in start order.
     pub(crate) async fn read(&mut self, cluster: &Cluster, client: &reqwest::Client) -> Vec<Row> {
         let ready = cluster.processes().iter().map(|process| is_ready(process, client));
         let ready = futures::future::join_all(ready).await;
@@ -82,15 +82,15 @@ struct Usage {
     pages: u64,
 }
 
-/// Reads `/proc/<pid>/stat`. The program's name may hold spaces and brackets; fields are counted from
-/// behind it: state is the third of the page's manual, so the first here.
+/// Parses `/proc/<pid>/stat`. The program name may contain spaces and parentheses, so fields are counted from its end.
+/// The first field after it, the state, is number 3 in the man page.
 fn usage(stat: &str) -> Option<Usage> {
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
     let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
     Some(Usage { ticks: field(14)? + field(15)?, pages: field(24)? })
 }
 
-/// The rows as a table.
+/// Formats the rows as a table.
 pub(crate) fn render(rows: &[Row]) -> String {
     let cells: Vec<_> = rows
         .iter()

@@ -1,4 +1,4 @@
-//! The ring of ingesters, as the first process that answers sees it.
+//! The ingester ring, as seen by the first process that responds.
 
 use anyhow::{Context, Result};
 use jiff::Timestamp;
@@ -7,7 +7,7 @@ use skald_testkit::Cluster;
 
 use crate::table::table;
 
-/// The page `/ring` as JSON, as far as it is shown here.
+/// The displayed fields of the JSON from `/ring`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Ring {
     shards: Vec<Member>,
@@ -18,7 +18,7 @@ pub(crate) struct Ring {
 struct Member {
     id: String,
     state: String,
-    /// Its last heartbeat, RFC 3339.
+    /// Time of the last heartbeat, in RFC 3339.
     timestamp: String,
     /// Percent of all keys.
     ownership: f64,
@@ -26,7 +26,7 @@ struct Member {
 }
 
 impl Ring {
-    /// Asks one process after the other; the last error if none answers.
+    /// Tries each process in turn. Returns the last error if none responds.
     pub(crate) async fn fetch(cluster: &Cluster, client: &reqwest::Client) -> Result<Self> {
         let mut last = anyhow::anyhow!("no process runs");
         for process in cluster.processes().iter().filter(|p| p.is_running()) {
@@ -41,7 +41,7 @@ impl Ring {
     }
 }
 
-/// The ring as a table, or why there is none.
+/// Formats the ring as a table, or the error from fetching it.
 pub(crate) fn render(ring: &Result<Ring>) -> String {
     let ring = match ring {
         Ok(ring) => ring,
@@ -59,7 +59,7 @@ pub(crate) fn render(ring: &Result<Ring>) -> String {
     table(["RING", "STATE", "HEARTBEAT", "OWNS", "OBJECTS"], &["HEARTBEAT", "OWNS", "OBJECTS"], &rows)
 }
 
-/// Seconds from one RFC 3339 time to another; below zero when clocks differ.
+/// Seconds from one RFC 3339 time to another. Clock skew can make this negative.
 fn age_seconds(then: &str, now: &str) -> Option<f64> {
     let [then, now] = [then, now].map(|text| text.parse::<Timestamp>().ok());
     Some(now?.duration_since(then?).as_secs_f64())

@@ -1,23 +1,23 @@
-//! Text that replaces itself on a terminal.
+//! Redraws text in place on a terminal.
 
 use std::io::{self, Write};
 
-/// Where the text goes, and how many lines of it stand there.
+/// An output and the number of lines currently drawn on it.
 pub(crate) struct Screen<W> {
     out: W,
     lines: usize,
 }
 
 impl<W: Write> Screen<W> {
-    /// Nothing drawn yet.
+    /// Creates an empty screen.
     pub(crate) fn new(out: W) -> Self {
         Self { out, lines: 0 }
     }
 
-    /// Draws `text` over what was drawn before. Nothing but text is written the first time.
+    /// Replaces the previous text with `text`. The first call writes no escape sequences.
     pub(crate) fn draw(&mut self, text: &str) -> io::Result<()> {
         if self.lines > 0 {
-            // To the first column of the first line, and clear from there to the end.
+            // Move the cursor to the start of the first line and clear everything after it.
             write!(self.out, "\x1b[{}F\x1b[J", self.lines)?;
         }
         self.out.write_all(text.as_bytes())?;

@@ -1,7 +1,7 @@
 //! Text in columns.
 
-/// `rows` below `head`, columns two spaces apart and as wide as their widest cell. Columns named in
-/// `right` are aligned to the right.
+/// Formats `rows` under `head`. Columns are as wide as their widest cell and two spaces apart. Columns named in `right`
+/// are right-aligned.
 pub(crate) fn table<const N: usize>(head: [&str; N], right: &[&str], rows: &[[String; N]]) -> String {
     let width = |text: &str| text.chars().count();
     let widths: [usize; N] = std::array::from_fn(|column| {
