@@ -5,7 +5,7 @@
 #[allow(dead_code)] // lines are not counted here
 #[path = "../src/push.rs"]
 mod push;
-#[allow(dead_code)] // only the CPU time is wanted here
+#[allow(dead_code)] // only the CPU time is used here
 #[path = "../src/server.rs"]
 mod server;
 

@@ -4,7 +4,7 @@
 //! The server must therefore read tenants from requests (`auth_enabled: true`), accept lines of any age
 //! (`reject_old_samples: false`) and add no labels (`discover_service_name: []`, `discover_log_levels: false`).
 
-mod answer;
+mod response;
 
 use std::{
     collections::BTreeMap,
@@ -39,7 +39,7 @@ const SECOND: i64 = 1_000_000_000;
 const DATES_FROM: i64 = 1_000_000_000 * SECOND;
 
 /// Location of a case's data on the server.
-struct Place {
+struct Location {
     tenant: String,
     /// Nanoseconds added to the times of the case.
     shift: i64,
@@ -50,23 +50,23 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the clock is before 1970")?.as_secs() as i64;
     let cases = skald_worked_cases::read(&options.folder)
         .with_context(|| format!("no cases in {}: name their folder with --folder", options.folder.display()))?;
-    let wanted = |case: &&Case| {
+    let is_selected = |case: &&Case| {
         options
             .only
             .as_ref()
             .is_none_or(|text| [&case.file, &case.title, &case.command].iter().any(|s| s.contains(text)))
     };
     let mut counts: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
-    let mut pushed: Option<(Rc<[Row]>, Place)> = None;
-    for (n, case) in cases.iter().filter(wanted).enumerate() {
-        let place = match pushed.take() {
-            Some((rows, place)) if Rc::ptr_eq(&rows, &case.rows) => place,
+    let mut pushed: Option<(Rc<[Row]>, Location)> = None;
+    for (n, case) in cases.iter().filter(is_selected).enumerate() {
+        let location = match pushed.take() {
+            Some((rows, location)) if Rc::ptr_eq(&rows, &case.rows) => location,
             _ => push(&http, &options.url, &case.rows, format!("worked-{now}-{n}"), now).await?,
         };
-        let got = ask(&http, &options.url, &place, &Command::read(&case.command)).await?;
-        pushed = Some((case.rows.clone(), place));
-        let (asked, agreed) = counts.entry(&case.file).or_default();
-        *asked += 1;
+        let got = execute(&http, &options.url, &location, &Command::read(&case.command)).await?;
+        pushed = Some((case.rows.clone(), location));
+        let (total, agreed) = counts.entry(&case.file).or_default();
+        *total += 1;
         if agrees(&case.command, &got, &case.expected) {
             *agreed += 1;
         } else {
@@ -93,7 +93,7 @@ fn labels(text: &str) -> Result<serde_json::Value> {
     Ok(matchers.iter().map(|matcher| (matcher.name().to_owned(), json!(matcher.value()))).collect())
 }
 
-async fn push(http: &reqwest::Client, url: &str, rows: &[Row], tenant: String, now: i64) -> Result<Place> {
+async fn push(http: &reqwest::Client, url: &str, rows: &[Row], tenant: String, now: i64) -> Result<Location> {
     let dated = rows.iter().any(|row| nanos(&row.at) >= DATES_FROM);
     let shift = if dated { 0 } else { (now / 3600 - 1) * 3600 * SECOND };
     let streams = rows
@@ -111,12 +111,12 @@ async fn push(http: &reqwest::Client, url: &str, rows: &[Row], tenant: String, n
             bail!("push to {url}: {}: {}", response.status(), response.text().await.unwrap_or_default());
         }
     }
-    Ok(Place { tenant, shift })
+    Ok(Location { tenant, shift })
 }
 
 /// Runs `command` and returns the result in the notation of the cases.
-async fn ask(http: &reqwest::Client, url: &str, place: &Place, command: &Command<'_>) -> Result<String> {
-    let time = |text: &str| (nanos(text) + place.shift).to_string();
+async fn execute(http: &reqwest::Client, url: &str, location: &Location, command: &Command<'_>) -> Result<String> {
+    let time = |text: &str| (nanos(text) + location.shift).to_string();
     let (path, parameters) = match command {
         Command::Log(_, options, query) => {
             let direction = if options.backward { "backward" } else { "forward" };
@@ -145,7 +145,7 @@ async fn ask(http: &reqwest::Client, url: &str, place: &Place, command: &Command
     };
     let form: Vec<String> = parameters.iter().map(|(name, value)| format!("{name}={}", escape(value))).collect();
     let mut request = http.get(format!("{url}/loki/api/v1/{path}?{}", form.join("&")));
-    request = request.header("x-scope-orgid", &place.tenant);
+    request = request.header("x-scope-orgid", &location.tenant);
     let shown = match command {
         Command::Log(shown, ..) => *shown,
         _ => Shown::Entries,
@@ -155,5 +155,5 @@ async fn ask(http: &reqwest::Client, url: &str, place: &Place, command: &Command
     }
     // A server that cannot encode its response closes the connection. That counts as a result.
     let Ok(response) = request.send().await else { return Ok("no answer\n".to_owned()) };
-    Ok(answer::show(&response.text().await.unwrap_or_default(), shown, place.shift))
+    Ok(response::show(&response.text().await.unwrap_or_default(), shown, location.shift))
 }

@@ -6,9 +6,9 @@
 //! their statuses are equal and so are their error texts, or their result types and results. Streams and series must be
 //! in the same order, and numbers are compared to nine digits.
 
-mod answer;
 mod data;
 mod queries;
+mod response;
 
 use std::{
     collections::BTreeMap,
@@ -18,7 +18,7 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
-use self::{answer::Answer, queries::Case};
+use self::{queries::Case, response::Response};
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -61,10 +61,10 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     let cases = queries::parse(include_str!("../compare/queries.txt"), &data)?;
     let mut counts: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for case in cases.iter().filter(|case| options.only.as_ref().is_none_or(|text| case.query.contains(text))) {
-        let left = ask(&http, &options.url, case).await;
-        let right = ask(&http, &options.against, case).await;
-        let (asked, agreed) = counts.entry(&case.section).or_default();
-        *asked += 1;
+        let left = execute(&http, &options.url, case).await;
+        let right = execute(&http, &options.against, case).await;
+        let (total, agreed) = counts.entry(&case.section).or_default();
+        *total += 1;
         if left.agrees(&right) {
             *agreed += 1;
             continue;
@@ -78,16 +78,16 @@ pub(crate) async fn run(options: Options) -> Result<()> {
 }
 
 /// Prints the number of requests and of agreeing responses, per group and in total.
-pub(crate) fn summary(groups: &str, asked: &str, counts: &BTreeMap<&str, (usize, usize)>) {
-    println!("\n{groups:<40} {asked:>8} {:>8}", "agree");
-    for (group, (asked, agreed)) in counts {
-        println!("{group:<40} {asked:>8} {agreed:>8}");
+pub(crate) fn summary(groups: &str, total: &str, counts: &BTreeMap<&str, (usize, usize)>) {
+    println!("\n{groups:<40} {total:>8} {:>8}", "agree");
+    for (group, (total, agreed)) in counts {
+        println!("{group:<40} {total:>8} {agreed:>8}");
     }
-    let (asked, agreed) = counts.values().fold((0, 0), |sum, (asked, agreed)| (sum.0 + asked, sum.1 + agreed));
-    println!("{:<40} {asked:>8} {agreed:>8}", "all");
+    let (total, agreed) = counts.values().fold((0, 0), |sum, (total, agreed)| (sum.0 + total, sum.1 + agreed));
+    println!("{:<40} {total:>8} {agreed:>8}", "all");
 }
 
-async fn ask(http: &reqwest::Client, url: &str, case: &Case) -> Answer {
+async fn execute(http: &reqwest::Client, url: &str, case: &Case) -> Response {
     let form: Vec<String> =
         case.parameters.iter().map(|(name, value)| format!("{name}={}", crate::query::escape(value))).collect();
     let mut request = http.get(format!("{url}{}?{}", case.path, form.join("&")));
@@ -97,11 +97,11 @@ async fn ask(http: &reqwest::Client, url: &str, case: &Case) -> Answer {
     let response = match request.send().await {
         Ok(response) => response,
         // A server that cannot encode its response closes the connection. That counts as a result.
-        Err(error) if !error.is_connect() => return Answer::read(0, "the connection was closed without an answer"),
-        Err(error) => return Answer::read(0, &format!("no connection: {error}")),
+        Err(error) if !error.is_connect() => return Response::read(0, "the connection was closed without an answer"),
+        Err(error) => return Response::read(0, &format!("no connection: {error}")),
     };
     let status = response.status().as_u16();
-    Answer::read(status, &response.text().await.unwrap_or_default())
+    Response::read(status, &response.text().await.unwrap_or_default())
 }
 
 fn shorten(text: &str, characters: usize) -> String {

@@ -4,8 +4,8 @@
 //! it does, the row is marked and the command fails. Responses are checked, so that a rejection is not mistaken for a
 //! cheap success.
 
-mod bring;
-mod thing;
+mod drive;
+mod workload;
 
 use std::{net::SocketAddr, path::PathBuf};
 
@@ -14,8 +14,8 @@ use clap::Args;
 use skald_testkit::s3::S3Server;
 
 use crate::{process::Process, server};
-use bring::Server;
-use thing::Thing;
+use drive::Server;
+use workload::Workload;
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -24,7 +24,7 @@ pub(crate) struct Options {
     skald: Option<PathBuf>,
     /// Only these; all by default.
     #[arg(value_enum)]
-    things: Vec<Thing>,
+    things: Vec<Workload>,
 }
 
 /// Multiples of the usual amount.
@@ -34,15 +34,15 @@ const FACTORS: [u64; 3] = [1, 10, 100];
 const RISE_MAX: f64 = 1.6;
 
 /// Noise in CPU time, from the resolution of the kernel's clock and the server's background work.
-const CPU_GRAIN_SECONDS: f64 = 0.1;
+const CPU_NOISE_SECONDS: f64 = 0.1;
 
 /// Memory that a server may allocate for the first item of a workload.
-const MEMORY_GRAIN_MIB: f64 = 32.0;
+const MEMORY_NOISE_MIB: f64 = 32.0;
 
 /// The server's cost for a number of items.
 #[derive(Clone, Copy)]
 struct Cost {
-    things: f64,
+    items: f64,
     cpu_seconds: f64,
     memory_mib: f64,
 }
@@ -51,32 +51,32 @@ impl Cost {
     /// Returns whether the cost per item exceeds that of the smaller run `before` by more than measurement noise.
     fn rises_from(self, before: Self) -> bool {
         let rises =
-            |now: f64, then: f64, grain: f64| now - grain > RISE_MAX * then.max(grain) * self.things / before.things;
-        rises(self.cpu_seconds, before.cpu_seconds, CPU_GRAIN_SECONDS)
-            || rises(self.memory_mib, before.memory_mib, MEMORY_GRAIN_MIB)
+            |now: f64, then: f64, noise: f64| now - noise > RISE_MAX * then.max(noise) * self.items / before.items;
+        rises(self.cpu_seconds, before.cpu_seconds, CPU_NOISE_SECONDS)
+            || rises(self.memory_mib, before.memory_mib, MEMORY_NOISE_MIB)
     }
 }
 
 pub(crate) async fn run(options: Options) -> Result<()> {
-    let things = if options.things.is_empty() { Thing::ALL.to_vec() } else { options.things };
+    let workloads = if options.things.is_empty() { Workload::ALL.to_vec() } else { options.things };
     println!("{:<34} {:>9} {:>11} {:>11}   limit", "", "number", "CPU µs each", "KiB each");
     let mut rising = Vec::new();
-    for thing in things {
+    for workload in workloads {
         let mut before: Option<Cost> = None;
         for factor in FACTORS {
-            let number = thing.usual() * factor;
-            let cost = measure(options.skald.clone(), thing, number).await?;
+            let number = workload.usual() * factor;
+            let cost = measure(options.skald.clone(), workload, number).await?;
             let rises = before.is_some_and(|before| cost.rises_from(before));
             println!(
                 "{:<34} {number:>9} {:>11.1} {:>11.2}   {}{}",
-                if factor == 1 { thing.name() } else { "" },
-                cost.cpu_seconds * 1e6 / cost.things,
-                cost.memory_mib * 1024.0 / cost.things,
-                if factor == 1 { thing.limit() } else { "" },
+                if factor == 1 { workload.name() } else { "" },
+                cost.cpu_seconds * 1e6 / cost.items,
+                cost.memory_mib * 1024.0 / cost.items,
+                if factor == 1 { workload.limit() } else { "" },
                 if rises { "  <- rises" } else { "" },
             );
             if rises {
-                rising.push(thing.name());
+                rising.push(workload.name());
             }
             before = Some(cost);
         }
@@ -86,28 +86,28 @@ pub(crate) async fn run(options: Options) -> Result<()> {
 }
 
 /// Runs a workload of `number` items against a new server, for enough rounds to make the cost measurable.
-async fn measure(skald: Option<PathBuf>, thing: Thing, number: u64) -> Result<Cost> {
+async fn measure(skald: Option<PathBuf>, workload: Workload, number: u64) -> Result<Cost> {
     let store = S3Server::start(SocketAddr::from(([127, 0, 0, 1], 0))).await?;
     let files = tempfile::tempdir()?;
-    let settings = thing.settings(number, files.path())?;
+    let settings = workload.settings(number, files.path())?;
     let mut process = Process::new(skald, &store.endpoint, &settings)?;
     process.start().await?;
     let pid = process.id()?;
     let server = Server::new(&process.url)?;
-    thing.prepare(&server, number).await?;
-    let rounds = thing.rounds(number);
+    workload.prepare(&server, number).await?;
+    let rounds = workload.rounds(number);
     // The configuration is read at startup, so its cost includes the startup.
-    let cpu_before = if thing.is_read_at_start() { 0.0 } else { server::cpu_seconds(pid)? };
-    server::forget_peak(pid)?;
+    let cpu_before = if workload.is_read_at_start() { 0.0 } else { server::cpu_seconds(pid)? };
+    server::reset_peak(pid)?;
     let (resident, _) = server::resident_mib(pid)?;
     for _ in 0..rounds {
-        thing.bring(&server, number).await?;
+        workload.run_round(&server, number).await?;
     }
     let cpu_seconds = server::cpu_seconds(pid)? - cpu_before;
     let (_, peak) = server::resident_mib(pid)?;
     process.stop().await?;
     // Memory is not divided by the rounds, because each round reuses the memory of the previous one.
-    Ok(Cost { things: number as f64, cpu_seconds: cpu_seconds / rounds as f64, memory_mib: (peak - resident).max(0.0) })
+    Ok(Cost { items: number as f64, cpu_seconds: cpu_seconds / rounds as f64, memory_mib: (peak - resident).max(0.0) })
 }
 
 #[cfg(test)]
@@ -115,8 +115,8 @@ mod tests {
     use super::Cost;
 
     #[test]
-    fn only_more_for_each_is_a_rise() {
-        let cost = |things, cpu_seconds, memory_mib| Cost { things, cpu_seconds, memory_mib };
+    fn only_a_higher_cost_per_item_is_a_rise() {
+        let cost = |items, cpu_seconds, memory_mib| Cost { items, cpu_seconds, memory_mib };
         let cases = [
             // Ten times the items at ten times the cost.
             (cost(10.0, 1.0, 100.0), cost(100.0, 10.0, 1000.0), false),

@@ -104,7 +104,7 @@ pub(crate) async fn run(options: Options) -> Result<()> {
         flush(&client.http, &options.url, options.objects.as_deref()).await?;
         took += start.elapsed();
     }
-    let pushed = Pushed { line_bytes, lines, took, repeated: client.repeated.load(Ordering::Relaxed) };
+    let pushed = Pushed { line_bytes, lines, took, retried: client.retried.load(Ordering::Relaxed) };
     report(&options, &pushed, cpu_before)
 }
 
@@ -114,11 +114,11 @@ struct Pushed {
     lines: u64,
     took: Duration,
     /// Number of retried pushes.
-    repeated: u64,
+    retried: u64,
 }
 
 fn report(options: &Options, pushed: &Pushed, cpu_before: Option<f64>) -> Result<()> {
-    let &Pushed { line_bytes, lines, took, repeated } = pushed;
+    let &Pushed { line_bytes, lines, took, retried } = pushed;
     let megabytes = line_bytes as f64 / 1e6;
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     println!("machine: {cores} cores");
@@ -127,7 +127,7 @@ fn report(options: &Options, pushed: &Pushed, cpu_before: Option<f64>) -> Result
         options.streams, options.hours
     );
     println!("wall: {:.2} s, {:.0} MB/s", took.as_secs_f64(), megabytes / took.as_secs_f64());
-    println!("repeated: {repeated} pushes, because the server answered 429 or 5xx");
+    println!("repeated: {retried} pushes, because the server answered 429 or 5xx");
     if let (Some(pid), Some(before)) = (options.pid, cpu_before) {
         let cpu = server::cpu_seconds(pid)? - before;
         let rate = megabytes / cpu;
@@ -154,7 +154,7 @@ pub(crate) struct Pusher {
     http: reqwest::Client,
     url: String,
     org_id: Option<String>,
-    repeated: AtomicU64,
+    retried: AtomicU64,
 }
 
 impl Pusher {
@@ -169,7 +169,7 @@ impl Pusher {
             http = http.tls_certs_only(reqwest::Certificate::from_pem_bundle(&pem).context("--ca-file")?);
         }
         let http = http.build().context("an HTTP client")?;
-        Ok(Self { http, url: format!("{url}/loki/api/v1/push"), org_id, repeated: AtomicU64::new(0) })
+        Ok(Self { http, url: format!("{url}/loki/api/v1/push"), org_id, retried: AtomicU64::new(0) })
     }
 
     /// Pushes all bodies, `concurrency` at a time. Retries after 429 and 5xx, as agents do. Any other rejection ends
@@ -209,11 +209,11 @@ impl Pusher {
             if status.is_success() {
                 return Ok(());
             }
-            let wanted_later = status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error();
-            if !wanted_later || Instant::now() >= give_up {
+            let is_retryable = status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error();
+            if !is_retryable || Instant::now() >= give_up {
                 bail!("push refused: {status} {}", response.text().await.unwrap_or_default());
             }
-            self.repeated.fetch_add(1, Ordering::Relaxed);
+            self.retried.fetch_add(1, Ordering::Relaxed);
             tokio::time::sleep(retry_after(&response).unwrap_or(RETRY_AFTER_DEFAULT)).await;
         }
     }

@@ -14,9 +14,9 @@ use skald_testkit::s3;
 /// The server's bucket.
 pub(crate) const BUCKET: &str = "skald";
 /// Timeout for startup and for shutdown.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Polling interval.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A server process, running or not. Dropping it kills the process and deletes its directory.
 pub(crate) struct Process {
@@ -76,14 +76,14 @@ impl Process {
         command.stdin(Stdio::null()).stdout(log.try_clone().context("a second handle on the log")?).stderr(log);
         let child = command.spawn().with_context(|| format!("starting {}", self.program.display()))?;
         let child = self.child.insert(child);
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         let ready = format!("{}/ready", self.url);
-        while !self.http.get(&ready).send().await.is_ok_and(|answer| answer.status().is_success()) {
+        while !self.http.get(&ready).send().await.is_ok_and(|response| response.status().is_success()) {
             if child.try_wait().context("a look at the server")?.is_some() || Instant::now() > deadline {
                 let log = std::fs::read_to_string(self.folder.path().join("log")).unwrap_or_default();
                 bail!("the server does not start: {log}");
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
@@ -92,13 +92,13 @@ impl Process {
     pub(crate) async fn stop(&mut self) -> Result<()> {
         let id = self.id()?.to_string();
         ensure!(Command::new("kill").arg(id).status().context("kill")?.success(), "the server takes no signal");
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while let Some(child) = &mut self.child {
             if child.try_wait().context("a look at the server")?.is_some() {
                 self.child = None;
             }
             ensure!(Instant::now() < deadline, "the server does not stop");
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
@@ -114,8 +114,8 @@ impl Process {
 
     /// Sends `POST path` and returns the status. Fails on 4xx and 5xx.
     pub(crate) async fn post(&self, path: &str) -> Result<StatusCode> {
-        let answer = self.http.post(format!("{}{path}", self.url)).send().await.with_context(|| path.to_owned())?;
-        Ok(answer.error_for_status().with_context(|| path.to_owned())?.status())
+        let response = self.http.post(format!("{}{path}", self.url)).send().await.with_context(|| path.to_owned())?;
+        Ok(response.error_for_status().with_context(|| path.to_owned())?.status())
     }
 }
 
@@ -133,7 +133,7 @@ impl Drop for Process {
 fn free_ports() -> Result<[u16; 3]> {
     let listen = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     // Keep all listeners open until the ports are read, so that the ports are distinct.
-    let held = [listen()?, listen()?, listen()?];
-    let [a, b, c] = held.each_ref().map(TcpListener::local_addr);
+    let listeners = [listen()?, listen()?, listen()?];
+    let [a, b, c] = listeners.each_ref().map(TcpListener::local_addr);
     Ok([a?.port(), b?.port(), c?.port()])
 }

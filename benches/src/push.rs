@@ -39,7 +39,7 @@ pub(crate) fn labels(n: u64) -> String {
 
 /// Generates body number `index`. The result is deterministic for a given plan.
 pub(crate) fn body(plan: &Plan, index: u64) -> Result<Body> {
-    let mut r = Random::new(index.wrapping_mul(0x1234_5678_9abc_def1));
+    let mut random = Random::new(index.wrapping_mul(0x1234_5678_9abc_def1));
     let per_stream = plan.body_bytes / plan.streams_per_body;
     // Time advances with the index, so that data arrives in order, as it does from agents.
     let base = plan.start + (index as i128 * plan.span as i128 / plan.bodies as i128) as i64;
@@ -52,9 +52,9 @@ pub(crate) fn body(plan: &Plan, index: u64) -> Result<Body> {
         let mut bytes = 0;
         let mut offset_ns = 0;
         while bytes < per_stream {
-            offset_ns += r.below(width * 1_000_000_000 / (per_stream / 200 + 1) + 1) as i64;
+            offset_ns += random.below(width * 1_000_000_000 / (per_stream / 200 + 1) + 1) as i64;
             let nanos = base * 1_000_000_000 + offset_ns;
-            corpus::line(&mut text, Kind::of_stream(stream), nanos / 1_000_000_000, &mut r);
+            corpus::line(&mut text, Kind::of_stream(stream), nanos / 1_000_000_000, &mut random);
             bytes += text.len() as u64;
             let timestamp =
                 prost_types::Timestamp { seconds: nanos / 1_000_000_000, nanos: (nanos % 1_000_000_000) as i32 };

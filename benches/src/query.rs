@@ -4,6 +4,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -56,7 +57,7 @@ pub(crate) async fn run(options: Options) -> Result<()> {
         let mut results = 0;
         for run in 0..=options.runs {
             let begin = Instant::now();
-            results = ask(&http, &options, query, start, end).await.with_context(|| format!("query {query}"))?;
+            results = execute(&http, &options, query, start, end).await.with_context(|| format!("query {query}"))?;
             if run > 0 {
                 times.push(begin.elapsed().as_secs_f64() * 1e3);
             }
@@ -70,7 +71,13 @@ pub(crate) async fn run(options: Options) -> Result<()> {
 }
 
 /// Runs `query` and returns the number of streams or series in the result.
-async fn ask(http: &reqwest::Client, options: &Options, query: &str, start: Duration, end: Duration) -> Result<usize> {
+async fn execute(
+    http: &reqwest::Client,
+    options: &Options,
+    query: &str,
+    start: Duration,
+    end: Duration,
+) -> Result<usize> {
     let parameters = [
         ("query", query.to_owned()),
         ("start", start.as_nanos().to_string()),
@@ -99,7 +106,5 @@ async fn ask(http: &reqwest::Client, options: &Options, query: &str, start: Dura
 
 /// Percent-encodes everything except ASCII letters and digits.
 pub(crate) fn escape(text: &str) -> String {
-    text.bytes()
-        .map(|b| if b.is_ascii_alphanumeric() { (b as char).to_string() } else { format!("%{b:02X}") })
-        .collect()
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }

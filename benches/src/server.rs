@@ -27,7 +27,7 @@ pub(crate) fn resident_mib(pid: u32) -> Result<(f64, f64)> {
 }
 
 /// Resets the peak resident memory of process `pid`.
-pub(crate) fn forget_peak(pid: u32) -> Result<()> {
+pub(crate) fn reset_peak(pid: u32) -> Result<()> {
     let path = format!("/proc/{pid}/clear_refs");
     fs::write(&path, "5").with_context(|| path)
 }

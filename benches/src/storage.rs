@@ -3,7 +3,7 @@
 //! Starts an S3 server in this process and the all-in-one `skald` as a child, then pushes, folds and queries. Results
 //! are checked, so that a fast but wrong query does not count.
 
-mod asking;
+mod client;
 mod shares;
 mod stored;
 
@@ -30,7 +30,7 @@ use crate::{
     push::{self, Plan},
     server,
 };
-use asking::{Asker, Question};
+use client::{Query, QueryClient};
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -138,8 +138,8 @@ impl Run {
         self.bytes as f64 / 1e9
     }
 
-    fn asker(&self) -> Asker {
-        Asker::new(&self.process.url, self.plan.start, self.plan.start + SPAN + 60)
+    fn query_client(&self) -> QueryClient {
+        QueryClient::new(&self.process.url, self.plan.start, self.plan.start + SPAN + 60)
     }
 
     /// Pushes the bodies `numbers` of `plan` and returns their total lines and bytes.
@@ -216,10 +216,10 @@ impl Run {
 
     /// Measures counts by label and minute, which need only indexes. `limit` is in milliseconds per GB.
     async fn count(&self, limit: f64) -> Result<()> {
-        let lines = self.asker().fastest(&Question::by_label("count_over_time")).await?;
+        let lines = self.query_client().fastest(&Query::by_label("count_over_time")).await?;
         ensure!(lines.sum == self.lines as f64, "{} lines were counted, {} pushed", lines.sum, self.lines);
         at_most("lines by label and minute, warm, ms per GB", lines.milliseconds / self.gigabytes(), limit);
-        let bytes = self.asker().fastest(&Question::by_label("bytes_over_time")).await?;
+        let bytes = self.query_client().fastest(&Query::by_label("bytes_over_time")).await?;
         ensure!(bytes.sum == self.bytes as f64, "{} bytes were counted, {} pushed", bytes.sum, self.bytes);
         at_most("bytes by label and minute, warm, ms per GB", bytes.milliseconds / self.gigabytes(), limit);
         println!("{:<50} {:>10}", "pages read for both", lines.pages + bytes.pages);
@@ -228,8 +228,8 @@ impl Run {
 
     async fn latest(&self) -> Result<()> {
         let end = self.plan.start + SPAN + 60;
-        let asker = Asker::new(&self.process.url, end - DAY, end);
-        let latest = asker.fastest(&Question::latest(1000)).await?;
+        let query_client = QueryClient::new(&self.process.url, end - DAY, end);
+        let latest = query_client.fastest(&Query::latest(1000)).await?;
         ensure!(latest.entries == 1000, "{} lines came instead of 1000", latest.entries);
         at_most("latest 1000 lines of a selector in a day, warm, ms", latest.milliseconds, 10.0);
         Ok(())
@@ -237,12 +237,12 @@ impl Run {
 
     /// Measures needle searches with warm indexes and filters.
     async fn find(&self) -> Result<()> {
-        let (asker, gigabytes) = (self.asker(), self.gigabytes());
+        let (query_client, gigabytes) = (self.query_client(), self.gigabytes());
         let mut random = Random::new(7);
         let mut pages = Vec::new();
         for _ in 0..ABSENT_IDS {
             let id = format!("{:016x}{:016x}", random.next(), random.next());
-            pages.push(asker.ask(&Question::find(&id)).await?.pages / gigabytes);
+            pages.push(query_client.execute(&Query::find(&id)).await?.pages / gigabytes);
         }
         pages.sort_by(f64::total_cmp);
         at_most("absent identifier, pages read per GB, mean", pages.iter().sum::<f64>() / pages.len() as f64, 0.3);
@@ -250,18 +250,18 @@ impl Run {
         let mut first = Vec::new();
         let mut again = f64::INFINITY;
         for part in 1..=PRESENT_IDS {
-            let question = Question::find(&push::identifier(&self.plan, self.plan.bodies * part / (PRESENT_IDS + 1))?);
-            let present = asker.ask(&question).await?;
+            let query = Query::find(&push::identifier(&self.plan, self.plan.bodies * part / (PRESENT_IDS + 1))?);
+            let present = query_client.execute(&query).await?;
             ensure!(present.entries == 1, "an identifier is in {} lines", present.entries);
             first.push(present.milliseconds / gigabytes);
-            again = again.min(asker.fastest(&question).await?.milliseconds / gigabytes);
+            again = again.min(query_client.fastest(&query).await?.milliseconds / gigabytes);
         }
         first.sort_by(f64::total_cmp);
         at_most("identifier in one line, warm, ms per GB", again, 5.0);
         println!("{:<50} {:>10.3}", "  the first time, with its page from the bucket", first[first.len() / 2]);
         let mut words = 0.0;
         for word in ABSENT_WORDS {
-            words += asker.ask(&Question::find(word)).await?.pages;
+            words += query_client.execute(&Query::find(word)).await?.pages;
         }
         println!("{:<50} {words:>10} {:>7}", "absent words, pages read for five", 0);
         Ok(())
@@ -270,7 +270,7 @@ impl Run {
     /// Measures a full scan, using a needle that no filter can rule out.
     async fn scan(&self) -> Result<()> {
         let before = server::cpu_seconds(self.process.id()?)?;
-        let scan = self.asker().ask(&Question::find("~~")).await?;
+        let scan = self.query_client().execute(&Query::find("~~")).await?;
         let cpu = server::cpu_seconds(self.process.id()?)? - before;
         ensure!(scan.entries == 0, "{} lines have the needle", scan.entries);
         at_least("all lines searched, MB per CPU-second", self.bytes as f64 / 1e6 / cpu, 1200.0);
@@ -283,7 +283,7 @@ impl Run {
         for run in 1..=COLD_RUNS {
             let needle = push::identifier(&self.plan, self.plan.bodies * run / (COLD_RUNS + 1))?;
             self.process.restart_cold().await?;
-            let asker = self.asker();
+            let query_client = self.query_client();
             self.store.handle.set_latency(latency);
             // Count only reads of folded segments, which only queries make so soon after startup. Compactors and
             // gateways poll for new objects regardless of queries.
@@ -293,7 +293,7 @@ impl Run {
                 made.fetch_add(path.starts_with(&segments).into(), Ordering::Relaxed);
                 Verdict::Serve
             });
-            let found = asker.ask(&Question::find(&needle)).await?;
+            let found = query_client.execute(&Query::find(&needle)).await?;
             self.store.handle.heal();
             requests = requests.max(reads.load(Ordering::Relaxed));
             ensure!(found.entries == 1, "an identifier is in {} lines", found.entries);

@@ -1,6 +1,6 @@
 //! A quick version of `skald-bench grow`: ten times the items must take no more than ten times the memory.
 //!
-//! Counts allocated bytes instead of time, because they are the same on every machine. Each row of [`THINGS`] names a
+//! Counts allocated bytes instead of time, because they are the same on every machine. Each row of [`WORKLOADS`] names a
 //! kind of item and runs the first code that handles it.
 #![cfg(test)]
 
@@ -20,10 +20,10 @@ const RISE_MAX: f64 = 2.0;
 const FEW: usize = 300;
 
 /// Code that handles a given number of items.
-type Meet = fn(usize);
+type Workload = fn(usize);
 
 /// Kinds of items, each with the code that handles them.
-const THINGS: [(&str, Meet); 9] = [
+const WORKLOADS: [(&str, Workload); 9] = [
     ("streams in a push", |n| read_push(n, |i| format!(r#"{{"stream":{{"pod":"{i}"}},"values":[["1","x"]]}}"#))),
     ("entries in a push", |n| read_push(1, |_| stream_of(n, |i| format!(r#"["{i}","x"]"#)))),
     ("metadata names in a push", |n| read_push(1, |_| stream_of(n, |i| format!(r#"["{i}","x",{{"key{i}":"v"}}]"#)))),
@@ -37,9 +37,9 @@ const THINGS: [(&str, Meet); 9] = [
 
 #[test]
 fn ten_times_as_many_take_ten_times_as_much() {
-    let allocated = |work: Meet, n| allocation_counter::measure(|| work(n)).bytes_total as f64;
+    let allocated = |work: Workload, n| allocation_counter::measure(|| work(n)).bytes_total as f64;
     let mut rising = String::new();
-    for (name, work) in THINGS {
+    for (name, work) in WORKLOADS {
         // The first call includes one-time initialization, so it is not counted.
         work(1);
         let (few, many) = (allocated(work, FEW), allocated(work, 10 * FEW));

@@ -40,7 +40,7 @@ helm test skald
 struct Row {
     key: String,
     default: String,
-    what: String,
+    description: String,
 }
 
 /// Writes the README.
@@ -52,9 +52,10 @@ pub(crate) fn write(root: &Path) -> Result<()> {
 /// The README for these values.
 pub(crate) fn readme(values: &str) -> String {
     let mut out = HEAD.to_owned();
-    for Row { key, default, what } in rows(values) {
+    for Row { key, default, description } in rows(values) {
         let default = if default.is_empty() { String::new() } else { format!("`{}`", default.replace('|', "\\|")) };
-        writeln!(out, "| `{key}` | {default} | {} |", what.replace('|', "\\|")).expect("a string takes everything");
+        writeln!(out, "| `{key}` | {default} | {} |", description.replace('|', "\\|"))
+            .expect("a string takes everything");
     }
     out
 }
@@ -63,14 +64,14 @@ fn rows(values: &str) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     // Indentation and name of the enclosing blocks.
     let mut blocks: Vec<(usize, &str)> = Vec::new();
-    let mut what = String::new();
+    let mut description = String::new();
     for line in values.lines() {
         let text = line.trim_start();
         let indent = line.len() - text.len();
         if let Some(begin) = text.strip_prefix("# -- ") {
-            what = begin.to_owned();
-        } else if let Some(more) = text.strip_prefix("# ").filter(|_| !what.is_empty()) {
-            what = format!("{what} {more}");
+            description = begin.to_owned();
+        } else if let Some(more) = text.strip_prefix("# ").filter(|_| !description.is_empty()) {
+            description = format!("{description} {more}");
         } else if let Some(item) = text.strip_prefix("- ") {
             // List items form the default of the preceding key.
             if let Some(row) = rows.last_mut() {
@@ -82,15 +83,15 @@ fn rows(values: &str) -> Vec<Row> {
             blocks.push((indent, name));
             let key = blocks.iter().map(|(_, name)| *name).collect::<Vec<_>>().join(".");
             let value = value.trim();
-            if !value.is_empty() || !what.is_empty() {
-                rows.push(Row { key, default: value.to_owned(), what: std::mem::take(&mut what) });
+            if !value.is_empty() || !description.is_empty() {
+                rows.push(Row { key, default: value.to_owned(), description: std::mem::take(&mut description) });
             } else {
                 // Add a placeholder row for any list items that follow. It is removed below if it stays empty.
-                rows.push(Row { key, default: String::new(), what: String::new() });
+                rows.push(Row { key, default: String::new(), description: String::new() });
             }
         }
     }
-    rows.retain(|row| !row.default.is_empty() || !row.what.is_empty());
+    rows.retain(|row| !row.default.is_empty() || !row.description.is_empty());
     rows
 }
 
@@ -126,8 +127,11 @@ f:
 i:
   j: \"\"
 ";
-        let row =
-            |key: &str, default: &str, what: &str| Row { key: key.into(), default: default.into(), what: what.into() };
+        let row = |key: &str, default: &str, description: &str| Row {
+            key: key.into(),
+            default: default.into(),
+            description: description.into(),
+        };
         let expect = [
             row("a", "1", "One line."),
             row("b.c", "{d: \"x|y\"}", "Two."),

@@ -48,12 +48,12 @@ fn azurite(folder: &Path) -> Result<()> {
 
 fn google(root: &Path, folder: &Path) -> Result<()> {
     let packages = root.join(PYTHON_PACKAGES);
-    let wanted = fs::read_to_string(&packages).with_context(|| packages.display().to_string())?;
+    let required = fs::read_to_string(&packages).with_context(|| packages.display().to_string())?;
     let stamp = folder.join("installed");
-    if is_current(&stamp, &wanted, "gcp-storage-emulator") {
+    if is_current(&stamp, &required, "gcp-storage-emulator") {
         return Ok(());
     }
     virtual_environment(folder)?;
     pip(root, folder, &["--no-deps", "-r", PYTHON_PACKAGES])?;
-    fs::write(&stamp, wanted).with_context(|| stamp.display().to_string())
+    fs::write(&stamp, required).with_context(|| stamp.display().to_string())
 }

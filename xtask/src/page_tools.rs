@@ -22,8 +22,8 @@ pub(crate) fn ensure(root: &Path) -> Result<PathBuf> {
     let target = env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from);
     let folder = target.join("page-tools");
     let programs = folder.join("node_modules/.bin");
-    let wanted = PACKAGES.map(|path| fs::read_to_string(root.join(path)).with_context(|| path.to_owned()));
-    let [manifest, lock] = wanted;
+    let required = PACKAGES.map(|path| fs::read_to_string(root.join(path)).with_context(|| path.to_owned()));
+    let [manifest, lock] = required;
     let (manifest, lock) = (manifest?, lock?);
     let stamp = folder.join("installed");
     if fs::read_to_string(&stamp).is_ok_and(|installed| installed == lock) {

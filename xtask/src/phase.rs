@@ -11,10 +11,10 @@ use anyhow::{Context, Result, bail};
 use crate::{artifacts::TestProgram, summary::Counts};
 
 /// The result of a finished phase.
-pub(crate) struct Done {
+pub(crate) struct PhaseResult {
     pub(crate) name: &'static str,
     pub(crate) took: Duration,
-    pub(crate) share: Duration,
+    pub(crate) budget: Duration,
     pub(crate) counts: Counts,
     pub(crate) ok: bool,
 }
@@ -22,18 +22,18 @@ pub(crate) struct Done {
 /// A running phase.
 pub(crate) struct Phase {
     name: &'static str,
-    share: Duration,
+    budget: Duration,
     start: Instant,
     counts: Counts,
     ok: bool,
 }
 
 impl Phase {
-    /// Starts a phase with a time budget of `share_minutes`.
-    pub(crate) fn begin(name: &'static str, share_minutes: u64) -> Self {
-        println!("\n=== {name} (share {share_minutes} min)");
-        let share = Duration::from_secs(share_minutes * 60);
-        Self { name, share, start: Instant::now(), counts: Counts::default(), ok: true }
+    /// Starts a phase with a time budget of `budget_minutes`.
+    pub(crate) fn begin(name: &'static str, budget_minutes: u64) -> Self {
+        println!("\n=== {name} (share {budget_minutes} min)");
+        let budget = Duration::from_secs(budget_minutes * 60);
+        Self { name, budget, start: Instant::now(), counts: Counts::default(), ok: true }
     }
 
     /// Runs a pass-or-fail command and streams its output.
@@ -88,13 +88,19 @@ impl Phase {
     }
 
     /// Ends the phase.
-    pub(crate) fn end(self) -> Done {
-        Done { name: self.name, took: self.start.elapsed(), share: self.share, counts: self.counts, ok: self.ok }
+    pub(crate) fn end(self) -> PhaseResult {
+        PhaseResult {
+            name: self.name,
+            took: self.start.elapsed(),
+            budget: self.budget,
+            counts: self.counts,
+            ok: self.ok,
+        }
     }
 }
 
 /// The outcome of one command.
-struct Ran {
+struct CommandResult {
     ok: bool,
     counts: Counts,
     /// Number of `test result:` lines.
@@ -104,9 +110,9 @@ struct Ran {
 }
 
 /// Runs `command` with standard output and standard error in one pipe, so that they stay in order.
-fn run(mut command: Command, live: bool) -> Result<Ran> {
+fn run(mut command: Command, live: bool) -> Result<CommandResult> {
     let (reader, writer) = std::io::pipe().context("a pipe")?;
-    let mut out = Ran { ok: false, counts: Counts::default(), results: 0, text: String::new() };
+    let mut out = CommandResult { ok: false, counts: Counts::default(), results: 0, text: String::new() };
     command.stdin(Stdio::null()).stdout(writer.try_clone().context("a pipe")?).stderr(writer);
     let mut child = command.spawn().with_context(|| format!("cannot start {command:?}"))?;
     let shown = format!("{command:?}");
@@ -146,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_test_program_is_judged_by_what_it_says_and_how_it_ends() {
+    fn a_test_program_is_judged_by_its_output_and_exit_status() {
         const OK: &str = "test result: ok. 3 passed; 0 failed; 0 ignored; 0 measured; 0 filtered out";
         const BAD: &str = "test result: FAILED. 2 passed; 2 failed; 0 ignored; 0 measured; 0 filtered out";
         // (script, success, passed, failed)

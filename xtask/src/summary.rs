@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::phase::Done;
+use crate::phase::PhaseResult;
 
 /// Tests by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,27 +40,27 @@ impl Counts {
 }
 
 /// Prints one line per phase and a final total. Returns whether the run passed. An ignored test fails the run.
-pub(crate) fn print(phases: &[Done]) -> bool {
+pub(crate) fn print(phases: &[PhaseResult]) -> bool {
     println!("\n=== summary");
     for phase in phases {
-        println!("{}", row(phase.name, if phase.ok { "ok" } else { "FAILED" }, phase.took, phase.share));
+        println!("{}", row(phase.name, if phase.ok { "ok" } else { "FAILED" }, phase.took, phase.budget));
     }
-    println!("{}", row("all", "", phases.iter().map(|p| p.took).sum(), phases.iter().map(|p| p.share).sum()));
+    println!("{}", row("all", "", phases.iter().map(|p| p.took).sum(), phases.iter().map(|p| p.budget).sum()));
     let (line, ok) = verdict(phases);
     println!("{line}");
     ok
 }
 
 /// Formats a phase. Exceeding the budget is flagged but is not a failure, because machines differ.
-fn row(name: &str, verdict: &str, took: Duration, share: Duration) -> String {
-    let [minutes, share_minutes] = [took, share].map(|time| time.as_secs_f64() / 60.0);
-    let late = if took > share { ", TOO SLOW" } else { "" };
-    format!("{name:<28} {verdict:<7} {minutes:>6.1} min (share {share_minutes:.0} min{late})")
+fn row(name: &str, verdict: &str, took: Duration, budget: Duration) -> String {
+    let [minutes, budget_minutes] = [took, budget].map(|time| time.as_secs_f64() / 60.0);
+    let late = if took > budget { ", TOO SLOW" } else { "" };
+    format!("{name:<28} {verdict:<7} {minutes:>6.1} min (share {budget_minutes:.0} min{late})")
 }
 
 /// Returns the last line of a run and whether the run passed. A phase that fails without a failed test, such as
 /// formatting, counts as one failure.
-fn verdict(phases: &[Done]) -> (String, bool) {
+fn verdict(phases: &[PhaseResult]) -> (String, bool) {
     let mut total = Counts::default();
     phases.iter().for_each(|phase| total.add(phase.counts));
     total.failed += phases.iter().filter(|p| !p.ok && p.counts.failed == 0).count() as u64;
@@ -96,10 +96,10 @@ mod tests {
 
     #[test]
     fn the_last_line() {
-        let done = |passed, failed, ignored, ok| Done {
+        let done = |passed, failed, ignored, ok| PhaseResult {
             name: "example",
             took: Duration::from_secs(1),
-            share: Duration::from_secs(60),
+            budget: Duration::from_secs(60),
             counts: Counts { passed, failed, ignored },
             ok,
         };

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_packages_of_absent_programs_are_wanted() {
+    fn only_packages_of_absent_programs_are_missing() {
         assert_eq!(missing(&[("sh", "dash"), ("no-such-program", "its-package")]), ["its-package"]);
     }
 }

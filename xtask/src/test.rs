@@ -16,7 +16,7 @@ use anyhow::{Context, Result, ensure};
 use crate::{
     artifacts::{Artifacts, Suite, TestProgram},
     doc_tests, emulators, page_tools,
-    phase::{Done, Phase},
+    phase::{Phase, PhaseResult},
     summary, system, tools,
 };
 
@@ -50,8 +50,8 @@ pub(crate) fn run(long: bool) -> Result<bool> {
         let artifacts = Artifacts::parse(&messages, &root)?;
         let binaries = artifacts.binaries.clone().context("no program `skald`")?;
         let environment = Environment { binaries, deploy_tools, page_tools, emulators, long };
-        for (name, share, suite, live) in SUITES {
-            let mut phase = Phase::begin(name, share);
+        for (name, budget, suite, live) in SUITES {
+            let mut phase = Phase::begin(name, budget);
             for test in artifacts.of(suite) {
                 phase.test(test, environment.command(test), live)?;
             }
@@ -91,7 +91,7 @@ fn ensure_free_ports() -> Result<()> {
 }
 
 /// The documentation builds without warnings, and its tests pass.
-fn documentation(root: &Path) -> Result<Done> {
+fn documentation(root: &Path) -> Result<PhaseResult> {
     let mut phase = Phase::begin("documentation", 2);
     // `--examples` makes cargo unify features as for the lints, so that no dependency is checked twice.
     let mut doc = cargo(&["doc", "--workspace", "--no-deps", "--quiet", "--lib", "--examples"]);
@@ -108,8 +108,8 @@ fn lint() -> Command {
     cargo(&["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"])
 }
 
-fn check(name: &'static str, share: u64, command: Command) -> Result<Done> {
-    let mut phase = Phase::begin(name, share);
+fn check(name: &'static str, budget: u64, command: Command) -> Result<PhaseResult> {
+    let mut phase = Phase::begin(name, budget);
     phase.check(command)?;
     Ok(phase.end())
 }
@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     fn shares_stay_below_forty_minutes() {
-        let suites: u64 = SUITES.iter().map(|(_, share, ..)| share).sum();
+        let suites: u64 = SUITES.iter().map(|(_, budget, ..)| budget).sum();
         // Formatting, lint, build and documentation.
         assert!(suites + 1 + 5 + 18 + 2 <= 40);
     }

@@ -19,13 +19,13 @@ const CONSTRAINTS: &str = "tests/deploy/constraints.txt";
 pub(crate) fn ensure_deploy_tools(root: &Path) -> Result<PathBuf> {
     let folder = target(root).join("deploy-tools");
     let read = |path: &str| fs::read_to_string(root.join(path)).with_context(|| path.to_owned());
-    let wanted = format!("{}{}", read(REQUIREMENTS)?, read(CONSTRAINTS)?);
+    let required = format!("{}{}", read(REQUIREMENTS)?, read(CONSTRAINTS)?);
     let stamp = folder.join("installed");
-    if !is_current(&stamp, &wanted, "helm, kubernetes-validate") {
+    if !is_current(&stamp, &required, "helm, kubernetes-validate") {
         virtual_environment(&folder)?;
         pip(root, &folder, &["--require-hashes", "--no-deps", "-r", REQUIREMENTS])?;
         pip(root, &folder, &["-r", CONSTRAINTS])?;
-        fs::write(&stamp, wanted).with_context(|| stamp.display().to_string())?;
+        fs::write(&stamp, required).with_context(|| stamp.display().to_string())?;
     }
     Ok(folder.join("bin"))
 }
@@ -36,8 +36,8 @@ pub(crate) fn target(root: &Path) -> PathBuf {
 }
 
 /// Returns whether `stamp` records the `wanted` versions, and prints the outcome.
-pub(crate) fn is_current(stamp: &Path, wanted: &str, name: &str) -> bool {
-    let current = fs::read_to_string(stamp).is_ok_and(|installed| installed == wanted);
+pub(crate) fn is_current(stamp: &Path, required: &str, name: &str) -> bool {
+    let current = fs::read_to_string(stamp).is_ok_and(|installed| installed == required);
     match (current, stamp.parent()) {
         (false, Some(folder)) => println!("{name}: installing below {}", folder.display()),
         _ => println!("{name}: found"),

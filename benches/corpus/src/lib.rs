@@ -59,17 +59,17 @@ impl Kind {
 }
 
 /// Writes one line into `out`, which is cleared first.
-pub fn line(out: &mut String, kind: Kind, seconds: i64, r: &mut Random) {
+pub fn line(out: &mut String, kind: Kind, seconds: i64, random: &mut Random) {
     out.clear();
     let (second, minute, hour) = (seconds % 60, seconds / 60 % 60, seconds / 3600 % 24);
-    let micros = r.below(1_000_000);
-    let id = (u128::from(r.next()) << 64) | u128::from(r.next());
+    let micros = random.below(1_000_000);
+    let id = (u128::from(random.next()) << 64) | u128::from(random.next());
     let _ = match kind {
         Kind::Json => {
-            let (method, path, agent) = (r.pick(&METHODS), r.pick(&PATHS), r.pick(&AGENTS));
-            let status = *r.pick(&[200, 200, 200, 200, 201, 204, 304, 404, 500]);
-            let (bytes, took) = (r.skewed(90_000), r.skewed(2_000_000));
-            let (a, b, c) = (r.below(256), r.below(256), r.below(256));
+            let (method, path, agent) = (random.pick(&METHODS), random.pick(&PATHS), random.pick(&AGENTS));
+            let status = *random.pick(&[200, 200, 200, 200, 201, 204, 304, 404, 500]);
+            let (bytes, took) = (random.skewed(90_000), random.skewed(2_000_000));
+            let (a, b, c) = (random.below(256), random.below(256), random.below(256));
             write!(
                 out,
                 r#"{{"time":"2026-01-01T{hour:02}:{minute:02}:{second:02}.{micros:06}Z","remote_addr":"10.{a}.{b}.{c}","method":"{method}","path":"{path}","status":{status},"bytes":{bytes},"request_time":{}.{:06},"trace_id":"{id:032x}","agent":"{agent}"}}"#,
@@ -78,37 +78,37 @@ pub fn line(out: &mut String, kind: Kind, seconds: i64, r: &mut Random) {
             )
         }
         Kind::Logfmt => {
-            let (level, message) = (r.pick(&LEVELS), r.pick(&MESSAGES));
-            let (user, took) = (r.below(50_000), r.skewed(900));
+            let (level, message) = (random.pick(&LEVELS), random.pick(&MESSAGES));
+            let (user, took) = (random.below(50_000), random.skewed(900));
             write!(
                 out,
                 r#"ts=2026-01-01T{hour:02}:{minute:02}:{second:02}.{micros:06}Z level={level} caller=handler.go:{} msg="{message}" user_id={user} latency={took}ms trace_id={id:032x}"#,
-                r.below(400),
+                random.below(400),
             )
         }
         Kind::Klog => {
-            let letter = r.pick(&["I", "I", "I", "W", "E"]);
-            let (pod, message) = (r.pick(&PODS), r.pick(&MESSAGES));
+            let letter = random.pick(&["I", "I", "I", "W", "E"]);
+            let (pod, message) = (random.pick(&PODS), random.pick(&MESSAGES));
             write!(
                 out,
                 r#"{letter}0101 {hour:02}:{minute:02}:{second:02}.{micros:06}       1 controller.go:{}] "{message}" pod="default/{pod}-{:08x}" uid="{id:032x}" attempt={}"#,
-                r.below(900),
-                r.next() as u32,
-                r.below(9),
+                random.below(900),
+                random.next() as u32,
+                random.below(9),
             )
         }
         Kind::Text => {
-            let (message, pod) = (r.pick(&MESSAGES), r.pick(&PODS));
+            let (message, pod) = (random.pick(&MESSAGES), random.pick(&PODS));
             write!(
                 out,
                 "2026-01-01 {hour:02}:{minute:02}:{second:02},{:03} {} [{pod}-worker-{}] com.example.{pod}.Service - {message} (id {id:032x}, {} bytes from 10.0.{}.{}:{})",
                 micros / 1000,
-                r.pick(&LEVELS).to_uppercase(),
-                r.below(16),
-                r.skewed(1_000_000),
-                r.below(256),
-                r.below(256),
-                1024 + r.below(60_000),
+                random.pick(&LEVELS).to_uppercase(),
+                random.below(16),
+                random.skewed(1_000_000),
+                random.below(256),
+                random.below(256),
+                1024 + random.below(60_000),
             )
         }
     };

@@ -11,7 +11,7 @@ impl Random {
     }
 
     /// Returns the next number.
-    #[allow(clippy::should_implement_trait)] // It never ends, so it is no iterator that callers would want.
+    #[allow(clippy::should_implement_trait)] // The sequence is infinite, so `Option` would only be a nuisance.
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;

@@ -62,7 +62,7 @@ pub(crate) fn generate(seed: u64, now: i64) -> Data {
     let end = (now / 60 - AGE_MINUTES) * 60;
     let start = end - SPAN_MINUTES * 60;
     let run = format!("r{now}-{seed}");
-    let mut r = Random::new(seed);
+    let mut random = Random::new(seed);
     let streams = [
         ("json", Some(Kind::Json), 150),
         ("logfmt", Some(Kind::Logfmt), 150),
@@ -76,7 +76,7 @@ pub(crate) fn generate(seed: u64, now: i64) -> Data {
         let labels = json!({
             "run": run, "format": format, "app": format!("app-{}", n % 3), "pod": format!("{format}-{n}"), "service_name": "compare",
         });
-        let mut times: Vec<i64> = (0..count).map(|_| start + r.below((SPAN_MINUTES * 60) as u64) as i64).collect();
+        let mut times: Vec<i64> = (0..count).map(|_| start + random.below((SPAN_MINUTES * 60) as u64) as i64).collect();
         times.sort_unstable();
         let mut text = String::new();
         let values: Vec<Value> = times
@@ -84,13 +84,13 @@ pub(crate) fn generate(seed: u64, now: i64) -> Data {
             .enumerate()
             .map(|(i, seconds)| {
                 match kind {
-                    Some(kind) => corpus::line(&mut text, kind, *seconds, &mut r),
-                    None => text = (*r.pick(&ODD)).to_owned(),
+                    Some(kind) => corpus::line(&mut text, kind, *seconds, &mut random),
+                    None => text = (*random.pick(&ODD)).to_owned(),
                 }
                 // Add a nanosecond per line to make timestamps unique. The order of equal timestamps is not compared.
                 let time = (seconds * 1_000_000_000 + i as i64).to_string();
-                match r.below(4) {
-                    0 => json!([time, text, {"trace": format!("t{}", r.below(5)), "size": r.below(2000).to_string()}]),
+                match random.below(4) {
+                    0 => json!([time, text, {"trace": format!("t{}", random.below(5)), "size": random.below(2000).to_string()}]),
                     1 => json!([time, text, {"detected_level": "info", "app": "shadow"}]),
                     _ => json!([time, text, {"detected_level": "unknown"}]),
                 }

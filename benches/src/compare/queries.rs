@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_as_it_stands() {
+    fn parses_a_literal_request() {
         let data = data::generate(1, 1_700_000_000);
         let cases = parse("# x\n/loki/api/v1/series & match[]={$S} & match[]={a=\"b\"}", &data).expect("well formed");
         let [case] = &cases[..] else { panic!("{} requests", cases.len()) };

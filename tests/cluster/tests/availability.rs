@@ -8,7 +8,7 @@ use skald_testkit::{Line, Load, Service, Topology, load::now};
 use crate::{PATIENCE, cluster, cluster_of};
 
 /// Time allowed for a few queries on a busy machine while one ingester is unresponsive.
-const PROMPTLY: Duration = Duration::from_secs(20);
+const QUERY_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// Killing one ingester under load neither loses nor duplicates lines, and counts stay exact. After a restart the
 /// ingester replays its WAL and rejoins.
@@ -121,7 +121,7 @@ async fn an_ingester_that_was_cut_off_comes_back() -> Result<()> {
     let paused = Instant::now();
     load.snapshot().check_counts(&client).await?;
     let took = paused.elapsed();
-    ensure!(took < PROMPTLY, "queries took {took:?} beside an ingester that stands still");
+    ensure!(took < QUERY_TIME_MAX, "queries took {took:?} beside an ingester that stands still");
     for observer in ["distributor-0", "distributor-1", "querier-0", "querier-1"] {
         cluster.process(observer)?.wait_sees("ingester-1", "UNHEALTHY", PATIENCE).await?;
     }

@@ -10,16 +10,16 @@ use skald_testkit::{Access, Cluster, Line, Load, Service, Topology, load::now};
 use crate::{PATIENCE, cluster_of};
 
 /// Interval between polls and between pushes.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
-    let looks = async {
+    let polling = async {
         while !holds().await? {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     };
-    tokio::time::timeout(PATIENCE, looks).await.with_context(|| format!("waiting until {what}"))?
+    tokio::time::timeout(PATIENCE, polling).await.with_context(|| format!("waiting until {what}"))?
 }
 
 /// Waits until every process has reloaded each of `settings` at least `count` times.
@@ -86,7 +86,7 @@ async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<(
 
 /// Rulers call frontends and each other over HTTP. They are the only role that a push and a query do not exercise.
 #[tokio::test(flavor = "multi_thread")]
-async fn rulers_get_in_and_strangers_do_not() -> Result<()> {
+async fn rulers_connect_and_untrusted_clients_are_rejected() -> Result<()> {
     let (_turn, mut cluster) = cluster_of(Topology { closed: true, rulers: 2, ..Topology::quick() }).await;
     let http = cluster.http()?;
     let rulers = [cluster.process("ruler-0")?.http_url(), cluster.process("ruler-1")?.http_url()];
@@ -106,12 +106,15 @@ async fn rulers_get_in_and_strangers_do_not() -> Result<()> {
     for process in cluster.processes() {
         let grpc = SocketAddr::from((process.address(), cluster.grpc_port()));
         for url in [process.http_url().replace("https:", "http:"), format!("http://{grpc}")] {
-            let answer = plain.get(&url).send().await?;
-            ensure!(answer.status() == 400 && answer.text().await? == "this port speaks TLS: use https://\n", "{url}");
+            let response = plain.get(&url).send().await?;
+            ensure!(
+                response.status() == 400 && response.text().await? == "this port speaks TLS: use https://\n",
+                "{url}"
+            );
         }
         for (shown, alert) in [(None, "alert certificate required"), (Some(&stranger), "alert unknown ca")] {
-            let said = refusal(grpc, shown, &[])?;
-            ensure!(said.contains(alert), "{}: {said}", process.name());
+            let output_text = refusal(grpc, shown, &[])?;
+            ensure!(output_text.contains(alert), "{}: {output_text}", process.name());
         }
         let status = anonymous.get(format!("{}/config", process.http_url())).send().await?.status();
         ensure!(status == 401, "{} answers {status} without a login", process.name());

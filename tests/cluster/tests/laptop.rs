@@ -19,7 +19,7 @@ use tokio::{
 use crate::{PATIENCE, TURN};
 
 /// Polling interval.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A program run as if in a terminal: its output is read, and SIGINT stops it.
 pub(crate) struct Started(Child);
@@ -90,8 +90,8 @@ async fn without_a_configuration_nothing_is_lost_by_a_restart() -> Result<()> {
         ensure!(found == pushed, "life {life}: {} lines of {}", found.len(), pushed.len());
         for app in ["a", "b", "c"] {
             let lines: Vec<_> = (0..50).map(|n| Line { timestamp: now(), text: format!("{life} {app} {n}") }).collect();
-            let (status, answer) = client.push_once(&[("app", app)], &lines).await?;
-            ensure!(status == 204, "life {life}, {app}: {status} {answer}");
+            let (status, response) = client.push_once(&[("app", app)], &lines).await?;
+            ensure!(status == 204, "life {life}, {app}: {status} {response}");
             pushed.extend(lines);
         }
         skald.interrupt().await?;
@@ -146,7 +146,7 @@ async fn read_write_and_backend_are_a_cluster() -> Result<()> {
         // Pushes and queries are rejected until the three processes have discovered each other.
         ensure!(client.push(&[("app", "a")], &lines, 100).await?, "pushes are refused");
         while !rules.get("/prometheus/api/v1/alerts", &[]).await?.1.contains("firing") {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         anyhow::Ok(())
     };

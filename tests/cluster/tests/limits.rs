@@ -13,15 +13,15 @@ use tokio::{
 
 use crate::{PATIENCE, TURN, laptop::Started};
 
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const HOUR: i64 = 3_600_000_000_000;
 
 /// A tenant's action that exceeds a small limit.
-enum Act {
+enum Action {
     /// Pushes one line, given the stream's labels, an offset from now, the line's length and its metadata.
     Push(&'static [(&'static str, &'static str)], i64, usize, &'static [(&'static str, &'static str)]),
     /// Pushes two streams, then sends a request with this path and these parameters.
-    Ask(&'static str, &'static [(&'static str, &'static str)]),
+    Query(&'static str, &'static [(&'static str, &'static str)]),
     /// Writes two groups of two rules.
     Rule,
     /// Opens two live tails.
@@ -33,116 +33,128 @@ const ALL: &str = r#"{app=~".+"}"#;
 
 /// A limit's name, its settings with `_` in place of the value, a small value, an action that exceeds it, and the texts
 /// that the error must contain besides the name.
-type Case = (&'static str, &'static str, &'static str, Act, &'static [&'static str]);
+type Case = (&'static str, &'static str, &'static str, Action, &'static [&'static str]);
 
 const CASES: [Case; 19] = [
     (
         "per_stream_rate_limit",
         "{per_stream_rate_limit: _, per_stream_rate_limit_burst: 1KB, shard_streams: {enabled: false}}",
         "1KB",
-        Act::Push(APP, 0, 5000, &[]),
+        Action::Push(APP, 0, 5000, &[]),
         &["burst: 1KB", "5000B"],
     ),
     (
         "per_stream_rate_limit_burst",
         "{per_stream_rate_limit: 2KB, per_stream_rate_limit_burst: _, shard_streams: {enabled: false}}",
         "1KB",
-        Act::Push(APP, 0, 5000, &[]),
+        Action::Push(APP, 0, 5000, &[]),
         &["burst: 1KB", "5000B"],
     ),
-    ("max_line_size", "{max_line_size: _}", "1KB", Act::Push(APP, 0, 5000, &[]), &["'1024' bytes", "'5000' bytes"]),
+    ("max_line_size", "{max_line_size: _}", "1KB", Action::Push(APP, 0, 5000, &[]), &["'1024' bytes", "'5000' bytes"]),
     (
         "max_global_streams_per_user",
         "{max_global_streams_per_user: _}",
         "1",
-        Act::Ask("/loki/api/v1/labels", &[]),
+        Action::Query("/loki/api/v1/labels", &[]),
         &["active on this ingester: 1", "per_user: 1"],
     ),
     (
         "max_label_names_per_series",
         "{max_label_names_per_series: _}",
         "1",
-        Act::Push(&[("app", "x"), ("b", "y")], 0, 1, &[]),
+        Action::Push(&[("app", "x"), ("b", "y")], 0, 1, &[]),
         &["2 label names", "limit 1"],
     ),
-    ("max_label_name_length", "{max_label_name_length: _}", "2", Act::Push(APP, 0, 1, &[]), &["3 bytes", "limit: 2"]),
+    (
+        "max_label_name_length",
+        "{max_label_name_length: _}",
+        "2",
+        Action::Push(APP, 0, 1, &[]),
+        &["3 bytes", "limit: 2"],
+    ),
     (
         "max_label_value_length",
         "{max_label_value_length: _}",
         "2",
-        Act::Push(&[("app", "long")], 0, 1, &[]),
+        Action::Push(&[("app", "long")], 0, 1, &[]),
         &["4 bytes", "limit: 2"],
     ),
     (
         "reject_old_samples_max_age",
         "{reject_old_samples_max_age: _}",
         "1h",
-        Act::Push(APP, -2 * HOUR, 1, &[]),
+        Action::Push(APP, -2 * HOUR, 1, &[]),
         &["timestamp too old", "oldest acceptable timestamp is"],
     ),
     (
         "max_structured_metadata_size",
         "{max_structured_metadata_size: _}",
         "5B",
-        Act::Push(APP, 0, 1, &[("name", "value")]),
+        Action::Push(APP, 0, 1, &[("name", "value")]),
         &["'9' bytes", "'5' bytes"],
     ),
     (
         "max_structured_metadata_entries_count",
         "{max_structured_metadata_entries_count: _}",
         "1",
-        Act::Push(APP, 0, 1, &[("a", "1"), ("b", "2")]),
+        Action::Push(APP, 0, 1, &[("a", "1"), ("b", "2")]),
         &["'2'", "'1'"],
     ),
     (
         "max_entries_limit_per_query",
         "{max_entries_limit_per_query: _}",
         "5",
-        Act::Ask("/loki/api/v1/query_range", &[("query", ALL), ("limit", "6000")]),
+        Action::Query("/loki/api/v1/query_range", &[("query", ALL), ("limit", "6000")]),
         &["(6000 > 5)"],
     ),
     (
         "max_query_series",
         "{max_query_series: _}",
         "1",
-        Act::Ask("/loki/api/v1/query", &[("query", r#"count_over_time({app=~".+"}[1h])"#)]),
+        Action::Query("/loki/api/v1/query", &[("query", r#"count_over_time({app=~".+"}[1h])"#)]),
         &["maximum number of series (1) reached"],
     ),
     (
         "max_query_length",
         "{max_query_length: _}",
         "1h",
-        Act::Ask("/loki/api/v1/query_range", &[("query", ALL), ("since", "800h")]),
+        Action::Query("/loki/api/v1/query_range", &[("query", ALL), ("since", "800h")]),
         &["query length: 33d8h, limit: 1h"],
     ),
     (
         "max_query_range",
         "{max_query_range: _}",
         "1h",
-        Act::Ask("/loki/api/v1/query", &[("query", r#"sum(count_over_time({app=~".+"}[2h]))"#)]),
+        Action::Query("/loki/api/v1/query", &[("query", r#"sum(count_over_time({app=~".+"}[2h]))"#)]),
         &["[2h] > [1h]"],
     ),
     (
         "max_query_bytes_read",
         "{max_query_bytes_read: _}",
         "1B",
-        Act::Ask("/loki/api/v1/query_range", &[("query", ALL)]),
+        Action::Query("/loki/api/v1/query_range", &[("query", ALL)]),
         &["limit: 1B"],
     ),
     (
         "max_query_memory",
         "{max_query_memory: _}",
         "1B",
-        Act::Ask("/loki/api/v1/query", &[("query", r#"sum by (app) (count_over_time({app=~".+"}[1h]))"#)]),
+        Action::Query("/loki/api/v1/query", &[("query", r#"sum by (app) (count_over_time({app=~".+"}[1h]))"#)]),
         &["more than 1B"],
     ),
-    ("max_concurrent_tail_requests", "{max_concurrent_tail_requests: _}", "1", Act::Tail, &["(2 > 1)"]),
-    ("ruler_max_rules_per_rule_group", "{ruler_max_rules_per_rule_group: _}", "1", Act::Rule, &["limit: 1 actual: 2"]),
+    ("max_concurrent_tail_requests", "{max_concurrent_tail_requests: _}", "1", Action::Tail, &["(2 > 1)"]),
+    (
+        "ruler_max_rules_per_rule_group",
+        "{ruler_max_rules_per_rule_group: _}",
+        "1",
+        Action::Rule,
+        &["limit: 1 actual: 2"],
+    ),
     (
         "ruler_max_rule_groups_per_tenant",
         "{ruler_max_rule_groups_per_tenant: _}",
         "1",
-        Act::Rule,
+        Action::Rule,
         &["limit: 1 actual: 2"],
     ),
 ];
@@ -182,20 +194,20 @@ async fn small_limits_refuse_by_name_and_zero_is_none() -> Result<()> {
     let client = |tenant: &str| Client::new(vec![url.clone()], vec![url.clone()], tenant);
     let ready = async {
         while !client("any")?.get("/ready", &[]).await.is_ok_and(|(status, _)| status == 200) {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         anyhow::Ok(())
     };
     timeout(PATIENCE, ready).await.context("not ready")??;
 
-    for (name, _, small, act, refusal) in &CASES {
-        let text = run(&client(&format!("small-{name}"))?, act).await?;
+    for (name, _, small, action, expected) in &CASES {
+        let text = run(&client(&format!("small-{name}"))?, action).await?;
         let text = text.with_context(|| format!("{name}: {small} refuses nothing"))?;
-        ensure!(refusal.iter().chain([name]).all(|part| text.contains(part)), "{name}: {text}");
-        let text = run(&client(&format!("zero-{name}"))?, act).await?;
+        ensure!(expected.iter().chain([name]).all(|part| text.contains(part)), "{name}: {text}");
+        let text = run(&client(&format!("zero-{name}"))?, action).await?;
         ensure!(text.is_none(), "{name}: 0 refuses: {text:?}");
     }
-    let soon = Act::Push(APP, HOUR / 60, 1, &[]);
+    let soon = Action::Push(APP, HOUR / 60, 1, &[]);
     ensure!(run(&client("strict")?, &soon).await?.is_some_and(|text| text.contains("timestamp too new")), "not strict");
     ensure!(run(&client("any")?, &soon).await?.is_none(), "the default leaves no grace");
 
@@ -211,40 +223,40 @@ async fn small_limits_refuse_by_name_and_zero_is_none() -> Result<()> {
     skald.interrupt().await
 }
 
-/// Performs `act` and returns the error text if it is rejected.
-async fn run(client: &Client, act: &Act) -> Result<Option<String>> {
+/// Performs `action` and returns the error text if it is rejected.
+async fn run(client: &Client, action: &Action) -> Result<Option<String>> {
     let time = now();
-    match act {
-        Act::Push(labels, ago, bytes, metadata) => {
+    match action {
+        Action::Push(labels, ago, bytes, metadata) => {
             let labels: serde_json::Map<_, _> = labels.iter().map(|(n, v)| ((*n).to_owned(), json!(v))).collect();
             let metadata: serde_json::Map<_, _> = metadata.iter().map(|(n, v)| ((*n).to_owned(), json!(v))).collect();
             let entry = json!([(time + ago).to_string(), "x".repeat(*bytes), metadata]);
             let body = json!({ "streams": [{ "stream": labels, "values": [entry] }] });
-            refused(client.push_body(body.to_string().into_bytes(), "application/json").await?)
+            rejection(client.push_body(body.to_string().into_bytes(), "application/json").await?)
         }
-        Act::Ask(path, parameters) => {
+        Action::Query(path, parameters) => {
             for app in ["a", "b"] {
                 let line = Line { timestamp: time, text: "a line".to_owned() };
-                if let Some(text) = refused(client.push_once(&[("app", app)], &[line]).await?)? {
+                if let Some(text) = rejection(client.push_once(&[("app", app)], &[line]).await?)? {
                     return Ok(Some(text));
                 }
             }
-            refused(client.get(path, parameters).await?)
+            rejection(client.get(path, parameters).await?)
         }
-        Act::Rule => {
+        Action::Rule => {
             for group in ["g", "h"] {
                 let rule = "{record: r, expr: 'sum(count_over_time({a=\"b\"}[1m]))'}";
                 let body = format!("{{name: {group}, rules: [{rule}, {rule}]}}").into_bytes();
-                let answer = client.push_body_to("/loki/api/v1/rules/n", body, "application/yaml").await?;
-                if let Some(text) = refused(answer)? {
+                let response = client.push_body_to("/loki/api/v1/rules/n", body, "application/yaml").await?;
+                if let Some(text) = rejection(response)? {
                     return Ok(Some(text));
                 }
             }
             Ok(None)
         }
-        Act::Tail => {
+        Action::Tail => {
             let line = Line { timestamp: time, text: "a line".to_owned() };
-            refused(client.push_once(APP, &[line]).await?)?;
+            rejection(client.push_once(APP, &[line]).await?)?;
             let mut tails = Vec::new();
             for _ in 0..2 {
                 let mut tail = client.tail(r#"{app="x"}"#, time).await?;
@@ -258,7 +270,7 @@ async fn run(client: &Client, act: &Act) -> Result<Option<String>> {
     }
 }
 
-fn refused((status, text): (u16, String)) -> Result<Option<String>> {
+fn rejection((status, text): (u16, String)) -> Result<Option<String>> {
     match status {
         200..300 => Ok(None),
         400..500 => Ok(Some(text)),

@@ -11,7 +11,7 @@ use tokio::sync::MutexGuard;
 use crate::{PATIENCE, cluster_of};
 
 /// Interval between polls of the ring.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 async fn cluster() -> (MutexGuard<'static, ()>, Cluster) {
     cluster_of(Topology::quick().with("ingester.lifecycler.unregister_on_shutdown", "false")).await
@@ -50,13 +50,13 @@ async fn scale_down_with_prepare_shutdown() -> Result<()> {
     let (_turn, mut cluster) = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
-    let youngest = cluster.add(Service::Ingester)?;
-    cluster.process(&youngest)?.wait_ready(PATIENCE).await?;
+    let newest = cluster.add(Service::Ingester)?;
+    cluster.process(&newest)?.wait_ready(PATIENCE).await?;
     load.wait_for(400, PATIENCE).await?;
 
     let http = cluster.http()?;
-    let prepare = format!("{}/ingester/prepare_shutdown", cluster.process(&youngest)?.http_url());
-    for (request, status, said) in [
+    let prepare = format!("{}/ingester/prepare_shutdown", cluster.process(&newest)?.http_url());
+    for (request, status, body) in [
         (http.get(&prepare), 200, "unset\n"),
         (http.post(&prepare), 204, ""),
         (http.get(&prepare), 200, "set\n"),
@@ -64,10 +64,10 @@ async fn scale_down_with_prepare_shutdown() -> Result<()> {
         (http.get(&prepare), 200, "unset\n"),
         (http.post(&prepare), 204, ""),
     ] {
-        let answer = request.send().await?;
-        ensure!(answer.status().as_u16() == status && answer.text().await? == said, "prepare_shutdown");
+        let response = request.send().await?;
+        ensure!(response.status().as_u16() == status && response.text().await? == body, "prepare_shutdown");
     }
-    let process = cluster.process(&youngest)?;
+    let process = cluster.process(&newest)?;
     process.stop().await?;
     std::fs::remove_dir_all(process.data())?;
 
@@ -79,10 +79,10 @@ async fn scale_down_with_prepare_shutdown() -> Result<()> {
             let text = http.get(&ring).header("Accept", "application/json").send().await?.text().await?;
             let ring: serde_json::Value = serde_json::from_str(&text)?;
             let mut members = ring["shards"].as_array().context("no members")?.iter();
-            if members.all(|member| member["id"] != youngest.as_str() || member["state"] == "LEFT") {
+            if members.all(|member| member["id"] != newest.as_str() || member["state"] == "LEFT") {
                 return anyhow::Ok(());
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
     tokio::time::timeout(PATIENCE, left).await.context("it still has a place")??;

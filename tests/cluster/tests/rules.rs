@@ -18,10 +18,10 @@ const INTERVAL: Duration = Duration::from_secs(3);
 
 /// Time for which Alertmanager keeps an alert without an update: four times `common.ring.heartbeat_timeout`. Another
 /// ruler must take over within this time, which takes that timeout plus one evaluation.
-const BELIEVED: Duration = Duration::from_secs(20);
+const ALERT_LIFETIME: Duration = Duration::from_secs(20);
 
 /// Polling interval.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Alerts fire, reach Alertmanager, survive a ruler failure without a gap, and resolve. The recorded series reach
 /// Prometheus, with gaps of at most one interval.
@@ -65,11 +65,11 @@ async fn alerts_and_series_survive_a_ruler() -> Result<()> {
     cluster.process(&rulers[0])?.kill();
     // Watch until the other ruler owns all groups and the alerts of the dead ruler would have expired.
     let begun = Instant::now();
-    while begun.elapsed() < BELIEVED + INTERVAL || own_groups(&http, &surviving).await? < GROUPS {
+    while begun.elapsed() < ALERT_LIFETIME + INTERVAL || own_groups(&http, &surviving).await? < GROUPS {
         ensure!(begun.elapsed() < PATIENCE, "the other ruler does not take the groups over");
         let shown = alerts(&alertmanager).await?;
         ensure!(shown == all, "after {:?} Alertmanager shows only {shown:?}", begun.elapsed());
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     let shown: Value = get(&http, &format!("{surviving}/prometheus/api/v1/alerts")).await?;
     let shown = shown["data"]["alerts"].as_array().context("alerts")?.clone();
@@ -113,15 +113,15 @@ async fn push_errors(client: Client) {
 }
 
 async fn post(http: &reqwest::Client, url: &str, body: String) -> Result<()> {
-    let answer = http.post(url).header("x-scope-orgid", "t").body(body).send().await?;
-    let (status, text) = (answer.status().as_u16(), answer.text().await?);
+    let response = http.post(url).header("x-scope-orgid", "t").body(body).send().await?;
+    let (status, text) = (response.status().as_u16(), response.text().await?);
     ensure!(status == 202, "{url}: {status} {text}");
     Ok(())
 }
 
 async fn get(http: &reqwest::Client, url: &str) -> Result<Value> {
-    let answer = http.get(url).header("x-scope-orgid", "t").send().await?;
-    answer.json().await.with_context(|| url.to_owned())
+    let response = http.get(url).header("x-scope-orgid", "t").send().await?;
+    response.json().await.with_context(|| url.to_owned())
 }
 
 /// Returns the number of groups that a ruler evaluates itself.
@@ -139,7 +139,7 @@ async fn alerts(alertmanager: &ReceiverProcess) -> Result<BTreeSet<String>> {
 async fn wait_for(alertmanager: &ReceiverProcess, expect: &BTreeSet<String>) -> Result<()> {
     let seen = async {
         while alerts(alertmanager).await? != *expect {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     };
@@ -151,8 +151,8 @@ async fn wait_for(alertmanager: &ReceiverProcess, expect: &BTreeSet<String>) -> 
 
 /// Checks that every group has a series, and that no series misses two consecutive samples.
 async fn recorded_without_gaps(prometheus: &ReceiverProcess) -> Result<()> {
-    let answer = prometheus.json("/api/v1/query?query=shop:errors:count10s[1h]").await?;
-    let series = answer["data"]["result"].as_array().with_context(|| answer.to_string())?;
+    let response = prometheus.json("/api/v1/query?query=shop:errors:count10s[1h]").await?;
+    let series = response["data"]["result"].as_array().with_context(|| response.to_string())?;
     ensure!(series.len() == GROUPS, "{} series", series.len());
     for one in series {
         let times = one["values"].as_array().context("samples")?.iter().map(|sample| sample[0].as_f64());

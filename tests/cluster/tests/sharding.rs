@@ -28,7 +28,7 @@ const QUERIES: [&str; 14] = [
     "count(sum by (app) (count_over_time({app=~\".+\"}[10m])) > 100) + 1",
 ];
 
-async fn answer(client: &Client, query: &str, range: Option<(i64, i64)>, at: i64) -> Result<(Value, u64)> {
+async fn response(client: &Client, query: &str, range: Option<(i64, i64)>, at: i64) -> Result<(Value, u64)> {
     let body = match range {
         Some((start, end)) => {
             let (start, end) = (start.to_string(), end.to_string());
@@ -43,7 +43,7 @@ async fn answer(client: &Client, query: &str, range: Option<(i64, i64)>, at: i64
 
 /// Two tenants have the same folded, flushed and in-memory lines. Only one tenant's queries are sharded.
 #[tokio::test(flavor = "multi_thread")]
-async fn divided_queries_have_the_same_answers() -> Result<()> {
+async fn sharded_queries_have_the_same_results() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let overrides = folder.path().join("overrides.yaml");
     // The shard size is so small that the first stored lines suffice. The number stored after those depends on the
@@ -74,8 +74,8 @@ async fn divided_queries_have_the_same_answers() -> Result<()> {
     let mut shards = 0;
     for query in QUERIES {
         for range in [None, Some((start, end))] {
-            let (expect, undivided) = answer(&whole, query, range, end).await?;
-            let (got, parts) = answer(&divided, query, range, end).await?;
+            let (expect, undivided) = response(&whole, query, range, end).await?;
+            let (got, parts) = response(&divided, query, range, end).await?;
             ensure!(undivided == 0, "{query}: {undivided} shards without need");
             ensure!(got == expect, "{query} {range:?}, {parts} shards:\n{got}\nexpected\n{expect}");
             ensure!(query.contains("nowhere") || expect != Value::Array(Vec::new()), "{query}: nothing to compare");

@@ -19,13 +19,13 @@ use tokio::{
 use crate::{PATIENCE, TURN, cluster_of, laptop::Started};
 
 /// Interval between polls of the bucket.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Waits until the bucket holds a folded segment. Its source objects remain for a while.
 async fn folded(store: Arc<dyn BlobStore>) -> Result<()> {
     let folding = async {
         while store.list("seg/", None, 1).await?.is_empty() {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         anyhow::Ok(())
     };

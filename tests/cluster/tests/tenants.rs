@@ -35,12 +35,12 @@ async fn tenants_do_not_mix() -> Result<()> {
     // A process that has served neither tenant and has no bucket access still reports their storage usage.
     let url = format!("{}/tenants", cluster.process("query-scheduler-0")?.http_url());
     let flushed = async {
-        let mut looks = tokio::time::interval(Duration::from_millis(100));
+        let mut polling = tokio::time::interval(Duration::from_millis(100));
         let http = cluster.http()?;
         loop {
-            looks.tick().await;
-            let answer = http.get(&url).header("Accept", "application/json").send().await?;
-            let rows: Vec<serde_json::Value> = answer.json().await?;
+            polling.tick().await;
+            let response = http.get(&url).header("Accept", "application/json").send().await?;
+            let rows: Vec<serde_json::Value> = response.json().await?;
             let stored =
                 rows.iter().filter(|row| row["stored_lines"].as_u64().min(row["stored_bytes"].as_u64()) > Some(0));
             if stored.map(|row| row["tenant"].as_str()).eq(tenants.map(Some)) {

@@ -25,7 +25,7 @@ use tokio_tungstenite::{
 use crate::PATIENCE;
 
 /// Polling interval.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 type Params<'a> = [(&'a str, &'a str)];
 
@@ -49,9 +49,9 @@ fn users_file(folder: &Path, mut users: Vec<Value>) -> Result<String> {
 
 async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
     let looking = async {
-        let mut looks = tokio::time::interval(LOOK);
+        let mut polling = tokio::time::interval(POLL_INTERVAL);
         while !holds().await? {
-            looks.tick().await;
+            polling.tick().await;
         }
         Ok(())
     };

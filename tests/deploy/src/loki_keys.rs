@@ -65,6 +65,6 @@ pub fn page() -> String {
     out
 }
 
-fn row(out: &mut String, key: &str, what: &str) {
-    out.push_str(&format!("| `{key}` | {what} |\n"));
+fn row(out: &mut String, key: &str, description: &str) {
+    out.push_str(&format!("| `{key}` | {description} |\n"));
 }

@@ -18,14 +18,14 @@ use anyhow::{Context, Result, ensure};
 use crate::root;
 
 /// Timeout for the script of one page, which takes seconds unless something is broken.
-const PATIENCE: Duration = Duration::from_secs(240);
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Start of every script. Tests must not depend on how full the host's disk is.
 const PREAMBLE: &str = "set -euo pipefail\nshopt -s expand_aliases\n\
                         alias skald='skald -ingester.wal.disk_full_threshold=1'\n";
 
 /// Interval between checks whether the script has exited.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Returns the paths of the pages directly in `docs/`, which excludes the format pages.
 ///
@@ -106,8 +106,8 @@ pub fn run(page: &str, path: &[PathBuf], address: Ipv4Addr) -> Result<String> {
     let ended = loop {
         match child.try_wait().context("waiting for bash")? {
             Some(status) => break Some(status),
-            None if start.elapsed() > PATIENCE => break None,
-            None => std::thread::sleep(LOOK),
+            None if start.elapsed() > SCRIPT_TIMEOUT => break None,
+            None => std::thread::sleep(POLL_INTERVAL),
         }
     };
     // Kill the process group to stop any background processes. This fails if there are none.
@@ -116,8 +116,8 @@ pub fn run(page: &str, path: &[PathBuf], address: Ipv4Addr) -> Result<String> {
         child.wait().context("waiting for bash")?;
     }
     let printed = fs::read_to_string(&printed).context("what the page printed")?;
-    let well = ended.is_some_and(|status| status.success());
-    ensure!(well, "ended with {ended:?} after {:?}\n{script}\n--- printed:\n{printed}", start.elapsed());
+    let succeeded = ended.is_some_and(|status| status.success());
+    ensure!(succeeded, "ended with {ended:?} after {:?}\n{script}\n--- printed:\n{printed}", start.elapsed());
     Ok(printed)
 }
 
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_what_is_marked_and_ends_what_is_left() {
+    fn runs_marked_blocks_and_kills_leftovers() {
         let page = "```sh test\nsleep 600 &\necho 127.0.0.1; ls config > /dev/null\n```\n```sh\nfalse\n```\n";
         let address = std::net::Ipv4Addr::new(127, 1, 2, 3);
         assert_eq!(run(page, &[], address).unwrap(), "127.1.2.3\n");

@@ -34,7 +34,7 @@ One YAML file with Loki's names (`-config.file`), or no file at all: then everyt
 struct Row {
     path: String,
     default: String,
-    what: String,
+    description: String,
 }
 
 /// Generates the page.
@@ -49,30 +49,30 @@ pub fn page() -> Result<String> {
     out.push_str("\n## Settings of the whole process\n");
     let (inner, own): (Vec<_>, Vec<_>) = config.fields.iter().partition(|field| blocks.contains_key(&field.kind));
     let own = Block { fields: own.into_iter().cloned().collect(), ..Block::default() };
-    let mut larger = BTreeMap::new();
-    write_table(&mut out, &rows(&blocks, &own, "", &defaults, &mut larger)?)?;
+    let mut element_types = BTreeMap::new();
+    write_table(&mut out, &rows(&blocks, &own, "", &defaults, &mut element_types)?)?;
     for field in inner {
         let block = blocks.get(&field.kind).context("a block")?;
         write!(out, "\n## `{}`\n\n{}\n", field.name, field.doc)?;
-        write_table(&mut out, &rows(&blocks, block, &field.name, &defaults[&field.name], &mut larger)?)?;
+        write_table(&mut out, &rows(&blocks, block, &field.name, &defaults[&field.name], &mut element_types)?)?;
     }
     // Document the element types of lists and maps, which may contain further such types.
     let mut shown = BTreeSet::new();
-    while let Some((kind, path)) = larger.pop_first() {
+    while let Some((kind, path)) = element_types.pop_first() {
         if !shown.insert(kind.clone()) {
             continue;
         }
         let block = blocks.get(&kind).context("a block")?;
         write!(out, "\n## In `{path}`\n\n{}\n", block.doc)?;
-        write_table(&mut out, &rows(&blocks, block, "", &Value::Null, &mut larger)?)?;
+        write_table(&mut out, &rows(&blocks, block, "", &Value::Null, &mut element_types)?)?;
     }
     Ok(out)
 }
 
 fn write_table(out: &mut String, rows: &[Row]) -> Result<()> {
     out.push_str("\n| key | default | |\n|---|---|---|\n");
-    for Row { path, default, what } in rows {
-        writeln!(out, "| `{path}` | {default} | {} |", what.replace('|', "\\|"))?;
+    for Row { path, default, description } in rows {
+        writeln!(out, "| `{path}` | {default} | {} |", description.replace('|', "\\|"))?;
     }
     Ok(())
 }
@@ -84,7 +84,7 @@ fn rows(
     block: &Block,
     prefix: &str,
     defaults: &Value,
-    larger: &mut BTreeMap<String, String>,
+    element_types: &mut BTreeMap<String, String>,
 ) -> Result<Vec<Row>> {
     let mut out = Vec::new();
     for field in &block.fields {
@@ -92,17 +92,17 @@ fn rows(
         let value = &defaults[&field.name];
         if let Some(inner) = blocks.get(&field.kind) {
             let (prefix, defaults) = if field.flattened { (prefix, defaults) } else { (path.as_str(), value) };
-            out.extend(rows(blocks, inner, prefix, defaults, larger)?);
+            out.extend(rows(blocks, inner, prefix, defaults, element_types)?);
             continue;
         }
         // The inner type of an `Option` or a list, or the value type of a map.
-        let held = field.kind.trim_end_matches('>').rsplit(['<', ' ']).next().unwrap_or_default();
-        if blocks.get(held).is_some_and(|block| !block.fields.is_empty()) {
-            larger.entry(held.to_owned()).or_insert_with(|| path.clone());
+        let inner_type = field.kind.trim_end_matches('>').rsplit(['<', ' ']).next().unwrap_or_default();
+        if blocks.get(inner_type).is_some_and(|block| !block.fields.is_empty()) {
+            element_types.entry(inner_type.to_owned()).or_insert_with(|| path.clone());
         }
         let default = if defaults.is_null() { String::new() } else { default_text(value) };
-        let what = meaning(field, &default).with_context(|| path.clone())?;
-        out.push(Row { path, default, what });
+        let description = meaning(field, &default).with_context(|| path.clone())?;
+        out.push(Row { path, default, description });
     }
     Ok(out)
 }
@@ -114,19 +114,19 @@ fn rows(
 fn meaning(field: &Field, default: &str) -> Result<String> {
     ensure!(!field.doc.is_empty(), "a setting without a comment");
     let Some(rest) = field.doc.strip_prefix("Default ") else { return Ok(field.doc.clone()) };
-    let Some((said, rest)) = rest.strip_prefix('`').and_then(|rest| rest.split_once('`')) else {
+    let Some((documented, rest)) = rest.strip_prefix('`').and_then(|rest| rest.split_once('`')) else {
         let plain = rest.strip_prefix("empty").or_else(|| rest.strip_prefix("none"));
         return Ok(plain.and_then(sentence).unwrap_or_else(|| field.doc.clone()));
     };
     // A default derived from other settings is empty in the code.
-    let known = default.trim_matches('`');
-    let unset = ["", "empty", "none"].contains(&known);
-    let times = (known.parse::<Period>(), said.parse::<Period>());
-    let same = known == said
-        || known == format!("{said}.0")
-        || said == "0" && known == "0B"
-        || matches!(times, (Ok(known), Ok(said)) if known == said);
-    ensure!(unset || same, "the comment says `{said}`, the code {default}");
+    let actual = default.trim_matches('`');
+    let unset = ["", "empty", "none"].contains(&actual);
+    let times = (actual.parse::<Period>(), documented.parse::<Period>());
+    let same = actual == documented
+        || actual == format!("{documented}.0")
+        || documented == "0" && actual == "0B"
+        || matches!(times, (Ok(actual), Ok(documented)) if actual == documented);
+    ensure!(unset || same, "the comment says `{documented}`, the code {default}");
     Ok(sentence(rest).filter(|_| !unset).unwrap_or_else(|| field.doc.clone()))
 }
 
@@ -162,7 +162,7 @@ mod tests {
     use super::{Field, meaning};
 
     #[test]
-    fn defaults_are_said_once_and_rightly() {
+    fn defaults_are_stated_once_and_correctly() {
         let field = |doc: &str| Field { doc: doc.to_owned(), ..Field::default() };
         for (doc, default, expect) in [
             ("Default `5m`. Longer: fewer.", "`5m`", "Longer: fewer."),

@@ -62,15 +62,15 @@ fn the_policy_restricted_lets_every_pod_in() -> Result<()> {
 #[test]
 fn openshift_chooses_the_ids_of_every_pod() -> Result<()> {
     for (case, arguments) in CASES {
-        for asked in [["--set", "openshift.enabled=true"], ["--api-versions", "security.openshift.io/v1"]] {
-            let all = render(&[arguments, &asked].concat()).with_context(|| format!("{case}, {asked:?}"))?;
+        for switch in [["--set", "openshift.enabled=true"], ["--api-versions", "security.openshift.io/v1"]] {
+            let all = render(&[arguments, &switch].concat()).with_context(|| format!("{case}, {switch:?}"))?;
             let pods: Vec<_> = all.iter().filter_map(|object| Some((object.name(), pod(object)?))).collect();
             ensure!(!pods.is_empty(), "{case}: no pods");
             for (name, pod) in pods {
-                is_restricted(pod).with_context(|| format!("{case}, {asked:?}: {name}"))?;
+                is_restricted(pod).with_context(|| format!("{case}, {switch:?}: {name}"))?;
                 let ids = ["runAsUser", "runAsGroup", "fsGroup", "supplementalGroups"];
                 let named: Vec<_> = ids.iter().filter(|id| pod["securityContext"].get(**id).is_some()).collect();
-                ensure!(named.is_empty(), "{case}, {asked:?}: {name} names {named:?}");
+                ensure!(named.is_empty(), "{case}, {switch:?}: {name} names {named:?}");
             }
         }
     }
@@ -79,7 +79,7 @@ fn openshift_chooses_the_ids_of_every_pod() -> Result<()> {
 
 /// All written paths are on volumes owned by the pod's group, so any user ID can write to them.
 #[test]
-fn whatever_is_written_lies_on_a_volume() -> Result<()> {
+fn written_paths_are_on_volumes() -> Result<()> {
     for (case, objects) in cases()? {
         for object in objects.iter().filter(|object| object.is_workload()) {
             for container in object.containers() {

@@ -15,8 +15,8 @@ use crate::{gateway::Gateway, programs};
 const CLOSED: &str = "closed.enabled=true,closed.secret=users,closed.tlsSecret=mine";
 
 /// Timeout for every wait.
-const PATIENCE: Duration = Duration::from_secs(120);
-const LOOK: Duration = Duration::from_millis(50);
+const TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Generates secrets for `names` in `folder`.
 pub(crate) fn secrets(folder: &Path, names: &[&str]) -> Result<()> {
@@ -101,12 +101,12 @@ async fn the_closed_chart_runs_and_follows_a_new_certificate() -> Result<()> {
         Ok(access(user).http()?.build()?.get(url).send().await?.status().as_u16())
     };
     let answered = async |user: &str, url: &str| {
-        let looks = async {
+        let polling = async {
             while status(user, url).await.ok() != Some(200) {
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(PATIENCE, looks).await.with_context(|| url.to_owned())
+        tokio::time::timeout(TIMEOUT, polling).await.with_context(|| url.to_owned())
     };
     let url = format!("https://{address}:3100");
     answered("nobody", &format!("{url}/ready")).await?;
@@ -145,21 +145,21 @@ fn the_closed_compose_file_has_its_secrets() -> Result<()> {
         list.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
     };
     for (name, service) in closed["services"].as_object().context("services")? {
-        let (mut targets, mut said) = (Vec::new(), format!("{} {}", service["command"], service["healthcheck"]));
+        let (mut targets, mut output_text) = (Vec::new(), format!("{} {}", service["command"], service["healthcheck"]));
         for volume in texts(&service["volumes"]).into_iter().chain(texts(&service["env_file"])) {
             let (source, target) = volume.trim_end_matches(":ro").split_once(':').unwrap_or((&volume, ""));
             targets.push(target.to_owned());
             match source.strip_prefix("./secrets/") {
                 Some(file) => ensure!(folder.path().join(file).is_file(), "{name}: no {source}"),
                 None => {
-                    said += &yaml(source)?.to_string();
+                    output_text += &yaml(source)?.to_string();
                     let mounts = texts(&open["services"][name]["volumes"]);
                     ensure!(mounts.iter().any(|mount| mount.contains(target)), "{name}: {source} replaces nothing");
                 }
             }
         }
-        ensure!(!said.contains("http://skald"), "{name} speaks clear text");
-        for rest in said.split("/run/skald/").skip(1) {
+        ensure!(!output_text.contains("http://skald"), "{name} speaks clear text");
+        for rest in output_text.split("/run/skald/").skip(1) {
             let file = format!("/run/skald/{}", rest.split(['"', '}']).next().unwrap_or_default());
             ensure!(targets.contains(&file), "{name} has no {file}");
         }

@@ -104,7 +104,7 @@ fn stateful_sets_have_their_headless_service() -> Result<()> {
 }
 
 #[test]
-fn probes_ask_open_ports() -> Result<()> {
+fn probes_use_open_ports() -> Result<()> {
     every_case(|all| {
         for workload in workloads(all) {
             for container in workload.containers() {
@@ -123,7 +123,7 @@ fn probes_ask_open_ports() -> Result<()> {
 }
 
 #[test]
-fn nobody_may_do_more_than_its_work() -> Result<()> {
+fn pods_run_with_least_privilege() -> Result<()> {
     every_case(|all| {
         for object in all.iter().filter(|object| object.is_workload() || object.kind() == "Pod") {
             let name = object.name();

@@ -108,21 +108,21 @@ fn installations_render() -> Result<()> {
 /// Every `kind/name` in a command refers to an object that some case of the chart renders.
 #[test]
 fn objects_in_commands_exist() -> Result<()> {
-    let mut known = BTreeSet::new();
+    let mut rendered = BTreeSet::new();
     for (_, all) in cases()? {
-        known.extend(all.iter().map(|object| (object.kind().to_lowercase(), object.name().to_owned())));
+        rendered.extend(all.iter().map(|object| (object.kind().to_lowercase(), object.name().to_owned())));
         for set in all.iter().filter(|object| object.kind() == "StatefulSet") {
             let count = set.0.pointer("/spec/replicas").and_then(serde_json::Value::as_u64).unwrap_or(1);
-            known.extend((0..count).map(|number| ("pod".to_owned(), format!("{}-{number}", set.name()))));
+            rendered.extend((0..count).map(|number| ("pod".to_owned(), format!("{}-{number}", set.name()))));
         }
     }
-    let kinds: BTreeSet<String> = known.iter().map(|(kind, _)| kind.clone()).collect();
+    let kinds: BTreeSet<String> = rendered.iter().map(|(kind, _)| kind.clone()).collect();
     let mut found = 0;
     for (page, block) in blocks()? {
         for command in pages::commands(&block.text).into_iter().filter(|command| command.contains("kubectl ")) {
             for (kind, name) in command.split([' ', '"', '\'']).filter_map(|word| word.split_once('/')) {
                 if kinds.contains(kind) && !name.contains('$') && name != "grafana" {
-                    let is_there = known.contains(&(kind.to_owned(), name.to_owned()));
+                    let is_there = rendered.contains(&(kind.to_owned(), name.to_owned()));
                     ensure!(is_there, "{page}: no {kind} {name}: {command}");
                     found += 1;
                 }

@@ -24,10 +24,10 @@ use crate::running::get;
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Polling interval.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Request timeout of Promtail and Fluent Bit.
-const PATIENCE: Duration = Duration::from_secs(10);
+const AGENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running nginx; dropping it kills it.
 pub(crate) struct Gateway {
@@ -94,9 +94,12 @@ impl Gateway {
         let gateway = Self { child, url: format!("{scheme}://{address}:{port}"), config, folder };
         let deadline = Instant::now() + START_TIMEOUT;
         while TcpStream::connect((address, port)).await.is_err() {
-            let said = std::fs::read_to_string(gateway.folder.path().join("log")).unwrap_or_default();
-            ensure!(Instant::now() < deadline, "nginx, which `cargo xtask test` installs, does not answer: {said}");
-            tokio::time::sleep(LOOK).await;
+            let output_text = std::fs::read_to_string(gateway.folder.path().join("log")).unwrap_or_default();
+            ensure!(
+                Instant::now() < deadline,
+                "nginx, which `cargo xtask test` installs, does not answer: {output_text}"
+            );
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(gateway)
     }
@@ -155,7 +158,7 @@ async fn a_lost_pod_costs_no_push() -> Result<()> {
     let gateway = Gateway::in_front_of(&attempts, &["--set", "mode=single"]).await?;
     let client = Client::new(vec![gateway.url.clone()], Vec::new(), "deploy")?;
     let push = client.push_body(b"{}".to_vec(), "application/json");
-    let (status, text) = tokio::time::timeout(PATIENCE, push).await.context("agents have given up")??;
+    let (status, text) = tokio::time::timeout(AGENT_TIMEOUT, push).await.context("agents have given up")??;
     ensure!(status == 204, "{status} {text}");
     serving.abort();
     Ok(())
@@ -165,8 +168,8 @@ async fn a_lost_pod_costs_no_push() -> Result<()> {
 #[tokio::test]
 async fn the_gateway_is_up_without_its_page() -> Result<()> {
     // Nothing listens on this port.
-    let nobody = format!("{}:1", own_address());
-    let gateway = Gateway::in_front_of(&[("skald".to_owned(), nobody)], &["--set", "mode=single"]).await?;
+    let unreachable = format!("{}:1", own_address());
+    let gateway = Gateway::in_front_of(&[("skald".to_owned(), unreachable)], &["--set", "mode=single"]).await?;
     let (status, text) = get(format!("{}/", gateway.url)).await?;
     ensure!(status == 200 && text == "OK", "{status} {text}");
     Ok(())
@@ -194,7 +197,7 @@ pub(crate) async fn the_gateway_is_all_that_clients_need(cluster: &Cluster) -> R
     ensure!(client.lines(r#"{app="gateway"}"#, time, time + 100, 500).await? == lines, "other lines");
     ensure!(tail.next().await?[0].text.starts_with('0'), "the tail shows something else");
     urls_arrive_as_they_are_written(&gateway).await?;
-    every_path_leads_to_who_serves_it(&gateway).await
+    every_path_is_routed_to_its_role(&gateway).await
 }
 
 /// nginx passes on every URL that Skald accepts: raw quotes and umlauts, a doubled slash, a 1 MB query.
@@ -210,16 +213,16 @@ async fn urls_arrive_as_they_are_written(gateway: &Gateway) -> Result<()> {
         let mut connection = TcpStream::connect(address).await.context("nginx")?;
         let request = format!("GET {url} HTTP/1.1\r\nhost: x\r\nx-scope-orgid: deploy\r\nconnection: close\r\n\r\n");
         connection.write_all(request.as_bytes()).await.context("sending")?;
-        let mut answer = String::new();
-        connection.read_to_string(&mut answer).await.context("receiving")?;
-        ensure!(answer.contains(expected), "{} bytes, {:.80}: {answer}", url.len(), url);
+        let mut response = String::new();
+        connection.read_to_string(&mut response).await.context("receiving")?;
+        ensure!(response.contains(expected), "{} bytes, {:.80}: {response}", url.len(), url);
     }
     Ok(())
 }
 
 /// Each path is routed to a role that serves it. Only routing is checked here, and the API tests cover the rest.
-async fn every_path_leads_to_who_serves_it(gateway: &Gateway) -> Result<()> {
-    let mut asked = 0;
+async fn every_path_is_routed_to_its_role(gateway: &Gateway) -> Result<()> {
+    let mut checked = 0;
     for block in gateway.config.split("location ").skip(1).filter(|block| block.contains("proxy_pass")) {
         let path = block.split_once('{').context("a path")?.0.trim_start_matches('=').trim();
         let inside = match path {
@@ -232,9 +235,9 @@ async fn every_path_leads_to_who_serves_it(gateway: &Gateway) -> Result<()> {
         let (status, text) = get(format!("{}{path}{inside}", gateway.url)).await?;
         let known = !matches!(status, 404 | 502) || text.contains("no rule groups found");
         ensure!(known, "{path} leads to nobody who knows it: {status} {text}");
-        asked += 1;
+        checked += 1;
     }
-    ensure!(asked >= 10, "{asked} paths");
+    ensure!(checked >= 10, "{checked} paths");
     let (status, _) = get(format!("{}/flush", gateway.url)).await?;
     ensure!(status == 404, "ingesters can be told to flush from outside: {status}");
     Ok(())
@@ -249,7 +252,7 @@ pub(crate) async fn users_are_tenants(cluster: &Cluster) -> Result<()> {
     let (status, page) = get(format!("{}/", gateway.url)).await?;
     ensure!(status == 200 && page.contains("<title>Skald</title>"), "no search page: {status} {page}");
     let request = reqwest::Client::new().get(url).header("x-scope-orgid", "another");
-    let answer = request.basic_auth("deploy", Some("let-me-in")).send().await?.text().await?;
-    ensure!(answer.contains("gateway"), "not the labels of the user's tenant: {answer}");
+    let response = request.basic_auth("deploy", Some("let-me-in")).send().await?.text().await?;
+    ensure!(response.contains("gateway"), "not the labels of the user's tenant: {response}");
     Ok(())
 }

@@ -133,7 +133,7 @@ fn the_compose_file_is_consistent() -> Result<()> {
 
 /// Agents, Prometheus and Grafana use names and ports that the Compose file defines.
 #[test]
-fn everybody_is_told_where_skald_is() -> Result<()> {
+fn clients_use_the_address_of_skald() -> Result<()> {
     let (promtail, fluent_bit) = (yaml("promtail.yaml")?, yaml("fluent-bit.yaml")?);
     ensure!(promtail["clients"][0]["url"] == "http://skald:3100/loki/api/v1/push");
     let output = &fluent_bit["pipeline"]["outputs"][0];

@@ -114,19 +114,19 @@ fn is_duration(text: &str) -> bool {
 fn expressions_are_closed_and_name_metrics() -> Result<()> {
     let all = expressions()?;
     ensure!(all.len() > 40, "{} expressions", all.len());
-    for (place, expression) in all {
+    for (location, expression) in all {
         let mut open = Vec::new();
         for c in expression.chars() {
             match c {
                 '(' | '[' | '{' => open.push(c),
-                ')' => ensure!(open.pop() == Some('('), "{place}: {expression}"),
-                ']' => ensure!(open.pop() == Some('['), "{place}: {expression}"),
-                '}' => ensure!(open.pop() == Some('{'), "{place}: {expression}"),
+                ')' => ensure!(open.pop() == Some('('), "{location}: {expression}"),
+                ']' => ensure!(open.pop() == Some('['), "{location}: {expression}"),
+                '}' => ensure!(open.pop() == Some('{'), "{location}: {expression}"),
                 _ => {}
             }
         }
-        ensure!(open.is_empty(), "{place}: {expression}");
-        ensure!(!promql::selectors(&expression).is_empty(), "{place} names no metric: {expression}");
+        ensure!(open.is_empty(), "{location}: {expression}");
+        ensure!(!promql::selectors(&expression).is_empty(), "{location} names no metric: {expression}");
     }
     Ok(())
 }

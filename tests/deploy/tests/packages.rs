@@ -21,8 +21,8 @@ fn shell_scripts_pass_shellcheck() -> Result<()> {
 #[test]
 fn the_packaged_configuration_is_valid() -> Result<()> {
     let skald = Binaries::locate()?.all_in_one();
-    let said = shell(r#""$1" -config.file=deploy/release/skald.yaml -verify-config 2>&1"#, &skald)?;
-    ensure!(said == "config is valid\n", "{said}");
+    let output_text = shell(r#""$1" -config.file=deploy/release/skald.yaml -verify-config 2>&1"#, &skald)?;
+    ensure!(output_text == "config is valid\n", "{output_text}");
     Ok(())
 }
 
@@ -45,8 +45,8 @@ fn packages_hold_stripped_programs_a_unit_and_a_configuration() -> Result<()> {
         ("cat *.tar.gz | tar -xzi --strip-components=1; ./skald; readelf -p .gnu_debuglink skald", &["skald.debug"]),
         ("nm skald skald.debug 2>&1", &["skald: no symbols", " main\n"]),
     ] {
-        let said = shell(&format!(r#"cd "$1/out"; {script}"#), folder)?;
-        ensure!(expect.iter().all(|text| said.contains(text)), "{script}: {said}");
+        let output_text = shell(&format!(r#"cd "$1/out"; {script}"#), folder)?;
+        ensure!(expect.iter().all(|text| output_text.contains(text)), "{script}: {output_text}");
     }
     Ok(())
 }

@@ -21,9 +21,9 @@ pub(crate) fn verify(arguments: &[String]) -> Result<()> {
     let mut command = Command::new(Binaries::locate()?.all_in_one());
     command.args(arguments).arg("-verify-config").envs(ENVIRONMENT).current_dir(root());
     let output = command.output().context("running skald")?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    let is_quiet = said.lines().all(|line| line.contains("server.tls_transition is set"));
-    ensure!(output.status.success() && is_quiet, "{arguments:?}: {said}");
+    let output_text = String::from_utf8_lossy(&output.stderr);
+    let is_quiet = output_text.lines().all(|line| line.contains("server.tls_transition is set"));
+    ensure!(output.status.success() && is_quiet, "{arguments:?}: {output_text}");
     Ok(())
 }
 
@@ -111,7 +111,7 @@ fn the_health_check_is_understood() -> Result<()> {
 
 /// The `helm test` script fails if it cannot push.
 #[test]
-fn the_roundtrip_fails_where_nobody_answers() -> Result<()> {
+fn the_roundtrip_fails_without_a_server() -> Result<()> {
     let script = Path::new("deploy/helm/skald/files/roundtrip.sh");
     let mut command = Command::new("sh");
     command.arg(script).current_dir(root()).env("TENANT", "t");

@@ -65,17 +65,17 @@ pub(crate) async fn examples_are_answered(cluster: &Cluster) -> Result<()> {
         let plays = |name: &str| roles.is_empty() || roles.contains(&name);
         let process = cluster.processes().iter().find(|process| plays(process.service().name()));
         for example in Example::all(&operation)? {
-            let place = format!("{} {}", example.method, example.path);
-            let process = process.with_context(|| format!("{place}: nobody plays {roles:?}"))?;
+            let location = format!("{} {}", example.method, example.path);
+            let process = process.with_context(|| format!("{location}: nobody plays {roles:?}"))?;
             let method = example.method.to_uppercase().parse()?;
             let url = Url::parse_with_params(&format!("{}{}", process.http_url(), example.path), &example.params)?;
             let mut request = client.request(method, url).header("x-scope-orgid", "references");
             if let Some((kind, body)) = example.body_at(now()) {
                 request = request.header("content-type", kind).body(body);
             }
-            let answer = request.send().await.with_context(|| place.clone())?;
-            let status = answer.status().as_u16();
-            ensure!(status == example.status, "{place}: {status} {}", answer.text().await?);
+            let response = request.send().await.with_context(|| location.clone())?;
+            let status = response.status().as_u16();
+            ensure!(status == example.status, "{location}: {status} {}", response.text().await?);
             sent += 1;
         }
     }

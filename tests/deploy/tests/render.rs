@@ -24,8 +24,8 @@ fn validate(rendered: &[Rendered], version: Option<&str>) -> Result<()> {
         std::fs::write(&file, text).context("a file")?;
         files.push(file);
     }
-    let said = tools::validate(&files, version)?;
-    ensure!(!said.contains("ERROR"), "{said}");
+    let output_text = tools::validate(&files, version)?;
+    ensure!(!output_text.contains("ERROR"), "{output_text}");
     Ok(())
 }
 

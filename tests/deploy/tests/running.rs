@@ -14,16 +14,16 @@ use skald_testkit::{Cluster, Line, Service, Topology, load::now};
 use crate::{gateway, monitoring, references};
 
 /// Timeout for every wait. Waits take seconds unless something is broken.
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Interval between scrapes.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Labels that Prometheus and the operator add.
 const SCRAPED: [&str; 3] = ["namespace", "job", "instance"];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_running_cluster_has_what_deployment_asks_for() -> Result<()> {
+async fn a_running_cluster_matches_the_deployment() -> Result<()> {
     // Retention enables the delete API.
     let topology = Topology::quick()
         .with("compactor.retention_enabled", "true")
@@ -49,9 +49,9 @@ async fn a_running_cluster_has_what_deployment_asks_for() -> Result<()> {
 /// Sends a GET as this test's tenant and returns the status and body.
 pub(crate) async fn get(url: String) -> Result<(u16, String)> {
     let client = reqwest::Client::new();
-    let answer = client.get(&url).header("x-scope-orgid", "deploy").send().await.with_context(|| url.clone())?;
-    let status = answer.status().as_u16();
-    Ok((status, answer.text().await.context(url)?))
+    let response = client.get(&url).header("x-scope-orgid", "deploy").send().await.with_context(|| url.clone())?;
+    let status = response.status().as_u16();
+    Ok((status, response.text().await.context(url)?))
 }
 
 async fn probes_are_answered(cluster: &Cluster) -> Result<()> {
@@ -72,8 +72,8 @@ fn the_script_of_helm_test_succeeds(cluster: &Cluster) -> Result<()> {
     let mut command = Command::new("sh");
     command.arg("deploy/helm/skald/files/roundtrip.sh").current_dir(root()).env("TENANT", "helm-test");
     command.env("PUSH_URL", url(Service::Distributor)?).env("QUERY_URL", url(Service::QueryFrontend)?);
-    let said = tools::output(command)?;
-    ensure!(said.contains("queried back"), "{said}");
+    let output_text = tools::output(command)?;
+    ensure!(output_text.contains("queried back"), "{output_text}");
     Ok(())
 }
 
@@ -121,12 +121,12 @@ async fn metrics_exist(cluster: &mut Cluster) -> Result<()> {
     // The remaining metrics appear unprompted, some with the first flush or fold.
     let rest = async {
         while !missing(&exposed)?.is_empty() {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             scrape(cluster, None, &mut exposed).await?;
         }
         Ok(())
     };
-    match tokio::time::timeout(PATIENCE, rest).await {
+    match tokio::time::timeout(TIMEOUT, rest).await {
         Ok(outcome) => outcome,
         Err(_) => bail!("no process exposes\n{}", missing(&exposed)?.join("\n")),
     }
@@ -153,31 +153,31 @@ async fn scrape(cluster: &Cluster, service: Option<Service>, exposed: &mut Expos
 async fn wait_for(cluster: &Cluster, service: Service, metric: &str, exposed: &mut Exposed) -> Result<()> {
     let seen = async {
         while !exposed.contains_key(metric) {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             scrape(cluster, Some(service), exposed).await?;
         }
         Ok(())
     };
-    tokio::time::timeout(PATIENCE, seen).await.with_context(|| format!("no {metric} within {PATIENCE:?}"))?
+    tokio::time::timeout(TIMEOUT, seen).await.with_context(|| format!("no {metric} within {TIMEOUT:?}"))?
 }
 
 /// Returns the metrics and labels that rules and dashboard use but no process has exposed.
 fn missing(exposed: &Exposed) -> Result<Vec<String>> {
     let mut missing = Vec::new();
-    for (place, expression) in monitoring::expressions()? {
+    for (location, expression) in monitoring::expressions()? {
         for selector in promql::selectors(&expression) {
             let Some(series) = exposed.get(&selector.metric) else {
-                missing.push(format!("{place}: {}", selector.metric));
+                missing.push(format!("{location}: {}", selector.metric));
                 continue;
             };
-            let asked = selector.labels.iter().filter(|(label, _)| !SCRAPED.contains(&label.as_str()));
-            for (label, value) in asked {
+            let required = selector.labels.iter().filter(|(label, _)| !SCRAPED.contains(&label.as_str()));
+            for (label, value) in required {
                 let has = |series: &BTreeMap<String, String>| match value.as_str() {
                     "" => series.contains_key(label),
                     value => series.get(label).is_some_and(|found| found == value),
                 };
                 if !series.iter().any(has) {
-                    missing.push(format!("{place}: {}{{{label}={value:?}}}", selector.metric));
+                    missing.push(format!("{location}: {}{{{label}={value:?}}}", selector.metric));
                 }
             }
         }

@@ -49,7 +49,7 @@ async fn api(sets: Value) -> Result<String> {
 /// Ingesters with unflushed lines must be prepared before removal, which an upgrade does not do. Kubernetes would
 /// reject changed volumes only after half of the objects had been updated.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_an_upgrade_must_not_change() -> Result<()> {
+async fn unsafe_upgrades_are_rejected() -> Result<()> {
     let there = [
         set("skald-ingester", "skald", "ingester", 3),
         set("skald-ruler", "skald", "ruler", 9),
@@ -73,9 +73,9 @@ async fn what_an_upgrade_must_not_change() -> Result<()> {
         // Run helm on another thread, so that the mock API can respond.
         let server = api.clone();
         let arguments = move || render_text(&["--dry-run=server", "--kube-apiserver", &server, "--set", values]);
-        let said =
+        let output_text =
             tokio::task::spawn_blocking(arguments).await?.map_or_else(|error| error.to_string(), |_| String::new());
-        ensure!(said.contains(reason) && said.is_empty() == reason.is_empty(), "{values}: {said}");
+        ensure!(output_text.contains(reason) && output_text.is_empty() == reason.is_empty(), "{values}: {output_text}");
     }
     Ok(())
 }

@@ -19,10 +19,10 @@ use tokio::{
 use crate::client;
 
 /// Timeout for every wait. Waits take under a second unless something is broken.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Interval between polls of the page.
-const LOOK: Duration = Duration::from_millis(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(30);
 
 /// Attempts to start the driver. It picks a port that is free for IPv4, and exits if that port is taken for IPv6.
 const PORTS_MAX: usize = 10;
@@ -88,7 +88,7 @@ impl Browser {
         if fs::metadata("/proc/self").context("/proc")?.uid() == 0 {
             arguments.push("--no-sandbox");
         }
-        let wanted = json!({
+        let capabilities = json!({
             "capabilities": {"alwaysMatch": {
                 "goog:chromeOptions": {"args": arguments},
                 "goog:loggingPrefs": {"browser": "ALL"},
@@ -96,7 +96,7 @@ impl Browser {
         });
         let url = format!("http://127.0.0.1:{port}/session");
         let mut browser = Self { _driver: driver, _folder: folder, http, session: url.clone() };
-        let session = browser.call("", wanted).await.context("no browser")?;
+        let session = browser.call("", capabilities).await.context("no browser")?;
         browser.session = format!("{url}/{}", session["sessionId"].as_str().context("no session")?);
         // A window is at least 500 pixels wide, so emulate the viewport size.
         let size = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 500});
@@ -105,11 +105,12 @@ impl Browser {
     }
 
     async fn call(&self, path: &str, body: Value) -> Result<Value> {
-        let answer = self.http.post(format!("{}{path}", self.session)).json(&body).send().await.context("WebDriver")?;
-        let is_done = answer.status().is_success();
-        let mut answer: Value = answer.json().await.context("WebDriver")?;
-        ensure!(is_done, "{path} {body}: {}", answer["value"]["message"]);
-        Ok(answer["value"].take())
+        let response =
+            self.http.post(format!("{}{path}", self.session)).json(&body).send().await.context("WebDriver")?;
+        let is_done = response.status().is_success();
+        let mut response: Value = response.json().await.context("WebDriver")?;
+        ensure!(is_done, "{path} {body}: {}", response["value"]["message"]);
+        Ok(response["value"].take())
     }
 
     /// Calls a Chrome DevTools Protocol method.
@@ -156,11 +157,11 @@ impl Browser {
             if !matches!(value, Value::Null | Value::Bool(false)) {
                 return Ok(value);
             }
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > TIMEOUT {
                 let shown = self.value("document.body.innerText").await?;
                 bail!("never: {expression}\n{}\n{:?}", shown.as_str().unwrap_or_default(), self.problems().await?);
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -263,7 +264,7 @@ async fn port(driver: &mut Child) -> Result<Option<u16>> {
         }
         Ok(None)
     };
-    let port = tokio::time::timeout(PATIENCE, reading).await.context("chromedriver does not start")??;
+    let port = tokio::time::timeout(TIMEOUT, reading).await.context("chromedriver does not start")??;
     // Keep draining the output, so that later writes do not fail.
     tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
     Ok(port)

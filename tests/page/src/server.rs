@@ -12,10 +12,10 @@ pub use skald_testkit::load::now;
 use crate::client;
 
 /// Timeout for startup, which takes seconds on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Interval between readiness checks.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A server with its own data directory.
 pub struct Skald {
@@ -91,12 +91,12 @@ impl Skald {
 
     async fn ready(&self) -> Result<()> {
         let (client, url) = (client(), format!("{}/ready", self.url()));
-        let answers = async {
-            while !client.get(&url).send().await.is_ok_and(|answer| answer.status() == 200) {
-                tokio::time::sleep(LOOK).await;
+        let polling = async {
+            while !client.get(&url).send().await.is_ok_and(|response| response.status() == 200) {
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(PATIENCE, answers).await.context("it is not ready")
+        tokio::time::timeout(START_TIMEOUT, polling).await.context("it is not ready")
     }
 }
 

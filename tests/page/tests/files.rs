@@ -12,7 +12,7 @@ fn types_are_right() -> Result<()> {
 }
 
 #[test]
-fn the_linter_and_the_formatter_are_content() -> Result<()> {
+fn the_linter_and_the_formatter_pass() -> Result<()> {
     tools::run("biome", &["ci", "--error-on-warnings", "."])
 }
 

@@ -36,7 +36,7 @@ async fn the_command_that_an_empty_server_shows_pushes_the_first_line() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn somebody_who_knows_no_logql_finds_a_line() -> Result<()> {
+async fn a_line_can_be_found_without_logql() -> Result<()> {
     let (server, browser) = shop().await?;
     browser.open(&server.url()).await?;
     browser.click(".volumes button", "payments").await?;

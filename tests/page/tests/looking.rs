@@ -101,7 +101,7 @@ async fn a_small_window_and_a_keyboard_are_enough() -> Result<()> {
 
 /// Checks names, roles, contrast and order, as far as that can be automated.
 #[tokio::test(flavor = "multi_thread")]
-async fn screen_readers_and_weak_eyes_find_their_way() -> Result<()> {
+async fn pages_pass_the_accessibility_checks() -> Result<()> {
     let server = Skald::start(&[]).await?;
     server.push(&[("app", "a")], &[(2000, "level=info msg=first"), (1000, "level=error msg=second")]).await?;
     let checker = tools::accessibility_checker()?;

@@ -4,13 +4,13 @@ use anyhow::{Result, ensure};
 use skald_page_tests::{Browser, Key, Skald};
 
 /// Text that changes the page title if it is interpreted as markup.
-const HARM: &str = "<img src=x onerror=\"document.title='harmed'\"><script>document.title='harmed'</script>";
+const MARKUP: &str = "<img src=x onerror=\"document.title='harmed'\"><script>document.title='harmed'</script>";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn markup_in_lines_labels_fields_and_errors_is_text() -> Result<()> {
     let server = Skald::start(&[]).await?;
-    let json = serde_json::json!({"level": "error", HARM: HARM}).to_string();
-    server.push(&[("app", HARM)], &[(2000, HARM), (1000, &json)]).await?;
+    let json = serde_json::json!({"level": "error", MARKUP: MARKUP}).to_string();
+    server.push(&[("app", MARKUP)], &[(2000, MARKUP), (1000, &json)]).await?;
     let browser = Browser::start(1280, 900).await?;
     browser.open(&server.url()).await?;
     browser.click(".volumes button", "<img src=x").await?;
@@ -34,11 +34,11 @@ async fn markup_in_lines_labels_fields_and_errors_is_text() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_error_stands_below_its_place() -> Result<()> {
+async fn a_parse_error_marks_its_token() -> Result<()> {
     let server = Skald::start(&[]).await?;
     server.push(&[("app", "a")], &[(0, "x")]).await?;
     let browser = Browser::start(1280, 900).await?;
-    for (query, place, text) in [
+    for (query, token, text) in [
         ("{app=a}", "a", "unexpected IDENTIFIER, expecting STRING"),
         ("{app=\"a\"}\n|= x", "x", "unexpected IDENTIFIER"),
         ("rate({app=\"a\"} [$__auto]) / foo", "foo", "unexpected IDENTIFIER"),
@@ -48,7 +48,7 @@ async fn an_error_stands_below_its_place() -> Result<()> {
         browser.value(&format!("location.search = 'query=' + {query}")).await?;
         browser.shows("#problem", text).await?;
         let wrong = browser.value("document.querySelector('#painted .wrong').innerText").await?;
-        ensure!(wrong == place, "{query}: {wrong}");
+        ensure!(wrong == token, "{query}: {wrong}");
     }
     Ok(())
 }

@@ -8,7 +8,9 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use futures::StreamExt;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
+use skald_runtime::Backoff;
 use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{Message, client::IntoClientRequest},
@@ -26,7 +28,7 @@ pub struct Client {
     distributors: Vec<String>,
     frontends: Vec<String>,
     tenant: String,
-    turn: AtomicUsize,
+    requests_sent: AtomicUsize,
 }
 
 /// A pushed or returned line.
@@ -52,11 +54,18 @@ impl Client {
         access: Access,
     ) -> Result<Self> {
         let http = access.http()?.timeout(CALL_TIMEOUT).build().context("an HTTP client")?;
-        Ok(Self { http, access, distributors, frontends, tenant: tenant.to_owned(), turn: AtomicUsize::new(0) })
+        Ok(Self {
+            http,
+            access,
+            distributors,
+            frontends,
+            tenant: tenant.to_owned(),
+            requests_sent: AtomicUsize::new(0),
+        })
     }
 
     fn next<'a>(&self, urls: &'a [String]) -> &'a str {
-        &urls[self.turn.fetch_add(1, Ordering::Relaxed) % urls.len()]
+        &urls[self.requests_sent.fetch_add(1, Ordering::Relaxed) % urls.len()]
     }
 
     /// Pushes lines of one stream without retrying. Returns the response's status and body.
@@ -84,15 +93,14 @@ impl Client {
     /// Pushes until acknowledged. Like an agent, retries the same lines after 429, 5xx and connection errors. Returns
     /// `false` once `attempts` are exhausted, in which case the lines may or may not be stored.
     pub async fn push(&self, labels: &[(&str, &str)], lines: &[Line], attempts: usize) -> Result<bool> {
-        let mut wait = Duration::from_millis(50);
+        let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
         for _ in 0..attempts {
             match self.push_once(labels, lines).await {
                 Ok((204, _)) => return Ok(true),
                 Ok((status, text)) if status != 429 && status < 500 => bail!("push refused for good: {status} {text}"),
                 _ => {}
             }
-            tokio::time::sleep(wait).await;
-            wait = (wait * 2).min(Duration::from_secs(1));
+            backoff.sleep().await;
         }
         Ok(false)
     }
@@ -218,7 +226,5 @@ pub(crate) fn prepare_tls() {
 
 /// Percent-encodes everything except ASCII letters and digits.
 fn escape(text: &str) -> String {
-    text.bytes()
-        .map(|b| if b.is_ascii_alphanumeric() { (b as char).to_string() } else { format!("%{b:02X}") })
-        .collect()
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }

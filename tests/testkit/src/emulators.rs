@@ -27,7 +27,7 @@ const FOLDER: &str = "SKALD_EMULATORS";
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Interval between connection attempts.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Azurite's default account. Its key is published in Azurite's documentation.
 pub const ACCOUNT: &str = "devstoreaccount1";
@@ -78,7 +78,7 @@ impl Emulator {
         while tokio::net::TcpStream::connect(address).await.is_err() {
             ensure!(emulator.child.try_wait()?.is_none(), "{command:?} has ended");
             ensure!(Instant::now() < deadline, "{command:?} does not listen");
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(emulator)
     }
@@ -104,8 +104,8 @@ impl Emulator {
         let mut request = http::Request::put(&url).header("content-length", 0).body(HttpRequestBody::empty())?;
         let credential = AzureCredential::AccessKey(AzureAccessKey::try_new(ACCOUNT_KEY)?);
         AzureAuthorizer::new(&credential, ACCOUNT).try_authorize(&mut request)?;
-        let answer = reqwest::Client::new().put(url).headers(request.headers().clone()).send().await?;
-        ensure!(answer.status() == 201, "no container: {answer:?}");
+        let response = reqwest::Client::new().put(url).headers(request.headers().clone()).send().await?;
+        ensure!(response.status() == 201, "no container: {response:?}");
         Ok(())
     }
 }

@@ -31,7 +31,7 @@ pub const STREAMS: usize = 12;
 const PACE: Duration = Duration::from_millis(30);
 
 #[derive(Default)]
-struct Book {
+struct Ledger {
     acknowledged: BTreeSet<Line>,
     /// Sent, perhaps stored, never acknowledged.
     uncertain: BTreeSet<Line>,
@@ -39,7 +39,7 @@ struct Book {
 
 /// A running load.
 pub struct Load {
-    book: Arc<Mutex<Book>>,
+    ledger: Arc<Mutex<Ledger>>,
     stop: Arc<AtomicBool>,
     task: JoinHandle<Result<()>>,
     start: i64,
@@ -53,11 +53,11 @@ pub fn now() -> i64 {
 impl Load {
     /// Starts pushing.
     pub fn start(client: Client) -> Self {
-        let book = Arc::new(Mutex::new(Book::default()));
+        let ledger = Arc::new(Mutex::new(Ledger::default()));
         let stop = Arc::new(AtomicBool::new(false));
         let start = now();
-        let task = tokio::spawn(push_until(client, Arc::clone(&book), Arc::clone(&stop)));
-        Self { book, stop, task, start }
+        let task = tokio::spawn(push_until(client, Arc::clone(&ledger), Arc::clone(&stop)));
+        Self { ledger, stop, task, start }
     }
 
     /// A lower bound on the timestamp of the first line.
@@ -67,7 +67,7 @@ impl Load {
 
     /// Number of lines acknowledged so far.
     pub fn acknowledged(&self) -> usize {
-        self.book.lock().acknowledged.len()
+        self.ledger.lock().acknowledged.len()
     }
 
     /// Waits until `more` further lines have been acknowledged.
@@ -85,8 +85,8 @@ impl Load {
 
     /// Returns an oracle of the lines acknowledged so far, all of which a later query must return.
     pub fn snapshot(&self) -> Oracle {
-        let book = self.book.lock();
-        let (acknowledged, uncertain) = (book.acknowledged.clone(), book.uncertain.clone());
+        let ledger = self.ledger.lock();
+        let (acknowledged, uncertain) = (ledger.acknowledged.clone(), ledger.uncertain.clone());
         Oracle { start: self.start, until: now(), acknowledged, uncertain }
     }
 
@@ -94,31 +94,31 @@ impl Load {
     pub async fn finish(self) -> Result<Oracle> {
         self.stop.store(true, Ordering::Relaxed);
         self.task.await??;
-        let book = std::mem::take(&mut *self.book.lock());
-        Ok(Oracle { start: self.start, until: now(), acknowledged: book.acknowledged, uncertain: book.uncertain })
+        let ledger = std::mem::take(&mut *self.ledger.lock());
+        Ok(Oracle { start: self.start, until: now(), acknowledged: ledger.acknowledged, uncertain: ledger.uncertain })
     }
 }
 
-async fn push_until(client: Client, book: Arc<Mutex<Book>>, stop: Arc<AtomicBool>) -> Result<()> {
+async fn push_until(client: Client, ledger: Arc<Mutex<Ledger>>, stop: Arc<AtomicBool>) -> Result<()> {
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
         let stream = (number / BATCH % STREAMS).to_string();
         let lines = {
             // Read the clock under the lock, so that a snapshot holds every line up to its own time.
-            let mut book = book.lock();
+            let mut ledger = ledger.lock();
             let time = now();
             let line = |i| format!("level=info n={} stream={stream} msg=\"load\"", number + i);
             let lines: Vec<_> = (0..BATCH).map(|i| Line { timestamp: time, text: line(i) }).collect();
             // The lines are uncertain until the response arrives, but a concurrent query may see them.
-            book.uncertain.extend(lines.iter().cloned());
+            ledger.uncertain.extend(lines.iter().cloned());
             lines
         };
         number += BATCH;
         if client.push(&[("app", "load"), ("stream", &stream)], &lines, ATTEMPTS).await? {
-            let mut book = book.lock();
+            let mut ledger = ledger.lock();
             for line in lines {
-                book.uncertain.remove(&line);
-                book.acknowledged.insert(line);
+                ledger.uncertain.remove(&line);
+                ledger.acknowledged.insert(line);
             }
         }
         tokio::time::sleep(PACE).await;
@@ -152,8 +152,8 @@ impl Oracle {
         let lines = client.lines(r#"{app="load"}"#, self.start, self.until + 1, 1000).await?;
         let mut counts: BTreeMap<&Line, usize> = BTreeMap::new();
         lines.iter().for_each(|line| *counts.entry(line).or_default() += 1);
-        let doubled: Vec<_> = counts.iter().filter(|(_, n)| **n > 1).take(5).collect();
-        ensure!(doubled.is_empty(), "lines came back more than once, the first: {doubled:?}");
+        let duplicates: Vec<_> = counts.iter().filter(|(_, n)| **n > 1).take(5).collect();
+        ensure!(duplicates.is_empty(), "lines came back more than once, the first: {duplicates:?}");
         let missing: Vec<_> = self.acknowledged.iter().filter(|l| !counts.contains_key(l)).collect();
         let total = self.acknowledged.len();
         ensure!(
@@ -162,9 +162,9 @@ impl Oracle {
             missing.len(),
             missing[0]
         );
-        let known = |l: &Line| self.acknowledged.contains(l) || self.uncertain.contains(l);
-        let strange = lines.iter().find(|l| !known(l));
-        ensure!(strange.is_none(), "a line came back that was never pushed: {strange:?}");
+        let was_pushed = |l: &Line| self.acknowledged.contains(l) || self.uncertain.contains(l);
+        let unexpected = lines.iter().find(|l| !was_pushed(l));
+        ensure!(unexpected.is_none(), "a line came back that was never pushed: {unexpected:?}");
         Ok(())
     }
 
@@ -173,14 +173,14 @@ impl Oracle {
         let seconds = (self.until - self.start) / 1_000_000_000 + 60;
         let rows = |set: &BTreeSet<Line>| set.len() as f64;
         let bytes = |set: &BTreeSet<Line>| set.iter().map(|l| l.text.len()).sum::<usize>() as f64;
-        let ask = async |function: &str| {
+        let query = async |function: &str| {
             client.instant(&format!(r#"sum({function}({{app="load"}}[{seconds}s]))"#), self.until).await
         };
         for (function, least, doubt) in [
             ("count_over_time", rows(&self.acknowledged), rows(&self.uncertain)),
             ("bytes_over_time", bytes(&self.acknowledged), bytes(&self.uncertain)),
         ] {
-            let got = ask(function).await?;
+            let got = query(function).await?;
             ensure!(
                 got >= least && got <= least + doubt,
                 "{function}: {got}, expected {least} (and at most {doubt} more in doubt)"

@@ -21,7 +21,7 @@ const LABELS: [(&str, &[&str]); 3] =
     [("app", &["web", "db", "mail"]), ("env", &["prod", "dev", ""]), ("team", &["red", "a \"b\" \\c", ""])];
 
 /// The oracle's name for `__tenant_id__`; both sort before all other labels.
-const STAND_IN: &str = "A_tenant";
+const TENANT_LABEL: &str = "A_tenant";
 
 /// Queries, with `$` for a selector.
 const LOGS: [&str; 3] = ["$", "$ |= \"error\" | logfmt | took > 20", "$ | env=\"prod\" # }"];
@@ -194,7 +194,7 @@ async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<(
             let seen = streams.iter().filter(|(tenant, stream)| case.sees(tenant, stream)).cloned();
             let labelled = seen.map(|(tenant, mut stream)| {
                 if case.tenants.len() > 1 {
-                    stream["stream"][STAND_IN] = tenant.into();
+                    stream["stream"][TENANT_LABEL] = tenant.into();
                 }
                 stream
             });
@@ -214,31 +214,31 @@ async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<(
     let mut with_streams = 0;
     for (number, case) in cases.iter().enumerate() {
         let (header, is_several) = (case.names().join("|"), case.tenants.len() > 1);
-        let (asking, unbounded) = (skald.as_user(&format!("u{number}"), &header), skald.as_user("admin", &header));
+        let (restricted, unbounded) = (skald.as_user(&format!("u{number}"), &header), skald.as_user("admin", &header));
         let oracle = skald.as_user("admin", &format!("only{number}"));
         let is_hidden = |n: &usize| !case.sees(TENANTS[n % 3], &json!({"stream": labels[*n]}));
         let hidden: Vec<String> = (0..STREAMS).filter(is_hidden).map(|n| format!("pod{n:02}")).collect();
         for (path, params) in requests(rng, is_several) {
             let place =
                 || format!("seed {seed}, {}: {path} {params:?}", case.entry("u", &mut StdRng::seed_from_u64(0)));
-            let ask = async |caller: &Caller, label: &str| {
+            let fetch = async |caller: &Caller, label: &str| {
                 let own: Vec<_> =
                     params.iter().map(|(name, value)| (*name, value.replace("__tenant_id__", label))).collect();
                 let all: Vec<_> = own.iter().map(|(name, value)| (*name, &**value)).chain(times).collect();
                 let (status, text) = caller.get(&path.replace("__tenant_id__", label), &all).await?;
-                anyhow::Ok((status, text.replace(STAND_IN, "__tenant_id__")))
+                anyhow::Ok((status, text.replace(TENANT_LABEL, "__tenant_id__")))
             };
             // Fill the results cache as an unrestricted user first.
             if path.ends_with("query_range") {
-                ask(&unbounded, "__tenant_id__").await?;
+                fetch(&unbounded, "__tenant_id__").await?;
             }
-            let got = ask(&asking, "__tenant_id__").await?;
+            let got = fetch(&restricted, "__tenant_id__").await?;
             ensure!(!hidden.iter().any(|pod| got.1.contains(pod)), "{}: a hidden stream is in {got:?}", place());
             if !case.may_query {
                 ensure!(got.0 == 403, "{}: {got:?}", place());
                 continue;
             }
-            let expect = ask(&oracle, STAND_IN).await?;
+            let expect = fetch(&oracle, TENANT_LABEL).await?;
             ensure!(comparable(&got) == comparable(&expect), "{}:\n{got:?}\nis not\n{expect:?}", place());
             ensure!(got.0 == 200 || got.1.contains("JSONParserErr"), "{}: {got:?}", place());
             with_streams += usize::from(got.1.contains("\"pod\":\"pod"));
@@ -247,7 +247,7 @@ async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<(
             let params = [("query", "{pod=~\".+\"}"), ("start", &*start), ("limit", "1000")];
             let stored: Value = serde_json::from_str(&oracle.get("/loki/api/v1/query_range", &params).await?.1)?;
             let expect = lines(&stored["data"]["result"]);
-            let got = asking.tail(&params).await.context("a tail")?.lines(expect.len()).await?;
+            let got = restricted.tail(&params).await.context("a tail")?.lines(expect.len()).await?;
             ensure!(got == expect, "seed {seed}, user {number}: the tail has {got:?}, not {expect:?}");
         }
     }

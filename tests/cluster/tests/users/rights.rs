@@ -18,35 +18,35 @@ async fn every_route_refuses_those_without_its_right() -> Result<()> {
     users.extend(RIGHTS.map(|right| user(right, &["t"], &[right], &json!({}))));
     let skald = Skald::start(users, &[]).await?;
     let document: Value = serde_json::from_str(&skald.as_user("push", "").get("/openapi.json", &[]).await?.1)?;
-    let mut asked = 0;
+    let mut checked = 0;
     for (path, item) in document["paths"].as_object().context("no paths")? {
         let (path, need) = (path.replace(['{', '}'], ""), item["x-needs"].as_str().context("no need")?);
         for method in ["get", "post", "put", "delete"].into_iter().filter(|method| item.get(method).is_some()) {
             let method: Method = method.to_uppercase().parse()?;
-            let ask = async |user: &str, tenant: &str, is_expected: &dyn Fn(u16) -> bool| {
+            let check = async |user: &str, tenant: &str, is_expected: &dyn Fn(u16) -> bool| {
                 let (status, text) = skald.as_user(user, tenant).send(method.clone(), &path, &[], "").await?;
                 ensure!(is_expected(status), "{method} {path} as {user:?} of {tenant:?}: {status} {text}");
                 Ok(())
             };
             let passes = |status| !matches!(status, 401 | 403);
-            ask("", "t", &|status| status == if need == "none" { 200 } else { 401 }).await?;
+            check("", "t", &|status| status == if need == "none" { 200 } else { 401 }).await?;
             match need {
-                "none" | "login" => ask("push", "", &passes).await?,
-                "ruler" => ask("admin", "t", &|status| status == 403).await?,
-                right => ask(&format!("no-{right}"), "t", &|status| status == 403).await?,
+                "none" | "login" => check("push", "", &passes).await?,
+                "ruler" => check("admin", "t", &|status| status == 403).await?,
+                right => check(&format!("no-{right}"), "t", &|status| status == 403).await?,
             }
             if RIGHTS[..4].contains(&need) {
-                ask(need, "", &passes).await?;
-                ask(need, "other", &|status| status == 403).await?;
-                ask(need, "t|other", &|status| status == 403).await?;
-                ask("admin", "t|other", &|status| status >= 400).await?;
+                check(need, "", &passes).await?;
+                check(need, "other", &|status| status == 403).await?;
+                check(need, "t|other", &|status| status == 403).await?;
+                check("admin", "t|other", &|status| status >= 400).await?;
             } else if need == "operate" && path != "/ingester/shutdown" && method == Method::GET {
-                ask(need, "", &passes).await?;
+                check(need, "", &passes).await?;
             }
-            asked += 1;
+            checked += 1;
         }
     }
-    ensure!(asked > 90, "{asked} operations");
+    ensure!(checked > 90, "{checked} operations");
     ensure!(skald.as_user("", "").get("/", &[]).await?.0 == 200, "the search page needs no login");
     Ok(())
 }

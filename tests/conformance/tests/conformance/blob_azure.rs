@@ -76,7 +76,7 @@ async fn two_clients_of_one_container_race() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn azure_says_what_is_wrong() {
+async fn azure_errors_are_classified() {
     let emulator = Emulator::azure().await.unwrap();
     let good = config(&emulator);
     let body = || Bytes::from_static(b"x");
@@ -177,7 +177,7 @@ async fn hanging_container(hang: Hang, blob: Option<Bytes>) -> (AzureStore, Arc<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_to_azure_that_hangs_is_sent_again_beside_it() {
+async fn a_hanging_write_to_azure_is_hedged() {
     // The long body stalls halfway, when the socket's buffers are full.
     let creates =
         [(4, Hang::Before), (12 << 20, Hang::Before), (4, Hang::AfterWriting)].map(|(len, hang)| async move {

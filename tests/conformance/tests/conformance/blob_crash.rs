@@ -106,7 +106,7 @@ async fn blob_filesystem_over_a_simulated_disk() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_created_survives_every_crash() {
+async fn created_objects_survive_every_crash() {
     assert_eq!(every_crash(skald_effort::cases(8), |_| {}).await, None);
 }
 

@@ -49,20 +49,20 @@ async fn blob_gcs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_create_on_gcs_says_what_it_knows() {
+async fn a_create_on_gcs_reports_ambiguous_outcomes() {
     let (store, bucket) = server().await;
     // (faults, requests, outcome, whether the object exists)
     let table = [
         (vec![], 1, "ok", true),
-        (vec![Fault::Refuse(429)], 2, "ok", true),
+        (vec![Fault::Reject(429)], 2, "ok", true),
         (vec![Fault::Hang], 2, "ok", true),
-        (vec![Fault::Refuse(503)], 1, "ambiguous", false),
+        (vec![Fault::Reject(503)], 1, "ambiguous", false),
         (vec![Fault::FailAfter(502)], 1, "ambiguous", true),
         (vec![Fault::FailAfter(429)], 2, "ambiguous", true),
-        (vec![Fault::Refuse(403)], 1, "denied", false),
-        (vec![Fault::Refuse(429); 4], 4, "throttled", false),
+        (vec![Fault::Reject(403)], 1, "denied", false),
+        (vec![Fault::Reject(429); 4], 4, "throttled", false),
     ];
-    for (i, (faults, requests, answer, there)) in table.into_iter().enumerate() {
+    for (i, (faults, requests, outcome, exists)) in table.into_iter().enumerate() {
         let (key, before) = (format!("create/{i}"), bucket.callers.lock().len());
         bucket.faults.lock().extend(&faults);
         let result = store.create(&key, Bytes::from_static(b"body")).await;
@@ -73,16 +73,16 @@ async fn a_create_on_gcs_says_what_it_knows() {
             Err(BlobError::Throttled { .. }) => "throttled",
             Err(_) => "other",
         };
-        assert_eq!(name, answer, "{faults:?}: {result:?}");
+        assert_eq!(name, outcome, "{faults:?}: {result:?}");
         assert_eq!(bucket.callers.lock().len() - before, requests, "{faults:?}");
-        assert_eq!(bucket.objects.lock().contains_key(&key), there, "{faults:?}");
+        assert_eq!(bucket.objects.lock().contains_key(&key), exists, "{faults:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reads_and_overwrites_on_gcs_are_repeated() {
     let (store, bucket) = server().await;
-    for fault in [Fault::Refuse(503), Fault::FailAfter(500), Fault::Refuse(429)] {
+    for fault in [Fault::Reject(503), Fault::FailAfter(500), Fault::Reject(429)] {
         bucket.faults.lock().extend([fault; 2]);
         store.put("k", Bytes::from_static(b"body")).await.unwrap();
         bucket.faults.lock().extend([fault; 2]);
@@ -90,11 +90,11 @@ async fn reads_and_overwrites_on_gcs_are_repeated() {
     }
     bucket.faults.lock().push_back(Fault::Hang);
     assert_eq!(store.get_suffix("k", 2).await.unwrap(), (Bytes::from_static(b"dy"), 4));
-    bucket.faults.lock().extend([Fault::Refuse(503); 9]);
+    bucket.faults.lock().extend([Fault::Reject(503); 9]);
     let error = store.head("k").await.unwrap_err();
     assert!(error.is_transient(), "{error}");
     bucket.faults.lock().clear();
-    bucket.faults.lock().push_back(Fault::Refuse(403));
+    bucket.faults.lock().push_back(Fault::Reject(403));
     let error = store.list("", None, 1).await.unwrap_err();
     assert!(matches!(error, BlobError::Denied { .. }), "{error}");
 }

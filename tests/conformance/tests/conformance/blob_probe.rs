@@ -17,13 +17,13 @@ enum Condition {
     CheckedWithoutLock,
 }
 
-struct Pretender {
+struct FaultyStore {
     inner: MemoryStore,
     condition: Condition,
 }
 
 #[async_trait::async_trait]
-impl BlobStore for Pretender {
+impl BlobStore for FaultyStore {
     async fn create(&self, key: &str, body: Bytes) -> Result<(), BlobError> {
         if let Condition::CheckedWithoutLock = self.condition {
             if self.inner.head(key).await.is_ok() {
@@ -68,11 +68,11 @@ impl BlobStore for Pretender {
 }
 
 #[tokio::test]
-async fn pretenders_are_found_out_and_the_objection_says_what_to_do() {
+async fn the_probe_detects_faulty_stores_and_suggests_a_fix() {
     for (condition, expect) in
         [(Condition::Ignored, ProbeResult::Ignored), (Condition::CheckedWithoutLock, ProbeResult::Racy { winners: 8 })]
     {
-        let store = Pretender { inner: MemoryStore::new(), condition };
+        let store = FaultyStore { inner: MemoryStore::new(), condition };
         let found = probe_create_only(&store).await;
         assert_eq!(found, expect);
         let objection = found.objection().unwrap();

@@ -44,7 +44,7 @@ async fn blob_s3() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_create_is_sent_once_and_says_what_it_knows() {
+async fn a_create_is_sent_once_and_reports_ambiguous_outcomes() {
     let (server, config) = server().await;
     let store = S3Store::new(&config).unwrap();
     // (fault, requests, outcome, whether the object exists)
@@ -55,7 +55,7 @@ async fn a_create_is_sent_once_and_says_what_it_knows() {
         (Verdict::FailAfter, 1, "ambiguous", true),
         (Verdict::Refuse, 2, "ok", true),
     ];
-    for (i, (fault, requests, answer, there)) in table.into_iter().enumerate() {
+    for (i, (fault, requests, outcome, exists)) in table.into_iter().enumerate() {
         let key = format!("create/{i}");
         let before = server.handle.counts().of("PUT");
         server.handle.fail_next(u64::from(fault != Verdict::Serve), fault);
@@ -65,9 +65,9 @@ async fn a_create_is_sent_once_and_says_what_it_knows() {
             Err(BlobError::Ambiguous { .. }) => "ambiguous",
             Err(_) => "other",
         };
-        assert_eq!(name, answer, "{fault:?}: {result:?}");
+        assert_eq!(name, outcome, "{fault:?}: {result:?}");
         assert_eq!(server.handle.counts().of("PUT") - before, requests, "{fault:?}");
-        assert_eq!(server.handle.object("logs", &key).is_some(), there, "{fault:?}");
+        assert_eq!(server.handle.object("logs", &key).is_some(), exists, "{fault:?}");
     }
     server.handle.fail_all();
     let error = store.create("create/down", Bytes::from_static(b"body")).await.unwrap_err();
@@ -93,7 +93,7 @@ async fn reads_and_overwrites_are_repeated() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_read_that_hangs_is_asked_again_beside_it() {
+async fn a_hanging_read_is_hedged() {
     let (server, config) = server().await;
     let store = S3Store::new(&config).unwrap();
     store.put("k", Bytes::from_static(b"body")).await.unwrap();
@@ -109,7 +109,7 @@ async fn a_read_that_hangs_is_asked_again_beside_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_that_hangs_is_sent_again_beside_it() {
+async fn a_hanging_write_is_hedged() {
     // (length, fault, whether the create can tell that it wrote the object). The long body stalls halfway.
     let cases = [(4, Verdict::Hang, true), (12 << 20, Verdict::Hang, true), (4, Verdict::HangAfter, false)];
     let creates = cases.map(|(len, fault, is_sure)| async move {
@@ -138,7 +138,7 @@ async fn a_write_that_hangs_is_sent_again_beside_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wrong_secrets_and_dead_servers_are_told_apart() {
+async fn wrong_secrets_and_dead_servers_give_different_errors() {
     let (server, config) = server().await;
     let wrong = S3Store::new(&S3Config { secret_access_key: Some("wrong".into()), ..config.clone() }).unwrap();
     let errors = [

@@ -38,7 +38,7 @@ fn serve(service: Service) -> (S3Config, Log) {
     thread::spawn(move || {
         for stream in listener.incoming().map_while(Result::ok) {
             let (objects, seen) = (objects.clone(), seen.clone());
-            thread::spawn(move || answer(stream, service, &objects, &seen));
+            thread::spawn(move || respond(stream, service, &objects, &seen));
         }
     });
     let config = S3Config {
@@ -52,7 +52,7 @@ fn serve(service: Service) -> (S3Config, Log) {
     (config, log)
 }
 
-fn answer(mut stream: TcpStream, service: Service, objects: &Mutex<BTreeMap<String, Vec<u8>>>, seen: &Log) {
+fn respond(mut stream: TcpStream, service: Service, objects: &Mutex<BTreeMap<String, Vec<u8>>>, seen: &Log) {
     let mut reader = BufReader::new(stream.try_clone().unwrap());
     let mut request = Request::default();
     reader.read_line(&mut request.line).unwrap();
@@ -72,8 +72,8 @@ fn answer(mut stream: TcpStream, service: Service, objects: &Mutex<BTreeMap<Stri
     let body = request.body.clone();
     seen.lock().unwrap().push(request);
     let mut objects = objects.lock().unwrap();
-    let refusal = service.any.or(service.conditional.filter(|_| conditional));
-    let (status, head, body) = match (method.as_str(), refusal) {
+    let rejection = service.any.or(service.conditional.filter(|_| conditional));
+    let (status, head, body) = match (method.as_str(), rejection) {
         (_, Some((status, code))) => {
             let text = format!("<Error><Code>{code}</Code><Message>No.</Message></Error>");
             (status, String::new(), text.into_bytes())
@@ -101,7 +101,7 @@ fn answer(mut stream: TcpStream, service: Service, objects: &Mutex<BTreeMap<Stri
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn servers_that_lack_something_are_told_apart() {
+async fn the_probe_classifies_missing_features() {
     let refusing = |status, code| Service { conditional: Some((status, code)), ..GOOD };
     let broken = |status, code| Service { any: Some((status, code)), ..GOOD };
     let table = [
@@ -119,13 +119,13 @@ async fn servers_that_lack_something_are_told_apart() {
     for (service, expect, text) in table {
         let (config, _) = serve(service);
         let found = probe_create_only(&S3Store::new(&config).unwrap()).await;
-        let (name, said) = match &found {
+        let (name, message) = match &found {
             ProbeResult::Atomic => ("atomic", String::new()),
             ProbeResult::Unfit { .. } => ("unfit", found.objection().unwrap()),
             ProbeResult::Unreachable(error) => ("unreachable", error.to_string()),
             _ => ("other", String::new()),
         };
-        assert!(name == expect && said.contains(text), "{expect} {text}: {found:?}");
+        assert!(name == expect && message.contains(text), "{expect} {text}: {found:?}");
     }
 }
 
@@ -155,7 +155,7 @@ async fn each_write_says_how_it_is_stored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_that_is_none_is_an_error_at_once() {
+async fn an_invalid_endpoint_fails_immediately() {
     for endpoint in ["https://${S3_ENDPOINT}", "http://minio:port", "minio:9000", "http://my minio:9000", ""] {
         let config = S3Config { bucket: "logs".into(), endpoint: Some(endpoint.into()), ..S3Config::default() };
         let error = S3Store::new(&config).err().unwrap();

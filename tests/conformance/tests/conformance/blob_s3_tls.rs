@@ -65,7 +65,7 @@ fn proxy(folder: &Path, address: Ipv4Addr, endpoint: &str) -> Proxy {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn certificates_of_ones_own() {
+async fn private_ca_and_client_certificates() {
     let folder = tempfile::tempdir().unwrap();
     let address = own_address();
     let server = S3Server::start((address, 9000).into()).await.unwrap();

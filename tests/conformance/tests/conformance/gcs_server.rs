@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// Respond with this status without executing the request.
-    Refuse(u16),
+    Reject(u16),
     /// Execute the request, then respond with this status.
     FailAfter(u16),
     /// Never respond.
@@ -68,7 +68,7 @@ async fn misbehave(
     let status = |code| StatusCode::from_u16(code).unwrap().into_response();
     match fault {
         None => next.run(request).await,
-        Some(Fault::Refuse(code)) => status(code),
+        Some(Fault::Reject(code)) => status(code),
         Some(Fault::FailAfter(code)) => {
             next.run(request).await;
             status(code)

@@ -19,10 +19,10 @@ use crate::Access;
 const STOP_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Polling interval.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Number of log bytes that a failed test shows.
-const LAST_WORDS_BYTES: u64 = 6000;
+const LOG_TAIL_BYTES: u64 = 6000;
 
 /// A process of a cluster, running or not.
 pub struct Process {
@@ -152,11 +152,11 @@ impl Process {
         while Instant::now() < deadline {
             ensure!(!self.has_ended(), "{} ended while it started\n{}", self.name, self.last_words());
             match client.get(&url).send().await {
-                Ok(answer) if answer.status().is_success() && !self.has_ended() => return Ok(()),
-                Ok(answer) => last = answer.text().await.unwrap_or_default(),
+                Ok(response) if response.status().is_success() && !self.has_ended() => return Ok(()),
+                Ok(response) => last = response.text().await.unwrap_or_default(),
                 Err(error) => last = error.to_string(),
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         bail!("{} is not ready after {timeout:?}: {last}\n{}", self.name, self.last_words())
     }
@@ -183,7 +183,7 @@ impl Process {
             if last == state {
                 return Ok(());
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         bail!("{} sees {id} {last} after {timeout:?}, not {state}", self.name)
     }
@@ -210,7 +210,7 @@ impl Process {
                 return Ok(());
             }
             ensure!(Instant::now() < deadline, "{name} does not stop\n{}", self.last_words());
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -250,7 +250,7 @@ impl Process {
 
     /// Returns whether the HTTP port accepts connections.
     pub fn listens(&self) -> bool {
-        TcpStream::connect_timeout(&self.http.into(), LOOK).is_ok()
+        TcpStream::connect_timeout(&self.http.into(), POLL_INTERVAL).is_ok()
     }
 
     /// Path of the log file.
@@ -263,7 +263,7 @@ impl Process {
         let read = || -> std::io::Result<String> {
             let mut file = File::open(self.log())?;
             let len = file.metadata()?.len();
-            file.seek(SeekFrom::Start(len.saturating_sub(LAST_WORDS_BYTES)))?;
+            file.seek(SeekFrom::Start(len.saturating_sub(LOG_TAIL_BYTES)))?;
             let mut text = Vec::new();
             file.read_to_end(&mut text)?;
             Ok(String::from_utf8_lossy(&text).into_owned())

@@ -15,10 +15,10 @@ use serde_json::Value;
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Interval between readiness checks.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Web configuration of both receivers. The hash is [`ReceiverProcess::PASSWORD`] at the lowest bcrypt cost.
-const GUARD: &str = r#"
+const WEB_CONFIG: &str = r#"
 tls_server_config:
   cert_file: certificate.pem
   key_file: key.pem
@@ -88,7 +88,7 @@ impl ReceiverProcess {
         std::fs::create_dir_all(&folder).context("a folder")?;
         let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).context(name.to_owned());
         write("config.yaml", receiver.config())?;
-        write("web.yaml", GUARD)?;
+        write("web.yaml", WEB_CONFIG)?;
         write("password", Self::PASSWORD)?;
         make_certificate(&folder, address)?;
         let (program, address) = (receiver.program(), SocketAddr::from((address, receiver.port())));
@@ -106,9 +106,9 @@ impl ReceiverProcess {
         let client = client(&folder)?;
         let started = Self { address, folder, client, child };
         let deadline = Instant::now() + START_TIMEOUT;
-        while !started.get("/-/ready").await.is_ok_and(|answer| answer.status().is_success()) {
+        while !started.get("/-/ready").await.is_ok_and(|response| response.status().is_success()) {
             ensure!(Instant::now() < deadline, "{program} does not answer on {address}");
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(started)
     }
@@ -135,8 +135,8 @@ impl ReceiverProcess {
 
     /// Sends a GET and parses the response as JSON.
     pub async fn json(&self, path_and_query: &str) -> Result<Value> {
-        let answer = self.get(path_and_query).await.with_context(|| path_and_query.to_owned())?;
-        answer.json().await.with_context(|| path_and_query.to_owned())
+        let response = self.get(path_and_query).await.with_context(|| path_and_query.to_owned())?;
+        response.json().await.with_context(|| path_and_query.to_owned())
     }
 
     async fn get(&self, path_and_query: &str) -> reqwest::Result<reqwest::Response> {

@@ -14,7 +14,7 @@ use anyhow::{Context, Result, ensure};
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Interval between connection attempts.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A running Redis; dropping it kills it.
 pub struct Redis {
@@ -61,7 +61,7 @@ impl Redis {
         let deadline = Instant::now() + START_TIMEOUT;
         while tokio::net::TcpStream::connect(self.address()).await.is_err() {
             ensure!(Instant::now() < deadline, "redis-server does not listen on {}", self.address());
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }

@@ -111,7 +111,7 @@ fn blob(bytes: Bytes) -> StreamingBlob {
 }
 
 /// Reads the whole body. A truncated body or a wrong signature or length is an error, so nothing is stored.
-async fn collect(body: Option<StreamingBlob>, length: Option<i64>) -> S3Result<Bytes> {
+async fn read_body(body: Option<StreamingBlob>, length: Option<i64>) -> S3Result<Bytes> {
     let mut bytes = BytesMut::new();
     if let Some(mut body) = body {
         while let Some(chunk) = body.try_next().await.map_err(|_| s3_error!(IncompleteBody))? {
@@ -174,7 +174,7 @@ impl S3 for Backend {
 
     async fn put_object(&self, request: S3Request<PutObjectInput>) -> S3Result<S3Response<PutObjectOutput>> {
         let input = request.input;
-        let body = collect(input.body, input.content_length).await?;
+        let body = read_body(input.body, input.content_length).await?;
         let (if_match, if_none_match) = (input.if_match.as_ref(), input.if_none_match.as_ref());
         let etag = self.objects.write(&input.bucket, &input.key, body, if_match, if_none_match)?;
         Ok(S3Response::new(PutObjectOutput { e_tag: Some(ETag::Strong(etag)), ..PutObjectOutput::default() }))
@@ -275,7 +275,7 @@ impl S3 for Backend {
 
     async fn upload_part(&self, request: S3Request<UploadPartInput>) -> S3Result<S3Response<UploadPartOutput>> {
         let input = request.input;
-        let body = collect(input.body, input.content_length).await?;
+        let body = read_body(input.body, input.content_length).await?;
         let mut state = self.objects.state.lock();
         state.counter += 1;
         let etag = format!("{:032x}", state.counter);
@@ -291,9 +291,9 @@ impl S3 for Backend {
         let input = request.input;
         let parts = self.objects.state.lock().uploads.get(&input.upload_id).cloned();
         let parts = parts.ok_or_else(|| s3_error!(NoSuchUpload))?;
-        let wanted = input.multipart_upload.and_then(|u| u.parts).unwrap_or_default();
+        let listed_parts = input.multipart_upload.and_then(|u| u.parts).unwrap_or_default();
         let mut body = BytesMut::new();
-        for part in wanted {
+        for part in listed_parts {
             let part = part.part_number.and_then(|number| parts.get(&number));
             body.extend_from_slice(part.ok_or_else(|| s3_error!(InvalidPart))?);
         }

@@ -145,7 +145,7 @@ impl S3Handle {
         Backend::new(self.objects.clone())
     }
 
-    fn judge(&self, method: &str, path: &str) -> (Verdict, Duration) {
+    fn next_verdict(&self, method: &str, path: &str) -> (Verdict, Duration) {
         let mut state = self.state.lock();
         *state.counts.requests.entry(method.to_owned()).or_default() += 1;
         let verdict = if state.next.0 > 0 {
@@ -163,7 +163,7 @@ impl S3Handle {
         service: &S3Service,
         request: Request<Incoming>,
     ) -> Result<Response<Body>, anyhow::Error> {
-        let (verdict, latency) = self.judge(request.method().as_str(), request.uri().path());
+        let (verdict, latency) = self.next_verdict(request.method().as_str(), request.uri().path());
         // This cannot fail, because `self` owns the sender.
         let _ = self.paused.subscribe().wait_for(|paused| !paused).await;
         tokio::time::sleep(latency).await;
@@ -177,12 +177,12 @@ impl S3Handle {
             Verdict::Refuse => {
                 // Drain the body, because a client that is still sending might not see the response.
                 let _ = http_body_util::BodyExt::collect(request.into_body()).await;
-                Ok(error_answer(503, "SlowDown"))
+                Ok(error_response(503, "SlowDown"))
             }
             Verdict::Serve => self.call(service, request).await,
             Verdict::FailAfter => {
                 self.call(service, request).await?;
-                Ok(error_answer(500, "InternalError"))
+                Ok(error_response(500, "InternalError"))
             }
             Verdict::DropAnswer => {
                 self.call(service, request).await?;
@@ -192,13 +192,13 @@ impl S3Handle {
     }
 
     async fn call(&self, service: &S3Service, request: Request<Incoming>) -> Result<Response<Body>, anyhow::Error> {
-        let answer = service.call(request.map(Body::from)).await;
-        answer.map_err(|e| anyhow::anyhow!("{e:?}"))
+        let response = service.call(request.map(Body::from)).await;
+        response.map_err(|e| anyhow::anyhow!("{e:?}"))
     }
 }
 
-fn error_answer(status: u16, code: &str) -> Response<Body> {
+fn error_response(status: u16, code: &str) -> Response<Body> {
     let text = format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?><Error><Code>{code}</Code></Error>");
-    let answer = Response::builder().status(status).header("content-type", "application/xml");
-    answer.body(Body::from(Bytes::from(text))).expect("status and header are valid")
+    let response = Response::builder().status(status).header("content-type", "application/xml");
+    response.body(Body::from(Bytes::from(text))).expect("status and header are valid")
 }

@@ -14,14 +14,14 @@ async fn server() -> (S3Server, reqwest::Client) {
 #[tokio::test]
 async fn an_unsigned_request_is_denied() {
     let (server, client) = server().await;
-    let answer = client.put(format!("{}/logs/k", server.endpoint)).body("x").send().await.unwrap();
-    assert_eq!(answer.status().as_u16(), 403);
+    let response = client.put(format!("{}/logs/k", server.endpoint)).body("x").send().await.unwrap();
+    assert_eq!(response.status().as_u16(), 403);
     assert_eq!(server.handle.objects("logs"), []);
     assert_eq!(server.handle.counts().of("PUT"), 1);
 }
 
 #[tokio::test]
-async fn faults_strike_as_often_as_asked() {
+async fn faults_are_injected_as_configured() {
     let (server, client) = server().await;
     let url = format!("{}/logs/k", server.endpoint);
     server.handle.fail_next(2, Verdict::Refuse);
@@ -54,7 +54,7 @@ async fn a_slow_server_answers_late_until_it_is_healed() {
 }
 
 #[tokio::test]
-async fn a_paused_server_goes_on_where_it_was() {
+async fn a_paused_server_resumes_its_requests() {
     let (server, client) = server().await;
     server.handle.pause();
     let request = tokio::spawn(client.get(format!("{}/logs/k", server.endpoint)).send());

@@ -43,14 +43,14 @@ async fn main() -> Result<()> {
     println!("starting {} processes", topology.processes());
     let mut cluster = tokio::select! {
         cluster = Cluster::start_with(topology, Binaries::locate()?.single_program()) => cluster?,
-        () = stop.asked() => return Ok(()),
+        () = stop.requested() => return Ok(()),
     };
     println!("{}", guide(&cluster, &arguments.tenant)?);
     show_until(&cluster, &mut stop).await?;
     println!("\nstopping; Ctrl-C again to kill");
     tokio::select! {
         stopped = cluster.stop() => stopped?,
-        () = stop.asked() => println!("killed"),
+        () = stop.requested() => println!("killed"),
     }
     Ok(())
 }
@@ -68,7 +68,7 @@ impl Stop {
         Ok(Self { interrupt, terminate })
     }
 
-    async fn asked(&mut self) {
+    async fn requested(&mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}
@@ -114,14 +114,14 @@ async fn show_until(cluster: &Cluster, stop: &mut Stop) -> Result<()> {
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
-            () = stop.asked() => return Ok(()),
+            () = stop.requested() => return Ok(()),
         }
         let processes = meter.read(cluster, &client).await;
         let ring = Ring::fetch(cluster, &client).await;
         let hint = if live { "Ctrl-C stops the cluster" } else { "SIGINT or SIGTERM stops the cluster" };
         screen.draw(&format!("{}\n{}\n{hint}\n", processes::render(&processes), ring::render(&ring)))?;
         if !live {
-            stop.asked().await;
+            stop.requested().await;
             return Ok(());
         }
     }

@@ -64,8 +64,8 @@ impl Meter {
 }
 
 async fn is_ready(process: &Process, client: &reqwest::Client) -> bool {
-    let answer = client.get(format!("{}/ready", process.http_url())).send().await;
-    answer.is_ok_and(|answer| answer.status().is_success())
+    let response = client.get(format!("{}/ready", process.http_url())).send().await;
+    response.is_ok_and(|response| response.status().is_success())
 }
 
 fn getconf(name: &str) -> Result<u64> {

@@ -31,8 +31,8 @@ impl Ring {
         let mut last = anyhow::anyhow!("no process runs");
         for process in cluster.processes().iter().filter(|p| p.is_running()) {
             let request = client.get(format!("{}/ring", process.http_url())).header("Accept", "application/json");
-            let answer = async { request.send().await?.error_for_status()?.text().await };
-            match answer.await {
+            let response = async { request.send().await?.error_for_status()?.text().await };
+            match response.await {
                 Ok(text) => return serde_json::from_str(&text).context("the page /ring"),
                 Err(error) => last = error.into(),
             }

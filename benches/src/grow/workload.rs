@@ -7,7 +7,7 @@ use clap::ValueEnum;
 
 /// A dimension in which usage grows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Thing {
+pub(super) enum Workload {
     Streams,
     Tenants,
     Entries,
@@ -28,7 +28,7 @@ pub(super) enum Thing {
 /// Rounds at the smallest size, enough to lift the cost above the clock's resolution.
 const ROUNDS_MAX: u64 = 100;
 
-impl Thing {
+impl Workload {
     /// All workloads, in report order.
     pub(super) const ALL: [Self; 15] = [
         Self::Streams,
@@ -128,14 +128,14 @@ impl Thing {
                 for tenant in 0..number {
                     write!(text, "  tenant-{tenant}:\n    ingestion_rate_mb: 8\n    max_query_series: 600\n")?;
                 }
-                settings.push(("runtime_config.file", written(folder, &text)?));
+                settings.push(("runtime_config.file", write_overrides(folder, &text)?));
             }
             Self::RetentionRules => {
                 let mut text = "overrides:\n  fake:\n    retention_stream:\n".to_owned();
                 for rule in 0..number {
                     writeln!(text, "      - {{selector: '{{app=\"app-{rule}\"}}', priority: {rule}, period: 720h}}")?;
                 }
-                settings.push(("runtime_config.file", written(folder, &text)?));
+                settings.push(("runtime_config.file", write_overrides(folder, &text)?));
                 settings.push(("compactor.retention_enabled", "true".to_owned()));
             }
             _ => {}
@@ -144,7 +144,7 @@ impl Thing {
     }
 }
 
-fn written(folder: &Path, text: &str) -> Result<String> {
+fn write_overrides(folder: &Path, text: &str) -> Result<String> {
     let path = folder.join("overrides.yaml");
     fs::write(&path, text).with_context(|| path.display().to_string())?;
     Ok(path.display().to_string())

@@ -11,13 +11,13 @@ use crate::query::escape;
 const RUNS: usize = 7;
 
 /// A query and its line limit.
-pub(super) struct Question {
+pub(super) struct Query {
     query: String,
     limit: u64,
 }
 
 /// Measurements of one query run.
-pub(super) struct Answer {
+pub(super) struct Measurement {
     pub(super) milliseconds: f64,
     /// Number of lines or samples.
     pub(super) entries: u64,
@@ -27,7 +27,7 @@ pub(super) struct Answer {
     pub(super) pages: f64,
 }
 
-impl Question {
+impl Query {
     /// Selects the latest lines of one selector.
     pub(super) fn latest(limit: u64) -> Self {
         Self { query: r#"{app="checkout"}"#.to_owned(), limit }
@@ -45,7 +45,7 @@ impl Question {
 }
 
 /// A query client for one server and time range.
-pub(super) struct Asker {
+pub(super) struct QueryClient {
     http: reqwest::Client,
     url: String,
     /// Seconds since the epoch.
@@ -53,31 +53,31 @@ pub(super) struct Asker {
     end: i64,
 }
 
-impl Asker {
+impl QueryClient {
     pub(super) fn new(url: &str, start: i64, end: i64) -> Self {
         Self { http: reqwest::Client::new(), url: url.to_owned(), start, end }
     }
 
     /// Runs the query several times and returns the fastest run.
-    pub(super) async fn fastest(&self, question: &Question) -> Result<Answer> {
-        let mut fastest = self.ask(question).await?;
+    pub(super) async fn fastest(&self, query: &Query) -> Result<Measurement> {
+        let mut fastest = self.execute(query).await?;
         for _ in 1..RUNS {
-            let answer = self.ask(question).await?;
-            if answer.milliseconds < fastest.milliseconds {
-                fastest = answer;
+            let measurement = self.execute(query).await?;
+            if measurement.milliseconds < fastest.milliseconds {
+                fastest = measurement;
             }
         }
         Ok(fastest)
     }
 
     /// Runs the query once, bypassing the results cache.
-    pub(super) async fn ask(&self, question: &Question) -> Result<Answer> {
+    pub(super) async fn execute(&self, query: &Query) -> Result<Measurement> {
         let parameters = [
-            ("query", question.query.clone()),
+            ("query", query.query.clone()),
             ("start", self.start.to_string()),
             ("end", self.end.to_string()),
             ("step", "60".to_owned()),
-            ("limit", question.limit.to_string()),
+            ("limit", query.limit.to_string()),
         ];
         let form = parameters.map(|(name, value)| format!("{name}={}", escape(&value))).join("&");
         let started = Instant::now();
@@ -94,7 +94,7 @@ impl Asker {
         let text = response.text().await?;
         let milliseconds = started.elapsed().as_secs_f64() * 1e3;
         if !status.is_success() {
-            bail!("{}: {status}: {text}", question.query);
+            bail!("{}: {status}: {text}", query.query);
         }
         let body: Value = serde_json::from_str(&text).context("the answer is not JSON")?;
         let streams = body["data"]["result"].as_array().into_iter().flatten();
@@ -102,7 +102,7 @@ impl Asker {
         // In a metric result, the second element of a pair is a quoted number.
         let number = |value: &&Value| value[1].as_str().and_then(|text| text.parse::<f64>().ok());
         let pages = body["data"]["stats"]["querier"]["store"]["totalChunksDownloaded"].as_f64();
-        Ok(Answer {
+        Ok(Measurement {
             milliseconds,
             entries: values.len() as u64,
             sum: values.iter().filter_map(number).sum(),

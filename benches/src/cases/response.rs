@@ -9,8 +9,8 @@ use skald_worked_cases::Shown;
 
 /// Formats the response `body`, with times relative to `shift` nanoseconds.
 pub(super) fn show(body: &str, shown: Shown, shift: i64) -> String {
-    let Ok(answer) = serde_json::from_str::<Value>(body) else { return error(body) };
-    match (&answer["data"], answer["error"].as_str()) {
+    let Ok(response) = serde_json::from_str::<Value>(body) else { return error(body) };
+    match (&response["data"], response["error"].as_str()) {
         (_, Some(text)) => error(text),
         (Value::String(query), _) => format!("{query}\n"),
         (data, _) => result(data, shown, shift),

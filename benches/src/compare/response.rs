@@ -8,7 +8,7 @@ use serde_json::Value;
 const TOLERANCE: f64 = 1e-9;
 
 /// A server's normalized response.
-pub(crate) enum Answer {
+pub(crate) enum Response {
     /// A query result: its type, and its streams or series in order, each with its labels.
     Result { kind: String, parts: Vec<(String, Vec<Point>)> },
     /// Any other JSON. Its lists are sorted, because the API does not guarantee their order.
@@ -24,7 +24,7 @@ pub(crate) enum Point {
     Sample(String, f64),
 }
 
-impl Answer {
+impl Response {
     pub(crate) fn read(status: u16, text: &str) -> Self {
         let body: Option<Value> = serde_json::from_str(text).ok();
         match body {
@@ -123,7 +123,7 @@ fn text_of(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-impl fmt::Display for Answer {
+impl fmt::Display for Response {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Error { status, text } => write!(f, "{status} {text}"),
@@ -149,8 +149,8 @@ impl fmt::Display for Answer {
 mod tests {
     use super::*;
 
-    fn matrix(labels: &str, value: &str) -> Answer {
-        Answer::read(
+    fn matrix(labels: &str, value: &str) -> Response {
+        Response::read(
             200,
             &format!(
                 r#"{{"data":{{"resultType":"matrix","result":[{{"metric":{labels},"values":[[1,"{value}"]]}}]}}}}"#
@@ -166,13 +166,13 @@ mod tests {
             (matrix(r#"{"a":"1"}"#, "+Inf"), matrix(r#"{"a":"1"}"#, "+Inf"), true),
             (matrix(r#"{"a":"1"}"#, "1"), matrix(r#"{"a":"1"}"#, "1.001"), false),
             (matrix(r#"{"a":"1"}"#, "1"), matrix(r#"{"a":"2"}"#, "1"), false),
-            (Answer::read(400, "parse error"), Answer::read(400, "parse error\n"), true),
-            (Answer::read(400, "parse error"), Answer::read(422, "parse error"), false),
-            (Answer::read(400, "parse error"), matrix(r#"{"a":"1"}"#, "1"), false),
-            (Answer::read(200, r#"{"data":["a","b"]}"#), Answer::read(200, r#"{"data":["b","a"]}"#), true),
-            (Answer::read(200, r#"{"data":["a","b"]}"#), Answer::read(200, r#"{"data":["b"]}"#), false),
-            (Answer::read(200, r#"{"data":"a\n  | b"}"#), Answer::read(200, r#"{"data":"a | b"}"#), false),
-            (Answer::read(200, r#"{"data":"a | b"}"#), Answer::read(200, r#"{"data":"a | c"}"#), false),
+            (Response::read(400, "parse error"), Response::read(400, "parse error\n"), true),
+            (Response::read(400, "parse error"), Response::read(422, "parse error"), false),
+            (Response::read(400, "parse error"), matrix(r#"{"a":"1"}"#, "1"), false),
+            (Response::read(200, r#"{"data":["a","b"]}"#), Response::read(200, r#"{"data":["b","a"]}"#), true),
+            (Response::read(200, r#"{"data":["a","b"]}"#), Response::read(200, r#"{"data":["b"]}"#), false),
+            (Response::read(200, r#"{"data":"a\n  | b"}"#), Response::read(200, r#"{"data":"a | b"}"#), false),
+            (Response::read(200, r#"{"data":"a | b"}"#), Response::read(200, r#"{"data":"a | c"}"#), false),
         ];
         for (n, (a, b, agree)) in cases.iter().enumerate() {
             assert_eq!(a.agrees(b), *agree, "case {n}: {a} and {b}");

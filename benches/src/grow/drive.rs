@@ -6,13 +6,13 @@ use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use skald_testkit::{Client, Line};
 
-use super::thing::Thing;
+use super::workload::Workload;
 use crate::{push, query::escape};
 
 /// Tenant of single-tenant workloads.
 const TENANT: &str = "fake";
 /// Streams or entries in one body.
-const BODY: u64 = 1000;
+const BODY_ITEMS: u64 = 1000;
 /// Lines per hour in the queried data.
 const LINES_AN_HOUR: u64 = 2000;
 /// Hours spanned by the queried data.
@@ -41,7 +41,7 @@ impl Server {
     async fn push(&self, streams: &str, status: u16) -> Result<()> {
         let body = format!(r#"{{"streams":[{}]}}"#, streams.trim_end_matches(','));
         let (got, text) = self.client.push_body(body.into_bytes(), "application/json").await?;
-        ensure!(got == status, "a push was answered with {got} instead of {status}: {}", beginning(&text));
+        ensure!(got == status, "a push was answered with {got} instead of {status}: {}", truncated(&text));
         Ok(())
     }
 
@@ -55,7 +55,7 @@ impl Server {
                 r#"{{"stream":{{"app":"app-{}","pod":"pod-{stream}"}},"values":[["{at}","request completed"]]}},"#,
                 stream % 97
             )?;
-            if (stream + 1) % BODY == 0 || stream + 1 == number {
+            if (stream + 1) % BODY_ITEMS == 0 || stream + 1 == number {
                 self.push(&streams, 204).await?;
                 streams.clear();
             }
@@ -83,18 +83,18 @@ impl Server {
         let query = format!(r#"sum(count_over_time({{app="hours"}} {filter} [{hours}h]))"#);
         let form = format!("query={}&time={}", escape(&query), self.now * SECOND);
         let request = self.http.post(format!("{}/loki/api/v1/query", self.url)).body(form);
-        let answer = request.header("content-type", "application/x-www-form-urlencoded").send().await?;
-        let (status, text) = (answer.status(), answer.text().await?);
-        ensure!(status.is_success(), "a query was answered with {status}: {}", beginning(&text));
-        let answer: serde_json::Value = serde_json::from_str(&text).context("the answer is not JSON")?;
+        let response = request.header("content-type", "application/x-www-form-urlencoded").send().await?;
+        let (status, text) = (response.status(), response.text().await?);
+        ensure!(status.is_success(), "a query was answered with {status}: {}", truncated(&text));
+        let response: serde_json::Value = serde_json::from_str(&text).context("the answer is not JSON")?;
         // Without lines there is no series.
-        let value = answer["data"]["result"][0]["value"][1].as_str().unwrap_or("0");
+        let value = response["data"]["result"][0]["value"][1].as_str().unwrap_or("0");
         value.parse().context("a value that is no number")
     }
 }
 
 /// Truncates a response for an error message.
-fn beginning(text: &str) -> &str {
+fn truncated(text: &str) -> &str {
     &text[..text.floor_char_boundary(300)]
 }
 
@@ -102,7 +102,7 @@ fn client(url: &str, tenant: &str) -> Result<Client> {
     Client::new(vec![url.to_owned()], vec![url.to_owned()], tenant)
 }
 
-impl Thing {
+impl Workload {
     /// Pushes the data that the workload needs. This is not measured.
     pub(super) async fn prepare(self, server: &Server, number: u64) -> Result<()> {
         match self {
@@ -114,7 +114,7 @@ impl Thing {
     }
 
     /// Runs one round with `number` items.
-    pub(super) async fn bring(self, server: &Server, number: u64) -> Result<()> {
+    pub(super) async fn run_round(self, server: &Server, number: u64) -> Result<()> {
         let at = server.now * SECOND;
         match self {
             Self::Streams => server.push_streams(number).await,
@@ -187,17 +187,17 @@ impl Thing {
             Self::Tails => {
                 let tails = try_join_all((0..number).map(|_| server.client.tail(r#"{app="a"}"#, at))).await?;
                 let text = "x".repeat(TAILED.1);
-                for body in 0..TAILED.0 / BODY {
-                    let line = |i| Line { timestamp: at + (body * BODY + i) as i64, text: text.clone() };
-                    let lines: Vec<Line> = (0..BODY).map(line).collect();
+                for body in 0..TAILED.0 / BODY_ITEMS {
+                    let line = |i| Line { timestamp: at + (body * BODY_ITEMS + i) as i64, text: text.clone() };
+                    let lines: Vec<Line> = (0..BODY_ITEMS).map(line).collect();
                     ensure!(server.client.push(&[("app", "a")], &lines, 10).await?, "tailed lines were not taken");
                 }
                 drop(tails);
                 Ok(())
             }
             Self::ListedStreams | Self::RetentionRules => {
-                let answer = server.client.json("/loki/api/v1/label/app/values", &[]).await?;
-                let values = answer["data"].as_array().context("no values")?.len();
+                let response = server.client.json("/loki/api/v1/label/app/values", &[]).await?;
+                let values = response["data"].as_array().context("no values")?.len();
                 ensure!(values == 97, "{values} values of a label that has 97");
                 Ok(())
             }
