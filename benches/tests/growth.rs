@@ -1,7 +1,7 @@
 //! A quick version of `skald-bench grow`: ten times the items must take no more than ten times the memory.
 //!
-//! Counts allocated bytes instead of time, because they are the same on every machine. Each row of [`WORKLOADS`] names a
-//! kind of item and runs the first code that handles it.
+//! Counts allocated bytes instead of time, because they are the same on every machine. Each row of [`WORKLOADS`] names
+//! a kind of item and runs the first code that handles it.
 #![cfg(test)]
 
 use std::fmt::Write;
