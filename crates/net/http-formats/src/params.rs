@@ -54,6 +54,8 @@ fn unescape(text: &str) -> Result<String, String> {
             b'+' => out.push(b' '),
             b'%' => {
                 let digits = bytes.get(i + 1..i + 3).and_then(|d| std::str::from_utf8(d).ok());
+                // `from_str_radix` would accept a sign.
+                let digits = digits.filter(|d| !d.starts_with('+'));
                 let byte = digits.and_then(|d| u8::from_str_radix(d, 16).ok()).ok_or_else(|| {
                     let truncated = String::from_utf8_lossy(&bytes[i..bytes.len().min(i + 3)]).into_owned();
                     format!("invalid URL escape {truncated:?}")
@@ -141,8 +143,8 @@ mod tests {
         assert_eq!(params.get("y"), "");
         assert_eq!(params.all("x").collect::<Vec<_>>(), ["1", "2 3"]);
         assert_eq!(params.all("match[]").collect::<Vec<_>>(), ["a", "b"]);
-        for (bad, text) in [("a=%zz", "invalid URL escape \"%zz\""), ("a=%4", "invalid URL escape \"%4\"")] {
-            assert_eq!(Params::parse("", bad).err().as_deref(), Some(text));
+        for escape in ["%zz", "%4", "%+5"] {
+            assert_eq!(Params::parse("", &format!("a={escape}")).err(), Some(format!("invalid URL escape {escape:?}")));
         }
     }
 

@@ -145,7 +145,9 @@ pub(super) fn unescape(text: &[u8], out: &mut Vec<u8>) -> Result<(), &'static st
 
 /// Decodes the digits after `\u`. Returns the character and the number of bytes consumed.
 fn unicode_escape(text: &[u8]) -> Option<(char, usize)> {
-    let hex = |text: &[u8]| u32::from_str_radix(std::str::from_utf8(text.get(..4)?).ok()?, 16).ok();
+    let hex = |text: &[u8]| {
+        text.get(..4)?.iter().try_fold(0, |code, digit| Some(code * 16 + char::from(*digit).to_digit(16)?))
+    };
     let high = hex(text)?;
     if let Some(c) = char::from_u32(high) {
         return Some((c, 4));
@@ -164,12 +166,13 @@ mod tests {
 
     #[test]
     fn escapes() {
-        let cases: [(&str, Result<&str, &str>); 5] = [
+        let cases: [(&str, Result<&str, &str>); 6] = [
             (r#"a\"\\\/\'\n"#, Ok("a\"\\/'\n")),
             (r"\u00e9\ud83d\ude00", Ok("é😀")),
             (r"\ud83d!", Ok(" !")),
             (r"\x", Err(BAD_ESCAPE)),
             (r"\u12", Err(BAD_ESCAPE)),
+            (r"\u+123", Err(BAD_ESCAPE)),
         ];
         for (text, expect) in cases {
             let mut out = Vec::new();
