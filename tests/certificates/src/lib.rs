@@ -104,7 +104,7 @@ pub fn random_key() -> Result<String> {
 /// Runs `openssl s_client` with `identity` and extra `arguments` against a port that rejects it, and returns its error
 /// output. HTTP clients are unsuitable here: in TLS 1.3 the alert follows the handshake, so they may report only a
 /// closed connection.
-pub fn refusal(port: SocketAddr, identity: Option<&Issued>, arguments: &[&str]) -> Result<String> {
+pub fn handshake_error(port: SocketAddr, identity: Option<&Issued>, arguments: &[&str]) -> Result<String> {
     let folder = tempfile::tempdir().context("a folder for a certificate")?;
     let mut command = Command::new("openssl");
     command.args(["s_client", "-quiet", "-connect", &port.to_string()]).args(arguments).stdin(Stdio::null());

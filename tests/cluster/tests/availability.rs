@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use skald_testkit::{Line, Load, Service, Topology, load::now};
 
-use crate::{PATIENCE, cluster, cluster_of};
+use crate::{TIMEOUT, cluster, cluster_of};
 
 /// Time allowed for a few queries on a busy machine while one ingester is unresponsive.
 const QUERY_TIME_MAX: Duration = Duration::from_secs(20);
@@ -14,20 +14,20 @@ const QUERY_TIME_MAX: Duration = Duration::from_secs(20);
 /// ingester replays its WAL and rejoins.
 #[tokio::test(flavor = "multi_thread")]
 async fn kill_one_ingester_during_load() -> Result<()> {
-    let (_turn, mut cluster) = cluster().await;
+    let (_lock, mut cluster) = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
 
     cluster.process("ingester-1")?.kill();
-    load.wait_for(400, PATIENCE).await?;
+    load.wait_for(400, TIMEOUT).await?;
     load.snapshot().check_counts(&client).await?;
     load.snapshot().check_lines(&client).await?;
 
     let ingester = cluster.process("ingester-1")?;
     ingester.start()?;
-    ingester.wait_ready(PATIENCE).await?;
-    load.wait_for(400, PATIENCE).await?;
+    ingester.wait_ready(TIMEOUT).await?;
+    load.wait_for(400, TIMEOUT).await?;
     load.snapshot().check_counts(&client).await?;
 
     let oracle = load.finish().await?;
@@ -38,13 +38,13 @@ async fn kill_one_ingester_during_load() -> Result<()> {
 /// Restarts all ingesters one at a time under load.
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_restart_of_all_ingesters() -> Result<()> {
-    let (_turn, mut cluster) = cluster().await;
+    let (_lock, mut cluster) = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
     for name in cluster.names(Service::Ingester) {
-        cluster.process(&name)?.restart(PATIENCE).await?;
-        load.wait_for(200, PATIENCE).await?;
+        cluster.process(&name)?.restart(TIMEOUT).await?;
+        load.wait_for(200, TIMEOUT).await?;
         load.snapshot().check_counts(&client).await?;
     }
     let oracle = load.finish().await?;
@@ -55,7 +55,7 @@ async fn rolling_restart_of_all_ingesters() -> Result<()> {
 /// With one of three ingesters down, results are complete. With two down, queries fail with an error.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_dead_is_tolerated_two_are_not() -> Result<()> {
-    let (_turn, mut cluster) = cluster().await;
+    let (_lock, mut cluster) = cluster().await;
     let client = cluster.client("t")?;
     let time = now();
     let lines: Vec<_> = (0..50).map(|i| Line { timestamp: time + i, text: format!("line {i}") }).collect();
@@ -80,7 +80,7 @@ async fn one_dead_is_tolerated_two_are_not() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_disk_counts_until_the_others_have_flushed() -> Result<()> {
     // Prevent flushes by age.
-    let (_turn, mut cluster) = cluster_of(Topology::quick().with("ingester.memtable_age", "1h")).await;
+    let (_lock, mut cluster) = cluster_of(Topology::quick().with("ingester.memtable_age", "1h")).await;
     let client = cluster.client("t")?;
     let time = now();
     let lines: Vec<_> = (0..50).map(|i| Line { timestamp: time + i, text: format!("line {i}") }).collect();
@@ -93,14 +93,14 @@ async fn a_lost_disk_counts_until_the_others_have_flushed() -> Result<()> {
     unlucky.kill();
     std::fs::remove_dir_all(unlucky.data())?;
     unlucky.start()?;
-    cluster.process("querier-0")?.wait_sees("ingester-1", "ACTIVE (lost its log)", PATIENCE).await?;
-    cluster.process("querier-1")?.wait_sees("ingester-1", "ACTIVE (lost its log)", PATIENCE).await?;
+    cluster.process("querier-0")?.wait_for_ring_state("ingester-1", "ACTIVE (lost its log)", TIMEOUT).await?;
+    cluster.process("querier-1")?.wait_for_ring_state("ingester-1", "ACTIVE (lost its log)", TIMEOUT).await?;
     let (status, text) = client.get("/loki/api/v1/query_range", &parameters).await?;
     ensure!(status >= 500 && text.contains("lost with the disk of ingester-1"), "with two missing: {status} {text}");
 
     cluster.process("ingester-0")?.start()?;
-    cluster.process("querier-0")?.wait_sees("ingester-1", "ACTIVE", PATIENCE).await?;
-    cluster.process("querier-1")?.wait_sees("ingester-1", "ACTIVE", PATIENCE).await?;
+    cluster.process("querier-0")?.wait_for_ring_state("ingester-1", "ACTIVE", TIMEOUT).await?;
+    cluster.process("querier-1")?.wait_for_ring_state("ingester-1", "ACTIVE", TIMEOUT).await?;
     cluster.process("ingester-2")?.kill();
     let got = client.lines(r#"{app="disk"}"#, time, time + 100, 1000).await?;
     ensure!(got == lines, "after the flush: {} of {} lines", got.len(), lines.len());
@@ -111,10 +111,10 @@ async fn a_lost_disk_counts_until_the_others_have_flushed() -> Result<()> {
 /// Pushes and queries succeed throughout. No line is lost or duplicated, even if another ingester then dies.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_ingester_that_was_cut_off_comes_back() -> Result<()> {
-    let (_turn, mut cluster) = cluster().await;
+    let (_lock, mut cluster) = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
 
     cluster.process("ingester-1")?.pause()?;
     // The failure is not yet detected, but queries must not wait for the paused ingester.
@@ -123,23 +123,23 @@ async fn an_ingester_that_was_cut_off_comes_back() -> Result<()> {
     let took = paused.elapsed();
     ensure!(took < QUERY_TIME_MAX, "queries took {took:?} beside an ingester that stands still");
     for observer in ["distributor-0", "distributor-1", "querier-0", "querier-1"] {
-        cluster.process(observer)?.wait_sees("ingester-1", "UNHEALTHY", PATIENCE).await?;
+        cluster.process(observer)?.wait_for_ring_state("ingester-1", "UNHEALTHY", TIMEOUT).await?;
     }
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
     load.snapshot().check_lines(&client).await?;
     load.snapshot().check_counts(&client).await?;
 
     cluster.process("ingester-1")?.resume()?;
     for observer in ["distributor-0", "distributor-1", "querier-0", "querier-1"] {
-        cluster.process(observer)?.wait_sees("ingester-1", "ACTIVE", PATIENCE).await?;
+        cluster.process(observer)?.wait_for_ring_state("ingester-1", "ACTIVE", TIMEOUT).await?;
     }
-    cluster.process("ingester-1")?.wait_ready(PATIENCE).await?;
-    load.wait_for(200, PATIENCE).await?;
+    cluster.process("ingester-1")?.wait_ready(TIMEOUT).await?;
+    load.wait_for(200, TIMEOUT).await?;
     load.snapshot().check_counts(&client).await?;
 
     // The resumed ingester is now needed for every quorum.
     cluster.process("ingester-2")?.kill();
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
     load.snapshot().check_lines(&client).await?;
 
     let oracle = load.finish().await?;
@@ -152,17 +152,17 @@ async fn an_ingester_that_was_cut_off_comes_back() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_whole_zone_may_die() -> Result<()> {
     let topology = Topology { ingesters: 6, zones: 3, ..Topology::quick() };
-    let (_turn, mut cluster) = cluster_of(topology).await;
+    let (_lock, mut cluster) = cluster_of(topology).await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
-    load.wait_for(300, PATIENCE).await?;
+    load.wait_for(300, TIMEOUT).await?;
 
     for name in ["ingester-1", "ingester-4"] {
         cluster.process(name)?.kill();
     }
     load.snapshot().check_lines(&client).await?;
     load.snapshot().check_counts(&client).await?;
-    load.wait_for(300, PATIENCE).await?;
+    load.wait_for(300, TIMEOUT).await?;
     load.snapshot().check_lines(&client).await?;
     let oracle = load.finish().await?;
     oracle.check_counts(&client).await?;
@@ -175,7 +175,7 @@ async fn a_whole_zone_may_die() -> Result<()> {
     for name in ["ingester-1", "ingester-4"] {
         let ingester = cluster.process(name)?;
         ingester.start()?;
-        ingester.wait_ready(PATIENCE).await?;
+        ingester.wait_ready(TIMEOUT).await?;
     }
     oracle.check_lines(&client).await?;
     oracle.check_counts(&client).await

@@ -4,10 +4,10 @@ use std::{fs, net::SocketAddr, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use skald_certificates::{Authority, random_key, refusal};
+use skald_certificates::{Authority, handshake_error, random_key};
 use skald_testkit::{Access, Cluster, Line, Load, Service, Topology, load::now};
 
-use crate::{PATIENCE, cluster_of};
+use crate::{TIMEOUT, cluster_of};
 
 /// Interval between polls and between pushes.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -19,7 +19,7 @@ async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Resu
         }
         Ok(())
     };
-    tokio::time::timeout(PATIENCE, polling).await.with_context(|| format!("waiting until {what}"))?
+    tokio::time::timeout(TIMEOUT, polling).await.with_context(|| format!("waiting until {what}"))?
 }
 
 /// Waits until every process has reloaded each of `settings` at least `count` times.
@@ -38,7 +38,7 @@ async fn reloaded(cluster: &Cluster, settings: &[&str], count: usize) -> Result<
 /// Rotates the authority, certificate and gossip key as `docs/security.md` describes. Pushes are not retried.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<()> {
-    let (_turn, mut cluster) = cluster_of(Topology { closed: true, ..Topology::quick() }).await;
+    let (_lock, mut cluster) = cluster_of(Topology { closed: true, ..Topology::quick() }).await;
     let (start, kept) = (now(), cluster.client("t")?);
     let mut tail = kept.tail(r#"{app="closed"}"#, start).await?;
     let secrets = cluster.secrets().context("a closed cluster")?;
@@ -77,8 +77,8 @@ async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<(
     ensure!(tailed == pushed, "the tail that was open all the time shows other lines");
     // Processes that have only the new secrets can join and open new connections to the others.
     for name in cluster.names(Service::Querier) {
-        cluster.process(&name)?.restart(PATIENCE).await?;
-        cluster.process(&name)?.wait_sees("index-gateway-0", "ACTIVE", PATIENCE).await?;
+        cluster.process(&name)?.restart(TIMEOUT).await?;
+        cluster.process(&name)?.wait_for_ring_state("index-gateway-0", "ACTIVE", TIMEOUT).await?;
     }
     ensure!(cluster.client("t")?.lines(r#"{app="closed"}"#, start, now(), 5000).await? == pushed, "other lines");
     Ok(())
@@ -87,7 +87,7 @@ async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<(
 /// Rulers call frontends and each other over HTTP. They are the only role that a push and a query do not exercise.
 #[tokio::test(flavor = "multi_thread")]
 async fn rulers_connect_and_untrusted_clients_are_rejected() -> Result<()> {
-    let (_turn, mut cluster) = cluster_of(Topology { closed: true, rulers: 2, ..Topology::quick() }).await;
+    let (_lock, mut cluster) = cluster_of(Topology { closed: true, rulers: 2, ..Topology::quick() }).await;
     let http = cluster.http()?;
     let rulers = [cluster.process("ruler-0")?.http_url(), cluster.process("ruler-1")?.http_url()];
     let group = "{name: g, interval: 1s, rules: [{alert: Always, expr: 'vector(1)'}]}";
@@ -113,7 +113,7 @@ async fn rulers_connect_and_untrusted_clients_are_rejected() -> Result<()> {
             );
         }
         for (shown, alert) in [(None, "alert certificate required"), (Some(&stranger), "alert unknown ca")] {
-            let output_text = refusal(grpc, shown, &[])?;
+            let output_text = handshake_error(grpc, shown, &[])?;
             ensure!(output_text.contains(alert), "{}: {output_text}", process.name());
         }
         let status = anonymous.get(format!("{}/config", process.http_url())).send().await?.status();
@@ -127,8 +127,8 @@ async fn rulers_connect_and_untrusted_clients_are_rejected() -> Result<()> {
 async fn a_running_cluster_is_closed_in_three_rollouts() -> Result<()> {
     let topology =
         Topology { distributors: 1, queriers: 1, rulers: 0, redis: false, closed: false, ..Topology::quick() };
-    let (_turn, mut cluster) =
-        crate::exactly(topology.with("ingester.lifecycler.unregister_on_shutdown", "false")).await;
+    let (_lock, mut cluster) =
+        crate::start_unchanged(topology.with("ingester.lifecycler.unregister_on_shutdown", "false")).await;
     let mut client = cluster.client("t")?;
     let mut load = Load::start(cluster.client("t")?);
     cluster.close()?;
@@ -139,8 +139,8 @@ async fn a_running_cluster_is_closed_in_three_rollouts() -> Result<()> {
         cluster.set("auth.users_file", if step == "none" { &users } else { "" });
         for service in Service::ALL {
             for name in cluster.names(service) {
-                cluster.reconfigure(&name)?.restart(PATIENCE).await?;
-                load.wait_for(20, PATIENCE).await?;
+                cluster.reconfigure(&name)?.restart(TIMEOUT).await?;
+                load.wait_for(20, TIMEOUT).await?;
             }
         }
         let oracle = load.finish().await?;

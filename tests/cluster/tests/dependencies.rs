@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use skald_testkit::{Line, Load, Service, Topology, load::now};
 
-use crate::{PATIENCE, cluster, cluster_of};
+use crate::{TIMEOUT, cluster, cluster_of};
 
 /// Duration of the object store outage, which spans many flush periods.
 const OUTAGE: Duration = Duration::from_secs(60);
@@ -16,14 +16,14 @@ const VOLUME_BYTES: u64 = 64 << 20;
 /// A Redis outage causes no failures.
 #[tokio::test(flavor = "multi_thread")]
 async fn redis_down() -> Result<()> {
-    let (_turn, mut cluster) = cluster().await;
+    let (_lock, mut cluster) = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
     load.snapshot().check_lines(&client).await?;
 
     cluster.redis().context("this test needs Redis; `cargo xtask test` installs it")?.kill();
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
     load.snapshot().check_lines(&client).await?;
     load.snapshot().check_counts(&client).await?;
 
@@ -40,18 +40,18 @@ const LATENCY: Duration = Duration::from_millis(100);
 /// slow.
 #[tokio::test(flavor = "multi_thread")]
 async fn object_store_down() -> Result<()> {
-    let (_turn, cluster) = cluster().await;
+    let (_lock, cluster) = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
 
     cluster.s3().fail_all();
     tokio::time::sleep(OUTAGE).await;
-    load.wait_for(100, PATIENCE).await.context("pushes must go on without the object store")?;
+    load.wait_for(100, TIMEOUT).await.context("pushes must go on without the object store")?;
     cluster.s3().heal();
     cluster.s3().set_latency(LATENCY);
 
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
     let oracle = load.finish().await?;
     oracle.check_lines(&client).await?;
     oracle.check_counts(&client).await?;
@@ -61,7 +61,7 @@ async fn object_store_down() -> Result<()> {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    ensure!(tokio::time::timeout(PATIENCE, flushed).await.is_ok(), "nothing was folded after the outage");
+    ensure!(tokio::time::timeout(TIMEOUT, flushed).await.is_ok(), "nothing was folded after the outage");
     oracle.check_lines(&client).await
 }
 
@@ -69,10 +69,10 @@ async fn object_store_down() -> Result<()> {
 /// acknowledged line is lost, even after kill -9, and the cluster recovers once the object store returns.
 #[tokio::test(flavor = "multi_thread")]
 async fn disks_full() -> Result<()> {
-    let (_turn, mut cluster) = cluster_of(Topology { volume_bytes: Some(VOLUME_BYTES), ..Topology::quick() }).await;
+    let (_lock, mut cluster) = cluster_of(Topology { volume_bytes: Some(VOLUME_BYTES), ..Topology::quick() }).await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
 
     cluster.s3().fail_all();
     let ingesters = cluster.names(Service::Ingester);
@@ -94,15 +94,15 @@ async fn disks_full() -> Result<()> {
     cluster.s3().heal();
     let ingester = cluster.process("ingester-1")?;
     ingester.start()?;
-    ingester.wait_ready(PATIENCE).await?;
-    load.wait_for(200, PATIENCE).await.context("flushes must make room")?;
+    ingester.wait_ready(TIMEOUT).await?;
+    load.wait_for(200, TIMEOUT).await.context("flushes must make room")?;
     load.snapshot().check_lines(&client).await?;
     load.snapshot().check_counts(&client).await?;
 
     for name in &ingesters {
         cluster.process(name)?.free_disk()?;
     }
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
     let got = client.lines(r#"{app="full"}"#, start, now(), 1000).await?;
     // The rejected line may or may not have been stored.
     ensure!(got.starts_with(&last_lines) && got.len() <= last_lines.len() + 1, "{got:?}, expected {last_lines:?}");

@@ -16,7 +16,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{PATIENCE, TURN};
+use crate::{CLUSTER_LOCK, TIMEOUT};
 
 /// Polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -45,7 +45,7 @@ impl Started {
             }
             anyhow::Ok(())
         };
-        timeout(PATIENCE, reading).await.with_context(|| format!("no {last:?}"))??;
+        timeout(TIMEOUT, reading).await.with_context(|| format!("no {last:?}"))??;
         // Keep draining the output, so that later writes do not fail.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
         Ok(text)
@@ -54,7 +54,7 @@ impl Started {
     pub(crate) async fn interrupt(mut self) -> Result<()> {
         let status = Command::new("kill").args(["-INT", &self.pid()?.to_string()]).status().await.context("kill")?;
         ensure!(status.success(), "no signal was sent");
-        let status = timeout(PATIENCE, self.0.wait()).await.context("it does not stop")??;
+        let status = timeout(TIMEOUT, self.0.wait()).await.context("it does not stop")??;
         ensure!(status.success(), "ended with {status}");
         Ok(())
     }
@@ -63,7 +63,7 @@ impl Started {
 /// Sets only the listen address, to leave the port free for others, and the disk threshold.
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_configuration_nothing_is_lost_by_a_restart() -> Result<()> {
-    let _turn = TURN.lock().await;
+    let _lock = CLUSTER_LOCK.lock().await;
     let folder = tempfile::tempdir().context("a folder")?;
     let address = own_address();
     let url = format!("http://{address}:3100");
@@ -102,7 +102,7 @@ async fn without_a_configuration_nothing_is_lost_by_a_restart() -> Result<()> {
 /// Loki's simple scalable deployment: one process for each group of roles.
 #[tokio::test(flavor = "multi_thread")]
 async fn read_write_and_backend_are_a_cluster() -> Result<()> {
-    let _turn = TURN.lock().await;
+    let _lock = CLUSTER_LOCK.lock().await;
     let folder = tempfile::tempdir().context("a folder")?;
     let addresses = [own_address(), own_address(), own_address()];
     let [read, write, backend] = addresses.map(|address| format!("http://{address}:3100"));
@@ -150,7 +150,7 @@ async fn read_write_and_backend_are_a_cluster() -> Result<()> {
         }
         anyhow::Ok(())
     };
-    timeout(PATIENCE, evaluated).await.context("no alert")??;
+    timeout(TIMEOUT, evaluated).await.context("no alert")??;
     let found = client.lines(r#"{app="a"}"#, begun, now(), 10).await?;
     ensure!(found == lines, "{found:?}");
     for process in processes {
@@ -161,7 +161,7 @@ async fn read_write_and_backend_are_a_cluster() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_cluster_on_a_laptop_leaves_nothing_behind() -> Result<()> {
-    let _turn = TURN.lock().await;
+    let _lock = CLUSTER_LOCK.lock().await;
     let program = Binaries::locate()?.all_in_one().with_file_name("skald-dev-cluster");
     let mut command = Command::new(&program);
     command.env("SKALD_BIN_DIR", program.parent().context("a folder")?);

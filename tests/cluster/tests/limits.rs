@@ -11,7 +11,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{PATIENCE, TURN, laptop::Started};
+use crate::{CLUSTER_LOCK, TIMEOUT, laptop::Started};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const HOUR: i64 = 3_600_000_000_000;
@@ -175,7 +175,7 @@ const NEVER_ZERO: [&str; 5] =
 
 #[tokio::test(flavor = "multi_thread")]
 async fn small_limits_refuse_by_name_and_zero_is_none() -> Result<()> {
-    let _turn = TURN.lock().await;
+    let _lock = CLUSTER_LOCK.lock().await;
     let folder = tempfile::tempdir().context("a folder")?;
     let tenants = CASES.iter().map(|(name, settings, small, ..)| {
         let with = |value: &str| settings.replace(": _", &format!(": {value}"));
@@ -198,7 +198,7 @@ async fn small_limits_refuse_by_name_and_zero_is_none() -> Result<()> {
         }
         anyhow::Ok(())
     };
-    timeout(PATIENCE, ready).await.context("not ready")??;
+    timeout(TIMEOUT, ready).await.context("not ready")??;
 
     for (name, _, small, action, expected) in &CASES {
         let text = run(&client(&format!("small-{name}"))?, action).await?;

@@ -27,9 +27,9 @@ use skald_testkit::{Cluster, Topology};
 use tokio::sync::{Mutex, MutexGuard};
 
 /// Timeout for every wait. Waits take seconds unless something is broken.
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
-static TURN: Mutex<()> = Mutex::const_new(());
+static CLUSTER_LOCK: Mutex<()> = Mutex::const_new(());
 
 /// Takes the test lock and starts a cluster with short timers. The tuple is ordered so that, once destructured, the
 /// cluster is dropped before the lock.
@@ -39,11 +39,11 @@ async fn cluster() -> (MutexGuard<'static, ()>, Cluster) {
 
 async fn cluster_of(topology: Topology) -> (MutexGuard<'static, ()>, Cluster) {
     let closed = topology.closed || std::env::var_os("SKALD_TEST_CLOSED").is_some_and(|value| value == "1");
-    exactly(Topology { closed, ..topology }).await
+    start_unchanged(Topology { closed, ..topology }).await
 }
 
 /// Starts `topology` unchanged, ignoring `SKALD_TEST_CLOSED`.
-async fn exactly(topology: Topology) -> (MutexGuard<'static, ()>, Cluster) {
-    let turn = TURN.lock().await;
-    (turn, Cluster::start(topology).await.expect("a cluster starts"))
+async fn start_unchanged(topology: Topology) -> (MutexGuard<'static, ()>, Cluster) {
+    let lock = CLUSTER_LOCK.lock().await;
+    (lock, Cluster::start(topology).await.expect("a cluster starts"))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use skald_testkit::{Cluster, Line, Topology, load::now};
 
-use crate::{PATIENCE, cluster, cluster_of};
+use crate::{TIMEOUT, cluster, cluster_of};
 
 /// Waits until the bucket holds an object whose key begins with `prefix`.
 async fn wait_for_object(cluster: &Cluster, prefix: &str) -> Result<()> {
@@ -14,7 +14,7 @@ async fn wait_for_object(cluster: &Cluster, prefix: &str) -> Result<()> {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    ensure!(tokio::time::timeout(PATIENCE, seen).await.is_ok(), "no object {prefix}… within {PATIENCE:?}");
+    ensure!(tokio::time::timeout(TIMEOUT, seen).await.is_ok(), "no object {prefix}… within {TIMEOUT:?}");
     Ok(())
 }
 
@@ -23,7 +23,7 @@ async fn wait_for_object(cluster: &Cluster, prefix: &str) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn equal_timestamps_keep_their_order() -> Result<()> {
     let topology = Topology::quick().with("ingester.memtable_age", "4s");
-    let (_turn, cluster) = cluster_of(topology).await;
+    let (_lock, cluster) = cluster_of(topology).await;
     let client = cluster.client("t")?;
     let time = now();
     let lines: Vec<_> =
@@ -46,7 +46,7 @@ async fn equal_timestamps_keep_their_order() -> Result<()> {
 /// deduplicated.
 #[tokio::test(flavor = "multi_thread")]
 async fn exact_across_memory_and_segments() -> Result<()> {
-    let (_turn, cluster) = cluster().await;
+    let (_lock, cluster) = cluster().await;
     let client = cluster.client("t")?;
     let start = now();
     let mut all = Vec::new();

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use skald_testkit::{Cluster, Load, Service, Topology};
 use tokio::sync::MutexGuard;
 
-use crate::{PATIENCE, cluster_of};
+use crate::{TIMEOUT, cluster_of};
 
 /// Interval between polls of the ring.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -21,20 +21,20 @@ async fn cluster() -> (MutexGuard<'static, ()>, Cluster) {
 /// the next one stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn rollout_of_every_service() -> Result<()> {
-    let (_turn, mut cluster) = cluster().await;
+    let (_lock, mut cluster) = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
     for service in Service::ALL {
         for name in cluster.names(service) {
-            cluster.process(&name)?.restart(PATIENCE).await?;
+            cluster.process(&name)?.restart(TIMEOUT).await?;
             if service == Service::IndexGateway {
                 // There is only one gateway, so queries fail until gossip has announced its return.
                 for querier in cluster.names(Service::Querier) {
-                    cluster.process(&querier)?.wait_sees(&name, "ACTIVE", PATIENCE).await?;
+                    cluster.process(&querier)?.wait_for_ring_state(&name, "ACTIVE", TIMEOUT).await?;
                 }
             }
-            load.wait_for(60, PATIENCE).await?;
+            load.wait_for(60, TIMEOUT).await?;
         }
         load.snapshot().check_counts(&client).await?;
     }
@@ -47,12 +47,12 @@ async fn rollout_of_every_service() -> Result<()> {
 /// is deleted. A cancelled preparation has no effect.
 #[tokio::test(flavor = "multi_thread")]
 async fn scale_down_with_prepare_shutdown() -> Result<()> {
-    let (_turn, mut cluster) = cluster().await;
+    let (_lock, mut cluster) = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     let newest = cluster.add(Service::Ingester)?;
-    cluster.process(&newest)?.wait_ready(PATIENCE).await?;
-    load.wait_for(400, PATIENCE).await?;
+    cluster.process(&newest)?.wait_ready(TIMEOUT).await?;
+    load.wait_for(400, TIMEOUT).await?;
 
     let http = cluster.http()?;
     let prepare = format!("{}/ingester/prepare_shutdown", cluster.process(&newest)?.http_url());
@@ -72,7 +72,7 @@ async fn scale_down_with_prepare_shutdown() -> Result<()> {
     std::fs::remove_dir_all(process.data())?;
 
     load.snapshot().check_counts(&client).await?;
-    load.wait_for(200, PATIENCE).await?;
+    load.wait_for(200, TIMEOUT).await?;
     let ring = format!("{}/ring", cluster.process("ingester-0")?.http_url());
     let left = async {
         loop {
@@ -85,7 +85,7 @@ async fn scale_down_with_prepare_shutdown() -> Result<()> {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    tokio::time::timeout(PATIENCE, left).await.context("it still has a place")??;
+    tokio::time::timeout(TIMEOUT, left).await.context("it still has a place")??;
 
     let oracle = load.finish().await?;
     oracle.check_lines(&client).await?;

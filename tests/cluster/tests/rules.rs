@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use skald_testkit::{Client, Line, Receiver, ReceiverProcess, Service, Topology, load::now};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::{PATIENCE, cluster_of};
+use crate::{TIMEOUT, cluster_of};
 
 /// Number of rule groups, enough that each of two rulers owns some.
 const GROUPS: usize = 8;
@@ -29,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 async fn alerts_and_series_survive_a_ruler() -> Result<()> {
     // Disable authentication, under which only rulers may list a ruler's own groups.
     let topology = Topology { rulers: 0, ..Topology::quick() }.with("auth.users_file", "");
-    let (_turn, mut cluster) = cluster_of(topology).await;
+    let (_lock, mut cluster) = cluster_of(topology).await;
     let alertmanager = cluster.receiver(Receiver::Alertmanager).await?;
     let prometheus = cluster.receiver(Receiver::Prometheus).await?;
     for (path, value) in [
@@ -66,7 +66,7 @@ async fn alerts_and_series_survive_a_ruler() -> Result<()> {
     // Watch until the other ruler owns all groups and the alerts of the dead ruler would have expired.
     let begun = Instant::now();
     while begun.elapsed() < ALERT_LIFETIME + INTERVAL || own_groups(&http, &surviving).await? < GROUPS {
-        ensure!(begun.elapsed() < PATIENCE, "the other ruler does not take the groups over");
+        ensure!(begun.elapsed() < TIMEOUT, "the other ruler does not take the groups over");
         let shown = alerts(&alertmanager).await?;
         ensure!(shown == all, "after {:?} Alertmanager shows only {shown:?}", begun.elapsed());
         sleep(POLL_INTERVAL).await;
@@ -143,7 +143,7 @@ async fn wait_for(alertmanager: &ReceiverProcess, expect: &BTreeSet<String>) -> 
         }
         Ok(())
     };
-    match timeout(PATIENCE, seen).await {
+    match timeout(TIMEOUT, seen).await {
         Ok(outcome) => outcome,
         Err(_) => anyhow::bail!("expected {expect:?}, shown are {:?}", alerts(alertmanager).await?),
     }

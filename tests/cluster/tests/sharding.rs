@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use skald_testkit::{Client, Line, Topology, load::now};
 
-use crate::{PATIENCE, cluster_of};
+use crate::{TIMEOUT, cluster_of};
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -50,7 +50,7 @@ async fn sharded_queries_have_the_same_results() -> Result<()> {
     // machine.
     fs::write(&overrides, "overrides:\n  divided:\n    tsdb_max_bytes_per_shard: 1KB\n")?;
     let topology = Topology::quick().with("runtime_config.file", &overrides.to_string_lossy());
-    let (_turn, cluster) = cluster_of(topology).await;
+    let (_lock, cluster) = cluster_of(topology).await;
     let (whole, divided) = (cluster.client("whole")?, cluster.client("divided")?);
     let start = now();
     for prefix in ["seg/", "log/", ""] {
@@ -68,7 +68,7 @@ async fn sharded_queries_have_the_same_results() -> Result<()> {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, seen).await.with_context(|| format!("no object {prefix}…"))?;
+        tokio::time::timeout(TIMEOUT, seen).await.with_context(|| format!("no object {prefix}…"))?;
     }
     let end = now() + 10 * SECOND;
     let mut shards = 0;

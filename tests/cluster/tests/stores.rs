@@ -16,7 +16,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{PATIENCE, TURN, cluster_of, laptop::Started};
+use crate::{CLUSTER_LOCK, TIMEOUT, cluster_of, laptop::Started};
 
 /// Interval between polls of the bucket.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -29,7 +29,7 @@ async fn folded(store: Arc<dyn BlobStore>) -> Result<()> {
         }
         anyhow::Ok(())
     };
-    timeout(PATIENCE, folding).await.context("nothing is folded")?
+    timeout(TIMEOUT, folding).await.context("nothing is folded")?
 }
 
 /// Uses a cluster, whose processes write to the container concurrently.
@@ -47,15 +47,15 @@ async fn azure_serves_a_cluster() -> Result<()> {
         .with("storage_config.backend", "azure")
         .with("storage_config.azure.container_name", BUCKET)
         .with("storage_config.azure.connection_string", &emulator.connection_string());
-    let (_turn, mut cluster) = cluster_of(topology).await;
+    let (_lock, mut cluster) = cluster_of(topology).await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
-    load.wait_for(300, PATIENCE).await?;
+    load.wait_for(300, TIMEOUT).await?;
     let oracle = load.finish().await?;
     oracle.check_lines(&client).await?;
     folded(store).await?;
     for name in cluster.names(Service::Ingester).into_iter().chain(cluster.names(Service::Querier)) {
-        cluster.process(&name)?.restart(PATIENCE).await?;
+        cluster.process(&name)?.restart(TIMEOUT).await?;
     }
     oracle.check_lines(&client).await?;
     oracle.check_counts(&client).await
@@ -64,7 +64,7 @@ async fn azure_serves_a_cluster() -> Result<()> {
 /// Uses a single process, because the emulator ignores create-only conditions. For one process that is only a warning.
 #[tokio::test(flavor = "multi_thread")]
 async fn google_serves_a_process() -> Result<()> {
-    let _turn = TURN.lock().await;
+    let _lock = CLUSTER_LOCK.lock().await;
     let emulator = Emulator::google().await?;
     let (endpoint, login) = (emulator.url(), GcsLogin::Anonymous);
     let store = open(&StoreConfig::Gcs(GcsConfig { bucket: BUCKET.to_owned(), endpoint, login }))?;

@@ -5,11 +5,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use skald_testkit::{Line, load::now};
 
-use super::{PATIENCE, cluster};
+use super::{TIMEOUT, cluster};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tenants_do_not_mix() -> Result<()> {
-    let (_turn, mut cluster) = cluster().await;
+    let (_lock, mut cluster) = cluster().await;
     let time = now();
     let line = |tenant: &str| Line { timestamp: time, text: format!("of {tenant}") };
     let tenants = ["alpha", "beta"];
@@ -48,5 +48,5 @@ async fn tenants_do_not_mix() -> Result<()> {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, flushed).await.context("/tenants never shows their lines")?
+    tokio::time::timeout(TIMEOUT, flushed).await.context("/tenants never shows their lines")?
 }

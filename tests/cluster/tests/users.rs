@@ -22,7 +22,7 @@ use tokio_tungstenite::{
     tungstenite::{Message, client::IntoClientRequest},
 };
 
-use crate::PATIENCE;
+use crate::TIMEOUT;
 
 /// Polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -55,7 +55,7 @@ async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Resu
         }
         Ok(())
     };
-    timeout(PATIENCE, looking).await.with_context(|| format!("waiting until {what}"))?
+    timeout(TIMEOUT, looking).await.with_context(|| format!("waiting until {what}"))?
 }
 
 /// One process with all roles.
@@ -110,7 +110,7 @@ impl Caller {
 
     fn request(&self, method: Method, path: &str, params: &Params<'_>) -> Result<RequestBuilder> {
         let request = self.http.request(method, Url::parse_with_params(&format!("{}{path}", self.url), params)?);
-        Ok(self.headers.iter().fold(request.timeout(PATIENCE), |request, (name, value)| request.header(*name, value)))
+        Ok(self.headers.iter().fold(request.timeout(TIMEOUT), |request, (name, value)| request.header(*name, value)))
     }
 
     async fn send(&self, method: Method, path: &str, params: &Params<'_>, body: &str) -> Result<(u16, String)> {
@@ -152,7 +152,7 @@ impl Tail {
     async fn lines(&mut self, count: usize) -> Result<Vec<String>> {
         let mut all = Vec::new();
         while all.len() < count {
-            if let Message::Text(text) = timeout(PATIENCE, self.0.next()).await?.context("the tail ended")?? {
+            if let Message::Text(text) = timeout(TIMEOUT, self.0.next()).await?.context("the tail ended")?? {
                 all.extend(lines(&serde_json::from_str::<Value>(&text)?["streams"]));
             }
         }

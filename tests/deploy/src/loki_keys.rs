@@ -1,7 +1,7 @@
 //! Generates `docs/loki-keys.md`, which lists how Skald handles each Loki key that it does not share. Run `cargo run -p
 //! skald-deploy-tests` to update it.
 
-use skald_config::{Weight, When};
+use skald_config::{Condition, Severity};
 
 /// Path of the generated page.
 pub const PAGE: &str = "docs/loki-keys.md";
@@ -21,12 +21,12 @@ What becomes of the keys in a configuration file of Loki's. Those that mean the 
 ";
 
 /// The tables of keys that have no effect: title, introduction and classes of keys.
-const EFFECTLESS: [(&str, &str, &[Weight]); 4] = [
+const EFFECTLESS: [(&str, &str, &[Severity]); 4] = [
     (
         "Keys that are refused",
         "Without them data would go elsewhere, others could come in, or processes would part. Values that ask for nothing, \
          such as `false`, are accepted.",
-        &[Weight::Dangerous(When::Always)],
+        &[Severity::Dangerous(Condition::Always)],
     ),
     (
         "Keys that are refused where they matter",
@@ -34,24 +34,24 @@ const EFFECTLESS: [(&str, &str, &[Weight]); 4] = [
          `memberlist.join_members` names nobody and the process needs others; that of gossip's TLS while \
          `memberlist.keys_file` is not set.",
         &[
-            Weight::Dangerous(When::NoStore),
-            Weight::Dangerous(When::Alone),
-            Weight::Dangerous(When::Incomplete),
-            Weight::Dangerous(When::ClearGossip),
+            Severity::Dangerous(Condition::NoStore),
+            Severity::Dangerous(Condition::Standalone),
+            Severity::Dangerous(Condition::Incomplete),
+            Severity::Dangerous(Condition::ClearGossip),
         ],
     ),
-    ("Keys that another setting replaces", "Each is a warning.", &[Weight::Replaced]),
+    ("Keys that another setting replaces", "Each is a warning.", &[Severity::Replaced]),
     (
         "Keys that need no effect",
         "One line at the start counts those of a file, and `-verify-config` lists them.",
-        &[Weight::Harmless],
+        &[Severity::Harmless],
     ),
 ];
 
 /// Generates the page.
 pub fn page() -> String {
     let mut out = HEAD.to_owned();
-    for (from, to) in skald_config::other_names() {
+    for (from, to) in skald_config::key_aliases() {
         row(&mut out, from, &format!("`{to}`"));
     }
     for (title, remark, classes) in EFFECTLESS {

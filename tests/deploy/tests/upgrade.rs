@@ -74,7 +74,7 @@ async fn unsafe_upgrades_are_rejected() -> Result<()> {
         let server = api.clone();
         let arguments = move || render_text(&["--dry-run=server", "--kube-apiserver", &server, "--set", values]);
         let output_text =
-            tokio::task::spawn_blocking(arguments).await?.map_or_else(|error| error.to_string(), |_| String::new());
+            skald_runtime::blocking(arguments).await?.map_or_else(|error| error.to_string(), |_| String::new());
         ensure!(output_text.contains(reason) && output_text.is_empty() == reason.is_empty(), "{values}: {output_text}");
     }
     Ok(())
@@ -93,7 +93,7 @@ async fn autoscaled_pods_stay_over_an_upgrade() -> Result<()> {
     ] {
         let server = api.clone();
         let arguments = move || render(&["--dry-run=server", "--kube-apiserver", &server, "--set", on, "--set", more]);
-        let objects = tokio::task::spawn_blocking(arguments).await??;
+        let objects = skald_runtime::blocking(arguments).await??;
         let name = format!("skald-{component}");
         let found = objects.iter().find(|object| object.kind() == "Deployment" && object.name() == name);
         let replicas = found.and_then(|object| object.0.pointer("/spec/replicas")).and_then(Value::as_u64);

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use skald_logql::{
     LogEntries, LogEntry, LogEvaluator, LogExpr, LogParams, MatchOp, Matcher, MetricEvaluator, MetricParams, parse,
     syntax::ast::{LabelFormat, LabelFormatSource, Stage},
-    template::{AlertTemplate, Answers, RenderError, Sample, Surroundings},
 };
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
+use skald_template::{AlertTemplate, Environment, QueryResults, RenderError, Sample};
 
 /// The instant of the line.
 const AT: i64 = 1_661_486_015_000_000_000;
@@ -36,12 +36,16 @@ fn annotation(text: &str, line: &str) {
     const QUERIES_MAX: usize = 5;
     let Ok(template) = AlertTemplate::parse(text) else { return };
     let sample = Sample { labels: Labels::from_pairs([("line", line)]), value: line.len() as f64 / 3.0 };
-    let (external_labels, mut answers) = (BTreeMap::new(), Answers::new());
+    let (external_labels, mut answers) = (BTreeMap::new(), QueryResults::new());
     while answers.len() < QUERIES_MAX {
-        let around =
-            Surroundings { external_labels: &external_labels, external_url: "http://a/b", now: AT, answers: &answers };
+        let around = Environment {
+            external_labels: &external_labels,
+            external_url: "http://a/b",
+            now: AT,
+            query_results: &answers,
+        };
         match template.render(&sample, &around) {
-            Err(RenderError::Unanswered(query)) => {
+            Err(RenderError::MissingResult(query)) => {
                 let before = answers.insert(query, Ok(vec![sample.clone()]));
                 assert!(before.is_none(), "a query with an answer is asked again");
             }

@@ -64,7 +64,7 @@ fn ask(index: &SectionIndex, object: &Bytes) {
     };
     let part = |range: &Range<u64>| object.get(range.start as usize..range.end as usize).unwrap_or_default();
     let fetched: Vec<Bytes> = plan.ranges.iter().map(|range| Bytes::copy_from_slice(part(range))).collect();
-    assert_eq!(plan.answer(&fetched).passes.len(), pages.len());
+    assert_eq!(plan.evaluate(&fetched).passes.len(), pages.len());
 }
 
 fn crc(bytes: &[u8]) -> [u8; 4] {

@@ -13,7 +13,7 @@ const TYPE_PUSH: u8 = 1;
 
 /// Reads the input as a record, as a file of records, as the body of a record, and as the manifest.
 pub fn wal_record(data: &[u8]) {
-    record::fuzz(data);
+    skald_wal::scan::fuzz(data);
     in_a_file(data);
     if let Some(manifest) = Manifest::decode(data) {
         let again = Manifest::decode(manifest.encode().as_bytes());

@@ -168,10 +168,10 @@ async fn expire_and_gc(world: &Rc<World>) {
         fold_everything(world).await;
     }
     world.checks.borrow_mut().quiet.listed(world);
-    match world.catalog.take_stock(GRACE).await {
-        Ok(stock) => {
+    match world.catalog.audit(GRACE).await {
+        Ok(audit) => {
             let now_ns = world.time.now_ns();
-            checkers::check_cleanup(&mut world.watch.lock(), &stock, &world.deletes.borrow(), now_ns);
+            checkers::check_cleanup(&mut world.watch.lock(), &audit, &world.deletes.borrow(), now_ns);
         }
         Err(error) => world.watch.lock().violations.add("LiveIsPresent", || error.to_string()),
     }

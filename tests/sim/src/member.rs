@@ -129,7 +129,7 @@ pub(crate) async fn leave(world: &Rc<World>, i: usize) -> bool {
     }
     let ring = world.network.gossip.view(INGESTER_RING, &world.ring);
     if !flushed || ring.has_lost_rows(&id(i)) {
-        lifecycler.keep_place_on_leave();
+        lifecycler.stay_registered_on_leave();
     }
     if world.ingesters[i].borrow().crashes != crashes {
         return false;

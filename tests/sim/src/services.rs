@@ -229,7 +229,7 @@ struct LossyGateway(Option<Arc<IndexGateway>>);
 
 #[async_trait]
 impl GatewayApi for LossyGateway {
-    async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewAnswer, RpcError> {
+    async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
         self.reach()?.view(request).await
     }
 

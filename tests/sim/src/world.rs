@@ -91,7 +91,7 @@ impl World {
         };
         let metered = Arc::new(MeteredStore::new(Arc::new(bucket)));
         let faults = Arc::new(FaultStore::new(metered.clone(), seed));
-        faults.set_plan(FaultPlan { refused: 10, landed: 60, lost: 40, late: 40, doubled: 20, torn: 50 });
+        faults.set_plan(FaultPlan { rejected: 10, landed: 60, lost: 40, late: 40, doubled: 20, torn: 50 });
         let latency = Mutex::new(SmallRng::seed_from_u64(seed ^ 0x1a7e));
         faults.set_hook(move |operation, _| {
             let millis = match operation {

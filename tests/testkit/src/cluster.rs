@@ -287,7 +287,7 @@ impl Drop for Cluster {
         // Show the end of each log when a test fails.
         if std::thread::panicking() {
             for process in &self.processes {
-                eprintln!("--- {}\n{}", process.name(), process.last_words());
+                eprintln!("--- {}\n{}", process.name(), process.log_tail());
             }
         }
     }

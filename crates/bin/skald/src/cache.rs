@@ -45,7 +45,7 @@ pub(crate) fn open(
     if let Some(redis) = redis(config)? {
         let redis = Arc::new(redis);
         let shown = Arc::clone(&redis);
-        lifecycle.add_outside("cache.redis", move || shown.problem().map_or(Ok(()), Err));
+        lifecycle.add_dependency("cache.redis", move || shown.problem().map_or(Ok(()), Err));
         tiers.push(redis);
     }
     let cache: Arc<dyn Cache> = Arc::new(TieredCache::new(tiers));

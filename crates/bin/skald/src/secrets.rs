@@ -16,7 +16,7 @@ pub(crate) async fn gossip_encryption(config: &Config, tls: &Tls) -> Result<Opti
         TlsTransition::Accept => ClearText::Sent,
         TlsTransition::Send => ClearText::Accepted,
     };
-    Ok(Some(Encryption { keys: tls.follow("memberlist.keys_file", file, GossipKeys::parse).await?, clear_text }))
+    Ok(Some(Encryption { keys: tls.watch("memberlist.keys_file", file, GossipKeys::parse).await?, clear_text }))
 }
 
 /// Reads every file as at startup, and returns the warnings.

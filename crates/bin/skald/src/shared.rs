@@ -175,7 +175,7 @@ impl Shared {
             zone: self.config.ingester.lifecycler.availability_zone.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             heartbeat_period: self.heartbeat_period(),
-            join_wait: if self.config.is_alone() { Duration::ZERO } else { JOIN_WAIT },
+            join_wait: if self.config.is_standalone() { Duration::ZERO } else { JOIN_WAIT },
             auto_forget: Some(AutoForget {
                 silent_for: self.ring.heartbeat_timeout * FORGET_AFTER_TIMEOUTS,
                 heartbeat_timeout: self.ring.heartbeat_timeout,
@@ -202,7 +202,7 @@ impl Shared {
 /// Starts gossip over the network, or within the process if there are no members to join.
 async fn gossip(config: &Config, server: &Server, identity: &Identity, clock: &Clock) -> Result<Gossip> {
     let settings = &config.memberlist;
-    if config.is_alone() {
+    if config.is_standalone() {
         return Ok(Gossip::in_process(clock.clone()));
     }
     let advertise = identity.gossip;

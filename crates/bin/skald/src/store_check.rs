@@ -212,9 +212,9 @@ impl Watch {
 }
 
 fn evaluate(result: ProbeResult, other_writers: bool) -> Result<(), Fault> {
-    match result.objection() {
-        Some(objection) if other_writers || !result.serves_one_writer() => return Err(Fault::Unsuitable(objection)),
-        Some(objection) => tracing::warn!("{objection}"),
+    match result.problem() {
+        Some(problem) if other_writers || !result.serves_one_writer() => return Err(Fault::Unsuitable(problem)),
+        Some(problem) => tracing::warn!("{problem}"),
         None => {}
     }
     match result {
@@ -235,7 +235,7 @@ mod tests {
 
     #[test]
     fn only_multiple_writers_need_atomic_creates() {
-        let unfit = || ProbeResult::Unfit { lacks: "work", error: denied() };
+        let unfit = || ProbeResult::Unsuitable { lacks: "work", error: denied() };
         for (result, other_writers, expect) in [
             (ProbeResult::Atomic, true, "taken"),
             (ProbeResult::Ignored, true, "memberlist.join_members"),
@@ -273,27 +273,27 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn unavailable_store_keeps_the_process_running_and_unready() {
         let (store, metered, lifecycle, fatal_error) = process();
-        store.refuse_next(u64::MAX);
+        store.reject_next(u64::MAX);
         check(metered.clone(), Needs::of(&Role::ALL, true), &lifecycle, &fatal_error).await.unwrap();
         assert!(lifecycle.ready().unwrap_err().contains("Object store not ready: "), "{:?}", lifecycle.ready());
         sleep(Duration::from_secs(60)).await;
         assert!(lifecycle.ready().is_err() && !lifecycle.is_stopping() && fatal_error.get().is_none());
-        store.refuse_next(0);
+        store.reject_next(0);
         assert!(until(&lifecycle, true).await <= RETRY_DELAY_MAX + POLL_INTERVAL);
 
         // A short outage appears only in the log.
-        store.refuse_next(2);
+        store.reject_next(2);
         metered.get("k").await.unwrap_err();
         for _ in 0..300 {
             sleep(Duration::from_millis(100)).await;
             assert_eq!(lifecycle.ready(), Ok(()));
         }
         // A long outage makes the process unready.
-        store.refuse_next(u64::MAX);
+        store.reject_next(u64::MAX);
         metered.get("k").await.unwrap_err();
         let unready = until(&lifecycle, false).await;
         assert!((OUTAGE_GRACE..OUTAGE_GRACE + POLL_INTERVAL * 3).contains(&unready), "{unready:?}");
-        store.refuse_next(0);
+        store.reject_next(0);
         until(&lifecycle, true).await;
         assert!(!lifecycle.is_stopping() && fatal_error.get().is_none());
     }

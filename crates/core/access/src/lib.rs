@@ -2,7 +2,7 @@
 //!
 //! - [`Users`]: the users file. [`PasswordHash`] and [`TokenHash`] are the secrets in it.
 //! - [`jwt`]: users authenticated by an identity provider.
-//! - [`Need`]: the right that each route requires. [`User::reach`] authorizes a request.
+//! - [`Need`]: the right that each route requires. [`User::authorize`] authorizes a request.
 //! - [`Bound`]: the matchers that become part of every selector of a user.
 //! - [`Browser`]: detection of cross-site requests.
 //!
@@ -23,4 +23,4 @@ pub use file::{Entry, Users};
 pub use rights::Right;
 pub use routes::{Need, ROUTES};
 pub use secret::{Digest, Fingerprints, PASSWORD_BYTES_MAX, PasswordHash, TokenHash, new_token};
-pub use user::{ANY_TENANT, Refusal, User};
+pub use user::{ANY_TENANT, AccessError, User};

@@ -24,7 +24,7 @@ pub struct User {
 
 /// Reason for denying a user's request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum AccessError {
     /// The route needs a right that the user lacks.
     #[error("the user {0:?} lacks the right \"{1}\"")]
     Right(String, Right),
@@ -99,8 +99,8 @@ impl User {
     ///
     /// # Errors
     /// When the user lacks it.
-    pub fn may(&self, right: Right) -> Result<(), Refusal> {
-        self.rights.contains(&right).then_some(()).ok_or_else(|| Refusal::Right(self.name.clone(), right))
+    pub fn require(&self, right: Right) -> Result<(), AccessError> {
+        self.rights.contains(&right).then_some(()).ok_or_else(|| AccessError::Right(self.name.clone(), right))
     }
 
     /// Authorizes a request. Returns its tenants, each with the user's bound: the `named` ones, or else the user's only
@@ -108,18 +108,18 @@ impl User {
     ///
     /// # Errors
     /// When the right is missing, or access to any of the tenants.
-    pub fn reach(&self, right: Right, named: Vec<TenantId>) -> Result<Vec<(TenantId, Bound)>, Refusal> {
-        self.may(right)?;
+    pub fn authorize(&self, right: Right, named: Vec<TenantId>) -> Result<Vec<(TenantId, Bound)>, AccessError> {
+        self.require(right)?;
         let has_all = self.tenants.contains(ANY_TENANT);
         let tenants = match self.tenants.len() {
-            0 => return Err(Refusal::NoTenants(self.name.clone())),
+            0 => return Err(AccessError::NoTenants(self.name.clone())),
             _ if !named.is_empty() => named,
             1 if !has_all => self.tenants.iter().cloned().collect(),
-            _ => return Err(Refusal::Unnamed(self.name.clone())),
+            _ => return Err(AccessError::Unnamed(self.name.clone())),
         };
         let reach = |tenant: TenantId| {
             if !has_all && !self.tenants.contains(&tenant) {
-                return Err(Refusal::Tenant(self.name.clone(), tenant));
+                return Err(AccessError::Tenant(self.name.clone(), tenant));
             }
             let own = [ANY_TENANT, tenant.as_str()].map(|key| self.selectors.get(key).filter(|_| right != Right::Push));
             let bound = own.into_iter().flatten().fold(Bound::default(), |all, bound| all.and(bound));
@@ -164,14 +164,14 @@ mod tests {
         ] {
             let user = user(tenants, &[Right::Push, Right::Query], &selectors).unwrap();
             let named = named.split_whitespace().map(|id| TenantId::new(id).unwrap()).collect();
-            let got = match user.reach(right, named) {
+            let got = match user.authorize(right, named) {
                 Ok(reach) => reach.iter().map(|(id, bound)| format!("{id}{bound}")).collect::<Vec<_>>().join(" "),
                 Err(refusal) => refusal.to_string(),
             };
             assert!(got.starts_with(expect), "{tenants}, {right}: {got}");
         }
         let nobody = user("", &[Right::Query], &[]).unwrap();
-        assert_eq!(nobody.reach(Right::Query, Vec::new()), Err(Refusal::NoTenants("u".into())));
+        assert_eq!(nobody.authorize(Right::Query, Vec::new()), Err(AccessError::NoTenants("u".into())));
     }
 
     #[test]

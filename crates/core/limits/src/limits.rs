@@ -318,7 +318,7 @@ impl Limits {
     }
 
     /// Returns Loki's error message if a query that reads `bytes` exceeds the limit.
-    pub fn refuses_query_bytes(&self, bytes: u64) -> Option<String> {
+    pub fn query_bytes_error(&self, bytes: u64) -> Option<String> {
         let max = self.max_query_bytes_read.bytes();
         (max > 0 && bytes > max).then(|| {
             format!(
@@ -410,9 +410,9 @@ mod tests {
     #[test]
     fn too_many_bytes() {
         let limits = Limits { max_query_bytes_read: ByteSize::mib(1), ..Limits::default() };
-        assert_eq!(limits.refuses_query_bytes(1 << 20), None);
-        let text = limits.refuses_query_bytes(3 << 19).unwrap();
+        assert_eq!(limits.query_bytes_error(1 << 20), None);
+        let text = limits.query_bytes_error(3 << 19).unwrap();
         assert!(text.starts_with("the query would read too many bytes (query: 1.5MiB, limit: 1.0MiB);"), "{text}");
-        assert_eq!(Limits::default().refuses_query_bytes(u64::MAX), None);
+        assert_eq!(Limits::default().query_bytes_error(u64::MAX), None);
     }
 }

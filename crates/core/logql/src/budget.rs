@@ -71,7 +71,7 @@ impl Budget {
     pub fn release(&self, bytes: usize) {
         let used = self.0.used.fetch_sub(bytes as u64, Ordering::Relaxed).saturating_sub(bytes as u64);
         if let Some(share) = &self.0.share {
-            share.note(used);
+            share.force_hold(used);
         }
     }
 }

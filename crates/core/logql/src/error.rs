@@ -1,7 +1,7 @@
 //! Query errors and their HTTP status classes.
 
+use skald_go_compat::bytes;
 use skald_model::Labels;
-use skald_template::go::bytes;
 
 use crate::syntax::ParseError;
 

@@ -13,7 +13,7 @@ mod probe;
 
 use std::sync::Arc;
 
-use skald_model::{FieldReader, KnownSamples, LineKind, LineShape, ShapeUse};
+use skald_model::{FieldReader, LineKind, LineShape, SampleCache, ShapeUse};
 
 pub use plan::FieldPlan;
 use probe::Probe;
@@ -27,7 +27,7 @@ pub struct FieldQuery {
     /// The plan's renamable names that the current page has as stream labels or metadata.
     taken: Vec<String>,
     probe: Probe,
-    samples: KnownSamples,
+    samples: SampleCache,
 }
 
 impl FieldQuery {
@@ -36,7 +36,7 @@ impl FieldQuery {
     /// # Errors
     /// A parser of the query does not compile.
     pub fn new(plan: Arc<FieldPlan>) -> Result<Self, QueryError> {
-        Ok(Self { probe: Probe::new(&plan)?, taken: Vec::new(), samples: KnownSamples::default(), plan })
+        Ok(Self { probe: Probe::new(&plan)?, taken: Vec::new(), samples: SampleCache::default(), plan })
     }
 }
 
@@ -90,7 +90,7 @@ impl FieldReader for FieldQuery {
         unwrap::convert(self.plan.unwrapped.as_ref()?.1, text).ok()
     }
 
-    fn known_samples(&mut self) -> Option<&mut KnownSamples> {
+    fn sample_cache(&mut self) -> Option<&mut SampleCache> {
         Some(&mut self.samples)
     }
 }

@@ -3,7 +3,7 @@
 //! This crate is a boundary. It works on rows in columns ([`skald_model::Rows`]) and knows nothing of storage, the
 //! network or clocks. Its layers, from the bottom, each use only those before them:
 //!
-//! 1. Go's literals, durations, sizes and regex dialect, from [`skald_template::go`]. [`Matcher`] builds on them.
+//! 1. Go's literals, durations, sizes and regex dialect, from [`skald_go_compat`]. [`Matcher`] builds on them.
 //! 2. [`syntax`]: from text to a tree and back.
 //! 3. `required`: the literals that a line must contain to match a filter.
 //! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own.
@@ -35,11 +35,6 @@ mod required;
 mod row;
 mod stage;
 pub mod syntax;
-
-/// Alert templates, re-exported from [`skald_template`].
-pub mod template {
-    pub use skald_template::{AlertTemplate, Answers, RenderError, Sample, Surroundings};
-}
 
 pub use analysis::{LineConditions, only_values, required_values};
 pub use budget::Budget;

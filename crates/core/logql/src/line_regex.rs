@@ -8,9 +8,9 @@ use std::borrow::Cow;
 
 use regex::bytes::{Captures, Regex};
 use regex_syntax::hir::{Class, Hir, HirKind};
-use skald_template::go::{
+use skald_go_compat::{
     regex_dialect::{compile_bytes, tree},
-    text::{FOREIGN, text},
+    text::{REPLACEMENT, text},
 };
 
 /// An expression that may match anywhere in a line.
@@ -69,8 +69,8 @@ impl LineRegex {
 fn matches_replacement_char(tree: &Hir) -> bool {
     match tree.kind() {
         HirKind::Empty | HirKind::Look(_) => false,
-        HirKind::Literal(literal) => text(&literal.0).contains(FOREIGN),
-        HirKind::Class(Class::Unicode(class)) => class.iter().any(|c| (c.start()..=c.end()).contains(&FOREIGN)),
+        HirKind::Literal(literal) => text(&literal.0).contains(REPLACEMENT),
+        HirKind::Class(Class::Unicode(class)) => class.iter().any(|c| (c.start()..=c.end()).contains(&REPLACEMENT)),
         HirKind::Class(Class::Bytes(_)) => true,
         HirKind::Repetition(repetition) => matches_replacement_char(&repetition.sub),
         HirKind::Capture(capture) => matches_replacement_char(&capture.sub),

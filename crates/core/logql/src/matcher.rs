@@ -3,8 +3,8 @@
 use std::{fmt, sync::Arc};
 
 use regex::Regex;
+use skald_go_compat::{literal::quote, regex_dialect};
 use skald_model::Labels;
-use skald_template::go::{literal::quote, regex_dialect};
 
 use crate::plain_texts::TextSet;
 

@@ -4,7 +4,7 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use skald_template::go::text::FOREIGN;
+use skald_go_compat::text::REPLACEMENT;
 
 /// Metacharacters outside of character classes.
 const META: &str = r".+*?()[]{}^$";
@@ -23,7 +23,7 @@ pub(crate) fn plain_texts(pattern: &str) -> Option<Vec<String>> {
             }
             '\\' => chars.next().filter(char::is_ascii_punctuation)?,
             // U+FFFD is no plain literal, because it also matches any invalid UTF-8 byte.
-            c if META.contains(c) || c == FOREIGN => return None,
+            c if META.contains(c) || c == REPLACEMENT => return None,
             c => c,
         };
         texts.last_mut().expect("the list is never empty").push(c);
@@ -52,7 +52,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use skald_template::go::regex_dialect::{compile_anchored, compile_bytes};
+    use skald_go_compat::regex_dialect::{compile_anchored, compile_bytes};
 
     #[test]
     fn patterns_and_their_texts() {

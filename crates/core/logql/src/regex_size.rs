@@ -4,7 +4,7 @@
 //! limit. The limit here therefore applies to their total.
 
 use regex_syntax::hir::{Class, Hir, HirKind};
-use skald_template::go::regex_dialect;
+use skald_go_compat::regex_dialect;
 
 use crate::plain_texts::plain_texts;
 

@@ -2,8 +2,8 @@
 
 mod regex;
 
+use skald_go_compat::text::REPLACEMENT;
 use skald_model::LineCondition;
-use skald_template::go::text::FOREIGN;
 
 use crate::syntax::{
     ast::{LineFilter, LineFilterOp, LineFilterText},
@@ -17,7 +17,7 @@ pub(crate) fn found_by(filter: &LineFilter) -> LineCondition {
     LineCondition::any(filter.alternatives.iter().map(|text| match (filter.op, text) {
         (_, LineFilterText::Ip(_)) => LineCondition::Always,
         (LineFilterOp::Contains | LineFilterOp::NotContains, LineFilterText::Text(text)) => {
-            LineCondition::all(text.split(FOREIGN).map(|part| LineCondition::literal(part.as_bytes())))
+            LineCondition::all(text.split(REPLACEMENT).map(|part| LineCondition::literal(part.as_bytes())))
         }
         (LineFilterOp::Regex | LineFilterOp::NotRegex, LineFilterText::Text(pattern)) => regex_condition(pattern),
         (LineFilterOp::Pattern | LineFilterOp::NotPattern, LineFilterText::Text(pattern)) => {
@@ -34,7 +34,7 @@ pub(crate) fn decided_by(filter: &LineFilter) -> Option<LineCondition> {
     }
     let conditions = filter.alternatives.iter().map(|text| match (filter.op, text) {
         (LineFilterOp::Contains | LineFilterOp::NotContains, LineFilterText::Text(text)) => {
-            (!text.contains(FOREIGN)).then(|| LineCondition::literal(text.as_bytes()))
+            (!text.contains(REPLACEMENT)).then(|| LineCondition::literal(text.as_bytes()))
         }
         (LineFilterOp::Regex | LineFilterOp::NotRegex, LineFilterText::Text(pattern)) => equivalent_condition(pattern),
         _ => None,

@@ -15,7 +15,7 @@ mod validate;
 
 pub(crate) use parser::parse;
 pub use pretty::pretty;
-pub use skald_template::go::{
+pub use skald_go_compat::{
     bytes, duration,
     literal::{format_value, quote},
 };

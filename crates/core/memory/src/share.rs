@@ -41,7 +41,7 @@ impl Share {
     }
 
     /// Resizes the share to `bytes` even if there is no room. This may evict queries.
-    pub fn note(&self, bytes: u64) {
+    pub fn force_hold(&self, bytes: u64) {
         if let Some(requested) = self.change(bytes) {
             self.pool.with(|pool| {
                 let grows = requested > self.held();

@@ -74,7 +74,7 @@ fn no_part_takes_all() {
     let [first, _second] = sizes(&memory, Part::Rows, [10, 10]);
     assert_eq!(first.hold(20 * MIB), Err(Shortage::Full { part: Part::Rows, limit: memory.limit() }));
     assert!(memory.share(Part::Pushes).hold(20 * MIB).is_ok());
-    first.note(20 * MIB);
+    first.force_hold(20 * MIB);
     assert_eq!(memory.held(Part::Rows), 30 * MIB, "what is there counts");
 }
 
@@ -86,9 +86,9 @@ fn queries_are_not_evicted_if_that_makes_no_room() {
     assert!(rows.hold(20 * MIB).is_err(), "there are too many rows");
     assert!(rows.wait_for(20 * MIB).now_or_never().is_none());
     assert_eq!(memory.queries_ended(), 0);
-    rows.note(45 * MIB);
+    rows.force_hold(45 * MIB);
     assert!(large.ended().now_or_never().is_some() && small.ended().now_or_never().is_none());
-    rows.note(44 * MIB);
+    rows.force_hold(44 * MIB);
     assert!(small.ended().now_or_never().is_none(), "what is given back ends nobody");
 }
 

@@ -104,16 +104,16 @@ pub trait FieldReader {
     fn sample(&self, value: &[u8]) -> Option<f64>;
 
     /// A cache in which storage may keep samples across pages.
-    fn known_samples(&mut self) -> Option<&mut KnownSamples> {
+    fn sample_cache(&mut self) -> Option<&mut SampleCache> {
         None
     }
 }
 
 /// Cached samples of small numbers that recur in every page, such as latencies in milliseconds.
 #[derive(Debug, Default)]
-pub struct KnownSamples(Vec<(Box<[u8]>, Vec<f64>)>);
+pub struct SampleCache(Vec<(Box<[u8]>, Vec<f64>)>);
 
-impl KnownSamples {
+impl SampleCache {
     const NOTATIONS_MAX: usize = 8;
     const NUMBER_MAX: u64 = (1 << 15) - 1;
 

@@ -19,7 +19,7 @@ impl LabelTexts {
     }
 
     /// True if adding `labels` would not change the set.
-    pub fn know(&self, labels: &Labels) -> bool {
+    pub fn contains_all(&self, labels: &Labels) -> bool {
         match &self.name {
             Some(name) => labels.get(name).is_none_or(|value| self.texts.contains(value)),
             None => labels.iter().all(|(name, _)| self.texts.contains(name)),
@@ -64,10 +64,10 @@ mod tests {
             let mut texts = LabelTexts::of(name);
             for labels in streams.clone().map(Labels::from_pairs) {
                 texts.add(&labels);
-                assert!(texts.know(&labels), "{name} {labels}");
+                assert!(texts.contains_all(&labels), "{name} {labels}");
             }
             let unknown = Labels::from_pairs([("app", "db"), ("pod", "7"), ("host", "h")]);
-            assert!(!texts.know(&unknown), "{name}");
+            assert!(!texts.contains_all(&unknown), "{name}");
             assert_eq!(texts.into_sorted().join(" "), expect, "{name}");
         }
     }

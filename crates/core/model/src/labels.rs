@@ -97,7 +97,16 @@ impl Labels {
 
     /// The value of `name`.
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.iter().find(|&(n, _)| n == name).map(|(_, value)| value)
+        // Most names differ in length, which `ends` shows without a look at the text.
+        let (inner, mut start) = (&*self.0, 0);
+        for &(name_end, value_end) in &inner.ends {
+            let (name_end, value_end) = (name_end as usize, value_end as usize);
+            if name_end - start == name.len() && inner.text.as_bytes()[start..name_end] == *name.as_bytes() {
+                return Some(&inner.text[name_end..value_end]);
+            }
+            start = value_end;
+        }
+        None
     }
 
     /// Pairs in the order of their names.

@@ -36,7 +36,7 @@ pub mod varint;
 pub use batch::{BatchEncoder, BatchError, BatchId, StreamBatch, StreamBatchBuilder};
 pub use commit::{CommitVector, LogPosition, Writer};
 pub use condition::LineCondition;
-pub use fields::{ExampleLine, ExampleValue, FieldReader, GroupedRows, KnownSamples, LineKind, LineShape, ShapeUse};
+pub use fields::{ExampleLine, ExampleValue, FieldReader, GroupedRows, LineKind, LineShape, SampleCache, ShapeUse};
 pub use label_texts::LabelTexts;
 pub use labels::{Labels, LabelsBuilder, is_label_name, write_pairs};
 pub use lines::{ColumnBuilder, LineColumn};

@@ -27,7 +27,7 @@ impl Visible {
 
     /// True if all rows in `from..to` are visible, in every stream.
     pub fn shows_all(&self, from: Timestamp, to: Timestamp) -> bool {
-        self.seen_by_all() <= from && !self.deletions.iter().any(|d| d.touches(from, to))
+        self.all_retained_since() <= from && !self.deletions.iter().any(|d| d.touches(from, to))
     }
 
     /// Returns the earliest timestamp that is kept for the stream.
@@ -36,7 +36,7 @@ impl Visible {
     }
 
     /// Returns the timestamp from which retention hides no row of any stream.
-    pub fn seen_by_all(&self) -> Timestamp {
+    pub fn all_retained_since(&self) -> Timestamp {
         self.retention.shortest().since(self.now)
     }
 

@@ -39,7 +39,7 @@ pub fn auto_forget(state: &Rings, ring: &str, now_ms: u64, rule: &AutoForget) ->
     let active_writers: BTreeSet<&Writer> = registered().filter_map(|r| r.instance.writer.as_ref()).collect();
     // A log that a registered member still writes is not missing, even if a forgotten record names it.
     let has_active_writer = |r: &&Record| r.instance.writer.iter().any(|writer| active_writers.contains(writer));
-    let forgotten = state.records(ring).filter(|r| r.instance.is_missed() && !has_active_writer(r));
+    let forgotten = state.records(ring).filter(|r| r.instance.has_unsealed_log() && !has_active_writer(r));
     let absent = registered().filter(|r| match r.instance.state {
         State::Pending | State::Joining => true,
         _ if now_ms.saturating_sub(r.seen_ms) > timeout_ms => true,

@@ -225,7 +225,7 @@ impl Instance {
     }
 
     /// True if it was forgotten and its log has not been sealed since. Rows that it accepted may exist nowhere else.
-    pub fn is_missed(&self) -> bool {
+    pub fn has_unsealed_log(&self) -> bool {
         self.state == State::Left && self.forgotten && !self.sealed && self.writer.is_some()
     }
 

@@ -16,7 +16,7 @@ impl LostLog {
     /// earlier loss.
     pub fn on_return(previous: &Instance, writer: Option<&Writer>) -> Option<Self> {
         // A member that left cleanly had flushed everything, and no rows of a sealed log are missing.
-        let settled = previous.state == State::Left && !previous.is_missed();
+        let settled = previous.state == State::Left && !previous.has_unsealed_log();
         let took_rows = previous.writer.is_some() && previous.registered_ms != 0;
         if previous.writer.as_ref() == writer || settled || !took_rows {
             return previous.lost;

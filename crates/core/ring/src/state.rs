@@ -119,7 +119,7 @@ impl Rings {
     /// member that has returned in the meantime, possibly with the sealed log.
     pub fn mark_sealed(&mut self, ring: &str, id: &str, stamp: u64, now_ms: u64) -> Self {
         let noted = self.get(ring, id).map(|record| &record.instance);
-        let Some(noted) = noted.filter(|instance| instance.stamp == stamp && instance.is_missed()) else {
+        let Some(noted) = noted.filter(|instance| instance.stamp == stamp && instance.has_unsealed_log()) else {
             return Self::new();
         };
         let instance = Arc::new(Instance { sealed: true, ..Instance::clone(noted) });
@@ -183,7 +183,7 @@ impl Rings {
         self.rings.retain(|_, records| {
             let before = records.len();
             records.retain(|_, record| {
-                let missed = record.instance.is_missed();
+                let missed = record.instance.has_unsealed_log();
                 let kept_ms = if missed { left_timeout_ms.max(UNSEALED_KEPT_MS) } else { left_timeout_ms };
                 record.instance.state != State::Left || now_ms.saturating_sub(record.seen_ms) < kept_ms
             });

@@ -32,7 +32,7 @@ pub enum AlertState {
 
 /// An alert produced by one sample of an alerting rule's result.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Found {
+pub struct AlertSample {
     /// The sample's labels, the rule's labels and the alert's name.
     pub labels: Labels,
     /// Rendered annotations.
@@ -80,7 +80,7 @@ impl AlertSet {
     /// Two alerts have the same labels. The set is then unchanged.
     pub fn step(
         &mut self,
-        found: Vec<Found>,
+        found: Vec<AlertSample>,
         pending_for: i64,
         keep_firing_for: i64,
         now: i64,
@@ -90,7 +90,7 @@ impl AlertSet {
             return Err("vector contains metrics with the same labelset after applying alert labels".to_owned());
         }
         let mut changed = false;
-        for Found { labels, annotations, value } in found {
+        for AlertSample { labels, annotations, value } in found {
             match self.alerts.get_mut(&labels) {
                 Some(alert) if alert.state != AlertState::Resolved => {
                     (alert.annotations, alert.value) = (annotations, value);
@@ -222,8 +222,8 @@ mod tests {
 
     use super::*;
 
-    fn found(names: &str) -> Vec<Found> {
-        let one = |name: char| Found {
+    fn found(names: &str) -> Vec<AlertSample> {
+        let one = |name: char| AlertSample {
             labels: Labels::from_pairs([("name", name.to_string())]),
             annotations: BTreeMap::new(),
             value: 1.0,

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use skald_model::Labels;
-use skald_template::{AlertTemplate, RenderError, Sample, Surroundings};
+use skald_template::{AlertTemplate, Environment, RenderError, Sample};
 
-use crate::{Found, Rule, RuleGroup};
+use crate::{AlertSample, Rule, RuleGroup};
 
 /// The label that holds the alert's name.
 const ALERT_NAME: &str = "alertname";
@@ -17,9 +17,9 @@ pub struct AlertingRule {
     labels: Vec<(String, AlertTemplate)>,
     annotations: Vec<(String, AlertTemplate)>,
     /// `for`, in ns.
-    pub hold: i64,
+    pub pending_for: i64,
     /// `keep_firing_for`, in ns.
-    pub keep: i64,
+    pub keep_firing_for: i64,
 }
 
 impl AlertingRule {
@@ -35,8 +35,8 @@ impl AlertingRule {
             name: rule.alert.clone(),
             labels: compile(group.labels_of(rule))?,
             annotations: compile(rule.annotations.clone())?,
-            hold: rule.hold.as_nanos(),
-            keep: rule.keep_firing_for.as_nanos(),
+            pending_for: rule.pending_for.as_nanos(),
+            keep_firing_for: rule.keep_firing_for.as_nanos(),
         })
     }
 
@@ -44,11 +44,11 @@ impl AlertingRule {
     ///
     /// # Errors
     /// Returns a template's query whose result is missing. Add the result to the environment and call again.
-    pub fn found(&self, samples: &[Sample], environment: &Surroundings<'_>) -> Result<Vec<Found>, String> {
+    pub fn alerts(&self, samples: &[Sample], environment: &Environment<'_>) -> Result<Vec<AlertSample>, String> {
         samples.iter().map(|sample| self.alert(sample, environment)).collect()
     }
 
-    fn alert(&self, sample: &Sample, environment: &Surroundings<'_>) -> Result<Found, String> {
+    fn alert(&self, sample: &Sample, environment: &Environment<'_>) -> Result<AlertSample, String> {
         let own = |(name, _): &(&str, &str)| *name != "__name__";
         let mut labels: BTreeMap<String, String> =
             sample.labels.iter().filter(own).map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
@@ -58,22 +58,22 @@ impl AlertingRule {
         labels.insert(ALERT_NAME.to_owned(), self.name.clone());
         let annotations = self.annotations.iter().map(|(name, t)| Ok((name.clone(), expand(t, sample, environment)?)));
         let annotations = annotations.collect::<Result<_, String>>()?;
-        Ok(Found { labels: Labels::from_pairs(labels), annotations, value: sample.value })
+        Ok(AlertSample { labels: Labels::from_pairs(labels), annotations, value: sample.value })
     }
 }
 
 /// Renders a template. If it fails, the error becomes its text, so that the alert is not lost.
-fn expand(template: &AlertTemplate, sample: &Sample, environment: &Surroundings<'_>) -> Result<String, String> {
+fn expand(template: &AlertTemplate, sample: &Sample, environment: &Environment<'_>) -> Result<String, String> {
     match template.render(sample, environment) {
         Ok(text) => Ok(text),
         Err(RenderError::Failed(message)) => Ok(format!("<error expanding template: {message}>")),
-        Err(RenderError::Unanswered(query)) => Err(query),
+        Err(RenderError::MissingResult(query)) => Err(query),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use skald_template::Answers;
+    use skald_template::QueryResults;
 
     use super::*;
 
@@ -94,14 +94,18 @@ rules:
         let rule = AlertingRule::new(&group, &group.rules[0]).unwrap();
         let sample =
             Sample { labels: Labels::from_pairs([("app", "shop"), ("pod", "p1"), ("__name__", "n")]), value: 6.0 };
-        let (external_labels, mut answers) = (BTreeMap::new(), Answers::new());
+        let (external_labels, mut query_results) = (BTreeMap::new(), QueryResults::new());
         for expect_query in [true, false] {
-            let environment =
-                Surroundings { external_labels: &external_labels, external_url: "", now: 0, answers: &answers };
-            let found = rule.found(std::slice::from_ref(&sample), &environment);
+            let environment = Environment {
+                external_labels: &external_labels,
+                external_url: "",
+                now: 0,
+                query_results: &query_results,
+            };
+            let found = rule.alerts(std::slice::from_ref(&sample), &environment);
             if expect_query {
                 assert_eq!(found.unwrap_err(), "q");
-                answers.insert("q".to_owned(), Ok(Vec::new()));
+                query_results.insert("q".to_owned(), Ok(Vec::new()));
                 continue;
             }
             let found = found.unwrap().remove(0);

@@ -121,7 +121,7 @@ groups:
     fn a_file_round_trips() {
         let file = RuleFile::parse(FILE).unwrap();
         let group = &file.groups[0];
-        assert_eq!(group.rules[0].hold.to_string(), "5m");
+        assert_eq!(group.rules[0].pending_for.to_string(), "5m");
         assert_eq!(group.labels_of(&group.rules[0]).len(), 2);
         assert_eq!(RuleGroup::parse(&group.to_yaml()).unwrap(), *group);
         assert_eq!(RuleFile::parse(&file.to_yaml()).unwrap(), file);

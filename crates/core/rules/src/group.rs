@@ -46,7 +46,7 @@ pub struct Rule {
     pub expr: String,
     /// Time for which the query must return a series before its alert fires.
     #[serde(default, rename = "for", deserialize_with = "or_default", skip_serializing_if = "is_unset")]
-    pub hold: Period,
+    pub pending_for: Period,
     /// Time for which an alert keeps firing after the query stops returning its series.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "is_unset")]
     pub keep_firing_for: Period,

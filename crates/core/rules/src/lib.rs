@@ -3,7 +3,7 @@
 //! - [`RuleGroup`], [`RuleFile`]: parsing, validation (with Loki's messages) and writing of Prometheus rule files.
 //! - [`Schedule`]: a group's evaluation times and the jitter that delays each evaluation.
 //! - [`AlertingRule`], [`AlertSet`]: turn the samples of an evaluation into pending, firing and resolved alerts.
-//! - [`Notices`]: decides which alerts to send or resend to Alertmanager.
+//! - [`Notifications`]: decides which alerts to send or resend to Alertmanager.
 //! - [`RecordingRule`]: turns samples into recorded series.
 //! - [`RuleSelector`]: filters rules by label.
 //! - [`mod@unit`]: unit tests of rules, written in YAML.
@@ -15,7 +15,7 @@ mod alert;
 mod alerting;
 mod file;
 mod group;
-mod notice;
+mod notification;
 mod recording;
 mod schedule;
 mod select;
@@ -23,12 +23,12 @@ mod texts;
 pub mod unit;
 mod validate;
 
-pub use alert::{Alert, AlertSet, AlertState, Found, RESOLVED_KEPT_NS};
+pub use alert::{Alert, AlertSample, AlertSet, AlertState, RESOLVED_KEPT_NS};
 pub use alerting::AlertingRule;
 pub use file::{RuleFile, RuleFileError, listing_from_yaml, listing_to_yaml};
 pub use group::{Rule, RuleGroup, RuleKind};
-pub use notice::{Notice, Notices};
+pub use notification::{Notification, Notifications};
 pub use recording::RecordingRule;
 pub use schedule::Schedule;
 pub use select::RuleSelector;
-pub use skald_template::{Answers, Sample, Surroundings};
+pub use skald_template::{AlertTemplate, Environment, QueryResults, Sample};

@@ -21,7 +21,7 @@ impl RuleSelector {
     }
 
     /// Returns whether a rule defined with these labels matches. Templates are compared unrendered.
-    pub fn fits(&self, labels: &BTreeMap<String, String>) -> bool {
+    pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         let value = |matcher: &Matcher| labels.get(matcher.name()).map_or("", String::as_str);
         self.any.is_empty()
             || self.any.iter().any(|all| all.iter().all(|matcher| matcher.matches_value(value(matcher))))
@@ -45,7 +45,7 @@ mod tests {
         ] {
             let mut selector = RuleSelector::default();
             selectors.iter().for_each(|text| selector.add(text).unwrap());
-            assert_eq!(selector.fits(&labels), expect, "{selectors:?}");
+            assert_eq!(selector.matches(&labels), expect, "{selectors:?}");
         }
         assert!(RuleSelector::default().add("{a=").is_err());
     }

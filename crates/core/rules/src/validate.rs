@@ -44,7 +44,7 @@ fn problem(rule: &Rule, group: &str) -> Option<String> {
         if !rule.annotations.is_empty() {
             return Some("invalid field 'annotations' in recording rule".to_owned());
         }
-        if !rule.hold.is_zero() {
+        if !rule.pending_for.is_zero() {
             return Some("invalid field 'for' in recording rule".to_owned());
         }
         if !rule.keep_firing_for.is_zero() {

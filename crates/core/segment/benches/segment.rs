@@ -60,7 +60,7 @@ fn main() {
     let object = write(sorted.iter().cloned(), WriterOptions::default());
     for (name, columns) in [
         ("decode all", Columns::ALL),
-        ("decode lines", Columns { metadata: MetadataWanted::None, arrivals: false, ..Columns::ALL }),
+        ("decode lines", Columns { metadata: MetadataSelection::None, arrivals: false, ..Columns::ALL }),
     ] {
         let pages = plan(&object, &columns);
         let decode =
@@ -217,7 +217,7 @@ fn print_shares() {
     let description = describe(&directory, &[index]);
     let shares = description.sections[0].1.as_ref().unwrap();
     for share in shares {
-        println!("  {:<26} {:>7.3} % of raw  {}", share.column, share.stored as f64 * 100.0 / raw, share.ways);
+        println!("  {:<26} {:>7.3} % of raw  {}", share.column, share.stored as f64 * 100.0 / raw, share.encodings);
     }
     let filters: u64 = shares.iter().filter(|s| s.column.starts_with("text filter")).map(|s| s.stored).sum();
     let stored = object.len() as f64;
@@ -296,7 +296,7 @@ fn look_up(object: &Bytes, index: &SectionIndex, pages: &[PageRead], needles: &[
         let fetched: Vec<Bytes> = plan.ranges.iter().map(|r| cut(object, r)).collect();
         found.bytes += plan.bytes();
         found.ranges += plan.ranges.len();
-        found.passed += plan.answer(&fetched).passes.iter().filter(|&&passes| passes).count();
+        found.passed += plan.evaluate(&fetched).passes.iter().filter(|&&passes| passes).count();
     }
     found
 }

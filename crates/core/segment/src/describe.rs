@@ -22,7 +22,7 @@ pub struct ColumnShare {
     /// Encoded bytes before compression.
     pub encoded: u64,
     /// The `encoding/codec` pairs that its pages use.
-    pub ways: String,
+    pub encodings: String,
 }
 
 /// Description of an object. Print it with `Display`.
@@ -49,12 +49,12 @@ fn shares(entry: &SectionEntry, index: &SectionIndex) -> Vec<ColumnShare> {
             Column::Metadata(key) => format!("metadata {}", index.keys[key as usize]),
             column => column.to_string(),
         };
-        let (stored, encoded, ways) = by_column.entry(name).or_default();
+        let (stored, encoded, encodings) = by_column.entry(name).or_default();
         *stored += chunk.stored_len;
         *encoded += chunk.raw_len;
         let way = format!("{}/{}", column::name(chunk.encoding), codec::name(chunk.codec));
-        if !ways.contains(&way) {
-            ways.push(way);
+        if !encodings.contains(&way) {
+            encodings.push(way);
         }
     }
     if let Some(filters) = &index.filters {
@@ -68,11 +68,11 @@ fn shares(entry: &SectionEntry, index: &SectionIndex) -> Vec<ColumnShare> {
     }
     let region = entry.index.end - entry.index.start - histogram;
     by_column.insert("index".to_owned(), (region, region, Vec::new()));
-    let share = |(column, (stored, encoded, ways)): (String, (u64, u64, Vec<String>))| ColumnShare {
+    let share = |(column, (stored, encoded, encodings)): (String, (u64, u64, Vec<String>))| ColumnShare {
         column,
         stored,
         encoded,
-        ways: ways.join(" "),
+        encodings: encodings.join(" "),
     };
     let mut shares: Vec<_> = by_column.into_iter().map(share).collect();
     shares.sort_by_key(|share| std::cmp::Reverse(share.stored));
@@ -101,7 +101,7 @@ impl fmt::Display for Description {
                 writeln!(
                     f,
                     "    {:<28} {:>12} B  {of_stored:>5.1} % of stored  {of_raw:>6.2} % of raw  {}",
-                    share.column, share.stored, share.ways
+                    share.column, share.stored, share.encodings
                 )?;
             }
         }

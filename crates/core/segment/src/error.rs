@@ -4,7 +4,7 @@ use std::{fmt, io};
 
 /// Location of a fault in an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Place {
+pub struct Location {
     /// The section, formatted from its [`SectionKey`](crate::SectionKey). Empty outside sections.
     pub section: String,
     /// The affected part, such as a column, the page table or the directory.
@@ -14,7 +14,7 @@ pub struct Place {
     pub offset: u64,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.section.is_empty() {
             write!(f, "section {}, ", self.section)?;
@@ -25,12 +25,12 @@ impl fmt::Display for Place {
 
 /// Error from reading an object.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{place}: {fault}")]
+#[error("{location}: {fault}")]
 pub struct SegmentError {
     /// The kind of error.
     pub fault: Fault,
     /// Its location.
-    pub place: Place,
+    pub location: Location,
 }
 
 /// Kind of error in a part of an object.
@@ -62,12 +62,12 @@ pub enum Fault {
 impl Fault {
     /// Adds a location outside any section.
     pub(crate) fn at(self, part: &str, offset: u64) -> SegmentError {
-        SegmentError { fault: self, place: Place { section: String::new(), part: part.to_owned(), offset } }
+        SegmentError { fault: self, location: Location { section: String::new(), part: part.to_owned(), offset } }
     }
 
     /// Adds a location within a section.
     pub(crate) fn within(self, section: &dyn fmt::Display, part: impl Into<String>, offset: u64) -> SegmentError {
-        SegmentError { fault: self, place: Place { section: section.to_string(), part: part.into(), offset } }
+        SegmentError { fault: self, location: Location { section: section.to_string(), part: part.into(), offset } }
     }
 }
 

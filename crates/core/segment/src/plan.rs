@@ -15,7 +15,7 @@ use crate::{
 
 /// The metadata columns to read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum MetadataWanted {
+pub enum MetadataSelection {
     /// Every key.
     All,
     /// No key.
@@ -26,7 +26,7 @@ pub enum MetadataWanted {
 
 /// The part of the lines to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LinesWanted {
+pub enum LineSelection {
     /// The whole lines.
     Whole,
     /// Only their lengths. Rows get zero-filled lines of the stored length.
@@ -39,16 +39,16 @@ pub enum LinesWanted {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Columns {
     /// The lines.
-    pub lines: LinesWanted,
+    pub lines: LineSelection,
     /// Structured metadata.
-    pub metadata: MetadataWanted,
+    pub metadata: MetadataSelection,
     /// Whether to read arrival numbers. Otherwise they are 0.
     pub arrivals: bool,
 }
 
 impl Columns {
     /// All columns, as needed by a merge.
-    pub const ALL: Self = Self { lines: LinesWanted::Whole, metadata: MetadataWanted::All, arrivals: true };
+    pub const ALL: Self = Self { lines: LineSelection::Whole, metadata: MetadataSelection::All, arrivals: true };
 }
 
 /// Plan for reading one section.
@@ -113,7 +113,7 @@ pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, co
             span,
             selection,
             times: times.clone(),
-            blank_lines: columns.lines == LinesWanted::Lengths,
+            blank_lines: columns.lines == LineSelection::Lengths,
             chunks,
         });
     }
@@ -168,15 +168,15 @@ fn ranges(index: &SectionIndex, page: &PageMeta, columns: &Columns) -> (Vec<Rang
 fn is_selected(index: &SectionIndex, chunk: &Chunk, columns: &Columns) -> bool {
     match chunk.column {
         Column::Timestamps => true,
-        Column::LineLengths => columns.lines != LinesWanted::None,
-        Column::Lines | Column::Identifiers | Column::Numbers => columns.lines == LinesWanted::Whole,
+        Column::LineLengths => columns.lines != LineSelection::None,
+        Column::Lines | Column::Identifiers | Column::Numbers => columns.lines == LineSelection::Whole,
         // A columnar page derives its line lengths from the fields.
-        Column::Fields => columns.lines != LinesWanted::None,
+        Column::Fields => columns.lines != LineSelection::None,
         Column::Arrivals => columns.arrivals,
         Column::Metadata(key) => match &columns.metadata {
-            MetadataWanted::All => true,
-            MetadataWanted::None => false,
-            MetadataWanted::Keys(keys) => keys.iter().any(|k| **k == *index.keys[key as usize]),
+            MetadataSelection::All => true,
+            MetadataSelection::None => false,
+            MetadataSelection::Keys(keys) => keys.iter().any(|k| **k == *index.keys[key as usize]),
         },
         Column::Other(_) => false,
     }

@@ -1,7 +1,7 @@
 //! Templates of alert labels and annotations, rendered over one sample with Prometheus' functions.
 //!
 //! A template may contain queries (`{{ query "…" | first | value }}`), which this crate cannot run. Rendering stops at
-//! the first query missing from [`Answers`](crate::Answers) and returns it. The caller runs the query and renders
+//! the first query missing from [`QueryResults`](crate::QueryResults) and returns it. The caller runs the query and renders
 //! again.
 
 use std::{borrow::Cow, cell::RefCell, collections::BTreeMap, rc::Rc};
@@ -10,7 +10,7 @@ use crate::{
     ast::Tree,
     exec::Execution,
     functions::Library,
-    host::{Host, Sample, Surroundings, text_map},
+    host::{Environment, Host, Sample, text_map},
     lex, parse,
     row::{LabelId, Row},
     value::Value,
@@ -27,7 +27,7 @@ const VARIABLES: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLab
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RenderError {
     /// The result of this query is needed first.
-    Unanswered(String),
+    MissingResult(String),
     /// Execution failed, with Go's error message.
     Failed(String),
 }
@@ -58,7 +58,7 @@ impl AlertTemplate {
     }
 
     /// Returns whether the template `text` calls the function `query` anywhere.
-    pub fn asks_queries(text: &str) -> bool {
+    pub fn calls_query(text: &str) -> bool {
         lex::tokens(text).iter().any(|token| token.kind == lex::Kind::Identifier && token.text == "query")
     }
 
@@ -66,7 +66,7 @@ impl AlertTemplate {
     ///
     /// # Errors
     /// A query result is missing, or execution failed.
-    pub fn render(&self, sample: &Sample, environment: &Surroundings<'_>) -> Result<String, RenderError> {
+    pub fn render(&self, sample: &Sample, environment: &Environment<'_>) -> Result<String, RenderError> {
         let tree = match &self.0 {
             Form::Plain(text) => return Ok(text.clone()),
             Form::Tree(tree) => tree,
@@ -78,7 +78,7 @@ impl AlertTemplate {
         {
             Ok(()) => Ok(String::from_utf8_lossy(&out).into_owned()),
             Err(message) => Err(match host.unanswered.take() {
-                Some(query) => RenderError::Unanswered(query),
+                Some(query) => RenderError::MissingResult(query),
                 None => RenderError::Failed(message),
             }),
         }
@@ -117,7 +117,7 @@ impl Row for NoRow {
 }
 
 /// Builds the initial value of the dot.
-fn dot<'r>(sample: &Sample, environment: &Surroundings<'_>) -> Value<'r> {
+fn dot<'r>(sample: &Sample, environment: &Environment<'_>) -> Value<'r> {
     let fields = [
         ("Labels", text_map(&sample.labels)),
         ("ExternalLabels", Value::TextMap(Rc::new(environment.external_labels.clone()))),
@@ -132,15 +132,15 @@ mod tests {
     use skald_model::Labels;
 
     use super::*;
-    use crate::host::Answers;
+    use crate::host::QueryResults;
 
-    fn render(text: &str, answers: &Answers) -> Result<String, RenderError> {
+    fn render(text: &str, query_results: &QueryResults) -> Result<String, RenderError> {
         let external_labels = BTreeMap::from([("cluster".to_owned(), "eu".to_owned())]);
-        let environment = Surroundings {
+        let environment = Environment {
             external_labels: &external_labels,
             external_url: "http://grafana:3000/graf",
             now: 1_435_065_584_128_000_000,
-            answers,
+            query_results,
         };
         let sample = Sample { labels: Labels::from_pairs([("instance", "db-1.eu:9100")]), value: 1_234.5 };
         AlertTemplate::parse(text).map_err(RenderError::Failed)?.render(&sample, &environment)
@@ -149,7 +149,7 @@ mod tests {
     #[test]
     fn texts() {
         let samples = ["b", "a"].map(|app| Sample { labels: Labels::from_pairs([("app", app)]), value: 11.0 });
-        let answers = Answers::from([
+        let query_results = QueryResults::from([
             ("q".to_owned(), Ok(samples.to_vec())),
             ("none".to_owned(), Ok(Vec::new())),
             ("bad".to_owned(), Err("parse error".to_owned())),
@@ -189,7 +189,7 @@ mod tests {
             ("{{ with args 1 \"x\" }}{{ .arg0 }}{{ .arg1 }}{{ end }}", "1x"),
             ("{{ define \"t\" }}<{{ .Value }}>{{ end }}{{ template \"t\" . }}", "<1234.5>"),
         ] {
-            assert_eq!(render(text, &answers).as_deref(), Ok(expect), "{text}");
+            assert_eq!(render(text, &query_results).as_deref(), Ok(expect), "{text}");
         }
         for (text, expect) in [
             ("{{ first (query \"none\") }}", "first() called on vector with no elements"),
@@ -198,7 +198,7 @@ mod tests {
             ("{{ alignLeft 5 \"x\" }}", "function \"alignLeft\" not defined"),
             ("{{ $nothing }}", "undefined variable \"$nothing\""),
         ] {
-            match render(text, &answers) {
+            match render(text, &query_results) {
                 Err(RenderError::Failed(message)) => assert!(message.contains(expect), "{text}: {message}"),
                 got => panic!("{text}: {got:?}"),
             }
@@ -208,11 +208,11 @@ mod tests {
     #[test]
     fn missing_query_result_is_reported() {
         let text = "{{ range query \"a\" }}x{{ end }}{{ query \"b\" }}";
-        let mut answers = Answers::new();
+        let mut query_results = QueryResults::new();
         for query in ["a", "b"] {
-            assert_eq!(render(text, &answers), Err(RenderError::Unanswered(query.to_owned())));
-            answers.insert(query.to_owned(), Ok(Vec::new()));
+            assert_eq!(render(text, &query_results), Err(RenderError::MissingResult(query.to_owned())));
+            query_results.insert(query.to_owned(), Ok(Vec::new()));
         }
-        assert_eq!(render(text, &answers).as_deref(), Ok("[]"));
+        assert_eq!(render(text, &query_results).as_deref(), Ok("[]"));
     }
 }

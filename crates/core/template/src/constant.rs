@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use skald_go_compat::{
+    cast,
+    literal::{quote, unquote},
+    regex_dialect,
+};
+
 use crate::{
     ast::{Command, Number, TermKind},
-    go::{
-        cast,
-        literal::{quote, unquote},
-        regex_dialect,
-    },
     lex::{Kind, Token},
 };
 

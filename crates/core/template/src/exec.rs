@@ -9,9 +9,10 @@ mod control;
 
 use std::rc::Rc;
 
+use skald_go_compat::literal::quote;
+
 use crate::{
     ast::{Command, Invocation, Path, Pipe, Term, TermKind, Tree},
-    go::literal::quote,
     host::Host,
     methods,
     row::{LabelId, Row},

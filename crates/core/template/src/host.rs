@@ -16,11 +16,11 @@ pub struct Sample {
 }
 
 /// Results of the queries in templates, keyed by query text.
-pub type Answers = BTreeMap<String, Result<Vec<Sample>, String>>;
+pub type QueryResults = BTreeMap<String, Result<Vec<Sample>, String>>;
 
 /// Data available to a template besides the sample.
 #[derive(Clone, Copy, Debug)]
-pub struct Surroundings<'a> {
+pub struct Environment<'a> {
     /// `$externalLabels`
     pub external_labels: &'a BTreeMap<String, String>,
     /// Value of `$externalURL` and `externalURL`. Its path is `pathPrefix`.
@@ -28,7 +28,7 @@ pub struct Surroundings<'a> {
     /// Evaluation time in nanoseconds since the epoch.
     pub now: i64,
     /// Query results obtained so far.
-    pub answers: &'a Answers,
+    pub query_results: &'a QueryResults,
 }
 
 pub(crate) fn text_map<'r>(labels: &Labels) -> Value<'r> {
@@ -37,7 +37,7 @@ pub(crate) fn text_map<'r>(labels: &Labels) -> Value<'r> {
 
 /// Gives functions access to the environment during one rendering.
 pub(crate) struct Host<'a> {
-    pub(crate) environment: &'a Surroundings<'a>,
+    pub(crate) environment: &'a Environment<'a>,
     /// The query at which rendering stopped.
     pub(crate) unanswered: RefCell<Option<String>>,
 }
@@ -45,7 +45,7 @@ pub(crate) struct Host<'a> {
 impl Host<'_> {
     /// Returns the result of a query as a list of samples.
     pub(crate) fn query<'r>(&self, text: &str) -> Result<Value<'r>, String> {
-        match self.environment.answers.get(text) {
+        match self.environment.query_results.get(text) {
             Some(Ok(samples)) => {
                 let sample = |s: &Sample| {
                     let fields = [("Labels", text_map(&s.labels)), ("Value", Value::Float(s.value))];

@@ -237,7 +237,7 @@ impl<'a> Lexer<'a> {
         let rest = self.rest();
         let (len, valid) = number_len(rest);
         if !valid {
-            return Err(format!("bad number syntax: {}", crate::go::literal::quote(&rest[..len])));
+            return Err(format!("bad number syntax: {}", skald_go_compat::literal::quote(&rest[..len])));
         }
         self.emit(Kind::Number, len);
         Ok(())

@@ -2,7 +2,6 @@
 //!
 //! - [`Template`]: a template with Loki's functions, rendered over a [`Row`].
 //! - [`AlertTemplate`]: a template with Prometheus' functions, rendered over a [`Sample`].
-//! - [`go`]: Go's literals, durations, sizes and regular expressions, which LogQL uses too.
 //!
 //! `lex` splits the text into tokens, `parse` builds the tree of `ast`, and `exec` runs it on the values of `value`.
 //! `functions` has one file per family of functions, and `methods` has the methods of times. `gofmt` prints like Go's
@@ -15,7 +14,6 @@ mod ast;
 mod constant;
 mod exec;
 mod functions;
-pub mod go;
 mod gofmt;
 mod gotime;
 mod host;
@@ -28,6 +26,6 @@ mod usage;
 mod value;
 
 pub use alert::{AlertTemplate, RenderError};
-pub use host::{Answers, Sample, Surroundings};
+pub use host::{Environment, QueryResults, Sample};
 pub use row::{LabelId, Row};
 pub use template::Template;

@@ -1,8 +1,9 @@
 //! Methods that templates can call on times, months, weekdays and durations.
 
+use skald_go_compat::duration;
+
 use crate::{
     functions::Param,
-    go::duration,
     gotime::{Time, Zone, format},
     value::{IntKind, Value},
 };

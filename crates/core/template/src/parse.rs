@@ -6,10 +6,11 @@ mod structure;
 
 use std::collections::BTreeMap;
 
+use skald_go_compat::literal::quote;
+
 use crate::{
     ast::{Node, Tree},
     functions::Library,
-    go::literal::quote,
     lex::{Kind, Token, tokens},
     row::LabelId,
 };

@@ -4,7 +4,9 @@
 
 use std::{borrow::Cow, collections::BTreeMap, rc::Rc};
 
-use crate::{go::cast, gotime::Time};
+use skald_go_compat::cast;
+
+use crate::gotime::Time;
 
 /// Maximum output for one row. Pushed lines cannot be longer either.
 pub(crate) const OUTPUT_BYTES_MAX: usize = 1 << 20;

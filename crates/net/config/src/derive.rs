@@ -7,7 +7,7 @@ use crate::{Backend, Config, Problem, Role};
 /// Fills in the derived settings that were not set explicitly.
 pub(crate) fn derive(config: &mut Config, replicas_are_set: bool) {
     // A standalone process could never store three replicas.
-    if !replicas_are_set && config.is_alone() {
+    if !replicas_are_set && config.is_standalone() {
         config.common.replication_factor = 1;
     }
     let below = |path: &mut PathBuf, parent: &Path, name: &str| {
@@ -37,12 +37,12 @@ pub(crate) fn bucket(config: &Config) -> Option<Backend> {
 /// Warnings about settings that are valid but may be unintended.
 pub(crate) fn hints(config: &Config) -> Vec<Problem> {
     let mut hints = Vec::new();
-    if config.is_alone() && config.common.replication_factor > 1 {
+    if config.is_standalone() && config.common.replication_factor > 1 {
         let text = "memberlist.join_members names nobody: alone, a process cannot meet common.replication_factor, and \
                     pushes fail; leave it out, or set it to 1";
         hints.push(Problem::new("", text));
     }
-    if config.is_alone() && config.roles().len() < Role::ALL.len() {
+    if config.is_standalone() && config.roles().len() < Role::ALL.len() {
         let text = "memberlist.join_members names nobody: without the roles of others this process serves little";
         hints.push(Problem::new("", text));
     }

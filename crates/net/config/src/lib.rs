@@ -39,8 +39,8 @@ pub use error::{ConfigError, Problem};
 pub use flags::{Command, HELP};
 pub use handle::LimitsHandle;
 pub use keys::{
-    aliases::other_names,
-    foreign::{Weight, When, foreign_keys},
+    aliases::key_aliases,
+    foreign::{Condition, Severity, foreign_keys},
 };
 pub use load::Loaded;
 pub use skald_limits::{Secret, mask_urls};

@@ -190,7 +190,7 @@ impl Inputs {
         derive(&mut config, replicas_are_set);
         let context = Context {
             has_store,
-            is_alone: config.is_alone(),
+            is_standalone: config.is_standalone(),
             has_own_ring: self.ineffective.iter().any(|key| !key.unsupported && key.entry.is_ring()),
             has_gossip_keys: !config.memberlist.keys_file.as_os_str().is_empty(),
             has_all_roles: config.roles().len() == Role::ALL.len(),

@@ -154,7 +154,7 @@ impl Lifecycler {
 
     /// Keeps [`Lifecycler::leave`] from ending in LEFT. The instance may have the only replica of some rows, so its
     /// record must show it as missing until it returns.
-    pub fn keep_place_on_leave(&self) {
+    pub fn stay_registered_on_leave(&self) {
         self.registration.unregister.store(false, Relaxed);
     }
 

@@ -20,7 +20,7 @@ mod property_tests;
 mod protobuf;
 mod reader;
 mod unexpected;
-mod unread;
+mod unreadable;
 
 use std::{borrow::Cow, ops::Range};
 
@@ -30,7 +30,7 @@ pub use label_text::{LabelTextError, parse_label_text};
 pub use names::stored_name;
 pub use otlp::{OtlpEncoding, OtlpOverGrpc};
 pub use payload::{Payload, PayloadLimits};
-pub use unread::Unread;
+pub use unreadable::UnreadableEntries;
 
 /// A name and its value, borrowed from the body where possible.
 pub type Pair<'a> = (Cow<'a, str>, Cow<'a, str>);
@@ -41,7 +41,7 @@ pub struct PushBody<'a> {
     /// The streams in body order. A label set may occur more than once.
     pub streams: Vec<PushStream<'a>>,
     /// The entries that could not be read and are missing from `streams`.
-    pub unread: Unread,
+    pub unread: UnreadableEntries,
 }
 
 /// Entries of one stream.
@@ -83,10 +83,10 @@ pub enum PushApi {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PushBodyError {
     /// The body is too large, before or after decompression.
-    #[error("request body too large: {what}message size too large than max ({size} vs {max})")]
+    #[error("request body too large: {qualifier}message size too large than max ({size} vs {max})")]
     TooLarge {
         /// Empty, or `decompressed `.
-        what: &'static str,
+        qualifier: &'static str,
         /// The size in bytes. If the total is unknown, the first size that exceeded the limit.
         size: u64,
         /// The limit in bytes.

@@ -49,7 +49,7 @@ impl Addresses {
             Self { http: advertise(self.http)?, grpc: advertise(self.grpc)?, gossip: advertise(self.gossip)? };
         let names = &config.common.instance_interface_names;
         let has_no_match = !names.is_empty() && !machine.addresses_of(names).any(is_usable);
-        if has_no_match && config.common.instance_addr.is_empty() && !config.is_alone() {
+        if has_no_match && config.common.instance_addr.is_empty() && !config.is_standalone() {
             let (names, address) = (names.join(","), addresses.grpc);
             tracing::warn!(names, %address, "no interface of common.instance_interface_names has an address for others");
         }

@@ -16,7 +16,7 @@ use skald_runtime::blocking;
 use crate::{
     ApiError, METRICS_CONTENT_TYPE, ServerParts, ServiceState,
     build::BuildInfo,
-    html::{Markup, root_of, status_page, wants_page},
+    html::{Markup, accepts_html, root_of, status_page},
 };
 
 /// State of the admin handlers.
@@ -151,7 +151,7 @@ fn index(admin: &Admin, path: &str) -> Response {
 
 /// Responds with an HTML page to browsers and with plain text to other clients.
 fn text_page(headers: &HeaderMap, title: &str, text: String) -> Response {
-    match wants_page(headers) {
+    match accepts_html(headers) {
         true => status_page("./", title, &Markup::preformatted(&text)),
         false => plain(text),
     }

@@ -24,7 +24,7 @@ use axum::{
 };
 use http::{HeaderMap, StatusCode, request::Parts};
 use serde_json::{Map, Value, json};
-use skald_access::{Browser, Need, Refusal, Right, User};
+use skald_access::{AccessError, Browser, Need, Right, User};
 
 pub use audit::Audit;
 pub use login::{Logins, RULER_TOKEN, RulerToken};
@@ -94,13 +94,13 @@ impl Guard {
             Need::Nothing | Need::Login => Ok(Grant::Nothing),
             Need::Ruler if logins.is_ruler(user) => Ok(Grant::Cluster),
             Need::Ruler => return Err(forbidden("only the rulers of this cluster may ask this")),
-            Need::Right(Right::Operate) => user.may(Right::Operate).map(|()| Grant::Cluster),
-            Need::Right(right) => user.reach(right, self.tenants.named(headers)?).map(Grant::Tenants),
+            Need::Right(Right::Operate) => user.require(Right::Operate).map(|()| Grant::Cluster),
+            Need::Right(right) => user.authorize(right, self.tenants.named(headers)?).map(Grant::Tenants),
         };
         granted.map_err(|refusal| match refusal {
             // Clients recognize a missing tenant by Loki's status code and message prefix.
-            Refusal::Unnamed(_) => ApiError::push(StatusCode::UNAUTHORIZED, refusal.to_string()),
-            Refusal::Tenant(..) if !self.tenants.is_multi_tenant() => forbidden(format!(
+            AccessError::Unnamed(_) => ApiError::push(StatusCode::UNAUTHORIZED, refusal.to_string()),
+            AccessError::Tenant(..) if !self.tenants.is_multi_tenant() => forbidden(format!(
                 "{refusal}; while auth_enabled is false, every request belongs to \"{NO_AUTH_TENANT}\""
             )),
             _ => forbidden(refusal.to_string()),

@@ -113,7 +113,7 @@ pub fn status_page(root: &str, title: &str, main: &Markup) -> Response {
 }
 
 /// Whether the client accepts HTML, as browsers do.
-pub fn wants_page(headers: &HeaderMap) -> bool {
+pub fn accepts_html(headers: &HeaderMap) -> bool {
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
     accept.is_some_and(|accept| accept.contains("text/html"))
 }

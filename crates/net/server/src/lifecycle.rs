@@ -85,7 +85,11 @@ impl Lifecycle {
 
     /// Registers an optional external dependency, such as a shared cache. `/services` shows the result of `check`,
     /// and `/ready` ignores it.
-    pub fn add_outside(&self, name: impl Into<String>, check: impl Fn() -> Result<(), String> + Send + Sync + 'static) {
+    pub fn add_dependency(
+        &self,
+        name: impl Into<String>,
+        check: impl Fn() -> Result<(), String> + Send + Sync + 'static,
+    ) {
         self.shared.dependencies.lock().push((name.into(), Box::new(check)));
     }
 

@@ -23,26 +23,26 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug, PartialEq)]
 pub enum TailEnd {
     /// Close permanently with this close frame, whose reason is shown to the user.
-    Told(Message),
+    Close(Message),
     /// The client has closed the socket or disconnected.
-    Left,
+    ClientClosed,
     /// Nothing failed, and the client should reconnect, possibly to another process.
-    Again,
+    Reconnect,
 }
 
 impl TailEnd {
     /// Closes permanently, with `reason` truncated to fit the frame.
-    pub fn told(reason: &str) -> Self {
-        Self::Told(close_message(reason))
+    pub fn with_reason(reason: &str) -> Self {
+        Self::Close(close_message(reason))
     }
 
     /// Sends the close frame, if any. The connection ends once both halves of the socket are dropped.
-    pub async fn say(self, client: &mut (impl Sink<Message> + Unpin)) {
+    pub async fn send(self, client: &mut (impl Sink<Message> + Unpin)) {
         let frame = match self {
-            Self::Told(frame) => Some(frame),
-            Self::Left => None,
+            Self::Close(frame) => Some(frame),
+            Self::ClientClosed => None,
             // Closing the sink would send a close frame.
-            Self::Again => return,
+            Self::Reconnect => return,
         };
         let closing = async {
             if let Some(frame) = frame {

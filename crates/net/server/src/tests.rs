@@ -175,8 +175,8 @@ async fn readiness_follows_the_services() {
     fixture.server.mount(Mount { http: routes(), ..Mount::default() }).await;
     assert_eq!((fixture.get("/ready").await.status, fixture.get("/whoami").await.status), (200, 401));
     // External dependencies are listed, but do not affect readiness.
-    fixture.lifecycle.add_outside("cache.redis", || Err("it refuses the login".to_owned()));
-    fixture.lifecycle.add_outside("other", || Ok(()));
+    fixture.lifecycle.add_dependency("cache.redis", || Err("it refuses the login".to_owned()));
+    fixture.lifecycle.add_dependency("other", || Ok(()));
     let services = fixture.get("/services").await.body;
     assert!(services.ends_with("cache.redis => Failed: it refuses the login\nother => Running\n"), "{services}");
     assert_eq!(fixture.get("/ready").await.status, 200);

@@ -94,7 +94,7 @@ impl Tls {
     ///
     /// # Errors
     /// If the file cannot be read, or `parse` rejects it.
-    pub async fn follow<T: Send + Sync + 'static>(
+    pub async fn watch<T: Send + Sync + 'static>(
         &self,
         setting: &str,
         path: &Path,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use reqwest::{Certificate, Client, ClientBuilder, Identity, Version, tls};
-use skald_certificates::{Authority, Issued, refusal};
+use skald_certificates::{Authority, Issued, handshake_error};
 use skald_config::{ClientAuthType, ClusterTlsConfig, Config, Secret, TlsTransition};
 use skald_runtime::blocking;
 use tokio::{
@@ -92,7 +92,7 @@ async fn client_certificates_and_the_minimum_version_are_enforced() {
         (Some(agent), "-tls1_2", "alert protocol version"),
     ] {
         let port = fixture.server.http_addr();
-        let output = blocking(move || refusal(port, certificate.as_ref(), &[version]));
+        let output = blocking(move || handshake_error(port, certificate.as_ref(), &[version]));
         let output = output.await.unwrap().unwrap();
         assert!(output.contains(alert), "{output}");
     }

@@ -4,7 +4,7 @@
 //! - At most one job per core runs at a time, so that a push gets a core quickly.
 //! - Jobs run in time slices, so that a short query does not wait for a long one to finish.
 //!
-//! Cancelled work stops at its next [`Turn::check`].
+//! Cancelled work stops at its next [`TimeSlice::check`].
 
 use std::{
     cell::Cell,
@@ -41,13 +41,13 @@ impl Workers {
     }
 
     /// Runs `work` once a permit is free. Dropping the future cancels it: queued work never starts, and running work
-    /// gets an error from [`Turn::check`].
+    /// gets an error from [`TimeSlice::check`].
     ///
     /// # Errors
     /// If `work` panics, or the runtime shuts down.
     pub async fn run<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Turn) -> T + Send + 'static,
+        work: impl FnOnce(&TimeSlice) -> T + Send + 'static,
     ) -> Result<T, BlockingError> {
         let cancelled = Arc::new(AtomicBool::new(false));
         let _guard = CancelOnDrop(cancelled.clone());
@@ -55,7 +55,7 @@ impl Workers {
         let start = move |permit: OwnedSemaphorePermit| {
             blocking(move || {
                 let _permit = permit;
-                work(&Turn { workers, cancelled, resumed_at: Cell::new(Instant::now()) })
+                work(&TimeSlice { workers, cancelled, resumed_at: Cell::new(Instant::now()) })
             })
         };
         let permits = Arc::clone(&self.0);
@@ -98,7 +98,7 @@ impl Drop for CancelOnDrop {
 
 /// The time slice of a running job.
 #[derive(Debug)]
-pub struct Turn {
+pub struct TimeSlice {
     workers: Workers,
     cancelled: Arc<AtomicBool>,
     /// Time at which the job started or last resumed.
@@ -108,18 +108,18 @@ pub struct Turn {
 /// The error of cancelled work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("nobody waits for the result")]
-pub struct GivenUp;
+pub struct Cancelled;
 
-impl Turn {
+impl TimeSlice {
     /// Yields to other jobs if the time slice is used up. Call it every few milliseconds.
     ///
     /// # Errors
     /// If the work has been cancelled.
-    pub fn check(&self) -> Result<(), GivenUp> {
+    pub fn check(&self) -> Result<(), Cancelled> {
         if self.resumed_at.get().elapsed() >= TIME_SLICE {
             self.wait(|| ());
         }
-        if self.cancelled.load(Relaxed) { Err(GivenUp) } else { Ok(()) }
+        if self.cancelled.load(Relaxed) { Err(Cancelled) } else { Ok(()) }
     }
 
     /// Calls [`Workers::wait`] and starts a new time slice.

@@ -241,16 +241,16 @@ mod tests {
         for (listing, name) in
             [(Listing::Streams, None), (Listing::LabelNames, Some("")), (Listing::LabelValues("a".into()), Some("a"))]
         {
-            let labels = name.map(|name| pb::LabelsWanted { name: name.into(), seen_from_ns: 0 });
+            let labels = name.map(|name| pb::LabelsRequest { name: name.into(), seen_from_ns: 0 });
             let task = StreamsTask { selector: "{}".into(), range, listing };
             check(Task::Streams(task), Message::Streams(pb::Selection { labels, ..all.clone() }));
         }
         for (kind, question) in [
-            (SurveyKind::Fields { name: None, limit: 4 }, Question::Fields(pb::FieldsWanted { name: None, limit: 4 })),
+            (SurveyKind::Fields { name: None, limit: 4 }, Question::Fields(pb::FieldsRequest { name: None, limit: 4 })),
             (SurveyKind::Examples { limit: 4 }, Question::Examples(4)),
             (
                 SurveyKind::Counts { patterns: vec!["p".into()], step_ns: 4 },
-                Question::Counts(pb::CountsWanted { patterns: vec!["p".into()], step_ns: 4 }),
+                Question::Counts(pb::CountsRequest { patterns: vec!["p".into()], step_ns: 4 }),
             ),
         ] {
             let message =

@@ -46,7 +46,7 @@ impl Neighbours {
     pub(crate) fn missed(&self) -> Vec<((String, Writer), u64)> {
         let rings = self.rings.borrow();
         let missed =
-            rings.records(INGESTER_RING).map(|record| &record.instance).filter(|instance| instance.is_missed());
+            rings.records(INGESTER_RING).map(|record| &record.instance).filter(|instance| instance.has_unsealed_log());
         missed.filter_map(|instance| Some(((instance.id.clone(), instance.writer.clone()?), instance.stamp))).collect()
     }
 }

@@ -106,7 +106,7 @@ impl Rewriter {
         let bytes = JOB_BYTES.min(self.memory.limit() / JOB_MEMORY_DIVISOR);
         if share.hold(bytes).is_err() && tokio::time::timeout(MEMORY_TIMEOUT, share.wait_for(bytes)).await.is_err() {
             tracing::info!("memory is scarce, a fold begins all the same");
-            share.note(bytes);
+            share.force_hold(bytes);
         }
         share
     }

@@ -4,7 +4,7 @@
 //! The only state is the stream rates; the body, the limits and the time are arguments. The checks and their order are
 //! Loki's, because they determine which error a client sees.
 
-use skald_http_formats::push::{PushBody, PushStream, Unread};
+use skald_http_formats::push::{PushBody, PushStream, UnreadableEntries};
 use skald_limits::Limits;
 use skald_model::{BatchEncoder, Labels, LabelsBuilder, StreamBatch, StreamBatchBuilder, TenantId, Timestamp};
 
@@ -52,7 +52,7 @@ pub(crate) fn admit(
     let mut out = Admitted { accepted: BatchEncoder::with_capacity(bytes), ..Admitted::default() };
     if !body.unread.is_empty() {
         // Unreadable entries belong to no stream.
-        let Unread { entries, bytes, .. } = body.unread;
+        let UnreadableEntries { entries, bytes, .. } = body.unread;
         out.rejections.add(usize::MAX, Reason::Unreadable, entries, bytes, || body.unread.to_string());
     }
     let levels = LevelDetector::of_tenant(limits);

@@ -38,7 +38,7 @@ impl IngesterApi for Fake {
                 Ok(pb::PushOutcome::default())
             }
             Behaviour::Reject => {
-                let reject = |batch| pb::RefusedStream {
+                let reject = |batch| pb::RejectedStream {
                     batch,
                     reason: "stream_limit".into(),
                     message: "too many".into(),
@@ -55,11 +55,11 @@ impl IngesterApi for Fake {
         unreachable!("a distributor does not query")
     }
 
-    async fn streams(&self, _: pb::Selection) -> Result<pb::StreamsAnswer, RpcError> {
+    async fn streams(&self, _: pb::Selection) -> Result<pb::StreamsResponse, RpcError> {
         unreachable!("a distributor does not query")
     }
 
-    async fn bounds(&self, _: pb::BoundsRequest) -> Result<pb::BoundsAnswer, RpcError> {
+    async fn bounds(&self, _: pb::BoundsRequest) -> Result<pb::BoundsResponse, RpcError> {
         unreachable!("a distributor does not query")
     }
 

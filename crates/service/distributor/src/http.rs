@@ -185,7 +185,7 @@ async fn read_body(body: Body, headers: &HeaderMap, max: usize, memory: &Share) 
     let too_large = || {
         // Without `Content-Length` the size is only known to exceed the limit.
         let size = content_length.unwrap_or(max as u64 + 1);
-        PushError::Body(PushBodyError::TooLarge { what: "", size, max: max as u64 })
+        PushError::Body(PushBodyError::TooLarge { qualifier: "", size, max: max as u64 })
     };
     if content_length.is_some_and(|len| len > max as u64) {
         return Err(too_large());
@@ -246,7 +246,7 @@ mod tests {
     fn permanent_errors_are_400_for_fluent_bit() {
         let text = || "why".to_owned();
         let rejection = || RejectedLines { partial: false, lines: 1, text: text() };
-        let too_large = PushBodyError::TooLarge { what: "", size: 2, max: 1 };
+        let too_large = PushBodyError::TooLarge { qualifier: "", size: 2, max: 1 };
         for (error, status, to_fluent_bit) in [
             (PushError::Body(too_large), 413, 400),
             (PushError::Body(PushBodyError::NothingFound(text())), 422, 400),

@@ -140,7 +140,7 @@ impl Distributor {
             return Ok(Prepared { number: 0, batches: Vec::new(), memory, rejected });
         }
         let (number, batches) = admitted.encode(&self.numbering, now);
-        memory.note(batches.iter().map(|batch| batch.bytes().len() as u64).sum());
+        memory.force_hold(batches.iter().map(|batch| batch.bytes().len() as u64).sum());
         Ok(Prepared { number, batches, memory, rejected })
     }
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use skald_http_formats::push::Unread;
+use skald_http_formats::push::UnreadableEntries;
 
 /// The `reason` label of `loki_discarded_samples_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -48,7 +48,7 @@ impl Reason {
             Self::RateLimited => "rate_limited",
             Self::PerStreamRateLimit | Self::StreamBurst => "per_stream_rate_limit",
             Self::Blocked => "blocked_ingestion",
-            Self::Unreadable => Unread::REASON,
+            Self::Unreadable => UnreadableEntries::REASON,
         }
     }
 

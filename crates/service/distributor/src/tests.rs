@@ -138,7 +138,7 @@ async fn responses_and_stored_lines() {
 async fn a_push_without_memory_is_retryable() {
     let (distributor, _) = World::default().distributor();
     let others = distributor.memory.share(Part::Folds);
-    others.note(u64::MAX / 16 * 15);
+    others.force_hold(u64::MAX / 16 * 15);
     let (status, text, again) = push(&distributor, body(&[("a", "1")])).await;
     assert!((status, again) == (503, true) && text.starts_with("no memory for more pushes"), "{status} {text}");
     assert!(text.contains("common.memory_limit"), "{text}");

@@ -14,7 +14,7 @@ pub(crate) fn build_response(
     range: Range<Timestamp>,
     labels: &[pb::LabelValues],
     left_out: &[Entry],
-) -> pb::ViewAnswer {
+) -> pb::ViewResponse {
     let requests = || view.root().deletes.iter().filter(|request| request.tenant == *tenant);
     let last = range.end.saturating_sub(1);
     let done = requests().filter(|request| !request.is_pending() && request.overlaps(range.start, last));
@@ -36,7 +36,7 @@ pub(crate) fn build_response(
         from_ns: request.from.0,
         through_ns: request.through.0,
     });
-    pb::ViewAnswer {
+    pb::ViewResponse {
         deletions: deletions.collect(),
         deleted,
         sections: sections.into_iter().map(reference).collect(),

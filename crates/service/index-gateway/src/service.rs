@@ -116,7 +116,7 @@ impl IndexGateway {
         }
     }
 
-    async fn view_of(&self, request: pb::ViewRequest) -> Result<pb::ViewAnswer, RpcError> {
+    async fn view_of(&self, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
         let tenant = TenantId::new(&request.tenant).map_err(|error| RpcError::Invalid(error.to_string()))?;
         let need = request.need.as_ref().map(CommitVector::try_from).transpose()?.unwrap_or_default();
         let shard = self.shard()?;
@@ -141,7 +141,7 @@ impl IndexGateway {
 
 #[async_trait]
 impl GatewayApi for IndexGateway {
-    async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewAnswer, RpcError> {
+    async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
         self.metrics.views.inc();
         let response = self.view_of(request).await;
         match &response {

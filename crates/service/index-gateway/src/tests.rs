@@ -134,7 +134,7 @@ async fn startup_survives_a_bucket_outage() {
     let cluster = Cluster::new();
     cluster.flush("a", 1, &["t"]).await;
     let bucket = Arc::new(FaultStore::new(cluster.store.clone(), 1));
-    bucket.refuse_next(u64::MAX);
+    bucket.reject_next(u64::MAX);
     let gateway = cluster.starting(bucket.clone());
     let tried = async {
         while !gateway.ready().unwrap_err().contains("the catalog cannot be read") {
@@ -147,14 +147,14 @@ async fn startup_survives_a_bucket_outage() {
     assert!(matches!(gateway.seen().await, Err(RpcError::Unavailable(_))));
 
     // One more attempt fails.
-    bucket.refuse_next(1);
+    bucket.reject_next(1);
     tokio::time::timeout(Duration::from_secs(60), gateway.opened()).await.expect("it tries again");
     assert_eq!(gateway.ready(), Ok(()));
     assert_eq!(objects(&gateway, "t", &[]).await.unwrap(), [log("a", 1)]);
     gateway.shutdown().await;
 
     // A gateway that never reached the bucket can be shut down.
-    bucket.refuse_next(u64::MAX);
+    bucket.reject_next(u64::MAX);
     let gateway = cluster.starting(bucket.clone());
     gateway.shutdown().await;
     gateway.opened().await;

@@ -54,14 +54,14 @@ impl Backlog {
         let queued = self.queued_bytes.load(Relaxed);
         let fits = queued == 0 || queued + bytes <= QUEUED_BYTES_MAX && self.memory.hold(queued + bytes).is_ok();
         if fits {
-            self.memory.note(self.queued_bytes.fetch_add(bytes, Relaxed) + bytes);
+            self.memory.force_hold(self.queued_bytes.fetch_add(bytes, Relaxed) + bytes);
         }
         fits
     }
 
     /// Releases the reservation for `bytes` of batches.
     pub(crate) fn release(&self, bytes: u64) {
-        self.memory.note(self.queued_bytes.fetch_sub(bytes, Relaxed) - bytes);
+        self.memory.force_hold(self.queued_bytes.fetch_sub(bytes, Relaxed) - bytes);
     }
 }
 

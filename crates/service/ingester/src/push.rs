@@ -25,7 +25,7 @@ struct Prepared {
     id: BatchId,
     batches: Vec<StreamBatch>,
     record: EncodedRecord,
-    refused: Vec<pb::RefusedStream>,
+    refused: Vec<pb::RejectedStream>,
 }
 
 /// Stores a push. The accepted rows are durable when this returns.
@@ -90,7 +90,7 @@ fn prepare(shared: &Shared, tenant: TenantId, id: BatchId, encoded: Vec<Bytes>) 
     for (i, (batch, labels)) in decoded.into_iter().zip(admitted).enumerate() {
         match labels {
             Some(labels) => batches.push(batch.with_interned_labels(labels)),
-            None => refused.push(pb::RefusedStream {
+            None => refused.push(pb::RejectedStream {
                 batch: i as u32,
                 reason: "stream_limit".to_owned(),
                 message: format!(

@@ -14,7 +14,7 @@ use skald_logql::{Matcher, parse_matchers_allow_empty};
 use skald_memtable::{SortedBatches, StreamRows, join};
 use skald_model::{Labels, Rows, StreamRange, TimeSet, Timestamp};
 use skald_segment::{Merge, RowSource, merge};
-use skald_server::{Turn, Workers};
+use skald_server::{TimeSlice, Workers};
 use skald_wire::{RpcError, labels_to_bytes, pb};
 
 pub(crate) use labels::labels;
@@ -31,7 +31,7 @@ use crate::{
 /// Runs the CPU-bound work of a query on the query workers.
 pub(crate) async fn on_worker<T: Send + 'static>(
     workers: &Workers,
-    work: impl FnOnce(&Turn) -> Result<T, RpcError> + Send + 'static,
+    work: impl FnOnce(&TimeSlice) -> Result<T, RpcError> + Send + 'static,
 ) -> Result<T, RpcError> {
     workers.run(work).await.map_err(|error| RpcError::Internal(error.to_string()))?
 }

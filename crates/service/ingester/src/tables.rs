@@ -223,7 +223,7 @@ impl Tables {
     /// Reports the size of all rows to the memory budget. Call it after adding rows.
     pub(crate) fn update_memory_usage(&self) {
         let usage = self.usage.lock();
-        usage.note(self.frozen_bytes() + self.active().stats().bytes);
+        usage.force_hold(self.frozen_bytes() + self.active().stats().bytes);
     }
 
     /// Updates the memory usage and wakes the tasks in [`Self::wait_until`].

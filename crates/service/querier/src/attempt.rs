@@ -102,7 +102,7 @@ impl Attempt {
         (from, to): (i64, i64),
         matchers: &[Matcher],
         need: &CommitVector,
-    ) -> Result<pb::ViewAnswer, Failure> {
+    ) -> Result<pb::ViewResponse, Failure> {
         let view = view::fetch(&self.cluster, &self.counters, &self.tenant, (from, to), matchers, need).await?;
         if view.deletions != *self.deletions {
             return Err(Failure::Deleted(view.deletions));
@@ -131,6 +131,6 @@ pub(crate) fn count(counters: &Counters, limits: &Limits, rows: u64, bytes: u64,
     add(&counters.bytes, bytes);
     add(&counters.metadata_bytes, metadata);
     limits
-        .refuses_query_bytes(counters.bytes.load(Ordering::Relaxed))
+        .query_bytes_error(counters.bytes.load(Ordering::Relaxed))
         .map_or(Ok(()), |text| Err(Failure::bad_request(text)))
 }

@@ -2,14 +2,14 @@
 
 use skald_logql::QueryError;
 use skald_model::Rows;
-use skald_server::{Turn, Workers};
+use skald_server::{TimeSlice, Workers};
 
 use crate::error::Failure;
 
 /// Runs CPU-bound work on the query workers once one is free. Dropping the future cancels the work.
 pub(crate) async fn on_thread<T: Send + 'static>(
     workers: &Workers,
-    work: impl FnOnce(&Turn) -> Result<T, Failure> + Send + 'static,
+    work: impl FnOnce(&TimeSlice) -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
     workers.run(work).await.map_err(|error| Failure::internal(error.to_string()))?
 }
@@ -23,14 +23,14 @@ pub(crate) const ROWS_AT_ONCE: usize = 8192;
 /// If `push` fails or the task is cancelled.
 pub(crate) fn in_pieces(
     rows: &Rows,
-    turn: &Turn,
+    time_slice: &TimeSlice,
     mut push: impl FnMut(&Rows) -> Result<(), QueryError>,
 ) -> Result<(), Failure> {
     if rows.len() <= ROWS_AT_ONCE {
         return Ok(push(rows)?);
     }
     for start in (0..rows.len()).step_by(ROWS_AT_ONCE) {
-        turn.check()?;
+        time_slice.check()?;
         push(&rows.slice(start..rows.len().min(start + ROWS_AT_ONCE)))?;
     }
     Ok(())

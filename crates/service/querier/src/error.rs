@@ -3,7 +3,7 @@
 use skald_blob::BlobError;
 use skald_logql::{ParseError, QueryError, StatusClass};
 use skald_segment::SegmentError;
-use skald_server::GivenUp;
+use skald_server::Cancelled;
 use skald_wire::{RpcError, pb};
 
 /// Failure of a task or of one attempt at it.
@@ -96,8 +96,8 @@ impl From<SegmentError> for Failure {
     }
 }
 
-impl From<GivenUp> for Failure {
-    fn from(_: GivenUp) -> Self {
+impl From<Cancelled> for Failure {
+    fn from(_: Cancelled) -> Self {
         Self::Cancelled
     }
 }

@@ -175,7 +175,7 @@ pub(crate) async fn streams(
     counters: &Counters,
     tenant: &TenantId,
     selection: &pb::Selection,
-) -> Result<Responses<pb::StreamsAnswer>, Failure> {
+) -> Result<Responses<pb::StreamsResponse>, Failure> {
     call_all(cluster, counters, tenant, &HashSet::new(), |api| {
         let selection = selection.clone();
         async move {

@@ -10,7 +10,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use skald_logql::{LineConditions, LogExpr, Matcher, required_values};
 use skald_model::{LineCondition, TimeSet};
 use skald_segment::{Columns, FilterPlan, PageRead, ReadPlan, SectionIndex, plan_streams};
-use skald_server::Turn;
+use skald_server::TimeSlice;
 
 use crate::{
     attempt::Attempt,
@@ -119,7 +119,7 @@ async fn prune_part<'a>(
     columns: &Columns,
 ) -> Result<Remaining<'a>, Failure> {
     let (index, page_filter, columns) = (section.index.clone(), page_filter.clone(), columns.clone());
-    let plan = move |_: &Turn| Ok(page_filter.plan(&index, plan_streams(&index, &is_selected, &times, &columns)));
+    let plan = move |_: &TimeSlice| Ok(page_filter.plan(&index, plan_streams(&index, &is_selected, &times, &columns)));
     let Planned { mut pages, condition, planned_bytes, mut skipped, filters } =
         on_thread(&attempt.workers, plan).await?;
     if let Some(filters) = filters {
@@ -127,7 +127,7 @@ async fn prune_part<'a>(
             .fetcher
             .filters(&attempt.counters, &attempt.tenant, &section.object, &filters.area, &filters.ranges)
             .await?;
-        let verdict = on_thread(&attempt.workers, move |_| Ok(filters.answer(&fetched))).await?;
+        let verdict = on_thread(&attempt.workers, move |_| Ok(filters.evaluate(&fetched))).await?;
         for fault in &verdict.faults {
             tracing::warn!(tenant = %attempt.tenant, object = %section.object, %fault, "damaged text filter");
         }

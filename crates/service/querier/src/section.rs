@@ -7,7 +7,7 @@ use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
 use skald_logql::{MatchOp, Matcher};
 use skald_model::{SERVICE_NAME_LABEL, StreamRange, TenantId};
 use skald_segment::{LabelTest, SectionEntry, SectionIndex, StreamMeta};
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use skald_wire::pb;
 
 use crate::{
@@ -53,12 +53,12 @@ pub(crate) fn select(
     sections: Vec<Section>,
     matchers: &[Matcher],
     range: &StreamRange,
-    turn: &Turn,
+    time_slice: &TimeSlice,
 ) -> Result<Vec<Selected>, Failure> {
     let values: Vec<_> = matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value))).collect();
     let tests: Vec<LabelTest<'_>> = values.iter().map(|(name, test)| (*name, test as _)).collect();
     let select = |section: Section| {
-        turn.check()?;
+        time_slice.check()?;
         let mut is_selected = section.index.labels().select(&tests);
         for (is_selected, stream) in is_selected.iter_mut().zip(section.index.streams()) {
             *is_selected = *is_selected && range.contains(&stream.labels);

@@ -4,7 +4,7 @@
 //! may have rows of the tenant. A slow client loses lines and is notified of them, so memory stays bounded.
 //!
 //! Tails survive rollouts: they wait out short outages, and otherwise end in a way that makes the client reconnect
-//! ([`TailEnd::Again`]).
+//! ([`TailEnd::Reconnect`]).
 //!
 //! - `request`: parameters.
 //! - `replay`: stored lines.
@@ -162,7 +162,7 @@ async fn tail(
             Ok(_permit) => Session::new(&hub, tenant, params, categorize, feed).run(socket).await,
             // Report the limit after the upgrade: clients show the reason of a close frame, but not of a rejected
             // upgrade.
-            Err(reason) => TailEnd::told(&reason).say(&mut socket).await,
+            Err(reason) => TailEnd::with_reason(&reason).send(&mut socket).await,
         }
     };
     upgrade.on_upgrade(move |socket| scope.run(serve(socket)))

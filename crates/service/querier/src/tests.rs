@@ -274,7 +274,7 @@ async fn streams_are_exact_and_duplicates_count_once() {
     for (matchers, name, expect) in
         [("{}", "", "app"), ("{}", "app", "a b c"), ("{app!=\"b\"}", "app", "a c"), ("{app=\"d\"}", "", "")]
     {
-        let labels = Some(pb::LabelsWanted { name: name.into(), seen_from_ns: 0 });
+        let labels = Some(pb::LabelsRequest { name: name.into(), seen_from_ns: 0 });
         let task = Task::Streams(pb::Selection { labels, ..selection(matchers) });
         let Outcome::Streams(outcome) = world.run(task).await else { panic!() };
         assert_eq!((outcome.labels.join(" ").as_str(), outcome.streams.len()), (expect, 0), "{matchers} {name}");
@@ -418,7 +418,7 @@ async fn a_query_beyond_its_memory_fails_alone() {
     assert!(matches!(world.run(series).await, Outcome::Metric(_)));
 
     let others = world.executor.memory.share(Part::Folds);
-    others.note(u64::MAX / 16 * 15);
+    others.force_hold(u64::MAX / 16 * 15);
     let (status, message) = error(&world, Task::Log(log_task(true, 5_000))).await;
     assert!(status == 429 && message.contains("common.memory_limit"), "{status} {message}");
     drop(others);

@@ -30,7 +30,7 @@ pub(crate) async fn fetch(
     (from_ns, to_ns): (i64, i64),
     matchers: &[Matcher],
     need: &CommitVector,
-) -> Result<pb::ViewAnswer, Failure> {
+) -> Result<pb::ViewResponse, Failure> {
     let _timer = Timer::start(&counters.times.view);
     // Maximum number of labels to check per section. More would hardly exclude more sections.
     const LABELS_MAX: usize = 16;

@@ -63,6 +63,6 @@ impl RequestContext {
     /// If the total exceeds the tenant's read limit.
     pub(crate) fn count_bytes(&self, bytes: u64) -> Result<(), QueryError> {
         let sum = self.bytes_read.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
-        self.limits.refuses_query_bytes(sum).map_or(Ok(()), |text| Err(QueryError::bad_request(text)))
+        self.limits.query_bytes_error(sum).map_or(Ok(()), |text| Err(QueryError::bad_request(text)))
     }
 }

@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Instant};
 
 use skald_cache::Cache;
-use skald_server::{Turn, Workers};
+use skald_server::{TimeSlice, Workers};
 
 use crate::{error::QueryError, metrics::Metrics, stats::Stats, tasks::Tasks};
 
@@ -34,7 +34,7 @@ impl Engine {
     /// Like [`Engine::work`], for work longer than a few milliseconds, which must check for cancellation.
     pub(crate) async fn work_cancellable<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Turn) -> Result<T, QueryError> + Send + 'static,
+        work: impl FnOnce(&TimeSlice) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, QueryError> {
         self.workers.run(work).await.map_err(|error| QueryError::internal(error.to_string()))?
     }

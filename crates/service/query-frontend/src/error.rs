@@ -2,7 +2,7 @@
 
 use skald_limits::Period;
 use skald_logql::{ParseError, StatusClass};
-use skald_server::GivenUp;
+use skald_server::Cancelled;
 use skald_wire::{RpcError, pb};
 
 /// Timeout message. Loki's clients match it to decide whether a smaller query may work.
@@ -94,8 +94,8 @@ impl From<RpcError> for QueryError {
     }
 }
 
-impl From<GivenUp> for QueryError {
-    fn from(_: GivenUp) -> Self {
+impl From<Cancelled> for QueryError {
+    fn from(_: Cancelled) -> Self {
         RpcError::Cancelled.into()
     }
 }

@@ -64,7 +64,7 @@ fn merging(merge: Option<Merge>) -> &'static str {
         Some(Merge::Max) => "of one series from several shards of the streams the largest value counts",
         Some(Merge::Everywhere) => "a value is there where all shards of the streams have it",
         Some(Merge::Disjoint) => "every series comes from one shard of the streams; evaluated whole if one does not",
-        Some(Merge::Whole) => "evaluated whole: one value needs the lines of many streams",
+        Some(Merge::Unsharded) => "evaluated whole: one value needs the lines of many streams",
     }
 }
 

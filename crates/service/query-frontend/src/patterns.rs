@@ -60,6 +60,6 @@ impl Engine {
         let started = Instant::now();
         let (sample, mut stats) = self.sample(request, range, expr).await?;
         self.close(&mut stats, started);
-        self.work_cancellable(move |turn| Ok(count::count(&sample, turn)?)).await
+        self.work_cancellable(move |time_slice| Ok(count::count(&sample, time_slice)?)).await
     }
 }

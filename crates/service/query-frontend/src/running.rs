@@ -20,7 +20,7 @@ use axum::{
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use skald_server::{ApiError, Markup, status_page, wants_page};
+use skald_server::{ApiError, Markup, accepts_html, status_page};
 use tokio_util::sync::CancellationToken;
 
 use crate::error::QueryError;
@@ -131,7 +131,7 @@ pub(crate) fn router(running: Arc<Running>) -> Router {
 
 async fn page(State(running): State<Arc<Running>>, headers: HeaderMap) -> Response {
     let rows = running.rows();
-    match wants_page(&headers) {
+    match accepts_html(&headers) {
         true => status_page("./", "Running queries", &html(&rows)),
         false => axum::Json(rows).into_response(),
     }

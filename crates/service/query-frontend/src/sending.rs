@@ -35,7 +35,7 @@ impl ResponseBody {
         match self {
             Self::Whole(bytes) => {
                 if let Some(share) = memory.share() {
-                    share.note(bytes.len() as u64);
+                    share.force_hold(bytes.len() as u64);
                 }
                 Body::from(Bytes::from_owner(ChargedBytes(bytes, memory)))
             }

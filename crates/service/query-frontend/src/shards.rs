@@ -119,7 +119,7 @@ impl Engine {
         shards: Option<Vec<StreamRange>>,
     ) -> Result<(MergedLeaf, Stats), QueryError> {
         let mut stats = Stats::default();
-        if sharded.distribution.leaves()[leaf].merge != Merge::Whole {
+        if sharded.distribution.leaves()[leaf].merge != Merge::Unsharded {
             let shards = match shards {
                 Some(shards) => shards,
                 None => {

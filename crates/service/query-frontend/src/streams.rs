@@ -65,7 +65,7 @@ impl Engine {
         let outcomes = self.selected(request, selections).await?;
         let streams = outcomes.iter().flat_map(|outcome| &outcome.streams);
         let bytes = streams.fold(0u64, |sum, stream| sum.saturating_add(stream.bytes));
-        request.limits.refuses_query_bytes(bytes).map_or(Ok(()), |text| Err(QueryError::bad_request(text)))
+        request.limits.query_bytes_error(bytes).map_or(Ok(()), |text| Err(QueryError::bad_request(text)))
     }
 
     /// Runs a streams task for each selection.

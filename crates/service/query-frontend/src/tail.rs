@@ -202,24 +202,24 @@ async fn relay(mut client: ws::WebSocket, mut querier: Querier, shutdown: &Cance
             message = client.recv() => match message {
                 // All messages from the client are ignored, except a close frame.
                 Some(Ok(message)) if !matches!(message, ws::Message::Close(_)) => continue,
-                _ => break TailEnd::Left,
+                _ => break TailEnd::ClientClosed,
             },
-            () = shutdown.cancelled() => break TailEnd::Again,
+            () = shutdown.cancelled() => break TailEnd::Reconnect,
         };
         // If the querier has disconnected, the client continues at another one.
-        let Some(Ok(message)) = message else { break TailEnd::Again };
+        let Some(Ok(message)) = message else { break TailEnd::Reconnect };
         let message = match for_client(message) {
-            Some(close @ ws::Message::Close(_)) => break TailEnd::Told(close),
+            Some(close @ ws::Message::Close(_)) => break TailEnd::Close(close),
             Some(message) => message,
             None => continue,
         };
         // A stalled client must not block shutdown.
         tokio::select! {
-            sent = client.send(message) => if sent.is_err() { break TailEnd::Left },
-            () = shutdown.cancelled() => break TailEnd::Again,
+            sent = client.send(message) => if sent.is_err() { break TailEnd::ClientClosed },
+            () = shutdown.cancelled() => break TailEnd::Reconnect,
         }
     };
-    end.say(&mut client).await;
+    end.send(&mut client).await;
     drop(client);
     let _ = querier.close(None).await;
 }

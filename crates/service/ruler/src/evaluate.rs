@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Instant};
 
 use futures::{StreamExt, stream};
 use skald_model::Labels;
-use skald_rules::{AlertingRule, Answers, Notice, Notices, RecordingRule, Sample, Surroundings};
+use skald_rules::{AlertingRule, Environment, Notification, Notifications, QueryResults, RecordingRule, Sample};
 
 use crate::{
     frontend::QueryError,
@@ -23,7 +23,7 @@ const TEMPLATE_QUERIES_MAX: usize = 100;
 /// State that a rule keeps between evaluations, in addition to its alerts.
 #[derive(Default)]
 pub(crate) struct RuleMemo {
-    notices: Notices,
+    notices: Notifications,
     /// The series of the last evaluation.
     series: BTreeSet<Labels>,
 }
@@ -32,7 +32,7 @@ pub(crate) struct RuleMemo {
 #[derive(Default)]
 pub(crate) struct Outcome {
     /// Notifications for the Alertmanagers, each with the query of its rule.
-    pub(crate) notices: Vec<(Notice, String)>,
+    pub(crate) notices: Vec<(Notification, String)>,
     pub(crate) recorded: Vec<Recorded>,
     /// True if the alerts changed in more than their values, so that their state should be saved.
     pub(crate) changed: bool,
@@ -102,28 +102,28 @@ impl Group {
     ) -> Result<Outcome, String> {
         let expr = &self.definition.rules[index].expr;
         let samples = self.query(shared, index, expr, query_time).await.map_err(|error| error.to_string())?;
-        let mut answers = Answers::new();
+        let mut query_results = QueryResults::new();
         let found = loop {
-            let surroundings = Surroundings {
+            let environment = Environment {
                 external_labels: &shared.config.external_labels,
                 external_url: &shared.config.external_url,
                 now: time,
-                answers: &answers,
+                query_results: &query_results,
             };
-            match rule.found(&samples, &surroundings) {
+            match rule.alerts(&samples, &environment) {
                 Ok(found) => break found,
-                Err(_) if answers.len() >= TEMPLATE_QUERIES_MAX => {
+                Err(_) if query_results.len() >= TEMPLATE_QUERIES_MAX => {
                     return Err(format!("templates ask more than {TEMPLATE_QUERIES_MAX} queries"));
                 }
                 Err(query) => {
                     let result = self.query(shared, index, &query, query_time).await.map_err(|error| error.to_string());
-                    answers.insert(query, result);
+                    query_results.insert(query, result);
                 }
             }
         };
         let mut status = self.status.lock();
         let alerts = &mut status.rules[index].alerts;
-        let changed = alerts.step(found, rule.hold, rule.keep, time)?;
+        let changed = alerts.step(found, rule.pending_for, rule.keep_firing_for, time)?;
         let (limit, active) = (self.definition.limit, alerts.active().count());
         if limit > 0 && active > limit {
             alerts.clear();

@@ -18,7 +18,7 @@ use serde::Serialize;
 use skald_config::LimitsHandle;
 use skald_limits::AlertmanagerConfig;
 use skald_model::TenantId;
-use skald_rules::Notice;
+use skald_rules::Notification;
 
 use crate::{
     client::ClientAuth,
@@ -48,7 +48,7 @@ pub(crate) struct WireAlert {
 
 impl WireAlert {
     /// Builds an alert. Its own labels take precedence over `external_labels`. `generator_url` links to its query.
-    pub(crate) fn new(notice: Notice, external_labels: &BTreeMap<String, String>, generator_url: String) -> Self {
+    pub(crate) fn new(notice: Notification, external_labels: &BTreeMap<String, String>, generator_url: String) -> Self {
         let mut labels = external_labels.clone();
         labels.extend(notice.labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
         Self {
@@ -181,7 +181,7 @@ mod tests {
         let notifier = Notifier::new(at("/all"), limits, Metrics::new(&mut Registry::default()));
         for tenant in [own, other] {
             let labels = Labels::from_pairs([("alertname", "A"), ("cluster", tenant.as_str())]);
-            let notice = Notice { labels, annotations: BTreeMap::new(), starts_at: 1, ends_at: 2 };
+            let notice = Notification { labels, annotations: BTreeMap::new(), starts_at: 1, ends_at: 2 };
             let external =
                 BTreeMap::from([("cluster", "eu"), ("zone", "a")].map(|(n, v)| (n.to_owned(), v.to_owned())));
             notifier.send(&tenant, vec![WireAlert::new(notice, &external, String::new())]).await;

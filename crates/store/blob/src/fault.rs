@@ -20,7 +20,7 @@ use crate::{BlobError, BlobMeta, BlobStore, Operation};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FaultPlan {
     /// Any call fails with `Unavailable` without effect.
-    pub refused: u32,
+    pub rejected: u32,
     /// A create takes effect, but returns `Ambiguous`.
     pub landed: u32,
     /// A create has no effect and returns `Ambiguous`.
@@ -45,7 +45,7 @@ pub struct FaultStore {
 struct State {
     plan: FaultPlan,
     rng: SmallRng,
-    refuse_next: u64,
+    reject_next: u64,
     late: Vec<(String, Bytes)>,
     hook: Option<Hook>,
 }
@@ -62,7 +62,7 @@ impl FaultStore {
     /// Wraps `inner`. There are no faults until a plan is set.
     pub fn new(inner: Arc<dyn BlobStore>, seed: u64) -> FaultStore {
         let rng = SmallRng::seed_from_u64(seed);
-        let state = State { plan: FaultPlan::default(), rng, refuse_next: 0, late: Vec::new(), hook: None };
+        let state = State { plan: FaultPlan::default(), rng, reject_next: 0, late: Vec::new(), hook: None };
         FaultStore { inner, state: Mutex::new(state) }
     }
 
@@ -72,8 +72,8 @@ impl FaultStore {
     }
 
     /// Makes the next `calls` calls fail with `Unavailable`; `u64::MAX` for all until further notice.
-    pub fn refuse_next(&self, calls: u64) {
-        self.state.lock().refuse_next = calls;
+    pub fn reject_next(&self, calls: u64) {
+        self.state.lock().reject_next = calls;
     }
 
     /// Sets a hook to await before every operation.
@@ -92,19 +92,19 @@ impl FaultStore {
     }
 
     async fn before(&self, operation: Operation, key: &str) -> Result<(), BlobError> {
-        let (hook, refused) = {
+        let (hook, rejected) = {
             let mut state = self.state.lock();
-            let forced = state.refuse_next > 0;
-            if forced && state.refuse_next != u64::MAX {
-                state.refuse_next -= 1;
+            let forced = state.reject_next > 0;
+            if forced && state.reject_next != u64::MAX {
+                state.reject_next -= 1;
             }
-            let refused = state.plan.refused;
-            (state.hook.clone(), forced || state.rng.random_range(0..1000) < refused)
+            let rejected = state.plan.rejected;
+            (state.hook.clone(), forced || state.rng.random_range(0..1000) < rejected)
         };
         if let Some(hook) = hook {
             hook(operation, key).await;
         }
-        if refused {
+        if rejected {
             return Err(BlobError::Unavailable { key: key.to_owned(), reason: "simulated".to_owned() });
         }
         Ok(())
@@ -217,7 +217,7 @@ mod tests {
         let every = FaultPlan::default();
         let table = [
             (every, true, true, true),
-            (FaultPlan { refused: 1000, ..every }, false, false, false),
+            (FaultPlan { rejected: 1000, ..every }, false, false, false),
             (FaultPlan { landed: 1000, ..every }, false, true, true),
             (FaultPlan { lost: 1000, ..every }, false, false, false),
             (FaultPlan { late: 1000, ..every }, false, false, true),
@@ -230,7 +230,7 @@ mod tests {
             let result = store.create("k", Bytes::from_static(b"v")).await;
             assert_eq!(result.is_ok(), ok, "{plan:?}");
             let ambiguous = matches!(result, Err(BlobError::Ambiguous { .. }));
-            assert_eq!(ambiguous, !ok && plan.refused == 0, "{plan:?}");
+            assert_eq!(ambiguous, !ok && plan.rejected == 0, "{plan:?}");
             assert_eq!(inner.get("k").await.is_ok(), there, "{plan:?}");
             store.land_late().await;
             assert_eq!(inner.get("k").await.is_ok(), after, "{plan:?}");
@@ -268,9 +268,9 @@ mod tests {
             log.lock().push((operation, key.to_owned()));
             Box::pin(std::future::ready(()))
         });
-        store.refuse_next(2);
-        for refused in [true, true, false] {
-            assert_eq!(store.put("k", Bytes::new()).await.is_err(), refused);
+        store.reject_next(2);
+        for rejected in [true, true, false] {
+            assert_eq!(store.put("k", Bytes::new()).await.is_err(), rejected);
         }
         assert_eq!(*seen.lock(), vec![(Operation::Put, "k".to_owned()); 3]);
     }

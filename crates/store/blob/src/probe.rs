@@ -25,7 +25,7 @@ pub enum ProbeResult {
         winners: usize,
     },
     /// The server stores objects, but lacks a feature that every flush or query needs. Do not use it.
-    Unfit {
+    Unsuitable {
         /// The missing feature.
         lacks: &'static str,
         /// The server's error.
@@ -40,10 +40,10 @@ const SUFFIX: &str = "read the end of an object";
 
 impl ProbeResult {
     /// The reason not to use the bucket, with advice. `None` if the bucket is suitable or its guarantees are unknown.
-    pub fn objection(&self) -> Option<String> {
+    pub fn problem(&self) -> Option<String> {
         let finding = match self {
             Self::Atomic | Self::Unreachable(_) => return None,
-            Self::Unfit { lacks, error } => {
+            Self::Unsuitable { lacks, error } => {
                 return Some(format!(
                     "the object store cannot be used, it does not {lacks}: {error}; use one that does (Amazon S3 and \
                      MinIO do), or a volume with storage_config.backend: filesystem"
@@ -65,7 +65,7 @@ impl ProbeResult {
 
     /// Whether a process that is the only writer can still use the bucket.
     pub fn serves_one_writer(&self) -> bool {
-        !matches!(self, Self::Unfit { .. })
+        !matches!(self, Self::Unsuitable { .. })
     }
 }
 
@@ -134,7 +134,7 @@ async fn probe(store: &dyn BlobStore, [twice, race]: &[String; 2]) -> Result<Pro
         // A plain put shows whether the server rejects the condition or all writes.
         Err(error) => {
             let taken = store.put(twice, FIRST).await.is_ok();
-            return if taken { Ok(ProbeResult::Unfit { lacks: CREATE, error }) } else { Err(error) };
+            return if taken { Ok(ProbeResult::Unsuitable { lacks: CREATE, error }) } else { Err(error) };
         }
     }
     let wrong = |reason: String| BlobError::Other { key: twice.clone(), reason };
@@ -145,7 +145,7 @@ async fn probe(store: &dyn BlobStore, [twice, race]: &[String; 2]) -> Result<Pro
         Err(e) => return Err(e),
     };
     if let Err(error) = suffix {
-        return Ok(ProbeResult::Unfit { lacks: SUFFIX, error });
+        return Ok(ProbeResult::Unsuitable { lacks: SUFFIX, error });
     }
     let second = store.create(twice, Bytes::from_static(b"second")).await;
     if second.is_ok() || store.get(twice).await? != FIRST {

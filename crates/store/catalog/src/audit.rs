@@ -2,7 +2,7 @@
 //!
 //! This also works while the bucket is in use. Roots are read before objects are listed, so every object of the newest
 //! root already exists and stays for the grace period. The caller chooses which objects to read in full
-//! ([`Stock::live`], [`check_object`]).
+//! ([`Audit::live`], [`check_object`]).
 
 mod object;
 
@@ -16,7 +16,7 @@ use skald_blob::{BlobError, BlobMeta};
 use skald_model::Writer;
 use skald_segment::{SectionEntry, SectionKey};
 
-pub use self::object::{Checked, LiveObject, check_object};
+pub use self::object::{LiveObject, ObjectCheck, check_object};
 use crate::{client::Catalog, content::Content, entry::Entry, error::CatalogError, keys, page::EntryTable, root::Root};
 
 /// Role of an object with respect to the newest root.
@@ -29,7 +29,7 @@ pub enum Role {
     /// Consumed, or referenced only by older roots. Deleted once those roots have expired.
     Superseded,
     /// Referenced by no root: the output of a job that is running or did not commit.
-    Unnamed,
+    Unreferenced,
     /// Roots, pages, SEALs and registrations.
     Catalog,
     /// Not part of the catalog.
@@ -56,7 +56,7 @@ pub struct Overlap {
 
 /// Result of a bucket audit.
 #[derive(Clone, Debug, Default)]
-pub struct Stock {
+pub struct Audit {
     /// The newest readable root, if there is one.
     pub root: Option<Arc<Root>>,
     /// Number of objects and their bytes, by role.
@@ -76,7 +76,7 @@ impl Catalog {
     ///
     /// # Errors
     /// If the bucket fails. Missing and damaged objects are reported in the result instead.
-    pub async fn take_stock(&self, grace: Duration) -> Result<Stock, CatalogError> {
+    pub async fn audit(&self, grace: Duration) -> Result<Audit, CatalogError> {
         let mut losses = Vec::new();
         let mut ages = self.roots().await?;
         ages.sort_unstable_by_key(|root| root.generation);
@@ -132,10 +132,10 @@ impl Catalog {
 
 /// Compares the ascending `roots` with the objects `listed` afterwards. Unreferenced objects up to `before_ms` are
 /// orphans.
-fn compare(roots: &[Content], listed: &[BlobMeta], before_ms: i64, losses: Vec<Loss>) -> Stock {
+fn compare(roots: &[Content], listed: &[BlobMeta], before_ms: i64, losses: Vec<Loss>) -> Audit {
     let genesis = Content::genesis(keys::SHARD_ZERO);
     let newest = roots.last().unwrap_or(&genesis);
-    let mut stock = Stock { root: roots.last().map(|content| content.root().clone()), losses, ..Stock::default() };
+    let mut audit = Audit { root: roots.last().map(|content| content.root().clone()), losses, ..Audit::default() };
     let sizes: HashMap<&str, u64> = listed.iter().map(|meta| (meta.key.as_str(), meta.size)).collect();
     let mut referenced: BTreeMap<&str, Vec<SectionEntry>> = BTreeMap::new();
     for entry in newest.entries() {
@@ -144,29 +144,29 @@ fn compare(roots: &[Content], listed: &[BlobMeta], before_ms: i64, losses: Vec<L
     let earlier: HashSet<&str> = roots.iter().flat_map(Content::entries).map(|entry| &*entry.object).collect();
     for meta in listed {
         let role = role_of(meta, newest.root(), &referenced, &earlier);
-        let (count, bytes) = stock.roles.entry(role).or_default();
+        let (count, bytes) = audit.roles.entry(role).or_default();
         (*count, *bytes) = (*count + 1, *bytes + meta.size);
         match role {
             Role::Flushed => {
-                stock.live.push(LiveObject { key: meta.key.clone(), size: meta.size, sections: Vec::new() });
+                audit.live.push(LiveObject { key: meta.key.clone(), size: meta.size, sections: Vec::new() });
             }
-            Role::Unnamed if meta.modified_ms <= before_ms => stock.orphans.push(meta.clone()),
+            Role::Unreferenced if meta.modified_ms <= before_ms => audit.orphans.push(meta.clone()),
             _ => {}
         }
     }
     for (key, sections) in referenced {
         match sizes.get(key) {
-            Some(&size) => stock.live.push(LiveObject { key: key.to_owned(), size, sections }),
+            Some(&size) => audit.live.push(LiveObject { key: key.to_owned(), size, sections }),
             None => {
                 let rows: u64 = sections.iter().map(|section| section.rows).sum();
                 let reason = format!("is not there; the newest root names {rows} rows in it");
-                stock.losses.push(Loss { key: key.to_owned(), reason });
+                audit.losses.push(Loss { key: key.to_owned(), reason });
             }
         }
     }
-    stock.losses.extend(log_losses(newest.root(), &sizes));
-    stock.overlaps = overlaps(newest);
-    stock
+    audit.losses.extend(log_losses(newest.root(), &sizes));
+    audit.overlaps = overlaps(newest);
+    audit
 }
 
 fn role_of(
@@ -192,7 +192,7 @@ fn role_of(
         keys::CLOCK_KEY => Role::Catalog,
         _ if referenced.contains_key(key) => Role::Folded,
         _ if earlier.contains(key) => Role::Superseded,
-        _ if key.starts_with(&keys::all_segments_prefix(newest.shard)) => Role::Unnamed,
+        _ if key.starts_with(&keys::all_segments_prefix(newest.shard)) => Role::Unreferenced,
         _ => Role::Foreign,
     }
 }

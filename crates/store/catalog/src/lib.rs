@@ -12,7 +12,7 @@
 //! - [`plan_fold`], [`plan_merges`], [`plan_moves`], [`Absence`], [`Garbage`]: pure planning of folds, merges, moves,
 //!   seals and garbage collection.
 //! - [`Catalog`]: reads and commits over a bucket. [`RootCursor`]: follows the newest root.
-//! - [`Stock`]: an audit of the whole bucket against its catalog.
+//! - [`Audit`]: an audit of the whole bucket against its catalog.
 //!
 //! Not here: merging rows (`segment`, `compactor`), serving views (`index-gateway`), deleting objects (`compactor`).
 mod absence;
@@ -39,7 +39,7 @@ mod usage;
 mod view;
 
 pub use absence::Absence;
-pub use audit::{Checked, LiveObject, Loss, Overlap, Role, Stock, check_object};
+pub use audit::{Audit, LiveObject, Loss, ObjectCheck, Overlap, Role, check_object};
 pub use change::Change;
 pub use client::Catalog;
 pub use commit::{FlushBody, FlushOutcome, RootOutcome};

@@ -8,7 +8,7 @@ use crate::{Memtable, table::Tenant};
 impl Memtable {
     /// Returns an arrival number that splits the rows into halves of about equal size, with at least one row before it
     /// and one at or after it. Returns `None` if all rows have the same number.
-    pub fn middle(&self) -> Option<u64> {
+    pub fn split_point(&self) -> Option<u64> {
         let tenants = self.tenants();
         let tables: Vec<_> = tenants.iter().filter_map(|tenant| self.tenant(tenant.as_str())).collect();
         let mut extents: Vec<Extent> = Vec::new();

@@ -67,7 +67,7 @@ impl Memtable {
         let Some(table) = self.tenant(tenant) else { return };
         let mut partial = Vec::new();
         for (labels, stream) in &*table.streams.read() {
-            if !overlaps(stream.min, stream.max, from, to) || texts.know(labels) || !matches(labels) {
+            if !overlaps(stream.min, stream.max, from, to) || texts.contains_all(labels) || !matches(labels) {
                 continue;
             }
             if within(stream.min, stream.max, from, to) {
@@ -79,7 +79,7 @@ impl Memtable {
         }
         // Decode outside the lock.
         for stream in partial {
-            if !texts.know(&stream.labels) && stream.count(from, to).is_some() {
+            if !texts.contains_all(&stream.labels) && stream.count(from, to).is_some() {
                 texts.add(&stream.labels);
             }
         }

@@ -145,7 +145,7 @@ fn parts_hold_every_row_once_and_their_bytes_are_halves() {
             numbers
         })
     };
-    let middle = table.middle().unwrap();
+    let middle = table.split_point().unwrap();
     assert!((140..210).contains(&middle), "{middle}");
     for at in [100, 101, 139, 140, 142, 199, 200, 230, 260, middle] {
         let (first, second) = (table.part(0, at - 1), table.part(at, u64::MAX));
@@ -163,11 +163,11 @@ fn parts_hold_every_row_once_and_their_bytes_are_halves() {
     // Equal lines at equal times are duplicates.
     assert_eq!(read(&part, "t", None, 0, 10).len(), 7);
     // One row cannot be split, but two can, even at the largest arrival number.
-    assert_eq!(table.part(119, 119).middle(), None);
-    assert_eq!(table.part(118, 119).middle(), Some(119));
+    assert_eq!(table.part(119, 119).split_point(), None);
+    assert_eq!(table.part(118, 119).split_point(), Some(119));
     let late = Memtable::new();
     late.insert(&tenant("t"), &id(1), vec![batch("a", u64::MAX - 1, &lines(2))], 5);
-    assert_eq!(late.middle(), Some(u64::MAX));
+    assert_eq!(late.split_point(), Some(u64::MAX));
 }
 
 #[test]

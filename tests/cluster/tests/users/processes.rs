@@ -6,7 +6,7 @@ use serde_json::json;
 use skald_testkit::{Service, Topology, load::now};
 
 use super::{Caller, line_of, token, until, user, users_file};
-use crate::exactly;
+use crate::start_unchanged;
 
 /// Number of rule groups, enough that each of two rulers owns some.
 const GROUPS: usize = 8;
@@ -17,7 +17,7 @@ async fn rules_and_tails_work_across_processes() -> Result<()> {
     let dev = user("dev", &["t"], &["push", "query", "rules"], &json!({"*": "{env=\"dev\"}"}));
     let file = users_file(folder.path(), vec![dev])?;
     let small = Topology { distributors: 1, queriers: 1, rulers: 2, redis: false, ..Topology::quick() };
-    let (_turn, mut cluster) = exactly(small.with("auth.users_file", &file)).await;
+    let (_lock, mut cluster) = start_unchanged(small.with("auth.users_file", &file)).await;
     // Add a querier without a users file, as during a rollout, behind its own frontend.
     cluster.set("auth.users_file", "");
     let querier = cluster.add(Service::Querier)?;

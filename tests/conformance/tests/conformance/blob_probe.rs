@@ -75,9 +75,9 @@ async fn the_probe_detects_faulty_stores_and_suggests_a_fix() {
         let store = FaultyStore { inner: MemoryStore::new(), condition };
         let found = probe_create_only(&store).await;
         assert_eq!(found, expect);
-        let objection = found.objection().unwrap();
+        let problem = found.problem().unwrap();
         for word in ["If-None-Match", "conditional writes", "memberlist.join_members"] {
-            assert!(objection.contains(word), "{objection}");
+            assert!(problem.contains(word), "{problem}");
         }
         // The probe deletes its objects.
         assert!(store.list("", None, 10).await.unwrap().is_empty());
@@ -90,7 +90,7 @@ async fn stores_without_a_server_pass() {
     let filesystem = StoreConfig::Filesystem { directory: directory.path().to_owned() };
     for store in [Arc::new(MemoryStore::new()) as Arc<dyn BlobStore>, open(&filesystem).unwrap()] {
         let found = probe_create_only(&*store).await;
-        assert_eq!((found.objection(), found), (None, ProbeResult::Atomic));
+        assert_eq!((found.problem(), found), (None, ProbeResult::Atomic));
         assert!(store.list("", None, 10).await.unwrap().is_empty());
     }
 }
@@ -150,6 +150,6 @@ async fn a_directory_without_hard_links_is_refused() {
     let store = FilesystemStore::open(Arc::new(NoLinks(RealDisk)), directory.path()).unwrap();
     let found = probe_create_only(&store).await;
     assert!(!found.serves_one_writer(), "{found:?}");
-    assert!(found.objection().unwrap().contains("takes no hard link"), "{found:?}");
+    assert!(found.problem().unwrap().contains("takes no hard link"), "{found:?}");
     assert!(store.list("", None, 10).await.unwrap().is_empty());
 }

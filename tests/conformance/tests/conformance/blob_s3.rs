@@ -50,10 +50,10 @@ async fn a_create_is_sent_once_and_reports_ambiguous_outcomes() {
     // (fault, requests, outcome, whether the object exists)
     let table = [
         (Verdict::Serve, 1, "ok", true),
-        (Verdict::DropAnswer, 1, "ambiguous", true),
+        (Verdict::DropResponse, 1, "ambiguous", true),
         (Verdict::DropRequest, 1, "ambiguous", false),
         (Verdict::FailAfter, 1, "ambiguous", true),
-        (Verdict::Refuse, 2, "ok", true),
+        (Verdict::Reject, 2, "ok", true),
     ];
     for (i, (fault, requests, outcome, exists)) in table.into_iter().enumerate() {
         let key = format!("create/{i}");
@@ -79,7 +79,7 @@ async fn a_create_is_sent_once_and_reports_ambiguous_outcomes() {
 async fn reads_and_overwrites_are_repeated() {
     let (server, config) = server().await;
     let store = S3Store::new(&config).unwrap();
-    for fault in [Verdict::Refuse, Verdict::FailAfter] {
+    for fault in [Verdict::Reject, Verdict::FailAfter] {
         server.handle.fail_next(2, fault);
         store.put("k", Bytes::from_static(b"body")).await.unwrap();
         server.handle.fail_next(2, fault);

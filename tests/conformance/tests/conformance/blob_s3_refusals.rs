@@ -121,7 +121,7 @@ async fn the_probe_classifies_missing_features() {
         let found = probe_create_only(&S3Store::new(&config).unwrap()).await;
         let (name, message) = match &found {
             ProbeResult::Atomic => ("atomic", String::new()),
-            ProbeResult::Unfit { .. } => ("unfit", found.objection().unwrap()),
+            ProbeResult::Unsuitable { .. } => ("unfit", found.problem().unwrap()),
             ProbeResult::Unreachable(error) => ("unreachable", error.to_string()),
             _ => ("other", String::new()),
         };

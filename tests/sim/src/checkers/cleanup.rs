@@ -1,21 +1,21 @@
 //! ExpiredIsGone, DeletedIsGone, DeletesComplete and GarbageIsGone: after all expiry and the grace period, the bucket
 //! holds only objects that the newest root references, and no expired or deleted rows.
 
-use skald_catalog::{Entry, Stock};
+use skald_catalog::{Audit, Entry};
 
 use super::{Violations, watch::Watch};
 use crate::removal::{self, DeleteRecord};
 
 /// Checks a bucket that has been idle for longer than the grace period, and its audit `stock`.
-pub(crate) fn check_cleanup(watch: &mut Watch, stock: &Stock, deletes: &[DeleteRecord], now_ns: i64) {
+pub(crate) fn check_cleanup(watch: &mut Watch, audit: &Audit, deletes: &[DeleteRecord], now_ns: i64) {
     let mut violations = Violations::default();
     if let Some(key) = watch.garbage().next() {
         violations.add("GarbageIsGone", || format!("{key} stays for ever"));
     }
-    if let Some(loss) = stock.losses.first() {
+    if let Some(loss) = audit.losses.first() {
         violations.add("LiveIsPresent", || format!("{} {}", loss.key, loss.reason));
     }
-    if let Some(overlap) = stock.overlaps.first() {
+    if let Some(overlap) = audit.overlaps.first() {
         violations
             .add("PlanTerminates", || format!("{} sections of {} are never merged", overlap.sections, overlap.key));
     }

@@ -150,7 +150,7 @@ impl Process {
         let deadline = Instant::now() + timeout;
         let mut last = String::new();
         while Instant::now() < deadline {
-            ensure!(!self.has_ended(), "{} ended while it started\n{}", self.name, self.last_words());
+            ensure!(!self.has_ended(), "{} ended while it started\n{}", self.name, self.log_tail());
             match client.get(&url).send().await {
                 Ok(response) if response.status().is_success() && !self.has_ended() => return Ok(()),
                 Ok(response) => last = response.text().await.unwrap_or_default(),
@@ -158,13 +158,13 @@ impl Process {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-        bail!("{} is not ready after {timeout:?}: {last}\n{}", self.name, self.last_words())
+        bail!("{} is not ready after {timeout:?}: {last}\n{}", self.name, self.log_tail())
     }
 
     /// Waits until this process's ring page shows the ingester or index gateway `id` in `state`. A ready process is
     /// usable only after gossip has announced it. While an ingester counts as missing because it lost its log, its
     /// state is `ACTIVE (lost its log)`.
-    pub async fn wait_sees(&self, id: &str, state: &str, timeout: Duration) -> Result<()> {
+    pub async fn wait_for_ring_state(&self, id: &str, state: &str, timeout: Duration) -> Result<()> {
         let page = if id.starts_with(Service::IndexGateway.name()) { "/indexgateway/ring" } else { "/ring" };
         let request =
             self.access.http()?.build()?.get(format!("{}{page}", self.http_url())).header("accept", "application/json");
@@ -206,10 +206,10 @@ impl Process {
             let Some(child) = self.child.as_mut() else { bail!("{name} does not run") };
             if let Some(status) = child.try_wait().context("waiting for a process")? {
                 self.child = None;
-                ensure!(status.success(), "{name} ended with {status}\n{}", self.last_words());
+                ensure!(status.success(), "{name} ended with {status}\n{}", self.log_tail());
                 return Ok(());
             }
-            ensure!(Instant::now() < deadline, "{name} does not stop\n{}", self.last_words());
+            ensure!(Instant::now() < deadline, "{name} does not stop\n{}", self.log_tail());
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
@@ -259,7 +259,7 @@ impl Process {
     }
 
     /// Returns the end of the log.
-    pub fn last_words(&self) -> String {
+    pub fn log_tail(&self) -> String {
         let read = || -> std::io::Result<String> {
             let mut file = File::open(self.log())?;
             let len = file.metadata()?.len();

@@ -20,11 +20,11 @@ pub enum Verdict {
     /// Serve the request normally.
     Serve,
     /// Respond with 503 `SlowDown` without executing the request.
-    Refuse,
+    Reject,
     /// Execute the request, then respond with 500 `InternalError`.
     FailAfter,
     /// Execute the request, then close the connection without responding.
-    DropAnswer,
+    DropResponse,
     /// Close the connection without executing the request.
     DropRequest,
     /// Keep the connection open, neither executing the request nor responding.
@@ -93,7 +93,7 @@ impl S3Handle {
 
     /// Rejects every request until [`S3Handle::heal`].
     pub fn fail_all(&self) {
-        self.decide(|_, _| Verdict::Refuse);
+        self.decide(|_, _| Verdict::Reject);
     }
 
     /// Calls `decide` with the method and path (`/bucket/key`) of every request.
@@ -174,7 +174,7 @@ impl S3Handle {
                 self.call(service, request).await?;
                 std::future::pending().await
             }
-            Verdict::Refuse => {
+            Verdict::Reject => {
                 // Drain the body, because a client that is still sending might not see the response.
                 let _ = http_body_util::BodyExt::collect(request.into_body()).await;
                 Ok(error_response(503, "SlowDown"))
@@ -184,7 +184,7 @@ impl S3Handle {
                 self.call(service, request).await?;
                 Ok(error_response(500, "InternalError"))
             }
-            Verdict::DropAnswer => {
+            Verdict::DropResponse => {
                 self.call(service, request).await?;
                 anyhow::bail!("the answer is dropped, as asked for")
             }

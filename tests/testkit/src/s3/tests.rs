@@ -24,7 +24,7 @@ async fn an_unsigned_request_is_denied() {
 async fn faults_are_injected_as_configured() {
     let (server, client) = server().await;
     let url = format!("{}/logs/k", server.endpoint);
-    server.handle.fail_next(2, Verdict::Refuse);
+    server.handle.fail_next(2, Verdict::Reject);
     for status in [503, 503, 403] {
         assert_eq!(client.get(&url).send().await.unwrap().status().as_u16(), status);
     }

@@ -7,8 +7,8 @@
 
 use std::collections::HashSet;
 
+use skald_go_compat::text::{REPLACEMENT, text};
 use skald_model::LineCondition;
-use skald_template::go::text::{FOREIGN, text};
 
 use crate::{
     matcher::{MatchOp, Matcher},
@@ -208,7 +208,7 @@ fn between_blanks(value: LineCondition) -> LineCondition {
         LineCondition::Always => LineCondition::Always,
         LineCondition::Literal { bytes, case_insensitive } => {
             let text = text(&bytes);
-            let pieces = text.split([' ', FOREIGN]).map(str::as_bytes);
+            let pieces = text.split([' ', REPLACEMENT]).map(str::as_bytes);
             LineCondition::all(pieces.map(|piece| match case_insensitive {
                 true => LineCondition::literal_in_any_case(piece),
                 false => LineCondition::literal(piece),

@@ -1,7 +1,7 @@
 //! Label values that rows and streams must have to pass a query.
 
 use regex_syntax::hir::literal::Extractor;
-use skald_template::go::regex_dialect::tree;
+use skald_go_compat::regex_dialect::tree;
 
 use crate::{
     matcher::{MatchOp, Matcher},

@@ -1,8 +1,8 @@
 //! The columns of a log query's result while it is being built.
 
 use hashbrown::HashMap;
+use skald_go_compat::text;
 use skald_model::{Labels, LabelsBuilder};
-use skald_template::go::text;
 use smallvec::SmallVec;
 
 use super::name_sets::NameSets;

@@ -5,8 +5,8 @@ mod rows;
 
 use std::sync::Arc;
 
+use skald_go_compat::text::text;
 use skald_model::{Labels, LabelsBuilder, MetadataColumn, Rows, Timestamp};
-use skald_template::go::text::text;
 use smallvec::SmallVec;
 
 use super::{

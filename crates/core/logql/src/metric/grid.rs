@@ -53,11 +53,11 @@ pub(crate) struct Bucket {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Counted {
     /// All samples fall into the same windows. Intervals with the same number share their windows.
-    Together(usize),
+    SameWindows(usize),
     /// The samples do not all fall into the same windows.
-    Apart,
+    MixedWindows,
     /// No sample falls into a window.
-    Nowhere,
+    NoWindow,
 }
 
 impl Grid {
@@ -111,16 +111,16 @@ impl Grid {
         let (from, to) = self.bounds();
         let (first, last) = (after.saturating_add(1).max(from), until.min(to.saturating_sub(1)));
         if first > last {
-            return Counted::Nowhere;
+            return Counted::NoWindow;
         }
         let step = |timestamp: i64| ceil_div(timestamp + self.offset - self.steps.start, self.steps.step);
         match (self.locate(first), self.locate(last)) {
             (Some(a), Some(b)) if a.id == b.id && (first, last) == (after.saturating_add(1), until) => {
-                Counted::Together(a.id)
+                Counted::SameWindows(a.id)
             }
             // Both ends are in the same gap between windows.
-            (None, None) if step(first) == step(last) => Counted::Nowhere,
-            _ => Counted::Apart,
+            (None, None) if step(first) == step(last) => Counted::NoWindow,
+            _ => Counted::MixedWindows,
         }
     }
 
@@ -187,9 +187,9 @@ mod tests {
                             (after + 1..=until).map(|t| grid.locate(t).map(|bucket| bucket.id)).collect();
                         let same = each.iter().all(|id| *id == each[0]);
                         let expect = match each[0] {
-                            Some(id) if same => Counted::Together(id),
-                            None if same => Counted::Nowhere,
-                            _ => Counted::Apart,
+                            Some(id) if same => Counted::SameWindows(id),
+                            None if same => Counted::NoWindow,
+                            _ => Counted::MixedWindows,
                         };
                         assert_eq!(grid.counted(after, until), expect, "{grid:?} after {after} until {until}");
                     }

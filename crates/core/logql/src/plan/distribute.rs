@@ -42,7 +42,7 @@ pub enum Merge {
     /// Every series comes from one shard.
     Disjoint,
     /// Not sharded: one task reads all streams.
-    Whole,
+    Unsharded,
 }
 
 /// A part of the query that is evaluated over rows.
@@ -173,7 +173,7 @@ fn merge_of_range(range: &RangeAggregation) -> Merge {
             if range.grouping.is_none() {
                 Merge::Disjoint
             } else {
-                Merge::Whole
+                Merge::Unsharded
             }
         }
     }
@@ -192,7 +192,7 @@ fn merged(merge: Merge, parts: Vec<MetricResult>, steps: Steps) -> Option<Vec<St
                 series.len() - 1
             });
             series[at].parts += 1;
-            if series[at].parts > 1 && matches!(merge, Merge::Disjoint | Merge::Whole) {
+            if series[at].parts > 1 && matches!(merge, Merge::Disjoint | Merge::Unsharded) {
                 return None;
             }
             for (ms, value) in points {
@@ -290,7 +290,7 @@ mod tests {
             ("absent_over_time(R)", &[("absent_over_time(R)", Merge::Everywhere)]),
             ("quantile_over_time(0.5, U)", &[("quantile_over_time(0.5, U)", Merge::Disjoint)]),
             ("sum(last_over_time(U))", &[("last_over_time(U)", Merge::Disjoint)]),
-            ("sum(avg_over_time(U) by (a))", &[("avg_over_time(U) by (a)", Merge::Whole)]),
+            ("sum(avg_over_time(U) by (a))", &[("avg_over_time(U) by (a)", Merge::Unsharded)]),
             (
                 "sum(rate(R)) / on () group_left () label_replace(min(min_over_time(U)), \"a\", \"b\", \"c\", \"d\")",
                 &[("sum(rate(R))", Merge::Sum), ("min(min_over_time(U))", Merge::Min)],

@@ -5,11 +5,11 @@
 //! requirements of its own parts.
 
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, Hir, HirKind};
-use skald_model::LineCondition;
-use skald_template::go::{
+use skald_go_compat::{
     regex_dialect::tree,
-    text::{FOREIGN, text},
+    text::{REPLACEMENT, text},
 };
+use skald_model::LineCondition;
 
 use crate::plain_texts::plain_texts;
 
@@ -75,7 +75,7 @@ fn required(hir: &Hir) -> LineCondition {
         HirKind::Capture(capture) => required(&capture.sub),
         // U+FFFD also matches invalid UTF-8 bytes, so only the text around it is required.
         HirKind::Literal(literal) => {
-            LineCondition::all(text(&literal.0).split(FOREIGN).map(|part| LineCondition::literal(part.as_bytes())))
+            LineCondition::all(text(&literal.0).split(REPLACEMENT).map(|part| LineCondition::literal(part.as_bytes())))
         }
         HirKind::Alternation(parts) if texts(hir).is_none() => LineCondition::any(parts.iter().map(required)),
         HirKind::Repetition(repetition) if repetition.min > 0 => required(&repetition.sub),
@@ -142,7 +142,7 @@ fn product(left: &[Text], right: &[Text]) -> Option<Vec<Text>> {
 fn texts(hir: &Hir) -> Option<Vec<Text>> {
     match hir.kind() {
         HirKind::Empty | HirKind::Look(_) => Some(vec![Text::default()]),
-        HirKind::Literal(literal) if literal.0.len() <= TEXT_BYTES_MAX && !text(&literal.0).contains(FOREIGN) => {
+        HirKind::Literal(literal) if literal.0.len() <= TEXT_BYTES_MAX && !text(&literal.0).contains(REPLACEMENT) => {
             let any_case = has_cases(&literal.0).then_some(false);
             Some(vec![Text { bytes: literal.0.to_vec(), any_case }])
         }
@@ -175,7 +175,7 @@ fn class_texts(class: &ClassUnicode) -> Option<Vec<Text>> {
         return None;
     }
     let chars: Vec<char> = class.iter().flat_map(|range| range.start()..=range.end()).collect();
-    if chars.contains(&FOREIGN) {
+    if chars.contains(&REPLACEMENT) {
         return None;
     }
     let text = |c: char| c.encode_utf8(&mut [0; 4]).as_bytes().to_vec();

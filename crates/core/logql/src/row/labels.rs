@@ -2,8 +2,8 @@
 
 use std::{borrow::Cow, ops::Range};
 
+use skald_go_compat::text::{self, text};
 use skald_model::{Labels, LabelsBuilder};
-use skald_template::go::text::{self, text};
 use smallvec::SmallVec;
 
 use super::{

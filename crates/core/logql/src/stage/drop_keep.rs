@@ -1,6 +1,6 @@
 //! `| drop …` and `| keep …`: remove labels by name or by matching value.
 
-use skald_template::go::text::text;
+use skald_go_compat::text::text;
 
 use super::RowContext;
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use skald_template::go::literal::quote;
+use skald_go_compat::literal::quote;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct IpMatcher {

@@ -3,7 +3,7 @@
 //! A missing label fails every typed comparison. A value that cannot be converted keeps the row and marks it with
 //! `LabelFilterErr`.
 
-use skald_template::go::{bytes, cast::parse_float, duration, literal::quote, regex_dialect, text::text};
+use skald_go_compat::{bytes, cast::parse_float, duration, literal::quote, regex_dialect, text::text};
 
 use super::ip::IpMatcher;
 use crate::{

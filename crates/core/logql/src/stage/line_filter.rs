@@ -5,8 +5,8 @@
 
 use aho_corasick::AhoCorasick;
 use memchr::memmem;
+use skald_go_compat::text::REPLACEMENT;
 use skald_model::{LineColumn, LineCondition};
-use skald_template::go::text::FOREIGN;
 
 use super::{
     ip::IpMatcher,
@@ -119,7 +119,7 @@ impl Test {
         };
         Ok(match op {
             // As in a regular expression, U+FFFD also matches the invalid bytes that are displayed as U+FFFD.
-            LineFilterOp::Contains | LineFilterOp::NotContains if text.contains(FOREIGN) => {
+            LineFilterOp::Contains | LineFilterOp::NotContains if text.contains(REPLACEMENT) => {
                 Self::regex(&regex_syntax::escape(text))?
             }
             LineFilterOp::Contains | LineFilterOp::NotContains => Self::literal(text.as_bytes()),

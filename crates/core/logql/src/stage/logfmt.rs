@@ -1,6 +1,6 @@
 //! `| logfmt`: extracts `key=value key="quoted value" bare` as labels.
 
-use skald_template::go::text::text;
+use skald_go_compat::text::text;
 use smallvec::SmallVec;
 
 use super::{Needed, RowContext, json_text::unescape, keys::Keys, path, sink::Sink, words};

@@ -1,7 +1,7 @@
 //! A single Aho-Corasick search for a filter with many literals, which avoids one search per literal and line.
 
 use aho_corasick::AhoCorasick;
-use skald_template::go::text::FOREIGN;
+use skald_go_compat::text::REPLACEMENT;
 
 use super::TEXTS_MAX;
 use crate::{
@@ -15,7 +15,7 @@ pub(super) fn many_texts(filter: &LineFilter) -> Option<AhoCorasick> {
     for alternative in &filter.alternatives {
         match (filter.op, alternative) {
             (LineFilterOp::Contains | LineFilterOp::NotContains, LineFilterText::Text(text))
-                if !text.contains(FOREIGN) =>
+                if !text.contains(REPLACEMENT) =>
             {
                 texts.push(text.clone());
             }

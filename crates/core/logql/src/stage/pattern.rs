@@ -1,7 +1,7 @@
 //! `| pattern "<ip> - <user> <_>"`: matches literals and captures from left to right.
 
 use memchr::memmem;
-use skald_template::go::text::text;
+use skald_go_compat::text::text;
 
 use super::{Needed, RowContext};
 use crate::{

@@ -2,7 +2,8 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use skald_template::{LabelId, Row, Template, go::text::text};
+use skald_go_compat::text::text;
+use skald_template::{LabelId, Row, Template};
 
 use super::RowContext;
 use crate::row::{NameId, Names};

@@ -1,6 +1,6 @@
 //! `| unwrap label`: converts a label's text to the sample value.
 
-use skald_template::go::{bytes, duration};
+use skald_go_compat::{bytes, duration};
 
 use super::{LabelFilterExec, label_filter::read_number};
 use crate::{

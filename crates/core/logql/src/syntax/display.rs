@@ -4,7 +4,7 @@ mod label_filter;
 
 use std::fmt::{self, Display, Formatter};
 
-use skald_template::go::{
+use skald_go_compat::{
     duration,
     literal::{format_general, quote},
 };

@@ -7,7 +7,7 @@
 //! The first invalid input becomes a [`Kind::Error`] token and ends the list. The parser reports it only if it gets
 //! that far.
 
-use skald_template::go::{bytes, duration, literal};
+use skald_go_compat::{bytes, duration, literal};
 
 use super::token::{Kind, function};
 
@@ -151,7 +151,7 @@ impl Lexer<'_> {
         let Some(Ok(end)) = end else { return self.error("literal not terminated", false) };
         let Some(value) = literal::unquote(&body[..end]) else {
             let message =
-                if literal::escapes_are_known(&body[..end]) { "invalid syntax" } else { "invalid char escape" };
+                if literal::escapes_are_valid(&body[..end]) { "invalid syntax" } else { "invalid char escape" };
             return self.error(message, false);
         };
         self.skip(end + 2);

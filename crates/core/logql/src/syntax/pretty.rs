@@ -1,7 +1,7 @@
 //! Pretty-printing of queries in Loki's layout. A part that fits stays on one line. Longer parts are split and indented
 //! by two spaces.
 
-use skald_template::go::{duration::format_prometheus, literal::quote};
+use skald_go_compat::{duration::format_prometheus, literal::quote};
 
 use super::{
     ast::{Binary, BinaryOp, Expr, Grouping, LogExpr, LogRange, MetricExpr, Stage},

@@ -1,6 +1,6 @@
 //! Semantic checks that run during parsing, with the error messages that Loki's clients expect.
 
-use skald_template::go::literal::format_number;
+use skald_go_compat::literal::format_number;
 
 use super::{
     ParseError,

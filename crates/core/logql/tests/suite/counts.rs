@@ -43,9 +43,9 @@ fn counted_result(
             rows.retain(|row| {
                 let until = (row.time - 1).div_euclid(cell_ns) * cell_ns + cell_ns;
                 match need.counted(Timestamp(until - cell_ns), Timestamp(until)) {
-                    Counted::Apart => return true,
-                    Counted::Nowhere => {}
-                    Counted::Together(steps) => {
+                    Counted::MixedWindows => return true,
+                    Counted::NoWindow => {}
+                    Counted::SameWindows(steps) => {
                         let mut stream = row.stream.clone();
                         stream.retain(|name, _| matters(name));
                         let cell = cells.entry((stream, row.metadata.clone(), steps)).or_default();

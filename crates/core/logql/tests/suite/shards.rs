@@ -22,7 +22,7 @@ fn name(merge: Merge) -> &'static str {
         Merge::Max => "merged: max",
         Merge::Everywhere => "merged: everywhere",
         Merge::Disjoint => "merged: disjoint",
-        Merge::Whole => "merged: whole",
+        Merge::Unsharded => "merged: whole",
     }
 }
 
@@ -65,7 +65,7 @@ fn distributed(
         };
         let whole = || Ok::<_, QueryError>(vec![evaluate(&leaf.expr, request, rows)?]);
         let parts =
-            if leaf.merge == Merge::Whole { whole()? } else { (0..shards).map(shard).collect::<Result<_, _>>()? };
+            if leaf.merge == Merge::Unsharded { whole()? } else { (0..shards).map(shard).collect::<Result<_, _>>()? };
         let answer = match distribution.merge(i, &params(request), parts)? {
             Some(answer) => answer,
             None => {
@@ -100,7 +100,7 @@ fn check_shards(seed: &Seed, coverage: &mut Coverage) -> Result<(), String> {
 
 #[test]
 fn shards_of_streams_agree_with_the_whole() {
-    let merges = [Merge::Sum, Merge::Min, Merge::Max, Merge::Everywhere, Merge::Disjoint, Merge::Whole];
+    let merges = [Merge::Sum, Merge::Min, Merge::Max, Merge::Everywhere, Merge::Disjoint, Merge::Unsharded];
     run(cases(2_000), check_shards).assert_seen(merges.map(name));
 }
 

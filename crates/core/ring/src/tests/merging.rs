@@ -183,7 +183,7 @@ fn the_note_of_a_sealing_is_for_one_absence() {
     assert_eq!(note, second.mark_sealed("r", "i", 5000, 9500));
     assert!(noted.mark_sealed("r", "i", 5000, 9600).is_empty() && noted.merge(&gone, 9700).is_empty());
     let record = |rings: &Rings| rings.get("r", "i").unwrap().instance.clone();
-    assert!(record(&noted).sealed && !record(&noted).is_missed() && record(&gone).is_missed());
+    assert!(record(&noted).sealed && !record(&noted).has_unsealed_log() && record(&gone).has_unsealed_log());
     // The member returns with a correct or a lagging clock, with or without having seen the update.
     for now in [9000, 10] {
         for knows_note in [false, true] {

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use skald_limits::Period;
 use skald_logql::format_value;
 use skald_model::{Labels, Rows};
-use skald_template::{Answers, Sample, Surroundings};
+use skald_template::{Environment, QueryResults, Sample};
 
 use super::{
     ExpectedAlert, ExpectedSample, UnitTest,
@@ -74,24 +74,24 @@ impl UnitTest {
         let mut now = 0;
         while now <= until.as_nanos() {
             let samples = instant(&rule.expr, now - offset, rows)?;
-            let mut answers = Answers::new();
+            let mut query_results = QueryResults::new();
             let found = loop {
-                let environment = Surroundings {
+                let environment = Environment {
                     external_labels: &self.external_labels,
                     external_url: &self.external_url,
                     now,
-                    answers: &answers,
+                    query_results: &query_results,
                 };
-                match compiled.found(&samples, &environment) {
+                match compiled.alerts(&samples, &environment) {
                     Ok(found) => break found,
-                    Err(query) if answers.len() < TEMPLATE_QUERIES_MAX => {
+                    Err(query) if query_results.len() < TEMPLATE_QUERIES_MAX => {
                         let answer = instant(&query, now, rows);
-                        answers.insert(query, answer);
+                        query_results.insert(query, answer);
                     }
                     Err(_) => return Err(format!("templates ask more than {TEMPLATE_QUERIES_MAX} queries")),
                 }
             };
-            alerts.step(found, compiled.hold, compiled.keep, now)?;
+            alerts.step(found, compiled.pending_for, compiled.keep_firing_for, now)?;
             now += interval.as_nanos();
         }
         let firing = alerts.iter().filter(|alert| alert.state == AlertState::Firing);

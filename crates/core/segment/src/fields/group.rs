@@ -97,7 +97,7 @@ impl OpenPage<'_> {
     ) -> Result<Cells, Fault> {
         let (values, head) = (self.column(column)?, self.head.fields.head);
         let (prefix, suffix) = self.head.columns[column].affixes();
-        let mut cache = reader.known_samples().map(std::mem::take).unwrap_or_default();
+        let mut cache = reader.sample_cache().map(std::mem::take).unwrap_or_default();
         let cached = match values {
             Column::Numbers { fraction, numbers } => {
                 let greatest = numbers.iter().fold(0, |bits, number| bits | number);
@@ -127,7 +127,7 @@ impl OpenPage<'_> {
             samples[index] = *sample;
             Some(())
         })?;
-        if let Some(cached) = reader.known_samples() {
+        if let Some(cached) = reader.sample_cache() {
             *cached = cache;
         }
         Ok(Cells::Some(unread))

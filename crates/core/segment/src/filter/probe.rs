@@ -116,7 +116,7 @@ impl FilterPlan {
     }
 
     /// Evaluates the filters. `fetched` holds the bytes of [`FilterPlan::ranges`], in order.
-    pub fn answer(&self, fetched: &[Bytes]) -> FilterResult {
+    pub fn evaluate(&self, fetched: &[Bytes]) -> FilterResult {
         let mut faults = Vec::new();
         let tables = [
             self.open(Table::Words, &self.words, fetched, &mut faults),

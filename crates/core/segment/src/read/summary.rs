@@ -41,7 +41,7 @@ impl ColumnPage<'_> {
     ///
     /// # Errors
     /// As [`PageRead::decode`].
-    pub fn thin(&mut self, stride: u64, is_new: &mut dyn FnMut(u64) -> bool) -> Result<(), SegmentError> {
+    pub fn subsample(&mut self, stride: u64, is_new: &mut dyn FnMut(u64) -> bool) -> Result<(), SegmentError> {
         let novel = self.fields.novel(&self.selection, is_new).map_err(|fault| self.fail(fault))?;
         // Sample by hash, because programs write their lines in cycles.
         let bound = u64::MAX / stride.max(1);

@@ -41,18 +41,18 @@ fn every_flipped_byte_is_reported_and_costs_no_more_than_its_part() {
         match directory.sections.iter().find(|e| e.data.contains(&at) || e.index.contains(&at)) {
             Some(entry) if entry.data.contains(&at) => {
                 assert_eq!((found.pages, fault.fault), (whole.pages - 1, Fault::Checksum), "byte {at}");
-                assert_eq!(fault.place.section, entry.key.to_string(), "byte {at}");
-                assert!(fault.place.offset <= at && at - fault.place.offset < 2000, "byte {at}: {fault}");
+                assert_eq!(fault.location.section, entry.key.to_string(), "byte {at}");
+                assert!(fault.location.offset <= at && at - fault.location.offset < 2000, "byte {at}: {fault}");
             }
             Some(entry) => {
                 assert_eq!(found.rows, whole.rows - entry.rows, "byte {at}");
                 assert_eq!(
-                    (&fault.place.section, fault.place.offset),
+                    (&fault.location.section, fault.location.offset),
                     (&entry.key.to_string(), entry.index.start),
                     "byte {at}"
                 );
             }
-            None if at < 8 => assert_eq!((found.rows, fault.place.part.as_str()), (whole.rows, "header")),
+            None if at < 8 => assert_eq!((found.rows, fault.location.part.as_str()), (whole.rows, "header")),
             None => assert_eq!(found.rows, 0, "byte {at}"),
         }
     }

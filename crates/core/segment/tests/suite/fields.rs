@@ -51,8 +51,8 @@ fn columns_and_text_give_the_same_rows() {
     assert!(verify(&columns).faults.is_empty());
     assert_eq!(read_all(&columns), rows);
     let (from, to) = (rows[700].timestamp, rows[3500].timestamp);
-    for lines in [LinesWanted::Whole, LinesWanted::Lengths, LinesWanted::None] {
-        let wanted = Columns { lines, metadata: MetadataWanted::All, arrivals: false };
+    for lines in [LineSelection::Whole, LineSelection::Lengths, LineSelection::None] {
+        let wanted = Columns { lines, metadata: MetadataSelection::All, arrivals: false };
         for app in ["a", "b"] {
             let matches = |labels: &Labels| labels.get("app") == Some(app);
             let read = |object| read(object, 0, &matches, from, to, &wanted);

@@ -49,7 +49,7 @@ fn probe(object: &Bytes, condition: &LineCondition) -> Option<(Vec<usize>, u64, 
     assert!(plan.ranges.windows(2).all(|w| w[0].end < w[1].start), "ranges ascend: {:?}", plan.ranges);
     assert!(plan.ranges.iter().all(|r| entry.data.start <= r.start && r.end <= entry.data.end));
     let fetched: Vec<Bytes> = plan.ranges.iter().map(|r| cut(object, r)).collect();
-    let answer = plan.answer(&fetched);
+    let answer = plan.evaluate(&fetched);
     assert_eq!(answer.passes.len(), pages.len());
     Some(((0..pages.len()).filter(|&i| answer.passes[i]).collect(), plan.bytes(), answer.faults.len()))
 }
@@ -110,8 +110,8 @@ fn damaged_filters_let_pages_pass_and_are_reported() {
         let report = verify(&damaged);
         let [fault] = &report.faults[..] else { panic!("byte {at}: {:?}", report.faults) };
         assert_eq!((report.rows, fault.fault), (whole.rows, Fault::Checksum));
-        assert!(fault.place.part.starts_with("identifiers filter stripe"), "{fault}");
-        assert!(fault.place.offset <= at);
+        assert!(fault.location.part.starts_with("identifiers filter stripe"), "{fault}");
+        assert!(fault.location.offset <= at);
         let (passed, _, faults) = probe(&damaged, &wanted).unwrap();
         assert!(found.iter().all(|page| passed.contains(page)));
         assert!(faults <= 1);
@@ -174,6 +174,6 @@ fn fewer_bytes_than_planned_let_pages_pass() {
     let index = index(&object, entry);
     let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
     let plan = FilterPlan::new(&index, &literal("nowhere"), &pages).unwrap();
-    let answer = plan.answer(&[]);
+    let answer = plan.evaluate(&[]);
     assert!(answer.passes.iter().all(|&passes| passes) && !answer.faults.is_empty());
 }

@@ -111,7 +111,7 @@ fn stored_filters_match_their_page() {
     let pages = plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages;
     let passes = |condition: LineCondition, values: &[(&str, &str)]| {
         let plan = FilterPlan::with_values(&index, &condition, values, &pages).unwrap();
-        plan.answer(&plan.ranges.iter().map(|range| cut(&object, range)).collect::<Vec<_>>()).passes[0]
+        plan.evaluate(&plan.ranges.iter().map(|range| cut(&object, range)).collect::<Vec<_>>()).passes[0]
     };
     let has_trace = |number| passes(LineCondition::Always, &[("trace_id", &identifier(number))]);
     let has_text = |text: &str| passes(LineCondition::literal(text.as_bytes().to_vec()), &[]);

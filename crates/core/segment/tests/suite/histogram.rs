@@ -102,7 +102,7 @@ fn a_damaged_histogram_costs_nothing_else() {
     let damaged = Bytes::from(damaged);
     let found = verify(&damaged);
     assert_eq!((found.rows, found.faults.len()), (rows.len() as u64, 1));
-    assert_eq!(found.faults[0].place.part, "histogram");
+    assert_eq!(found.faults[0].location.part, "histogram");
     assert_eq!(read_all(&damaged), rows);
 }
 

@@ -35,7 +35,7 @@ proptest! {
         let object = write(&[to_rows(&sorted)], options(page_bytes, Codec::default()));
         let to = from + len;
         let wanted = |labels: &Labels| labels.get("app") == Some(&app) || labels.get("pod") == Some("p-2");
-        let columns = Columns { lines: LinesWanted::None, metadata: MetadataWanted::Keys(vec!["trace_id".into()]), arrivals: false };
+        let columns = Columns { lines: LineSelection::None, metadata: MetadataSelection::Keys(vec!["trace_id".into()]), arrivals: false };
         let expect: Vec<Row> = sorted.iter().filter(|r| wanted(&r.labels) && (from..to).contains(&r.timestamp)).cloned().collect();
         prop_assert_eq!(&read(&object, 0, &wanted, from, to, &Columns::ALL), &expect);
         let narrow: Vec<Row> = expect
@@ -54,7 +54,7 @@ proptest! {
         let times = TimeSet::union(ends.chunks_exact(2).map(|ends| (ends[0], ends[1])));
         let index = index(&object, &directory(&object).sections[0]);
         let wanted: Vec<bool> = index.streams().iter().map(|stream| stream.labels.get("pod") != Some("p-1")).collect();
-        let columns = Columns { lines: LinesWanted::Lengths, ..Columns::ALL };
+        let columns = Columns { lines: LineSelection::Lengths, ..Columns::ALL };
         let found = read_pages(&object, &plan_streams(&index, &wanted, &times, &columns));
         let within = |row: &&Row| times.overlaps(Timestamp(row.timestamp), Timestamp(row.timestamp));
         let expect: Vec<Row> = sorted

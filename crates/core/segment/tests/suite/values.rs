@@ -32,7 +32,7 @@ fn plan(object: &Bytes, value: &str) -> Option<FilterPlan> {
 fn passing(object: &Bytes, value: &str) -> Vec<usize> {
     let Some(plan) = plan(object, value) else { return (0..PAGES).collect() };
     assert!(plan.ranges.iter().all(|range| plan.area.start <= range.start && range.end <= plan.area.end));
-    let answer = plan.answer(&plan.ranges.iter().map(|range| cut(object, range)).collect::<Vec<_>>());
+    let answer = plan.evaluate(&plan.ranges.iter().map(|range| cut(object, range)).collect::<Vec<_>>());
     (0..PAGES).filter(|&page| answer.passes[page]).collect()
 }
 

@@ -1,10 +1,11 @@
 //! Function and method calls, and the conversion of arguments to parameter types.
 
 use super::{At, Execution};
+use skald_go_compat::text::text;
+
 use crate::{
     ast::{Command, Term, TermKind},
     functions::{Body, Function, Param},
-    go::text::text,
     gotime,
     value::{IntKind, OUTPUT_BYTES_MAX, Value},
 };
@@ -61,7 +62,7 @@ impl<'r> Execution<'r, '_> {
                     Some(Err(message)) => Err(message.clone()),
                     None => {
                         self.charge(REGEX_STEPS)?;
-                        crate::go::regex_dialect::compile_text(values[0].as_text())
+                        skald_go_compat::regex_dialect::compile_text(values[0].as_text())
                             .and_then(|regex| body(&regex, &values))
                     }
                 }

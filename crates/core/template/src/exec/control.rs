@@ -3,9 +3,10 @@
 use std::rc::Rc;
 
 use super::{At, Execution, unwrap_interface};
+use skald_go_compat::literal::quote;
+
 use crate::{
     ast::{Branch, Invocation, Node, Pipe},
-    go::literal::quote,
     gofmt,
     value::Value,
 };

@@ -7,8 +7,9 @@ use super::{
     Param::{self, Any, Text},
     WithHost, encoding, plain, regexes, variadic,
 };
+use skald_go_compat::{cast, duration, literal::quote};
+
 use crate::{
-    go::{cast, duration, literal::quote},
     gofmt,
     gotime::{Time, format},
     value::{IntKind, Value},

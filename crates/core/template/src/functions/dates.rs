@@ -5,8 +5,9 @@ use super::{
     Param::{Any, Text, Time as Instant},
     plain,
 };
+use skald_go_compat::literal::quote;
+
 use crate::{
-    go::literal::quote,
     gotime::{Time, Zone, format, parse},
     value::Value,
 };

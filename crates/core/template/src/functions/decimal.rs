@@ -48,7 +48,7 @@ pub(super) fn fold(numbers: &[f64], op: Op) -> Result<f64, String> {
 impl Decimal {
     fn of(number: f64) -> Result<Self, String> {
         if !number.is_finite() {
-            let shown = crate::go::literal::format_number(number);
+            let shown = skald_go_compat::literal::format_number(number);
             return Err(format!("Cannot create a Decimal from {shown}"));
         }
         let text = format!("{number:e}");

@@ -16,7 +16,9 @@ use super::{
     Param::{Reflect, Text},
     check_size, plain, variadic,
 };
-use crate::{go::literal::quote, gofmt, value::Value};
+use skald_go_compat::literal::quote;
+
+use crate::{gofmt, value::Value};
 
 pub(super) static TABLE: &[Definition] = &[
     plain("b64enc", &[Text], |a| {

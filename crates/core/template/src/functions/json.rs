@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, rc::Rc};
 
 use super::{Definition, Param::Text, plain};
-use crate::{go::cast, value::Value};
+use skald_go_compat::cast;
+
+use crate::value::Value;
 
 /// Maximum nesting depth.
 const DEPTH_MAX: usize = 100;

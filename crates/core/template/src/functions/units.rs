@@ -1,10 +1,9 @@
 //! Functions that convert sizes and durations to numbers.
 
 use super::{Definition, Param::Text, plain};
-use crate::{
-    go::{bytes, duration},
-    value::Value,
-};
+use skald_go_compat::{bytes, duration};
+
+use crate::value::Value;
 
 pub(super) static TABLE: &[Definition] = &[
     plain("bytes", &[Text], |a| Ok(Value::Float(bytes::read(a[0].as_text())? as f64))),

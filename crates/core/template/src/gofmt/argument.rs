@@ -1,8 +1,9 @@
 //! Formatting of one value with one verb.
 
 use super::{float, number, spec::Spec};
+use skald_go_compat::{duration, literal::quote};
+
 use crate::{
-    go::{duration, literal::quote},
     gotime::{MONTHS, WEEKDAYS, format},
     value::{IntKind, Value},
 };

@@ -1,7 +1,7 @@
 //! Formatting of integers and characters.
 
 use super::spec::Spec;
-use crate::go::literal::quote;
+use skald_go_compat::literal::quote;
 
 /// A formatted number.
 pub(super) enum Padded {

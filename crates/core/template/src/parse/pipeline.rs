@@ -1,11 +1,12 @@
 //! Parsing of an action's contents: pipelines, commands, terms and variables.
 
 use super::{Parsed, Parser};
+use skald_go_compat::literal::{quote, unquote};
+
 use crate::{
     ast::{Command, Path, Pipe, Term, TermKind},
     constant,
     functions::Function,
-    go::literal::{quote, unquote},
     lex::{Kind, Token},
 };
 

@@ -1,9 +1,10 @@
 //! Parsing of text, actions, control structures and definitions.
 
 use super::{Parsed, Parser};
+use skald_go_compat::literal::quote;
+
 use crate::{
     ast::{Branch, Invocation, Node, Pipe, Term, TermKind},
-    go::literal::quote,
     lex::{Kind, Token},
 };
 

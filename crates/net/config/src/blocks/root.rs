@@ -90,7 +90,7 @@ impl Config {
     }
 
     /// Whether this process is standalone, with no members to join.
-    pub fn is_alone(&self) -> bool {
+    pub fn is_standalone(&self) -> bool {
         self.memberlist.join_members.iter().all(String::is_empty)
     }
 

@@ -52,7 +52,7 @@ const ALIASES: [(&str, &str); 45] = [
 ];
 
 /// All aliases as `(Loki's path, ours)`. Each one also covers the keys below it.
-pub fn other_names() -> impl Iterator<Item = (&'static str, &'static str)> {
+pub fn key_aliases() -> impl Iterator<Item = (&'static str, &'static str)> {
     ALIASES.into_iter().chain(super::client_tls::ALIASES.iter().copied())
 }
 
@@ -61,7 +61,7 @@ pub(crate) fn resolve(path: &[String]) -> (Vec<String>, bool) {
     let mut joined = path.join(".");
     let mut renamed = false;
     // Aliases may chain once (`common.storage`, then `storage_config.aws`). A test checks that there is no cycle.
-    while let Some(next) = other_names().find_map(|(from, to)| {
+    while let Some(next) = key_aliases().find_map(|(from, to)| {
         let rest = joined.strip_prefix(from)?;
         (rest.is_empty() || rest.starts_with('.')).then(|| format!("{to}{rest}"))
     }) {
@@ -74,12 +74,12 @@ pub(crate) fn resolve(path: &[String]) -> (Vec<String>, bool) {
 /// Whether there is an alias below `path`, in which case the block must be traversed.
 pub(crate) fn has_children(path: &[String]) -> bool {
     let prefix = format!("{}.", path.join("."));
-    other_names().any(|(from, _)| from.starts_with(&prefix))
+    key_aliases().any(|(from, _)| from.starts_with(&prefix))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{other_names, resolve};
+    use super::{key_aliases, resolve};
     use crate::{
         Config,
         keys::{foreign, schema},
@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn every_alias_ends_at_a_known_key() {
         let schema = schema::of(&Config::default());
-        for (from, _) in other_names() {
+        for (from, _) in key_aliases() {
             let path: Vec<String> = from.split('.').map(str::to_owned).collect();
             let (ours, renamed) = resolve(&path);
             let known = schema::node(&schema, &ours).is_some()

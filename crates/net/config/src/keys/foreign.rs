@@ -24,31 +24,31 @@ pub(crate) struct Foreign {
     pub(crate) path: &'static str,
     /// Describes Skald's behaviour, or names the setting to use instead.
     pub(crate) text: &'static str,
-    pub(crate) weight: Weight,
+    pub(crate) weight: Severity,
     /// Values that match Skald's behaviour anyway.
     supported_values: &'static [&'static str],
 }
 
 /// The severity of ignoring a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Weight {
+pub enum Severity {
     /// Skald does not need the key.
     Harmless,
     /// The feature is missing, or another setting controls it.
     Replaced,
     /// Ignoring the key could misplace data, keep it too long, allow unauthorized access or split the cluster.
-    Dangerous(When),
+    Dangerous(Condition),
 }
 
 /// The condition under which a dangerous key prevents startup. Otherwise the key is harmless.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum When {
+pub enum Condition {
     /// Regardless of other settings.
     Always,
     /// No other setting selects a store, so lines would go to the local disk.
     NoStore,
     /// `memberlist.join_members` is empty.
-    Alone,
+    Standalone,
     /// `memberlist.join_members` is empty, and this process lacks some roles.
     Incomplete,
     /// `memberlist.keys_file` is not set.
@@ -58,23 +58,23 @@ pub enum When {
 const fn entry(
     path: &'static str,
     text: &'static str,
-    weight: Weight,
+    weight: Severity,
     supported_values: &'static [&'static str],
 ) -> Foreign {
     Foreign { path, text, weight, supported_values }
 }
 
 const fn harmless(path: &'static str, text: &'static str) -> Foreign {
-    entry(path, text, Weight::Harmless, &[])
+    entry(path, text, Severity::Harmless, &[])
 }
 
 const fn replaced(path: &'static str, text: &'static str) -> Foreign {
-    entry(path, text, Weight::Replaced, &[])
+    entry(path, text, Severity::Replaced, &[])
 }
 
 /// A dangerous key. The values `false` and `""` request nothing and are accepted.
-const fn dangerous(path: &'static str, when: When, text: &'static str) -> Foreign {
-    entry(path, text, Weight::Dangerous(when), &["false"])
+const fn dangerous(path: &'static str, when: Condition, text: &'static str) -> Foreign {
+    entry(path, text, Severity::Dangerous(when), &["false"])
 }
 
 impl Foreign {
@@ -99,12 +99,12 @@ impl Foreign {
 
     /// Whether the key configures an unsupported object store.
     pub(crate) fn is_store(&self) -> bool {
-        self.weight == Weight::Dangerous(When::NoStore)
+        self.weight == Severity::Dangerous(Condition::NoStore)
     }
 
     /// Whether the key selects the key-value store of a ring.
     pub(crate) fn is_ring(&self) -> bool {
-        self.weight == Weight::Dangerous(When::Alone)
+        self.weight == Severity::Dangerous(Condition::Standalone)
     }
 
     /// Whether this entry covers the key at `path`.
@@ -161,7 +161,7 @@ pub(crate) fn children(path: &[String]) -> impl Iterator<Item = &'static str> {
 }
 
 /// All of Loki's keys that have no effect, as path, severity and explanation. Each also covers the keys below it.
-pub fn foreign_keys() -> impl Iterator<Item = (&'static str, Weight, &'static str)> {
+pub fn foreign_keys() -> impl Iterator<Item = (&'static str, Severity, &'static str)> {
     all().map(|entry| (entry.path, entry.weight, entry.text))
 }
 

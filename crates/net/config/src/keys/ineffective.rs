@@ -2,7 +2,7 @@
 
 use crate::{
     Problem,
-    keys::foreign::{Foreign, Weight, When},
+    keys::foreign::{Condition, Foreign, Severity},
 };
 
 /// An occurrence of a key without effect, in a file or a flag.
@@ -21,7 +21,7 @@ pub(crate) struct Context {
     /// A supported setting selects the object store.
     pub(crate) has_store: bool,
     /// `memberlist.join_members` is empty.
-    pub(crate) is_alone: bool,
+    pub(crate) is_standalone: bool,
     /// The file has an in-memory ring, so it is meant for one process regardless of the settings of other rings.
     pub(crate) has_own_ring: bool,
     /// Gossip is encrypted.
@@ -48,15 +48,15 @@ pub(crate) fn classify(keys: &[Ineffective], context: Context) -> Findings {
         // Report a block only once, however many of its keys are set.
         let is_reported = reported.iter().any(|entry| std::ptr::eq(*entry, key.entry));
         match weight {
-            Weight::Dangerous(When::NoStore) | Weight::Replaced if is_reported => {}
-            Weight::Dangerous(when) if when.applies(context) => {
+            Severity::Dangerous(Condition::NoStore) | Severity::Replaced if is_reported => {}
+            Severity::Dangerous(when) if when.applies(context) => {
                 reported.push(key.entry);
                 findings.problems.push(problem(format!("{} cannot be honoured: {text}{}", key.written, when.remark())));
             }
-            Weight::Harmless | Weight::Dangerous(_) => {
+            Severity::Harmless | Severity::Dangerous(_) => {
                 findings.harmless.push(problem(format!("{}: {text}", key.written)));
             }
-            Weight::Replaced => {
+            Severity::Replaced => {
                 reported.push(key.entry);
                 findings.warnings.push(problem(format!("{} has no effect: {text}", key.written)));
             }
@@ -65,14 +65,14 @@ pub(crate) fn classify(keys: &[Ineffective], context: Context) -> Findings {
     findings
 }
 
-impl When {
+impl Condition {
     fn applies(self, context: Context) -> bool {
         match self {
             Self::Always => true,
             Self::ClearGossip => !context.has_gossip_keys,
             Self::NoStore => !context.has_store,
-            Self::Alone => context.is_alone && !context.has_own_ring,
-            Self::Incomplete => context.is_alone && !context.has_all_roles,
+            Self::Standalone => context.is_standalone && !context.has_own_ring,
+            Self::Incomplete => context.is_standalone && !context.has_all_roles,
         }
     }
 
@@ -80,7 +80,7 @@ impl When {
     const fn remark(self) -> &'static str {
         match self {
             Self::Always | Self::NoStore | Self::ClearGossip => "",
-            Self::Alone => {
+            Self::Standalone => {
                 ", which names nobody, so that each process would be a cluster of its own; \
                  a single process has the store 'inmemory'"
             }

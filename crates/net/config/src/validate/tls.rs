@@ -40,7 +40,7 @@ impl Config {
             "cluster_tls.enabled needs cluster_tls.cert_file, key_file and ca_file, or server.grpc_tls_config",
         );
         check(
-            !has_own || cluster.enabled || self.is_alone(),
+            !has_own || cluster.enabled || self.is_standalone(),
             "server.grpc_tls_config needs cluster_tls.enabled, or other processes would call this port in clear text",
         );
         check(
@@ -68,7 +68,7 @@ impl Config {
             ),
             (!is_strict, "server.tls_transition is set: all ports still take clear text from anybody"),
             (
-                is_closed && !has_keys && !self.is_alone(),
+                is_closed && !has_keys && !self.is_standalone(),
                 "cluster_tls.enabled does not cover gossip, which is open to anybody: set memberlist.keys_file",
             ),
             (

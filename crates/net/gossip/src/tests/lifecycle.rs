@@ -102,7 +102,7 @@ async fn instance_is_writable_after_an_unfinished_departure() {
     let lifecycler = Lifecycler::start(gossip.clone(), config("a")).await.unwrap();
     lifecycler.activate();
     lifecycler.leaving(0);
-    lifecycler.keep_place_on_leave();
+    lifecycler.stay_registered_on_leave();
     lifecycler.leave(0).await;
     assert_eq!((lifecycler.state(), lifecycler.record().read_only_since_ms), (State::Leaving, Some(1000)));
     time.store(5000, Ordering::Relaxed);

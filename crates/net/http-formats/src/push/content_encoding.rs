@@ -83,7 +83,7 @@ pub(super) fn decompress_snappy(body: &[u8], max: usize) -> Result<Bytes, PushBo
     let corrupt = |error: snap::Error| PushBodyError::invalid(error.to_string());
     let len = snap::raw::decompress_len(body).map_err(corrupt)?;
     if len > max {
-        return Err(PushBodyError::TooLarge { what: "decompressed ", size: len as u64, max: max as u64 });
+        return Err(PushBodyError::TooLarge { qualifier: "decompressed ", size: len as u64, max: max as u64 });
     }
     // A snappy element expands to at most 64 bytes from 2. A larger declared length is corrupt, so do not allocate it.
     if len / 32 > body.len() {
@@ -102,7 +102,7 @@ fn inflate(reader: impl Read, max: usize) -> Result<Bytes, PushBodyError> {
     // Reading one extra byte distinguishes "too large" from "exactly fits".
     let read = reader.take(max as u64 + 1).read_to_end(&mut out);
     if out.len() > max {
-        return Err(PushBodyError::TooLarge { what: "decompressed ", size: out.len() as u64, max: max as u64 });
+        return Err(PushBodyError::TooLarge { qualifier: "decompressed ", size: out.len() as u64, max: max as u64 });
     }
     read.map_err(damaged)?;
     Ok(out.into())

@@ -8,7 +8,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 use skald_model::Timestamp;
 
 use super::{
-    Pair, PushBody, PushBodyError, PushEntry, PushStream, Unread,
+    Pair, PushBody, PushBodyError, PushEntry, PushStream, UnreadableEntries,
     reader::{Kind, Reader},
     unexpected::{UnexpectedMembers, truncated},
 };
@@ -68,7 +68,7 @@ fn stream<'a, F: Dialect>(reader: &mut Reader<'a>, index: usize, body: &mut Push
         return reader.skip().map(drop);
     }
     let path = format!("streams[{index}]");
-    let (mut stream, mut unread) = (PushStream::default(), Unread::default());
+    let (mut stream, mut unread) = (PushStream::default(), UnreadableEntries::default());
     match reader.read_or_skip(|reader| members::<F>(reader, &path, &mut stream, &mut unread))? {
         Ok(()) => {
             body.unread.append(unread);
@@ -87,7 +87,7 @@ fn members<'a, F: Dialect>(
     reader: &mut Reader<'a>,
     path: &str,
     stream: &mut PushStream<'a>,
-    unread: &mut Unread,
+    unread: &mut UnreadableEntries,
 ) -> Result<(), PushBodyError> {
     let (mut unexpected, mut found, mut labels) = (UnexpectedMembers::default(), false, None);
     reader.members(|reader, name| {
@@ -129,7 +129,7 @@ fn entry<'a, F: Dialect>(
     reader: &mut Reader<'a>,
     path: impl FnOnce() -> String,
     stream: &mut PushStream<'a>,
-    unread: &mut Unread,
+    unread: &mut UnreadableEntries,
 ) -> Result<(), PushBodyError> {
     if reader.kind()? == Kind::Null {
         return reader.skip().map(drop);

@@ -53,7 +53,7 @@ impl Payload {
     ) -> Result<Self, PushBodyError> {
         if body.len() > limits.body_bytes_max {
             let (size, max) = (body.len() as u64, limits.body_bytes_max as u64);
-            return Err(PushBodyError::TooLarge { what: "", size, max });
+            return Err(PushBodyError::TooLarge { qualifier: "", size, max });
         }
         let media_type = media_type(content_type)?;
         let format = match (media_type.as_str(), api) {

@@ -8,11 +8,11 @@ use std::borrow::Cow;
 use skald_model::Timestamp;
 
 use super::{
-    Pair, PushBody, PushBodyError, PushEntry, PushStream, Unread,
+    Pair, PushBody, PushBodyError, PushEntry, PushStream, UnreadableEntries,
     fields::{Fields, Value},
     label_text::stream_labels,
     reader::lossy,
-    unread::Unreadable,
+    unreadable::Unreadable,
 };
 
 /// Longer label sets are rejected before parsing. The limit is Loki's.
@@ -44,7 +44,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError> {
 
 /// Reads a stream into `body`, or records the failure.
 fn stream<'a>(bytes: &'a [u8], index: usize, body: &mut PushBody<'a>) -> Result<(), PushBodyError> {
-    let (mut stream, mut unread) = (PushStream::default(), Unread::default());
+    let (mut stream, mut unread) = (PushStream::default(), UnreadableEntries::default());
     match read_stream(bytes, index, &mut stream, &mut unread) {
         Ok(()) => {
             body.unread.append(unread);
@@ -64,7 +64,7 @@ fn read_stream<'a>(
     bytes: &'a [u8],
     index: usize,
     out: &mut PushStream<'a>,
-    unread: &mut Unread,
+    unread: &mut UnreadableEntries,
 ) -> Result<(), PushBodyError> {
     let (mut text, mut entries) = (&b""[..], 0);
     out.entries.reserve(bytes.len() / ENTRY_BYTES);
@@ -85,7 +85,11 @@ fn read_stream<'a>(
         }
     }
     if text.len() > LABEL_TEXT_BYTES_MAX {
-        return Err(PushBodyError::TooLarge { what: "", size: text.len() as u64, max: LABEL_TEXT_BYTES_MAX as u64 });
+        return Err(PushBodyError::TooLarge {
+            qualifier: "",
+            size: text.len() as u64,
+            max: LABEL_TEXT_BYTES_MAX as u64,
+        });
     }
     out.labels = stream_labels(lossy(text))?;
     Ok(())

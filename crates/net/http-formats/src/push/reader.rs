@@ -6,7 +6,7 @@
 
 use std::{borrow::Cow, fmt};
 
-use super::{PushBodyError, unread::Unreadable};
+use super::{PushBodyError, unreadable::Unreadable};
 
 /// A cursor in a JSON text.
 #[derive(Clone)]

@@ -33,7 +33,7 @@ pub(super) fn choose(
         match ip {
             ip if ip == http => Ok(ip),
             ip if !is_own(ip) => Err("this machine has no such address"),
-            ip if config.is_alone() => Ok(ip),
+            ip if config.is_standalone() => Ok(ip),
             ip if ip.is_unspecified() && http.is_loopback() && is_local => {
                 Err("members on other loopback addresses may need the same port")
             }
@@ -55,7 +55,7 @@ pub(super) fn choose(
         }),
     };
     let grpc = port("server.grpc_listen_address", &config.server.grpc_listen_address);
-    let gossip = match config.is_alone() {
+    let gossip = match config.is_standalone() {
         true => http,
         false => port("memberlist.bind_addr", &config.memberlist.bind_addr.join(",")),
     };

@@ -15,7 +15,7 @@ use crate::{
 #[async_trait]
 pub trait GatewayApi: Send + Sync + 'static {
     /// Returns the sections that may contain matching rows, in a view that covers the request's commit vector.
-    async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewAnswer, RpcError>;
+    async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError>;
     /// Reports a committed log object. The call may be lost safely, because the gateway finds the object when needed.
     async fn committed(&self, notice: pb::CommitNotice) -> Result<(), RpcError>;
     /// Reports a committed root.
@@ -43,7 +43,7 @@ impl GatewayGrpc {
 
 #[async_trait]
 impl GatewayApi for GatewayGrpc {
-    async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewAnswer, RpcError> {
+    async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
         Ok(self.0.clone().view(request).await?.into_inner())
     }
 
@@ -75,7 +75,7 @@ struct Adapter(Arc<dyn GatewayApi>);
 
 #[async_trait]
 impl index_gateway_server::IndexGateway for Adapter {
-    async fn view(&self, request: Request<pb::ViewRequest>) -> Result<Response<pb::ViewAnswer>, Status> {
+    async fn view(&self, request: Request<pb::ViewRequest>) -> Result<Response<pb::ViewResponse>, Status> {
         Ok(Response::new(self.0.view(request.into_inner()).await?))
     }
 

@@ -20,9 +20,9 @@ pub trait IngesterApi: Send + Sync + 'static {
     /// Streams the rows in memory. The first part carries the commit vector, even if there are no rows.
     async fn query(&self, request: pb::QueryRows) -> Result<RpcStream<pb::QueryRowsPart>, RpcError>;
     /// Lists the streams in memory.
-    async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsAnswer, RpcError>;
+    async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsResponse, RpcError>;
     /// Returns the time range of the rows in memory.
-    async fn bounds(&self, request: pb::BoundsRequest) -> Result<pb::BoundsAnswer, RpcError>;
+    async fn bounds(&self, request: pb::BoundsRequest) -> Result<pb::BoundsResponse, RpcError>;
     /// Streams new rows as they arrive.
     async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError>;
 }
@@ -55,11 +55,11 @@ impl IngesterApi for IngesterGrpc {
         Ok(stream.map(|part| part.map_err(RpcError::from)).boxed())
     }
 
-    async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsAnswer, RpcError> {
+    async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsResponse, RpcError> {
         Ok(self.0.clone().streams(request).await?.into_inner())
     }
 
-    async fn bounds(&self, request: pb::BoundsRequest) -> Result<pb::BoundsAnswer, RpcError> {
+    async fn bounds(&self, request: pb::BoundsRequest) -> Result<pb::BoundsResponse, RpcError> {
         Ok(self.0.clone().bounds(request).await?.into_inner())
     }
 
@@ -94,11 +94,11 @@ impl ingester_server::Ingester for Adapter {
         Ok(Response::new(stream.map(|part| part.map_err(Status::from)).boxed()))
     }
 
-    async fn streams(&self, request: Request<pb::Selection>) -> Result<Response<pb::StreamsAnswer>, Status> {
+    async fn streams(&self, request: Request<pb::Selection>) -> Result<Response<pb::StreamsResponse>, Status> {
         Ok(Response::new(self.0.streams(request.into_inner()).await?))
     }
 
-    async fn bounds(&self, request: Request<pb::BoundsRequest>) -> Result<Response<pb::BoundsAnswer>, Status> {
+    async fn bounds(&self, request: Request<pb::BoundsRequest>) -> Result<Response<pb::BoundsResponse>, Status> {
         Ok(Response::new(self.0.bounds(request.into_inner()).await?))
     }
 

@@ -49,7 +49,7 @@ struct Adapter(Arc<dyn UsageApi>);
 
 #[async_trait]
 impl Usage for Adapter {
-    async fn stored(&self, _: Request<pb::Empty>) -> Result<Response<pb::StoredAnswer>, Status> {
-        Ok(Response::new(pb::StoredAnswer { tenants: self.0.stored().await? }))
+    async fn stored(&self, _: Request<pb::Empty>) -> Result<Response<pb::StoredResponse>, Status> {
+        Ok(Response::new(pb::StoredResponse { tenants: self.0.stored().await? }))
     }
 }

@@ -38,7 +38,7 @@ fn leaf(task: LeafTask) -> pb::LeafTask {
 // The tenant of a selection stays empty, because the enclosing request carries it.
 fn streams(task: StreamsTask) -> pb::Selection {
     let StreamsTask { selector, range, listing } = task;
-    let labels = listing.label_name().map(|name| pb::LabelsWanted { name: name.to_owned(), seen_from_ns: 0 });
+    let labels = listing.label_name().map(|name| pb::LabelsRequest { name: name.to_owned(), seen_from_ns: 0 });
     pb::Selection { tenant: String::new(), matchers: selector, from_ns: range.from.0, to_ns: range.to.0, labels }
 }
 
@@ -49,9 +49,9 @@ fn freshness(FreshnessTask { from, to }: FreshnessTask) -> pb::Selection {
 fn survey(task: SurveyTask) -> pb::SurveyTask {
     let SurveyTask { query, range, bytes_max, kind } = task;
     let question = match kind {
-        SurveyKind::Fields { name, limit } => Question::Fields(pb::FieldsWanted { name, limit }),
+        SurveyKind::Fields { name, limit } => Question::Fields(pb::FieldsRequest { name, limit }),
         SurveyKind::Examples { limit } => Question::Examples(limit),
-        SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsWanted { patterns, step_ns }),
+        SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsRequest { patterns, step_ns }),
     };
     pb::SurveyTask { query, from_ns: range.from.0, to_ns: range.to.0, bytes_max, question: Some(question) }
 }

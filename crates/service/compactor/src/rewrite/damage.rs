@@ -31,11 +31,11 @@ struct Failures {
 impl Damage {
     /// Records the error of a failed job, if it is a checksum error.
     pub(super) fn record(&self, error: &CompactError) {
-        if let CompactError::Segment { object, source: SegmentError { fault: Fault::Checksum, place } } = error {
+        if let CompactError::Segment { object, source: SegmentError { fault: Fault::Checksum, location } } = error {
             let mut damaged = self.0.lock();
             let failures = damaged.entry(object.clone()).or_default();
             failures.jobs += 1;
-            failures.offset = place.offset;
+            failures.offset = location.offset;
         }
     }
 
@@ -69,13 +69,13 @@ impl Damage {
 
 #[cfg(test)]
 mod tests {
-    use skald_segment::Place;
+    use skald_segment::Location;
 
     use super::*;
 
     #[test]
     fn a_restored_object_has_all_its_attempts_again() {
-        let failure = |fault, offset| SegmentError { fault, place: Place { offset, ..Place::default() } };
+        let failure = |fault, offset| SegmentError { fault, location: Location { offset, ..Location::default() } };
         let fail =
             |damage: &Damage, offset| damage.record(&CompactError::damaged("o")(failure(Fault::Checksum, offset)));
         let damage = Damage::default();

@@ -8,13 +8,13 @@ use std::collections::HashSet;
 
 use skald_model::{Labels, Rows};
 use skald_runtime::blocking;
-use skald_segment::{Columns, LinesWanted, MetadataWanted, PageRead, SegmentError, plan_read};
+use skald_segment::{Columns, LineSelection, MetadataSelection, PageRead, SegmentError, plan_read};
 
 use super::{group::Input, pack::PackWriter, pages::read_indexes, reader::Reader, rows::RowCounts};
 use crate::error::CompactError;
 
 /// Selects only the timestamp column.
-const TIMESTAMPS: Columns = Columns { lines: LinesWanted::None, metadata: MetadataWanted::None, arrivals: false };
+const TIMESTAMPS: Columns = Columns { lines: LineSelection::None, metadata: MetadataSelection::None, arrivals: false };
 
 /// Pages decoded per batch. Their bytes are in memory together.
 const PAGES_PER_BATCH: usize = 64;

@@ -158,7 +158,7 @@ impl Cluster {
     /// The forgotten ingesters whose logs count as open.
     pub(super) fn missed(&self) -> Vec<String> {
         let rings = self.rings.borrow();
-        let missed = rings.records(INGESTER_RING).filter(|record| record.instance.is_missed());
+        let missed = rings.records(INGESTER_RING).filter(|record| record.instance.has_unsealed_log());
         missed.map(|record| record.instance.id.clone()).collect()
     }
 
@@ -190,8 +190,9 @@ impl Cluster {
             let index = SectionIndex::decode(&entry.section, &bytes).unwrap();
             let directory = Directory { sections: vec![entry.section.clone()], commit: None };
             let columns = describe(&directory, &[index]).sections.remove(0).1.unwrap();
-            encodings
-                .push(columns.into_iter().find(|column| ["lines", "fields"].contains(&&*column.column)).unwrap().ways);
+            encodings.push(
+                columns.into_iter().find(|column| ["lines", "fields"].contains(&&*column.column)).unwrap().encodings,
+            );
         }
         encodings
     }

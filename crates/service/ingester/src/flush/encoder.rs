@@ -101,7 +101,7 @@ impl Flusher {
 
     /// Splits a memtable whose object would be too large into two.
     fn split(&self, frozen: &Arc<Frozen>, memtable: &Memtable, entry: &FrozenFiles) -> Result<(), StepError> {
-        let middle = memtable.middle().ok_or(StepError::Indivisible)?;
+        let middle = memtable.split_point().ok_or(StepError::Indivisible)?;
         let halves = [memtable.part(entry.part.first, middle - 1), memtable.part(middle, entry.part.last)];
         let entries = self.dir.split_frozen(entry.seq, middle, [self.random128(), self.random128()])?;
         tracing::info!(

@@ -15,7 +15,7 @@ use crate::{
 pub(crate) fn labels(
     snapshot: &Snapshot,
     selector: RowSelector,
-    labels: &pb::LabelsWanted,
+    labels: &pb::LabelsRequest,
 ) -> Result<(Vec<String>, Vec<pb::StreamInfo>), FileError> {
     let seen_from = Timestamp(labels.seen_from_ns);
     let matches = |labels: &Labels| selector.matches(labels);

@@ -7,7 +7,7 @@ use futures::StreamExt;
 use skald_logql::{Pipeline, parse_log_selector_allow_empty};
 use skald_model::{Direction, Rows, TimeSet, Timestamp};
 use skald_segment::{Merge, RowSource};
-use skald_server::{Turn, Workers};
+use skald_server::{TimeSlice, Workers};
 use skald_wire::{RpcError, api::RpcStream, pb};
 use tokio::sync::{
     OwnedSemaphorePermit,
@@ -41,7 +41,7 @@ pub(crate) async fn query(
 ) -> Result<RpcStream<pb::QueryRowsPart>, RpcError> {
     let permit = shared.query_permit().await?;
     let now = Timestamp(shared.clock.now_ns());
-    let begin = move |_: &Turn| {
+    let begin = move |_: &TimeSlice| {
         let selection =
             request.selection.as_ref().ok_or_else(|| RpcError::Invalid("a query without a selection".into()))?;
         let selector = RowSelector::parse(selection)?.within(request.streams.as_ref())?;
@@ -74,8 +74,8 @@ async fn produce(
     let mut permit = Some(permit);
     loop {
         let sender = parts.clone();
-        let work = move |turn: &Turn| {
-            let unsent = response.advance(&PartSender { sender, turn })?;
+        let work = move |time_slice: &TimeSlice| {
+            let unsent = response.advance(&PartSender { sender, time_slice })?;
             Ok((response, unsent))
         };
         let unsent;
@@ -93,7 +93,7 @@ async fn produce(
 /// Channel to the caller, and the worker's cancellation check.
 struct PartSender<'a> {
     sender: mpsc::Sender<Part>,
-    turn: &'a Turn,
+    time_slice: &'a TimeSlice,
 }
 
 impl PartSender<'_> {
@@ -109,7 +109,7 @@ impl PartSender<'_> {
     /// Returns true if the caller has disconnected. Call it between batches, even if they produce no rows: it also lets
     /// other work run.
     fn is_cancelled(&self) -> bool {
-        self.turn.check().is_err() || self.sender.is_closed()
+        self.time_slice.check().is_err() || self.sender.is_closed()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use skald_model::Timestamp;
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use skald_wire::{
     RpcError,
     api::{IngesterApi, RpcStream},
@@ -26,11 +26,11 @@ impl IngesterApi for Ingester {
         read::query(&self.shared, &self.workers, request).await
     }
 
-    async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsAnswer, RpcError> {
+    async fn streams(&self, request: pb::Selection) -> Result<pb::StreamsResponse, RpcError> {
         let _permit = self.shared.query_permit().await?;
         let snapshot = self.shared.tables.snapshot();
         let need = (&snapshot.need).into();
-        let find = move |_: &Turn| {
+        let find = move |_: &TimeSlice| {
             let selector = RowSelector::parse(&request)?;
             let found = match &request.labels {
                 Some(labels) => read::labels(&snapshot, selector, labels),
@@ -39,19 +39,19 @@ impl IngesterApi for Ingester {
             found.map_err(|e| RpcError::Internal(e.to_string()))
         };
         let (labels, streams) = read::on_worker(&self.workers, find).await?;
-        Ok(pb::StreamsAnswer { need: Some(need), streams, labels })
+        Ok(pb::StreamsResponse { need: Some(need), streams, labels })
     }
 
-    async fn bounds(&self, request: pb::BoundsRequest) -> Result<pb::BoundsAnswer, RpcError> {
+    async fn bounds(&self, request: pb::BoundsRequest) -> Result<pb::BoundsResponse, RpcError> {
         let snapshot = self.shared.tables.snapshot();
         let bounds = read::bounds(&snapshot, &request.tenant);
         let (min_ns, max_ns) = bounds.map_or((0, 0), |(min, max)| (min.0, max.0));
-        Ok(pb::BoundsAnswer { need: Some((&snapshot.need).into()), any: bounds.is_some(), min_ns, max_ns })
+        Ok(pb::BoundsResponse { need: Some((&snapshot.need).into()), any: bounds.is_some(), min_ns, max_ns })
     }
 
     async fn tail(&self, request: pb::TailRequest) -> Result<RpcStream<pb::TailPart>, RpcError> {
         let (shared, workers) = (self.shared.clone(), self.workers.clone());
-        let listen = move |_: &Turn| tail(&shared.tails, &request, Timestamp(shared.clock.now_ns()), workers);
+        let listen = move |_: &TimeSlice| tail(&shared.tails, &request, Timestamp(shared.clock.now_ns()), workers);
         read::on_worker(&self.workers, listen).await
     }
 }

@@ -64,7 +64,7 @@ impl Ingester {
         let ring = self.gossip.view(INGESTER_RING, &self.shared.ring);
         if !flushed || ring.has_lost_rows(&self.lifecycler.record().id) {
             // The LEFT state would claim that all rows are in the bucket.
-            self.lifecycler.keep_place_on_leave();
+            self.lifecycler.stay_registered_on_leave();
         }
         if flushed && options.flush {
             self.lifecycler.leaving(end.seq);

@@ -90,7 +90,7 @@ impl DiskFile for FullFile {
 
 /// With the bucket down, pushes and freezes until `memtables` are waiting, then fills both disks.
 async fn fill(world: &World, ingester: &Ingester, flushes: &FullDisk, memtables: u64) -> BTreeSet<Row> {
-    world.store.refuse_next(u64::MAX);
+    world.store.reject_next(u64::MAX);
     flushes.full.store(true, Relaxed);
     let mut rows = BTreeSet::new();
     for number in 1..=3 * memtables {
@@ -124,7 +124,7 @@ async fn a_full_disk_drains_one_object_at_a_time() {
     assert!(tables.frozen()[0].memory_bytes() > 0);
     assert_eq!(query(&ingester, all()).await.unwrap().1.into_iter().collect::<BTreeSet<_>>(), rows);
 
-    world.store.refuse_next(0);
+    world.store.reject_next(0);
     ingester.flush().await;
     let stored = world.bucket_rows().await;
     assert_eq!((stored.len(), stored.into_iter().collect::<BTreeSet<_>>()), (rows.len(), rows));
@@ -151,7 +151,7 @@ async fn shutdown_on_a_full_disk_loses_nothing() {
     world.disk.crash(skald_disk::Loss::Everything);
     let restarted = world.start().await;
     assert_eq!(read_everything(&world, &restarted).await, rows);
-    world.store.refuse_next(0);
+    world.store.reject_next(0);
     restarted.flush().await;
     let stored = world.bucket_rows().await;
     assert_eq!((stored.len(), stored.into_iter().collect::<BTreeSet<_>>()), (rows.len(), rows));

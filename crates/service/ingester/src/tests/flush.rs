@@ -170,7 +170,7 @@ async fn a_divided_memtable_survives_a_restart_and_a_sealed_log() {
         world.object_bytes_max = 20_000;
         world.unregister = false;
         let ingester = world.start().await;
-        world.store.refuse_next(u64::MAX);
+        world.store.reject_next(u64::MAX);
         let mut rows = push_incompressible(&ingester, 1000, 200).await;
         ingester.freeze().await;
         rows.insert(push(&ingester, 9).await.unwrap());
@@ -193,7 +193,7 @@ async fn a_divided_memtable_survives_a_restart_and_a_sealed_log() {
                 }
             })
         });
-        world.store.refuse_next(0);
+        world.store.reject_next(0);
         second.notified().await;
         ingester.shutdown().await;
         drop(ingester);
@@ -222,7 +222,7 @@ async fn pushes_succeed_and_memory_is_freed_while_the_bucket_is_down() {
     let mut world = World::new(1);
     world.frozen_bytes_max = 4000;
     let ingester = world.start().await;
-    world.store.refuse_next(u64::MAX);
+    world.store.reject_next(u64::MAX);
     let mut rows = BTreeSet::new();
     for number in 1..=30 {
         rows.insert(push(&ingester, number).await.unwrap());
@@ -243,7 +243,7 @@ async fn pushes_succeed_and_memory_is_freed_while_the_bucket_is_down() {
     assert_eq!(streams.streams.iter().map(|s| s.rows).collect::<Vec<_>>(), [10, 10, 10]);
     let bounds = ingester.bounds(pb::BoundsRequest { tenant: "t".to_owned() }).await.unwrap();
     assert_eq!((bounds.any, bounds.min_ns, bounds.max_ns), (true, 1, 30));
-    world.store.refuse_next(0);
+    world.store.reject_next(0);
     ingester.flush().await;
     let stored = world.bucket_rows().await;
     assert_eq!((stored.len(), stored.into_iter().collect::<BTreeSet<_>>()), (30, rows));
@@ -254,7 +254,7 @@ async fn a_sealed_log_with_spilled_memtables_loses_nothing() {
     let mut world = World::new(1);
     world.frozen_bytes_max = 4000;
     let ingester = world.start().await;
-    world.store.refuse_next(u64::MAX);
+    world.store.reject_next(u64::MAX);
     let mut rows = BTreeSet::new();
     for number in 1..=20 {
         rows.insert(push(&ingester, number).await.unwrap());
@@ -267,7 +267,7 @@ async fn a_sealed_log_with_spilled_memtables_loses_nothing() {
     let old: Writer = ingester.shared().dir.manifest().writer;
     let catalog = Catalog::new(world.memory.clone(), SHARD_ZERO);
     catalog.seal_log(&LogPosition { writer: old, seq: 1 }).await.unwrap();
-    world.store.refuse_next(0);
+    world.store.reject_next(0);
     ingester.flush().await;
     let stored = world.bucket_rows().await;
     assert_eq!((stored.len(), stored.into_iter().collect::<BTreeSet<_>>()), (20, rows));

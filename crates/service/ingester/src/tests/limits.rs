@@ -38,7 +38,7 @@ async fn streams_in_the_log_count_after_a_restart() {
     world.limits.max_global_streams_per_user = 2;
     let ingester = world.start().await;
     // The first stream stays in a frozen memtable that cannot be flushed, the second in the active one.
-    world.store.refuse_next(u64::MAX);
+    world.store.reject_next(u64::MAX);
     push(&ingester, 1).await.unwrap();
     ingester.freeze().await;
     push(&ingester, 2).await.unwrap();
@@ -123,7 +123,7 @@ async fn rows_are_flushed_early_where_the_process_has_no_memory() {
 
     // Another component uses all the memory. The push fails with a retryable error that gives the reason.
     let others = world.process.share(Part::Folds);
-    others.note(8 << 20);
+    others.force_hold(8 << 20);
     tokio::time::pause();
     let refused = ingester.push(push_of(9, vec![line(9)])).await;
     let Err(RpcError::Unavailable(text)) = refused else { panic!("{refused:?}") };
@@ -138,13 +138,13 @@ async fn pushes_succeed_with_little_memory_while_the_bucket_is_down() {
     let mut world = World::new(1);
     world.process = Memory::new(8 << 20);
     let ingester = world.start().await;
-    world.store.refuse_next(u64::MAX);
+    world.store.reject_next(u64::MAX);
     for number in 1..=12 {
         let line = batch("a", number, &[(number as i64, "x".repeat(600 << 10))]);
         ingester.push(push_of(number, vec![line])).await.unwrap();
     }
     assert!(ingester.shared().tables.frozen().len() > 1);
-    world.store.refuse_next(0);
+    world.store.reject_next(0);
     ingester.flush().await;
     assert_eq!(world.bucket_rows().await.len(), 12);
 }

@@ -52,7 +52,7 @@ struct SlowGateway {
 
 #[async_trait::async_trait]
 impl GatewayApi for SlowGateway {
-    async fn view(&self, _: pb::ViewRequest) -> Result<pb::ViewAnswer, RpcError> {
+    async fn view(&self, _: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
         unreachable!("ingesters ask for no views")
     }
 
@@ -177,7 +177,7 @@ async fn an_ingester_with_unflushed_rows_does_not_become_left() {
         world.shutdown_wait = Duration::from_millis(50);
         let ingester = world.start().await;
         let row = push(&ingester, 1).await.unwrap();
-        world.store.refuse_next(if bucket_down { u64::MAX } else { 0 });
+        world.store.reject_next(if bucket_down { u64::MAX } else { 0 });
         let uri = format!("/ingester/shutdown?flush={flush}&terminate=false");
         assert_eq!(call(&ingester, Method::POST, &uri).await.0, StatusCode::NO_CONTENT);
         assert_eq!(record(&world).0, State::Leaving);

@@ -31,7 +31,7 @@ async fn limited_results_are_the_ends_of_the_full_result() {
         ingester.push(push_of(number, vec![batch(&app, number * 100, &lines)])).await.unwrap();
         if number % 25 == 0 {
             // Some rows are read from frozen memtables.
-            world.store.refuse_next(u64::MAX);
+            world.store.reject_next(u64::MAX);
             ingester.freeze().await;
         }
     }
@@ -201,7 +201,7 @@ async fn streams_and_bounds_describe_the_rows_in_memory() {
     for (name, seen_from_ns, labels, unverified) in
         [("", 0, "app", 0), ("app", 2, "app1 app2", 0), ("app", 6, "app1", 2), ("app", 9, "", 2), ("pod", 0, "", 0)]
     {
-        let labels_wanted = Some(pb::LabelsWanted { name: name.to_owned(), seen_from_ns });
+        let labels_wanted = Some(pb::LabelsRequest { name: name.to_owned(), seen_from_ns });
         let selector = pb::Selection { labels: labels_wanted, ..selection(r#"{app!="app0"}"#, 2, 8) };
         let response = ingester.streams(selector).await.unwrap();
         assert_eq!(

@@ -75,8 +75,8 @@ impl Minutes {
         let end = Timestamp(last.0.saturating_add(1));
         match need.counted(Timestamp(first.0.saturating_sub(1)), last) {
             _ if !times.overlaps(first, last) => Handling::Unused,
-            Counted::Nowhere => Handling::Unused,
-            Counted::Together(steps) if times.contains(first, end) && visible.shows_all(first, end) => {
+            Counted::NoWindow => Handling::Unused,
+            Counted::SameWindows(steps) if times.contains(first, end) && visible.shows_all(first, end) => {
                 let next = self.instants.len();
                 let group = *self.groups.entry(steps).or_insert(next);
                 if group == next {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use skald_logql::{FieldQuery, MetricEvaluator};
 use skald_retention::Visible;
 use skald_segment::{ColumnPage, PageRead};
-use skald_server::Turn;
+use skald_server::TimeSlice;
 
 use super::scan::Scan;
 use crate::{
@@ -47,10 +47,10 @@ pub(super) async fn narrow(attempt: &Attempt, scan: &Arc<Scan>, sections: &mut [
     }
     let mut pages: Vec<_> = sections.iter_mut().map(|section| std::mem::take(&mut section.pages)).collect();
     let (scan, owned_attempt) = (scan.clone(), attempt.clone());
-    let narrowed = on_thread(&attempt.workers, move |turn| {
+    let narrowed = on_thread(&attempt.workers, move |time_slice| {
         let (visible, mut readers) = (owned_attempt.visible()?, readers(&scan)?);
         for page in pages.iter_mut().flatten().filter(|page| is_all_visible(page, &visible)) {
-            turn.check()?;
+            time_slice.check()?;
             page.narrow_to_fields(&mut readers);
         }
         Ok(pages)
@@ -68,20 +68,20 @@ pub(super) async fn evaluate(
     mut evaluator: MetricEvaluator,
 ) -> Result<MetricEvaluator, Failure> {
     let (scan, owned_attempt) = (scan.clone(), attempt.clone());
-    on_thread(&attempt.workers, move |turn| {
+    on_thread(&attempt.workers, move |time_slice| {
         let (attempt, mut visible, mut readers) = (&owned_attempt, owned_attempt.visible()?, readers(&scan)?);
         while let Some(piece) = attempt.counters.times.reading(|| chain.next_piece())? {
             let rows = match piece {
                 Piece::Rows(rows) => rows,
                 Piece::Page(page) => {
                     let may_group = !readers.is_empty() && is_all_visible(&page.page, &visible);
-                    if may_group && push_groups(attempt, &scan, turn, &page, &mut readers, &mut evaluator)? {
+                    if may_group && push_groups(attempt, &scan, time_slice, &page, &mut readers, &mut evaluator)? {
                         continue;
                     }
                     page.decode(&attempt.counters)?
                 }
             };
-            scan.push(attempt, turn, (rows, Content::Whole), &mut visible, &mut evaluator)?;
+            scan.push(attempt, time_slice, (rows, Content::Whole), &mut visible, &mut evaluator)?;
         }
         Ok(evaluator)
     })
@@ -92,7 +92,7 @@ pub(super) async fn evaluate(
 fn push_groups(
     attempt: &Attempt,
     scan: &Scan,
-    turn: &Turn,
+    time_slice: &TimeSlice,
     page: &FetchedPage,
     readers: &mut [FieldQuery],
     evaluator: &mut MetricEvaluator,
@@ -106,7 +106,7 @@ fn push_groups(
     }
     drop(opening);
     for (&index, reader) in scan.indexes.iter().zip(readers) {
-        turn.check()?;
+        time_slice.check()?;
         let grouping = Timer::start(&attempt.counters.times.decode);
         let mut rows = columns.groups(&page.condition, reader)?;
         drop(grouping);

@@ -21,7 +21,7 @@ use futures::StreamExt;
 use skald_logql::{LogEvaluator, LogExpr, LogParams};
 use skald_model::{Direction, Rows, Timestamp};
 use skald_retention::Visible;
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use skald_wire::{pb, task::LogTask};
 
 use super::{selector, takes_every_row};
@@ -51,7 +51,7 @@ const EARLY_BOUND_ROWS_MAX: u64 = 10_000;
 /// [`Failure::TooLarge`] if it may have to read more than `bytes_max`.
 pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutcome, Failure> {
     let (text, owned_attempt) = (task.query.clone(), attempt.clone());
-    let parse = move |_: &Turn| {
+    let parse = move |_: &TimeSlice| {
         // The frontend has checked the query against the tenant's limits.
         Ok((Arc::new(skald_logql::parse_log_selector_allow_empty(&text)?), owned_attempt.visible()?))
     };
@@ -76,7 +76,9 @@ pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutc
     };
     let steps = spans_with_sections(&expr, range, listed, task.direction);
     let (owned_attempt, limit, bytes_max) = (attempt.clone(), task.limit, task.bytes_max);
-    let compile = move |turn: &Turn| compile(owned_attempt, expr, params, (limit, bytes_max), sent, visible, turn);
+    let compile = move |time_slice: &TimeSlice| {
+        compile(owned_attempt, expr, params, (limit, bytes_max), sent, visible, time_slice)
+    };
     let (query, mut evaluation) = on_thread(&attempt.workers, compile).await?;
     for (span, listed) in steps {
         if query.horizon.excludes(span) {
@@ -84,7 +86,7 @@ pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutc
         }
         evaluation = query.read(span, listed, evaluation).await?;
     }
-    let finish = move |_: &Turn| {
+    let finish = move |_: &TimeSlice| {
         let Evaluation { evaluator, .. } = evaluation;
         query.attempt.counters.pipeline(query.expr.to_string(), evaluator.rows_left());
         let entries = evaluator.finish();
@@ -105,11 +107,11 @@ fn compile(
     (limit, bytes_max): (u64, u64),
     sent: Vec<Vec<Rows>>,
     mut visible: Visible,
-    turn: &Turn,
+    time_slice: &TimeSlice,
 ) -> Result<(Arc<Query>, Evaluation), Failure> {
     let mut in_memory = Vec::with_capacity(sent.len());
     for parts in sent {
-        turn.check()?;
+        time_slice.check()?;
         let rows: Rows = parts.into_iter().collect();
         let sent = rows.len();
         let rows = visible.keep(rows)?;

@@ -2,7 +2,7 @@
 
 use skald_logql::{Expr, MetricEvaluator, MetricParams, MetricResult};
 use skald_model::{StreamRange, Timestamp};
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use skald_wire::{
     pb,
     task::{LeafTask, MetricTask},
@@ -42,7 +42,7 @@ async fn run(
     max_series: usize,
 ) -> Result<pb::MetricOutcome, Failure> {
     let (owned_attempt, owned_task, streams) = (attempt.clone(), task.clone(), streams.clone());
-    let compile = move |_: &Turn| {
+    let compile = move |_: &TimeSlice| {
         // The frontend has checked the query against the tenant's limits.
         let expr = skald_logql::parse_allow_empty(&owned_task.query)?;
         if matches!(expr, Expr::Log(_)) {
@@ -60,7 +60,7 @@ async fn run(
         evaluator = range::read(attempt, scan, task, evaluator).await?;
     }
     let counters = attempt.counters.clone();
-    let finish = move |_: &Turn| {
+    let finish = move |_: &TimeSlice| {
         for need in evaluator.needs() {
             counters.pipeline(need.selector.to_string(), evaluator.rows_left(need.index));
         }

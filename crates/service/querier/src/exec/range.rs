@@ -13,7 +13,7 @@ use std::sync::Arc;
 use skald_logql::MetricEvaluator;
 use skald_model::{TimeSet, Timestamp};
 use skald_segment::{Columns, RowSource, merge};
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use skald_wire::{pb, task::MetricTask};
 
 use super::{fields, scan::Scan, shards};
@@ -68,8 +68,9 @@ pub(super) async fn read(
     let sections = attempt.load_sections(listed, matchers, &scan.streams).await?;
     let scan = Arc::new(scan);
     let selecting = scan.clone();
-    let select =
-        move |turn: &Turn| section::select(sections, &selecting.need.selector.matchers, &selecting.streams, turn);
+    let select = move |time_slice: &TimeSlice| {
+        section::select(sections, &selecting.need.selector.matchers, &selecting.streams, time_slice)
+    };
     let sections = Arc::new(on_thread(&attempt.workers, select).await?);
     if task.bytes_max > 0
         && let Some(shards) = shards::divide(attempt, &scan, &sections, task).await?
@@ -92,7 +93,7 @@ pub(super) async fn read(
         }
     }
     let all = sections.clone();
-    let plan = move |_: &Turn| {
+    let plan = move |_: &TimeSlice| {
         let memory_times = TimeSet::union(memory_times);
         let duplicate_times = duplicates::possible_times(&all, &memory_times).intersection(&range);
         // An ingester sends its rows stream by stream over the whole range, so they all need a single merge.
@@ -166,12 +167,12 @@ impl Reader<'_> {
         let work: Vec<_> =
             countable.iter().map(|part| (part.section.clone(), part.is_selected.clone(), part.times.clone())).collect();
         let (scan, attempt) = (self.scan.clone(), self.attempt.clone());
-        let counted = on_thread(&self.attempt.workers, move |turn| {
+        let counted = on_thread(&self.attempt.workers, move |time_slice| {
             let (counters, visible) = (&attempt.counters, attempt.visible()?);
             let _timer = Timer::start(&counters.times.evaluate);
             let mut rest = Vec::with_capacity(work.len());
             for (section, is_selected, times) in work {
-                turn.check()?;
+                time_slice.check()?;
                 let histogram = || {
                     section.index.histogram().unwrap_or_else(|fault| {
                         tracing::warn!(object = %section.object, %fault, "damaged histogram");
@@ -215,10 +216,10 @@ impl Reader<'_> {
             return Ok(evaluator);
         }
         let (scan, attempt) = (self.scan.clone(), self.attempt.clone());
-        on_thread(&self.attempt.workers, move |turn| {
+        on_thread(&self.attempt.workers, move |time_slice| {
             let (mut merged, mut visible) = (merge(sources), attempt.visible()?);
             while let Some(rows) = attempt.counters.times.reading(|| merged.next())? {
-                scan.push(&attempt, turn, (rows, scan.compared()), &mut visible, &mut evaluator)?;
+                scan.push(&attempt, time_slice, (rows, scan.compared()), &mut visible, &mut evaluator)?;
             }
             add(&attempt.counters.duplicates, merged.stats().duplicates);
             Ok(evaluator)

@@ -5,8 +5,8 @@ use std::{collections::HashMap, sync::Arc};
 use skald_logql::{FieldPlan, MetricEvaluator, RangeNeed};
 use skald_model::{MetadataColumns, Rows, StreamRange};
 use skald_retention::Visible;
-use skald_segment::{Columns, LinesWanted, MetadataWanted};
-use skald_server::Turn;
+use skald_segment::{Columns, LineSelection, MetadataSelection};
+use skald_server::TimeSlice;
 use skald_wire::pb;
 
 use super::takes_every_row;
@@ -83,16 +83,16 @@ impl Scan {
     /// Returns the columns to read for rows without duplicates.
     pub(super) fn columns(&self) -> Columns {
         let lines = match (self.need.needs_lines, self.need.only_lengths) {
-            _ if self.deleted_by_line => LinesWanted::Whole,
-            (false, _) => LinesWanted::None,
-            (true, true) => LinesWanted::Lengths,
-            (true, false) => LinesWanted::Whole,
+            _ if self.deleted_by_line => LineSelection::Whole,
+            (false, _) => LineSelection::None,
+            (true, true) => LineSelection::Lengths,
+            (true, false) => LineSelection::Whole,
         };
         let metadata = match &self.need.labels {
-            _ if self.deleted_by_metadata => MetadataWanted::All,
-            _ if !self.need.needs_metadata => MetadataWanted::None,
-            Some(labels) => MetadataWanted::Keys(labels.iter().map(|label| label.to_string()).collect()),
-            None => MetadataWanted::All,
+            _ if self.deleted_by_metadata => MetadataSelection::All,
+            _ if !self.need.needs_metadata => MetadataSelection::None,
+            Some(labels) => MetadataSelection::Keys(labels.iter().map(|label| label.to_string()).collect()),
+            None => MetadataSelection::All,
         };
         // Rows within a section are already ordered.
         Columns { lines, metadata, arrivals: false }
@@ -146,12 +146,12 @@ impl Scan {
     pub(super) fn push(
         &self,
         attempt: &Attempt,
-        turn: &Turn,
+        time_slice: &TimeSlice,
         (rows, content): (Rows, Content),
         visible: &mut Visible,
         evaluator: &mut MetricEvaluator,
     ) -> Result<(), Failure> {
-        turn.check()?;
+        time_slice.check()?;
         let rows = self.streams.narrow(rows);
         let (lines, metadata) = match content {
             Content::Whole => (rows.lines.buffer().len() as u64, rows.metadata.value_bytes() as u64),
@@ -164,7 +164,7 @@ impl Scan {
             return Ok(());
         }
         for &index in &self.indexes {
-            in_pieces(&rows, turn, |rows| evaluator.push(index, rows))?;
+            in_pieces(&rows, time_slice, |rows| evaluator.push(index, rows))?;
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use skald_logql::RangeNeed;
 use skald_model::{Labels, StreamRange, TimeSet};
 use skald_retention::Visible;
 use skald_segment::{Columns, Level, PageRead};
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use skald_wire::task::MetricTask;
 
 use super::{
@@ -43,12 +43,12 @@ pub(super) async fn divide(
     let bytes_max = task.bytes_max;
     let gain = if task.divisible && scan.fields.is_some() && scan.need.needs_lines { COLUMNS_GAIN } else { 1 };
     let (owned_attempt, scanned, all) = (attempt.clone(), scan.clone(), sections.clone());
-    let measure = move |turn: &Turn| {
+    let measure = move |time_slice: &TimeSlice| {
         let visible = owned_attempt.visible()?;
         let mut total = 0;
         let mut measured = Vec::with_capacity(all.len());
         for section in all.iter() {
-            turn.check()?;
+            time_slice.check()?;
             let sizes = sizes(section, &scanned.need, &visible);
             total += sizes.iter().map(|(_, bytes)| bytes).sum::<u64>();
             measured.push(sizes);
@@ -57,7 +57,7 @@ pub(super) async fn divide(
     };
     let Some(sizes) = on_thread(&attempt.workers, measure).await? else { return Ok(None) };
     let passing = passing(attempt, scan, sections, gain).await?;
-    let divide = move |_: &Turn| {
+    let divide = move |_: &TimeSlice| {
         let mut weights: BTreeMap<Labels, u64> = BTreeMap::new();
         for (sizes, (passing, all)) in sizes.into_iter().zip(passing) {
             for (stream, bytes) in sizes {

@@ -12,7 +12,7 @@ use skald_logql::Matcher;
 use skald_model::{Labels, StreamRange, Timestamp};
 use skald_retention::Visible;
 use skald_ring::Instance;
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use skald_wire::{labels_from_bytes, labels_to_bytes, pb, task::StreamsTask};
 
 use super::selector;
@@ -89,7 +89,7 @@ struct Sources {
     from: i64,
     to: i64,
     visible: Visible,
-    in_memory: Vec<(Arc<Instance>, pb::StreamsAnswer)>,
+    in_memory: Vec<(Arc<Instance>, pb::StreamsResponse)>,
     sections: Vec<Section>,
 }
 
@@ -97,8 +97,8 @@ struct Sources {
 pub(crate) async fn streams(attempt: &Attempt, task: &StreamsTask) -> Result<pb::StreamsOutcome, Failure> {
     let sources = load_sources(attempt, task).await?;
     match task.listing.label_name().map(str::to_owned) {
-        Some(name) => on_thread(&attempt.workers, move |turn| labels::list(sources, &name, turn)).await,
-        None => on_thread(&attempt.workers, move |turn| list_streams(sources, turn)).await,
+        Some(name) => on_thread(&attempt.workers, move |time_slice| labels::list(sources, &name, time_slice)).await,
+        None => on_thread(&attempt.workers, move |time_slice| list_streams(sources, time_slice)).await,
     }
 }
 
@@ -107,13 +107,13 @@ async fn load_sources(attempt: &Attempt, task: &StreamsTask) -> Result<Sources, 
     let matchers = on_thread(&attempt.workers, move |_| Ok(skald_logql::parse_matchers_allow_empty(&text)?)).await?;
     let (Timestamp(from), Timestamp(to)) = task.range.half_open();
     let visible = attempt.visible()?;
-    let seen_from_ns = visible.seen_by_all().0;
+    let seen_from_ns = visible.all_retained_since().0;
     let selection = pb::Selection {
         tenant: attempt.tenant.as_str().to_owned(),
         matchers: selector(&matchers),
         from_ns: from,
         to_ns: to,
-        labels: task.listing.label_name().map(|name| pb::LabelsWanted { name: name.to_owned(), seen_from_ns }),
+        labels: task.listing.label_name().map(|name| pb::LabelsRequest { name: name.to_owned(), seen_from_ns }),
     };
     let responses = ingesters::streams(&attempt.cluster, &attempt.counters, &attempt.tenant, &selection).await?;
     let range = (from.max(visible.earliest().0), to);
@@ -123,11 +123,11 @@ async fn load_sources(attempt: &Attempt, task: &StreamsTask) -> Result<Sources, 
     Ok(Sources { matchers, from, to, visible, in_memory: responses.by_ingester, sections })
 }
 
-fn list_streams(all: Sources, turn: &Turn) -> Result<pb::StreamsOutcome, Failure> {
+fn list_streams(all: Sources, time_slice: &TimeSlice) -> Result<pb::StreamsOutcome, Failure> {
     let Sources { matchers, from, to, visible, in_memory, sections } = all;
     let mut found = Found { visible, from, to, uses: BTreeMap::new() };
     let mut chunks = 0;
-    for (instance, pb::StreamsAnswer { streams, .. }) in in_memory {
+    for (instance, pb::StreamsResponse { streams, .. }) in in_memory {
         // An ingester's memory and its flushed objects form one replica.
         let replica = instance.writer.as_ref().map_or_else(|| instance.id.clone(), ToString::to_string);
         let mut any = false;
@@ -138,8 +138,8 @@ fn list_streams(all: Sources, turn: &Turn) -> Result<pb::StreamsOutcome, Failure
         }
         chunks += u64::from(any);
     }
-    for selected in section::select(sections, &matchers, &StreamRange::all(), turn)? {
-        turn.check()?;
+    for selected in section::select(sections, &matchers, &StreamRange::all(), time_slice)? {
+        time_slice.check()?;
         let sources = &selected.section.entry.sources;
         let writer = sources.iter().next().map(|(writer, _)| writer.to_string()).unwrap_or_default();
         let replica = selected.section.unfolded.then_some(writer.as_str());

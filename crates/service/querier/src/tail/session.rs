@@ -12,7 +12,7 @@ use futures::{
 };
 use skald_memory::Share;
 use skald_model::{Rows, TenantId, Timestamp};
-use skald_server::{TailEnd, Turn};
+use skald_server::{TailEnd, TimeSlice};
 use tokio::{sync::mpsc, time::interval};
 
 use super::{
@@ -100,7 +100,7 @@ impl<'a> Session<'a> {
         // This consumes the sender, so the writer stops after the queued messages.
         let end = self.serve(incoming, messages).await;
         match tokio::time::timeout(CLOSE_TIMEOUT, &mut writer).await {
-            Ok(Ok(Some(mut sink))) => end.say(&mut sink).await,
+            Ok(Ok(Some(mut sink))) => end.send(&mut sink).await,
             // The client has disconnected.
             Ok(_) => {}
             Err(_) => writer.abort(),
@@ -111,10 +111,10 @@ impl<'a> Session<'a> {
         let shutdown = self.hub.shutdown.clone();
         let replayed = tokio::select! {
             replayed = self.replay(&messages) => replayed,
-            () = shutdown.cancelled() => return TailEnd::Again,
+            () = shutdown.cancelled() => return TailEnd::Reconnect,
         };
         if let Err(reason) = replayed {
-            return TailEnd::told(&reason);
+            return TailEnd::with_reason(&reason);
         }
         let deadline = tokio::time::sleep(self.hub.max_duration);
         tokio::pin!(deadline);
@@ -128,7 +128,7 @@ impl<'a> Session<'a> {
                 Some(part) = self.feed.next() => self.buffer(part),
                 _ = releases.tick() => {
                     if let Err(failure) = self.release().await {
-                        return TailEnd::told(&failure.to_string());
+                        return TailEnd::with_reason(&failure.to_string());
                     }
                     self.report_dropped();
                     self.flush(&messages);
@@ -144,13 +144,13 @@ impl<'a> Session<'a> {
                     }
                 }
                 message = incoming.next() => match message {
-                    None | Some(Err(_) | Ok(Message::Close(_))) => return TailEnd::Left,
+                    None | Some(Err(_) | Ok(Message::Close(_))) => return TailEnd::ClientClosed,
                     Some(Ok(_)) => {}
                 },
                 // The client may reconnect to a less loaded querier.
-                () = &mut deadline => return TailEnd::Again,
-                () = shutdown.cancelled() => return TailEnd::Again,
-                () = messages.closed() => return TailEnd::Left,
+                () = &mut deadline => return TailEnd::Reconnect,
+                () = shutdown.cancelled() => return TailEnd::Reconnect,
+                () = messages.closed() => return TailEnd::ClientClosed,
             }
         }
     }
@@ -160,10 +160,11 @@ impl<'a> Session<'a> {
         match self.feed.refresh().await {
             Connectivity::Connected => None,
             // The missed rows are stored, so the replay of a new tail will include them.
-            Connectivity::Reconnected => Some(TailEnd::Again),
+            Connectivity::Reconnected => Some(TailEnd::Reconnect),
             Connectivity::Disconnected => {
                 let since = *self.disconnected_since.get_or_insert_with(Instant::now);
-                (since.elapsed() > RECONNECT_TIMEOUT).then(|| TailEnd::told("all ingesters closed the connection"))
+                (since.elapsed() > RECONNECT_TIMEOUT)
+                    .then(|| TailEnd::with_reason("all ingesters closed the connection"))
             }
         }
     }
@@ -203,7 +204,7 @@ impl<'a> Session<'a> {
         }
         let (expr, categorize) = (self.params.expr.clone(), self.categorize);
         let now = Timestamp(self.hub.clock.now_ns());
-        let evaluate = move |_: &Turn| run_pipeline(&expr, parts, now, categorize);
+        let evaluate = move |_: &TimeSlice| run_pipeline(&expr, parts, now, categorize);
         for entry in on_thread(&self.hub.executor.workers, evaluate).await? {
             let was_replayed = !self.replayed.is_empty() && self.replayed.remove(&line_hash(&entry));
             if !was_replayed {

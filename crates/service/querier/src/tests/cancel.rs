@@ -122,9 +122,9 @@ async fn cancellation_interrupts_a_large_batch() {
     let (end, ended) = oneshot::channel();
     let (leave, left) = std::sync::mpsc::channel();
     let workers = Workers::new(1);
-    let work = cpu::on_thread(&workers, move |turn| {
+    let work = cpu::on_thread(&workers, move |time_slice| {
         let (mut begin, mut pushed) = (Some(begin), 0);
-        let evaluated = cpu::in_pieces(&rows, turn, |rows| {
+        let evaluated = cpu::in_pieces(&rows, time_slice, |rows| {
             pushed += rows.len();
             if let Some(begin) = begin.take() {
                 begin.send(()).unwrap();
@@ -149,9 +149,9 @@ async fn cpu_work_observes_cancellation() {
     let (begin, begun) = oneshot::channel();
     let (end, ended) = oneshot::channel();
     let workers = Workers::new(1);
-    let work = cpu::on_thread(&workers, move |turn| {
+    let work = cpu::on_thread(&workers, move |time_slice| {
         begin.send(()).unwrap();
-        while turn.check().is_ok() {
+        while time_slice.check().is_ok() {
             std::thread::yield_now();
         }
         end.send(()).unwrap();

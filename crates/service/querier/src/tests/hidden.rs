@@ -70,7 +70,7 @@ async fn expired_rows_are_hidden_exactly_at_the_limit() {
     };
     let streams = exec::streams(&attempt, &selection.clone().into()).await.unwrap().streams;
     assert_eq!(streams.len(), 2, "a stream whose rows have all expired is not listed");
-    let labels = Some(pb::LabelsWanted { name: "app".into(), seen_from_ns: 0 });
+    let labels = Some(pb::LabelsRequest { name: "app".into(), seen_from_ns: 0 });
     let values = exec::streams(&attempt, &pb::Selection { labels, ..selection.clone() }.into()).await.unwrap().labels;
     assert_eq!(values, ["a", "b"], "nor are its labels");
     assert!(exec::freshness(&attempt, &selection.into()).await.unwrap().rows_in_memory, "answers there are not kept");

@@ -41,12 +41,12 @@ impl Engine {
             Some(outcomes) => outcomes.iter().any(|outcome| outcome.sampled).then_some(SAMPLED),
             None => Some(NEWEST_ONLY),
         };
-        self.work_cancellable(move |turn| {
+        self.work_cancellable(move |time_slice| {
             let limit = usize::try_from(limit).unwrap_or(usize::MAX);
             let mut fields = Fields::new(name, limit);
             newest.iter().try_for_each(|entries| fields.add_entries(entries, 1)).map_err(QueryError::internal)?;
             for found in outcomes.into_iter().flatten().flat_map(|outcome| outcome.fields) {
-                turn.check()?;
+                time_slice.check()?;
                 let field = Field {
                     kind: Kind::from_code(found.kind),
                     parsers: PARSERS

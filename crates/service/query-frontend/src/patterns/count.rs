@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 
 use skald_logql::LogEntry;
 use skald_patterns::{Line, find};
-use skald_server::{GivenUp, Turn};
+use skald_server::{Cancelled, TimeSlice};
 
 use super::{PatternSeries, Patterns, SECOND_NS, sample::Sample};
 
 /// Finds and counts the patterns in a sample, see [`find`]. CPU-bound, and checks for cancellation.
-pub(super) fn count(sample: &Sample, turn: &Turn) -> Result<Patterns, GivenUp> {
+pub(super) fn count(sample: &Sample, time_slice: &TimeSlice) -> Result<Patterns, Cancelled> {
     let entries = sample.parts.iter().flat_map(|part| {
         let entries = part.entries.iter().flat_map(skald_logql::LogEntries::iter);
         entries.map(|entry| (entry, part.weight))
     });
     let entries: Vec<(LogEntry<'_>, f64)> = entries.collect();
     let lines: Vec<Line<'_>> = entries.iter().map(|(entry, _)| Line::of(*entry)).collect();
-    let series = find(&lines, || turn.check())?.into_iter().map(|pattern| {
+    let series = find(&lines, || time_slice.check())?.into_iter().map(|pattern| {
         let (mut times, mut levels) = (BTreeMap::<i64, f64>::new(), BTreeMap::<&str, f64>::new());
         for line in pattern.lines {
             let (entry, weight) = entries[line as usize];

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use skald_logql::{LogEntries, LogExpr};
 use skald_model::Direction;
 use skald_patterns::{Examples, Line};
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use skald_wire::{pb, task::SurveyKind};
 
 use super::{PatternSeries, Patterns, SECOND_NS, sample::whole_steps};
@@ -49,7 +49,7 @@ impl Engine {
             let lines = RangeRequest { limit: NEWEST, interval_ns: 0, direction: Direction::Backward, ..range.clone() };
             newest = self.log(request, &lines, expr).await?.0;
         }
-        let patterns = self.work_cancellable(move |turn| find(&outcomes, &newest, turn)).await?;
+        let patterns = self.work_cancellable(move |time_slice| find(&outcomes, &newest, time_slice)).await?;
         request.release_since(before, 0)?;
         if patterns.is_empty() {
             return Ok(Some(Patterns::default()));
@@ -66,11 +66,11 @@ impl Engine {
 fn find(
     outcomes: &[pb::SurveyOutcome],
     newest: &[LogEntries],
-    turn: &Turn,
+    time_slice: &TimeSlice,
 ) -> Result<Vec<(String, String)>, QueryError> {
     let mut examples = Examples::new(EXAMPLES);
     for outcome in outcomes {
-        turn.check()?;
+        time_slice.check()?;
         outcome
             .examples
             .iter()
@@ -80,7 +80,7 @@ fn find(
         .iter()
         .flat_map(LogEntries::iter)
         .for_each(|entry| examples.offer(Line::of(entry), entry.timestamp().0, 1.0));
-    Ok(examples.patterns(|| turn.check())?)
+    Ok(examples.patterns(|| time_slice.check())?)
 }
 
 fn add_up(patterns: Vec<(String, String)>, outcomes: &[pb::SurveyOutcome], step_ns: i64) -> Patterns {

@@ -67,9 +67,9 @@ async fn response_is_charged_until_sent_and_can_be_evicted() {
     }
 
     let others = world.memory.share(Part::Folds);
-    others.note(u64::MAX / 8 * 6);
+    others.force_hold(u64::MAX / 8 * 6);
     let pushes = world.memory.share(Part::Pushes);
-    pushes.note(u64::MAX / 64);
+    pushes.force_hold(u64::MAX / 64);
     let (status, text) = world.get(uri, &[]).await;
     assert_eq!(status, 429, "{text}");
     assert!(text.contains("it held the most, 6MB") && text.contains("common.memory_limit"), "{text}");

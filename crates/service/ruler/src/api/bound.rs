@@ -5,8 +5,8 @@
 
 use axum::http::StatusCode;
 use skald_access::Bound;
-use skald_logql::template::AlertTemplate;
 use skald_model::TenantId;
+use skald_rules::AlertTemplate;
 use skald_rules::RuleGroup;
 use skald_runtime::blocking;
 use skald_server::ApiError;
@@ -73,7 +73,7 @@ fn check(group: &RuleGroup, bound: &Bound) -> Result<(), String> {
         }
         // Templates build their queries at run time, so those cannot be checked.
         let mut templates = [&group.labels, &rule.labels, &rule.annotations].into_iter().flat_map(|map| map.values());
-        if templates.any(|text| AlertTemplate::asks_queries(text)) {
+        if templates.any(|text| AlertTemplate::calls_query(text)) {
             return Err(format!(
                 "the rule {:?} calls `query` in a template; users with a selector cannot",
                 rule.name()

@@ -74,7 +74,7 @@ impl Filter {
             group.rules.retain(|rule| {
                 self.kind.is_none_or(|kind| rule.kind == kind)
                     && is_listed(&self.names, &rule.name)
-                    && self.labels.fits(&rule.labels)
+                    && self.labels.matches(&rule.labels)
             });
             let emptied = all > 0 && group.rules.is_empty();
             !emptied && is_listed(&self.groups, &group.name) && is_listed(&self.files, &group.file) && !before(group)

@@ -87,7 +87,7 @@ impl GroupForm {
                 state: alerting.then(|| state(status.alerts.state()).to_owned()),
                 name: rule.name().to_owned(),
                 query: rule.expr.clone(),
-                duration: alerting.then_some(rule.hold.0.as_secs_f64()),
+                duration: alerting.then_some(rule.pending_for.0.as_secs_f64()),
                 keep_firing_for: (alerting && keep > 0.0).then_some(keep),
                 labels: group.labels_of(rule),
                 annotations: alerting.then(|| rule.annotations.clone()),

@@ -168,14 +168,15 @@ fn is_retryable(error: &ClientError) -> bool {
 mod tests {
     use prometheus_client::registry::Registry;
     use skald_model::{Labels, TenantId};
-    use skald_rules::Notice;
+    use skald_rules::Notification;
 
     use super::*;
     use crate::{metrics::user, mock_server::MockServer};
 
     #[tokio::test]
     async fn retries_and_drops() {
-        let notice = Notice { labels: Labels::empty(), annotations: Default::default(), starts_at: 1, ends_at: 2 };
+        let notice =
+            Notification { labels: Labels::empty(), annotations: Default::default(), starts_at: 1, ends_at: 2 };
         let alert = Arc::new(WireAlert::new(notice, &Default::default(), String::new()));
         // (first response statuses, alerts, request sizes, sent, dropped, failed requests)
         for (statuses, alerts, requests, sent, dropped, errors) in [
@@ -214,7 +215,8 @@ mod tests {
     /// GET of the same path with 200 and its list of alerts (`api/v2/openapi.yaml`).
     #[tokio::test]
     async fn redirects_keep_the_alerts_or_are_errors() {
-        let notice = Notice { labels: Labels::empty(), annotations: Default::default(), starts_at: 1, ends_at: 2 };
+        let notice =
+            Notification { labels: Labels::empty(), annotations: Default::default(), starts_at: 1, ends_at: 2 };
         let alert = Arc::new(WireAlert::new(notice, &Default::default(), String::new()));
         for (status, sent, dropped) in [(301, 0, 1), (302, 0, 1), (303, 0, 1), (307, 1, 0), (308, 1, 0)] {
             let (server, senders) = (MockServer::start(&[]).await, Senders::default());

@@ -18,7 +18,7 @@ pub struct LiveObject {
 
 /// Result of checking one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Checked {
+pub struct ObjectCheck {
     /// Rows that can be read.
     pub rows: u64,
     /// All faults found.
@@ -31,35 +31,35 @@ impl Catalog {
     ///
     /// # Errors
     /// If the bucket fails.
-    pub async fn check_end(&self, live: &LiveObject) -> Result<Option<Checked>, CatalogError> {
+    pub async fn check_footer(&self, live: &LiveObject) -> Result<Option<ObjectCheck>, CatalogError> {
         let fault = match self.end_of(&live.key).await {
             Ok(None) => return Ok(None),
-            Ok(Some(LogObject::Seal)) => return Ok(Some(Checked::default())),
+            Ok(Some(LogObject::Seal)) => return Ok(Some(ObjectCheck::default())),
             Ok(Some(LogObject::Flushed(directory))) => {
                 let rows = directory.sections.iter().map(|section| section.rows).sum();
-                return Ok(Some(Checked { rows, faults: missing_sections(live, &directory) }));
+                return Ok(Some(ObjectCheck { rows, faults: missing_sections(live, &directory) }));
             }
             Err(CatalogError::Segment { source, .. }) => source.to_string(),
             Err(CatalogError::Format { source, .. }) => source.to_string(),
             Err(error) => return Err(error),
         };
-        Ok(Some(Checked { rows: 0, faults: vec![fault] }))
+        Ok(Some(ObjectCheck { rows: 0, faults: vec![fault] }))
     }
 }
 
 /// Verifies `body`, the bytes of `live`: every checksum, every page, and the presence of the sections that the root
 /// references. Blocks while it decodes.
-pub fn check_object(live: &LiveObject, body: &Bytes) -> Checked {
+pub fn check_object(live: &LiveObject, body: &Bytes) -> ObjectCheck {
     if seal::is_seal(body) {
         let faults = seal::decode_seal(body).err().map(|error| error.to_string());
-        return Checked { rows: 0, faults: faults.into_iter().collect() };
+        return ObjectCheck { rows: 0, faults: faults.into_iter().collect() };
     }
     let found = verify(body);
     let mut faults: Vec<String> = found.faults.iter().map(ToString::to_string).collect();
     if let Ok(Located::Directory(directory)) = Directory::locate(body, body.len() as u64) {
         faults.extend(missing_sections(live, &directory));
     }
-    Checked { rows: found.rows, faults }
+    ObjectCheck { rows: found.rows, faults }
 }
 
 /// Reports the sections that the root references but the object's directory lacks.

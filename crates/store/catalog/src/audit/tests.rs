@@ -12,7 +12,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 /// Audits a bucket at hour 3, with root 1 from hour 0 and root 2 from hour 2. Log `a` is folded up to 2 and continues
 /// to 4. Log `b` ended at 2.
-async fn bucket(without: &[&str], with: &[&str]) -> Stock {
+async fn bucket(without: &[&str], with: &[&str]) -> Audit {
     let hour = std::sync::Arc::new(std::sync::atomic::AtomicI64::new(0));
     let clock = hour.clone();
     let now = move || clock.load(std::sync::atomic::Ordering::Relaxed) * 3_600_000;
@@ -56,31 +56,31 @@ async fn bucket(without: &[&str], with: &[&str]) -> Stock {
     store.put(keys::CLOCK_KEY, Bytes::new()).await.unwrap();
     let deleted: Vec<String> = without.iter().map(|&key| key.to_owned()).collect();
     store.delete(&deleted).await.unwrap();
-    catalog.take_stock(HOUR * 2).await.unwrap()
+    catalog.audit(HOUR * 2).await.unwrap()
 }
 
 #[tokio::test]
 async fn every_object_has_its_role() {
-    let stock = bucket(&[], &["seg/0/20261118/lost"]).await;
-    assert_eq!(stock.root.as_ref().unwrap().generation, 2);
-    let counts: Vec<_> = stock.roles.iter().map(|(role, (count, _))| (*role, *count)).collect();
+    let audit = bucket(&[], &["seg/0/20261118/lost"]).await;
+    assert_eq!(audit.root.as_ref().unwrap().generation, 2);
+    let counts: Vec<_> = audit.roles.iter().map(|(role, (count, _))| (*role, *count)).collect();
     // Catalog objects: two registrations, two roots, a SEAL and the clock.
     let expect = [
         (Role::Folded, 2),
         (Role::Flushed, 2),
         (Role::Superseded, 2),
-        (Role::Unnamed, 1),
+        (Role::Unreferenced, 1),
         (Role::Catalog, 6),
         (Role::Foreign, 1),
     ];
     assert_eq!(counts, expect);
-    assert_eq!(stock.losses, []);
-    let live: Vec<_> = stock.live.iter().map(|live| (live.key.as_str(), live.sections.len())).collect();
+    assert_eq!(audit.losses, []);
+    let live: Vec<_> = audit.live.iter().map(|live| (live.key.as_str(), live.sections.len())).collect();
     let flushed = [3, 4].map(|seq| keys::log_key(&writer("a"), seq));
     assert_eq!(live, [(&*flushed[0], 0), (&*flushed[1], 0), ("seg/0/20261118/x", 1), ("seg/0/20261118/y", 3)]);
-    let orphans: Vec<_> = stock.orphans.iter().map(|meta| meta.key.as_str()).collect();
+    let orphans: Vec<_> = audit.orphans.iter().map(|meta| meta.key.as_str()).collect();
     assert_eq!(orphans, ["seg/0/20261118/lost"]);
-    let overlaps: Vec<_> = stock.overlaps.iter().map(|o| (o.key.window_start.0, o.sections)).collect();
+    let overlaps: Vec<_> = audit.overlaps.iter().map(|o| (o.key.window_start.0, o.sections)).collect();
     assert_eq!(overlaps, [(0, 2)]);
 }
 

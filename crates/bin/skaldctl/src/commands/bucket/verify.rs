@@ -12,7 +12,7 @@ use anyhow::ensure;
 use futures::{StreamExt, stream};
 use indicatif::{ProgressBar, ProgressStyle};
 use skald_blob::{BlobError, BlobStore};
-use skald_catalog::{Catalog, Checked, GRACE, LiveObject, Role, SHARD_ZERO, Stock, check_object};
+use skald_catalog::{Audit, Catalog, GRACE, LiveObject, ObjectCheck, Role, SHARD_ZERO, check_object};
 
 use crate::{
     bucket,
@@ -36,15 +36,15 @@ const QUICK_READS_MAX: usize = 32;
 pub(crate) async fn verify(session: &Session, args: &VerifyArgs) -> anyhow::Result<()> {
     let catalog = Catalog::new(bucket::open(&args.bucket)?, SHARD_ZERO);
     let listing = progress(session, None);
-    let stock = catalog.take_stock(GRACE).await?;
+    let audit = catalog.audit(GRACE).await?;
     listing.finish_and_clear();
-    let bytes = stock.live.iter().map(|live| live.size).sum();
+    let bytes = audit.live.iter().map(|live| live.size).sum();
     let bar = progress(session, Some(bytes));
     let mut findings = Findings::default();
     let reads_max = if args.quick { QUICK_READS_MAX } else { OBJECT_READS_MAX };
-    let mut checks = stream::iter(&stock.live)
+    let mut checks = stream::iter(&audit.live)
         .map(async |live| {
-            (live, if args.quick { check_end(&catalog, live).await } else { check(&catalog, live).await })
+            (live, if args.quick { check_footer(&catalog, live).await } else { check(&catalog, live).await })
         })
         .buffer_unordered(reads_max);
     while let Some((live, checked)) = checks.next().await {
@@ -53,9 +53,9 @@ pub(crate) async fn verify(session: &Session, args: &VerifyArgs) -> anyhow::Resu
     }
     bar.finish_and_clear();
     let text =
-        format!("{}{}{}", findings.text(&stock), inventory(&stock, session), conclusion(&stock, &findings, args.quick));
+        format!("{}{}{}", findings.text(&audit), inventory(&audit, session), conclusion(&audit, &findings, args.quick));
     io::stdout().write_all(text.as_bytes()).map_err(mark_closed_output)?;
-    let (missing, damaged) = (stock.losses.len() + findings.missing.len(), findings.damaged.len());
+    let (missing, damaged) = (audit.losses.len() + findings.missing.len(), findings.damaged.len());
     ensure!(
         missing + damaged == 0,
         "rows are lost: {missing} objects are missing or unreadable, {damaged} are damaged"
@@ -72,7 +72,7 @@ struct Findings {
 }
 
 impl Findings {
-    fn add(&mut self, live: &LiveObject, checked: Option<Checked>) {
+    fn add(&mut self, live: &LiveObject, checked: Option<ObjectCheck>) {
         match checked {
             None => self.missing.push(live.key.clone()),
             Some(checked) => {
@@ -85,9 +85,9 @@ impl Findings {
     }
 
     /// One line per problem.
-    fn text(&self, stock: &Stock) -> String {
+    fn text(&self, audit: &Audit) -> String {
         let mut lines: Vec<String> = Vec::new();
-        lines.extend(stock.losses.iter().map(|loss| format!("missing      {}: {}", loss.key, loss.reason)));
+        lines.extend(audit.losses.iter().map(|loss| format!("missing      {}: {}", loss.key, loss.reason)));
         lines.extend(self.missing.iter().map(|key| format!("missing      {key}: went away while it was to be read")));
         for (key, faults) in &self.damaged {
             lines.extend(faults.iter().map(|fault| format!("damaged      {key}: {fault}")));
@@ -95,25 +95,25 @@ impl Findings {
         let orphan = |meta: &skald_blob::BlobMeta| {
             format!("orphaned     {}: {} that no root names", meta.key, table::bytes(meta.size))
         };
-        lines.extend(stock.orphans.iter().map(orphan));
+        lines.extend(audit.orphans.iter().map(orphan));
         let overlap = |overlap: &skald_catalog::Overlap| {
             format!("overlapping  {}: {} sections may hold copies of rows", overlap.key, overlap.sections)
         };
-        lines.extend(stock.overlaps.iter().map(overlap));
+        lines.extend(audit.overlaps.iter().map(overlap));
         lines.iter().map(|line| format!("{line}\n")).collect()
     }
 }
 
-fn inventory(stock: &Stock, session: &Session) -> String {
+fn inventory(audit: &Audit, session: &Session) -> String {
     let headings = [("OBJECTS", Align::Left), ("COUNT", Align::Right), ("SIZE", Align::Right), ("", Align::Left)];
     let row = |(role, (count, bytes)): (&Role, &(u64, u64))| {
         let (name, meaning) = describe(*role);
         let cells = [name.to_owned(), count.to_string(), table::bytes(*bytes), meaning.to_owned()];
         cells.map(|text| (text, Style::new())).to_vec()
     };
-    let rows: Vec<_> = stock.roles.iter().map(row).collect();
+    let rows: Vec<_> = audit.roles.iter().map(row).collect();
     let mut text = table::render(&headings, &rows, session.palette.heading());
-    if let Some(root) = &stock.root {
+    if let Some(root) = &audit.root {
         let at = rfc3339_millis(root.created_at.as_nanos(), &session.zone);
         writeln!(text, "by root {} of {at}", root.generation).expect("writing to a String does not fail");
     }
@@ -125,28 +125,28 @@ fn describe(role: Role) -> (&'static str, &'static str) {
         Role::Folded => ("folded", "merged: no copies within a run"),
         Role::Flushed => ("flushed", "not folded yet: copies of rows are not merged"),
         Role::Superseded => ("superseded", "kept for readers of older roots, then deleted"),
-        Role::Unnamed => ("unnamed", "of a fold or merge under way, or of one that did not commit"),
+        Role::Unreferenced => ("unnamed", "of a fold or merge under way, or of one that did not commit"),
         Role::Catalog => ("catalog", "roots, pages, seals, registrations"),
         Role::Foreign => ("others", "not of the catalog"),
     }
 }
 
-fn conclusion(stock: &Stock, findings: &Findings, quick: bool) -> String {
-    let unmerged = stock.roles.get(&Role::Flushed).map_or(0, |(count, _)| *count);
+fn conclusion(audit: &Audit, findings: &Findings, quick: bool) -> String {
+    let unmerged = audit.roles.get(&Role::Flushed).map_or(0, |(count, _)| *count);
     let read = if quick { "are named by whole directories" } else { "can be read" };
     format!(
         "{} rows in {} objects {read}; {} missing, {} damaged, {} orphaned, {} windows overlap, {unmerged} not folded yet\n",
         findings.rows,
-        stock.live.len(),
-        stock.losses.len() + findings.missing.len(),
+        audit.live.len(),
+        audit.losses.len() + findings.missing.len(),
         findings.damaged.len(),
-        stock.orphans.len(),
-        stock.overlaps.len(),
+        audit.orphans.len(),
+        audit.overlaps.len(),
     )
 }
 
 /// Checks a whole object. Returns `None` if it no longer exists.
-async fn check(catalog: &Catalog, live: &LiveObject) -> anyhow::Result<Option<Checked>> {
+async fn check(catalog: &Catalog, live: &LiveObject) -> anyhow::Result<Option<ObjectCheck>> {
     let store: &Arc<dyn BlobStore> = catalog.store();
     let body = match store.get(&live.key).await {
         Err(BlobError::NotFound { .. }) => return Ok(None),
@@ -157,8 +157,8 @@ async fn check(catalog: &Catalog, live: &LiveObject) -> anyhow::Result<Option<Ch
 }
 
 /// Checks the end of an object. Returns `None` if it no longer exists.
-async fn check_end(catalog: &Catalog, live: &LiveObject) -> anyhow::Result<Option<Checked>> {
-    Ok(catalog.check_end(live).await?)
+async fn check_footer(catalog: &Catalog, live: &LiveObject) -> anyhow::Result<Option<ObjectCheck>> {
+    Ok(catalog.check_footer(live).await?)
 }
 
 /// A progress bar on stderr, drawn only on a terminal.

@@ -1,7 +1,7 @@
 //! The row-by-row path: runs the stages on each row and finds its series.
 
+use skald_go_compat::text::text;
 use skald_model::{Labels, Rows};
-use skald_template::go::text::text;
 
 use super::{RangeState, SampleKind, Samples};
 use crate::{

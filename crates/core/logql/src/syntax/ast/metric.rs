@@ -1,7 +1,7 @@
 //! Metric queries: log ranges, aggregations and operators.
 
 use regex::Regex;
-use skald_template::go::regex_dialect;
+use skald_go_compat::regex_dialect;
 
 use super::{BinaryOp, LabelFilter, LogExpr, RangeOp, VectorOp};
 

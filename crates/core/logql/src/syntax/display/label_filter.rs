@@ -5,7 +5,7 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use skald_template::go::{bytes, duration, literal::quote};
+use skald_go_compat::{bytes, duration, literal::quote};
 
 use super::join;
 use crate::{

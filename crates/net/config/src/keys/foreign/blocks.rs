@@ -1,7 +1,7 @@
 //! Whole blocks and top-level keys.
 
 use super::{
-    CACHE, CONSTANT, FILTERS, Foreign, LATER, MEMCACHED, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS, When, dangerous,
+    CACHE, CONSTANT, Condition, FILTERS, Foreign, LATER, MEMCACHED, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS, dangerous,
     harmless, replaced,
 };
 
@@ -37,7 +37,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("operational_config", LATER),
     dangerous(
         "lbac.enabled",
-        When::Always,
+        Condition::Always,
         "no header bounds what a reader sees: give users selectors in auth.users_file",
     ),
     harmless("tenant_limits_allow_publish", LATER),

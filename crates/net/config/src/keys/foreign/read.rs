@@ -1,8 +1,8 @@
 //! `querier`, `frontend`, `query_range` and `query_scheduler`.
 
 use super::{
-    CACHE, CONSTANT, Foreign, GOSSIP, LATER, MEMCACHED, MESSAGES, NO_KAFKA, ONE_ENGINE, ONE_RING, PARALLEL, VARIANTS,
-    When, dangerous, harmless, replaced,
+    CACHE, CONSTANT, Condition, Foreign, GOSSIP, LATER, MEMCACHED, MESSAGES, NO_KAFKA, ONE_ENGINE, ONE_RING, PARALLEL,
+    VARIANTS, dangerous, harmless, replaced,
 };
 
 const SCHEDULERS: &str = "query schedulers are found in the ring";
@@ -29,19 +29,19 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("frontend.max_body_size", CONSTANT),
     harmless("frontend.query_stats_enabled", CONSTANT),
     harmless("frontend.querier_forget_delay", CONSTANT),
-    dangerous("frontend.scheduler_address", When::Incomplete, GOSSIP),
+    dangerous("frontend.scheduler_address", Condition::Incomplete, GOSSIP),
     harmless("frontend.scheduler_dns_lookup_period", SCHEDULERS),
     harmless("frontend.scheduler_worker_concurrency", CONSTANT),
     harmless("frontend.graceful_shutdown_timeout", "see server.graceful_shutdown_timeout"),
     harmless("frontend.grpc_client_config", MESSAGES),
     harmless("frontend.log_query_request_headers", CONSTANT),
     harmless("frontend.port", "see server.grpc_listen_port"),
-    dangerous("frontend.downstream_url", When::Incomplete, GOSSIP),
+    dangerous("frontend.downstream_url", Condition::Incomplete, GOSSIP),
     harmless("frontend.tail_tls_config", "live tails are passed on with the certificates of cluster_tls"),
     harmless("frontend.encoding", CONSTANT).unless(&["protobuf"]),
     harmless("frontend.support_parquet_encoding", LATER),
-    dangerous("frontend_worker.scheduler_address", When::Incomplete, GOSSIP),
-    dangerous("frontend_worker.frontend_address", When::Incomplete, GOSSIP),
+    dangerous("frontend_worker.scheduler_address", Condition::Incomplete, GOSSIP),
+    dangerous("frontend_worker.frontend_address", Condition::Incomplete, GOSSIP),
     harmless("frontend_worker", CONSTANT),
     harmless("query_range.max_retries", "a part of a query that failed with 5xx is tried again five times")
         .unless(&["5"]),

@@ -1,11 +1,11 @@
 //! `common` and `memberlist`.
 
-use super::{CONSTANT, Foreign, GOSSIP, When, dangerous, harmless, replaced};
+use super::{CONSTANT, Condition, Foreign, GOSSIP, dangerous, harmless, replaced};
 
 const GOSSIP_KEYS: &str = "gossip is encrypted with shared keys in place of TLS, see memberlist.keys_file";
 
 pub(super) const KEYS: &[Foreign] = &[
-    dangerous("common.ring.kvstore.store", When::Alone, GOSSIP).unless(&["memberlist", "inmemory"]),
+    dangerous("common.ring.kvstore.store", Condition::Standalone, GOSSIP).unless(&["memberlist", "inmemory"]),
     harmless("common.ring.kvstore", GOSSIP),
     harmless("common.ring.heartbeat_period", "there are twelve heartbeats in common.ring.heartbeat_timeout")
         .unless(&["5s"]),
@@ -16,8 +16,8 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("common.scratch_path", "nothing is kept there"),
     harmless("common.reporting_enabled", "nothing is reported to anybody"),
     harmless("common.persist_tokens", "tokens are always kept"),
-    dangerous("common.compactor_address", When::Incomplete, GOSSIP),
-    dangerous("common.compactor_grpc_address", When::Incomplete, GOSSIP),
+    dangerous("common.compactor_address", Condition::Incomplete, GOSSIP),
+    dangerous("common.compactor_grpc_address", Condition::Incomplete, GOSSIP),
     replaced("memberlist.node_name", "see common.ring.instance_id"),
     harmless("memberlist.randomize_node_name", CONSTANT),
     replaced("memberlist.advertise_port", "see memberlist.bind_port"),
@@ -53,7 +53,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("memberlist.packet_write_timeout", CONSTANT),
     harmless("memberlist.max_concurrent_writes", CONSTANT),
     harmless("memberlist.acquire_writer_timeout", CONSTANT),
-    dangerous("memberlist.tls_enabled", When::ClearGossip, GOSSIP_KEYS),
+    dangerous("memberlist.tls_enabled", Condition::ClearGossip, GOSSIP_KEYS),
     harmless("memberlist.tls_*", GOSSIP_KEYS),
     harmless("memberlist.zone_aware_routing", CONSTANT),
 ];

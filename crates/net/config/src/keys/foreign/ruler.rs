@@ -1,6 +1,6 @@
 //! `ruler`.
 
-use super::{CONSTANT, Foreign, ONE_RING, OVERRIDES, RECORDED, RULES, When, dangerous, harmless, replaced};
+use super::{CONSTANT, Condition, Foreign, ONE_RING, OVERRIDES, RECORDED, RULES, dangerous, harmless, replaced};
 
 pub(super) const KEYS: &[Foreign] = &[
     harmless("ruler_storage", RULES),
@@ -43,7 +43,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("ruler.evaluation.max_jitter", "groups begin up to ten seconds after their evaluation time"),
     dangerous(
         "ruler.evaluation.query_frontend.tls_enabled",
-        When::Always,
+        Condition::Always,
         "write https:// in front of ruler.evaluation.query_frontend.address in its place",
     ),
     harmless("ruler.evaluation.query_frontend.*", "query frontends are asked over HTTP"),

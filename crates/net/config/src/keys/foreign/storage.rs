@@ -1,15 +1,15 @@
 //! `storage_config`, except for the blocks of the supported backends.
 
-use super::{CACHE, CONSTANT, FILTERS, Foreign, GOSSIP, LATER, RULES, When, dangerous, harmless};
+use super::{CACHE, CONSTANT, Condition, FILTERS, Foreign, GOSSIP, LATER, RULES, dangerous, harmless};
 
 const NO_SUCH_STORE: &str = "Skald has no such store, and its lines would go to the local disk: name the bucket in storage_config.s3 if the service has an S3 interface, and choose it by storage_config.backend";
 const PREFIX: &str =
     "objects lie at the top of the bucket: take the key out, and let no other cluster write to this bucket";
 
 pub(super) const KEYS: &[Foreign] = &[
-    dangerous("storage_config.tsdb_shipper.index_gateway_client.server_address", When::Incomplete, GOSSIP),
+    dangerous("storage_config.tsdb_shipper.index_gateway_client.server_address", Condition::Incomplete, GOSSIP),
     harmless("storage_config.tsdb_shipper", "there is no index to ship, see the cache block"),
-    dangerous("storage_config.boltdb_shipper.index_gateway_client.server_address", When::Incomplete, GOSSIP),
+    dangerous("storage_config.boltdb_shipper.index_gateway_client.server_address", Condition::Incomplete, GOSSIP),
     harmless("storage_config.boltdb_shipper", "there is no index to ship, see the cache block"),
     harmless("storage_config.boltdb", "there is no index to ship"),
     harmless("storage_config.bloom_shipper", FILTERS),
@@ -20,22 +20,22 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("storage_config.max_chunk_batch_size", CONSTANT),
     harmless("storage_config.hedging", CONSTANT),
     harmless("storage_config.congestion_control", CONSTANT),
-    dangerous("storage_config.object_prefix", When::Always, PREFIX),
+    dangerous("storage_config.object_prefix", Condition::Always, PREFIX),
     harmless("storage_config.named_stores", "the one that schema_config names last is used"),
     harmless("storage_config.use_thanos_objstore", "both forms of the blocks are read").unless(&["true", "false"]),
-    dangerous("storage_config.object_store.storage_prefix", When::Always, PREFIX),
-    dangerous("storage_config.object_store.swift", When::NoStore, NO_SUCH_STORE),
-    dangerous("storage_config.object_store.alibaba", When::NoStore, NO_SUCH_STORE),
-    dangerous("storage_config.object_store.bos", When::NoStore, NO_SUCH_STORE),
-    dangerous("storage_config.object_store.cos", When::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.object_store.storage_prefix", Condition::Always, PREFIX),
+    dangerous("storage_config.object_store.swift", Condition::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.object_store.alibaba", Condition::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.object_store.bos", Condition::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.object_store.cos", Condition::NoStore, NO_SUCH_STORE),
     harmless("storage_config.object_store", "of its blocks s3, gcs, azure and filesystem are read"),
-    dangerous("storage_config.swift", When::NoStore, NO_SUCH_STORE),
-    dangerous("storage_config.alibabacloud", When::NoStore, NO_SUCH_STORE),
-    dangerous("storage_config.bos", When::NoStore, NO_SUCH_STORE),
-    dangerous("storage_config.cos", When::NoStore, NO_SUCH_STORE),
-    dangerous("storage_config.bigtable", When::NoStore, NO_SUCH_STORE),
-    dangerous("storage_config.cassandra", When::NoStore, NO_SUCH_STORE),
-    dangerous("storage_config.grpc_store", When::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.swift", Condition::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.alibabacloud", Condition::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.bos", Condition::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.cos", Condition::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.bigtable", Condition::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.cassandra", Condition::NoStore, NO_SUCH_STORE),
+    dangerous("storage_config.grpc_store", Condition::NoStore, NO_SUCH_STORE),
     harmless("storage_config.filesystem.rules_directory", RULES),
     harmless("storage_config.filesystem.admin_directory", LATER),
     harmless("storage_config.filesystem.admin_api_directory", LATER),

@@ -18,7 +18,7 @@ use crate::push::{
     PushBody, PushBodyError,
     reader::{Kind, Reader},
     unexpected::UnexpectedMembers,
-    unread::Unreadable,
+    unreadable::Unreadable,
 };
 use fields::{description, record};
 use walk::each;

@@ -12,7 +12,7 @@ use skald_model::{SERVICE_NAME_LABEL, Timestamp};
 use super::{Attributes, Record, Scope, Value, path};
 use crate::push::{
     Pair, PushBody, PushBodyError, PushEntry, PushStream, json_lenient::into_bytes, names::name_labels,
-    unread::Unreadable,
+    unreadable::Unreadable,
 };
 
 /// Service name of resources without an index label.

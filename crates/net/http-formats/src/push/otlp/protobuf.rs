@@ -10,7 +10,7 @@ use crate::push::{
     PushBody, PushBodyError,
     fields::{Fields, Value as Field},
     reader::lossy,
-    unread::Unreadable,
+    unreadable::Unreadable,
 };
 
 /// Limit on nested lists and maps, since each level uses stack.

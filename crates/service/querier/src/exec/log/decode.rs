@@ -37,10 +37,10 @@ impl Query {
         let mut fetched = attempt.fetcher.pages(&attempt.counters, &attempt.tenant, object, &ranges).await?.into_iter();
         drop(fetching);
         let query = self.clone();
-        on_thread(&attempt.workers, move |turn| {
+        on_thread(&attempt.workers, move |time_slice| {
             let mut decoded = Decoded::default();
             for (span, page) in pages {
-                turn.check()?;
+                time_slice.check()?;
                 let page = FetchedPage::take(page, &mut fetched, &condition);
                 if !query.horizon.excludes(span) {
                     query.decode_page(page, &mut decoded)?;

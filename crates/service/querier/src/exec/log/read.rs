@@ -7,7 +7,7 @@ use skald_logql::LogEvaluator;
 use skald_model::{Rows, StreamRange, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_segment::{Columns, RowSource, merge};
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
@@ -60,7 +60,8 @@ impl Query {
         let considered = listed.len();
         let sections = attempt.load_sections(listed, matchers, &streams).await?;
         let query = self.clone();
-        let select = move |turn: &Turn| section::select(sections, &query.expr.matchers, &streams, turn);
+        let select =
+            move |time_slice: &TimeSlice| section::select(sections, &query.expr.matchers, &streams, time_slice);
         let sections = Arc::new(on_thread(&attempt.workers, select).await?);
         section::count(&attempt.counters, considered, &sections);
         let pieces = self.plan(span, &sections, divisible).await?;
@@ -144,7 +145,7 @@ impl Query {
                 Ok(evaluation)
             }
             Prefetched::Pages(Decoded { rows, candidates }) => {
-                on_thread(&self.attempt.workers, move |turn| {
+                on_thread(&self.attempt.workers, move |time_slice| {
                     let restored = candidates.into_iter().map(|candidates| {
                         let _timer = Timer::start(&query.attempt.counters.times.decode);
                         candidates.restore(&query.horizon)
@@ -152,18 +153,18 @@ impl Query {
                     rows.into_iter()
                         .map(Ok)
                         .chain(restored)
-                        .try_for_each(|rows| query.push(rows?, &mut evaluation, turn))?;
+                        .try_for_each(|rows| query.push(rows?, &mut evaluation, time_slice))?;
                     Ok(evaluation)
                 })
                 .await
             }
             Prefetched::Merge(mut sources, times, _fetching) => {
-                on_thread(&self.attempt.workers, move |turn| {
+                on_thread(&self.attempt.workers, move |time_slice| {
                     sources.extend(query.in_memory(&times));
                     let mut merged = merge(sources);
                     while let Some(rows) = query.attempt.counters.times.reading(|| merged.next())? {
                         query.count(&rows)?;
-                        query.push(rows, &mut evaluation, turn)?;
+                        query.push(rows, &mut evaluation, time_slice)?;
                     }
                     add(&query.attempt.counters.duplicates, merged.stats().duplicates);
                     Ok(evaluation)
@@ -173,11 +174,11 @@ impl Query {
         }
     }
 
-    fn push(&self, rows: Rows, evaluation: &mut Evaluation, turn: &Turn) -> Result<(), Failure> {
-        turn.check()?;
+    fn push(&self, rows: Rows, evaluation: &mut Evaluation, time_slice: &TimeSlice) -> Result<(), Failure> {
+        time_slice.check()?;
         let _timer = Timer::start(&self.attempt.counters.times.evaluate);
         let rows = evaluation.visible.keep(rows)?;
-        in_pieces(&rows, turn, |rows| evaluation.evaluator.push(rows))?;
+        in_pieces(&rows, time_slice, |rows| evaluation.evaluator.push(rows))?;
         if let Some(bound) = evaluation.evaluator.bound() {
             self.horizon.set(bound);
         }

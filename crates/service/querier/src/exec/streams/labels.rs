@@ -2,26 +2,26 @@
 
 use skald_model::{LabelTexts, Timestamp};
 use skald_segment::LabelTest;
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use skald_wire::{labels_from_bytes, pb};
 
 use super::Sources;
 use crate::{error::Failure, section::Section};
 
 /// Lists the values of the label `name` in the selected streams, or all label names if `name` is empty.
-pub(super) fn list(sources: Sources, name: &str, turn: &Turn) -> Result<pb::StreamsOutcome, Failure> {
+pub(super) fn list(sources: Sources, name: &str, time_slice: &TimeSlice) -> Result<pb::StreamsOutcome, Failure> {
     let mut texts = LabelTexts::of(name);
     for (_, answer) in &sources.in_memory {
         answer.labels.iter().for_each(|text| texts.add_text(text));
         for stream in &answer.streams {
             let labels = labels_from_bytes(&stream.labels)?;
-            if !texts.know(&labels) && stream.max_ns >= sources.visible.since(&labels).0 {
+            if !texts.contains_all(&labels) && stream.max_ns >= sources.visible.since(&labels).0 {
                 texts.add(&labels);
             }
         }
     }
     for section in &sources.sections {
-        turn.check()?;
+        time_slice.check()?;
         let found = section.index.labels().texts_of(&sources.selected(section), name);
         found.into_iter().for_each(|text| texts.add_text(text));
     }
@@ -34,12 +34,12 @@ impl Sources {
         let tests: Vec<_> = self.matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value))).collect();
         let tests: Vec<LabelTest<'_>> = tests.iter().map(|(name, test)| (*name, test as _)).collect();
         let mut selected = section.index.labels().select(&tests);
-        let seen_by_all = self.visible.seen_by_all();
+        let all_retained_since = self.visible.all_retained_since();
         for (selected, stream) in selected.iter_mut().zip(section.index.streams()) {
             *selected = *selected
                 && stream.tmin < Timestamp(self.to)
                 && stream.tmax >= Timestamp(self.from)
-                && (stream.tmax >= seen_by_all || stream.tmax >= self.visible.since(&stream.labels));
+                && (stream.tmax >= all_retained_since || stream.tmax >= self.visible.since(&stream.labels));
         }
         selected
     }

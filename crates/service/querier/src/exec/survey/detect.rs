@@ -46,7 +46,7 @@ impl Thinning {
         let selected = page.selection.len();
         if selected > 0 {
             let stride = self.stride();
-            page.thin(stride, &mut |feature| self.features.len() < FEATURES_MAX && self.features.insert(feature))?;
+            page.subsample(stride, &mut |feature| self.features.len() < FEATURES_MAX && self.features.insert(feature))?;
         }
         let rows = page.rows()?;
         let weight = selected as f64 / rows.len().max(1) as f64;

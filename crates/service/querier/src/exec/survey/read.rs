@@ -9,7 +9,7 @@ use skald_logql::{LogEvaluator, LogExpr, LogParams};
 use skald_model::{Direction, Rows, StreamRange, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_segment::{Columns, PageRead, RowSource, merge};
-use skald_server::Turn;
+use skald_server::TimeSlice;
 use skald_wire::{pb, task::SurveyTask};
 
 use super::{Survey, choose};
@@ -52,7 +52,7 @@ pub(super) async fn read<S: Survey>(
     survey: S,
 ) -> Result<pb::SurveyOutcome, Failure> {
     let (owned_attempt, text, (from, to)) = (attempt.clone(), task.query.clone(), task.range.half_open());
-    let begin = move |_: &Turn| {
+    let begin = move |_: &TimeSlice| {
         let (expr, visible) = (Arc::new(skald_logql::parse_log_selector_allow_empty(&text)?), owned_attempt.visible()?);
         let (page_filter, range) = (Arc::new(PageFilter::of(&expr)), (from.max(visible.earliest()), to));
         Ok(Reader {
@@ -105,7 +105,8 @@ async fn load_sources(
     let (considered, all) = (listed.len(), StreamRange::all());
     let sections = attempt.load_sections(listed, &expr.matchers, &all).await?;
     let sections =
-        on_thread(&attempt.workers, move |turn| section::select(sections, &expr.matchers, &all, turn)).await?;
+        on_thread(&attempt.workers, move |time_slice| section::select(sections, &expr.matchers, &all, time_slice))
+            .await?;
     section::count(&attempt.counters, considered, &sections);
     let mut in_memory = Vec::new();
     for (instance, mut rows) in responses.by_ingester {
@@ -121,10 +122,10 @@ impl<S: Survey> Reader<S> {
     /// Runs `work` on the query workers.
     async fn work<T: Send + 'static>(
         mut self,
-        work: impl FnOnce(&mut Self, &Turn) -> Result<T, Failure> + Send + 'static,
+        work: impl FnOnce(&mut Self, &TimeSlice) -> Result<T, Failure> + Send + 'static,
     ) -> Result<(Self, T), Failure> {
         let workers = self.attempt.workers.clone();
-        on_thread(&workers, move |turn| work(&mut self, turn).map(|done| (self, done))).await
+        on_thread(&workers, move |time_slice| work(&mut self, time_slice).map(|done| (self, done))).await
     }
 
     /// Merges and consumes all rows in `range` that may have duplicates. Returns the remaining times.
@@ -140,7 +141,7 @@ impl<S: Survey> Reader<S> {
             memory_times.extend_from_slice(if rows.times.is_empty() { &range } else { &rows.times }.stretches());
         }
         let (attempt, all, memory_times) = (self.attempt.clone(), sections.clone(), TimeSet::union(memory_times));
-        let plan = move |_: &Turn| {
+        let plan = move |_: &TimeSlice| {
             let duplicate_times = duplicates::possible_times(&all, &memory_times).intersection(&range);
             // An ingester sends its rows stream by stream over the whole range, so they all need a single merge.
             let mut merges = vec![memory_times.intersection(&range)];
@@ -164,14 +165,14 @@ impl<S: Survey> Reader<S> {
         mut source: impl RowSource<Error = Failure> + Send + 'static,
         mut room: u64,
     ) -> Result<Self, Failure> {
-        let drain = move |reader: &mut Self, turn: &Turn| {
+        let drain = move |reader: &mut Self, time_slice: &TimeSlice| {
             while let Some(rows) = source.next()? {
                 if room == 0 {
                     reader.sampled = true;
                     break;
                 }
                 room = room.saturating_sub(rows.raw_bytes());
-                reader.rows(rows, 1.0, turn)?;
+                reader.rows(rows, 1.0, time_slice)?;
             }
             Ok(())
         };
@@ -183,7 +184,8 @@ impl<S: Survey> Reader<S> {
         let (attempt, columns) = (self.attempt.clone(), Columns { arrivals: false, ..Columns::ALL });
         let mut remaining = prune::pages(&attempt, &self.page_filter, parts(sections, times), &columns).await?;
         let pages = remaining.iter_mut().map(|remaining| std::mem::take(&mut remaining.pages)).collect();
-        let (mut reader, (pages, weights)) = self.work(move |reader, turn| reader.choose(pages, budget, turn)).await?;
+        let (mut reader, (pages, weights)) =
+            self.work(move |reader, time_slice| reader.choose(pages, budget, time_slice)).await?;
         remaining.iter_mut().zip(pages).for_each(|(remaining, pages)| remaining.pages = pages);
         remaining.retain(|remaining| !remaining.pages.is_empty());
         let mut weights = weights.into_iter();
@@ -191,11 +193,11 @@ impl<S: Survey> Reader<S> {
             let mut fetching = Fetching::new(Content::Whole, &attempt.workers);
             let mut chain =
                 Chain::new(fetching.sections(&attempt, remaining.drain(..remaining.len().min(SECTIONS_AT_ONCE))));
-            let read = move |reader: &mut Self, turn: &Turn| {
+            let read = move |reader: &mut Self, time_slice: &TimeSlice| {
                 while let Some(piece) = chain.next_piece()? {
-                    turn.check()?;
+                    time_slice.check()?;
                     let (rows, weight) = reader.open(piece, weights.next().unwrap_or(1.0))?;
-                    reader.rows(rows, weight, turn)?;
+                    reader.rows(rows, weight, time_slice)?;
                 }
                 Ok(weights)
             };
@@ -209,7 +211,7 @@ impl<S: Survey> Reader<S> {
         &mut self,
         mut sections: Vec<Vec<PageRead>>,
         budget: u64,
-        turn: &Turn,
+        time_slice: &TimeSlice,
     ) -> Result<(Vec<Vec<PageRead>>, Vec<f64>), Failure> {
         let pages: Vec<&PageRead> = sections.iter().flatten().collect();
         let cost = |page: &PageRead| {
@@ -217,7 +219,7 @@ impl<S: Survey> Reader<S> {
             (if self.takes_columns(page) { bytes / S::COLUMN_BYTES } else { bytes }).max(budget / PAGES_MAX)
         };
         let sizes: Vec<_> = pages.iter().map(|page| (cost(page), page.size().0)).collect();
-        let mut weights = choose::weights(&sizes, budget, |page| turn.check().map(|()| pages[page].features()))?;
+        let mut weights = choose::weights(&sizes, budget, |page| time_slice.check().map(|()| pages[page].features()))?;
         self.stored_bytes = pages.iter().map(|page| page.line_bytes().max(page.bytes())).sum();
         self.sampled |= weights.contains(&0.0);
         let mut is_read = weights.iter().map(|&weight| weight > 0.0);
@@ -246,10 +248,10 @@ impl<S: Survey> Reader<S> {
         Ok((page.decode(&self.attempt.counters)?, weight))
     }
 
-    fn rows(&mut self, rows: Rows, weight: f64, turn: &Turn) -> Result<(), Failure> {
+    fn rows(&mut self, rows: Rows, weight: f64, time_slice: &TimeSlice) -> Result<(), Failure> {
         let (rows, (start, end)) = (self.visible.keep(rows)?, self.range);
         for first in (0..rows.len()).step_by(ROWS_AT_ONCE) {
-            turn.check()?;
+            time_slice.check()?;
             let params = LogParams { start, end, direction: Direction::Forward, limit: ROWS_AT_ONCE, interval_ns: 0 };
             let mut evaluator = LogEvaluator::new(&self.expr, params)?.with_budget(&self.attempt.budget);
             evaluator.set_now(self.attempt.now);

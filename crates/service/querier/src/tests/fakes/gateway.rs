@@ -37,7 +37,7 @@ pub(super) struct FakeGateway {
 
 #[async_trait]
 impl GatewayApi for FakeGateway {
-    async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewAnswer, RpcError> {
+    async fn view(&self, request: pb::ViewRequest) -> Result<pb::ViewResponse, RpcError> {
         if std::mem::take(&mut self.faults.lock().hangs_once) {
             return std::future::pending().await;
         }
@@ -58,7 +58,7 @@ impl GatewayApi for FakeGateway {
         let deletions = self.deletions.lock().clone();
         let covers = Some(pb::CommitVector::from(&covers));
         let deleted = self.deleted.lock().clone();
-        Ok(pb::ViewAnswer { sections, generation: 1, covers, deletions, deleted, skipped: 0 })
+        Ok(pb::ViewResponse { sections, generation: 1, covers, deletions, deleted, skipped: 0 })
     }
 
     async fn committed(&self, _: pb::CommitNotice) -> Result<(), RpcError> {

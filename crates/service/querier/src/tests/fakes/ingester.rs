@@ -126,7 +126,7 @@ impl IngesterApi for FakeIngester {
         Ok(futures::stream::iter(parts).boxed())
     }
 
-    async fn streams(&self, selection: pb::Selection) -> Result<pb::StreamsAnswer, RpcError> {
+    async fn streams(&self, selection: pb::Selection) -> Result<pb::StreamsResponse, RpcError> {
         self.check()?;
         let rows = self.select(&selection);
         let info = |(labels, range): (&Labels, std::ops::Range<usize>)| pb::StreamInfo {
@@ -138,7 +138,7 @@ impl IngesterApi for FakeIngester {
         };
         let need = Some(pb::CommitVector::from(&self.need));
         let Some(wanted) = selection.labels else {
-            return Ok(pb::StreamsAnswer { need, streams: rows.streams().map(info).collect(), labels: Vec::new() });
+            return Ok(pb::StreamsResponse { need, streams: rows.streams().map(info).collect(), labels: Vec::new() });
         };
         let (mut texts, mut unsure) = (LabelTexts::of(&wanted.name), Vec::new());
         for (labels, range) in rows.streams() {
@@ -147,13 +147,13 @@ impl IngesterApi for FakeIngester {
                 false => unsure.push(info((labels, range))),
             }
         }
-        Ok(pb::StreamsAnswer { need, streams: unsure, labels: texts.into_sorted() })
+        Ok(pb::StreamsResponse { need, streams: unsure, labels: texts.into_sorted() })
     }
 
-    async fn bounds(&self, _: pb::BoundsRequest) -> Result<pb::BoundsAnswer, RpcError> {
+    async fn bounds(&self, _: pb::BoundsRequest) -> Result<pb::BoundsResponse, RpcError> {
         self.check()?;
         let range = self.rows.time_range();
-        Ok(pb::BoundsAnswer {
+        Ok(pb::BoundsResponse {
             need: Some(pb::CommitVector::from(&self.need)),
             any: range.is_some(),
             min_ns: range.map_or(0, |r| r.0.0),

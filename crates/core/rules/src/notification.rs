@@ -11,7 +11,7 @@ const ROUNDS_VALID: i64 = 4;
 
 /// A notification for Alertmanager. Timestamps are in nanoseconds since the epoch.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Notice {
+pub struct Notification {
     /// The alert's labels.
     pub labels: Labels,
     /// The alert's annotations.
@@ -24,16 +24,16 @@ pub struct Notice {
 
 /// Tracks when each alert of one rule was last sent.
 #[derive(Clone, Debug, Default)]
-pub struct Notices {
+pub struct Notifications {
     sent: HashMap<Labels, i64>,
 }
 
-impl Notices {
+impl Notifications {
     /// Returns the notifications due at `now` and marks them as sent.
     ///
     /// An alert is due when it begins to fire, when it is resolved, and `resend` after it was last sent. `interval` is
     /// the group's evaluation interval. All arguments are in nanoseconds.
-    pub fn due(&mut self, alerts: &AlertSet, interval: i64, resend: i64, now: i64) -> Vec<Notice> {
+    pub fn due(&mut self, alerts: &AlertSet, interval: i64, resend: i64, now: i64) -> Vec<Notification> {
         let valid_until = now.saturating_add(interval.max(resend).saturating_mul(ROUNDS_VALID));
         let mut due = Vec::new();
         for alert in alerts.iter() {
@@ -41,7 +41,7 @@ impl Notices {
             let last = self.sent.get(&alert.labels).copied();
             if last.is_none_or(|last| is_due(alert, last, resend, now)) {
                 self.sent.insert(alert.labels.clone(), now);
-                due.push(Notice {
+                due.push(Notification {
                     labels: alert.labels.clone(),
                     annotations: alert.annotations.clone(),
                     starts_at,
@@ -65,12 +65,13 @@ fn is_due(alert: &Alert, last: i64, resend: i64, now: i64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Found;
+    use crate::AlertSample;
 
     #[test]
     fn sent_on_firing_resend_and_resolution() {
-        let found = || Found { labels: Labels::from_pairs([("a", "b")]), annotations: BTreeMap::new(), value: 1.0 };
-        let (mut alerts, mut notices) = (AlertSet::default(), Notices::default());
+        let found =
+            || AlertSample { labels: Labels::from_pairs([("a", "b")]), annotations: BTreeMap::new(), value: 1.0 };
+        let (mut alerts, mut notices) = (AlertSet::default(), Notifications::default());
         // For the times 0, 10, 20 …: whether the alert is found, and `ends_at` of the notification, if any.
         for (i, (present, expect)) in [
             (true, None),

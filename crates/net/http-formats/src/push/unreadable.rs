@@ -9,7 +9,7 @@ const ERRORS_MAX: usize = 10;
 
 /// The entries that could not be read. Its `Display` output is for the client, and lists the first errors by path.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Unread {
+pub struct UnreadableEntries {
     /// Number of entries. A part of the body that cannot be split into entries counts as one.
     pub entries: u64,
     /// Their size in the body, in bytes.
@@ -27,7 +27,7 @@ pub(super) struct Unreadable {
     pub(super) bytes: usize,
 }
 
-impl Unread {
+impl UnreadableEntries {
     /// The rejection reason, as a label for metrics and logs.
     pub const REASON: &'static str = "unreadable_entry";
 
@@ -57,7 +57,7 @@ impl Unread {
     }
 }
 
-impl fmt::Display for Unread {
+impl fmt::Display for UnreadableEntries {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.errors.join("\n"))?;
         match self.more {
@@ -73,9 +73,9 @@ mod tests {
 
     #[test]
     fn excess_errors_are_counted() {
-        let mut all = Unread::default();
+        let mut all = UnreadableEntries::default();
         for stream in 0..4 {
-            let mut unread = Unread::default();
+            let mut unread = UnreadableEntries::default();
             for entry in 0..3 {
                 let unreadable = Unreadable { error: PushBodyError::invalid("odd"), bytes: 5 };
                 unread.add(2, || format!("[{stream}][{entry}]"), &unreadable);

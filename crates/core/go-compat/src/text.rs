@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 /// Replacement character for an invalid UTF-8 byte.
-pub const FOREIGN: char = '\u{fffd}';
+pub const REPLACEMENT: char = '\u{fffd}';
 
 /// Decodes `bytes`, replacing each invalid byte.
 #[inline]
@@ -15,7 +15,7 @@ pub fn text(bytes: &[u8]) -> Cow<'_, str> {
         Ok(text) => Cow::Borrowed(text),
         Err(_) => {
             let mut out = String::with_capacity(2 * bytes.len());
-            push(&mut out, bytes, FOREIGN);
+            push(&mut out, bytes, REPLACEMENT);
             Cow::Owned(out)
         }
     }

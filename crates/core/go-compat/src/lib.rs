@@ -1,6 +1,6 @@
 //! Go's conventions for text, numbers and regular expressions, shared by templates and LogQL.
 //!
-//! Loki is written in Go, so clients depend on Go's syntax and error messages. Nothing here depends on templates.
+//! Loki is written in Go, so clients depend on Go's syntax and error messages.
 
 pub mod bytes;
 pub mod cast;

@@ -2,12 +2,12 @@
 
 /// Parses an integer, or returns 0. Accepts the prefixes `0x`, `0o` and `0b`, and a leading zero for octal. A decimal
 /// fraction is ignored.
-pub(crate) fn int(text: &str) -> i64 {
+pub fn int(text: &str) -> i64 {
     parse_int(whole_part(text)).unwrap_or(0)
 }
 
 /// Parses a float, or returns 0.
-pub(crate) fn float(text: &str) -> f64 {
+pub fn float(text: &str) -> f64 {
     parse_float(text).unwrap_or(0.0)
 }
 
@@ -19,7 +19,7 @@ fn whole_part(text: &str) -> &str {
 }
 
 /// Parses an integer in the base given by its prefix. Returns `None` if it is invalid or overflows.
-pub(crate) fn parse_int(text: &str) -> Option<i64> {
+pub fn parse_int(text: &str) -> Option<i64> {
     let (negative, digits) = match text.as_bytes().first()? {
         b'-' => (true, &text[1..]),
         b'+' => (false, &text[1..]),

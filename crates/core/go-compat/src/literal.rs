@@ -77,7 +77,7 @@ pub fn unquote(body: &str) -> Option<String> {
 
 /// Returns whether every escape in the body of a double-quoted string has valid Go syntax. Does not check that its
 /// value is a valid character.
-pub fn escapes_are_known(body: &str) -> bool {
+pub fn escapes_are_valid(body: &str) -> bool {
     let mut rest = body;
     while let Some(at) = rest.find('\\') {
         let escape = &rest[at + 1..];
