@@ -1,7 +1,8 @@
 //! Portable keys, which every backend can store under the same name.
 //!
 //! The rules are the intersection of S3 keys, URL paths and file names, so that a bucket can be copied to a directory
-//! and back. Callers must escape external text, such as tenant names.
+//! and back. Callers must escape external text, such as tenant names. Skald's own keys have no `:` or `*`; these
+//! are accepted because the keys of Loki's chunks, which an import reads, contain them.
 
 use crate::BlobError;
 
@@ -11,7 +12,7 @@ pub const KEY_BYTES_MAX: usize = 1024;
 /// The longest part between slashes: the limit of common file systems.
 const SEGMENT_BYTES_MAX: usize = 255;
 
-/// Checks a key: non-empty parts of ASCII letters, digits and `-_.=+,@!'()`, joined by `/`, none of
+/// Checks a key: non-empty parts of ASCII letters, digits and `-_.=+,@!'():*`, joined by `/`, none of
 /// them `.` or `..`.
 ///
 /// A key must not also be a directory of other keys (`a` beside `a/b`), because a file system cannot hold both. The
@@ -42,7 +43,7 @@ pub fn check_prefix(prefix: &str) -> Result<(), BlobError> {
 }
 
 fn segment_fault(segment: &str) -> Option<&'static str> {
-    let allowed = |b: u8| b.is_ascii_alphanumeric() || b"-_.=+,@!'()".contains(&b);
+    let allowed = |b: u8| b.is_ascii_alphanumeric() || b"-_.=+,@!'():*".contains(&b);
     match segment {
         "" => Some("a part is empty"),
         "." | ".." => Some("a part is a dot or two"),
@@ -71,7 +72,8 @@ mod tests {
             ("a/../b", false),
             ("./a", false),
             ("a b", false),
-            ("a*b", false),
+            ("t*/ab/10:2f:c", true),
+            ("a?b", false),
             ("a%2Fb", false),
             ("ä", false),
             ("a\\b", false),
