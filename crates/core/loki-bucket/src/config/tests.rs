@@ -1,0 +1,96 @@
+use std::time::Duration;
+
+use super::*;
+use crate::NameStyle;
+
+const PERIOD: &str = "schema_config: {configs: [{from: 2024-01-01, store: tsdb, object_store: s3, schema: v13}]}\n";
+
+fn config(rest: &str) -> LokiConfig {
+    LokiConfig::parse(&format!("{PERIOD}{rest}")).unwrap()
+}
+
+#[test]
+fn periods_are_read() {
+    let text = "
+storage_config: {boltdb_shipper: {shared_store_key_prefix: old/}}
+schema_config:
+  configs:
+    - {from: 1970-01-03, store: boltdb-shipper, object_store: gcs, schema: v11, index: {prefix: loki_index_}}
+    - {from: '2024-01-01', store: tsdb, object_store: s3, schema: v13, index: {path_prefix: new}}";
+    let config = LokiConfig::parse(text).unwrap();
+    let periods = config.periods().iter();
+    let periods: Vec<_> =
+        periods.map(|p| (p.first_day, &p.index, p.schema, &*p.path_prefix, &*p.table_prefix)).collect();
+    let expected =
+        [(2, &IndexKind::BoltdbShipper, 11, "old/", "loki_index_"), (19723, &IndexKind::Tsdb, 13, "new/", "")];
+    assert_eq!(periods, expected);
+    assert_eq!(config.delete_requests(), ("s3", "index/delete_requests/".to_owned()));
+}
+
+#[test]
+fn problems_name_the_key() {
+    let period = "{from: 2024-01-01, store: tsdb, schema: v13}";
+    let cases = [
+        ("auth_enabled: false".to_owned(), "schema_config.configs is missing"),
+        ("a: [".to_owned(), "invalid YAML"),
+        (PERIOD.replace("2024-01-01", "soon"), "configs[0].from must be a date"),
+        (PERIOD.replace("v13", "new"), "configs[0].schema must be"),
+        (format!("schema_config: {{configs: [{period}, {period}]}}"), "configs[1].from must be later"),
+    ];
+    for (text, expected) in cases {
+        let error = LokiConfig::parse(&text).err().unwrap().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+    assert!(config("").store("swift").err().unwrap().to_string().contains("'swift' is not supported"));
+}
+
+#[test]
+fn directories_are_found() {
+    let both = "common: {storage: {filesystem: {chunks_directory: /old}}}\n\
+                storage_config: {object_store: {filesystem: {dir: /new}}";
+    let cases = [
+        ("common: {path_prefix: /loki}".to_owned(), "/loki/chunks"),
+        ("storage_config: {filesystem: {directory: /d}}".to_owned(), "/d"),
+        (format!("{both}}}"), "/new"),
+        (format!("{both}, use_thanos_objstore: false}}"), "/old"),
+    ];
+    for (text, expected) in cases {
+        assert_eq!(config(&text).store("filesystem").unwrap().directory, Some(expected.into()), "{text}");
+    }
+}
+
+#[test]
+fn object_stores_are_found() {
+    // configuration, store, prefix, delimiter, a key of the reduced file
+    let cases = [
+        ("common: {storage: {s3: {bucketnames: a}}}", "s3", "", ":", "bucketnames: a"),
+        ("storage_config: {aws: {bucketnames: a}, object_prefix: logs}", "s3", "logs/", ":", "backend: s3"),
+        (
+            "storage_config: {object_store: {s3: {bucket_name: a}, storage_prefix: p/}}",
+            "s3",
+            "p/",
+            ":",
+            "bucket_name: a",
+        ),
+        ("storage_config: {azure: {container_name: a}}", "azure", "", "-", "backend: azure"),
+        ("storage_config: {aws: {chunk_delimiter: _}}", "aws", "", "_", "backend: s3"),
+        ("storage_config: {named_stores: {gcs: {cold: {bucket_name: c}}}}", "cold", "", ":", "bucket_name: c"),
+    ];
+    for (text, name, prefix, delimiter, key) in cases {
+        let store = config(text).store(name).unwrap();
+        assert_eq!((&*store.naming.prefix, store.naming.style), (prefix, NameStyle::Delimited(delimiter.to_owned())));
+        assert!(store.storage_yaml.contains(key), "{}", store.storage_yaml);
+    }
+}
+
+#[test]
+fn overrides_change_retention_by_tenant() {
+    let config = config("limits_config: {retention_period: 744h, unknown: 1}\nruntime_config: {file: 'a.yaml,b.yaml'}");
+    assert_eq!(config.overrides_files(), ["a.yaml", "b.yaml"]);
+    let files = ["overrides: {a: {retention_period: 2d}, 7: {retention_period: 3d}, b: {unknown: 2}}".to_owned()];
+    let table = config.retention(&files).unwrap();
+    for (tenant, days) in [("a", 2), ("7", 3), ("b", 31), ("other", 31)] {
+        let period = table.for_tenant(&TenantId::new(tenant).unwrap()).retention_period.0;
+        assert_eq!(period, Duration::from_secs(days * 86_400), "{tenant}");
+    }
+}

@@ -1,0 +1,59 @@
+//! Errors that end an import, or one attempt at a day.
+
+use std::io;
+
+use skald_blob::BlobError;
+use skald_catalog::CatalogError;
+use skald_runtime::BlockingError;
+use skald_segment::{SegmentError, WriteError};
+
+/// Reason why an import stopped. Everything committed before it stays, and another run continues from there.
+#[derive(Debug, thiserror::Error)]
+pub enum ImportError {
+    /// Loki's bucket cannot be read.
+    #[error("Loki's bucket: {0}")]
+    Source(#[source] BlobError),
+    /// Skald's bucket cannot be read or written.
+    #[error("Skald's bucket: {0}")]
+    Destination(#[from] CatalogError),
+    /// One of Skald's segments is damaged, so its rows cannot be compared.
+    #[error("{key} in Skald's bucket is damaged (see `skaldctl bucket verify`): {source}")]
+    Segment {
+        /// The object.
+        key: String,
+        /// The damage.
+        source: SegmentError,
+    },
+    /// A period in the requested time has an index that cannot be read.
+    #[error(
+        "a period of schema_config has store '{0}', whose index is not in the bucket: exclude it with --from or --to"
+    )]
+    UnsupportedIndex(String),
+    /// Delete requests cannot be applied. Importing without them would bring deleted lines back.
+    #[error("cannot apply delete requests: {0}")]
+    Deletes(String),
+    /// A retention rule is invalid.
+    #[error("retention of tenant {0}")]
+    Retention(String),
+    /// A temporary file failed.
+    #[error("temporary file (see --temp-dir): {0}")]
+    Temporary(#[from] io::Error),
+    /// The segment writer rejected rows.
+    #[error("cannot write a segment: {0}")]
+    Write(#[from] WriteError),
+    /// Blocking work panicked.
+    #[error(transparent)]
+    Blocking(#[from] BlockingError),
+    /// A bucket changed in a way that invalidates the work in progress. The importer plans the day again, and returns
+    /// this error only after several attempts without progress.
+    #[error("the buckets keep changing during the import: {0}")]
+    Stale(&'static str),
+}
+
+impl ImportError {
+    pub(crate) fn destination(error: BlobError) -> Self {
+        Self::Destination(error.into())
+    }
+}
+
+pub(crate) type Result<T, E = ImportError> = std::result::Result<T, E>;

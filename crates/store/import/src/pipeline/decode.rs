@@ -1,0 +1,174 @@
+//! Turns the chunks of a slice into sorted rows without duplicates and deleted lines. All functions block.
+
+use std::{collections::HashMap, ops::ControlFlow, sync::Arc};
+
+use skald_loki_bucket::{Chunk, ChunkRef, FormatError};
+use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
+use skald_retention::{Deletion, Keep, Retention, Visible};
+use skald_segment::sort_rows;
+
+use crate::{
+    cache::Fetched,
+    context::Context,
+    error::{ImportError, Result},
+    part::Part,
+    plan::{ROW_OVERHEAD_BYTES, Slice},
+    report::LineCounts,
+    snapshot::Target,
+};
+
+/// Factor by which a slice may exceed its target size before it is divided. The plan only has estimates.
+const OVERSHOOT_MAX: u64 = 3;
+
+/// Memory for the rows of one stream at one instant, which cannot be divided. Chunks beyond it are reported as damaged.
+const INSTANT_BYTES_MAX: u64 = 64 << 20;
+
+/// Memory of a metadata value beyond its bytes.
+const PAIR_OVERHEAD_BYTES: u64 = 16;
+
+/// The rows of a slice.
+pub(super) struct Decoded {
+    pub(super) target: Arc<Target>,
+    pub(super) keep: Keep,
+    /// Sorted batches.
+    pub(super) rows: Vec<Rows>,
+    /// The parts that were read, with their exact sizes. Damaged ones are missing.
+    pub(super) parts: Vec<Part>,
+    /// The lines that were dropped so far.
+    pub(super) counts: LineCounts,
+    /// The plan's estimate of the slice, for progress.
+    pub(super) planned_bytes: u64,
+}
+
+pub(super) enum Outcome {
+    Decoded(Decoded),
+    /// The slice is too large. These halves replace it.
+    Divided([Slice; 2]),
+}
+
+pub(super) struct Decoder {
+    context: Arc<Context>,
+    /// The compiled delete requests of the most recent window.
+    deletions: Option<(Arc<Target>, Visible)>,
+}
+
+/// Running totals of a slice.
+struct Usage {
+    rows: u64,
+    memory: u64,
+    memory_max: u64,
+}
+
+impl Decoder {
+    pub(super) fn new(context: Arc<Context>) -> Self {
+        Self { context, deletions: None }
+    }
+
+    pub(super) fn decode(&mut self, slice: &Slice, chunks: &HashMap<ChunkRef, Fetched>) -> Result<Outcome> {
+        let (tenant, mut halves) = (&slice.target.key.tenant, slice.halve());
+        let slice_bytes = self.context.settings.budgets.slice_bytes;
+        let memory_max = if halves.is_some() { slice_bytes * OVERSHOOT_MAX } else { INSTANT_BYTES_MAX };
+        let mut usage = Usage { rows: 0, memory: 0, memory_max };
+        let (mut batches, mut parts, mut planned_bytes) = (Vec::new(), Vec::new(), 0);
+        for (labels, part) in slice.pieces.iter().flat_map(|piece| piece.parts.iter().map(|part| (&piece.labels, part)))
+        {
+            planned_bytes += part.bytes;
+            let Some(fetched) = chunks.get(&part.chunk) else { continue };
+            match read_part(&fetched.bytes()?, labels, part, &mut usage) {
+                Ok(Some(rows)) => {
+                    parts.push(Part { lines: rows.len() as u64, bytes: rows.raw_bytes(), ..*part });
+                    batches.push(rows);
+                }
+                Ok(None) => match halves.take() {
+                    Some(halves) => return Ok(Outcome::Divided(halves)),
+                    None => {
+                        let error = FormatError::TooLarge("the size of the lines with one timestamp", memory_max);
+                        self.context.report_damaged_chunk(tenant, &part.chunk, error);
+                    }
+                },
+                Err(error) => self.context.report_damaged_chunk(tenant, &part.chunk, error),
+            }
+        }
+        let (rows, counts) = self.sort_and_filter(&slice.target, batches)?;
+        Ok(Outcome::Decoded(Decoded {
+            target: slice.target.clone(),
+            keep: slice.keep,
+            rows,
+            parts,
+            counts,
+            planned_bytes,
+        }))
+    }
+
+    fn sort_and_filter(&mut self, target: &Arc<Target>, batches: Vec<Rows>) -> Result<(Vec<Rows>, LineCounts)> {
+        let mut visible = match self.deletions.take().filter(|(cached, _)| Arc::ptr_eq(cached, target)) {
+            Some((_, visible)) => visible,
+            None => compile_deletions(&self.context, target)?,
+        };
+        let (mut sorted, mut rows, mut deleted) = (sort_rows(batches), Vec::new(), 0);
+        for batch in sorted.by_ref() {
+            let before = batch.len();
+            let kept = visible.keep(batch).map_err(|error| ImportError::Deletes(error.to_string()))?;
+            deleted += (before - kept.len()) as u64;
+            rows.push(kept);
+        }
+        self.deletions = Some((target.clone(), visible));
+        Ok((rows, LineCounts { duplicates: sorted.duplicates(), deleted, ..LineCounts::default() }))
+    }
+}
+
+/// Decodes the rows of `part`. `None` if they exceed the slice's memory.
+fn read_part(object: &[u8], labels: &Labels, part: &Part, usage: &mut Usage) -> Result<Option<Rows>, FormatError> {
+    let mut builder = RowsBuilder::new();
+    let flow = Chunk::parse(object)?.read(part.times.0.0..part.times.1.0, |entry| {
+        let pairs = entry.metadata.iter().map(|(_, value)| value.len() as u64 + PAIR_OVERHEAD_BYTES);
+        usage.memory += entry.line.len() as u64 + pairs.sum::<u64>() + ROW_OVERHEAD_BYTES;
+        if usage.memory > usage.memory_max {
+            return ControlFlow::Break(());
+        }
+        usage.rows += 1;
+        builder.push(labels, Timestamp(entry.timestamp), usage.rows, entry.line, entry.metadata.iter().copied());
+        ControlFlow::Continue(())
+    })?;
+    Ok(flow.is_continue().then(|| order_like_loki(labels, builder.finish())))
+}
+
+/// Permutes the arrival numbers of rows with equal timestamps into the order in which Loki returns them: by the text of
+/// labels and metadata together, then as written.
+fn order_like_loki(labels: &Labels, mut rows: Rows) -> Rows {
+    if rows.metadata.is_empty() {
+        return rows;
+    }
+    let (mut start, metadata) = (0, &rows.metadata);
+    let text = |row: &usize| {
+        let values: Vec<_> = metadata.row(*row).map(|(name, value)| (name, String::from_utf8_lossy(value))).collect();
+        Labels::from_pairs(labels.iter().chain(values.iter().map(|(name, value)| (*name, &**value)))).to_string()
+    };
+    for equal_times in rows.timestamps.chunk_by(|a, b| a == b) {
+        let group = start..start + equal_times.len();
+        if group.clone().skip(1).any(|row| !metadata.row(row).eq(metadata.row(start))) {
+            let mut order: Vec<usize> = group.clone().collect();
+            order.sort_by_cached_key(text);
+            for (arrival, row) in (rows.arrivals[start]..).zip(order) {
+                rows.arrivals[row] = arrival;
+            }
+        }
+        start = group.end;
+    }
+    rows
+}
+
+/// Loki's delete requests and Skald's finished ones, as far as they overlap the window.
+fn compile_deletions(context: &Context, target: &Target) -> Result<Visible> {
+    let (tenant, (start, end)) = (&target.key.tenant, target.times());
+    let loki = context.loki_deletes.get(tenant.as_str()).into_iter().flatten();
+    let loki = loki.map(|request| (&request.query, request.from, request.through));
+    let skald = target.finished_deletes.iter().map(|request| (&request.query, request.from, request.through));
+    let mut deletions = Vec::new();
+    for (query, from, through) in loki.chain(skald).filter(|&(_, from, through)| from < end && through >= start) {
+        let invalid = |error| ImportError::Deletes(format!("{query} of tenant {tenant}: {error}"));
+        deletions.push(Deletion::new(query, from, through).map_err(invalid)?);
+    }
+    // The plan has applied retention already.
+    Ok(Visible::new(Retention::forever(), context.now(), deletions))
+}

@@ -1,0 +1,130 @@
+//! Writes decoded slices into a segment object, with the columns, filters and histograms that compactors write.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use bytes::Bytes;
+use skald_catalog::{Entry, KeepClass};
+use skald_limits::ChunkEncoding;
+use skald_model::{CommitVector, LogPosition, TenantId};
+use skald_retention::Keep;
+use skald_segment::{Arrivals, Codec, Level, ObjectWriter, SectionEntry, SectionKey, TextFilters, WriterOptions};
+
+use super::decode::Decoded;
+use crate::{context::Context, error::Result, ledger::Record, report::LineCounts, snapshot::Target};
+
+/// A pack also ends after this many times its size in decoded input. Input that is all dropped would never fill it.
+const INPUT_FACTOR: u64 = 16;
+
+/// Chunk parts in a pack. Bounds its ledger record, and the table of streams that the writer holds.
+const PARTS_MAX: usize = 50_000;
+
+/// Columns of pages in a pack. Readers need about 64 bytes for each.
+const COLUMNS_MAX: usize = 1 << 18;
+
+/// A pack that is being written. `push` and `finish` block.
+pub(super) struct OpenPack {
+    context: Arc<Context>,
+    writer: ObjectWriter<Vec<u8>>,
+    /// Window and retention period of the open section.
+    section: Option<(SectionKey, Keep)>,
+    /// The run for windows without a shared one.
+    own_run: u128,
+    input_bytes: u64,
+    parts: usize,
+    pack: Pack,
+}
+
+/// A finished segment object, with everything that its commit needs.
+pub(super) struct Pack {
+    /// The source that its sections name. A new source invalidates cached query results.
+    pub(super) position: LogPosition,
+    pub(super) object: Bytes,
+    /// Empty if all rows were dropped.
+    pub(super) sections: Vec<SectionEntry>,
+    pub(super) targets: BTreeMap<SectionKey, Arc<Target>>,
+    pub(super) record: Record,
+    pub(super) counts: BTreeMap<TenantId, LineCounts>,
+}
+
+impl OpenPack {
+    pub(super) fn new(context: Arc<Context>, position: LogPosition) -> Result<Self> {
+        let options = WriterOptions {
+            keep_arrivals: Arrivals::EqualTimestamps,
+            text_filters: TextFilters::Full,
+            histogram: true,
+            fields: context.destination.field_columns,
+            ..WriterOptions::default()
+        };
+        // Growing the buffer would copy it. The headroom is for the last slice, the filters and the indexes.
+        let buffer = Vec::with_capacity(context.settings.budgets.pack_bytes as usize * 3 / 2);
+        let (object, sections, targets, record, counts) = Default::default();
+        let pack = Pack { position, object, sections, targets, record, counts };
+        let (writer, own_run) = (ObjectWriter::new(buffer, options)?, context.new_id());
+        Ok(Self { context, writer, section: None, own_run, input_bytes: 0, parts: 0, pack })
+    }
+
+    pub(super) fn push(&mut self, decoded: Decoded) -> Result<()> {
+        let Decoded { target, keep, rows, parts, mut counts, .. } = decoded;
+        let tenant = target.key.tenant.clone();
+        let section = Some((target.key.clone(), keep));
+        if self.section != section {
+            self.section = section;
+            self.begin_section(target)?;
+        }
+        for rows in rows.into_iter().filter(|rows| !rows.is_empty()) {
+            self.writer.push(&rows)?;
+            counts.written += rows.len() as u64;
+        }
+        self.input_bytes += parts.iter().map(|part| part.bytes).sum::<u64>();
+        self.parts += parts.len();
+        *self.pack.counts.entry(tenant.clone()).or_default() += counts;
+        if !parts.is_empty() {
+            self.pack.record.entry(tenant).or_default().extend(parts);
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        let pack_bytes = self.context.settings.budgets.pack_bytes;
+        self.writer.bytes_written() >= pack_bytes
+            || self.input_bytes >= pack_bytes * INPUT_FACTOR
+            || self.parts >= PARTS_MAX
+            || self.writer.chunks_written() >= COLUMNS_MAX
+    }
+
+    pub(super) fn finish(self) -> Result<Pack> {
+        let (object, directory) = self.writer.finish(None)?;
+        Ok(Pack { object: object.into(), sections: directory.sections, ..self.pack })
+    }
+
+    fn begin_section(&mut self, target: Arc<Target>) -> Result<()> {
+        let LogPosition { writer, seq } = &self.pack.position;
+        let sources = CommitVector::from_iter([(writer.clone(), *seq)]);
+        let run = target.shared_run.unwrap_or(self.own_run);
+        self.writer.begin_section(target.key.clone(), Level::FOLDED, run, sources)?;
+        self.writer.set_codec(match self.context.destination.limits.for_tenant(&target.key.tenant).chunk_encoding {
+            ChunkEncoding::Zstd => Codec::default(),
+            ChunkEncoding::Lz4 => Codec::Lz4,
+            ChunkEncoding::Snappy => Codec::Snappy,
+            ChunkEncoding::None => Codec::None,
+        });
+        self.pack.targets.insert(target.key.clone(), target);
+        Ok(())
+    }
+}
+
+impl Pack {
+    /// The catalog entries of the pack, if it is stored under `object`.
+    pub(super) fn entries(&self, object: &Arc<str>) -> Vec<Entry> {
+        let entry = |section: &SectionEntry| {
+            let Target { retention, deletes_applied, .. } = &*self.targets[&section.key];
+            let seconds = match retention.of(&section.first) {
+                Keep::For(period) => period.as_secs().max(1),
+                Keep::Forever => 0,
+            };
+            let keep = Some(KeepClass { seconds, rules: retention.fingerprint() as u32 });
+            Entry { object: object.clone(), section: section.clone(), keep, deletes: *deletes_applied }
+        };
+        self.sections.iter().map(entry).collect()
+    }
+}

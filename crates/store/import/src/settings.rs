@@ -1,0 +1,121 @@
+//! Input of an import: its scope, its destination and its budgets.
+
+use std::{collections::BTreeSet, path::PathBuf};
+
+use skald_catalog::Catalog;
+use skald_limits::LimitsTable;
+use skald_logql::Matcher;
+use skald_model::{Stretch, TenantId, Timestamp};
+use skald_runtime::{Clock, MonotonicClock};
+
+/// Scope and mode of an import.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// Tenants to import. Empty: all.
+    pub tenants: BTreeSet<TenantId>,
+    /// Half-open time range to import.
+    pub times: Stretch,
+    /// Matchers that a stream must satisfy.
+    pub selector: Vec<Matcher>,
+    /// Days that belong to this process.
+    pub share: Share,
+    /// Only plan and report. Nothing is written.
+    pub dry_run: bool,
+    /// Ignore the ledger, and compare every chunk with Skald's rows again.
+    pub recheck: bool,
+    /// Directory for temporary files. They have no names, so a crash leaves none behind.
+    pub temp_dir: PathBuf,
+    /// Sizes of buffers and objects.
+    pub budgets: Budgets,
+}
+
+impl Settings {
+    /// Settings that import everything.
+    pub fn new(temp_dir: PathBuf) -> Self {
+        Self {
+            tenants: BTreeSet::new(),
+            times: (Timestamp::MIN, Timestamp::MAX),
+            selector: Vec::new(),
+            share: Share::ALL,
+            dry_run: false,
+            recheck: false,
+            temp_dir,
+            budgets: Budgets::default(),
+        }
+    }
+
+    pub(crate) fn includes(&self, tenant: &str) -> bool {
+        self.tenants.is_empty() || self.tenants.contains(tenant)
+    }
+}
+
+/// One process's share of the days: every `count`-th.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Share {
+    number: u16,
+    count: u16,
+}
+
+impl Share {
+    /// All days.
+    pub const ALL: Self = Self { number: 1, count: 1 };
+
+    /// Share `number` of `count`. `None` unless `number` is in `1..=count`.
+    pub fn new(number: u16, count: u16) -> Option<Self> {
+        (1..=count).contains(&number).then_some(Self { number, count })
+    }
+
+    pub(crate) fn includes(self, day: i64) -> bool {
+        day.rem_euclid(self.count.into()) + 1 == i64::from(self.number)
+    }
+}
+
+/// Sizes that bound an import's memory and disk. Tests shrink them to reach every path with little data.
+#[derive(Clone, Copy, Debug)]
+pub struct Budgets {
+    /// Stored bytes after which an object is committed. It is held in memory, and is the most that a crash wastes.
+    pub pack_bytes: u64,
+    /// Target for the decoded rows of one slice. A few slices are in the pipeline at a time.
+    pub slice_bytes: u64,
+    /// Memory of a sort before it spills to disk. Two sorts run at a time.
+    pub sort_bytes: usize,
+    /// Memory for fetched chunks that await decoding. Further ones wait on disk.
+    pub chunk_memory_bytes: u64,
+    /// Disk for chunks that span several windows or days. Beyond it, these are fetched once for each.
+    pub chunk_disk_bytes: u64,
+    /// Uncompressed size up to which a tenant's day becomes one window. It corresponds to the compactors' limit of 2 GB
+    /// stored.
+    pub day_window_bytes: u64,
+}
+
+impl Default for Budgets {
+    fn default() -> Self {
+        Self {
+            pack_bytes: 48 << 20,
+            slice_bytes: 12 << 20,
+            sort_bytes: 32 << 20,
+            chunk_memory_bytes: 32 << 20,
+            chunk_disk_bytes: 10 << 30,
+            day_window_bytes: 16 << 30,
+        }
+    }
+}
+
+/// The Skald cluster that receives the rows.
+#[derive(Clone)]
+pub struct Destination {
+    /// Its catalog.
+    pub catalog: Catalog,
+    /// Its tenants' limits, for retention and compression.
+    pub limits: LimitsTable,
+    /// `compactor.retention_enabled`.
+    pub retention_enabled: bool,
+    /// `compactor.field_columns`.
+    pub field_columns: bool,
+    /// Wall clock, for retention and the names of objects.
+    pub clock: Clock,
+    /// Clock that counts suspension, for following roots.
+    pub monotonic: MonotonicClock,
+    /// A random number, different for every process. All names are derived from it.
+    pub seed: u128,
+}

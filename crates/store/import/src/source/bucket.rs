@@ -1,0 +1,160 @@
+//! Read-only access to a store of Loki's, with retries and a count of requests.
+
+use std::{
+    fs::{self, File},
+    io,
+    ops::Range,
+    os::unix::fs::{FileExt, MetadataExt},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use skald_blob::{BlobError, BlobMeta, BlobStore};
+use skald_runtime::blocking;
+
+use crate::{
+    error::{ImportError, Result},
+    report::Requests,
+    retry::retry,
+};
+
+/// Keys in one listing: the most that S3 returns.
+const LIST_KEYS: usize = 1000;
+
+/// Depth to which a directory is listed: table, tenant, file. It also ends cycles of symbolic links.
+const DEPTH_MAX: usize = 3;
+
+/// The objects of one of Loki's stores.
+#[derive(Clone)]
+pub enum Bucket {
+    /// A directory whose files are the objects. Skald's own filesystem store has another layout, and writes to it.
+    Directory(PathBuf),
+    /// An object store.
+    Store(Arc<dyn BlobStore>),
+}
+
+/// Kind of object, for the count of requests.
+#[derive(Clone, Copy)]
+pub(crate) enum ObjectKind {
+    Index,
+    Chunk,
+}
+
+/// Makes and counts all requests to Loki's stores.
+#[derive(Default)]
+pub(crate) struct Client {
+    requests: Mutex<Requests>,
+}
+
+impl Client {
+    pub(crate) fn requests(&self) -> Requests {
+        *self.requests.lock()
+    }
+
+    /// Reads an object. `None` if it does not exist.
+    pub(crate) async fn get(&self, bucket: &Bucket, key: &str, kind: ObjectKind) -> Result<Option<Bytes>> {
+        let outcome = match bucket {
+            Bucket::Directory(root) => on_disk(root, key, |path| Ok(fs::read(path)?.into())).await?,
+            Bucket::Store(store) => retry(async || store.get(key).await).await,
+        };
+        self.count(outcome, kind)
+    }
+
+    /// Reads a range of an index file. `None` if the file does not exist.
+    pub(crate) async fn get_range(&self, bucket: &Bucket, key: &str, range: Range<u64>) -> Result<Option<Bytes>> {
+        let outcome = match bucket {
+            Bucket::Directory(root) => on_disk(root, key, move |path| read_range(path, range)).await?,
+            Bucket::Store(store) => retry(async || store.get_range(key, range.clone()).await).await,
+        };
+        self.count(outcome, ObjectKind::Index)
+    }
+
+    /// Lists objects below `prefix` with keys greater than `after`, in order, and returns whether more may follow.
+    pub(crate) async fn list(
+        &self,
+        bucket: &Bucket,
+        prefix: &str,
+        after: Option<&str>,
+    ) -> Result<(Vec<BlobMeta>, bool)> {
+        self.requests.lock().lists += 1;
+        match bucket {
+            Bucket::Directory(root) => {
+                let own_prefix = prefix.to_owned();
+                let mut files =
+                    match on_disk(root, prefix, move |path| list_files(path, &own_prefix, DEPTH_MAX)).await? {
+                        Err(BlobError::NotFound { .. }) => Vec::new(),
+                        listed => listed.map_err(ImportError::Source)?,
+                    };
+                files.retain(|file| after.is_none_or(|after| *file.key > *after));
+                files.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+                Ok((files, false))
+            }
+            Bucket::Store(store) => {
+                let listed = retry(async || store.list(prefix, after, LIST_KEYS).await).await;
+                let listed = listed.map_err(ImportError::Source)?;
+                let has_more = listed.len() == LIST_KEYS;
+                Ok((listed, has_more))
+            }
+        }
+    }
+
+    fn count(&self, outcome: Result<Bytes, BlobError>, kind: ObjectKind) -> Result<Option<Bytes>> {
+        let mut requests = self.requests.lock();
+        match kind {
+            ObjectKind::Index => requests.index_reads += 1,
+            ObjectKind::Chunk => requests.chunk_reads += 1,
+        }
+        requests.bytes += outcome.as_ref().map_or(0, |bytes| bytes.len() as u64);
+        match outcome {
+            Ok(bytes) => Ok(Some(bytes)),
+            Err(BlobError::NotFound { .. }) => Ok(None),
+            Err(error) => Err(ImportError::Source(error)),
+        }
+    }
+}
+
+/// Runs `operation` on the path of `key`, off the runtime's threads.
+async fn on_disk<T: Send + 'static>(
+    root: &Path,
+    key: &str,
+    operation: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+) -> Result<Result<T, BlobError>> {
+    let path = root.join(key);
+    let run = move || {
+        operation(&path).map_err(|error| {
+            let key = path.display().to_string();
+            match error.kind() {
+                io::ErrorKind::NotFound => BlobError::NotFound { key },
+                _ => BlobError::Other { key, reason: error.to_string() },
+            }
+        })
+    };
+    Ok(blocking(run).await?)
+}
+
+fn read_range(path: &Path, range: Range<u64>) -> io::Result<Bytes> {
+    let mut bytes = vec![0; (range.end - range.start) as usize];
+    File::open(path)?.read_exact_at(&mut bytes, range.start)?;
+    Ok(bytes.into())
+}
+
+fn list_files(directory: &Path, prefix: &str, depth: usize) -> io::Result<Vec<BlobMeta>> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let (path, key) = (entry.path(), format!("{prefix}{}", entry.file_name().to_string_lossy()));
+        let listed = fs::metadata(&path).and_then(|metadata| match metadata.is_dir() {
+            true if depth > 1 => list_files(&path, &format!("{key}/"), depth - 1),
+            true => Ok(Vec::new()),
+            false => Ok(vec![BlobMeta { key, size: metadata.len(), modified_ms: metadata.mtime() * 1000 }]),
+        });
+        match listed {
+            // Loki's compactor has removed it since the directory was read.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            listed => files.extend(listed?),
+        }
+    }
+    Ok(files)
+}

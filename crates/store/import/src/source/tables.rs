@@ -1,0 +1,109 @@
+//! Discovery of the index tables, one for each day.
+
+use std::{collections::BTreeMap, ops::RangeInclusive};
+
+use skald_blob::BlobMeta;
+use skald_loki_bucket::{IndexFile, IndexKind, Period};
+
+use super::{Client, Location, Source};
+use crate::{
+    error::{ImportError, Result},
+    part::day_of,
+    settings::Settings,
+};
+
+/// Keys of index files that the first listing keeps in memory. Further tables are listed again on their day.
+const REMEMBERED_FILES_MAX: usize = 100_000;
+
+/// Days with five digits. Their tables are listed in the order of time, so a listing can start and stop at a day.
+const ORDERED_DAYS: RangeInclusive<i64> = 10_000..=99_999;
+
+/// The index table of one day.
+pub(crate) struct Table<'a> {
+    pub(crate) day: i64,
+    pub(crate) period: &'a Period,
+    pub(crate) location: &'a Location,
+    /// Size of its files, which stands in for the size of the day until that is planned.
+    pub(crate) bytes: u64,
+    /// Its files according to the first listing, until they are taken.
+    files: Option<Vec<BlobMeta>>,
+}
+
+impl Table<'_> {
+    /// Keys of all tables of the period, up to the day.
+    pub(crate) fn prefix(&self) -> String {
+        table_prefix(self.period, self.location)
+    }
+
+    /// The table's files for the requested tenants. Every call after the first lists them again.
+    pub(crate) async fn take_files(&mut self, client: &Client, settings: &Settings) -> Result<Vec<BlobMeta>> {
+        if let Some(files) = self.files.take() {
+            return Ok(files);
+        }
+        let prefix = self.prefix();
+        let (directory, mut after, mut files) = (format!("{prefix}{}/", self.day), None, Vec::new());
+        loop {
+            let (page, has_more) = client.list(&self.location.bucket, &directory, after.as_deref()).await?;
+            after = page.last().map(|file| file.key.clone());
+            files.extend(page.into_iter().filter(|file| requested_day(&file.key, &prefix, settings).is_some()));
+            if !has_more {
+                return Ok(files);
+            }
+        }
+    }
+}
+
+/// Lists the tables that `settings` request, newest first.
+pub(crate) async fn list_tables<'a>(
+    source: &'a Source,
+    client: &Client,
+    settings: &Settings,
+) -> Result<Vec<Table<'a>>> {
+    let (mut tables, mut remembered) = (BTreeMap::new(), 0);
+    for (number, (period, location)) in source.periods.iter().enumerate() {
+        let last_day = source.periods.get(number + 1).map_or(i64::MAX, |(next, _)| next.first_day - 1);
+        let (from, to) = settings.times;
+        let days = period.first_day.max(day_of(from))..=last_day.min(day_of(to.saturating_sub(1)));
+        if days.is_empty() {
+            continue;
+        }
+        if let IndexKind::Unsupported(store) = &period.index {
+            return Err(ImportError::UnsupportedIndex(store.clone()));
+        }
+        let (directory, prefix) =
+            (format!("{}{}", location.naming.prefix, period.path_prefix), table_prefix(period, location));
+        let is_ordered = ORDERED_DAYS.contains(days.start());
+        let mut after = is_ordered.then(|| format!("{prefix}{}", days.start()));
+        loop {
+            let (page, has_more) = client.list(&location.bucket, &directory, after.as_deref()).await?;
+            after = page.last().map(|file| file.key.clone());
+            for file in page {
+                let day = requested_day(&file.key, &prefix, settings);
+                let Some(day) = day.filter(|day| days.contains(day) && settings.share.includes(*day)) else { continue };
+                let table =
+                    tables.entry(day).or_insert(Table { day, period, location, bytes: 0, files: Some(Vec::new()) });
+                table.bytes += file.size;
+                remembered += 1;
+                match &mut table.files {
+                    Some(files) if remembered <= REMEMBERED_FILES_MAX => files.push(file),
+                    files => *files = None,
+                }
+            }
+            let last_day = after.as_deref().and_then(|key| IndexFile::parse(key, &prefix)).map(|file| file.day);
+            if !has_more || (is_ordered && last_day.is_some_and(|day| day > *days.end())) {
+                break;
+            }
+        }
+    }
+    Ok(tables.into_values().rev().collect())
+}
+
+fn table_prefix(period: &Period, location: &Location) -> String {
+    format!("{}{}{}", location.naming.prefix, period.path_prefix, period.table_prefix)
+}
+
+/// The day of `key`, if it is an index file that may list a requested tenant.
+fn requested_day(key: &str, table_prefix: &str, settings: &Settings) -> Option<i64> {
+    let file = IndexFile::parse(key, table_prefix)?;
+    file.tenant.is_none_or(|tenant| settings.includes(tenant)).then_some(file.day)
+}

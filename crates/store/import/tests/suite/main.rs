@@ -1,0 +1,8 @@
+//! Imports from buckets of the test writer into a catalog in memory, compared with a simple reference.
+#![cfg(test)]
+
+mod crashes;
+mod random;
+mod rules;
+mod skald;
+mod world;

@@ -1,0 +1,219 @@
+//! Single rules of an import: deletion, retention, damage, pushed rows, windows and runs.
+
+use std::collections::BTreeSet;
+
+use skald_blob::BlobStore;
+use skald_catalog::{Change, DeleteChange, DeleteRequest, MergePolicy, plan_merges};
+use skald_import::{Amount, Budgets, Share};
+use skald_limits::{Limits, LimitsTable, Period, StreamRetention};
+use skald_loki_writer::{DAY_NS, Entry, sqlite_deletes};
+use skald_model::{Labels, TenantId, Timestamp};
+use skald_runtime::Clock;
+
+use crate::world::{DAY, HOUR, NOW, TINY, World, entries};
+
+const A: &[(&str, &str)] = &[("app", "a")];
+const B: &[(&str, &str)] = &[("app", "b")];
+
+const MS: i64 = 1_000_000;
+
+#[tokio::test]
+async fn the_report_compares_index_chunks_and_skald() {
+    let mut world = World::new();
+    let lines: Vec<_> = (0..10).map(|n| Entry::new(DAY + n, [b'x'; 1024])).collect();
+    for replica in [&lines[..], &lines[..4], &lines[4..]] {
+        world.chunk("acme", A, replica);
+    }
+    world.flush(true).await;
+    world.settings.dry_run = true;
+    let planned = world.import().await;
+    assert_eq!((planned.days[0].chunk_counts.pending, planned.requests.chunk_reads), (3, 0));
+    assert_eq!(world.skald.catalog.list_all("").await.unwrap(), []);
+
+    world.settings.dry_run = false;
+    let amount = |lines| Amount { streams: 1, lines, bytes: lines * 1024 };
+    for (recheck, written, duplicates) in [(false, 10, 10), (false, 0, 0), (true, 0, 10)] {
+        world.settings.recheck = recheck;
+        let day = world.import().await.days.remove(0);
+        assert_eq!([day.index, day.chunks, day.skald], [amount(20), amount(20), amount(10)]);
+        assert_eq!((day.line_counts.written, day.line_counts.duplicates), (written, duplicates));
+    }
+}
+
+#[tokio::test]
+async fn equal_timestamps_are_ordered_by_metadata_and_then_as_written() {
+    let mut world = World::new();
+    let lines = [("b", "2"), ("c", "1"), ("a", "2"), ("e", "1"), ("d", "1")];
+    let lines = lines.map(|(line, value)| Entry::new(DAY, line).with("k", value));
+    world.chunk("acme", A, &lines);
+    world.flush(true).await;
+    world.import().await;
+    assert_eq!(world.skald.rows().await.into_iter().flat_map(|row| row.2.line).collect::<Vec<_>>(), b"cedba");
+}
+
+#[tokio::test]
+async fn lines_pushed_to_both_systems_are_not_imported() {
+    let mut world = World::new();
+    let line = |n: i64| Entry::new(DAY + n, "line");
+    let lines = [0, 1, 2, 3].map(|n| line(n).with("a_b", "1").with("detected_level", "unknown"));
+    world.chunk("acme", &[("__stream_shard__", "7"), ("app", "a")], &lines);
+    world.flush(true).await;
+    let pushed = |entry: Entry| ("acme".to_owned(), Labels::from_pairs(A.iter().copied()), entry);
+    world.skald.fold(&pushed(line(0).with("a__b", "1").with("detected_level", "info"))).await;
+    world.skald.flush(&pushed(line(1).with("a_b", "1"))).await;
+    world.skald.fold(&pushed(line(2).with("a_b", "other"))).await;
+    let lines = world.import().await.lines;
+    assert_eq!((lines.present, lines.written), (2, 2));
+}
+
+#[tokio::test]
+async fn equal_lines_in_two_shards_are_both_imported() {
+    let mut world = World::new();
+    for shard in ["1", "2"] {
+        world.chunk("acme", &[("__stream_shard__", shard), ("app", "a")], &entries(DAY, 1, 3));
+        world.flush(true).await;
+        world.import().await;
+    }
+    world.check().await;
+}
+
+#[tokio::test]
+async fn delete_requests_of_both_systems_are_respected() {
+    let mut world = World::new();
+    for (tenant, labels) in [("acme", A), ("acme", B), ("beta", A)] {
+        world.chunk(tenant, labels, &entries(DAY, MS / 2, 10));
+    }
+    // Both ends are inclusive, as exact nanoseconds: this covers lines 2 to 4.
+    world.loki.delete("acme", r#"{app="a"} != "n=3""#, DAY / MS + 1, DAY / MS + 2);
+    world.flush(false).await;
+    for (line, finished_at) in [("n=7", Some(Timestamp(NOW))), ("n=8", None)] {
+        let request = DeleteRequest {
+            number: 0,
+            tenant: TenantId::new("acme").unwrap(),
+            query: format!(r#"{{app="b"}} |= "{line}""#),
+            from: Timestamp(DAY),
+            through: Timestamp(NOW),
+            created_at: Timestamp(NOW),
+            sections: 0,
+            rows: 0,
+            finished_at,
+        };
+        world.skald.commit(Change { deletes: vec![DeleteChange::Add(request)], ..Change::default() }).await;
+    }
+    assert_eq!(world.import().await.lines.deleted, 3);
+    world.expected.retain(|(tenant, labels, entry)| {
+        let row = (tenant.as_str(), labels.get("app").unwrap(), (entry.timestamp - DAY) / (MS / 2));
+        !matches!(row, ("acme", "a", 2 | 4) | ("acme", "b", 7))
+    });
+    world.check().await;
+    // The pending request has number 2, and compactors must still apply it.
+    let content = world.skald.content().await;
+    assert_eq!(content.entries().map(|entry| entry.deletes).collect::<Vec<_>>(), [1, 2]);
+}
+
+#[tokio::test]
+async fn delete_requests_in_sqlite_are_respected_and_unreadable_ones_stop_the_import() {
+    let mut world = World::new();
+    world.chunk("acme", A, &entries(DAY, MS, 10));
+    world.flush(true).await;
+    let key = "index/delete_requests/delete_requests.sqlite.gz";
+    let file = sqlite_deletes(&[("acme", r#"{app="a"}"#, 0, DAY / MS + 3)]);
+    world.loki_store.put(key, file[..600].to_vec().into()).await.unwrap();
+    let outcome = world.import_through(world.skald.catalog.store().clone(), world.loki_store.clone()).await;
+    let error = outcome.unwrap_err().to_string();
+    assert!(error.contains(key) && error.contains("--ignore-delete-requests"), "{error}");
+
+    world.loki_store.put(key, file.into()).await.unwrap();
+    assert_eq!(world.import().await.lines.deleted, 4);
+}
+
+#[tokio::test]
+async fn the_shorter_retention_applies_and_sections_expire_whole() {
+    let mut world = World::new();
+    for labels in [A, B] {
+        for day in 0..10 {
+            world.chunk("acme", labels, &entries(DAY + day * DAY_NS, HOUR, 2));
+        }
+    }
+    world.flush(true).await;
+    let short = StreamRetention { selector: r#"{app="a"}"#.to_owned(), priority: 1, period: Period::days(2) };
+    world.destination.limits = LimitsTable::new(Limits { retention_stream: vec![short], ..Limits::default() });
+    world.destination.retention_enabled = true;
+    world.loki_retention = Some(LimitsTable::new(Limits { retention_period: Period::days(5), ..Limits::default() }));
+    assert_eq!(world.import().await.requests.chunk_reads, 2 + 5);
+    let days_kept = |labels: &Labels| if labels.get("app") == Some("a") { 2 } else { 5 };
+    world.expected.retain(|(_, labels, entry)| entry.timestamp >= NOW - days_kept(labels) * DAY_NS);
+    world.check().await;
+    for entry in world.skald.content().await.entries() {
+        let seconds = if entry.section.first.get("app") == Some("a") { 2 * 86_400 } else { 0 };
+        assert_eq!((entry.section.streams, entry.keep.unwrap().seconds), (1, seconds));
+    }
+}
+
+#[tokio::test]
+async fn damage_costs_only_the_damaged_objects_and_only_until_they_are_restored() {
+    let mut world = World::new();
+    world.chunk("acme", A, &entries(DAY, 1, 5));
+    let intact = world.expected.clone();
+    let missing = world.chunk("acme", A, &entries(DAY + 23 * HOUR, HOUR, 5));
+    let truncated = world.chunk("acme", B, &entries(DAY, 1, 5));
+    world.chunk("beta", B, &entries(DAY, 1, 5));
+    world.flush(true).await;
+    let index = world.loki.objects.keys().find(|key| key.contains("/beta/")).unwrap().clone();
+    world.loki_store.delete(std::slice::from_ref(&missing)).await.unwrap();
+    for key in [&truncated, &index] {
+        world.loki_store.put(key, world.loki.objects[key][..30].to_vec().into()).await.unwrap();
+    }
+    assert_eq!(world.import().await.damaged, [missing, index, truncated]);
+    assert_eq!(world.skald.rows().await.into_iter().collect::<BTreeSet<_>>(), intact);
+
+    world.flush(true).await;
+    assert_eq!(world.import().await.requests.chunk_reads, 3);
+    world.check().await;
+}
+
+#[tokio::test]
+async fn a_damaged_ledger_costs_only_requests() {
+    let mut world = World::new();
+    world.chunk("acme", A, &entries(DAY, 1, 5));
+    world.flush(true).await;
+    world.import().await;
+    let record = world.skald.catalog.list_all("import/").await.unwrap().remove(0);
+    world.skald.catalog.store().put(&record.key, "damaged".into()).await.unwrap();
+    let outcome = world.import().await;
+    assert_eq!((outcome.lines.present, outcome.lines.written, outcome.damaged.len()), (5, 0, 0));
+}
+
+#[tokio::test]
+async fn windows_and_runs_leave_compactors_nothing_to_merge() {
+    // time of the import, size limit of a day window, expected window length
+    let cases = [(NOW, 1 << 20, DAY_NS), (NOW, 0, 2 * HOUR), (DAY + 23 * HOUR, 1 << 20, 2 * HOUR)];
+    for (now, day_window_bytes, window_ns) in cases {
+        let mut world = World::new();
+        world.destination.clock = Clock::fixed(now);
+        world.settings.budgets = Budgets { day_window_bytes, ..TINY };
+        for labels in [A, B] {
+            world.chunk("acme", labels, &entries(DAY, HOUR / 20, 100));
+            world.flush(true).await;
+            world.import().await;
+        }
+        let content = world.skald.content().await;
+        assert!(content.entries().all(|entry| entry.section.key.window_len == window_ns as u64));
+        let policy = MergePolicy { promote_bytes_max: 0, ..MergePolicy::default() };
+        assert_eq!(plan_merges(content.entries(), Timestamp(now), false, &policy), []);
+    }
+}
+
+#[tokio::test]
+async fn shares_divide_the_days() {
+    let mut world = World::new();
+    world.chunk("acme", A, &entries(DAY, 5 * HOUR, 24));
+    world.flush(true).await;
+    let mut days = Vec::new();
+    for number in 1..=3 {
+        world.settings.share = Share::new(number, 3).unwrap();
+        days.extend(world.import().await.days.iter().map(|report| report.day - DAY / DAY_NS));
+    }
+    assert_eq!(days, [4, 1, 2, 3, 0]);
+    world.check().await;
+}
