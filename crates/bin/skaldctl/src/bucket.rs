@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, anyhow, ensure};
 use skald_blob::BlobStore;
-use skald_config::{Backend, Config};
+use skald_config::{Backend, Config, StorageConfig};
 
 pub(crate) use object::Object;
 
@@ -17,8 +17,14 @@ use crate::{cli::BucketArgs, error::Usage};
 /// # Errors
 /// If the configuration is invalid or names a folder that does not exist.
 pub(crate) fn open(args: &BucketArgs) -> anyhow::Result<Arc<dyn BlobStore>> {
-    let config = config(args)?;
-    let storage = &config.storage_config;
+    open_storage(&config(args)?.storage_config)
+}
+
+/// Opens the bucket of a `storage_config`.
+///
+/// # Errors
+/// If the settings are invalid or name a folder that does not exist.
+pub(crate) fn open_storage(storage: &StorageConfig) -> anyhow::Result<Arc<dyn BlobStore>> {
     if matches!(storage.backend, Backend::Filesystem | Backend::Auto) {
         let folder = &storage.filesystem.directory;
         // Opening would create the folder, and a typo would then look like an empty bucket.
@@ -31,7 +37,11 @@ pub(crate) fn open(args: &BucketArgs) -> anyhow::Result<Arc<dyn BlobStore>> {
     skald_storage::open(storage)
 }
 
-fn config(args: &BucketArgs) -> anyhow::Result<Config> {
+/// Loads the servers' configuration that `args` names.
+///
+/// # Errors
+/// If the configuration is invalid.
+pub(crate) fn config(args: &BucketArgs) -> anyhow::Result<Config> {
     let mut flags = Vec::new();
     if let Some(file) = &args.config_file {
         let file = file.to_str().ok_or_else(|| anyhow!(Usage(format!("{} is not UTF-8", file.display()))))?;

@@ -3,6 +3,7 @@
 
 mod bucket;
 mod explore;
+mod import;
 mod query;
 mod range;
 mod rules;
@@ -19,6 +20,7 @@ pub(crate) use bucket::{
     BucketArgs, BucketCommand, CatalogCommand, CatalogInspectArgs, CompactArgs, InspectArgs, SegmentCommand, VerifyArgs,
 };
 pub(crate) use explore::{DetectedFieldsArgs, FormatArgs, PatternsArgs, SeriesArgs, StatsArgs, VolumeArgs};
+pub(crate) use import::{ImportCommand, ImportLokiArgs};
 pub(crate) use query::{InstantArgs, LabelsArgs, PartsArgs, QueryArgs, TailArgs};
 pub(crate) use range::RangeArgs;
 pub(crate) use rules::{RulesCommand, RulesListArgs, RulesPullArgs, RulesSyncArgs};
@@ -112,6 +114,9 @@ pub(crate) enum Command {
     /// Inspect segment objects
     #[command(subcommand)]
     Segment(SegmentCommand),
+    /// Import the history of another log store
+    #[command(subcommand)]
+    Import(ImportCommand),
     /// Create entries for the users file, or check the file
     #[command(subcommand)]
     Users(UsersCommand),
@@ -125,6 +130,9 @@ pub(crate) enum Command {
 impl Cli {
     /// Whether the command sends requests that need authentication.
     pub(crate) fn needs_user(&self) -> bool {
+        if let Command::Import(ImportCommand::Loki(args)) = &self.command {
+            return args.verify;
+        }
         !self.global.stdin
             && !matches!(
                 self.command,

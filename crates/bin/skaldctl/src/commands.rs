@@ -4,6 +4,7 @@ mod bucket;
 mod catalog;
 mod detected_fields;
 mod format;
+mod import;
 mod labels;
 mod login;
 mod patterns;
@@ -21,7 +22,7 @@ mod users;
 mod volume;
 
 use crate::{
-    cli::{BucketCommand, CatalogCommand, Cli, Command, RetentionCommand, SegmentCommand},
+    cli::{BucketCommand, CatalogCommand, Cli, Command, ImportCommand, RetentionCommand, SegmentCommand},
     session::Session,
 };
 
@@ -52,6 +53,7 @@ pub(crate) async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Bucket(BucketCommand::Compact(args)) => bucket::compact(&session, &args).await,
         Command::Catalog(CatalogCommand::Inspect(args)) => catalog::inspect(&session, &args).await,
         Command::Segment(SegmentCommand::Inspect(args)) => segment::inspect(&session, &args).await,
+        Command::Import(ImportCommand::Loki(args)) => import::run(&session, &cli.global.server, &args).await,
         Command::Users(command) => users::run(&command),
         Command::Login => login::login(cli.global.server, session.notes).await,
         Command::Logout => login::logout(),

@@ -10,7 +10,7 @@ use crate::values;
 const ADDR_DEFAULT: &str = "http://localhost:3100";
 
 /// Connection options. An empty value counts as unset, because scripts pass on unset variables.
-#[derive(Debug, Default, Args)]
+#[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "The server")]
 pub(crate) struct ServerArgs {
     /// The server's address [env: SKALD_ADDR or LOKI_ADDR] [default: http://localhost:3100]

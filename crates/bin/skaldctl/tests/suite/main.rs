@@ -4,6 +4,7 @@
 mod buckets;
 mod command_line;
 mod exploring;
+mod importing;
 mod pushing;
 mod querying;
 mod support;

@@ -1,0 +1,157 @@
+//! `import loki`: copies the history in a Loki bucket to Skald's bucket. The work is done by `skald-import`.
+
+mod loki;
+mod progress;
+mod report;
+mod verify;
+
+use std::{fs, sync::Arc, time::Duration};
+
+use anyhow::{Context, anyhow, ensure};
+use parking_lot::Mutex;
+use skald_blob::MemoryStore;
+use skald_catalog::{Catalog, SHARD_ZERO};
+use skald_config::{Config, overrides};
+use skald_import::{Budgets, Destination, Event, Settings};
+use skald_limits::LimitsTable;
+use skald_model::Timestamp;
+use skald_runtime::{Clock, MonotonicClock};
+
+use crate::{
+    bucket,
+    cli::{ImportLokiArgs, ServerArgs},
+    error::Usage,
+    notes,
+    session::Session,
+    time::rfc3339_millis,
+    values::Moment,
+};
+use progress::Progress;
+use report::Report;
+
+/// Time that an ingester may take to upload a memtable that has reached its age.
+const FLUSH_MARGIN: Duration = Duration::from_secs(60);
+
+/// Runs `import loki`.
+///
+/// # Errors
+/// If a configuration is invalid, a bucket fails, objects are damaged, or the verification finds a difference.
+pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &ImportLokiArgs) -> anyhow::Result<()> {
+    limit_arenas();
+    let config = bucket::config(&args.bucket)?;
+    let settings = settings(session, args, &config)?;
+    let source = loki::source(args).with_context(|| format!("Loki's configuration {}", args.config.display()))?;
+    let destination = destination(args, &config)?;
+
+    let (progress, times) = (Arc::new(Progress::new(session.notes, args.dry_run)), settings.times);
+    let report = Arc::new(Mutex::new(Report::new(session, args.dry_run)));
+    let observer = {
+        let (progress, report) = (progress.clone(), report.clone());
+        move |event| match event {
+            Event::Planned { day, remaining_bytes } => progress.start_day(day, remaining_bytes),
+            Event::Advanced(bytes) => progress.advance(bytes),
+            Event::Notice(text) => progress.note(&text),
+            Event::Damaged { key, reason } => {
+                report.lock().damaged += 1;
+                progress.suspend(|| notes::print(&format!("skipped {key}: {reason}")));
+            }
+            Event::Finished(day) => progress.suspend(|| report.lock().add(&day)),
+        }
+    };
+    let outcome = skald_import::import(source, destination, settings, Arc::new(observer)).await;
+    progress.finish();
+    let requests = outcome?;
+
+    let (days, damaged) = report.lock().finish(&requests, u64::from(args.commit_kb) * 1000)?;
+    if args.to.is_none() && days.iter().any(|day| day.times.1 > times.1) {
+        let to = rfc3339_millis(times.1.0, &session.zone);
+        session.notes.print(&format!(
+            "Lines from {to} on are left for the next run, because Skald's ingesters may still hold them (see --to)."
+        ));
+    }
+    if args.verify {
+        verify::run(server, args, &days, times).await?;
+    }
+    ensure!(damaged == 0, "{damaged} of Loki's objects are missing or damaged; everything else is imported");
+    Ok(())
+}
+
+fn settings(session: &Session, args: &ImportLokiArgs, config: &Config) -> anyhow::Result<Settings> {
+    let usage = |text: String| anyhow!(Usage(text));
+    let resolve = |moment: &Option<Moment>| {
+        moment.as_ref().map(|moment| moment.resolve(session.now, &session.zone).map(Timestamp)).transpose()
+    };
+    // Rows that are still in an ingester's memory cannot be compared with Loki's.
+    let flushed = Timestamp(session.now).earlier_by(config.ingester.memtable_age.0 + FLUSH_MARGIN);
+    let times = (resolve(&args.from)?.unwrap_or(Timestamp::MIN), resolve(&args.to)?.unwrap_or(flushed));
+    if times.0 >= times.1 {
+        return Err(usage(format!(
+            "--from must be before --to, which is {}",
+            rfc3339_millis(times.1.0, &session.zone)
+        )));
+    }
+    let selector = args.selector.as_deref().map(skald_logql::parse_matchers).transpose();
+    let temp_dir = args.temp_dir.clone().unwrap_or_else(std::env::temp_dir);
+    tempfile::tempfile_in(&temp_dir)
+        .with_context(|| format!("cannot write to {} (see --temp-dir)", temp_dir.display()))?;
+    let (pack_bytes, defaults) = (u64::from(args.commit_kb) * 1000, Budgets::default());
+    Ok(Settings {
+        tenants: args.tenants.iter().cloned().collect(),
+        times,
+        selector: selector.map_err(|error| usage(format!("--selector: {error}")))?.unwrap_or_default(),
+        share: args.share,
+        dry_run: args.dry_run,
+        recheck: args.recheck,
+        temp_dir,
+        budgets: Budgets {
+            pack_bytes,
+            // A pack ends between slices.
+            slice_bytes: defaults.slice_bytes.min(4 * pack_bytes),
+            chunk_disk_bytes: u64::from(args.temp_mb) * 1_000_000,
+            ..defaults
+        },
+    })
+}
+
+fn destination(args: &ImportLokiArgs, config: &Config) -> anyhow::Result<Destination> {
+    let file = &config.runtime_config.file;
+    let limits = if file.as_os_str().is_empty() {
+        LimitsTable::new(config.limits_config.clone())
+    } else {
+        let name = file.display().to_string();
+        let text = fs::read_to_string(file).with_context(|| format!("Skald's runtime_config.file {name}"))?;
+        overrides::parse(&name, &text, &config.limits_config)?.0
+    };
+    let store = match bucket::open_storage(&config.storage_config) {
+        // A forecast is useful before Skald is installed.
+        Err(_) if args.dry_run && !args.bucket.is_given() => Arc::new(MemoryStore::new()),
+        opened => opened.context("Skald's bucket (see --config.file and --folder)")?,
+    };
+    Ok(Destination {
+        catalog: Catalog::new(store, SHARD_ZERO),
+        limits,
+        retention_enabled: config.compactor.retention_enabled,
+        field_columns: config.compactor.field_columns,
+        clock: Clock::system(),
+        monotonic: MonotonicClock::new(time_since_boot),
+        seed: rand::random(),
+    })
+}
+
+/// Limits the C library's allocator to two arenas, one for each stage that computes.
+///
+/// The stages run on any of many threads, and each arena retains the memory freed in it. Importing 1 GB peaks at 457 MB
+/// with the default of eight arenas per core, and at 213 MB with two.
+fn limit_arenas() {
+    // SAFETY: `mallopt` takes two integers and rejects unknown ones.
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    unsafe {
+        libc::mallopt(libc::M_ARENA_MAX, 2);
+    }
+}
+
+/// Unlike `Instant`, this clock counts the time during which the machine is suspended.
+fn time_since_boot() -> Duration {
+    let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
+}

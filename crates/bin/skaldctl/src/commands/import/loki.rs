@@ -1,0 +1,84 @@
+//! From Loki's configuration file to its opened stores.
+
+use std::{
+    collections::HashMap,
+    env, fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context, ensure};
+use skald_config::Config;
+use skald_import::{Bucket, Location, Source};
+use skald_limits::LimitsTable;
+use skald_loki_bucket::{IndexKind, LokiConfig, StoreSettings};
+
+use crate::{bucket, cli::ImportLokiArgs};
+
+/// Reads Loki's configuration and opens its stores. Makes no request.
+pub(super) fn source(args: &ImportLokiArgs) -> anyhow::Result<Source> {
+    let text = fs::read_to_string(&args.config)?;
+    let config = LokiConfig::parse(&if args.expand_env { expand_env(&text) } else { text })?;
+    let mut stores: HashMap<String, Location> = HashMap::new();
+    let mut open = |name: &str| {
+        if !stores.contains_key(name) {
+            let location = open_store(config.store(name)?, args).with_context(|| format!("store '{name}'"))?;
+            stores.insert(name.to_owned(), location);
+        }
+        anyhow::Ok(stores[name].clone())
+    };
+    let (deletes_store, deletes_directory) = config.delete_requests();
+    let mut periods = Vec::new();
+    for period in config.periods() {
+        // The store of an unreadable period is often unsupported too, and must not stop an import of the others.
+        let location = match period.index {
+            IndexKind::Unsupported(_) => open(&period.object_store).or_else(|_| open(deletes_store)),
+            IndexKind::Tsdb | IndexKind::BoltdbShipper => open(&period.object_store),
+        };
+        periods.push((period.clone(), location?));
+    }
+    let deletes = if args.ignore_delete_requests { None } else { Some((open(deletes_store)?, deletes_directory)) };
+    let retention = config.retention_enabled().then(|| retention(&config, args)).transpose()?;
+    Ok(Source { periods, deletes, retention })
+}
+
+fn open_store(settings: StoreSettings, args: &ImportLokiArgs) -> anyhow::Result<Location> {
+    let StoreSettings { naming, directory, storage_yaml } = settings;
+    if let Some(folder) = args.loki_folder.clone().or(directory) {
+        let hint = if folder.to_string_lossy().contains("${") { "--expand-env" } else { "--loki-folder" };
+        ensure!(folder.is_dir(), "there is no folder {} (see {hint})", folder.display());
+        return Ok(Location { bucket: Bucket::Directory(folder), naming });
+    }
+    // The servers' loader understands all of Loki's spellings of a store's settings.
+    let loaded = Config::load_with(["-config.file=storage_config".to_owned()], |_| None, |_| Ok(storage_yaml.clone()))?;
+    let storage = loaded.config.storage_config;
+    ensure!(
+        storage.s3.bucketnames.len() <= 1,
+        "bucketnames names several buckets, which is not supported: copy their objects to one bucket or folder"
+    );
+    Ok(Location { bucket: Bucket::Store(bucket::open_storage(&storage)?), naming })
+}
+
+fn retention(config: &LokiConfig, args: &ImportLokiArgs) -> anyhow::Result<LimitsTable> {
+    let configured = || config.overrides_files().into_iter().map(PathBuf::from).collect();
+    let files: Vec<PathBuf> = args.loki_overrides.clone().map_or_else(configured, |file| vec![file]);
+    let read = |file: &Path| {
+        let text = fs::read_to_string(file);
+        text.with_context(|| format!("cannot read the overrides in {} (see --loki-overrides)", file.display()))
+    };
+    Ok(config.retention(&files.iter().map(|file| read(file)).collect::<Result<Vec<_>, _>>()?)?)
+}
+
+/// Replaces `${NAME}` and `${NAME:-default}`, as Loki's `-config.expand-env` does.
+fn expand_env(text: &str) -> String {
+    let (mut out, mut rest) = (String::new(), text);
+    while let Some((before, after)) = rest.split_once("${")
+        && let Some((variable, after)) = after.split_once('}')
+    {
+        let (name, default) = variable.split_once(':').unwrap_or((variable, ""));
+        let value = env::var(name).ok().filter(|value| !value.is_empty());
+        out.push_str(before);
+        out.push_str(value.as_deref().unwrap_or(default.strip_prefix('-').unwrap_or(default)));
+        rest = after;
+    }
+    out + rest
+}

@@ -1,0 +1,75 @@
+//! Progress of an import on stderr: a bar on a terminal, otherwise a line now and then.
+
+use std::time::{Duration, Instant};
+
+use indicatif::{HumanDuration, ProgressBar, ProgressStyle};
+use jiff::{Span, civil::Date};
+use parking_lot::Mutex;
+
+use crate::{notes::Notes, table};
+
+/// Interval between progress lines when stderr is not a terminal.
+const LINE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Formats a day that is counted from 1970.
+pub(super) fn date(day: i64) -> String {
+    Date::constant(1970, 1, 1).saturating_add(Span::new().days(day)).to_string()
+}
+
+pub(super) struct Progress {
+    bar: ProgressBar,
+    notes: Notes,
+    last_line: Mutex<Instant>,
+}
+
+impl Progress {
+    pub(super) fn new(notes: Notes, dry_run: bool) -> Self {
+        let template = match dry_run {
+            true => "{spinner} reading the index of {msg}  {elapsed}",
+            false => {
+                "{msg} {bar:30} {decimal_bytes} of about {decimal_total_bytes}  {decimal_bytes_per_sec}  {eta} left"
+            }
+        };
+        let bar = if notes.quiet { ProgressBar::hidden() } else { ProgressBar::new(0) };
+        bar.set_style(ProgressStyle::with_template(template).expect("a constant template"));
+        bar.enable_steady_tick(Duration::from_millis(200));
+        Self { bar, notes, last_line: Mutex::new(Instant::now()) }
+    }
+
+    pub(super) fn start_day(&self, day: i64, remaining_bytes: u64) {
+        self.bar.set_message(date(day));
+        self.bar.set_length(self.bar.position().saturating_add(remaining_bytes));
+    }
+
+    pub(super) fn advance(&self, bytes: u64) {
+        self.bar.inc(bytes);
+        let mut last_line = self.last_line.lock();
+        if !self.bar.is_hidden() || last_line.elapsed() < LINE_INTERVAL {
+            return;
+        }
+        *last_line = Instant::now();
+        let (done, total) = (self.bar.position(), self.bar.length().unwrap_or(0));
+        let rate = (done as f64 / self.bar.elapsed().as_secs_f64()).max(1.0);
+        self.notes.print(&format!(
+            "{}: {} of about {}, {}/s, {} left",
+            self.bar.message(),
+            table::bytes(done),
+            table::bytes(total),
+            table::bytes(rate as u64),
+            HumanDuration(Duration::from_secs((total.saturating_sub(done) as f64 / rate) as u64)),
+        ));
+    }
+
+    pub(super) fn note(&self, text: &str) {
+        self.suspend(|| self.notes.print(&format!("{}: {text}", self.bar.message())));
+    }
+
+    /// Hides the bar while `print` runs.
+    pub(super) fn suspend(&self, print: impl FnOnce()) {
+        self.bar.suspend(print);
+    }
+
+    pub(super) fn finish(&self) {
+        self.bar.finish_and_clear();
+    }
+}
