@@ -28,7 +28,7 @@ impl Memory {
     /// call. Evicts the largest query if the total is too high.
     pub fn observe(&self, in_use: u64) {
         self.0.with(|pool| {
-            pool.uncounted = in_use.saturating_sub(pool.held.iter().sum());
+            pool.uncounted = in_use.saturating_sub(pool.reserved.iter().sum());
             pool.evict_if_full();
             pool.wake_waiters();
         });
@@ -36,7 +36,7 @@ impl Memory {
 
     /// Whether [`Memory::observe`] would find too much in use.
     pub fn is_short_with(&self, in_use: u64) -> bool {
-        self.0.with(|pool| in_use.max(pool.held.iter().sum()) > pool.large_share_max())
+        self.0.with(|pool| in_use.max(pool.reserved.iter().sum()) > pool.large_share_max())
     }
 
     /// Bytes that the process may use.
@@ -46,7 +46,7 @@ impl Memory {
 
     /// Bytes that shares of `part` hold.
     pub fn held(&self, part: Part) -> u64 {
-        self.0.with(|pool| pool.held[part as usize])
+        self.0.with(|pool| pool.reserved[part as usize])
     }
 
     /// Bytes in use that no share holds.

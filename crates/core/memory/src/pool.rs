@@ -42,7 +42,7 @@ pub(crate) struct Account {
     number: u64,
     pub(crate) part: Part,
     /// Written under the pool's lock.
-    pub(crate) held: AtomicU64,
+    pub(crate) reserved: AtomicU64,
     /// Bytes held at eviction; 0 if it has not been evicted.
     ended_with: AtomicU64,
 }
@@ -67,7 +67,7 @@ pub(crate) struct Pool {
     pub(crate) limit: u64,
     /// Bytes that all shares together may hold.
     max: u64,
-    pub(crate) held: [u64; Part::ALL.len()],
+    pub(crate) reserved: [u64; Part::ALL.len()],
     pub(crate) uncounted: u64,
     /// Queries that can be ended, by the numbers of their accounts.
     queries: BTreeMap<u64, Query>,
@@ -85,7 +85,7 @@ impl Pool {
         let account = Arc::new(Account {
             number: self.last_number,
             part,
-            held: AtomicU64::new(0),
+            reserved: AtomicU64::new(0),
             ended_with: AtomicU64::new(0),
         });
         if part == Part::Queries {
@@ -95,7 +95,7 @@ impl Pool {
     }
 
     fn total(&self) -> u64 {
-        self.held.iter().sum::<u64>().saturating_add(self.uncounted)
+        self.reserved.iter().sum::<u64>().saturating_add(self.uncounted)
     }
 
     /// Total above which only small shares may grow.
@@ -104,25 +104,25 @@ impl Pool {
     }
 
     fn fits(&self, account: &Account, requested: u64) -> bool {
-        let more = requested.saturating_sub(account.held.load(Relaxed));
+        let more = requested.saturating_sub(account.reserved.load(Relaxed));
         let of_all = if requested <= SMALL_BYTES { self.max } else { self.large_share_max() };
         more == 0 || self.fits_part(account, requested) && self.total().saturating_add(more) <= of_all
     }
 
     /// Whether the limit of its part allows `account` to hold `requested` bytes.
     fn fits_part(&self, account: &Account, requested: u64) -> bool {
-        let (held, of_part) = (account.held.load(Relaxed), self.held[account.part as usize]);
+        let (reserved, of_part) = (account.reserved.load(Relaxed), self.reserved[account.part as usize]);
         // A share that is alone in its part keeps no other one out.
-        let max = if of_part == held { self.max } else { self.max / 8 * account.part.eighths() };
+        let max = if of_part == reserved { self.max } else { self.max / 8 * account.part.eighths() };
         let max = if requested <= SMALL_BYTES { max } else { max / 8 * 7 };
-        of_part.saturating_add(requested.saturating_sub(held)) <= max
+        of_part.saturating_add(requested.saturating_sub(reserved)) <= max
     }
 
     /// Sets the size of `account` to `bytes`, even if there is no room.
     pub(crate) fn set(&mut self, account: &Account, bytes: u64) {
-        let before = account.held.swap(bytes, Relaxed);
-        let held = &mut self.held[account.part as usize];
-        *held = *held - before + bytes;
+        let before = account.reserved.swap(bytes, Relaxed);
+        let reserved = &mut self.reserved[account.part as usize];
+        *reserved = *reserved - before + bytes;
         if bytes < before {
             self.wake_waiters();
         }
@@ -143,7 +143,7 @@ impl Pool {
             return Err(self.full(account));
         }
         // The query is compared with the others by its requested size.
-        let before = account.held.load(Relaxed);
+        let before = account.reserved.load(Relaxed);
         self.set(account, requested);
         self.evict_largest();
         let shortage = match account.is_ended() {
@@ -164,16 +164,17 @@ impl Pool {
 
     /// Evicts the largest query, unless an evicted one still holds memory and there is room until it is dropped.
     fn evict_largest(&mut self) {
-        let held = |query: &Query| query.account.held.load(Relaxed);
+        let reserved = |query: &Query| query.account.reserved.load(Relaxed);
         let is_ended = |query: &Query| query.account.is_ended();
-        if self.total() <= self.max && self.queries.values().any(|query| is_ended(query) && held(query) > 0) {
+        if self.total() <= self.max && self.queries.values().any(|query| is_ended(query) && reserved(query) > 0) {
             return;
         }
         let alive = self.queries.values_mut().filter(|query| !is_ended(query));
-        let Some(largest) = alive.max_by_key(|query| held(query)).filter(|query| held(query) > SMALL_BYTES) else {
+        let Some(largest) = alive.max_by_key(|query| reserved(query)).filter(|query| reserved(query) > SMALL_BYTES)
+        else {
             return;
         };
-        largest.account.ended_with.store(held(largest), Relaxed);
+        largest.account.ended_with.store(reserved(largest), Relaxed);
         self.to_wake.extend(largest.waker.take());
         self.queries_ended += 1;
     }
@@ -225,7 +226,7 @@ impl Pool {
 
     /// The error for an evicted query.
     pub(crate) fn largest(&self, account: &Account) -> Shortage {
-        Shortage::Largest { held: account.ended_with.load(Relaxed), limit: self.limit }
+        Shortage::Largest { reserved: account.ended_with.load(Relaxed), limit: self.limit }
     }
 
     /// The error for an account that cannot grow.

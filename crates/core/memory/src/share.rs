@@ -44,7 +44,7 @@ impl Share {
     pub fn force_hold(&self, bytes: u64) {
         if let Some(requested) = self.change(bytes) {
             self.pool.with(|pool| {
-                let grows = requested > self.held();
+                let grows = requested > self.reserved();
                 pool.set(&self.account, requested);
                 if grows {
                     pool.evict_if_full();
@@ -88,16 +88,17 @@ impl Share {
     }
 
     /// Bytes it holds.
-    pub fn held(&self) -> u64 {
-        self.account.held.load(Relaxed)
+    pub fn reserved(&self) -> u64 {
+        self.account.reserved.load(Relaxed)
     }
 
     /// Rounds `bytes` up to whole steps. Returns `None` if the share already has about that size.
     fn change(&self, bytes: u64) -> Option<u64> {
-        let held = self.held();
+        let reserved = self.reserved();
         let requested = bytes.checked_next_multiple_of(STEP_BYTES).unwrap_or(u64::MAX);
         // Hysteresis: oscillating around a step boundary changes nothing.
-        (requested > held || requested.saturating_add(STEP_BYTES) < held || bytes == 0 && held > 0).then_some(requested)
+        (requested > reserved || requested.saturating_add(STEP_BYTES) < reserved || bytes == 0 && reserved > 0)
+            .then_some(requested)
     }
 }
 

@@ -9,12 +9,12 @@ pub enum Shortage {
     #[error(
         "the query was ended because the process ran out of memory and it held the most, {}; ask for fewer or shorter \
          lines, a shorter time range or fewer series, try again later, or raise common.memory_limit ({})",
-        megabytes(*held),
+        megabytes(*reserved),
         megabytes(*limit)
     )]
     Largest {
-        /// Bytes it held.
-        held: u64,
+        /// Bytes it had reserved.
+        reserved: u64,
         /// Bytes that the process may use.
         limit: u64,
     },

@@ -28,7 +28,7 @@ fn the_largest_query_is_evicted_and_the_others_continue() {
     let [small, large, middle] = sizes(&memory, Part::Queries, [5, 30, 15]);
     assert!(small.hold(12 * MIB).is_ok() && large.ended().now_or_never().is_some());
     let error = large.hold(1).unwrap_err();
-    assert_eq!(error, Shortage::Largest { held: 30 * MIB, limit: memory.limit() });
+    assert_eq!(error, Shortage::Largest { reserved: 30 * MIB, limit: memory.limit() });
     let text = error.to_string();
     assert!(text.contains("held the most, 30MB") && text.contains("raise common.memory_limit (76MB)"), "{text}");
     // Until the evicted query is dropped, others use the remaining memory without a further eviction.
@@ -65,7 +65,7 @@ fn pushes_wait_for_an_eviction() {
     });
     assert_eq!(memory.held(Part::Pushes), 11 * MIB);
     assert!(push.wait_for(40 * MIB).now_or_never().is_none());
-    assert_eq!(push.held(), 10 * MIB, "who gives up has what it had");
+    assert_eq!(push.reserved(), 10 * MIB, "who gives up has what it had");
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn queries_are_evicted_one_by_one_until_there_is_room() {
     assert!(small.ended().now_or_never().is_some(), "the first one was not large enough");
     drop(small);
     pool.run_until_stalled();
-    assert_eq!(waiting.now_or_never().map(|push| push.held()), Some(50 * MIB));
+    assert_eq!(waiting.now_or_never().map(|push| push.reserved()), Some(50 * MIB));
 }
 
 #[test]
@@ -147,22 +147,22 @@ fn sums_are_right_whatever_happens() {
             _ if at < shares.len() => {
                 let (requested, before) = (below(20 * MIB), memory.queries_ended());
                 let result = shares[at].1.hold(requested);
-                assert!(result.is_err() || shares[at].1.held() >= requested, "{step}");
+                assert!(result.is_err() || shares[at].1.reserved() >= requested, "{step}");
                 if memory.queries_ended() > before {
                     let queries = || shares.iter().filter(|(part, _)| *part == Part::Queries).map(|(_, share)| share);
                     let evicted =
                         queries().filter_map(|share| share.ended().now_or_never()).map(|shortage| match shortage {
-                            Shortage::Largest { held, .. } => held,
+                            Shortage::Largest { reserved, .. } => reserved,
                             Shortage::Full { .. } => 0,
                         });
-                    let left = queries().filter(|share| share.ended().now_or_never().is_none()).map(Share::held);
+                    let left = queries().filter(|share| share.ended().now_or_never().is_none()).map(Share::reserved);
                     assert!(evicted.max() >= left.max(), "{step}");
                 }
             }
             _ => {}
         }
         for part in Part::ALL {
-            let held = shares.iter().filter(|(of, _)| *of == part).map(|(_, share)| share.held()).sum::<u64>();
+            let held = shares.iter().filter(|(of, _)| *of == part).map(|(_, share)| share.reserved()).sum::<u64>();
             assert_eq!(memory.held(part), held, "{step} {part:?}");
         }
         assert!(Part::ALL.into_iter().map(|part| memory.held(part)).sum::<u64>() <= memory.limit(), "{step}");

@@ -120,7 +120,7 @@ impl SampleCache {
     /// Returns the samples of numbers in `notation`, indexed by number, up to `greatest` or a fixed limit. NaN means
     /// not cached yet.
     pub fn of(&mut self, notation: &[u8], greatest: u64) -> &mut [f64] {
-        let at = self.0.iter().position(|(known, _)| **known == *notation).unwrap_or(self.0.len());
+        let at = self.0.iter().position(|(existing, _)| **existing == *notation).unwrap_or(self.0.len());
         if at == self.0.len() && at < Self::NOTATIONS_MAX {
             self.0.push((notation.into(), Vec::new()));
         }

@@ -50,7 +50,7 @@ pub struct Line<'a> {
 impl<'a> Line<'a> {
     /// The line of an entry, in the group of its level.
     pub fn of(entry: LogEntry<'a>) -> Self {
-        let value = |name: &str| entry.labels().find(|(known, _)| *known == name).map(|(_, value)| value);
+        let value = |name: &str| entry.labels().find(|(label, _)| *label == name).map(|(_, value)| value);
         Self { text: entry.line(), group: LEVEL_LABELS.into_iter().find_map(value).unwrap_or("") }
     }
 }

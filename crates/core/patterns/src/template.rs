@@ -32,14 +32,14 @@ pub(crate) fn shapes<'a, E>(
     lines: &[Line<'a>],
     check_cancelled: &mut impl FnMut() -> Result<(), E>,
 ) -> Result<Vec<Template<'a>>, E> {
-    let mut known: HashMap<u64, usize, rapidhash::fast::RandomState> = HashMap::default();
+    let mut group_by_shape: HashMap<u64, usize, rapidhash::fast::RandomState> = HashMap::default();
     let mut alike: Vec<Vec<u32>> = Vec::new();
     for (index, line) in (0..).zip(lines) {
         if (index as usize).is_multiple_of(LINES_PER_CHECK) {
             check_cancelled()?;
         }
         let next = alike.len();
-        let at = *known.entry(shape(line)).or_insert(next);
+        let at = *group_by_shape.entry(shape(line)).or_insert(next);
         if at == next {
             alike.push(Vec::new());
         }

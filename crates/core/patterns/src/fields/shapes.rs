@@ -56,8 +56,8 @@ impl Fields {
     ) -> Option<Slots> {
         let parts = labels.iter().map(|(name, _)| name.as_bytes()).chain(texts.iter().copied());
         let key = parts.fold(seed, |hash, part| xxh3_64_with_seed(part, hash));
-        if let Some(known) = self.named.get(&key) {
-            return known.clone();
+        if let Some(cached) = self.named.get(&key) {
+            return cached.clone();
         }
         if self.named.len() == CACHED_MAX {
             self.named.clear();

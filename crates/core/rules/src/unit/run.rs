@@ -85,8 +85,8 @@ impl UnitTest {
                 match compiled.alerts(&samples, &environment) {
                     Ok(found) => break found,
                     Err(query) if query_results.len() < TEMPLATE_QUERIES_MAX => {
-                        let answer = instant(&query, now, rows);
-                        query_results.insert(query, answer);
+                        let result = instant(&query, now, rows);
+                        query_results.insert(query, result);
                     }
                     Err(_) => return Err(format!("templates ask more than {TEMPLATE_QUERIES_MAX} queries")),
                 }
