@@ -205,12 +205,19 @@ impl Rings {
 /// Compares only replicated content, not [`Record::seen_ms`].
 impl PartialEq for Rings {
     fn eq(&self, other: &Self) -> bool {
-        let instances = |rings: &Self| -> Vec<(Arc<str>, Arc<Instance>)> {
-            let flat = rings.rings.iter().flat_map(|(n, r)| r.values().map(|r| (n.clone(), r.instance.clone())));
-            flat.collect()
-        };
-        instances(self) == instances(other) && self.heads == other.heads && self.generations == other.generations
+        all_instances(self) == all_instances(other)
+            && self.heads == other.heads
+            && self.generations == other.generations
     }
+}
+
+/// Every instance, with the name of its ring.
+fn all_instances(state: &Rings) -> Vec<(Arc<str>, Arc<Instance>)> {
+    let mut instances = Vec::new();
+    for (ring, records) in &state.rings {
+        instances.extend(records.values().map(|record| (ring.clone(), record.instance.clone())));
+    }
+    instances
 }
 
 /// A total order on the records of one instance, so that every copy picks the same one.

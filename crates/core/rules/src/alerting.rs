@@ -28,13 +28,10 @@ impl AlertingRule {
     /// # Errors
     /// A template is invalid. Validation rejects such rules.
     pub fn new(group: &RuleGroup, rule: &Rule) -> Result<Self, String> {
-        let compile = |texts: BTreeMap<String, String>| -> Result<Vec<(String, AlertTemplate)>, String> {
-            texts.into_iter().map(|(name, text)| Ok((name, AlertTemplate::parse(&text)?))).collect()
-        };
         Ok(Self {
             name: rule.alert.clone(),
-            labels: compile(group.labels_of(rule))?,
-            annotations: compile(rule.annotations.clone())?,
+            labels: compile_templates(group.labels_of(rule))?,
+            annotations: compile_templates(rule.annotations.clone())?,
             pending_for: rule.pending_for.as_nanos(),
             keep_firing_for: rule.keep_firing_for.as_nanos(),
         })
@@ -60,6 +57,10 @@ impl AlertingRule {
         let annotations = annotations.collect::<Result<_, String>>()?;
         Ok(AlertSample { labels: Labels::from_pairs(labels), annotations, value: sample.value })
     }
+}
+
+fn compile_templates(texts: BTreeMap<String, String>) -> Result<Vec<(String, AlertTemplate)>, String> {
+    texts.into_iter().map(|(name, text)| Ok((name, AlertTemplate::parse(&text)?))).collect()
 }
 
 /// Renders a template. If it fails, the error becomes its text, so that the alert is not lost.

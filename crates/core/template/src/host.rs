@@ -46,13 +46,7 @@ impl Host<'_> {
     /// Returns the result of a query as a list of samples.
     pub(crate) fn query<'r>(&self, text: &str) -> Result<Value<'r>, String> {
         match self.environment.query_results.get(text) {
-            Some(Ok(samples)) => {
-                let sample = |s: &Sample| {
-                    let fields = [("Labels", text_map(&s.labels)), ("Value", Value::Float(s.value))];
-                    Value::Map(Rc::new(fields.map(|(name, value)| (name.to_owned(), value)).into()))
-                };
-                Ok(Value::List(Rc::new(samples.iter().map(sample).collect())))
-            }
+            Some(Ok(samples)) => Ok(Value::List(Rc::new(samples.iter().map(sample_value).collect()))),
             Some(Err(message)) => Err(message.clone()),
             None => {
                 self.unanswered.replace(Some(text.to_owned()));
@@ -60,4 +54,10 @@ impl Host<'_> {
             }
         }
     }
+}
+
+/// Returns a sample as a map with the fields `Labels` and `Value`.
+fn sample_value<'r>(sample: &Sample) -> Value<'r> {
+    let fields = [("Labels", text_map(&sample.labels)), ("Value", Value::Float(sample.value))];
+    Value::Map(Rc::new(fields.map(|(name, value)| (name.to_owned(), value)).into()))
 }

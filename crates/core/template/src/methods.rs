@@ -63,9 +63,9 @@ pub(crate) fn find(value: &Value<'_>, name: &str) -> Option<&'static [Param]> {
 ///
 /// # Errors
 /// The result is out of range.
-pub(crate) fn call<'r>(value: &Value<'r>, name: &str, a: &[Value<'r>]) -> Result<Value<'r>, String> {
+pub(crate) fn call<'r>(value: &Value<'r>, name: &str, args: &[Value<'r>]) -> Result<Value<'r>, String> {
     match value {
-        Value::Time(time) => call_on_time(time, name, a),
+        Value::Time(time) => call_on_time(time, name, args),
         Value::Int(nanos, IntKind::Duration) => Ok(call_on_duration(*nanos, name)),
         value => {
             let mut text = String::new();
@@ -75,15 +75,15 @@ pub(crate) fn call<'r>(value: &Value<'r>, name: &str, a: &[Value<'r>]) -> Result
     }
 }
 
-fn call_on_time<'r>(time: &Time, name: &str, a: &[Value<'r>]) -> Result<Value<'r>, String> {
+fn call_on_time<'r>(time: &Time, name: &str, args: &[Value<'r>]) -> Result<Value<'r>, String> {
     let civil = time.civil();
-    let other = || a[0].as_time();
+    let other = || args[0].as_time();
     let order = |time: &Time, other: &Time| (time.seconds, time.nanos).cmp(&(other.seconds, other.nanos));
     Ok(match name {
-        "Add" => Value::Time(time.plus(a[0].as_int())),
-        "AddDate" => {
-            Value::Time(time.plus_date(a[0].as_int(), a[1].as_int(), a[2].as_int()).ok_or("date out of range")?)
-        }
+        "Add" => Value::Time(time.plus(args[0].as_int())),
+        "AddDate" => Value::Time(
+            time.plus_date(args[0].as_int(), args[1].as_int(), args[2].as_int()).ok_or("date out of range")?,
+        ),
         "After" => Value::Bool(order(time, &other()).is_gt()),
         "Before" => Value::Bool(order(time, &other()).is_lt()),
         "Compare" => Value::int(order(time, &other()) as i64),
@@ -94,7 +94,7 @@ fn call_on_time<'r>(time: &Time, name: &str, a: &[Value<'r>]) -> Result<Value<'r
                 - i128::from(other.nanos);
             Value::Int(nanos.clamp(i64::MIN.into(), i64::MAX.into()) as i64, IntKind::Duration)
         }
-        "Format" => Value::text(format::format(time, a[0].as_text())),
+        "Format" => Value::text(format::format(time, args[0].as_text())),
         "String" => Value::text(format::string(time)),
         "IsZero" => Value::Bool(*time == Time::zero()),
         "Local" | "UTC" => Value::Time(time.in_zone(Zone::Utc)),

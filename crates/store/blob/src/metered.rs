@@ -63,12 +63,7 @@ impl MeteredStore {
 
     /// The counts so far.
     pub fn stats(&self) -> StoreStats {
-        let load = |c: &Counters| OperationStats {
-            requests: c.requests.load(Ordering::Relaxed),
-            errors: c.errors.load(Ordering::Relaxed),
-            bytes: c.bytes.load(Ordering::Relaxed),
-        };
-        StoreStats(std::array::from_fn(|i| load(&self.counters[i])))
+        StoreStats(std::array::from_fn(|i| self.counters[i].load()))
     }
 
     fn count<T>(
@@ -89,6 +84,16 @@ impl MeteredStore {
             }
         }
         result
+    }
+}
+
+impl Counters {
+    fn load(&self) -> OperationStats {
+        OperationStats {
+            requests: self.requests.load(Ordering::Relaxed),
+            errors: self.errors.load(Ordering::Relaxed),
+            bytes: self.bytes.load(Ordering::Relaxed),
+        }
     }
 }
 

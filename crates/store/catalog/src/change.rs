@@ -35,21 +35,27 @@ impl Change {
     /// no garbage collection, which could have deleted its unreferenced output.
     pub fn still_fits(&self, prepared: &Root, newest: &Content) -> bool {
         let root = newest.root();
-        // A finished request matches fewer rows than a pending one, so the state must be unchanged.
-        let is_pending = |root: &Root, number| {
-            root.deletes.iter().find(|request| request.number == number).map(DeleteRequest::is_pending)
-        };
-        let is_still_valid = |change: &DeleteChange| match change {
-            DeleteChange::Removed { number, .. } => is_pending(root, *number) == is_pending(prepared, *number),
-            // The check that no rows are left held only for the sections of `prepared`.
-            DeleteChange::Finish { .. } => false,
-            DeleteChange::Add(_) | DeleteChange::Forget(_) => true,
-        };
         root.orphan_floor == prepared.orphan_floor
-            && self.deletes.iter().all(is_still_valid)
+            && self.deletes.iter().all(|change| is_still_valid(change, prepared, root))
             && self.consumed.iter().all(|(writer, _)| root.consumed.get(writer) == prepared.consumed.get(writer))
             && self.removed.iter().all(|key| newest.contains(key))
     }
+}
+
+/// Whether `change`, prepared on `prepared`, is also valid on `newest`.
+fn is_still_valid(change: &DeleteChange, prepared: &Root, newest: &Root) -> bool {
+    match change {
+        // A finished request matches fewer rows than a pending one, so the state must be unchanged.
+        DeleteChange::Removed { number, .. } => is_pending(newest, *number) == is_pending(prepared, *number),
+        // The check that no rows are left held only for the sections of `prepared`.
+        DeleteChange::Finish { .. } => false,
+        DeleteChange::Add(_) | DeleteChange::Forget(_) => true,
+    }
+}
+
+/// Whether the delete request `number` is pending, or `None` if `root` has no such request.
+fn is_pending(root: &Root, number: u64) -> Option<bool> {
+    root.deletes.iter().find(|request| request.number == number).map(DeleteRequest::is_pending)
 }
 
 impl Root {

@@ -93,12 +93,13 @@ impl Catalog {
     /// # Errors
     /// If the bucket cannot be listed.
     pub async fn roots(&self) -> Result<Vec<RootAge>, CatalogError> {
-        let listed = self.list_all(&keys::roots_prefix(self.shard)).await?;
-        let age = |meta: BlobMeta| {
-            let generation = keys::parse_root_key(self.shard, &meta.key)?;
-            Some(RootAge { generation, modified_ms: meta.modified_ms })
-        };
-        Ok(listed.into_iter().filter_map(age).collect())
+        let mut roots = Vec::new();
+        for meta in self.list_all(&keys::roots_prefix(self.shard)).await? {
+            if let Some(generation) = keys::parse_root_key(self.shard, &meta.key) {
+                roots.push(RootAge { generation, modified_ms: meta.modified_ms });
+            }
+        }
+        Ok(roots)
     }
 
     /// Lists all objects under `prefix`, with one LIST per thousand.
@@ -161,13 +162,13 @@ impl Catalog {
 
     /// Decides for each page of `root` whether it stays in memory. The last pages, with the latest days, have priority.
     fn fitting(&self, root: &Root) -> Vec<bool> {
-        let mut left = Some(self.pages_max);
-        let mut fits = |page: &PageRef| {
-            left = left.and_then(|left| left.checked_sub(memory_of(page)));
-            left.is_some()
-        };
-        let mut fitting: Vec<bool> = root.pages.iter().rev().map(&mut fits).collect();
-        fitting.reverse();
+        let mut fitting = vec![false; root.pages.len()];
+        let mut left = self.pages_max;
+        for (index, page) in root.pages.iter().enumerate().rev() {
+            let Some(rest) = left.checked_sub(memory_of(page)) else { break };
+            left = rest;
+            fitting[index] = true;
+        }
         fitting
     }
 

@@ -24,13 +24,12 @@ impl Catalog {
     /// If the bucket fails, or a left-out object is missing or damaged.
     pub async fn usage(&self, view: &View) -> Result<BTreeMap<TenantId, Stored>, CatalogError> {
         let mut tenants = BTreeMap::<TenantId, Stored>::new();
-        let mut add = |section: &SectionEntry| {
-            let stored = tenants.entry(section.key.tenant.clone()).or_default();
-            stored.rows += section.rows;
-            stored.bytes += section.stored_bytes;
-        };
-        view.root().added.iter().for_each(|entry| add(&entry.section));
-        view.flushed().flat_map(|object| &object.directory.sections).for_each(&mut add);
+        for entry in &view.root().added {
+            add_section(&mut tenants, &entry.section);
+        }
+        for section in view.flushed().flat_map(|object| &object.directory.sections) {
+            add_section(&mut tenants, section);
+        }
 
         let content = view.content();
         let table = |page: PageRef| async move {
@@ -41,7 +40,9 @@ impl Catalog {
         };
         let mut tables = stream::iter(view.root().pages.clone()).map(table).buffered(READS_MAX);
         while let Some(table) = tables.try_next().await? {
-            table.entries().iter().filter(|entry| content.exists(entry)).for_each(|entry| add(&entry.section));
+            for entry in table.entries().iter().filter(|entry| content.exists(entry)) {
+                add_section(&mut tenants, &entry.section);
+            }
         }
 
         let directory = |LogPosition { writer, seq }| async move {
@@ -51,8 +52,16 @@ impl Catalog {
         let left_out = view.left_out(&(Timestamp(i64::MIN)..Timestamp::MAX));
         let mut directories = stream::iter(left_out).map(directory).buffered(READS_MAX);
         while let Some(directory) = directories.try_next().await? {
-            directory.sections.iter().for_each(&mut add);
+            for section in &directory.sections {
+                add_section(&mut tenants, section);
+            }
         }
         Ok(tenants)
     }
+}
+
+fn add_section(tenants: &mut BTreeMap<TenantId, Stored>, section: &SectionEntry) {
+    let stored = tenants.entry(section.key.tenant.clone()).or_default();
+    stored.rows += section.rows;
+    stored.bytes += section.stored_bytes;
 }

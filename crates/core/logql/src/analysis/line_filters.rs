@@ -54,21 +54,26 @@ fn searched_together(filter: &LineFilter) -> bool {
 
 /// Returns whether every line that passes `a` also passes `b`, judging by their texts alone.
 fn implies(a: &LineFilter, b: &LineFilter) -> bool {
-    // A line that contains a text also contains its substrings.
-    let finds = |outer: &LineFilterText, inner: &LineFilterText| match (outer, inner) {
-        (LineFilterText::Text(outer), LineFilterText::Text(inner)) => outer.contains(inner.as_str()),
-        _ => outer == inner,
-    };
-    let each_in = |these: &[LineFilterText], those: &[LineFilterText], test: &dyn Fn(&_, &_) -> bool| {
-        these.iter().all(|this| those.iter().any(|that| test(this, that)))
-    };
     if a.alternatives.len().saturating_mul(b.alternatives.len()) > PAIRS_COMPARED_MAX {
         return false;
     }
     match (a.op, b.op) {
-        (LineFilterOp::Contains, LineFilterOp::Contains) => each_in(&a.alternatives, &b.alternatives, &finds),
-        (LineFilterOp::NotContains, LineFilterOp::NotContains) => each_in(&b.alternatives, &a.alternatives, &finds),
+        (LineFilterOp::Contains, LineFilterOp::Contains) => each_contains_one(&a.alternatives, &b.alternatives),
+        (LineFilterOp::NotContains, LineFilterOp::NotContains) => each_contains_one(&b.alternatives, &a.alternatives),
         _ => a == b,
+    }
+}
+
+/// Returns whether each of `outers` contains one of `inners`.
+fn each_contains_one(outers: &[LineFilterText], inners: &[LineFilterText]) -> bool {
+    outers.iter().all(|outer| inners.iter().any(|inner| contains(outer, inner)))
+}
+
+/// Returns whether every line that contains `outer` also contains `inner`.
+fn contains(outer: &LineFilterText, inner: &LineFilterText) -> bool {
+    match (outer, inner) {
+        (LineFilterText::Text(outer), LineFilterText::Text(inner)) => outer.contains(inner.as_str()),
+        _ => outer == inner,
     }
 }
 

@@ -104,11 +104,11 @@ impl LogEntries {
 
     /// Returns whether every value ends on a character boundary.
     fn values_end_on_char_boundaries(&self) -> bool {
-        let whole = |row: &Row| {
-            let whole = |end: &u32| self.values.is_char_boundary(row.values + *end as usize);
-            self.ends[self.ends_of(row)].iter().all(whole)
-        };
-        self.values.is_ascii() || self.rows.iter().all(whole)
+        self.values.is_ascii()
+            || self.rows.iter().all(|row| {
+                let ends = &self.ends[self.ends_of(row)];
+                ends.iter().all(|end| self.values.is_char_boundary(row.values + *end as usize))
+            })
     }
 }
 

@@ -111,9 +111,11 @@ fn sorting(expr: &MetricExpr) -> Option<VectorOp> {
 }
 
 fn matrix_result(series: Vec<StepSeries>, steps: Steps) -> MetricResult {
-    let points = |values: Vec<f64>| {
+    let mut matrix = Vec::with_capacity(series.len());
+    for StepSeries { labels, values } in series {
         let present = values.into_iter().enumerate().filter(|(_, value)| !is_absent(*value));
-        present.map(|(i, value)| (millis(steps.at(i)), value)).collect()
-    };
-    MetricResult::Matrix(series.into_iter().map(|s| Series { labels: s.labels, points: points(s.values) }).collect())
+        let points = present.map(|(i, value)| (millis(steps.at(i)), value)).collect();
+        matrix.push(Series { labels, points });
+    }
+    MetricResult::Matrix(matrix)
 }

@@ -78,11 +78,11 @@ impl Side {
 /// Returns whether two series of a group have a value at the same step, among the steps that are `relevant`.
 fn clash(group: &[StepSeries], relevant: impl Fn(usize) -> bool) -> bool {
     let [first, rest @ ..] = group else { return false };
-    let twice = |step: usize| {
-        let present = |series: &&StepSeries| !is_absent(series.values[step]);
-        group.iter().filter(present).take(2).count() == 2 && relevant(step)
-    };
-    !rest.is_empty() && (0..first.values.len()).any(twice)
+    !rest.is_empty() && (0..first.values.len()).any(|step| has_two_values(group, step) && relevant(step))
+}
+
+fn has_two_values(group: &[StepSeries], step: usize) -> bool {
+    group.iter().filter(|series| !is_absent(series.values[step])).take(2).count() == 2
 }
 
 /// Merges the values of a group without clashes into one series.

@@ -68,11 +68,12 @@ fn reduce(
             }
         }
     }
-    let finish = |(i, labels)| {
-        let values = states[i * steps..(i + 1) * steps].iter().map(|state| state.value(op)).collect();
-        StepSeries { labels, values }
-    };
-    Ok(groups.labels.into_iter().enumerate().map(finish).collect())
+    let mut reduced = Vec::with_capacity(groups.labels.len());
+    for (group, labels) in groups.labels.into_iter().enumerate() {
+        let values = states[group * steps..(group + 1) * steps].iter().map(|state| state.value(op)).collect();
+        reduced.push(StepSeries { labels, values });
+    }
+    Ok(reduced)
 }
 
 impl State {

@@ -14,11 +14,14 @@ struct Items(Vec<(NameId, Option<Matcher>)>);
 
 impl Items {
     fn compile(items: &[NameOrMatcher], names: &mut Names) -> Self {
-        let compile = |item: &NameOrMatcher| match item {
-            NameOrMatcher::Name(name) => (names.id(name), None),
-            NameOrMatcher::Matcher(matcher) => (names.id(matcher.name()), Some(matcher.clone())),
-        };
-        Self(items.iter().map(compile).collect())
+        let mut compiled = Vec::with_capacity(items.len());
+        for item in items {
+            compiled.push(match item {
+                NameOrMatcher::Name(name) => (names.id(name), None),
+                NameOrMatcher::Matcher(matcher) => (names.id(matcher.name()), Some(matcher.clone())),
+            });
+        }
+        Self(compiled)
     }
 
     fn holds(matcher: Option<&Matcher>, value: &[u8]) -> bool {

@@ -19,12 +19,13 @@ pub(crate) struct Expressions {
 
 impl Expressions {
     pub(super) fn compile(extractions: &[Extraction], names: &mut Names) -> Result<Self, String> {
-        let compile = |extraction: &Extraction| {
+        let mut compiled = Vec::with_capacity(extractions.len());
+        for extraction in extractions {
             let steps = path::parse(&extraction.source)
                 .map_err(|error| format!("cannot parse expression [{}]: {error}", extraction.source))?;
-            Ok((names.id(&extraction.label), steps))
-        };
-        Ok(Self { extractions: extractions.iter().map(compile).collect::<Result<_, String>>()? })
+            compiled.push((names.id(&extraction.label), steps));
+        }
+        Ok(Self { extractions: compiled })
     }
 
     pub(super) fn run(&mut self, row: &mut RowContext<'_>) {

@@ -145,19 +145,21 @@ pub(super) fn unescape(text: &[u8], out: &mut Vec<u8>) -> Result<(), &'static st
 
 /// Decodes the digits after `\u`. Returns the character and the number of bytes consumed.
 fn unicode_escape(text: &[u8]) -> Option<(char, usize)> {
-    let hex = |text: &[u8]| {
-        text.get(..4)?.iter().try_fold(0, |code, digit| Some(code * 16 + char::from(*digit).to_digit(16)?))
-    };
-    let high = hex(text)?;
+    let high = code_unit(text)?;
     if let Some(c) = char::from_u32(high) {
         return Some((c, 4));
     }
-    let low = text[4..].strip_prefix(b"\\u").and_then(hex).filter(|low| (0xdc00..0xe000).contains(low));
+    let low = text[4..].strip_prefix(b"\\u").and_then(code_unit).filter(|low| (0xdc00..0xe000).contains(low));
     match low {
         Some(low) if high < 0xdc00 => Some((char::from_u32(0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00))?, 10)),
         // Go turns a lone surrogate into U+FFFD, which becomes a space like all invalid text.
         _ => Some((' ', 4)),
     }
+}
+
+/// Parses the four hexadecimal digits at the start of `text`.
+fn code_unit(text: &[u8]) -> Option<u32> {
+    text.get(..4)?.iter().try_fold(0, |code, digit| Some(code * 16 + char::from(*digit).to_digit(16)?))
 }
 
 #[cfg(test)]

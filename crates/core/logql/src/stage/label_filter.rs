@@ -42,9 +42,6 @@ impl LabelFilterExec {
     /// # Errors
     /// A regular expression or address is invalid.
     pub(crate) fn compile(filter: &LabelFilter, names: &mut Names) -> Result<Self, String> {
-        let all = |filters: &[LabelFilter], names: &mut Names| {
-            filters.iter().map(|filter| Self::compile(filter, names)).collect::<Result<Vec<_>, _>>()
-        };
         Ok(match filter {
             LabelFilter::Matcher(matcher) => Self::text(matcher, names)?,
             LabelFilter::Number(comparison) => Self::Number(names.id(&comparison.name), comparison.clone()),
@@ -53,9 +50,13 @@ impl LabelFilterExec {
             LabelFilter::Ip { name, negative, pattern } => {
                 Self::Ip { name: names.id(name), negative: *negative, matcher: IpMatcher::compile(pattern)? }
             }
-            LabelFilter::And(filters) => Self::All(all(filters, names)?),
-            LabelFilter::Or(filters) => Self::Any(all(filters, names)?),
+            LabelFilter::And(filters) => Self::All(Self::compile_all(filters, names)?),
+            LabelFilter::Or(filters) => Self::Any(Self::compile_all(filters, names)?),
         })
+    }
+
+    fn compile_all(filters: &[LabelFilter], names: &mut Names) -> Result<Vec<Self>, String> {
+        filters.iter().map(|filter| Self::compile(filter, names)).collect()
     }
 
     fn text(matcher: &Matcher, names: &mut Names) -> Result<Self, String> {

@@ -29,13 +29,13 @@ impl Logfmt {
         names: &mut Names,
         needed: Needed,
     ) -> Result<Self, String> {
-        let compile = |extraction: &Extraction| {
+        let mut compiled = Vec::with_capacity(extractions.len());
+        for extraction in extractions {
             let key = path::parse_key(&extraction.source)
                 .map_err(|error| format!("cannot parse expression [{}]: {error}", extraction.source))?;
-            Ok((key.into_bytes().into(), names.id(&extraction.label)))
-        };
-        let extractions = extractions.iter().map(compile).collect::<Result<_, String>>()?;
-        Ok(Self { strict, keep_empty, extractions, needed, keys: Keys::of_text() })
+            compiled.push((key.into_bytes().into(), names.id(&extraction.label)));
+        }
+        Ok(Self { strict, keep_empty, extractions: compiled, needed, keys: Keys::of_text() })
     }
 
     pub(super) fn run(&mut self, row: &mut RowContext<'_>) {

@@ -90,11 +90,6 @@ fn bracketed(rest: &mut &str) -> Result<Step, String> {
 fn token(rest: &mut &str) -> Token {
     *rest = rest.trim_start_matches([' ', '\t', '\n']);
     let Some(c) = rest.chars().next() else { return Token::End };
-    let take = |rest: &mut &str, len: usize| {
-        let (head, tail) = rest.split_at(len);
-        *rest = tail;
-        head.to_owned()
-    };
     match c {
         '[' | ']' | '.' => {
             take(rest, 1);
@@ -130,6 +125,13 @@ fn token(rest: &mut &str) -> Token {
             Token::Bad(format!("unexpected char {c}"))
         }
     }
+}
+
+/// Removes the first `len` bytes from `rest` and returns them.
+fn take(rest: &mut &str, len: usize) -> String {
+    let (head, tail) = rest.split_at(len);
+    *rest = tail;
+    head.to_owned()
 }
 
 fn word_len(text: &str) -> usize {

@@ -35,11 +35,13 @@ pub(crate) fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
 
 /// Returns the literals of a pattern in order, or none if it does not parse.
 pub(crate) fn literals(pattern: &str) -> Vec<Vec<u8>> {
-    let literal = |piece| match piece {
-        Piece::Literal(literal) => Some(literal),
-        Piece::Capture(_) => None,
-    };
-    pieces(pattern).into_iter().flatten().filter_map(literal).collect()
+    let mut literals = Vec::new();
+    for piece in pieces(pattern).into_iter().flatten() {
+        if let Piece::Literal(literal) = piece {
+            literals.push(literal);
+        }
+    }
+    literals
 }
 
 /// Returns the name of the capture at the start of `text`, and the text after it.

@@ -68,19 +68,16 @@ fn metric_lines(metric: &MetricExpr, level: usize) -> String {
         return pad + &flat;
     }
     let inside = indent(level + 1);
-    let grouping = |grouping: &Option<Grouping>| {
-        grouping.iter().map(|grouping| format!(" {}", GroupingText(grouping, ", "))).collect::<String>()
-    };
     match metric {
         MetricExpr::Range(range) => {
             let param = range.param.map_or_else(String::new, |param| format!("{inside}{param},\n"));
             let lines = range_lines(&range.range, level + 1);
-            format!("{pad}{}(\n{param}{lines}\n{pad}){}", range.op.name(), grouping(&range.grouping))
+            format!("{pad}{}(\n{param}{lines}\n{pad}){}", range.op.name(), grouping_suffix(range.grouping.as_ref()))
         }
         MetricExpr::Vector(vector) => {
             let k = vector.k.map_or_else(String::new, |k| format!("{inside}{k},\n"));
             let lines = metric_lines(&vector.inner, level + 1);
-            format!("{pad}{}{}(\n{k}{lines}\n{pad})", vector.op.name(), grouping(&vector.grouping))
+            format!("{pad}{}{}(\n{k}{lines}\n{pad})", vector.op.name(), grouping_suffix(vector.grouping.as_ref()))
         }
         MetricExpr::Binary(binary) => {
             let Binary { op, left, right, .. } = &**binary;
@@ -97,6 +94,11 @@ fn metric_lines(metric: &MetricExpr, level: usize) -> String {
         }
         MetricExpr::Literal(_) | MetricExpr::VectorLiteral(_) => pad + &flat,
     }
+}
+
+/// Returns the `by` or `without` clause with a leading space, or an empty string.
+fn grouping_suffix(grouping: Option<&Grouping>) -> String {
+    grouping.map_or_else(String::new, |grouping| format!(" {}", GroupingText(grouping, ", ")))
 }
 
 /// Prints an operand. A multi-line operation gets parentheses only if its precedence is below `min`, where omitting

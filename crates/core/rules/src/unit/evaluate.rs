@@ -1,6 +1,6 @@
 //! Evaluation of queries over a test's input lines.
 
-use skald_logql::{MetricEvaluator, MetricParams, MetricResult, parse, parse_matchers_allow_empty};
+use skald_logql::{MetricEvaluator, MetricParams, MetricResult, QueryError, parse, parse_matchers_allow_empty};
 use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
 use skald_template::Sample;
 
@@ -53,26 +53,27 @@ pub(super) fn rows(streams: &[InputStream]) -> Result<Rows, String> {
 /// # Errors
 /// The query is invalid or fails.
 pub(super) fn instant(query: &str, now: i64, rows: &Rows) -> Result<Vec<Sample>, String> {
-    let run = || {
-        let at = Timestamp(now);
-        let params = MetricParams { start: at, end: at, step_ns: 0, max_series: SERIES_MAX };
-        let mut evaluator = MetricEvaluator::new(&parse(query)?, params)?;
-        for need in evaluator.needs().to_vec() {
-            let mut selected: Vec<u32> = Vec::new();
-            for (stream, range) in rows.streams() {
-                if need.selector.matchers.iter().all(|matcher| matcher.matches(stream)) {
-                    selected.extend(range.map(|row| row as u32));
-                }
-            }
-            evaluator.push(need.index, &rows.gather(&selected))?;
-        }
-        evaluator.finish()
-    };
-    match run().map_err(|error| error.to_string())? {
+    match evaluate(query, now, rows).map_err(|error| error.to_string())? {
         MetricResult::Scalar { value, .. } => Ok(vec![Sample { labels: Labels::empty(), value }]),
         MetricResult::Vector(samples) => {
             Ok(samples.into_iter().map(|s| Sample { labels: s.labels, value: s.value }).collect())
         }
         MetricResult::Matrix(_) => Err("an instant query has no series over time".to_owned()),
     }
+}
+
+fn evaluate(query: &str, now: i64, rows: &Rows) -> Result<MetricResult, QueryError> {
+    let at = Timestamp(now);
+    let params = MetricParams { start: at, end: at, step_ns: 0, max_series: SERIES_MAX };
+    let mut evaluator = MetricEvaluator::new(&parse(query)?, params)?;
+    for need in evaluator.needs().to_vec() {
+        let mut selected: Vec<u32> = Vec::new();
+        for (stream, range) in rows.streams() {
+            if need.selector.matchers.iter().all(|matcher| matcher.matches(stream)) {
+                selected.extend(range.map(|row| row as u32));
+            }
+        }
+        evaluator.push(need.index, &rows.gather(&selected))?;
+    }
+    evaluator.finish()
 }

@@ -17,26 +17,26 @@ use crate::{
 
 pub(super) static TABLE: &[Definition] = &[
     // --- environment
-    host("query", &[Text], |a, host| host.query(a[0].as_text())),
+    host("query", &[Text], |args, host| host.query(args[0].as_text())),
     host("externalURL", &[], |_, host| owned(host.environment.external_url)),
     host("pathPrefix", &[], |_, host| owned(path_of(host.environment.external_url))),
     host("now", &[], |_, host| Ok(Value::Float(duration::seconds(host.environment.now)))),
     // --- samples
-    plain("first", &[Any], |a| match &a[0] {
+    plain("first", &[Any], |args| match &args[0] {
         Value::List(list) if !list.is_empty() => Ok(list[0].clone()),
         _ => Err("first() called on vector with no elements".to_owned()),
     }),
-    plain("label", &[Text, Any], |a| Ok(Value::text(label_of(&a[1], a[0].as_text())))),
-    plain("value", &[Any], |a| Ok(field_of(&a[0], "Value").unwrap_or(Value::Nil))),
-    plain("strvalue", &[Any], |a| Ok(Value::text(label_of(&a[0], "__value__")))),
-    plain("sortByLabel", &[Text, Any], |a| {
-        let Value::List(list) = &a[1] else { return Err("sortByLabel needs the answer of a query".to_owned()) };
+    plain("label", &[Text, Any], |args| Ok(Value::text(label_of(&args[1], args[0].as_text())))),
+    plain("value", &[Any], |args| Ok(field_of(&args[0], "Value").unwrap_or(Value::Nil))),
+    plain("strvalue", &[Any], |args| Ok(Value::text(label_of(&args[0], "__value__")))),
+    plain("sortByLabel", &[Text, Any], |args| {
+        let Value::List(list) = &args[1] else { return Err("sortByLabel needs the answer of a query".to_owned()) };
         let mut sorted = (**list).clone();
-        sorted.sort_by_cached_key(|sample| label_of(sample, a[0].as_text()));
+        sorted.sort_by_cached_key(|sample| label_of(sample, args[0].as_text()));
         Ok(Value::List(Rc::new(sorted)))
     }),
-    variadic("args", &[], Any, |a| {
-        let named = a.iter().enumerate().map(|(i, value)| (format!("arg{i}"), value.clone()));
+    variadic("args", &[], Any, |args| {
+        let named = args.iter().enumerate().map(|(i, value)| (format!("arg{i}"), value.clone()));
         Ok(Value::Map(Rc::new(named.collect::<BTreeMap<_, _>>())))
     }),
     // --- strings
@@ -44,36 +44,38 @@ pub(super) static TABLE: &[Definition] = &[
         name: "reReplaceAll",
         params: &[Text, Text, Text],
         rest: None,
-        body: Body::Regex(|regex, a| regexes::replace_all(regex, a[2].as_text(), a[1].as_text())),
+        body: Body::Regex(|regex, args| regexes::replace_all(regex, args[2].as_text(), args[1].as_text())),
     },
     Definition {
         name: "match",
         params: &[Text, Text],
         rest: None,
-        body: Body::Regex(|regex, a| Ok(Value::Bool(regex.is_match(a[1].as_text())))),
+        body: Body::Regex(|regex, args| Ok(Value::Bool(regex.is_match(args[1].as_text())))),
     },
-    plain("title", &[Text], |a| Ok(Value::text(super::strings::title(a[0].as_text())))),
-    plain("toUpper", &[Text], |a| Ok(Value::text(super::strings::upper(a[0].as_text())))),
-    plain("toLower", &[Text], |a| Ok(Value::text(a[0].as_text().to_lowercase()))),
-    plain("safeHtml", &[Text], |a| owned(a[0].as_text())),
-    plain("urlQueryEscape", &[Text], |a| Ok(Value::text(encoding::url(a[0].as_text())))),
-    plain("graphLink", &[Text], |a| Ok(link(a[0].as_text(), 0))),
-    plain("tableLink", &[Text], |a| Ok(link(a[0].as_text(), 1))),
-    plain("stripPort", &[Text], |a| owned(host_and_port(a[0].as_text()).map_or(a[0].as_text(), |(host, _)| host))),
-    plain("stripDomain", &[Text], |a| Ok(Value::text(without_domain(a[0].as_text())))),
+    plain("title", &[Text], |args| Ok(Value::text(super::strings::title(args[0].as_text())))),
+    plain("toUpper", &[Text], |args| Ok(Value::text(super::strings::upper(args[0].as_text())))),
+    plain("toLower", &[Text], |args| Ok(Value::text(args[0].as_text().to_lowercase()))),
+    plain("safeHtml", &[Text], |args| owned(args[0].as_text())),
+    plain("urlQueryEscape", &[Text], |args| Ok(Value::text(encoding::url(args[0].as_text())))),
+    plain("graphLink", &[Text], |args| Ok(link(args[0].as_text(), 0))),
+    plain("tableLink", &[Text], |args| Ok(link(args[0].as_text(), 1))),
+    plain("stripPort", &[Text], |args| {
+        owned(host_and_port(args[0].as_text()).map_or(args[0].as_text(), |(host, _)| host))
+    }),
+    plain("stripDomain", &[Text], |args| Ok(Value::text(without_domain(args[0].as_text())))),
     // --- numbers
-    plain("humanize", &[Any], |a| scaled(number(&a[0])?, 1000.0, &LARGE, &SMALL).map(Value::text)),
-    plain("humanize1024", &[Any], |a| scaled(number(&a[0])?, 1024.0, &BINARY, &[]).map(Value::text)),
-    plain("humanizeDuration", &[Any], |a| humanize_duration(number(&a[0])?).map(Value::text)),
-    plain("humanizePercentage", &[Any], |a| Ok(Value::text(format!("{}%", short(number(&a[0])? * 100.0)?)))),
-    plain("humanizeTimestamp", &[Any], |a| {
-        let seconds = number(&a[0])?;
+    plain("humanize", &[Any], |args| scaled(number(&args[0])?, 1000.0, &LARGE, &SMALL).map(Value::text)),
+    plain("humanize1024", &[Any], |args| scaled(number(&args[0])?, 1024.0, &BINARY, &[]).map(Value::text)),
+    plain("humanizeDuration", &[Any], |args| humanize_duration(number(&args[0])?).map(Value::text)),
+    plain("humanizePercentage", &[Any], |args| Ok(Value::text(format!("{}%", short(number(&args[0])? * 100.0)?)))),
+    plain("humanizeTimestamp", &[Any], |args| {
+        let seconds = number(&args[0])?;
         Ok(Value::text(if seconds.is_finite() { format::string(&instant(seconds)) } else { short(seconds)? }))
     }),
-    plain("toTime", &[Any], |a| Ok(Value::Time(instant(number(&a[0])?)))),
-    plain("toDuration", &[Any], |a| Ok(Value::Int((number(&a[0])? * 1e9) as i64, IntKind::Duration))),
-    plain("parseDuration", &[Text], |a| {
-        Ok(Value::Float(duration::seconds(duration::parse_prometheus(a[0].as_text())?)))
+    plain("toTime", &[Any], |args| Ok(Value::Time(instant(number(&args[0])?)))),
+    plain("toDuration", &[Any], |args| Ok(Value::Int((number(&args[0])? * 1e9) as i64, IntKind::Duration))),
+    plain("parseDuration", &[Text], |args| {
+        Ok(Value::Float(duration::seconds(duration::parse_prometheus(args[0].as_text())?)))
     }),
 ];
 

@@ -9,12 +9,12 @@ const BAD_TYPE: &str = "invalid type for comparison";
 const INCOMPATIBLE: &str = "incompatible types for comparison";
 
 pub(super) static TABLE: &[Definition] = &[
-    variadic("eq", &[Reflect], Reflect, |a| equal_to_any(a).map(Value::Bool)),
-    plain("ne", &[Reflect, Reflect], |a| equal_to_any(a).map(|equal| Value::Bool(!equal))),
-    plain("lt", &[Reflect, Reflect], |a| less(&a[0], &a[1]).map(Value::Bool)),
-    plain("le", &[Reflect, Reflect], |a| less_or_equal(&a[0], &a[1]).map(Value::Bool)),
-    plain("gt", &[Reflect, Reflect], |a| less_or_equal(&a[0], &a[1]).map(|le| Value::Bool(!le))),
-    plain("ge", &[Reflect, Reflect], |a| less(&a[0], &a[1]).map(|less| Value::Bool(!less))),
+    variadic("eq", &[Reflect], Reflect, |args| equal_to_any(args).map(Value::Bool)),
+    plain("ne", &[Reflect, Reflect], |args| equal_to_any(args).map(|equal| Value::Bool(!equal))),
+    plain("lt", &[Reflect, Reflect], |args| less(&args[0], &args[1]).map(Value::Bool)),
+    plain("le", &[Reflect, Reflect], |args| less_or_equal(&args[0], &args[1]).map(Value::Bool)),
+    plain("gt", &[Reflect, Reflect], |args| less_or_equal(&args[0], &args[1]).map(|le| Value::Bool(!le))),
+    plain("ge", &[Reflect, Reflect], |args| less(&args[0], &args[1]).map(|less| Value::Bool(!less))),
 ];
 
 /// Returns whether the first value equals any of the others.
@@ -31,17 +31,17 @@ fn equal_to_any(values: &[Value<'_>]) -> Result<bool, String> {
     Ok(false)
 }
 
-fn equal(a: &Value<'_>, b: &Value<'_>) -> Result<bool, String> {
-    match (a, b) {
-        (Value::Bool(a), Value::Bool(b)) => Ok(a == b),
-        (Value::Int(a, _), Value::Int(b, _)) => Ok(a == b),
-        (Value::Float(a), Value::Float(b)) => Ok(a == b),
-        (Value::Text(a), Value::Text(b)) => Ok(a == b),
-        (a, b) if a.is_nil() || b.is_nil() => Ok(a.is_nil() && b.is_nil()),
-        (a, b) if a.basic_kind() != b.basic_kind() => Err(INCOMPATIBLE.to_owned()),
-        (Value::Time(a), Value::Time(b)) => Ok(a == b),
-        (a, b) => {
-            let odd = if matches!(a, Value::Time(_)) { b } else { a };
+fn equal(left: &Value<'_>, right: &Value<'_>) -> Result<bool, String> {
+    match (left, right) {
+        (Value::Bool(left), Value::Bool(right)) => Ok(left == right),
+        (Value::Int(left, _), Value::Int(right, _)) => Ok(left == right),
+        (Value::Float(left), Value::Float(right)) => Ok(left == right),
+        (Value::Text(left), Value::Text(right)) => Ok(left == right),
+        (left, right) if left.is_nil() || right.is_nil() => Ok(left.is_nil() && right.is_nil()),
+        (left, right) if left.basic_kind() != right.basic_kind() => Err(INCOMPATIBLE.to_owned()),
+        (Value::Time(left), Value::Time(right)) => Ok(left == right),
+        (left, right) => {
+            let odd = if matches!(left, Value::Time(_)) { right } else { left };
             let mut shown = String::new();
             crate::gofmt::print(odd, &mut shown);
             Err(format!("non-comparable type {shown}: {}", odd.type_name()))
@@ -49,12 +49,12 @@ fn equal(a: &Value<'_>, b: &Value<'_>) -> Result<bool, String> {
     }
 }
 
-fn less(a: &Value<'_>, b: &Value<'_>) -> Result<bool, String> {
-    let kinds = a.basic_kind().zip(b.basic_kind()).ok_or(BAD_TYPE)?;
-    match (a, b) {
-        (Value::Int(a, _), Value::Int(b, _)) => Ok(a < b),
-        (Value::Float(a), Value::Float(b)) => Ok(a < b),
-        (Value::Text(a), Value::Text(b)) => Ok(a.cmp(b) == Ordering::Less),
+fn less(left: &Value<'_>, right: &Value<'_>) -> Result<bool, String> {
+    let kinds = left.basic_kind().zip(right.basic_kind()).ok_or(BAD_TYPE)?;
+    match (left, right) {
+        (Value::Int(left, _), Value::Int(right, _)) => Ok(left < right),
+        (Value::Float(left), Value::Float(right)) => Ok(left < right),
+        (Value::Text(left), Value::Text(right)) => Ok(left.cmp(right) == Ordering::Less),
         _ if kinds.0 != kinds.1 => Err(INCOMPATIBLE.to_owned()),
         _ => {
             debug_assert_eq!(kinds.0, BasicKind::Bool);
@@ -63,8 +63,8 @@ fn less(a: &Value<'_>, b: &Value<'_>) -> Result<bool, String> {
     }
 }
 
-fn less_or_equal(a: &Value<'_>, b: &Value<'_>) -> Result<bool, String> {
-    Ok(less(a, b)? || equal(a, b)?)
+fn less_or_equal(left: &Value<'_>, right: &Value<'_>) -> Result<bool, String> {
+    Ok(less(left, right)? || equal(left, right)?)
 }
 
 #[cfg(test)]

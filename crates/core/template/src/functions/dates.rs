@@ -18,25 +18,27 @@ pub(super) static TABLE: &[Definition] = &[
         name: "date",
         params: &[Text, Any],
         rest: None,
-        body: Body::WithNow(|a, now| {
-            let time = match &a[1] {
+        body: Body::WithNow(|args, now| {
+            let time = match &args[1] {
                 Value::Time(time) => time.in_zone(Zone::Utc),
                 Value::Int(seconds, _) => Time::unix(*seconds, 0),
                 // Any other type counts as no date, which means now.
                 _ => Time::utc(now),
             };
-            Ok(Value::text(format::format(&time, a[0].as_text())))
+            Ok(Value::text(format::format(&time, args[0].as_text())))
         }),
     },
-    plain("toDate", &[Text, Text], |a| Ok(Value::Time(read(a[0].as_text(), a[1].as_text(), &Zone::Utc)))),
-    plain("toDateInZone", &[Text, Text, Text], |a| {
-        let zone = Zone::load(a[1].as_text()).unwrap_or(Zone::Utc);
-        Ok(Value::Time(read(a[0].as_text(), a[2].as_text(), &zone)))
+    plain("toDate", &[Text, Text], |args| Ok(Value::Time(read(args[0].as_text(), args[1].as_text(), &Zone::Utc)))),
+    plain("toDateInZone", &[Text, Text, Text], |args| {
+        let zone = Zone::load(args[1].as_text()).unwrap_or(Zone::Utc);
+        Ok(Value::Time(read(args[0].as_text(), args[2].as_text(), &zone)))
     }),
-    plain("unixEpoch", &[Instant], |a| Ok(Value::text(a[0].as_time().seconds.to_string()))),
-    plain("unixEpochMillis", &[Instant], |a| Ok(Value::text(a[0].as_time().unix_scaled(1000).to_string()))),
-    plain("unixEpochNanos", &[Instant], |a| Ok(Value::text(a[0].as_time().unix_scaled(1_000_000_000).to_string()))),
-    plain("unixToTime", &[Text], |a| unix_to_time(a[0].as_text()).map(Value::Time)),
+    plain("unixEpoch", &[Instant], |args| Ok(Value::text(args[0].as_time().seconds.to_string()))),
+    plain("unixEpochMillis", &[Instant], |args| Ok(Value::text(args[0].as_time().unix_scaled(1000).to_string()))),
+    plain("unixEpochNanos", &[Instant], |args| {
+        Ok(Value::text(args[0].as_time().unix_scaled(1_000_000_000).to_string()))
+    }),
+    plain("unixToTime", &[Text], |args| unix_to_time(args[0].as_text()).map(Value::Time)),
 ];
 
 /// Parses a time. Returns the zero time if the text does not match the layout.

@@ -21,16 +21,16 @@ use skald_go_compat::literal::quote;
 use crate::{gofmt, value::Value};
 
 pub(super) static TABLE: &[Definition] = &[
-    plain("b64enc", &[Text], |a| {
-        check_size(a[0].as_text().len() / 3 * 4)?;
-        Ok(Value::text(base64(a[0].as_text().as_bytes())))
+    plain("b64enc", &[Text], |args| {
+        check_size(args[0].as_text().len() / 3 * 4)?;
+        Ok(Value::text(base64(args[0].as_text().as_bytes())))
     }),
-    plain("b64dec", &[Text], |a| Ok(Value::text(decode_base64(a[0].as_text()).unwrap_or_else(|error| error)))),
-    plain("urlencode", &[Text], |a| Ok(Value::text(url(a[0].as_text())))),
-    plain("urldecode", &[Text], |a| decode_url(a[0].as_text()).map(Value::text)),
-    variadic("urlquery", &[], Reflect, |a| Ok(Value::text(url(&joined(a))))),
-    variadic("html", &[], Reflect, |a| Ok(Value::text(html(&joined(a))))),
-    variadic("js", &[], Reflect, |a| Ok(Value::text(javascript(&joined(a))))),
+    plain("b64dec", &[Text], |args| Ok(Value::text(decode_base64(args[0].as_text()).unwrap_or_else(|error| error)))),
+    plain("urlencode", &[Text], |args| Ok(Value::text(url(args[0].as_text())))),
+    plain("urldecode", &[Text], |args| decode_url(args[0].as_text()).map(Value::text)),
+    variadic("urlquery", &[], Reflect, |args| Ok(Value::text(url(&joined(args))))),
+    variadic("html", &[], Reflect, |args| Ok(Value::text(html(&joined(args))))),
+    variadic("js", &[], Reflect, |args| Ok(Value::text(javascript(&joined(args))))),
 ];
 
 /// Concatenates the arguments like `print`.

@@ -11,7 +11,7 @@ use crate::value::Value;
 const DEPTH_MAX: usize = 100;
 
 pub(super) static TABLE: &[Definition] =
-    &[plain("fromJson", &[Text], |a| Ok(read(a[0].as_text()).unwrap_or(Value::Null)))];
+    &[plain("fromJson", &[Text], |args| Ok(read(args[0].as_text()).unwrap_or(Value::Null)))];
 
 fn read<'r>(text: &str) -> Option<Value<'r>> {
     let mut reader = Reader { text, at: 0 };
@@ -93,30 +93,32 @@ impl Reader<'_> {
 
     fn number<'r>(&mut self) -> Option<Value<'r>> {
         let start = self.at;
-        let digits = |reader: &mut Self| {
-            let from = reader.at;
-            while reader.peek().is_some_and(|b| b.is_ascii_digit()) {
-                reader.at += 1;
-            }
-            (reader.at > from).then_some(())
-        };
         self.at += usize::from(self.peek() == Some(b'-'));
         let zero = self.peek() == Some(b'0');
         let whole = self.at;
-        digits(self)?;
+        self.skip_digits()?;
         if zero && self.at > whole + 1 {
             return None;
         }
         if self.peek() == Some(b'.') {
             self.at += 1;
-            digits(self)?;
+            self.skip_digits()?;
         }
         if matches!(self.peek(), Some(b'e' | b'E')) {
             self.at += 1;
             self.at += usize::from(matches!(self.peek(), Some(b'+' | b'-')));
-            digits(self)?;
+            self.skip_digits()?;
         }
         cast::parse_float(&self.text[start..self.at]).filter(|n| n.is_finite()).map(Value::Float)
+    }
+
+    /// Skips a run of digits. Returns `None` if there is none.
+    fn skip_digits(&mut self) -> Option<()> {
+        let from = self.at;
+        while self.peek().is_some_and(|b| b.is_ascii_digit()) {
+            self.at += 1;
+        }
+        (self.at > from).then_some(())
     }
 
     fn string(&mut self) -> Option<String> {

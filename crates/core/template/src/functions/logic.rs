@@ -16,10 +16,10 @@ pub(super) static TABLE: &[Definition] = &[
         rest: Some(Param::Reflect),
         body: Body::ShortCircuit { until: true },
     },
-    plain("not", &[Param::Reflect], |a| Ok(Value::Bool(!a[0].truth()))),
-    variadic("default", &[Param::Any], Param::Any, |a| {
-        let given = a.get(1).filter(|given| !given.is_empty());
-        Ok(given.unwrap_or(&a[0]).clone())
+    plain("not", &[Param::Reflect], |args| Ok(Value::Bool(!args[0].truth()))),
+    variadic("default", &[Param::Any], Param::Any, |args| {
+        let given = args.get(1).filter(|given| !given.is_empty());
+        Ok(given.unwrap_or(&args[0]).clone())
     }),
     Definition { name: "call", params: &[Param::Reflect], rest: Some(Param::Reflect), body: Body::Call },
     Definition { name: "__line__", params: &[], rest: None, body: Body::Line },

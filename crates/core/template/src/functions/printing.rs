@@ -8,15 +8,15 @@ use super::{
 use crate::{gofmt, value::Value};
 
 pub(super) static TABLE: &[Definition] = &[
-    variadic("print", &[], Any, |a| {
-        let text = gofmt::sprint(a);
+    variadic("print", &[], Any, |args| {
+        let text = gofmt::sprint(args);
         check_size(text.len())?;
         Ok(Value::text(text))
     }),
-    variadic("println", &[], Any, |a| {
-        let text = gofmt::sprintln(a);
+    variadic("println", &[], Any, |args| {
+        let text = gofmt::sprintln(args);
         check_size(text.len())?;
         Ok(Value::text(text))
     }),
-    variadic("printf", &[Text], Any, |a| gofmt::sprintf(a[0].as_text(), &a[1..]).map(Value::text)),
+    variadic("printf", &[Text], Any, |args| gofmt::sprintf(args[0].as_text(), &args[1..]).map(Value::text)),
 ];

@@ -10,19 +10,19 @@ pub(super) static TABLE: &[Definition] = &[
         name: "regexReplaceAll",
         params: &[Text, Text, Text],
         rest: None,
-        body: Body::Regex(|regex, a| replace_all(regex, a[1].as_text(), a[2].as_text())),
+        body: Body::Regex(|regex, args| replace_all(regex, args[1].as_text(), args[2].as_text())),
     },
     Definition {
         name: "regexReplaceAllLiteral",
         params: &[Text, Text, Text],
         rest: None,
-        body: Body::Regex(|regex, a| replace_all(regex, a[1].as_text(), NoExpand(a[2].as_text()))),
+        body: Body::Regex(|regex, args| replace_all(regex, args[1].as_text(), NoExpand(args[2].as_text()))),
     },
     Definition {
         name: "count",
         params: &[Text, Text],
         rest: None,
-        body: Body::Regex(|regex, a| Ok(Value::int(regex.find_iter(a[1].as_text()).count() as i64))),
+        body: Body::Regex(|regex, args| Ok(Value::int(regex.find_iter(args[1].as_text()).count() as i64))),
     },
 ];
 

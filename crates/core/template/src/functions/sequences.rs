@@ -6,13 +6,13 @@ use super::{Definition, Param::Reflect, plain, variadic};
 use crate::value::{IntKind, Value};
 
 pub(super) static TABLE: &[Definition] = &[
-    plain("len", &[Reflect], |a| match a[0].len() {
+    plain("len", &[Reflect], |args| match args[0].len() {
         Some(len) => Ok(Value::int(len as i64)),
-        None if a[0].is_nil() => Err("reflect: call of reflect.Value.Type on zero Value".to_owned()),
-        None => Err(format!("len of type {}", a[0].type_name())),
+        None if args[0].is_nil() => Err("reflect: call of reflect.Value.Type on zero Value".to_owned()),
+        None => Err(format!("len of type {}", args[0].type_name())),
     }),
-    variadic("index", &[Reflect], Reflect, |a| {
-        a[1..].iter().try_fold(start(&a[0], "index")?, |item, at| index(&item, at))
+    variadic("index", &[Reflect], Reflect, |args| {
+        args[1..].iter().try_fold(start(&args[0], "index")?, |item, at| index(&item, at))
     }),
     variadic("slice", &[Reflect], Reflect, slice),
 ];
@@ -57,9 +57,9 @@ fn index<'r>(item: &Value<'r>, at: &Value<'r>) -> Result<Value<'r>, String> {
     }
 }
 
-fn slice<'r>(a: &[Value<'r>]) -> Result<Value<'r>, String> {
-    let item = start(&a[0], "slice")?;
-    let indexes = &a[1..];
+fn slice<'r>(args: &[Value<'r>]) -> Result<Value<'r>, String> {
+    let item = start(&args[0], "slice")?;
+    let indexes = &args[1..];
     if indexes.len() > 3 {
         return Err(format!("too many slice indexes: {}", indexes.len()));
     }

@@ -8,35 +8,37 @@ use super::{
 use crate::value::Value;
 
 pub(super) static TABLE: &[Definition] = &[
-    plain("ToLower", &[Text], |a| Ok(Value::text(a[0].as_text().to_lowercase()))),
-    plain("ToUpper", &[Text], |a| Ok(Value::text(upper(a[0].as_text())))),
-    plain("Replace", &[Text, Text, Text, Int], |a| {
-        replace(a[0].as_text(), a[1].as_text(), a[2].as_text(), a[3].as_int())
+    plain("ToLower", &[Text], |args| Ok(Value::text(args[0].as_text().to_lowercase()))),
+    plain("ToUpper", &[Text], |args| Ok(Value::text(upper(args[0].as_text())))),
+    plain("Replace", &[Text, Text, Text, Int], |args| {
+        replace(args[0].as_text(), args[1].as_text(), args[2].as_text(), args[3].as_int())
     }),
-    plain("Trim", &[Text, Text], |a| owned(a[0].as_text().trim_matches(set(&a[1])))),
-    plain("TrimLeft", &[Text, Text], |a| owned(a[0].as_text().trim_start_matches(set(&a[1])))),
-    plain("TrimRight", &[Text, Text], |a| owned(a[0].as_text().trim_end_matches(set(&a[1])))),
-    plain("TrimPrefix", &[Text, Text], |a| owned(without_prefix(a[0].as_text(), a[1].as_text()))),
-    plain("TrimSuffix", &[Text, Text], |a| owned(without_suffix(a[0].as_text(), a[1].as_text()))),
-    plain("TrimSpace", &[Text], |a| owned(a[0].as_text().trim())),
-    plain("lower", &[Text], |a| Ok(Value::text(a[0].as_text().to_lowercase()))),
-    plain("upper", &[Text], |a| Ok(Value::text(upper(a[0].as_text())))),
-    plain("title", &[Text], |a| Ok(Value::text(title(a[0].as_text())))),
-    plain("trim", &[Text], |a| owned(a[0].as_text().trim())),
-    plain("trimAll", &[Text, Text], |a| owned(a[1].as_text().trim_matches(set(&a[0])))),
-    plain("trimPrefix", &[Text, Text], |a| owned(without_prefix(a[1].as_text(), a[0].as_text()))),
-    plain("trimSuffix", &[Text, Text], |a| owned(without_suffix(a[1].as_text(), a[0].as_text()))),
-    plain("replace", &[Text, Text, Text], |a| replace(a[2].as_text(), a[0].as_text(), a[1].as_text(), -1)),
-    plain("contains", &[Text, Text], |a| Ok(Value::Bool(a[1].as_text().contains(a[0].as_text())))),
-    plain("hasPrefix", &[Text, Text], |a| Ok(Value::Bool(a[1].as_text().starts_with(a[0].as_text())))),
-    plain("hasSuffix", &[Text, Text], |a| Ok(Value::Bool(a[1].as_text().ends_with(a[0].as_text())))),
-    plain("trunc", &[Int, Text], |a| owned(trunc(a[0].as_int(), a[1].as_text()))),
-    plain("substr", &[Int, Int, Text], |a| owned(substr(a[0].as_int(), a[1].as_int(), a[2].as_text())?)),
-    plain("repeat", &[Int, Text], |a| repeat(a[0].as_int(), a[1].as_text()).map(Value::text)),
-    plain("indent", &[Int, Text], |a| indent(a[0].as_int(), a[1].as_text()).map(Value::text)),
-    plain("nindent", &[Int, Text], |a| Ok(Value::text(format!("\n{}", indent(a[0].as_int(), a[1].as_text())?)))),
-    plain("alignLeft", &[Int, Text], |a| align(a[0].as_int(), a[1].as_text(), true).map(Value::text)),
-    plain("alignRight", &[Int, Text], |a| align(a[0].as_int(), a[1].as_text(), false).map(Value::text)),
+    plain("Trim", &[Text, Text], |args| owned(args[0].as_text().trim_matches(set(&args[1])))),
+    plain("TrimLeft", &[Text, Text], |args| owned(args[0].as_text().trim_start_matches(set(&args[1])))),
+    plain("TrimRight", &[Text, Text], |args| owned(args[0].as_text().trim_end_matches(set(&args[1])))),
+    plain("TrimPrefix", &[Text, Text], |args| owned(without_prefix(args[0].as_text(), args[1].as_text()))),
+    plain("TrimSuffix", &[Text, Text], |args| owned(without_suffix(args[0].as_text(), args[1].as_text()))),
+    plain("TrimSpace", &[Text], |args| owned(args[0].as_text().trim())),
+    plain("lower", &[Text], |args| Ok(Value::text(args[0].as_text().to_lowercase()))),
+    plain("upper", &[Text], |args| Ok(Value::text(upper(args[0].as_text())))),
+    plain("title", &[Text], |args| Ok(Value::text(title(args[0].as_text())))),
+    plain("trim", &[Text], |args| owned(args[0].as_text().trim())),
+    plain("trimAll", &[Text, Text], |args| owned(args[1].as_text().trim_matches(set(&args[0])))),
+    plain("trimPrefix", &[Text, Text], |args| owned(without_prefix(args[1].as_text(), args[0].as_text()))),
+    plain("trimSuffix", &[Text, Text], |args| owned(without_suffix(args[1].as_text(), args[0].as_text()))),
+    plain("replace", &[Text, Text, Text], |args| replace(args[2].as_text(), args[0].as_text(), args[1].as_text(), -1)),
+    plain("contains", &[Text, Text], |args| Ok(Value::Bool(args[1].as_text().contains(args[0].as_text())))),
+    plain("hasPrefix", &[Text, Text], |args| Ok(Value::Bool(args[1].as_text().starts_with(args[0].as_text())))),
+    plain("hasSuffix", &[Text, Text], |args| Ok(Value::Bool(args[1].as_text().ends_with(args[0].as_text())))),
+    plain("trunc", &[Int, Text], |args| owned(trunc(args[0].as_int(), args[1].as_text()))),
+    plain("substr", &[Int, Int, Text], |args| owned(substr(args[0].as_int(), args[1].as_int(), args[2].as_text())?)),
+    plain("repeat", &[Int, Text], |args| repeat(args[0].as_int(), args[1].as_text()).map(Value::text)),
+    plain("indent", &[Int, Text], |args| indent(args[0].as_int(), args[1].as_text()).map(Value::text)),
+    plain("nindent", &[Int, Text], |args| {
+        Ok(Value::text(format!("\n{}", indent(args[0].as_int(), args[1].as_text())?)))
+    }),
+    plain("alignLeft", &[Int, Text], |args| align(args[0].as_int(), args[1].as_text(), true).map(Value::text)),
+    plain("alignRight", &[Int, Text], |args| align(args[0].as_int(), args[1].as_text(), false).map(Value::text)),
 ];
 
 fn owned<'r>(text: &str) -> Result<Value<'r>, String> {

@@ -6,9 +6,9 @@ use skald_go_compat::{bytes, duration};
 use crate::value::Value;
 
 pub(super) static TABLE: &[Definition] = &[
-    plain("bytes", &[Text], |a| Ok(Value::Float(bytes::read(a[0].as_text())? as f64))),
-    plain("duration", &[Text], |a| seconds(a[0].as_text())),
-    plain("duration_seconds", &[Text], |a| seconds(a[0].as_text())),
+    plain("bytes", &[Text], |args| Ok(Value::Float(bytes::read(args[0].as_text())? as f64))),
+    plain("duration", &[Text], |args| seconds(args[0].as_text())),
+    plain("duration_seconds", &[Text], |args| seconds(args[0].as_text())),
 ];
 
 fn seconds<'r>(text: &str) -> Result<Value<'r>, String> {

@@ -92,17 +92,19 @@ fn write_map<'a>(
 
 /// Returns the text of a value whose Go type has a `String` method.
 fn stringer_text(value: &Value<'_>) -> Option<String> {
-    let name = |names: &[&str], n: i64, what: &str| {
-        let name = usize::try_from(n).ok().and_then(|n| names.get(n));
-        name.map_or_else(|| format!("%!{what}({n})"), |name| (*name).to_owned())
-    };
     match value {
         Value::Time(time) => Some(format::string(time)),
-        Value::Int(n, IntKind::Month) => Some(name(&MONTHS, n - 1, "Month")),
-        Value::Int(n, IntKind::Weekday) => Some(name(&WEEKDAYS, *n, "Weekday")),
+        Value::Int(n, IntKind::Month) => Some(name_at(&MONTHS, n - 1, "Month")),
+        Value::Int(n, IntKind::Weekday) => Some(name_at(&WEEKDAYS, *n, "Weekday")),
         Value::Int(n, IntKind::Duration) => Some(duration::format_go(*n)),
         _ => None,
     }
+}
+
+/// Returns `names[index]`, or Go's text for an out-of-range value of the type `type_name`.
+fn name_at(names: &[&str], index: i64, type_name: &str) -> String {
+    let name = usize::try_from(index).ok().and_then(|index| names.get(index));
+    name.map_or_else(|| format!("%!{type_name}({index})"), |name| (*name).to_owned())
 }
 
 fn text(shown: &str, verb: char, spec: &Spec, out: &mut String, value: &Value<'_>) {

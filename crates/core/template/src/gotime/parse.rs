@@ -228,16 +228,11 @@ fn zone_name_len(text: &str) -> Option<usize> {
     if text.starts_with("ChST") || text.starts_with("MeST") {
         return Some(4);
     }
-    let signed = |text: &str| {
-        let digits = text.strip_prefix(['+', '-'])?.bytes().take_while(u8::is_ascii_digit).count();
-        let hours: u32 = text[1..=digits].parse().ok()?;
-        (hours <= 24).then_some(digits + 1)
-    };
     if let Some(rest) = text.strip_prefix("GMT") {
-        return Some(3 + signed(rest).unwrap_or(0));
+        return Some(3 + signed_hours_len(rest).unwrap_or(0));
     }
     if text.starts_with(['+', '-']) {
-        return signed(text);
+        return signed_hours_len(text);
     }
     let capitals = text.bytes().take(6).take_while(u8::is_ascii_uppercase).count();
     match capitals {
@@ -246,6 +241,13 @@ fn zone_name_len(text: &str) -> Option<usize> {
         5 if text.as_bytes()[4] == b'T' => Some(5),
         _ => None,
     }
+}
+
+/// Returns the length of a leading offset of at most 24 hours, such as `+3`.
+fn signed_hours_len(text: &str) -> Option<usize> {
+    let digits = text.strip_prefix(['+', '-'])?.bytes().take_while(u8::is_ascii_digit).count();
+    let hours: u32 = text[1..=digits].parse().ok()?;
+    (hours <= 24).then_some(digits + 1)
 }
 
 impl Parts {

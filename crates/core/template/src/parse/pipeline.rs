@@ -43,14 +43,7 @@ impl Parser<'_> {
         if pipe.commands.is_empty() {
             return self.error(format!("missing value for {context}"));
         }
-        let constant = |command: &Command| {
-            let kind = command.terms.first().map(|term| &term.kind);
-            matches!(
-                kind,
-                Some(TermKind::Bool(_) | TermKind::Dot | TermKind::Nil | TermKind::Number(_) | TermKind::Text { .. })
-            )
-        };
-        match pipe.commands.iter().skip(1).position(constant) {
+        match pipe.commands.iter().skip(1).position(is_constant) {
             Some(i) => self.error(format!("non executable command in pipeline stage {}", i + 2)),
             None => Ok(pipe),
         }
@@ -203,4 +196,13 @@ impl Parser<'_> {
             None => self.error_at(token.line, "invalid syntax"),
         }
     }
+}
+
+/// Returns whether `command` starts with a value that cannot be called.
+fn is_constant(command: &Command) -> bool {
+    let kind = command.terms.first().map(|term| &term.kind);
+    matches!(
+        kind,
+        Some(TermKind::Bool(_) | TermKind::Dot | TermKind::Nil | TermKind::Number(_) | TermKind::Text { .. })
+    )
 }

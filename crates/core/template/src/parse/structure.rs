@@ -183,15 +183,12 @@ impl Parser<'_> {
         if closing != Closing::End {
             return self.error(format!("unexpected {} in {context}", closing.text()));
         }
-        let empty = |nodes: &[Node]| {
-            nodes.iter().all(|n| matches!(n, Node::Text(text) if text.iter().all(u8::is_ascii_whitespace)))
-        };
         match self.defined.get(&name) {
-            Some(before) if !empty(before) && !empty(&nodes) => {
+            Some(before) if !is_blank(before) && !is_blank(&nodes) => {
                 Err(format!("template: multiple definition of template {}", quote(&name)))
             }
             // An empty definition does not replace another one.
-            Some(before) if empty(&nodes) && !empty(before) => Ok(()),
+            Some(before) if is_blank(&nodes) && !is_blank(before) => Ok(()),
             _ => {
                 self.defined.insert(name, nodes);
                 Ok(())
@@ -233,4 +230,9 @@ impl Parser<'_> {
         };
         Ok(Node::Template(Invocation { at, name, pipe }))
     }
+}
+
+/// Returns whether `nodes` hold only whitespace.
+fn is_blank(nodes: &[Node]) -> bool {
+    nodes.iter().all(|node| matches!(node, Node::Text(text) if text.iter().all(u8::is_ascii_whitespace)))
 }

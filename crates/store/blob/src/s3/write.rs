@@ -74,11 +74,7 @@ fn write_error(key: &str, status: StatusCode, text: &str) -> BlobError {
 
 /// The readable part of an XML error: its code and message, and any text after the document.
 fn error_text(text: &str) -> String {
-    let part = |tag: &str| {
-        let (_, rest) = text.split_once(&format!("<{tag}>"))?;
-        rest.split_once('<').map(|(part, _)| part.trim())
-    };
-    let mut message = match (part("Code"), part("Message")) {
+    let mut message = match (element_text(text, "Code"), element_text(text, "Message")) {
         (Some(code), Some(message)) => format!("{code}: {message}"),
         (Some(code), None) => code.to_owned(),
         _ => text.trim().to_owned(),
@@ -89,6 +85,12 @@ fn error_text(text: &str) -> String {
     let end = (0..=message.len().min(ERROR_TEXT_BYTES_MAX)).rev().find(|&end| message.is_char_boundary(end));
     message.truncate(end.unwrap_or(0));
     message
+}
+
+/// Trimmed text of the first element `tag` in `xml`.
+fn element_text<'a>(xml: &'a str, tag: &str) -> Option<&'a str> {
+    let (_, rest) = xml.split_once(&format!("<{tag}>"))?;
+    rest.split_once('<').map(|(text, _)| text.trim())
 }
 
 #[cfg(test)]

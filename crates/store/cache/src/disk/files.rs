@@ -73,12 +73,7 @@ impl Files {
         let folders = entries(&self.directory);
         folders.into_iter().flat_map(|folder| match folder {
             Ok((folder, path)) if folder.len() == 2 => {
-                let named = move |file: io::Result<(String, PathBuf)>| {
-                    let (file, path) = file?;
-                    let Some(name) = Name::parse(&folder, &file) else { return Ok(None) };
-                    Ok(Some((name, fs::metadata(path)?.len())))
-                };
-                entries(&path).into_iter().filter_map(move |file| named(file).transpose()).collect()
+                entries(&path).into_iter().filter_map(|file| name_and_size(&folder, file).transpose()).collect()
             }
             Ok(_) => Vec::new(),
             Err(error) => vec![Err(error)],
@@ -86,14 +81,22 @@ impl Files {
     }
 }
 
+/// Name and size of a file in `folder`, or `None` if it is not a cache file.
+fn name_and_size(folder: &str, file: io::Result<(String, PathBuf)>) -> io::Result<Option<(Name, u64)>> {
+    let (file, path) = file?;
+    let Some(name) = Name::parse(folder, &file) else { return Ok(None) };
+    Ok(Some((name, fs::metadata(path)?.len())))
+}
+
 /// Names and paths in a directory.
 fn entries(directory: &Path) -> Vec<io::Result<(String, PathBuf)>> {
-    let entry = |entry: io::Result<fs::DirEntry>| {
-        let entry = entry?;
-        Ok((entry.file_name().to_string_lossy().into_owned(), entry.path()))
-    };
     match fs::read_dir(directory) {
-        Ok(found) => found.map(entry).collect(),
+        Ok(found) => found.map(name_and_path).collect(),
         Err(error) => vec![Err(error)],
     }
+}
+
+fn name_and_path(entry: io::Result<fs::DirEntry>) -> io::Result<(String, PathBuf)> {
+    let entry = entry?;
+    Ok((entry.file_name().to_string_lossy().into_owned(), entry.path()))
 }

@@ -52,12 +52,12 @@ impl Health {
     /// The current problem, as a sentence without a full stop.
     pub(super) fn text(&self) -> Option<String> {
         let state = self.0.lock();
-        let rejected = || {
-            let (purpose, error) = state.rejected.as_ref()?;
-            let subject = if *purpose == Purpose::Write { "new values" } else { "reads" };
-            Some(format!("it refuses {subject}: {error}"))
-        };
-        state.connect_error.clone().or_else(rejected)
+        if let Some(error) = &state.connect_error {
+            return Some(error.clone());
+        }
+        let (purpose, error) = state.rejected.as_ref()?;
+        let subject = if *purpose == Purpose::Write { "new values" } else { "reads" };
+        Some(format!("it refuses {subject}: {error}"))
     }
 
     /// Records that a connection broke or stopped responding.

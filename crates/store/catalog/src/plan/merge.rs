@@ -252,11 +252,13 @@ fn stretches<'a, 'b>(runs: &'a [Run<'b>], bytes_max: u64) -> impl Iterator<Item 
 /// Number of leading runs that fit into `bytes_max`.
 fn first_stretch(runs: &[Run<'_>], bytes_max: u64) -> usize {
     let mut bytes = 0;
-    let fits = |run: &&Run<'_>| {
+    for (index, run) in runs.iter().enumerate() {
         bytes += run.bytes;
-        bytes <= bytes_max
-    };
-    runs.iter().take_while(fits).count()
+        if bytes > bytes_max {
+            return index;
+        }
+    }
+    runs.len()
 }
 
 fn merged(key: SectionKey, runs: &[Run<'_>]) -> MergeGroup {

@@ -45,13 +45,13 @@ pub fn plan_moves<'a>(
     eager: bool,
     policy: &MergePolicy,
 ) -> Option<MergeJob> {
-    let settled = |object: &str| {
-        let created = keys::created_at(object).unwrap_or(Timestamp::MAX);
-        eager || created.later_by(policy.move_age) <= now
-    };
     let mut groups: Vec<MergeGroup> = Vec::new();
     let mut bytes = 0;
-    for (_, live) in by_object(entries).into_iter().filter(|(object, _)| settled(object)) {
+    for (object, live) in by_object(entries) {
+        let created = keys::created_at(&object).unwrap_or(Timestamp::MAX);
+        if !eager && now < created.later_by(policy.move_age) {
+            continue;
+        }
         let size: u64 = live.iter().map(|entry| entry.section.stored_bytes).sum();
         if dead_bytes(&live) <= size {
             continue;
@@ -61,12 +61,10 @@ pub fn plan_moves<'a>(
         if !groups.is_empty() && full {
             break;
         }
-        let to_group = |entry: &Entry| MergeGroup {
-            key: entry.section.key.clone(),
-            inputs: vec![entry.clone()],
-            existing: Vec::new(),
-        };
-        groups.extend(live.into_iter().map(to_group));
+        for entry in live {
+            let key = entry.section.key.clone();
+            groups.push(MergeGroup { key, inputs: vec![entry.clone()], existing: Vec::new() });
+        }
     }
     (!groups.is_empty()).then_some(MergeJob { reason: MergeReason::Move, groups })
 }

@@ -26,56 +26,50 @@ impl Root {
     /// Encodes the root object.
     pub fn encode(&self) -> Bytes {
         let sealed = FRAME.seal(|out| {
-            let mut field = |tag: u64, write: &dyn Fn(&mut Vec<u8>)| {
-                let mut body = Vec::new();
-                write(&mut body);
-                varint::put_u64(out, tag);
-                varint::put_bytes(out, &body);
-            };
-            field(tag::SHARD, &|out| varint::put_u64(out, u64::from(self.shard)));
-            field(tag::GENERATION, &|out| varint::put_u64(out, self.generation));
-            field(tag::PARENT, &|out| out.extend_from_slice(&self.parent.0.to_le_bytes()));
-            field(tag::COMMIT, &|out| out.extend_from_slice(&self.commit.0.to_le_bytes()));
-            field(tag::CREATED_AT, &|out| varint::put_i64(out, self.created_at.0));
-            field(tag::CONSUMED, &|out| put_vector(out, &self.consumed));
-            field(tag::ENDED, &|out| {
+            put_field(out, tag::SHARD, |out| varint::put_u64(out, u64::from(self.shard)));
+            put_field(out, tag::GENERATION, |out| varint::put_u64(out, self.generation));
+            put_field(out, tag::PARENT, |out| out.extend_from_slice(&self.parent.0.to_le_bytes()));
+            put_field(out, tag::COMMIT, |out| out.extend_from_slice(&self.commit.0.to_le_bytes()));
+            put_field(out, tag::CREATED_AT, |out| varint::put_i64(out, self.created_at.0));
+            put_field(out, tag::CONSUMED, |out| put_vector(out, &self.consumed));
+            put_field(out, tag::ENDED, |out| {
                 varint::put_u64(out, self.ended.len() as u64);
                 for writer in &self.ended {
                     varint::put_bytes(out, writer.as_str().as_bytes());
                 }
             });
-            field(tag::PAGES, &|out| {
+            put_field(out, tag::PAGES, |out| {
                 varint::put_u64(out, self.pages.len() as u64);
                 for page in &self.pages {
                     page.encode(out);
                 }
             });
-            field(tag::ADDED, &|out| entry::encode_entries(out, &self.added));
-            field(tag::REMOVED, &|out| {
+            put_field(out, tag::ADDED, |out| entry::encode_entries(out, &self.added));
+            put_field(out, tag::REMOVED, |out| {
                 varint::put_u64(out, self.removed.len() as u64);
                 for key in &self.removed {
                     key.encode(out);
                 }
             });
-            field(tag::ORPHAN_FLOOR, &|out| varint::put_i64(out, self.orphan_floor.0));
-            field(tag::RETENTION_VERSION, &|out| varint::put_u64(out, self.retention_version));
-            field(tag::CLOSED_THROUGH, &|out| {
+            put_field(out, tag::ORPHAN_FLOOR, |out| varint::put_i64(out, self.orphan_floor.0));
+            put_field(out, tag::RETENTION_VERSION, |out| varint::put_u64(out, self.retention_version));
+            put_field(out, tag::CLOSED_THROUGH, |out| {
                 varint::put_u64(out, self.closed_through.len() as u64);
                 for closed in &self.closed_through {
                     varint::put_u64(out, closed.window_ns);
                     varint::put_i64(out, closed.through.0);
                 }
             });
-            field(tag::COLLECTED, &|out| put_vector(out, &self.collected));
+            put_field(out, tag::COLLECTED, |out| put_vector(out, &self.collected));
             // Omitted when empty, so that releases without delete requests can read the root.
             if !self.deletes.is_empty() {
-                field(tag::DELETES, &|out| {
+                put_field(out, tag::DELETES, |out| {
                     varint::put_u64(out, self.deletes.len() as u64);
                     self.deletes.iter().for_each(|request| request.encode(out));
                 });
             }
             for (tag, content) in &self.unknown {
-                field(*tag, &|out| out.extend_from_slice(content));
+                put_field(out, *tag, |out| out.extend_from_slice(content));
             }
         });
         sealed.into()
@@ -94,14 +88,14 @@ impl Root {
             let part = match root.read_field(tag, &mut field) {
                 Some(()) if field.remaining() == 0 => continue,
                 Some(()) => "field longer than its content",
-                None if tag::NAMES.iter().all(|&(known, _)| known != tag) => {
+                None if tag::NAMES.iter().all(|&(listed, _)| listed != tag) => {
                     if tag < OPTIONAL_TAGS {
                         return Err(FormatError::Newer { kind: FRAME.kind, number: tag });
                     }
                     root.unknown.push((tag, Bytes::copy_from_slice(content)));
                     continue;
                 }
-                None => tag::NAMES.iter().find(|&&(known, _)| known == tag).map_or("field", |&(_, name)| name),
+                None => tag::NAMES.iter().find(|&&(listed, _)| listed == tag).map_or("field", |&(_, name)| name),
             };
             return Err(FRAME.malformed(part));
         }
@@ -158,6 +152,14 @@ impl Root {
         }
         Some(())
     }
+}
+
+/// Appends a field: its tag, then the length and bytes of the body that `write` produces.
+fn put_field(out: &mut Vec<u8>, tag: u64, write: impl FnOnce(&mut Vec<u8>)) {
+    let mut body = Vec::new();
+    write(&mut body);
+    varint::put_u64(out, tag);
+    varint::put_bytes(out, &body);
 }
 
 fn put_vector(out: &mut Vec<u8>, vector: &CommitVector) {

@@ -3,6 +3,7 @@
 //! A reserve file holds space for that. While the reserve is released, appends are rejected.
 
 use std::io;
+use std::path::Path;
 
 use parking_lot::RwLockReadGuard;
 
@@ -53,17 +54,7 @@ impl WalDir {
             *reserve_released = false;
             return;
         }
-        let write = || {
-            match self.disk.remove(&path) {
-                Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
-                _ => {}
-            }
-            let mut file = self.disk.create(&path)?;
-            // Zeros could be stored as a hole, which reserves no space.
-            file.append(&[0x5a; RESERVE_BYTES])?;
-            file.sync_data()
-        };
-        let taken = write();
+        let taken = self.write_reserve(&path);
         if let Err(error) = &taken {
             // A partial reserve would only waste space.
             let _ = self.disk.remove(&path);
@@ -72,20 +63,33 @@ impl WalDir {
         *reserve_released = taken.is_err();
     }
 
+    fn write_reserve(&self, path: &Path) -> io::Result<()> {
+        match self.disk.remove(path) {
+            Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
+            _ => {}
+        }
+        let mut file = self.disk.create(path)?;
+        // Zeros could be stored as a hole, which reserves no space.
+        file.append(&[0x5a; RESERVE_BYTES])?;
+        file.sync_data()
+    }
+
     fn replace_manifest(&self, manifest: &Manifest) -> Result<(), WalError> {
         let new = self.path.join(MANIFEST_NEW);
-        let write = || {
-            match self.disk.remove(&new) {
-                Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
-                _ => {}
-            }
-            let mut file = self.disk.create(&new)?;
-            file.append(manifest.encode().as_bytes())?;
-            file.sync_data()?;
-            self.disk.rename(&new, &self.path.join(MANIFEST))?;
-            self.disk.sync_dir(&self.path)
-        };
-        write().map_err(WalError::io("write", &new))
+        self.write_and_rename(manifest, &new).map_err(WalError::io("write", &new))
+    }
+
+    /// Writes `manifest` to the temporary file `new`, then renames it into place.
+    fn write_and_rename(&self, manifest: &Manifest, new: &Path) -> io::Result<()> {
+        match self.disk.remove(new) {
+            Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
+            _ => {}
+        }
+        let mut file = self.disk.create(new)?;
+        file.append(manifest.encode().as_bytes())?;
+        file.sync_data()?;
+        self.disk.rename(new, &self.path.join(MANIFEST))?;
+        self.disk.sync_dir(&self.path)
     }
 }
 

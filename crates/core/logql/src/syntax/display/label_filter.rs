@@ -94,13 +94,15 @@ fn write_chain(
 fn quote_regex(pattern: &str) -> String {
     let plain = pattern.strip_prefix("(?i)").unwrap_or(pattern);
     let plain = plain.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).unwrap_or(plain);
-    let is_text = |part: &str| {
-        let part = part.strip_prefix(".*").unwrap_or(part);
-        let part = part.strip_suffix(".*").unwrap_or(part).replace("\\.", "");
-        !part.contains(regex_syntax::is_meta_character)
-    };
     // An alternation of single characters counts as a character class.
     let is_class = plain.contains('|') && plain.split('|').all(|part| part.chars().count() == 1);
-    let texts = plain == ".+" || (plain.split('|').all(is_text) && !is_class);
+    let texts = plain == ".+" || (plain.split('|').all(is_literal) && !is_class);
     if texts || pattern.contains(['`', '\r']) { quote(pattern) } else { format!("`{pattern}`") }
+}
+
+/// Returns whether `part` is a literal with an optional leading or trailing `.*`.
+fn is_literal(part: &str) -> bool {
+    let part = part.strip_prefix(".*").unwrap_or(part);
+    let part = part.strip_suffix(".*").unwrap_or(part).replace("\\.", "");
+    !part.contains(regex_syntax::is_meta_character)
 }

@@ -202,15 +202,7 @@ fn combine(
     return_bool: bool,
     matching: Option<VectorMatching>,
 ) -> Parsed<MetricExpr> {
-    let leg = |side: &str, expr: Expr| match expr {
-        Expr::Metric(metric) => Ok(metric),
-        Expr::Log(log) => Err(ParseError::general(format!(
-            "unexpected type for {side} leg of binary operation ({}): {}",
-            op.name(),
-            if log.stages.is_empty() { "*syntax.MatchersExpr" } else { "*syntax.PipelineExpr" }
-        ))),
-    };
-    let (left, right) = (leg("left", left)?, leg("right", right)?);
+    let (left, right) = (metric_operand(op, "left", left)?, metric_operand(op, "right", right)?);
     if op.is_set() {
         for (side, expr) in [("left", &left), ("right", &right)] {
             if let MetricExpr::Literal(value) = expr {
@@ -225,4 +217,16 @@ fn combine(
         return Ok(MetricExpr::Literal(op.apply(*l, *r)));
     }
     Ok(MetricExpr::Binary(Box::new(Binary { op, left, right, return_bool, matching })))
+}
+
+/// Rejects a log query as the operand on `side` of `op`.
+fn metric_operand(op: BinaryOp, side: &str, expr: Expr) -> Parsed<MetricExpr> {
+    match expr {
+        Expr::Metric(metric) => Ok(metric),
+        Expr::Log(log) => Err(ParseError::general(format!(
+            "unexpected type for {side} leg of binary operation ({}): {}",
+            op.name(),
+            if log.stages.is_empty() { "*syntax.MatchersExpr" } else { "*syntax.PipelineExpr" }
+        ))),
+    }
 }
