@@ -54,7 +54,7 @@ pub(crate) struct Options {
     /// The server's process, to read its CPU time and memory.
     #[arg(long)]
     pid: Option<u32>,
-    /// The folder of the server's object store, to count what it stores.
+    /// The folder of the server's object store, to measure the stored bytes.
     #[arg(long)]
     objects: Option<PathBuf>,
     /// Ask the server to flush at the end and count that too (Loki's `POST /flush`).

@@ -33,17 +33,17 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Ask a server the worked cases of LogQL and show where it answers otherwise.
+    /// Run the worked cases of LogQL against a server and show the differences.
     Cases(cases::Options),
-    /// Push generated logs and report what they cost.
+    /// Push generated logs and report their cost.
     Load(load::Options),
-    /// Push the same data to two servers, ask both the same, and show where answers differ.
+    /// Push the same data to two servers, run the same queries on both, and show the differences.
     Compare(compare::Options),
-    /// Bring 1, 10 and 100 times the usual of everything, and show what one of each costs.
+    /// Run each workload at 1, 10 and 100 times its usual size, and show the cost per unit.
     Grow(grow::Options),
     /// Run queries over loaded data and report latencies.
     Query(query::Options),
-    /// Start an object store and a server, and show what the storage engine must show beside its limits.
+    /// Start an object store and a server, and compare the storage engine's figures with their limits.
     Storage(storage::Options),
 }
 

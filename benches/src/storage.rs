@@ -49,7 +49,7 @@ pub(crate) struct Options {
     /// Milliseconds that the object store adds to each request of a cold query.
     #[arg(long, default_value_t = 20)]
     latency_ms: u64,
-    /// Ask nothing: only what it costs to take lines and to fold them.
+    /// Run no queries: measure only pushing and folding.
     #[arg(long)]
     write_only: bool,
     /// Fold again and again while lines come, as the compactor does in a long run.

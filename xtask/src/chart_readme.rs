@@ -31,7 +31,7 @@ helm test skald
 
 ## Values
 
-| key | default | what it is |
+| key | default | description |
 |---|---|---|
 ";
 

@@ -10,8 +10,8 @@ use std::{
 use anyhow::{Context, Result};
 
 use crate::{
-    system::ensure_program,
-    tools::{is_current, pip, succeed, target, virtual_environment},
+    system::{ensure_program, succeed},
+    tools::{is_current, pip, target, virtual_environment},
 };
 
 /// The last release that runs on the Node of Debian 12 and 13.

@@ -10,6 +10,7 @@
 
 mod artifacts;
 mod chart_readme;
+mod counts;
 mod dev_cluster;
 mod doc_tests;
 mod emulators;
@@ -35,7 +36,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Install or find what tests need, then run every check and test; what CI runs.
+    /// Install the tests' dependencies, then run every check and test, as CI does.
     Test {
         /// More cases in every random test; takes an hour or more.
         #[arg(long)]
@@ -58,7 +59,7 @@ enum Command {
     },
     /// Install helm and a validator of Kubernetes objects below the target folder, for the tests of the chart.
     DeployTools,
-    /// Install a browser, and below the target folder what checks the files of the search page.
+    /// Install a browser, and the search page's linter and type checker below the target folder.
     PageTools,
     /// Install emulators of Azure's and Google's object stores below the target folder, for the tests of both.
     Emulators,

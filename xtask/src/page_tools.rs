@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use crate::{system::ensure_program, tools::succeed};
+use crate::system::{ensure_program, succeed};
 
 /// Files that pin the tools by version and hash.
 const PACKAGES: [&str; 2] = ["tests/page/package.json", "tests/page/package-lock.json"];

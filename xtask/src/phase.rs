@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-use crate::{artifacts::TestProgram, summary::Counts};
+use crate::{artifacts::TestProgram, counts::Counts};
 
 /// The result of a finished phase.
 pub(crate) struct PhaseResult {

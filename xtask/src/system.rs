@@ -2,9 +2,7 @@
 
 use std::{env, ffi::OsString, path::Path, process::Command};
 
-use anyhow::{Context, Result, ensure};
-
-use crate::tools::succeed;
+use anyhow::{Context, Result, bail, ensure};
 
 /// The programs that tests run, each with its Debian package. The driver's package depends on the browser.
 pub(crate) const PROGRAMS: [(&str, &str); 12] = [
@@ -83,6 +81,14 @@ fn run(program: &str, arguments: &[&str]) -> Result<()> {
     let mut command = Command::new(program);
     command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive").env("PATH", path());
     succeed(command)
+}
+
+/// Runs `command` and fails unless it succeeds.
+pub(crate) fn succeed(mut command: Command) -> Result<()> {
+    match command.status().with_context(|| format!("{command:?} cannot be started"))?.success() {
+        true => Ok(()),
+        false => bail!("{command:?} failed"),
+    }
 }
 
 #[cfg(test)]

@@ -1,13 +1,15 @@
-//! Tests that keep the pages about the code true, and the code within the rules of those pages.
+//! Tests that keep the documents true to the code, and the code within their rules.
 //!
-//! - `edges`: which crate may use which.
+//! - `edges`: the allowed dependencies between crates.
 //! - `cycles`: no import cycles within a crate; `imports` reads the imports.
-//! - `dependencies`: crates of others, and what for.
-//! - `reading_path`: the files and functions that `ARCHITECTURE.md` leads through.
-//! - `pages`: commands and links in the README, pages about formats.
+//! - `comments`: the style of comments.
+//! - `dependencies`: a documented reason for each external crate.
+//! - `reading_path`: the files and functions that `ARCHITECTURE.md` names.
+//! - `pages`: commands and links in the documents.
 //! - `one_build`: documented commands reuse the release build.
-//! - `machine_paths`: nothing names a folder of the machine it was written on.
+//! - `machine_paths`: no file contains a path of a developer's machine.
 
+mod comments;
 mod cycles;
 mod dependencies;
 mod edges;

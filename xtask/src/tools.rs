@@ -7,7 +7,9 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
+
+use crate::system::succeed;
 
 /// The packages that [`ensure_deploy_tools`] installs, pinned by version and hash.
 const REQUIREMENTS: &str = "tests/deploy/requirements.txt";
@@ -67,11 +69,4 @@ fn python(arguments: &[&str], folder: &Path) -> Result<()> {
     let mut command = Command::new("python3");
     command.args(arguments).arg(folder);
     succeed(command).context("python3 could not make a virtual environment")
-}
-
-pub(crate) fn succeed(mut command: Command) -> Result<()> {
-    match command.status().with_context(|| format!("{command:?} cannot be started"))?.success() {
-        true => Ok(()),
-        false => bail!("{command:?} failed"),
-    }
 }

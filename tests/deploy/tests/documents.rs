@@ -161,10 +161,10 @@ fn links_lead_somewhere() -> Result<()> {
     Ok(())
 }
 
-/// The tests that the upgrade page cites exist.
+/// The tests that the page on compatibility cites exist.
 #[test]
 fn proofs_exist() -> Result<()> {
-    let page = read("docs/upgrade-and-scale-down.md")?;
+    let page = read("docs/compatibility-tests.md")?;
     let mut proofs = 0;
     for line in page.lines() {
         let quoted: Vec<_> = line.split('`').skip(1).step_by(2).collect();

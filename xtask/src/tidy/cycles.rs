@@ -10,6 +10,7 @@ use std::{
 use super::{
     crates,
     imports::{ModulePath, Modules},
+    root,
 };
 
 /// The imports that lie on a cycle of siblings, each as `from -> to`.
@@ -44,11 +45,13 @@ fn reaches(graph: &BTreeMap<&[String], BTreeSet<&[String]>>, start: &[String], g
 #[test]
 fn no_crate_has_an_import_cycle() {
     let mut report = String::new();
-    for (name, krate) in crates() {
-        let source = krate.folder.join("src");
-        let Some(root) = ["lib.rs", "main.rs"].into_iter().find(|file| source.join(file).exists()) else { continue };
+    let tests = fs::read_dir(root().join("tests")).unwrap().map(|entry| entry.unwrap().path());
+    let tools = ["benches", "xtask"].map(|folder| root().join(folder));
+    for folder in crates().into_values().map(|krate| krate.folder).chain(tests).chain(tools) {
+        let (name, source) = (folder.display(), folder.join("src"));
+        let Some(entry) = ["lib.rs", "main.rs"].into_iter().find(|file| source.join(file).exists()) else { continue };
         let modules = Modules::read(|path| {
-            let file = source.join(if path.is_empty() { root.to_owned() } else { format!("{}.rs", path.join("/")) });
+            let file = source.join(if path.is_empty() { entry.to_owned() } else { format!("{}.rs", path.join("/")) });
             fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
         });
         report.extend(cyclic_imports(&modules).iter().map(|import| format!("{name}: {import}\n")));

@@ -1,12 +1,11 @@
-//! The section "Where to begin reading" of `ARCHITECTURE.md` leads through files and functions that
-//! exist.
+//! The files and functions that `ARCHITECTURE.md` names exist.
 
-use super::{read, section};
+use super::{read, root, section};
 
-/// The two paths, and how many files each has.
-const PATHS: [(&str, usize); 2] = [("### A push in nine files", 9), ("### A query in eleven", 11)];
+/// Heading and number of files of each reading path.
+const PATHS: [(&str, usize); 4] = [("### A push", 9), ("### A query", 11), ("### A fold", 7), ("### A rule", 7)];
 
-/// The steps of one path: its numbered lines with what follows each until the next.
+/// The steps of one path: its numbered list items, each joined into one line.
 fn steps(text: &str) -> Vec<String> {
     let mut steps: Vec<String> = Vec::new();
     for line in text.lines() {
@@ -46,6 +45,16 @@ fn the_reading_path_exists() {
                 assert!(defined, "{file} has no function {name}");
             }
         }
+    }
+}
+
+#[test]
+fn the_places_to_add_things_exist() {
+    let text = section("Where to add things");
+    let paths: Vec<_> = text.split('`').filter(|word| word.starts_with("crates/")).collect();
+    assert!(paths.len() > 10, "{paths:?}");
+    for path in paths {
+        assert!(root().join(path).exists(), "{path}");
     }
 }
 
