@@ -17,23 +17,28 @@ pub(crate) const INDEX_READS_MAX: usize = 16;
 
 /// Reads the index of each section and calls `map` with the entry, its extra value and the index. Returns the results
 /// in order, with `None` for a damaged index.
-pub(crate) async fn map_indexes<'a, C, T>(
+pub(crate) async fn map_indexes<C, T>(
     store: &Arc<dyn BlobStore>,
-    sections: &'a [(&'a Entry, C)],
+    sections: &[(&Entry, C)],
     map: impl Fn(&Entry, &C, &SectionIndex) -> Result<T, CompactError>,
 ) -> Result<Vec<Option<T>>, CompactError> {
-    let map = &map;
-    let read = |(entry, extra): &'a (&'a Entry, C)| async move {
-        let bytes = store.get_range(&entry.object, entry.section.index.clone()).await?;
-        match SectionIndex::decode(&entry.section, &bytes) {
-            Ok(index) => map(entry, extra, &index).map(Some),
-            Err(error) if error.fault == Fault::Checksum => {
-                tracing::error!(object = %entry.object, %error, "its streams are not known");
-                Ok(None)
-            }
-            Err(error) => Err(CompactError::damaged(&entry.object)(error)),
-        }
-    };
-    let reads: Vec<_> = sections.iter().map(read).collect();
+    let reads: Vec<_> = sections.iter().map(|(entry, extra)| map_index(store, entry, extra, &map)).collect();
     stream::iter(reads).buffered(INDEX_READS_MAX).try_collect().await
+}
+
+async fn map_index<C, T>(
+    store: &Arc<dyn BlobStore>,
+    entry: &Entry,
+    extra: &C,
+    map: &impl Fn(&Entry, &C, &SectionIndex) -> Result<T, CompactError>,
+) -> Result<Option<T>, CompactError> {
+    let bytes = store.get_range(&entry.object, entry.section.index.clone()).await?;
+    match SectionIndex::decode(&entry.section, &bytes) {
+        Ok(index) => map(entry, extra, &index).map(Some),
+        Err(error) if error.fault == Fault::Checksum => {
+            tracing::error!(object = %entry.object, %error, "its streams are not known");
+            Ok(None)
+        }
+        Err(error) => Err(CompactError::damaged(&entry.object)(error)),
+    }
 }

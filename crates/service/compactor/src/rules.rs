@@ -145,9 +145,7 @@ impl Removed {
 
     /// Converts the counts into changes of the catalog.
     pub(crate) fn changes(&self) -> Vec<DeleteChange> {
-        let change =
-            |(&number, &(sections, rows)): (&u64, &(u64, u64))| DeleteChange::Removed { number, sections, rows };
-        self.0.iter().map(change).collect()
+        self.0.iter().map(|(&number, &(sections, rows))| DeleteChange::Removed { number, sections, rows }).collect()
     }
 }
 

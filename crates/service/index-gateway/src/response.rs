@@ -24,11 +24,6 @@ pub(crate) fn build_response(
     let in_memory = view.sections(tenant, range);
     let all = read.chain(in_memory.iter().map(|in_memory| (in_memory.object, in_memory.section, in_memory.unfolded)));
     let (sections, skipped): (Vec<_>, Vec<_>) = all.partition(|(_, section, _)| may_hold(section, labels));
-    let reference = |(object, section, unfolded): (&Arc<str>, &SectionEntry, bool)| pb::SectionRef {
-        object: object.to_string(),
-        entry: section.encode_without_labels().into(),
-        unfolded,
-    };
     // All pending requests of the tenant, regardless of the range: the caller needs them before it requests rows.
     let deletions = requests().filter(|request| request.is_pending()).map(|request| pb::Deletion {
         number: request.number,
@@ -39,11 +34,15 @@ pub(crate) fn build_response(
     pb::ViewResponse {
         deletions: deletions.collect(),
         deleted,
-        sections: sections.into_iter().map(reference).collect(),
+        sections: sections.into_iter().map(section_ref).collect(),
         skipped: skipped.len() as u64,
         generation: view.root().generation,
         covers: Some(pb::CommitVector::from(&view.covers())),
     }
+}
+
+fn section_ref((object, section, unfolded): (&Arc<str>, &SectionEntry, bool)) -> pb::SectionRef {
+    pb::SectionRef { object: object.to_string(), entry: section.encode_without_labels().into(), unfolded }
 }
 
 /// Whether a section may have a stream with all the `labels`.

@@ -72,9 +72,9 @@ impl ShardReader {
         Ok(reader)
     }
 
-    /// Runs `f` on the current view.
-    pub(crate) fn with_view<T>(&self, f: impl FnOnce(&View) -> T) -> T {
-        f(&self.view.read())
+    /// Runs `read` on the current view.
+    pub(crate) fn with_view<T>(&self, read: impl FnOnce(&View) -> T) -> T {
+        read(&self.view.read())
     }
 
     /// Reads the left-out sections of `tenant` that may hold rows of `range`. Returns them with their view.

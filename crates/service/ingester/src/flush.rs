@@ -140,25 +140,27 @@ impl Flusher {
         let writer = new_writer(&self.lifecycler.record().id, &self.entropy);
         tracing::warn!(%old, %writer, "the log was sealed by others, its rows are flushed again under a new writer id");
         let (this, new) = (self.clone(), writer.clone());
-        let job = move || -> Result<(), StepError> {
-            let entries = this.dir.change_writer(new, || this.random128())?;
-            for (frozen, entry) in this.tables.frozen().iter().zip(entries) {
-                let old_file = frozen.file();
-                let memtable = match frozen.backing() {
-                    Backing::Memory(memtable) => memtable,
-                    Backing::File(_) => replay::memtable(&this.dir, &entry, this.clock.now_ns(), &mut |_, _, _| ())?.0,
-                };
-                frozen.set_entry(entry);
-                frozen.discard_file(memtable);
-                if let Some(file) = old_file {
-                    file.remove(&*this.disk);
-                }
-            }
-            Ok(())
-        };
-        blocking(job).await.expect("renumbering does not panic")?;
+        blocking(move || this.renumber(new)).await.expect("renumbering does not panic")?;
         self.lifecycler.set_writer(writer);
         self.tables.notify_changed();
+        Ok(())
+    }
+
+    /// Moves the frozen memtables to the log of `writer` and discards their encoded files. Blocking.
+    fn renumber(&self, writer: Writer) -> Result<(), StepError> {
+        let entries = self.dir.change_writer(writer, || self.random128())?;
+        for (frozen, entry) in self.tables.frozen().iter().zip(entries) {
+            let old_file = frozen.file();
+            let memtable = match frozen.backing() {
+                Backing::Memory(memtable) => memtable,
+                Backing::File(_) => replay::memtable(&self.dir, &entry, self.clock.now_ns(), &mut |_, _, _| ())?.0,
+            };
+            frozen.set_entry(entry);
+            frozen.discard_file(memtable);
+            if let Some(file) = old_file {
+                file.remove(&*self.disk);
+            }
+        }
         Ok(())
     }
 

@@ -175,15 +175,16 @@ impl FlushFile {
         to: Timestamp,
     ) -> Result<Vec<Pages>, FileError> {
         let indexes = self.indexes(tenant, from, to)?;
-        let pages = |index: &SectionIndex| {
+        let mut sources = Vec::with_capacity(indexes.len());
+        for index in &indexes {
             let plan = plan_read(index, matches, from, to, &Columns::ALL);
             let times = TimeSet::union(plan.pages.iter().map(|page| {
                 let page = &index.pages()[page.page as usize];
                 (page.tmin, Timestamp(page.tmax.0.saturating_add(1)))
             }));
-            Pages { file: self.clone(), times, pages: plan.pages.into_iter() }
-        };
-        Ok(indexes.iter().map(pages).collect())
+            sources.push(Pages { file: self.clone(), times, pages: plan.pages.into_iter() });
+        }
+        Ok(sources)
     }
 
     /// Earliest and latest timestamp of a tenant's rows.

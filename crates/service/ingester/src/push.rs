@@ -25,7 +25,7 @@ struct Prepared {
     id: BatchId,
     batches: Vec<StreamBatch>,
     record: EncodedRecord,
-    refused: Vec<pb::RejectedStream>,
+    rejected: Vec<pb::RejectedStream>,
 }
 
 /// Stores a push. The accepted rows are durable when this returns.
@@ -50,12 +50,12 @@ pub(crate) async fn push(shared: &Arc<Shared>, request: pb::PushBatches) -> Resu
         let shared = shared.clone();
         blocking(move || prepare(&shared, tenant, id, request.batches)).await.expect("decoding does not panic")
     }?;
-    let Prepared { tenant, id, batches, record, refused } = prepared;
+    let Prepared { tenant, id, batches, record, rejected } = prepared;
     if batches.is_empty() {
-        return Ok(pb::PushOutcome { refused });
+        return Ok(pb::PushOutcome { refused: rejected });
     }
     let rows: usize = batches.iter().map(StreamBatch::len).sum();
-    let is_complete = refused.is_empty();
+    let is_complete = rejected.is_empty();
     let applied = shared.clone();
     let apply = move || {
         let now_ns = applied.clock.now_ns();
@@ -73,7 +73,7 @@ pub(crate) async fn push(shared: &Arc<Shared>, request: pb::PushBatches) -> Resu
     })?;
     shared.metrics.rows.inc_by(rows as u64);
     shared.metrics.bytes.inc_by(bytes as u64);
-    Ok(pb::PushOutcome { refused })
+    Ok(pb::PushOutcome { refused: rejected })
 }
 
 fn prepare(shared: &Shared, tenant: TenantId, id: BatchId, encoded: Vec<Bytes>) -> Result<Prepared, RpcError> {
@@ -86,11 +86,11 @@ fn prepare(shared: &Shared, tenant: TenantId, id: BatchId, encoded: Vec<Bytes>) 
     let limit = stream_limit(shared, &tenant);
     let admitted = shared.admit_streams(&tenant, &decoded, limit);
     let mut batches = Vec::with_capacity(decoded.len());
-    let mut refused = Vec::new();
+    let mut rejected = Vec::new();
     for (i, (batch, labels)) in decoded.into_iter().zip(admitted).enumerate() {
         match labels {
             Some(labels) => batches.push(batch.with_interned_labels(labels)),
-            None => refused.push(pb::RejectedStream {
+            None => rejected.push(pb::RejectedStream {
                 batch: i as u32,
                 reason: "stream_limit".to_owned(),
                 message: format!(
@@ -108,7 +108,7 @@ fn prepare(shared: &Shared, tenant: TenantId, id: BatchId, encoded: Vec<Bytes>) 
     let record = Record { tenant, id, batches: bytes };
     let encoded = record.encode().map_err(|e| RpcError::Invalid(e.to_string()))?;
     let Record { tenant, id, .. } = record;
-    Ok(Prepared { tenant, id, batches, record: encoded, refused })
+    Ok(Prepared { tenant, id, batches, record: encoded, rejected })
 }
 
 /// Returns true if a row exceeds [`ROW_BYTES_MAX`]. Only batches above that size are decoded.

@@ -130,9 +130,13 @@ pub(crate) fn select(snapshot: &Snapshot, selector: &RowSelector) -> Result<Sele
 pub(crate) fn streams(snapshot: &Snapshot, selector: &RowSelector) -> Result<Vec<pb::StreamInfo>, FileError> {
     let mut found: BTreeMap<Labels, pb::StreamInfo> = BTreeMap::new();
     let mut add = |labels: &Labels, rows: u64, bytes: u64, min: Timestamp, max: Timestamp| {
-        let new =
-            || pb::StreamInfo { labels: labels_to_bytes(labels), min_ns: min.0, max_ns: max.0, rows: 0, bytes: 0 };
-        let info = found.entry(labels.clone()).or_insert_with(new);
+        let info = found.entry(labels.clone()).or_insert_with(|| pb::StreamInfo {
+            labels: labels_to_bytes(labels),
+            min_ns: min.0,
+            max_ns: max.0,
+            rows: 0,
+            bytes: 0,
+        });
         info.rows += rows;
         info.bytes += bytes;
         info.min_ns = info.min_ns.min(min.0);
@@ -144,17 +148,16 @@ pub(crate) fn streams(snapshot: &Snapshot, selector: &RowSelector) -> Result<Vec
         match frozen.backing() {
             Backing::Memory(memtable) => memtables.push(memtable),
             Backing::File(file) => {
-                for s in
-                    file.streams(&selector.tenant, selector.from, selector.to)?.iter().filter(|s| matches(&s.labels))
-                {
-                    add(&s.labels, s.rows, s.raw_bytes, s.tmin, s.tmax);
+                let streams = file.streams(&selector.tenant, selector.from, selector.to)?;
+                for stream in streams.iter().filter(|stream| matches(&stream.labels)) {
+                    add(&stream.labels, stream.rows, stream.raw_bytes, stream.tmin, stream.tmax);
                 }
             }
         }
     }
     for memtable in memtables {
-        for s in memtable.streams(&selector.tenant, &matches, selector.from, selector.to) {
-            add(&s.labels, s.rows, s.raw_bytes, s.min, s.max);
+        for stream in memtable.streams(&selector.tenant, &matches, selector.from, selector.to) {
+            add(&stream.labels, stream.rows, stream.raw_bytes, stream.min, stream.max);
         }
     }
     Ok(found.into_values().collect())

@@ -77,13 +77,14 @@ fn parts(batches: &[StreamBatch], lost: &Dropped, pipeline: &mut Pipeline) -> Re
     let lost_rows = selected(&lost.batches)?;
     let dropped_rows = lost_rows.streams().flat_map(|(labels, range)| {
         let labels = labels_to_bytes(labels);
-        let row = |i| (labels.clone(), lost_rows.timestamps[i], lost_rows.row_hash(i));
-        range.map(row).collect::<Vec<_>>()
+        let lost_rows = &lost_rows;
+        range.map(move |i| pb::DroppedRow {
+            labels: labels.clone(),
+            timestamp_ns: lost_rows.timestamps[i],
+            row_hash: lost_rows.row_hash(i),
+        })
     });
-    let dropped_rows = dropped_rows
-        .take(DROPPED_ROWS_MAX)
-        .map(|(labels, timestamp_ns, row_hash)| pb::DroppedRow { labels, timestamp_ns, row_hash })
-        .collect();
+    let dropped_rows = dropped_rows.take(DROPPED_ROWS_MAX).collect();
     let mut parts: Vec<_> =
         EncodedParts::new(rows).map(|rows| pb::TailPart { rows, ..pb::TailPart::default() }).collect();
     if lost.rows > 0 {

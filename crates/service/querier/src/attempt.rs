@@ -69,10 +69,11 @@ impl Attempt {
     /// # Errors
     /// If a delete request cannot be parsed. Ignoring it would expose deleted rows.
     pub(crate) fn visible(&self) -> Result<Visible, Failure> {
-        let deletion = |deletion: &pb::Deletion| {
-            Deletion::new(&deletion.query, Timestamp(deletion.from_ns), Timestamp(deletion.through_ns))
-        };
-        let deletions = self.deletions.iter().map(deletion).collect::<Result<_, _>>();
+        let deletions: Result<_, _> = self
+            .deletions
+            .iter()
+            .map(|deletion| Deletion::new(&deletion.query, Timestamp(deletion.from_ns), Timestamp(deletion.through_ns)))
+            .collect();
         let deletions = deletions.map_err(|error| Failure::internal(format!("delete request: {error}")))?;
         Ok(Visible::new(self.retention.clone(), self.now, deletions))
     }

@@ -13,7 +13,7 @@ use std::{ops::Range, sync::Arc};
 use skald_logql::{RangeNeed, RowCounts};
 use skald_model::{Labels, Rows, RowsBuilder, TimeSet, Timestamp};
 use skald_retention::Visible;
-use skald_segment::{Histogram, SectionIndex, StreamMeta};
+use skald_segment::{Histogram, SectionIndex};
 
 use minutes::{CountQuery, Handling, Minutes};
 
@@ -72,12 +72,14 @@ pub(crate) fn count(
     let by_level = need.needs_metadata && uses_label(need, Histogram::LEVEL_KEY);
     // The stream table has no levels, and its byte counts include metadata.
     let in_table = !by_level && (!need.needs_lines || index.metadata_keys().is_empty());
-    let mut handling = |(stream, is_selected): (&StreamMeta, &bool)| match is_selected {
-        false => Handling::Unused,
-        true if in_table => minutes.of_stream(&query, stream),
-        true => Handling::Read,
-    };
-    let handlings: Vec<Handling> = index.streams().iter().zip(is_selected).map(&mut handling).collect();
+    let mut handlings = Vec::with_capacity(is_selected.len());
+    for (stream, is_selected) in index.streams().iter().zip(is_selected) {
+        handlings.push(match is_selected {
+            false => Handling::Unused,
+            true if in_table => minutes.of_stream(&query, stream),
+            true => Handling::Read,
+        });
+    }
     let histogram = if handlings.contains(&Handling::Read) { histogram() } else { None };
     let levels = histogram.as_ref().filter(|_| by_level).map_or(&[][..], |histogram| histogram.levels());
     let mut sums = Sums::new(&minutes, levels);

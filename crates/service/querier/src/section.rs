@@ -57,15 +57,18 @@ pub(crate) fn select(
 ) -> Result<Vec<Selected>, Failure> {
     let values: Vec<_> = matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value))).collect();
     let tests: Vec<LabelTest<'_>> = values.iter().map(|(name, test)| (*name, test as _)).collect();
-    let select = |section: Section| {
+    let mut selected = Vec::new();
+    for section in sections {
         time_slice.check()?;
         let mut is_selected = section.index.labels().select(&tests);
         for (is_selected, stream) in is_selected.iter_mut().zip(section.index.streams()) {
             *is_selected = *is_selected && range.contains(&stream.labels);
         }
-        Ok(is_selected.contains(&true).then_some(Selected { section, is_selected }))
-    };
-    sections.into_iter().map(select).filter_map(Result::transpose).collect()
+        if is_selected.contains(&true) {
+            selected.push(Selected { section, is_selected });
+        }
+    }
+    Ok(selected)
 }
 
 /// Counts the `selected` sections as read, and the rest of the `considered` ones as skipped.
@@ -129,15 +132,24 @@ pub(crate) async fn load(
     let _timer = Timer::start(&counters.times.indexes);
     let listed: Vec<Listed> = listed.into_iter().filter(|(_, entry)| may_hold(entry, matchers, range)).collect();
     let around = neighbours(&listed);
-    let load_one = |((reference, entry), around): (Listed, Range<u64>)| async move {
-        // Guards against a gateway bug: another tenant's rows must never be exposed.
-        if entry.key.tenant != *tenant {
-            return Err(Failure::internal("a view held a section of another tenant"));
-        }
-        let index = fetcher.index(counters, tenant, &reference.object, &entry, around).await?;
-        Ok(Section { object: reference.object.into(), entry, index, unfolded: reference.unfolded })
-    };
-    stream::iter(listed.into_iter().zip(around).map(load_one)).buffered(INDEXES_AT_ONCE).try_collect().await
+    let loads =
+        listed.into_iter().zip(around).map(|(listed, around)| load_one(fetcher, counters, tenant, listed, around));
+    stream::iter(loads).buffered(INDEXES_AT_ONCE).try_collect().await
+}
+
+async fn load_one(
+    fetcher: &Fetcher,
+    counters: &Arc<Counters>,
+    tenant: &TenantId,
+    (reference, entry): Listed,
+    around: Range<u64>,
+) -> Result<Section, Failure> {
+    // Guards against a gateway bug: another tenant's rows must never be exposed.
+    if entry.key.tenant != *tenant {
+        return Err(Failure::internal("a view held a section of another tenant"));
+    }
+    let index = fetcher.index(counters, tenant, &reference.object, &entry, around).await?;
+    Ok(Section { object: reference.object.into(), entry, index, unfolded: reference.unfolded })
 }
 
 /// Returns for each section the byte range that covers its index region and nearby regions of other listed sections.
@@ -149,11 +161,13 @@ fn neighbours(listed: &[Listed]) -> Vec<Range<u64>> {
     for regions in objects.values_mut() {
         *regions = join_ranges(regions, RANGE_JOIN_GAP_BYTES, RANGE_JOIN_BYTES_MAX);
     }
-    let around = |(reference, entry): &Listed| {
-        let holds = |range: &&Range<u64>| range.start <= entry.index.start && entry.index.end <= range.end;
-        objects[&*reference.object].iter().find(holds).unwrap_or(&entry.index).clone()
-    };
-    listed.iter().map(around).collect()
+    let mut around = Vec::with_capacity(listed.len());
+    for (reference, SectionEntry { index, .. }) in listed {
+        let regions = &objects[&*reference.object];
+        let covering = regions.iter().find(|region| region.start <= index.start && index.end <= region.end);
+        around.push(covering.unwrap_or(index).clone());
+    }
+    around
 }
 
 #[cfg(test)]

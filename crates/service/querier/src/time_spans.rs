@@ -56,15 +56,15 @@ pub(crate) fn slices(span: Span, rows: u64, limit: u64, direction: Direction) ->
     let mut cuts: Vec<i64> = ENDS.iter().map(|fraction| length / fraction).collect();
     cuts.push(length);
     let mut done = 0;
-    let part = |cut: i64| {
-        let slice = match direction {
+    let mut slices = Vec::with_capacity(cuts.len());
+    for cut in cuts {
+        slices.push(match direction {
             Direction::Forward => (from + done, from + cut),
             Direction::Backward => (to - cut, to - done),
-        };
+        });
         done = cut;
-        slice
-    };
-    cuts.into_iter().map(part).collect()
+    }
+    slices
 }
 
 #[cfg(test)]

@@ -34,15 +34,12 @@ pub(crate) async fn fetch(
     let _timer = Timer::start(&counters.times.view);
     // Maximum number of labels to check per section. More would hardly exclude more sections.
     const LABELS_MAX: usize = 16;
-    let label = |matcher: &Matcher| {
-        only_values(matcher).map(|values| pb::LabelValues { name: matcher.name().to_owned(), values })
-    };
     let request = pb::ViewRequest {
         tenant: tenant.as_str().to_owned(),
         from_ns,
         to_ns,
         need: Some(pb::CommitVector::from(need)),
-        labels: matchers.iter().filter_map(label).take(LABELS_MAX).collect(),
+        labels: matchers.iter().filter_map(label_values).take(LABELS_MAX).collect(),
     };
     let call = |gateway: Arc<dyn GatewayApi>| {
         let request = request.clone();
@@ -73,4 +70,8 @@ pub(crate) async fn fetch(
         pending.extend(others.next().map(call));
     }
     Err(Failure::from(last_error))
+}
+
+fn label_values(matcher: &Matcher) -> Option<pb::LabelValues> {
+    only_values(matcher).map(|values| pb::LabelValues { name: matcher.name().to_owned(), values })
 }

@@ -134,20 +134,21 @@ impl StreamsRequest {
 
 /// Parses the time range as `(start, end)`.
 pub(crate) fn time_range(params: &Params, now_ns: i64) -> Result<(i64, i64), QueryError> {
-    let of = |name: &'static str| {
-        move |error: String| QueryError::bad_request(format!("could not parse '{name}' parameter: {error}"))
-    };
     let since_ns = match params.get("since") {
         "" => SINCE_DEFAULT_NS,
-        text => params::duration(text).map_err(of("since"))?,
+        text => params::duration(text).map_err(|error| bad_parameter("since", &error))?,
     };
-    let end_ns = params::time(params.get("end"), now_ns).map_err(of("end"))?;
+    let end_ns = params::time(params.get("end"), now_ns).map_err(|error| bad_parameter("end", &error))?;
     let start_default = end_ns.min(now_ns).saturating_sub(since_ns);
-    let start_ns = params::time(params.get("start"), start_default).map_err(of("start"))?;
+    let start_ns = params::time(params.get("start"), start_default).map_err(|error| bad_parameter("start", &error))?;
     if end_ns < start_ns {
         return Err(QueryError::bad_request("end timestamp must not be before or equal to start time"));
     }
     Ok((start_ns, end_ns))
+}
+
+fn bad_parameter(name: &str, error: &str) -> QueryError {
+    QueryError::bad_request(format!("could not parse '{name}' parameter: {error}"))
 }
 
 /// Parses the step, in nanoseconds.

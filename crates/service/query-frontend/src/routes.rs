@@ -47,12 +47,11 @@ type App = State<Arc<Shared>>;
 
 /// All routes of the frontend.
 pub(crate) fn router(shared: Arc<Shared>) -> Router {
-    let labels = || read(Endpoint::Labels);
     Router::new()
         .route("/loki/api/v1/query", read(Endpoint::Query))
         .route("/loki/api/v1/query_range", read(Endpoint::QueryRange))
-        .route("/loki/api/v1/labels", labels())
-        .route("/loki/api/v1/label", labels())
+        .route("/loki/api/v1/labels", read(Endpoint::Labels))
+        .route("/loki/api/v1/label", read(Endpoint::Labels))
         .route("/loki/api/v1/label/{name}/values", read_named(Endpoint::LabelValues))
         .route("/loki/api/v1/series", read(Endpoint::Series))
         .route("/loki/api/v1/index/stats", read(Endpoint::IndexStats))

@@ -79,7 +79,7 @@ impl Running {
 
     fn rows(&self) -> Vec<Row> {
         let queries = self.queries.lock();
-        let row = |(id, query): (&u64, &Query)| Row {
+        let rows = queries.iter().map(|(id, query)| Row {
             id: *id,
             tenant: query.tenant.clone(),
             user: query.user.clone(),
@@ -87,8 +87,8 @@ impl Running {
             query: query.text.clone(),
             seconds: query.begun.elapsed().as_secs_f64(),
             bytes_read: query.bytes_read.load(Ordering::Relaxed),
-        };
-        queries.iter().map(row).collect()
+        });
+        rows.collect()
     }
 }
 

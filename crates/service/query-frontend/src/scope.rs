@@ -45,8 +45,13 @@ pub(crate) struct Rewritten {
 
 impl Scope {
     pub(crate) fn new(tenants: Vec<(TenantId, Bound)>) -> Self {
-        let source = |(tenant, bound)| Source { tenant, bound, bytes_read: 0.into(), rewritten: Mutex::default() };
-        Self(tenants.into_iter().map(source).collect())
+        let sources = tenants.into_iter().map(|(tenant, bound)| Source {
+            tenant,
+            bound,
+            bytes_read: 0.into(),
+            rewritten: Mutex::default(),
+        });
+        Self(sources.collect())
     }
 
     pub(crate) fn sources(&self) -> &[Source] {

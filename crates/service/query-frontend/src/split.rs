@@ -86,16 +86,18 @@ pub(crate) fn step_splits(steps: StepSplit, step_ns: i64, interval_ns: i64, long
 pub(crate) fn joined(parts: impl IntoIterator<Item = StepSplit>, step_ns: i64) -> Vec<Vec<StepSplit>> {
     let mut joined: Vec<Vec<StepSplit>> = Vec::new();
     for part in parts {
-        let follows = |before: &&mut Vec<StepSplit>| {
-            before.last().is_some_and(|last| last.end_ns.checked_add(step_ns) == Some(part.start_ns))
-                && part.end_ns.saturating_sub(before[0].start_ns) <= DAY_NS
-        };
-        match joined.last_mut().filter(follows) {
-            Some(before) => before.push(part),
-            None => joined.push(vec![part]),
+        match joined.last_mut() {
+            Some(run) if continues(run, part, step_ns) => run.push(part),
+            _ => joined.push(vec![part]),
         }
     }
     joined
+}
+
+/// Whether `part` directly follows `run` and keeps it within a day.
+fn continues(run: &[StepSplit], part: StepSplit, step_ns: i64) -> bool {
+    run.last().is_some_and(|last| last.end_ns.checked_add(step_ns) == Some(part.start_ns))
+        && part.end_ns.saturating_sub(run[0].start_ns) <= DAY_NS
 }
 
 /// The least multiple of `interval` greater than `t`.

@@ -46,11 +46,12 @@ impl Engine {
         parts: &[Part],
         kind: SurveyKind,
     ) -> Result<Option<Vec<pb::SurveyOutcome>>, QueryError> {
-        let run = |&(LogSplit { from_ns, to_ns }, bytes_max): &Part| {
+        let mut tasks = Vec::with_capacity(parts.len());
+        for &(LogSplit { from_ns, to_ns }, bytes_max) in parts {
             let range = TimeRange::from_ns(from_ns, to_ns);
-            self.tasks.run(request, SurveyTask { query: query.to_owned(), range, bytes_max, kind: kind.clone() })
-        };
-        let tasks: Vec<_> = parts.iter().map(run).collect();
+            let task = SurveyTask { query: query.to_owned(), range, bytes_max, kind: kind.clone() };
+            tasks.push(self.tasks.run(request, task));
+        }
         self.metrics.partitions.inc_by(tasks.len() as u64);
         let (mut running, mut outcomes) = (stream::iter(tasks).buffered(request.parallelism), Vec::new());
         loop {

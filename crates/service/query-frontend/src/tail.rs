@@ -142,17 +142,20 @@ async fn bounded_path(uri: Uri, bound: Bound) -> Result<String, String> {
     if bound.is_open() {
         return Ok(uri.path_and_query().map_or("", |p| p.as_str()).to_owned());
     }
-    let rewrite = move || {
-        let params = Params::parse("", uri.query().unwrap_or(""))?;
-        let mut expr = skald_logql::parse_log_selector(params.get("query")).map_err(|error| error.to_string())?;
-        bound.apply_to(&mut expr);
-        let query = expr.to_string();
-        let pairs = params.iter().filter(|(name, _)| *name != "query").chain([("query", query.as_str())]);
-        let pair =
-            |(name, value)| format!("{}={}", utf8_percent_encode(name, ESCAPED), utf8_percent_encode(value, ESCAPED));
-        Ok(format!("{}?{}", uri.path(), pairs.map(pair).collect::<Vec<_>>().join("&")))
-    };
-    blocking(rewrite).await.map_err(|error| error.to_string())?
+    blocking(move || rewrite_path(&uri, &bound)).await.map_err(|error| error.to_string())?
+}
+
+/// Adds `bound` to the `query` parameter of `uri`. CPU-bound.
+fn rewrite_path(uri: &Uri, bound: &Bound) -> Result<String, String> {
+    let params = Params::parse("", uri.query().unwrap_or(""))?;
+    let mut expr = skald_logql::parse_log_selector(params.get("query")).map_err(|error| error.to_string())?;
+    bound.apply_to(&mut expr);
+    let query = expr.to_string();
+    let pairs = params.iter().filter(|(name, _)| *name != "query").chain([("query", query.as_str())]);
+    let pairs: Vec<_> = pairs
+        .map(|(name, value)| format!("{}={}", utf8_percent_encode(name, ESCAPED), utf8_percent_encode(value, ESCAPED)))
+        .collect();
+    Ok(format!("{}?{}", uri.path(), pairs.join("&")))
 }
 
 /// Opens a tail at a querier. On failure, returns the response for the client.

@@ -108,11 +108,6 @@ impl VolumeRequest {
     /// Returns the points of the result, which are the ends of steps aligned to multiples of the step. The first and
     /// last step are clipped to the request's range, which is widened to whole milliseconds.
     pub(crate) fn points(&self) -> Vec<Points> {
-        let one = |at_ns: i64, range_ns: i64| Points {
-            steps: StepSplit { start_ns: at_ns, end_ns: at_ns },
-            step_ns: 0,
-            range_ns: range_ns.max(MILLISECOND_NS),
-        };
         let step_ns = self.step_ns;
         let start_ns = self.start_ns.saturating_sub(self.start_ns.rem_euclid(MILLISECOND_NS));
         let end_ns =
@@ -122,16 +117,16 @@ impl VolumeRequest {
             step_ns => start_ns.saturating_sub(start_ns.rem_euclid(step_ns)).saturating_add(step_ns),
         };
         if first_ns >= end_ns {
-            return vec![one(end_ns, end_ns.saturating_sub(start_ns))];
+            return vec![single_point(end_ns, end_ns.saturating_sub(start_ns))];
         }
-        let mut points = vec![one(first_ns, first_ns - start_ns)];
+        let mut points = vec![single_point(first_ns, first_ns - start_ns)];
         // The last whole step that ends before the request does.
         let last_ns = first_ns + (end_ns - first_ns - 1) / step_ns * step_ns;
         if last_ns > first_ns {
             let steps = StepSplit { start_ns: first_ns + step_ns, end_ns: last_ns };
             points.push(Points { steps, step_ns, range_ns: step_ns });
         }
-        points.push(one(end_ns, end_ns - last_ns));
+        points.push(single_point(end_ns, end_ns - last_ns));
         points
     }
 
@@ -187,6 +182,11 @@ impl VolumeRequest {
             format!("these are the {SERIES_MAX} largest volumes, there may be more; name fewer streams or labels")
         })
     }
+}
+
+/// Returns one point at `at_ns` that covers `range_ns`, or at least a millisecond.
+fn single_point(at_ns: i64, range_ns: i64) -> Points {
+    Points { steps: StepSplit { start_ns: at_ns, end_ns: at_ns }, step_ns: 0, range_ns: range_ns.max(MILLISECOND_NS) }
 }
 
 /// Sort key: largest first, then by name.

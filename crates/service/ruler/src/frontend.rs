@@ -134,16 +134,18 @@ fn tag(rule: &str) -> String {
 
 fn parse_response(body: &[u8]) -> Result<Vec<Sample>, String> {
     let body: Body = serde_json::from_slice(body).map_err(|error| format!("no answer to a metric query: {error}"))?;
-    let sample = |labels: Labels, value: &str| -> Result<Sample, String> {
-        let value = value.parse().map_err(|_| format!("'{value}' is not a number"))?;
-        Ok(Sample { labels, value })
-    };
     match body.data.result {
-        Answer::Scalar((_, value)) => Ok(vec![sample(Labels::empty(), &value)?]),
-        Answer::Vector(elements) => {
-            elements.into_iter().map(|element| sample(Labels::from_pairs(element.metric), &element.value.1)).collect()
-        }
+        Answer::Scalar((_, value)) => Ok(vec![parse_sample(Labels::empty(), &value)?]),
+        Answer::Vector(elements) => elements
+            .into_iter()
+            .map(|element| parse_sample(Labels::from_pairs(element.metric), &element.value.1))
+            .collect(),
     }
+}
+
+fn parse_sample(labels: Labels, value: &str) -> Result<Sample, String> {
+    let value = value.parse().map_err(|_| format!("'{value}' is not a number"))?;
+    Ok(Sample { labels, value })
 }
 
 #[cfg(test)]

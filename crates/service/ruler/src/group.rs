@@ -71,13 +71,13 @@ impl Group {
         config: &RulerConfig,
         metrics: &Metrics,
     ) -> Result<Self, String> {
-        let compile = |rule: &skald_rules::Rule| {
-            Ok(match rule.kind() {
+        let mut rules = Vec::with_capacity(definition.rules.len());
+        for rule in &definition.rules {
+            rules.push(match rule.kind() {
                 RuleKind::Alerting => Compiled::Alerting(AlertingRule::new(&definition, rule)?),
                 RuleKind::Recording => Compiled::Recording(RecordingRule::new(&definition, rule)),
-            })
-        };
-        let rules = definition.rules.iter().map(compile).collect::<Result<Vec<_>, String>>()?;
+            });
+        }
         let status = GroupStatus { rules: vec![RuleStatus::default(); rules.len()], ..GroupStatus::default() };
         let interval_ns = interval_ns(&definition, config);
         let metrics = metrics.group(&key, rules.len(), interval_ns);

@@ -4,9 +4,15 @@
 
 /// Replaces each byte that some store cannot hold, and a leading dot, with `=` and two hex digits.
 pub(crate) fn escape(text: &str) -> String {
-    let plain = |i: usize, b: u8| b.is_ascii_alphanumeric() || b"-_".contains(&b) || (b == b'.' && i > 0);
-    let part = |(i, b): (usize, u8)| if plain(i, b) { char::from(b).to_string() } else { format!("={b:02x}") };
-    text.bytes().enumerate().map(part).collect()
+    let mut escaped = String::with_capacity(text.len());
+    for (i, byte) in text.bytes().enumerate() {
+        if byte.is_ascii_alphanumeric() || b"-_".contains(&byte) || (byte == b'.' && i > 0) {
+            escaped.push(char::from(byte));
+        } else {
+            escaped += &format!("={byte:02x}");
+        }
+    }
+    escaped
 }
 
 /// Reverses [`escape`]. Returns `None` for malformed input.

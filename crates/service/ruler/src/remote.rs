@@ -102,16 +102,15 @@ fn relabel<'s>(samples: &'s [Recorded], steps: &Relabeling) -> Cow<'s, [Recorded
 
 /// Encodes the body of a request.
 fn encode(samples: &[Recorded]) -> Vec<u8> {
-    let series = |sample: &Recorded| wire::TimeSeries {
-        labels: sample
-            .labels
-            .iter()
-            .map(|(name, value)| wire::Label { name: name.to_owned(), value: value.to_owned() })
-            .collect(),
-        samples: vec![wire::Sample { value: sample.value, timestamp: sample.time_ms }],
-    };
-    let body = wire::WriteRequest { timeseries: samples.iter().map(series).collect() }.encode_to_vec();
+    let body = wire::WriteRequest { timeseries: samples.iter().map(time_series).collect() }.encode_to_vec();
     snap::raw::Encoder::new().compress_vec(&body).expect("a request is far below snappy's four gigabytes")
+}
+
+fn time_series(sample: &Recorded) -> wire::TimeSeries {
+    let labels =
+        sample.labels.iter().map(|(name, value)| wire::Label { name: name.to_owned(), value: value.to_owned() });
+    let samples = vec![wire::Sample { value: sample.value, timestamp: sample.time_ms }];
+    wire::TimeSeries { labels: labels.collect(), samples }
 }
 
 /// Configuration of the receivers of all tenants.

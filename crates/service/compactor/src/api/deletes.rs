@@ -182,8 +182,7 @@ impl Params {
         if self.query.is_empty() {
             return Err("query not set".into());
         }
-        let invalid = |_| "invalid query expression".to_owned();
-        let log = parse_log_selector_allow_empty(&self.query).map_err(|_| invalid(()))?;
+        let log = parse_log_selector_allow_empty(&self.query).map_err(|_| "invalid query expression".to_owned())?;
         if self.start.is_empty() {
             return Err("start time not set".into());
         }
@@ -211,7 +210,7 @@ impl Params {
             }
         }
         // A query that parses may still contain an invalid pattern or template.
-        Deletion::new(&self.query, from, through).map_err(|_| invalid(()))?;
+        Deletion::new(&self.query, from, through).map_err(|_| "invalid query expression".to_owned())?;
         Ok((from, through))
     }
 }

@@ -49,14 +49,9 @@ impl RequestStore {
 
     /// Adds a request and returns its number. Queries that start afterwards hide its rows.
     pub(crate) async fn add(&self, request: DeleteRequest) -> Result<u64, CompactError> {
-        let identity = |stored: &DeleteRequest| {
-            (stored.tenant.clone(), stored.query.clone(), stored.from, stored.through, stored.created_at)
-        };
-        let number = |root: &Root| {
-            root.deletes.iter().find(|stored| identity(stored) == identity(&request)).map(|stored| stored.number)
-        };
-        let newest = self.commit(DeleteChange::Add(request.clone()), |root| number(root).is_none()).await?;
-        Ok(number(newest.root()).expect("the commit added the request"))
+        let newest =
+            self.commit(DeleteChange::Add(request.clone()), |root| stored_number(root, &request).is_none()).await?;
+        Ok(stored_number(newest.root(), &request).expect("the commit added the request"))
     }
 
     /// Cancels a request: no more rows are removed for it, and the remaining ones become visible again. Returns `false`
@@ -93,4 +88,16 @@ impl RequestStore {
         }
         Err(CatalogError::Moving { shard: self.catalog.shard() }.into())
     }
+}
+
+/// Returns the number of `request` if `root` has it.
+fn stored_number(root: &Root, request: &DeleteRequest) -> Option<u64> {
+    let stored = root.deletes.iter().find(|stored| {
+        stored.tenant == request.tenant
+            && stored.query == request.query
+            && stored.from == request.from
+            && stored.through == request.through
+            && stored.created_at == request.created_at
+    })?;
+    Some(stored.number)
 }

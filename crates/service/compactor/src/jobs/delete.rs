@@ -178,8 +178,8 @@ impl DeleteJob {
         if let Some(moved) = self.dead_sections.evacuate(context, &done).await? {
             return Ok(Some(moved));
         }
-        let finish = |request: &DeleteRequest| DeleteChange::Finish { number: request.number, at: now };
-        let mut deletes: Vec<DeleteChange> = done.iter().map(finish).collect();
+        let mut deletes: Vec<DeleteChange> =
+            done.iter().map(|request| DeleteChange::Finish { number: request.number, at: now }).collect();
         let base = context.state.content();
         deletes.extend(old_records(&base.root().deletes, now).map(DeleteChange::Forget));
         if deletes.is_empty() {

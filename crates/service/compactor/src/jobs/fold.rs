@@ -79,7 +79,8 @@ impl FoldInput {
                 inputs.entry(key).or_default().push(Input { object: object.object.clone(), section });
             }
         }
-        let group = |(key, inputs)| Group { key, inputs, target_run: None, existing: Vec::new() };
-        Self { groups: inputs.into_iter().map(group).collect(), objects, ended }
+        let groups =
+            inputs.into_iter().map(|(key, inputs)| Group { key, inputs, target_run: None, existing: Vec::new() });
+        Self { groups: groups.collect(), objects, ended }
     }
 }

@@ -22,6 +22,13 @@ struct Idle {
     since: Duration,
 }
 
+impl Idle {
+    /// Whether the empty plan still holds for `generation` at time `now`.
+    fn is_current(self, generation: u64, now: Duration) -> bool {
+        self.generation == generation && now.saturating_sub(self.since) < REPLAN_INTERVAL
+    }
+}
+
 /// Merges folded sections.
 #[derive(Default)]
 pub(crate) struct MergeJob {
@@ -37,9 +44,7 @@ impl MergeJob {
         forced: bool,
     ) -> Result<Option<FoldSummary>, CompactError> {
         let (generation, elapsed) = (context.state.generation(), context.clock.now());
-        let is_current =
-            |idle: Idle| idle.generation == generation && elapsed.saturating_sub(idle.since) < REPLAN_INTERVAL;
-        if !forced && self.idle.is_some_and(is_current) {
+        if !forced && self.idle.is_some_and(|idle| idle.is_current(generation, elapsed)) {
             return Ok(None);
         }
         let base = context.state.content();

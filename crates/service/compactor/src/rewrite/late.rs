@@ -6,11 +6,12 @@
 
 use std::collections::HashSet;
 
+use bytes::Bytes;
 use skald_model::{Labels, Rows};
 use skald_runtime::blocking;
 use skald_segment::{Columns, LineSelection, MetadataSelection, PageRead, SegmentError, plan_read};
 
-use super::{group::Input, pack::PackWriter, pages::read_indexes, reader::Reader, rows::RowCounts};
+use super::{damage::Damage, group::Input, pack::PackWriter, pages::read_indexes, reader::Reader, rows::RowCounts};
 use crate::error::CompactError;
 
 /// Selects only the timestamp column.
@@ -57,12 +58,6 @@ pub(super) async fn find_existing(
             instants.extend(rows.timestamps[range].iter().map(|&time| (labels.hash64(), time)));
         }
     }
-    let collides = |rows: &Rows| {
-        rows.streams().any(|(labels, range)| {
-            let stream = labels.hash64();
-            rows.timestamps[range].iter().any(|&time| instants.contains(&(stream, time)))
-        })
-    };
     let overlapping: Vec<&Input> = existing.iter().filter(|input| input.section.overlaps(from, to)).collect();
     for input in overlapping {
         let (_, mut indexes) = read_indexes(reader, std::slice::from_ref(input)).await?;
@@ -72,7 +67,9 @@ pub(super) async fn find_existing(
         let mut colliding: HashSet<u32> = HashSet::new();
         for pages in times.chunks(PAGES_PER_BATCH) {
             let decoded = read(reader, input, pages).await?;
-            colliding.extend(pages.iter().zip(&decoded).filter(|(_, rows)| collides(rows)).map(|(page, _)| page.page));
+            colliding.extend(
+                pages.iter().zip(&decoded).filter(|(_, rows)| collides(rows, &instants)).map(|(page, _)| page.page),
+            );
         }
         let whole = plan_read(&index, &is_selected, from, to, &Columns::ALL).pages;
         let whole: Vec<PageRead> = whole.into_iter().filter(|page| colliding.contains(&page.page)).collect();
@@ -88,6 +85,14 @@ pub(super) async fn find_existing(
         }
     }
     Ok(found)
+}
+
+/// Whether any of `rows` has one of the `instants`, which are pairs of stream hash and timestamp.
+fn collides(rows: &Rows, instants: &HashSet<(u64, i64)>) -> bool {
+    rows.streams().any(|(labels, range)| {
+        let stream = labels.hash64();
+        rows.timestamps[range].iter().any(|&time| instants.contains(&(stream, time)))
+    })
 }
 
 /// Writes the rows of `late` that are not in `existing`.
@@ -110,14 +115,19 @@ async fn read(reader: &Reader, input: &Input, pages: &[PageRead]) -> Result<Vec<
     let ranges: Vec<_> = pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect();
     let fetched = reader.pages(&input.object, &ranges).await?;
     let (pages, object, damage) = (pages.to_vec(), input.object.clone(), reader.damage.clone());
-    let decode = move || {
-        let mut at = 0;
-        let decode_one = |page: &PageRead| {
-            at += page.ranges.len();
-            let rows = page.decode(&fetched[at - page.ranges.len()..at]);
-            Ok(damage.part(&object, &page.ranges, rows)?.unwrap_or_default())
-        };
-        pages.iter().map(decode_one).collect::<Result<Vec<Rows>, SegmentError>>()
-    };
-    blocking(decode).await.map_err(CompactError::from_blocking)?.map_err(CompactError::damaged(&input.object))
+    let decoded = blocking(move || decode(&pages, &fetched, &object, &damage)).await;
+    decoded.map_err(CompactError::from_blocking)?.map_err(CompactError::damaged(&input.object))
+}
+
+/// Decodes `pages` from `fetched`, which holds the bytes of all their ranges in order.
+fn decode(pages: &[PageRead], fetched: &[Bytes], object: &str, damage: &Damage) -> Result<Vec<Rows>, SegmentError> {
+    let mut decoded = Vec::with_capacity(pages.len());
+    let mut start = 0;
+    for page in pages {
+        let end = start + page.ranges.len();
+        let rows = page.decode(&fetched[start..end]);
+        decoded.push(damage.part(object, &page.ranges, rows)?.unwrap_or_default());
+        start = end;
+    }
+    Ok(decoded)
 }

@@ -23,18 +23,16 @@ pub(super) async fn read_indexes<'a>(
     reader: &Reader,
     inputs: &'a [Input],
 ) -> Result<(Vec<&'a Input>, Vec<SectionIndex>), CompactError> {
-    let read = |input: &Input| {
-        let input = input.clone();
-        async move {
-            let bytes = reader.index(&input.object, &input.section.index).await?;
-            let index = SectionIndex::decode(&input.section, &bytes);
-            let ranges = std::slice::from_ref(&input.section.index);
-            reader.damage.part(&input.object, ranges, index).map_err(CompactError::damaged(&input.object))
-        }
-    };
-    let reads: Vec<_> = inputs.iter().map(read).collect();
+    let reads: Vec<_> = inputs.iter().map(|input| read_index(reader, input)).collect();
     let indexes: Vec<_> = stream::iter(reads).buffered(INPUT_READS_MAX).try_collect().await?;
     Ok(inputs.iter().zip(indexes).filter_map(|(input, index)| Some((input, index?))).unzip())
+}
+
+async fn read_index(reader: &Reader, input: &Input) -> Result<Option<SectionIndex>, CompactError> {
+    let bytes = reader.index(&input.object, &input.section.index).await?;
+    let index = SectionIndex::decode(&input.section, &bytes);
+    let ranges = std::slice::from_ref(&input.section.index);
+    reader.damage.part(&input.object, ranges, index).map_err(CompactError::damaged(&input.object))
 }
 
 /// Fetches the pages of `slice` from one input. `only` restricts them to the given streams.

@@ -51,12 +51,11 @@ impl Reader {
         sections: impl IntoIterator<Item = (&'a Arc<str>, &'a Range<u64>, &'a Range<u64>)>,
     ) -> Self {
         let mut objects: HashMap<Arc<str>, Object> = HashMap::new();
-        let join = |a: &mut Range<u64>, b: &Range<u64>| *a = a.start.min(b.start)..a.end.max(b.end);
         for (object, data, index) in sections {
             match objects.get_mut(object) {
                 Some(regions) => {
-                    join(&mut regions.data.needed, data);
-                    join(&mut regions.index.needed, index);
+                    widen(&mut regions.data.needed, data);
+                    widen(&mut regions.index.needed, index);
                 }
                 None => {
                     let regions = Object { data: Region::new(data.clone()), index: Region::new(index.clone()) };
@@ -100,6 +99,11 @@ impl Reader {
         *region.buffer.lock() = (range.start, bytes);
         Ok(found)
     }
+}
+
+/// Widens `range` to cover `other`.
+fn widen(range: &mut Range<u64>, other: &Range<u64>) {
+    *range = range.start.min(other.start)..range.end.max(other.end);
 }
 
 #[cfg(test)]

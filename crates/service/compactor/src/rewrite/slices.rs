@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 use skald_model::{Labels, Timestamp};
-use skald_segment::{SectionIndex, StreamMeta};
+use skald_segment::SectionIndex;
 
 /// Rows of the streams `first..=last` in `from..to`. A `to` of [`Timestamp::MAX`] means unbounded.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,18 +37,17 @@ pub(super) struct StreamSize {
 
 /// The sorted streams of several sections with their sizes, including their share of the page tables.
 pub(super) fn sizes(indexes: &[SectionIndex]) -> Vec<StreamSize> {
-    let size = |stream: &StreamMeta, table_bytes: u64| StreamSize {
-        labels: stream.labels.clone(),
-        raw_bytes: stream.raw_bytes + stream.rows * table_bytes,
-        tmin: stream.tmin,
-        tmax: stream.tmax,
-    };
-    let of_index = |index: &SectionIndex| {
+    let mut sizes = Vec::new();
+    for index in indexes {
         let rows: u64 = index.streams().iter().map(|stream| stream.rows).sum();
-        let table_bytes = index.page_table_bytes() as u64 / rows.max(1);
-        index.streams().iter().map(|stream| size(stream, table_bytes)).collect::<Vec<_>>()
-    };
-    let mut sizes: Vec<StreamSize> = indexes.iter().flat_map(of_index).collect();
+        let table_bytes_per_row = index.page_table_bytes() as u64 / rows.max(1);
+        sizes.extend(index.streams().iter().map(|stream| StreamSize {
+            labels: stream.labels.clone(),
+            raw_bytes: stream.raw_bytes + stream.rows * table_bytes_per_row,
+            tmin: stream.tmin,
+            tmax: stream.tmax,
+        }));
+    }
     // Each section's streams are already sorted, and the stable sort merges such runs quickly.
     sizes.sort_by(|a, b| a.labels.cmp(&b.labels));
     sizes.dedup_by(|duplicate, kept| {
@@ -99,18 +98,14 @@ fn cut_stream(size: &StreamSize, raw_bytes_max: u64) -> Vec<Slice> {
     // With fewer nanoseconds than parts, each nanosecond gets one slice.
     let step = (span / parts).max(1);
     let parts = parts.min(span / step + 1);
-    let bound = |part: u64| match part {
-        0 => Timestamp::MIN,
-        p if p == parts => Timestamp::MAX,
-        p => size.tmin.saturating_add((p * step) as i64),
-    };
-    let slice = |part: u64| Slice {
-        first: size.labels.clone(),
-        last: size.labels.clone(),
-        from: bound(part),
-        to: bound(part + 1),
-    };
-    (0..parts).map(slice).collect()
+    let mut slices = Vec::new();
+    let mut from = Timestamp::MIN;
+    for part in 1..=parts {
+        let to = if part == parts { Timestamp::MAX } else { size.tmin.saturating_add((part * step) as i64) };
+        slices.push(Slice { first: size.labels.clone(), last: size.labels.clone(), from, to });
+        from = to;
+    }
+    slices
 }
 
 #[cfg(test)]

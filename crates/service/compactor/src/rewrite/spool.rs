@@ -28,23 +28,24 @@ const FILE_PREFIX: &str = "pack-";
 ///
 /// Other files stay, because Loki's compactor may have used the same directory.
 pub(super) fn prepare(directory: &Path) -> Option<Arc<Path>> {
-    let remove_packs = || {
-        fs::create_dir_all(directory)?;
-        for entry in fs::read_dir(directory)? {
-            let entry = entry?;
-            if entry.file_name().as_encoded_bytes().starts_with(FILE_PREFIX.as_bytes()) {
-                fs::remove_file(entry.path())?;
-            }
-        }
-        io::Result::Ok(())
-    };
-    match remove_packs() {
+    match create_and_clean(directory) {
         Ok(()) => Some(directory.into()),
         Err(error) => {
             tracing::warn!(%error, directory = %directory.display(), "no room for packs on disk, memory holds them");
             None
         }
     }
+}
+
+fn create_and_clean(directory: &Path) -> io::Result<()> {
+    fs::create_dir_all(directory)?;
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_name().as_encoded_bytes().starts_with(FILE_PREFIX.as_bytes()) {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
 }
 
 /// Buffer for one pack. Writing to it never fails.

@@ -41,11 +41,14 @@ pub(crate) fn encode<W: Write>(
             }
         }
     }
-    let receipt = |(distributor, numbers): (String, Vec<u64>)| Receipt {
-        distributor,
-        batches: numbers.into_iter().map(|n| n..=n).collect(),
-    };
-    let receipts = memtable.pushes().into_iter().map(receipt).collect();
+    let receipts = memtable
+        .pushes()
+        .into_iter()
+        .map(|(distributor, numbers)| Receipt {
+            distributor,
+            batches: numbers.into_iter().map(|number| number..=number).collect(),
+        })
+        .collect();
     writer.finish(Some(CommitInfo { position: position.clone(), flush_id, row_hash: 0, receipts }))
 }
 

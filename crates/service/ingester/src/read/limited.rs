@@ -51,8 +51,8 @@ pub(crate) fn limited(
         }
         let rows = batch.rows();
         let inside = |&i: &u32| {
-            let t = rows.timestamps[i as usize];
-            t >= selector.from.0 && (t < selector.to.0 || selector.to.0 == i64::MAX) && top.is_candidate(t)
+            let time = rows.timestamps[i as usize];
+            time >= selector.from.0 && (time < selector.to.0 || selector.to.0 == i64::MAX) && top.is_candidate(time)
         };
         let selection: Vec<u32> = (0..rows.len() as u32).filter(inside).collect();
         let rows = if selection.len() == rows.len() { rows } else { rows.gather(&selection) };

@@ -86,17 +86,19 @@ pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutc
         }
         evaluation = query.read(span, listed, evaluation).await?;
     }
-    let finish = move |_: &TimeSlice| {
-        let Evaluation { evaluator, .. } = evaluation;
-        query.attempt.counters.pipeline(query.expr.to_string(), evaluator.rows_left());
-        let entries = evaluator.finish();
-        // While they are encoded, the entries are in memory twice.
-        query.attempt.reserve(2 * entries.bytes() as u64)?;
-        let entries = entries.encode();
-        query.attempt.budget.charge(entries.len())?;
-        Ok(pb::LogOutcome { entries: entries.into() })
-    };
-    on_thread(&attempt.workers, finish).await
+    on_thread(&attempt.workers, move |_| finish(&query, evaluation)).await
+}
+
+/// Ends the evaluation and encodes its entries.
+fn finish(query: &Query, evaluation: Evaluation) -> Result<pb::LogOutcome, Failure> {
+    let Evaluation { evaluator, .. } = evaluation;
+    query.attempt.counters.pipeline(query.expr.to_string(), evaluator.rows_left());
+    let entries = evaluator.finish();
+    // While they are encoded, the entries are in memory twice.
+    query.attempt.reserve(2 * entries.bytes() as u64)?;
+    let entries = entries.encode();
+    query.attempt.budget.charge(entries.len())?;
+    Ok(pb::LogOutcome { entries: entries.into() })
 }
 
 /// Compiles a query and removes hidden rows from those that the ingesters `sent`.

@@ -8,7 +8,10 @@ use skald_wire::{
     task::{LeafTask, MetricTask},
 };
 
-use super::{range, scan};
+use super::{
+    range,
+    scan::{self, Scan},
+};
 use crate::{attempt::Attempt, counters::Timer, cpu::on_thread, error::Failure};
 
 /// Runs a metric task.
@@ -42,20 +45,8 @@ async fn run(
     max_series: usize,
 ) -> Result<pb::MetricOutcome, Failure> {
     let (owned_attempt, owned_task, streams) = (attempt.clone(), task.clone(), streams.clone());
-    let compile = move |_: &TimeSlice| {
-        // The frontend has checked the query against the tenant's limits.
-        let expr = skald_logql::parse_allow_empty(&owned_task.query)?;
-        if matches!(expr, Expr::Log(_)) {
-            return Err(Failure::bad_request("a metric task with a log query"));
-        }
-        let params =
-            MetricParams { start: owned_task.start, end: owned_task.end, step_ns: owned_task.step_ns, max_series };
-        let mut evaluator = MetricEvaluator::new(&expr, params)?.with_budget(&owned_attempt.budget);
-        evaluator.set_now(Timestamp(owned_attempt.cluster.clock.now_ns()));
-        let scans = scan::scans(evaluator.needs(), &streams, owned_task.without_metadata);
-        Ok((evaluator, scans))
-    };
-    let (mut evaluator, scans) = on_thread(&attempt.workers, compile).await?;
+    let (mut evaluator, scans) =
+        on_thread(&attempt.workers, move |_| compile(&owned_attempt, &owned_task, &streams, max_series)).await?;
     for scan in scans {
         evaluator = range::read(attempt, scan, task, evaluator).await?;
     }
@@ -68,6 +59,25 @@ async fn run(
         Ok(outcome(evaluator.finish()?))
     };
     on_thread(&attempt.workers, finish).await
+}
+
+/// Compiles the query of `task`. Returns its evaluator and the scans that feed it.
+fn compile(
+    attempt: &Attempt,
+    task: &MetricTask,
+    streams: &StreamRange,
+    max_series: usize,
+) -> Result<(MetricEvaluator, Vec<Scan>), Failure> {
+    // The frontend has checked the query against the tenant's limits.
+    let expr = skald_logql::parse_allow_empty(&task.query)?;
+    if matches!(expr, Expr::Log(_)) {
+        return Err(Failure::bad_request("a metric task with a log query"));
+    }
+    let params = MetricParams { start: task.start, end: task.end, step_ns: task.step_ns, max_series };
+    let mut evaluator = MetricEvaluator::new(&expr, params)?.with_budget(&attempt.budget);
+    evaluator.set_now(Timestamp(attempt.cluster.clock.now_ns()));
+    let scans = scan::scans(evaluator.needs(), streams, task.without_metadata);
+    Ok((evaluator, scans))
 }
 
 fn outcome(result: MetricResult) -> pb::MetricOutcome {

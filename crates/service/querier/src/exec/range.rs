@@ -27,7 +27,7 @@ use crate::{
     ingesters::IngesterRows,
     prune::{self, Part, parts},
     section::{self, Selected},
-    source::{Chain, Content, Fetching},
+    source::{Chain, Content, Fetching, Source},
 };
 
 /// Number of sections without duplicates that are fetched at a time, so that fetching overlaps reading.
@@ -131,26 +131,29 @@ impl Reader<'_> {
     ) -> Result<MetricEvaluator, Failure> {
         let (parts, mut evaluator) = self.counted(parts(sections, times), evaluator).await?;
         let columns = self.scan.columns();
-        let prefetch = async |parts: &[Part<'_>]| {
-            let mut fetching = Fetching::new(Content::Whole, &self.attempt.workers);
-            let mut remaining = prune::pages(self.attempt, &self.scan.page_filter, parts.to_vec(), &columns).await?;
-            fields::narrow(self.attempt, &self.scan, &mut remaining).await?;
-            let sources = fetching.sections(self.attempt, remaining);
-            Ok::<_, Failure>((fetching, sources))
-        };
         let mut chunks = parts.chunks(SECTIONS_AHEAD / 2);
-        let mut prefetch_next = async || match chunks.next() {
-            Some(parts) => prefetch(parts).await.map(Some),
-            None => Ok(None),
-        };
-        let mut prefetched = prefetch_next().await?;
+        let mut prefetched = self.prefetch(chunks.next(), &columns).await?;
         // `_fetching` must outlive the evaluation, since dropping it cancels the fetches.
         while let Some((_fetching, sources)) = prefetched {
             let evaluated = fields::evaluate(self.attempt, &self.scan, Chain::new(sources), evaluator);
             // Poll both, so that the next sections arrive meanwhile and do not hold resources that others wait for.
-            (evaluator, prefetched) = tokio::try_join!(evaluated, prefetch_next())?;
+            (evaluator, prefetched) = tokio::try_join!(evaluated, self.prefetch(chunks.next(), &columns))?;
         }
         Ok(evaluator)
+    }
+
+    /// Starts fetching the pages of `parts`. Returns `None` if there are no more parts.
+    async fn prefetch(
+        &self,
+        parts: Option<&[Part<'_>]>,
+        columns: &Columns,
+    ) -> Result<Option<(Fetching, Vec<Source>)>, Failure> {
+        let Some(parts) = parts else { return Ok(None) };
+        let mut fetching = Fetching::new(Content::Whole, &self.attempt.workers);
+        let mut remaining = prune::pages(self.attempt, &self.scan.page_filter, parts.to_vec(), columns).await?;
+        fields::narrow(self.attempt, &self.scan, &mut remaining).await?;
+        let sources = fetching.sections(self.attempt, remaining);
+        Ok(Some((fetching, sources)))
     }
 
     /// Counts rows from the indexes where possible, and returns the parts that must still be read.

@@ -32,6 +32,9 @@ const ROW_BYTES: u64 = 16;
 /// Maximum number of shards. Each one queries the ingesters and reads the indexes again.
 const SHARDS_MAX: u64 = 256;
 
+/// Estimated bytes to read per stream of a section.
+type StreamSizes = Vec<(Labels, u64)>;
+
 /// Divides the streams of `scan` into shards; indivisible streams give a single shard. Returns `None` if the scan is
 /// within the task's `bytes_max`.
 pub(super) async fn divide(
@@ -43,37 +46,49 @@ pub(super) async fn divide(
     let bytes_max = task.bytes_max;
     let gain = if task.divisible && scan.fields.is_some() && scan.need.needs_lines { COLUMNS_GAIN } else { 1 };
     let (owned_attempt, scanned, all) = (attempt.clone(), scan.clone(), sections.clone());
-    let measure = move |time_slice: &TimeSlice| {
-        let visible = owned_attempt.visible()?;
-        let mut total = 0;
-        let mut measured = Vec::with_capacity(all.len());
-        for section in all.iter() {
-            time_slice.check()?;
-            let sizes = sizes(section, &scanned.need, &visible);
-            total += sizes.iter().map(|(_, bytes)| bytes).sum::<u64>();
-            measured.push(sizes);
-        }
-        Ok((total > bytes_max).then_some(measured))
-    };
+    let measure =
+        move |time_slice: &TimeSlice| measure(&all, &scanned.need, &owned_attempt.visible()?, bytes_max, time_slice);
     let Some(sizes) = on_thread(&attempt.workers, measure).await? else { return Ok(None) };
     let passing = passing(attempt, scan, sections, gain).await?;
-    let divide = move |_: &TimeSlice| {
-        let mut weights: BTreeMap<Labels, u64> = BTreeMap::new();
-        for (sizes, (passing, all)) in sizes.into_iter().zip(passing) {
-            for (stream, bytes) in sizes {
-                *weights.entry(stream).or_default() += (bytes as f64 * passing as f64 / all.max(1) as f64) as u64;
-            }
+    on_thread(&attempt.workers, move |_| Ok(cut(sizes, passing, bytes_max))).await
+}
+
+/// Estimates the bytes to read from each section. Returns `None` if the total is within `bytes_max`.
+fn measure(
+    sections: &[Selected],
+    need: &RangeNeed,
+    visible: &Visible,
+    bytes_max: u64,
+    time_slice: &TimeSlice,
+) -> Result<Option<Vec<StreamSizes>>, Failure> {
+    let mut total = 0;
+    let mut measured = Vec::with_capacity(sections.len());
+    for section in sections {
+        time_slice.check()?;
+        let sizes = sizes(section, need, visible);
+        total += sizes.iter().map(|(_, bytes)| bytes).sum::<u64>();
+        measured.push(sizes);
+    }
+    Ok((total > bytes_max).then_some(measured))
+}
+
+/// Scales the `sizes` of each section by its share of `passing` bytes, and cuts the streams into shards of about
+/// `bytes_max`. Returns `None` if the total is within `bytes_max`.
+fn cut(sizes: Vec<StreamSizes>, passing: Vec<(u64, u64)>, bytes_max: u64) -> Option<Vec<StreamRange>> {
+    let mut weights: BTreeMap<Labels, u64> = BTreeMap::new();
+    for (sizes, (passing, all)) in sizes.into_iter().zip(passing) {
+        for (stream, bytes) in sizes {
+            *weights.entry(stream).or_default() += (bytes as f64 * passing as f64 / all.max(1) as f64) as u64;
         }
-        let total: u64 = weights.values().sum();
-        let weights = weights.iter().map(|(stream, bytes)| (stream, *bytes));
-        let shards = total.div_ceil(bytes_max).min(SHARDS_MAX);
-        Ok((total > bytes_max).then(|| StreamRange::cut(weights, shards)))
-    };
-    on_thread(&attempt.workers, divide).await
+    }
+    let total: u64 = weights.values().sum();
+    let weights = weights.iter().map(|(stream, bytes)| (stream, *bytes));
+    let shards = total.div_ceil(bytes_max).min(SHARDS_MAX);
+    (total > bytes_max).then(|| StreamRange::cut(weights, shards))
 }
 
 /// Estimates the bytes to read for each selected stream of a section.
-fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> Vec<(Labels, u64)> {
+fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> StreamSizes {
     let (from, to) = (need.from.0, need.to.0);
     let section = &selected.section;
     let read = match section.entry.level >= Level::FOLDED {

@@ -164,8 +164,8 @@ pub(super) fn share(size: Size, min: i64, max: i64, from: i64, to: i64) -> Size 
     }
     let whole = (i128::from(max) - i128::from(min) + 1) as f64;
     let part = (i128::from(max.min(to - 1)) - i128::from(min.max(from)) + 1) as f64;
-    let of = |n: u64| (n as f64 * part / whole).round() as u64;
-    Size { rows: of(size.rows).max(1), bytes: of(size.bytes) }
+    let scale = |count: u64| (count as f64 * part / whole).round() as u64;
+    Size { rows: scale(size.rows).max(1), bytes: scale(size.bytes) }
 }
 
 #[cfg(test)]

@@ -24,12 +24,23 @@ impl FilterBlocks {
 
     /// Returns the distinct blocks that cover `ranges`, which must be ascending.
     pub(super) fn of(&self, ranges: &[Range<u64>]) -> Vec<Range<u64>> {
-        let number = |at: u64| (at - self.area.start) / BLOCK_BYTES;
-        let numbers = |range: &Range<u64>| number(range.start)..=number(range.end - 1);
-        let mut numbers: Vec<u64> = ranges.iter().filter(|range| !range.is_empty()).flat_map(numbers).collect();
+        let mut numbers = Vec::new();
+        for range in ranges.iter().filter(|range| !range.is_empty()) {
+            numbers.extend(self.number_at(range.start)..=self.number_at(range.end - 1));
+        }
         numbers.dedup();
-        let start = |number: u64| self.area.start + number * BLOCK_BYTES;
-        numbers.into_iter().map(|number| start(number)..start(number + 1).min(self.area.end)).collect()
+        numbers.into_iter().map(|number| self.block(number)).collect()
+    }
+
+    /// Returns the number of the block that contains `offset`.
+    fn number_at(&self, offset: u64) -> u64 {
+        (offset - self.area.start) / BLOCK_BYTES
+    }
+
+    /// Returns the byte range of a block. The last block may be short.
+    fn block(&self, number: u64) -> Range<u64> {
+        let start = self.area.start + number * BLOCK_BYTES;
+        start..(start + BLOCK_BYTES).min(self.area.end)
     }
 
     /// Extracts `range` from `blocks`, which are keyed by their start offset.

@@ -39,7 +39,11 @@ pub(super) fn run_pipeline(
 pub(super) fn in_time_order(entries: &LogEntries, categorize: bool) -> Vec<TailEntry> {
     let mut entries: Vec<LogEntry<'_>> = entries.iter().collect();
     entries.sort_by_key(|entry| (entry.timestamp(), entry.arrival()));
-    let entry = |entry: LogEntry<'_>| TailEntry {
+    entries.into_iter().map(|entry| tail_entry(entry, categorize)).collect()
+}
+
+fn tail_entry(entry: LogEntry<'_>, categorize: bool) -> TailEntry {
+    TailEntry {
         timestamp_ns: entry.timestamp().0,
         line: Bytes::copy_from_slice(entry.line()),
         labels: Labels::from_all_pairs(entry.labels()),
@@ -48,6 +52,5 @@ pub(super) fn in_time_order(entries: &LogEntries, categorize: bool) -> Vec<TailE
             structured_metadata: Labels::from_all_pairs(entry.structured_metadata()),
             parsed: Labels::from_all_pairs(entry.parsed()),
         }),
-    };
-    entries.into_iter().map(entry).collect()
+    }
 }

@@ -122,13 +122,10 @@ impl Outbox {
         }
         self.waiting_bytes -= bytes;
         // Consecutive lines with equal labels share a stream object.
-        let shown = |entry: &TailEntry| {
-            entry.categories.as_ref().map_or(&entry.labels, |categories| &categories.stream).clone()
-        };
-        let runs = entries.chunk_by(|a, b| shown(a) == shown(b));
+        let runs = entries.chunk_by(|a, b| stream_labels(a) == stream_labels(b));
         json::array(&mut out, runs, |out, run| {
             out.extend_from_slice(b"{\"stream\":");
-            json::labels(out, &shown(&run[0]));
+            json::labels(out, stream_labels(&run[0]));
             out.extend_from_slice(b",\"values\":");
             json::array(out, run, |out, entry| {
                 let categories = entry.categories.as_ref();
@@ -153,6 +150,11 @@ impl Outbox {
         out.push(b'}');
         Some(String::from_utf8(out).expect("strings are written as UTF-8"))
     }
+}
+
+/// Returns the labels of the stream object that `entry` is sent in.
+fn stream_labels(entry: &TailEntry) -> &Labels {
+    entry.categories.as_ref().map_or(&entry.labels, |categories| &categories.stream)
 }
 
 /// Deduplicator for recent rows.

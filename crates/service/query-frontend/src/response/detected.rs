@@ -31,18 +31,17 @@ pub(crate) fn detected_fields_body(Detected { fields, limit, warnings }: &Detect
 }
 
 fn write_field(out: &mut Vec<u8>, label: &str, field: &Field) {
-    let text = |out: &mut Vec<u8>, text: &str| write::string(out, text.as_bytes());
     out.extend_from_slice(b"{\"label\":");
-    text(out, label);
+    write::string(out, label.as_bytes());
     let (kind, cardinality) = (field.kind.name(), field.distinct.count());
     out.extend_from_slice(format!(",\"type\":\"{kind}\",\"cardinality\":{cardinality},\"parsers\":").as_bytes());
     match field.parsers.is_empty() {
         true => out.extend_from_slice(b"null"),
-        false => write::array(out, &field.parsers, |out, parser| text(out, parser)),
+        false => write::array(out, &field.parsers, |out, parser| write::string(out, parser.as_bytes())),
     }
     if !field.json_path.is_empty() {
         out.extend_from_slice(b",\"jsonPath\":");
-        write::array(out, &field.json_path, |out, key| text(out, key));
+        write::array(out, &field.json_path, |out, key| write::string(out, key.as_bytes()));
     }
     out.push(b'}');
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use skald_rules::{Alert, AlertSet, AlertState, RuleGroup, RuleKind};
+use skald_rules::{Alert, AlertState, RuleGroup, RuleKind};
 
 use crate::{
     group::{GroupStatus, Health, RuleStatus},
@@ -79,32 +79,39 @@ impl GroupForm {
     /// Describes `group`. `status` comes from the ruler that evaluates it, or is the default if unknown.
     pub(super) fn new(key: &GroupKey, group: &RuleGroup, interval_ns: i64, status: &GroupStatus) -> Self {
         let unknown = RuleStatus::default();
-        let rule = |(i, rule): (usize, &skald_rules::Rule)| {
-            let status = status.rules.get(i).unwrap_or(&unknown);
-            let alerting = rule.kind() == RuleKind::Alerting;
-            let keep = rule.keep_firing_for.0.as_secs_f64();
-            RuleForm {
-                state: alerting.then(|| state(status.alerts.state()).to_owned()),
-                name: rule.name().to_owned(),
-                query: rule.expr.clone(),
-                duration: alerting.then_some(rule.pending_for.0.as_secs_f64()),
-                keep_firing_for: (alerting && keep > 0.0).then_some(keep),
-                labels: group.labels_of(rule),
-                annotations: alerting.then(|| rule.annotations.clone()),
-                alerts: alerting.then(|| active(&status.alerts)),
-                health: health(status.health).to_owned(),
-                last_error: status.last_error.clone(),
-                kind: if alerting { "alerting" } else { "recording" }.to_owned(),
-                last_evaluation: instant(status.evaluated),
-                evaluation_time: status.duration.as_secs_f64(),
-            }
-        };
+        let rules = group
+            .rules
+            .iter()
+            .enumerate()
+            .map(|(i, rule)| RuleForm::new(group, rule, status.rules.get(i).unwrap_or(&unknown)));
         Self {
             name: key.group.clone(),
             file: key.namespace.clone(),
-            rules: group.rules.iter().enumerate().map(rule).collect(),
+            rules: rules.collect(),
             interval: interval_ns as f64 / 1e9,
             limit: group.limit,
+            last_evaluation: instant(status.evaluated),
+            evaluation_time: status.duration.as_secs_f64(),
+        }
+    }
+}
+
+impl RuleForm {
+    fn new(group: &RuleGroup, rule: &skald_rules::Rule, status: &RuleStatus) -> Self {
+        let alerting = rule.kind() == RuleKind::Alerting;
+        let keep = rule.keep_firing_for.0.as_secs_f64();
+        Self {
+            state: alerting.then(|| state(status.alerts.state()).to_owned()),
+            name: rule.name().to_owned(),
+            query: rule.expr.clone(),
+            duration: alerting.then_some(rule.pending_for.0.as_secs_f64()),
+            keep_firing_for: (alerting && keep > 0.0).then_some(keep),
+            labels: group.labels_of(rule),
+            annotations: alerting.then(|| rule.annotations.clone()),
+            alerts: alerting.then(|| status.alerts.active().map(AlertForm::new).collect()),
+            health: health(status.health).to_owned(),
+            last_error: status.last_error.clone(),
+            kind: if alerting { "alerting" } else { "recording" }.to_owned(),
             last_evaluation: instant(status.evaluated),
             evaluation_time: status.duration.as_secs_f64(),
         }
@@ -131,15 +138,16 @@ fn state(state: Option<AlertState>) -> &'static str {
     }
 }
 
-fn active(alerts: &AlertSet) -> Vec<AlertForm> {
-    let form = |alert: &Alert| AlertForm {
-        labels: alert.labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
-        annotations: alert.annotations.clone(),
-        state: state(Some(alert.state)).to_owned(),
-        active_at: rfc3339(alert.active_at),
-        value: scientific(alert.value),
-    };
-    alerts.active().map(form).collect()
+impl AlertForm {
+    fn new(alert: &Alert) -> Self {
+        Self {
+            labels: alert.labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            annotations: alert.annotations.clone(),
+            state: state(Some(alert.state)).to_owned(),
+            active_at: rfc3339(alert.active_at),
+            value: scientific(alert.value),
+        }
+    }
 }
 
 /// Formats a number like Go's `e` format: `1.5e+00`.

@@ -168,14 +168,7 @@ async fn put(
 /// Enforces the tenant's limits. The existing groups are loaded only if their number is limited.
 async fn check_limits(shared: &Shared, key: &GroupKey, group: &RuleGroup) -> Result<(), ApiError> {
     let limits = shared.limits.for_tenant(&key.tenant);
-    let check = |kind: &str, setting: &str, limit: u32, actual: usize| match limit > 0 && actual > limit as usize {
-        true => Err(api_error(
-            StatusCode::BAD_REQUEST,
-            format!("per-user {kind} limit (limit: {limit} actual: {actual}) exceeded, see limits_config.{setting}"),
-        )),
-        false => Ok(()),
-    };
-    check(
+    check_limit(
         "rules per rule group",
         "ruler_max_rules_per_rule_group",
         limits.ruler_max_rules_per_rule_group,
@@ -184,9 +177,23 @@ async fn check_limits(shared: &Shared, key: &GroupKey, group: &RuleGroup) -> Res
     if limits.ruler_max_rule_groups_per_tenant > 0 {
         let existing = shared.rules.load(Some(&key.tenant)).await.map_err(store_error)?.rules;
         let actual = existing.len() + usize::from(!existing.contains_key(key));
-        check("rule groups", "ruler_max_rule_groups_per_tenant", limits.ruler_max_rule_groups_per_tenant, actual)?;
+        check_limit(
+            "rule groups",
+            "ruler_max_rule_groups_per_tenant",
+            limits.ruler_max_rule_groups_per_tenant,
+            actual,
+        )?;
     }
     Ok(())
+}
+
+/// Fails if `actual` exceeds `limit`. A limit of 0 means unlimited.
+fn check_limit(kind: &str, setting: &str, limit: u32, actual: usize) -> Result<(), ApiError> {
+    if limit == 0 || actual <= limit as usize {
+        return Ok(());
+    }
+    let text = format!("per-user {kind} limit (limit: {limit} actual: {actual}) exceeded, see limits_config.{setting}");
+    Err(api_error(StatusCode::BAD_REQUEST, text))
 }
 
 async fn delete(

@@ -47,24 +47,17 @@ impl DeadSections {
         let from =
             requests.iter().map(|request| request.from).min().unwrap_or(Timestamp::MIN).earlier_by(CLOCK_SKEW_MAX);
         let base = context.state.content();
-        let searched = &self.searched;
-        let is_candidate = |(object, live): &(Arc<str>, Vec<&Entry>)| {
-            let may_hold = keys::created_at(object).is_none_or(|created| created >= from) && dead_bytes(live) > 0;
-            let is_new = |request: &DeleteRequest| {
-                !searched.get(object).is_some_and(|numbers| numbers.contains(&request.number))
-            };
-            may_hold && requests.iter().any(is_new)
-        };
-        let objects: Vec<_> = by_object(base.entries()).into_iter().filter(is_candidate).take(INDEXES_MAX).collect();
+        let objects: Vec<_> = by_object(base.entries())
+            .into_iter()
+            .filter(|(object, live)| may_have_dead_rows(object, live, from) && !self.is_searched(object, requests))
+            .take(INDEXES_MAX)
+            .collect();
         if objects.is_empty() {
             self.searched.retain(|object, _| base.entries().any(|entry| entry.object == *object));
             return Ok(None);
         }
-        let read = |(object, _): &(Arc<str>, _)| {
-            let (catalog, object) = (context.state.catalog().clone(), object.clone());
-            async move { catalog.directory(&object).await }
-        };
-        let reads: Vec<_> = objects.iter().map(read).collect();
+        let catalog = context.state.catalog();
+        let reads: Vec<_> = objects.iter().map(|(object, _)| catalog.directory(object)).collect();
         let directories: Vec<_> = stream::iter(reads).buffered(INDEX_READS_MAX).try_collect().await?;
         let (mut moved, mut bytes) = (Vec::new(), 0);
         for ((object, live), directory) in objects.into_iter().zip(directories) {
@@ -90,6 +83,17 @@ impl DeadSections {
         tracing::info!(committed, generation, sections = moved.len(), "moved away from what was deleted by request");
         Ok(Some(summary))
     }
+
+    /// Whether `object` has been searched for all `requests`.
+    fn is_searched(&self, object: &str, requests: &[DeleteRequest]) -> bool {
+        let searched = self.searched.get(object);
+        requests.iter().all(|request| searched.is_some_and(|numbers| numbers.contains(&request.number)))
+    }
+}
+
+/// Whether `object` has dead sections and is new enough to hold rows at or after `from`.
+fn may_have_dead_rows(object: &str, live: &[&Entry], from: Timestamp) -> bool {
+    keys::created_at(object).is_none_or(|created| created >= from) && dead_bytes(live) > 0
 }
 
 /// Whether a section of the object other than the `live` ones may hold rows of `requests`.

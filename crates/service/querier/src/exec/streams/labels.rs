@@ -11,9 +11,9 @@ use crate::{error::Failure, section::Section};
 /// Lists the values of the label `name` in the selected streams, or all label names if `name` is empty.
 pub(super) fn list(sources: Sources, name: &str, time_slice: &TimeSlice) -> Result<pb::StreamsOutcome, Failure> {
     let mut texts = LabelTexts::of(name);
-    for (_, answer) in &sources.in_memory {
-        answer.labels.iter().for_each(|text| texts.add_text(text));
-        for stream in &answer.streams {
+    for (_, response) in &sources.in_memory {
+        response.labels.iter().for_each(|text| texts.add_text(text));
+        for stream in &response.streams {
             let labels = labels_from_bytes(&stream.labels)?;
             if !texts.contains_all(&labels) && stream.max_ns >= sources.visible.since(&labels).0 {
                 texts.add(&labels);

@@ -45,11 +45,11 @@ pub(super) fn weights<E>(
         }
     }
     order.retain(|&page| weights[page] == 0.0);
-    let is_last = |&page: &usize| {
+    let last = order.iter().position(|&page| {
         spent += pages[page].0;
         spent >= budget
-    };
-    let sample = order.iter().position(is_last).map_or(&order[..], |last| &order[..=last]);
+    });
+    let sample = last.map_or(&order[..], |last| &order[..=last]);
     let rows = |some: &[usize]| some.iter().map(|&page| pages[page].1).sum::<u64>().max(1) as f64;
     let weight = rows(&order) / rows(sample);
     sample.iter().for_each(|&page| weights[page] = weight);
