@@ -45,7 +45,7 @@ impl Memory {
     }
 
     /// Bytes that shares of `part` hold.
-    pub fn held(&self, part: Part) -> u64 {
+    pub fn reserved(&self, part: Part) -> u64 {
         self.0.with(|pool| pool.reserved[part as usize])
     }
 

@@ -36,7 +36,7 @@ fn the_largest_query_is_evicted_and_the_others_continue() {
     let full = Shortage::Full { part: Part::Queries, limit: memory.limit() };
     assert_eq!(memory.share(Part::Queries).hold(3 * MIB), Err(full));
     assert_eq!(
-        (memory.queries_ended(), memory.held(Part::Queries)),
+        (memory.queries_ended(), memory.reserved(Part::Queries)),
         (2, 62 * MIB),
         "there was no room left to wait in"
     );
@@ -45,7 +45,7 @@ fn the_largest_query_is_evicted_and_the_others_continue() {
     assert!(small.hold(50 * MIB).is_ok());
     assert!(matches!(small.hold(60 * MIB), Err(Shortage::Largest { .. })), "alone it may be too large");
     drop(small);
-    assert_eq!(memory.held(Part::Queries), 0);
+    assert_eq!(memory.reserved(Part::Queries), 0);
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn pushes_wait_for_an_eviction() {
         drop(query);
         room.await;
     });
-    assert_eq!(memory.held(Part::Pushes), 11 * MIB);
+    assert_eq!(memory.reserved(Part::Pushes), 11 * MIB);
     assert!(push.wait_for(40 * MIB).now_or_never().is_none());
     assert_eq!(push.reserved(), 10 * MIB, "who gives up has what it had");
 }
@@ -75,7 +75,7 @@ fn no_part_takes_all() {
     assert_eq!(first.hold(20 * MIB), Err(Shortage::Full { part: Part::Rows, limit: memory.limit() }));
     assert!(memory.share(Part::Pushes).hold(20 * MIB).is_ok());
     first.force_hold(20 * MIB);
-    assert_eq!(memory.held(Part::Rows), 30 * MIB, "what is there counts");
+    assert_eq!(memory.reserved(Part::Rows), 30 * MIB, "what is there counts");
 }
 
 #[test]
@@ -163,9 +163,9 @@ fn sums_are_right_whatever_happens() {
         }
         for part in Part::ALL {
             let held = shares.iter().filter(|(of, _)| *of == part).map(|(_, share)| share.reserved()).sum::<u64>();
-            assert_eq!(memory.held(part), held, "{step} {part:?}");
+            assert_eq!(memory.reserved(part), held, "{step} {part:?}");
         }
-        assert!(Part::ALL.into_iter().map(|part| memory.held(part)).sum::<u64>() <= memory.limit(), "{step}");
+        assert!(Part::ALL.into_iter().map(|part| memory.reserved(part)).sum::<u64>() <= memory.limit(), "{step}");
     }
     assert!(memory.queries_ended() > 10);
 }

@@ -145,7 +145,7 @@ async fn a_push_without_memory_is_retryable() {
     drop(others);
     assert_eq!(push(&distributor, body(&[("a", "1")])).await.0, 204);
     distributor.shutdown().await;
-    assert_eq!(distributor.memory.held(Part::Pushes), 0);
+    assert_eq!(distributor.memory.reserved(Part::Pushes), 0);
 }
 
 #[tokio::test]

@@ -20,7 +20,7 @@ impl Collect for Collector {
         limit.encode(encoder.encode_descriptor("skald_memory_limit_bytes", help, None, limit.metric_type())?)?;
         let help = "Memory in use, by what it is held for; other: caches and what nobody counts";
         let mut used = encoder.encode_descriptor("skald_memory_used_bytes", help, None, limit.metric_type())?;
-        let parts = Part::ALL.into_iter().map(|part| (part.name(), memory.held(part)));
+        let parts = Part::ALL.into_iter().map(|part| (part.name(), memory.reserved(part)));
         for (part, bytes) in parts.chain([("other", memory.uncounted())]) {
             gauge(bytes).encode(used.encode_family(&[("part", part)])?)?;
         }

@@ -116,7 +116,7 @@ async fn rows_are_flushed_early_where_the_process_has_no_memory() {
     // The pushes exceed the memory available for rows, but are far below the memtable's size limit.
     for number in 1..=8 {
         ingester.push(push_of(number, vec![line(number)])).await.unwrap();
-        assert!(world.process.held(Part::Rows) <= 4 << 20, "{number}");
+        assert!(world.process.reserved(Part::Rows) <= 4 << 20, "{number}");
     }
     ingester.shared().tables.wait_until(|t| t.frozen().is_empty()).await;
     assert!(!world.bucket_keys().await.is_empty());

@@ -58,11 +58,11 @@ async fn response_is_charged_until_sent_and_can_be_evicted() {
     let uri = "/loki/api/v1/query_range?query={app=%22x%22}&start=0&end=9";
     let request = || Request::get(uri).header("x-scope-orgid", "t").body(Body::empty()).unwrap();
     let response = world.frontend.router().oneshot(request()).await.unwrap();
-    assert!(world.memory.held(Part::Queries) > 6 << 20);
+    assert!(world.memory.reserved(Part::Queries) > 6 << 20);
     let body = axum::body::to_bytes(response.into_body(), 1 << 24).await.unwrap();
     assert!(body.len() > 6 << 20 && body.ends_with(b"}}\n"));
     drop(body);
-    while world.memory.held(Part::Queries) > 0 {
+    while world.memory.reserved(Part::Queries) > 0 {
         tokio::task::yield_now().await;
     }
 
