@@ -26,7 +26,7 @@ fn visited(entry: LogEntry<'_>) -> (i64, u64, &[u8], [Pairs<'_>; 4]) {
 
 /// Answers of some queries over a few rows.
 pub(crate) fn answers() -> Vec<Vec<u8>> {
-    let rows = crate::seeds::rows();
+    let rows = crate::sample::rows();
     let answer = |query: &str, direction: Direction, limit: usize| {
         let params = LogParams { start: Timestamp::MIN, end: Timestamp::MAX, direction, limit, interval_ns: 0 };
         let mut evaluator = LogEvaluator::new(&parse_log_selector(query).unwrap(), params).unwrap();

@@ -19,6 +19,7 @@ mod logql;
 mod otlp;
 mod push;
 mod ring;
+mod sample;
 mod seeds;
 mod segment;
 mod wal;

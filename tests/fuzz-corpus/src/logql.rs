@@ -8,7 +8,7 @@ use skald_logql::{
 use skald_model::{Direction, Rows, Timestamp};
 
 /// What queries run over. Made once: making them takes longer than parsing a query.
-static ROWS: LazyLock<Rows> = LazyLock::new(crate::seeds::rows);
+static ROWS: LazyLock<Rows> = LazyLock::new(crate::sample::rows);
 
 /// Runs over seconds 0 to 60 of the sample rows.
 const END: Timestamp = Timestamp(60_000_000_000);

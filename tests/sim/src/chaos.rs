@@ -6,8 +6,10 @@ use skald_ring::INGESTER_RING;
 
 use crate::{
     gossip::LAG_MAX_MS,
+    leave::leave,
     member,
-    world::{COMPACTORS, GATEWAYS, HEARTBEAT, INGESTERS, World},
+    settings::{COMPACTORS, GATEWAYS, HEARTBEAT, INGESTERS},
+    world::World,
 };
 
 /// Makes one ingester after another fail and recover.
@@ -34,7 +36,7 @@ pub(crate) async fn ingester_faults(world: Rc<World>) {
                 member::start(&world, i).await;
             }
             4..8 => {
-                let left = member::leave(&world, i).await;
+                let left = leave(&world, i).await;
                 world.idle(100..7_000).await;
                 // An ingester that has flushed everything may return with an empty disk.
                 if left && world.chance(30) {

@@ -8,6 +8,7 @@ mod covers;
 mod fence;
 mod live;
 mod logs;
+mod objects;
 mod quiet;
 mod reads;
 mod roots;

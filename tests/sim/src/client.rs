@@ -7,8 +7,8 @@ use skald_ring::{INGESTER_RING, Progress, RingView};
 use crate::{
     gossip::Listener,
     member,
-    rows::{Row, STREAMS, TENANTS},
-    world::{LedgerEntry, World},
+    rows::{LedgerEntry, Row, STREAMS, TENANTS},
+    world::World,
 };
 
 /// Pushes rows throughout the history.

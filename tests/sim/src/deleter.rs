@@ -10,7 +10,8 @@ use tower::ServiceExt;
 use crate::{
     removal::{CANCEL_PERIOD, DeleteFilter, DeleteRecord},
     rows::{STREAMS, TENANTS},
-    world::{COMPACTORS, World},
+    settings::COMPACTORS,
+    world::World,
 };
 
 /// Makes delete requests throughout the history.

@@ -3,13 +3,13 @@
 //! Each listener has its own channel. A shared channel would wake them in an unspecified order, which would break
 //! determinism.
 
-use std::{rc::Rc, sync::Arc};
+use std::sync::Arc;
 
 use skald_gossip::Gossip;
 use skald_ring::Rings;
 use tokio::sync::watch;
 
-use crate::world::{COMPACTORS, GATEWAYS, World};
+use crate::settings::{COMPACTORS, GATEWAYS};
 
 /// Maximum delay of a change, in ms.
 pub(crate) const LAG_MAX_MS: u64 = 500;
@@ -57,8 +57,12 @@ impl GossipNetwork {
         self.listeners[listener.number()].borrow().clone()
     }
 
+    pub(crate) fn listener_count(&self) -> usize {
+        self.listeners.len()
+    }
+
     /// Brings one listener up to date.
-    fn deliver(&self, number: usize) {
+    pub(crate) fn deliver(&self, number: usize) {
         let newest = self.gossip.snapshot();
         self.listeners[number].send_if_modified(|current| {
             let changed = !Arc::ptr_eq(current, &newest);
@@ -71,18 +75,4 @@ impl GossipNetwork {
     pub(crate) fn deliver_all(&self) {
         (0..self.listeners.len()).for_each(|number| self.deliver(number));
     }
-}
-
-/// Spawns one task per listener that delivers the state at random intervals.
-pub(crate) fn spread(world: &Rc<World>) -> Vec<tokio::task::JoinHandle<()>> {
-    let listener = |number| {
-        let world = world.clone();
-        tokio::task::spawn_local(async move {
-            while !world.over.get() {
-                world.idle(50..LAG_MAX_MS).await;
-                world.network.deliver(number);
-            }
-        })
-    };
-    (0..world.network.listeners.len()).map(listener).collect()
 }

@@ -2,7 +2,7 @@
 
 use std::{rc::Rc, time::Duration};
 
-use skald_blob::FaultPlan;
+use skald_blob::{FaultPlan, Operation};
 use skald_runtime::InlineBlocking;
 use tokio::{
     runtime::Builder,
@@ -12,14 +12,16 @@ use tokio::{
 use crate::{
     chaos,
     checkers::{self, Violations},
-    client, deleter, gossip,
-    ingester::{self, Phase},
+    client, deleter,
+    flush::{flush, flusher},
+    ingester::Phase,
     member, reader,
     removal::EXPIRY_MAX,
     rows::{Selector, TENANTS},
-    unfenced_gc,
+    settings::{COMPACTORS, GATEWAYS, GRACE, INGESTERS},
+    startup, unfenced_gc,
     variant::Variant,
-    world::{COMPACTORS, GATEWAYS, GRACE, INGESTERS, World},
+    world::World,
 };
 
 /// Duration of the fault phase, in virtual time. Recovery follows.
@@ -86,8 +88,8 @@ async fn history(seed: u64, variant: Variant, verbose: bool) -> (Summary, Violat
         world.start_gateway(i).await;
     }
     (0..COMPACTORS).for_each(|i| world.start_compactor(i));
-    let mut actors = gossip::spread(&world);
-    actors.extend((0..INGESTERS).map(|i| spawn_local(ingester::flusher(world.clone(), i))));
+    let mut actors = startup::spread_gossip(&world);
+    actors.extend((0..INGESTERS).map(|i| spawn_local(flusher(world.clone(), i))));
     actors.extend([
         spawn_local(client::pusher(world.clone())),
         spawn_local(reader::querier(world.clone())),
@@ -130,7 +132,7 @@ async fn recover(world: &Rc<World>) {
     }
     for _ in 0..RECOVERY_ROUNDS {
         for i in 0..INGESTERS {
-            ingester::flush(world, i).await;
+            flush(world, i).await;
         }
     }
     world.network.deliver_all();
@@ -167,7 +169,8 @@ async fn expire_and_gc(world: &Rc<World>) {
         tokio::time::sleep(GRACE + Duration::from_secs(1)).await;
         fold_everything(world).await;
     }
-    world.checks.borrow_mut().quiet.listed(world);
+    let lists = world.metered.stats().of(Operation::List).requests;
+    world.checks.borrow_mut().quiet.listed(lists, world.services.starts.get(), world.time.elapsed());
     match world.catalog.audit(GRACE).await {
         Ok(audit) => {
             let now_ns = world.time.now_ns();

@@ -1,4 +1,4 @@
-//! A model of an ingester: its rows, and steps W1 to W4 of the protocol.
+//! A model of an ingester: its rows and its log. `flush` drives it through the protocol.
 //!
 //! Its memory and frozen memtable survive a crash, as they do through the real ingester's WAL. Futures in progress do
 //! not. The real lifecycler maintains its ring record (see `member`).
@@ -6,17 +6,11 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
-use skald_catalog::{FlushBody, FlushOutcome};
 use skald_gossip::Lifecycler;
 use skald_model::{CommitVector, LogPosition, Writer};
 use skald_segment::Directory;
-use skald_wire::{api::GatewayApi, pb};
 
-use crate::{
-    member,
-    rows::{self, Row},
-    world::{GATEWAYS, World},
-};
+use crate::rows::{self, Row};
 
 /// Lifecycle phase of an ingester.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,12 +29,12 @@ pub(crate) struct Ingester {
     pub(crate) number: usize,
     incarnation: u32,
     pub(crate) writer: Writer,
-    registered: bool,
+    pub(crate) registered: bool,
     next_seq: u64,
     memory: Vec<Row>,
-    frozen: Option<Frozen>,
+    pub(crate) frozen: Option<Frozen>,
     need: CommitVector,
-    flushing: bool,
+    pub(crate) flushing: bool,
     pub(crate) phase: Phase,
     /// Temporarily exempt from faults.
     pub(crate) steady: bool,
@@ -51,12 +45,12 @@ pub(crate) struct Ingester {
 
 /// A frozen memtable. The same bytes are retried until the outcome is known.
 #[derive(Clone)]
-struct Frozen {
-    position: LogPosition,
-    flush_id: u128,
-    rows: Vec<Row>,
-    body: Bytes,
-    directory: Directory,
+pub(crate) struct Frozen {
+    pub(crate) position: LogPosition,
+    pub(crate) flush_id: u128,
+    pub(crate) rows: Vec<Row>,
+    pub(crate) body: Bytes,
+    pub(crate) directory: Directory,
 }
 
 impl Ingester {
@@ -105,7 +99,7 @@ impl Ingester {
     }
 
     /// Sets the arrival time of its oldest unflushed row for the next heartbeat.
-    fn report_flushed(&self, now_ms: u64) {
+    pub(crate) fn report_flushed(&self, now_ms: u64) {
         let unflushed = self.memory.iter().chain(self.frozen.iter().flat_map(|frozen| &frozen.rows));
         let oldest_ms = unflushed.map(|row| row.arrival / 1_000_000).min();
         if let Some(lifecycler) = &self.lifecycler {
@@ -142,7 +136,7 @@ impl Ingester {
     }
 
     /// W1: freezes the memtable, which fixes its log position and bytes.
-    fn freeze(&mut self, flush_id: u128) {
+    pub(crate) fn freeze(&mut self, flush_id: u128) {
         if self.frozen.is_none() && !self.memory.is_empty() {
             let rows = std::mem::take(&mut self.memory);
             self.frozen = Some(self.frozen_at_head(rows, flush_id));
@@ -156,7 +150,7 @@ impl Ingester {
     }
 
     /// W4: drops the frozen memtable, whose rows are now committed to the catalog.
-    fn commit(&mut self) -> Option<Frozen> {
+    pub(crate) fn commit(&mut self) -> Option<Frozen> {
         let frozen = self.frozen.take()?;
         self.need.raise(&frozen.position.writer, frozen.position.seq);
         self.next_seq = frozen.position.seq + 1;
@@ -167,109 +161,12 @@ impl Ingester {
     }
 
     /// Moves the frozen rows to a new log, because the old one was sealed.
-    fn fenced(&mut self, flush_id: u128) {
+    pub(crate) fn fenced(&mut self, flush_id: u128) {
         self.begin_log();
         let rows = self.frozen.take().map(|frozen| frozen.rows).unwrap_or_default();
         self.frozen = Some(self.frozen_at_head(rows, flush_id));
         if let Some(lifecycler) = &self.lifecycler {
             lifecycler.set_writer(self.writer.clone());
         }
-    }
-}
-
-/// Flushes ingester `i` at random intervals throughout the history.
-pub(crate) async fn flusher(world: Rc<World>, i: usize) {
-    while !world.over.get() {
-        world.idle(200..2500).await;
-        flush(&world, i).await;
-        world.ingesters[i].borrow().report_flushed(world.time.now_ms());
-    }
-}
-
-/// Makes one attempt to flush ingester `i`.
-pub(crate) async fn flush(world: &Rc<World>, i: usize) {
-    let crashes = {
-        let mut ingester = world.ingesters[i].borrow_mut();
-        let able = matches!(ingester.phase, Phase::Serving | Phase::Leaving) && !ingester.flushing;
-        if !able || ingester.holds_nothing() {
-            return;
-        }
-        ingester.flushing = true;
-        ingester.crashes
-    };
-    upload(world, i, crashes).await;
-    let mut ingester = world.ingesters[i].borrow_mut();
-    if ingester.crashes == crashes {
-        ingester.flushing = false;
-    }
-}
-
-async fn upload(world: &Rc<World>, i: usize, crashes: u32) {
-    let alive = || world.ingesters[i].borrow().crashes == crashes;
-    let flush_id = u128::from(world.random_below(u64::MAX));
-    let (frozen, writer, registered) = {
-        let mut ingester = world.ingesters[i].borrow_mut();
-        ingester.freeze(flush_id);
-        let Some(frozen) = ingester.frozen.clone() else { return };
-        (frozen, ingester.writer.clone(), ingester.registered)
-    };
-    if !registered {
-        if world.catalog.register_writer(&writer).await.is_err() || !alive() {
-            return;
-        }
-        world.ingesters[i].borrow_mut().registered = true;
-    }
-    let may_fail = !world.over.get() && world.ingesters[i].borrow().may_fail();
-    if may_fail && world.chance(6) && !member::stall(world, i, crashes).await {
-        return;
-    }
-    let body = FlushBody::Bytes(frozen.body.clone());
-    let outcome = world.catalog.commit_flush(&writer, frozen.position.seq, frozen.flush_id, body).await;
-    if !alive() {
-        return;
-    }
-    match outcome {
-        // Failed or unknown: the next attempt sends the same bytes.
-        Err(_) => {}
-        Ok(FlushOutcome::Committed) => {
-            let done = world.ingesters[i].borrow_mut().commit();
-            if let Some(frozen) = done {
-                world.trace(|| format!("{writer}/{} holds {:?}", frozen.position.seq, ids(&frozen.rows)));
-                announce(world, frozen);
-            }
-        }
-        Ok(FlushOutcome::Fenced) => {
-            world.ingesters[i].borrow_mut().fenced(flush_id.wrapping_add(1));
-            world.trace(|| format!("{writer} is sealed, its rows go to a new log"));
-            world.checks.borrow_mut().fenced += 1;
-        }
-    }
-}
-
-fn ids(rows: &[Row]) -> Vec<u64> {
-    rows.iter().map(|row| row.id).collect()
-}
-
-/// W3: pushes the directory to the gateways and gossips the head. Pushes may be lost, and gossip is delayed.
-fn announce(world: &Rc<World>, frozen: Frozen) {
-    let position = frozen.position.clone();
-    let gossip_world = world.clone();
-    tokio::task::spawn_local(async move {
-        gossip_world.idle(0..4_000).await;
-        gossip_world.network.gossip.raise_head(&position.writer, position.seq);
-    });
-    for i in (0..GATEWAYS).filter(|_| world.chance(35)) {
-        let notice = pb::CommitNotice {
-            position: Some(pb::LogPosition { writer: frozen.position.writer.to_string(), seq: frozen.position.seq }),
-            directory: frozen.directory.encode().into(),
-        };
-        let world = world.clone();
-        tokio::task::spawn_local(async move {
-            world.idle(1..800).await;
-            if let Some(gateway) = world.services.reachable_gateway(i) {
-                // A failed push counts as lost.
-                let _ = gateway.committed(notice).await;
-            }
-        });
     }
 }

@@ -7,8 +7,9 @@
 //! comes from the seed and time is virtual, so the seed determines the history.
 //!
 //! - [`run`]: runs one history. [`Variant`]: the real protocol, or a deliberately broken one.
-//! - `world`: the shared state. `bucket`, `gossip`: the simulated infrastructure.
-//! - `client`, `deleter`, `ingester`, `member`, `reader`, `services`, `chaos`: the actors.
+//! - `world`: the shared state, including `ingester` and `services`. `settings`: the shared constants.
+//! - `bucket`, `gossip`: the simulated infrastructure. `startup`: starts the services and the gossip.
+//! - `client`, `deleter`, `flush`, `member`, `leave`, `reader`, `chaos`: the actors.
 //! - `rows`: the test data. `removal`: the model of retention and delete requests.
 //! - `checkers`: one file per invariant, named as in `docs/format/catalog.md`.
 //!
@@ -19,14 +20,18 @@ mod chaos;
 mod checkers;
 mod client;
 mod deleter;
+mod flush;
 mod gossip;
 mod history;
 mod ingester;
+mod leave;
 mod member;
 mod reader;
 mod removal;
 mod rows;
 mod services;
+mod settings;
+mod startup;
 mod unfenced_gc;
 mod variant;
 mod world;

@@ -1,24 +1,15 @@
-//! Ring membership of the ingesters: they join, leave, go silent, are forgotten and return. The ring side is the real
+//! Ring membership of the ingesters: they join, go silent, are forgotten and return. The ring side is the real
 //! lifecycler.
 
 use std::{rc::Rc, time::Duration};
 
 use skald_gossip::{Lifecycler, LifecyclerConfig};
-use skald_model::CommitVector;
 use skald_ring::{AutoForget, INGESTER_RING};
-use skald_wire::api::GatewayApi;
 
-use crate::{
-    gossip::LAG_MAX_MS,
-    ingester::{self, Phase},
-    world::{GATEWAYS, HEARTBEAT, World},
-};
+use crate::{gossip::LAG_MAX_MS, ingester::Phase, settings::HEARTBEAT, world::World};
 
 /// Silence after which the other ingesters forget one, if they can do without it.
 const FORGET_AFTER: Duration = Duration::from_secs(8);
-
-/// Timeout for a leaving ingester's flush, and again for a gateway to see the end of its log.
-const LEAVE_WAIT: Duration = Duration::from_secs(2);
 
 /// The ring id of ingester `i`.
 pub(crate) fn id(i: usize) -> String {
@@ -92,63 +83,4 @@ pub(crate) async fn stall(world: &Rc<World>, i: usize, crashes: u32) -> bool {
     register(world, i).await;
     serve(world, i, crashes);
     world.ingesters[i].borrow().crashes == crashes
-}
-
-/// Shuts ingester `i` down gracefully: rejects pushes, flushes everything, waits for a gateway to see the end of the
-/// log, and then becomes LEFT. Returns `false` if that failed.
-pub(crate) async fn leave(world: &Rc<World>, i: usize) -> bool {
-    let (crashes, lifecycler) = {
-        let mut ingester = world.ingesters[i].borrow_mut();
-        let Some(lifecycler) = ingester.lifecycler.clone().filter(|_| ingester.phase == Phase::Serving) else {
-            return false;
-        };
-        ingester.phase = Phase::Leaving;
-        world.trace(|| format!("{} leaves", id(i)));
-        lifecycler.leaving(ingester.committed());
-        (ingester.crashes, lifecycler)
-    };
-    let flushed = async {
-        while !world.ingesters[i].borrow().holds_nothing() {
-            ingester::flush(world, i).await;
-            world.idle(20..100).await;
-        }
-    };
-    let flushed = tokio::time::timeout(LEAVE_WAIT, flushed).await.is_ok();
-    if world.ingesters[i].borrow().crashes != crashes {
-        return false;
-    }
-    let (writer, end) = {
-        let ingester = world.ingesters[i].borrow();
-        (ingester.writer.clone(), ingester.committed())
-    };
-    if flushed {
-        lifecycler.leaving(end);
-        let need: CommitVector = [(writer, end)].into_iter().collect();
-        // On a timeout it leaves anyway.
-        let _ = tokio::time::timeout(LEAVE_WAIT, until_seen(world, &need)).await;
-    }
-    let ring = world.network.gossip.view(INGESTER_RING, &world.ring);
-    if !flushed || ring.has_lost_rows(&id(i)) {
-        lifecycler.stay_registered_on_leave();
-    }
-    if world.ingesters[i].borrow().crashes != crashes {
-        return false;
-    }
-    lifecycler.leave(end).await;
-    world.trace(|| format!("{} is gone at {end}, flushed: {flushed}", id(i)));
-    world.ingesters[i].borrow_mut().crash();
-    flushed
-}
-
-/// Returns once a gateway covers `need`.
-async fn until_seen(world: &World, need: &CommitVector) {
-    loop {
-        for gateway in (0..GATEWAYS).filter_map(|i| world.services.reachable_gateway(i)) {
-            let seen = gateway.seen().await.ok().and_then(|seen| CommitVector::try_from(&seen).ok());
-            if seen.is_some_and(|seen| seen.covers(need)) {
-                return;
-            }
-        }
-        world.idle(40..60).await;
-    }
 }

@@ -14,8 +14,9 @@ use crate::{
     gossip::Listener,
     member,
     rows::{self, Row, STREAMS, Selector, TENANTS},
+    settings::GATEWAYS,
     variant::Variant,
-    world::{GATEWAYS, World},
+    world::World,
 };
 
 /// Attempts after which a query counts as starved. A bucket fault lasts one request, and at most one gateway is

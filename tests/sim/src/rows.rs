@@ -41,6 +41,13 @@ impl Row {
     }
 }
 
+/// A pushed row, and whether its client got an acknowledgement.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LedgerEntry {
+    pub(crate) row: Row,
+    pub(crate) acknowledged: bool,
+}
+
 /// The rows that a query selects: all of a tenant, or those of one of its streams.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Selector {

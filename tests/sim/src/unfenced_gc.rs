@@ -7,8 +7,8 @@ use skald_catalog::{CatalogError, Content, Garbage, keys, oldest_kept};
 use skald_model::{CommitVector, Timestamp};
 
 use crate::{
-    services::GC_INTERVAL,
-    world::{GRACE, World},
+    settings::{GC_INTERVAL, GRACE},
+    world::World,
 };
 
 /// Deletes garbage throughout the history.

@@ -25,32 +25,14 @@ use crate::{
     gossip::GossipNetwork,
     ingester::Ingester,
     removal::{self, DeleteRecord},
-    rows::{Row, TENANTS},
+    rows::{LedgerEntry, TENANTS},
     services::Services,
+    settings::{HEARTBEAT_TIMEOUT, INGESTERS},
     variant::Variant,
 };
 
-/// Numbers of ingesters, gateways and compactors.
-pub(crate) const INGESTERS: usize = 6;
-pub(crate) const GATEWAYS: usize = 2;
-pub(crate) const COMPACTORS: usize = 2;
-
-/// Grace period for superseded roots: a few folds long, so that a history deletes many of them.
-pub(crate) const GRACE: Duration = Duration::from_secs(6);
-
-/// Heartbeat interval of an ingester, and the silence after which it receives no writes.
-pub(crate) const HEARTBEAT: Duration = Duration::from_secs(1);
-const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(2500);
-
 /// Virtual wall time at the start of a history, in ns: a few seconds before a window ends.
 const EPOCH_NS: i64 = 1_800_007_190 * 1_000_000_000;
-
-/// A pushed row, and whether its client got an acknowledgement.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct LedgerEntry {
-    pub(crate) row: Row,
-    pub(crate) acknowledged: bool,
-}
 
 pub(crate) struct World {
     pub(crate) variant: Variant,

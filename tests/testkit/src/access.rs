@@ -12,8 +12,6 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_util::either::Either;
 
-use crate::client::prepare_tls;
-
 /// A TLS or plain connection.
 pub(crate) type Stream = Either<tokio_rustls::client::TlsStream<TcpStream>, TcpStream>;
 
@@ -60,4 +58,10 @@ impl Access {
         }
         Ok(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
     }
+}
+
+/// Installs the crypto provider, which every HTTP client needs.
+pub(crate) fn prepare_tls() {
+    // Fails only if a provider is already installed, which is fine.
+    let _ = rustls::crypto::ring::default_provider().install_default();
 }

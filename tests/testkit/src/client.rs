@@ -218,12 +218,6 @@ fn lines_of(streams: &Value) -> Result<Vec<Line>> {
     Ok(lines)
 }
 
-/// Installs the crypto provider, which every HTTP client needs.
-pub(crate) fn prepare_tls() {
-    // Fails only if a provider is already installed, which is fine.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-}
-
 /// Percent-encodes everything except ASCII letters and digits.
 fn escape(text: &str) -> String {
     utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()

@@ -15,6 +15,7 @@ mod process;
 mod receivers;
 mod redis;
 mod secrets;
+mod service;
 mod topology;
 mod volume;
 
@@ -32,12 +33,14 @@ pub use process::Process;
 pub use receivers::{Receiver, ReceiverProcess};
 pub use redis::Redis;
 pub use secrets::Secrets;
-pub use topology::{Service, Topology};
+pub use service::Service;
+pub use topology::Topology;
 
 use self::ports::Ports;
 use crate::{
     Access,
-    client::{Client, prepare_tls},
+    access::prepare_tls,
+    client::Client,
     s3::{S3Handle, S3Server},
 };
 

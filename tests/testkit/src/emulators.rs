@@ -16,7 +16,7 @@ use object_store::{
 };
 
 use crate::{
-    client::prepare_tls,
+    access::prepare_tls,
     cluster::{own_address, workspace_root},
 };
 

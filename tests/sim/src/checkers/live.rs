@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use skald_catalog::{Content, keys};
 
-use super::{Violations, roots::Roots, watch::Objects};
+use super::{Violations, objects::Objects, roots::Roots};
 
 /// The last generation that referenced each object.
 #[derive(Default)]

@@ -13,8 +13,8 @@ use bytes::Bytes;
 use skald_catalog::{is_seal, keys};
 use skald_model::Writer;
 
-use super::{Violations, watch::Objects};
-use crate::services::SEAL_AFTER;
+use super::{Violations, objects::Objects};
+use crate::settings::SEAL_AFTER;
 
 /// All logs since the beginning.
 #[derive(Default)]

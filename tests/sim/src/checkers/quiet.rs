@@ -1,14 +1,12 @@
 //! FlushTerminates, FoldTerminates, PlanTerminates and NoListInSteadyState: once the faults end, all rows are flushed,
 //! folded and merged, and then no work is left. Only process starts and garbage collection use LIST.
 
-use skald_blob::Operation;
+use std::time::Duration;
+
 use skald_compactor::{CompactError, FoldSummary};
 
 use super::Violations;
-use crate::{
-    services::GC_INTERVAL,
-    world::{COMPACTORS, World},
-};
+use crate::settings::{COMPACTORS, GC_INTERVAL};
 
 /// LISTs of one start: the newest root, and the writers.
 const LISTS_PER_START: u64 = 2;
@@ -51,13 +49,11 @@ impl Quiet {
         }
     }
 
-    /// Checks the number of LISTs in the whole history.
-    pub(crate) fn listed(&mut self, world: &World) {
-        let lists = world.metered.stats().of(Operation::List).requests;
-        let starts = world.services.starts.get();
+    /// Checks the number of LISTs in the whole history against its process starts and its duration.
+    pub(crate) fn listed(&mut self, lists: u64, starts: u64, elapsed: Duration) {
         // Garbage collection runs at each start, once per interval and compactor, and at the end of each forced run. A
         // forced run also lists the writers.
-        let periods = world.time.elapsed().as_secs() / GC_INTERVAL.as_secs() + 1;
+        let periods = elapsed.as_secs() / GC_INTERVAL.as_secs() + 1;
         let rounds = starts + COMPACTORS as u64 * periods + self.runs;
         // A start whose LIST failed retries within the same process.
         if lists > starts * LISTS_PER_START * 2 + rounds * LISTS_PER_ROUND + self.runs {

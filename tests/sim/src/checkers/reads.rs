@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, HashSet};
 use super::Violations;
 use crate::{
     removal::{self, DELETE_SETTLE, DeleteRecord},
-    rows::Row,
-    world::{GRACE, LedgerEntry},
+    rows::{LedgerEntry, Row},
+    settings::GRACE,
 };
 
 /// Maximum age of a view that is served. In a real cluster it is an hour, but pushes and gossip refresh views within

@@ -7,7 +7,7 @@ use skald_catalog::{Content, Root};
 use skald_model::Writer;
 
 use super::Violations;
-use crate::world::GRACE;
+use crate::settings::GRACE;
 
 /// Every root that took effect, with the time at which it did, starting with the genesis.
 pub(super) struct Roots(Vec<(Arc<Content>, i64)>);

@@ -11,7 +11,7 @@ use std::{
 use skald_catalog::{Content, DeleteRequest, Entry, keys};
 use skald_segment::{Directory, Located, SectionEntry};
 
-use super::{Violations, watch::Objects};
+use super::{Violations, objects::Objects};
 use crate::{
     removal::{self, CANCEL_PERIOD, DeleteFilter},
     rows::{self, Row, Section},

@@ -1,18 +1,14 @@
 //! Passes every change of the bucket to the checkers as it takes effect.
 
-use std::{
-    collections::{HashMap, HashSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use skald_catalog::{Content, Root, decode_page, is_seal, keys};
 use skald_model::Writer;
 use skald_segment::{Directory, Located, SectionEntry};
 
-use super::{Violations, fence::Fence, live::Live, logs::Logs, roots::Roots, swap};
-use crate::rows::{self, Row, Section};
+use super::{Violations, fence::Fence, live::Live, logs::Logs, objects::Objects, roots::Roots, swap};
+use crate::rows::{Row, Section};
 
 /// The bucket as checkers see it.
 #[derive(Default)]
@@ -23,15 +19,6 @@ pub(crate) struct Watch {
     live: Live,
     fence: Fence,
     pub(crate) violations: Violations,
-}
-
-/// All objects in the bucket, and a cache of decoded sections.
-#[derive(Default)]
-pub(super) struct Objects {
-    bodies: HashMap<String, Bytes>,
-    read: HashMap<(Arc<str>, u64), Arc<Section>>,
-    /// Deleted keys. An object that reappears under one comes from a delayed request, and no reader looks there.
-    deleted_keys: HashSet<String>,
 }
 
 impl Watch {
@@ -158,19 +145,5 @@ impl Watch {
             pages.push(Arc::new(table));
         }
         Some(Content::new(Arc::new(root), pages))
-    }
-}
-
-impl Objects {
-    pub(super) fn get(&self, key: &str) -> Option<&Bytes> {
-        self.bodies.get(key)
-    }
-
-    pub(super) fn rows(&mut self, object: &str, entry: &SectionEntry) -> Option<Arc<Section>> {
-        let body = self.bodies.get(object)?;
-        let read = self.read.entry((object.into(), entry.data.start)).or_insert_with(|| {
-            Arc::new(rows::of_section(body, entry).expect("nothing damages what stands in the bucket"))
-        });
-        Some(read.clone())
     }
 }

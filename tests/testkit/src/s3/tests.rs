@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::*;
 
 async fn server() -> (S3Server, reqwest::Client) {
-    crate::client::prepare_tls();
+    crate::access::prepare_tls();
     let server = S3Server::start("127.0.0.1:0".parse().unwrap()).await.unwrap();
     (server, reqwest::Client::new())
 }

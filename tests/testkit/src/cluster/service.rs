@@ -1,0 +1,62 @@
+//! The services of a cluster, and their start and shutdown order.
+
+/// A service with a program of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Service {
+    /// Serves catalog views.
+    IndexGateway,
+    /// Queues query tasks.
+    QueryScheduler,
+    /// Holds recent rows.
+    Ingester,
+    /// Runs query tasks.
+    Querier,
+    /// Serves the query API.
+    QueryFrontend,
+    /// Accepts pushes.
+    Distributor,
+    /// Folds flushed objects.
+    Compactor,
+    /// Evaluates rules.
+    Ruler,
+}
+
+impl Service {
+    /// All services in start order, dependencies first.
+    pub const ALL: [Self; 8] = [
+        Self::IndexGateway,
+        Self::QueryScheduler,
+        Self::Ingester,
+        Self::Querier,
+        Self::QueryFrontend,
+        Self::Distributor,
+        Self::Compactor,
+        Self::Ruler,
+    ];
+
+    /// All services in shutdown order, starting with those that accept work.
+    pub const STOP_ORDER: [Self; 8] = [
+        Self::Ruler,
+        Self::Distributor,
+        Self::QueryFrontend,
+        Self::Querier,
+        Self::Ingester,
+        Self::Compactor,
+        Self::QueryScheduler,
+        Self::IndexGateway,
+    ];
+
+    /// The name on command lines.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::IndexGateway => "index-gateway",
+            Self::QueryScheduler => "query-scheduler",
+            Self::Ingester => "ingester",
+            Self::Querier => "querier",
+            Self::QueryFrontend => "query-frontend",
+            Self::Distributor => "distributor",
+            Self::Compactor => "compactor",
+            Self::Ruler => "ruler",
+        }
+    }
+}
