@@ -1,9 +1,9 @@
-//! Rows as they travel: batches of one stream, and rows of many streams between processes.
+//! Wire formats of rows: single-stream batches, and multi-stream rows sent between processes.
 
 use bytes::Bytes;
 use skald_model::{Rows, StreamBatch};
 
-/// Decodes the input as both, and visits every row.
+/// Decodes the input in both formats and visits every row.
 pub fn stream_batch(data: &[u8]) {
     let bytes = Bytes::copy_from_slice(data);
     if let Ok(batch) = StreamBatch::decode(bytes.clone()) {

@@ -1,19 +1,19 @@
-//! Objects of the catalog: roots, pages, seals.
+//! Catalog objects: roots, pages and seals.
 
 use std::sync::LazyLock;
 
 use skald_catalog::{Entry, PageRef, Root, decode_page, decode_seal, encode_page, encode_seal, is_seal};
 use xxhash_rust::xxh3::xxh3_128;
 
-/// Magic of roots, pages and seals, and the version they share.
+/// Magic numbers of roots, pages and seals, and their common version.
 const KINDS: [&[u8; 8]; 3] = [b"SKALDROO", b"SKALDPAG", b"SKALDEND"];
 const VERSION: u8 = 1;
 
-/// Any reference to a page. Made once: making it takes longer than reading an input.
+/// An arbitrary page reference. Cached, because building it takes longer than decoding an input.
 static REFERENCE: LazyLock<PageRef> =
     LazyLock::new(|| encode_page(1, &[crate::seeds::entry("log/ing-0/00000000000000000001", "t")]).0);
 
-/// Reads the input as an object of each kind: as it is, and as a body in a frame that holds.
+/// Decodes the input as each kind of object, both unchanged and wrapped in a valid frame.
 pub fn catalog_root(data: &[u8]) {
     read(data);
     for kind in KINDS {
@@ -33,14 +33,14 @@ fn read(bytes: &[u8]) {
         assert_eq!(decode_seal(&encode_seal(&position)), Ok(position));
         assert!(is_seal(bytes));
     }
-    // A page is checked against its reference, of which only the hash is known here.
+    // A page is validated against its reference. Only the hash of that reference is known here.
     let reference = PageRef { hash: xxh3_128(bytes), ..REFERENCE.clone() };
     if let Ok(table) = decode_page(&reference, bytes) {
         page(table.entries());
     }
 }
 
-/// Entries that were read are in order, so they make a page.
+/// Checks that decoded entries, which are always sorted, survive a round trip through a page.
 fn page(entries: &[Entry]) {
     if entries.is_empty() {
         return;

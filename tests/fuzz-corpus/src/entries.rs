@@ -1,9 +1,9 @@
-//! Answers of log queries as they travel from queriers to frontends.
+//! Log query results in the wire format between queriers and frontends.
 
 use skald_logql::{LogEntries, LogEntry, LogEvaluator, LogParams, parse_log_selector};
 use skald_model::{Direction, Timestamp};
 
-/// Decodes the input, visits every entry, and expects the same after it was encoded again.
+/// Decodes the input, visits every entry, and checks that the entries survive a round trip.
 pub fn log_entries(data: &[u8]) {
     let Some(entries) = LogEntries::decode(&data.to_vec().into()) else { return };
     let again = LogEntries::decode(&entries.encode().into()).expect("own encoding");
@@ -13,7 +13,7 @@ pub fn log_entries(data: &[u8]) {
 
 type Pairs<'a> = Vec<(&'a str, &'a str)>;
 
-/// All that an entry says.
+/// Returns all fields of an entry.
 fn visited(entry: LogEntry<'_>) -> (i64, u64, &[u8], [Pairs<'_>; 4]) {
     let sets = [
         entry.stream().iter().collect(),
@@ -24,7 +24,7 @@ fn visited(entry: LogEntry<'_>) -> (i64, u64, &[u8], [Pairs<'_>; 4]) {
     (entry.timestamp().0, entry.arrival(), entry.line(), sets)
 }
 
-/// Answers of some queries over a few rows.
+/// Encoded results of a few queries over the sample rows.
 pub(crate) fn answers() -> Vec<Vec<u8>> {
     let rows = crate::sample::rows();
     let answer = |query: &str, direction: Direction, limit: usize| {

@@ -1,4 +1,4 @@
-//! Lines as columns of their fields and as text: both give the same lines and the same answers.
+//! Checks that lines stored as field columns and as text give the same lines and query results.
 
 use bytes::Bytes;
 use skald_logql::{FieldQuery, LineConditions, MetricEvaluator, MetricParams};
@@ -7,9 +7,9 @@ use skald_segment::{
     Columns, Directory, Level, Located, ObjectWriter, PageRead, SectionIndex, SectionKey, WriterOptions, plan_read,
 };
 
-/// More lines would make runs slow, and find nothing else.
+/// Maximum number of input lines. More would slow runs down without finding more bugs.
 const LINES_MAX: usize = 400;
-/// Shapes that few lines have get no columns.
+/// Repetitions of each line, because rare line shapes are not stored as columns.
 const COPIES: usize = 8;
 
 /// Writes the lines of the input to a folded object, reads them back, and queries them.
@@ -22,22 +22,22 @@ pub fn fields(data: &[u8]) {
     }
     let rows = builder.finish();
     let options = WriterOptions { fields: true, ..WriterOptions::default() };
-    let mut writer = ObjectWriter::new(Vec::new(), options).expect("memory takes everything");
-    let tenant = TenantId::new("t").expect("a good name");
+    let mut writer = ObjectWriter::new(Vec::new(), options).expect("writing to memory cannot fail");
+    let tenant = TenantId::new("t").expect("a valid tenant id");
     let key = SectionKey { shard: 0, tenant, window_start: Timestamp::MIN, window_len: u64::MAX };
-    writer.begin_section(key, Level::FOLDED, 1, CommitVector::new()).expect("memory takes everything");
+    writer.begin_section(key, Level::FOLDED, 1, CommitVector::new()).expect("writing to memory cannot fail");
     writer.push(&rows).expect("rows are in order");
-    let object: Bytes = writer.finish(None).expect("memory takes everything").0.into();
+    let object: Bytes = writer.finish(None).expect("writing to memory cannot fail").0.into();
     let Ok(Located::Directory(directory)) = Directory::locate(&object, object.len() as u64) else {
         panic!("the whole object is at hand");
     };
     let cut = |range: &std::ops::Range<u64>| object.slice(range.start as usize..range.end as usize);
     let entry = &directory.sections[0];
-    let index = SectionIndex::decode(entry, &cut(&entry.index)).expect("our own index");
+    let index = SectionIndex::decode(entry, &cut(&entry.index)).expect("the index was just written");
     let mut read = Vec::new();
     for page in plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages {
         let fetched: Vec<Bytes> = page.ranges.iter().map(cut).collect();
-        let rows = page.decode(&fetched).expect("our own page");
+        let rows = page.decode(&fetched).expect("the page was just written");
         for query in QUERIES {
             let mut by_line = evaluator(query);
             by_line.push(0, &rows).expect("errors are filtered");
@@ -62,14 +62,14 @@ pub(crate) const QUERIES: [&str; 5] = [
 fn evaluator(query: &str) -> MetricEvaluator {
     let end = Timestamp(1_700_003_500_000_000_000);
     let params = MetricParams { start: end, end, step_ns: 0, max_series: usize::MAX };
-    MetricEvaluator::new(&skald_logql::parse(query).expect("a good query"), params).expect("a good query")
+    MetricEvaluator::new(&skald_logql::parse(query).expect("a valid query"), params).expect("a valid query")
 }
 
-/// An evaluator that has taken the groups of a page; `None` where the page is text or damaged.
+/// Returns an evaluator fed with the groups of a page, or `None` if the page is stored as text or is corrupt.
 pub(crate) fn grouped(query: &str, page: &PageRead, object: &Bytes) -> Option<MetricEvaluator> {
     let (mut evaluator, mut page) = (evaluator(query), page.clone());
     let need = &evaluator.needs()[0];
-    let mut readers = [FieldQuery::new(need.fields.clone().expect("it reads fields")).expect("a good query")];
+    let mut readers = [FieldQuery::new(need.fields.clone().expect("the query reads fields")).expect("a valid query")];
     page.narrow_to_fields(&mut readers);
     let parts = page.ranges.iter().map(|range| object.get(range.start as usize..range.end as usize));
     let fetched: Vec<Bytes> = parts.map(|part| object.slice_ref(part.unwrap_or_default())).collect();
@@ -79,7 +79,7 @@ pub(crate) fn grouped(query: &str, page: &PageRead, object: &Bytes) -> Option<Me
     Some(evaluator)
 }
 
-/// Lines that have columns, and some that are nearly like them.
+/// Lines that are stored as columns, and some near misses.
 pub(crate) const SEEDS: [&str; 5] = [
     "{\"status\":200,\"path\":\"/a\"}\n{\"status\":404,\"path\":\"\"}\n{\"status\":5e2,\"path\":\"\\\"x\\u00e9\"}\n{\"status\":1",
     "level=info took=12ms id=0123456789abcdef\nlevel=warn took=7ms id=fedcba9876543210\nlevel= took=\"\" x",

@@ -1,12 +1,12 @@
-//! What each fuzz target does with its input, and the inputs it starts from.
+//! The bodies of the fuzz targets, and their seed inputs.
 //!
-//! The bodies stand here and not in `fuzz/`, so that ordinary tests replay every file of
-//! `fuzz/corpus/` through the very same code without a fuzzer. A body panics where a decoder breaks
-//! its promise: no input may panic, and what decodes must survive being encoded again. Checksums would
-//! stop a fuzzer at the door, so bodies put right ones over what they were given.
+//! The bodies are here instead of in `fuzz/`, so that ordinary tests can replay every file of `fuzz/corpus/` through
+//! the same code without a fuzzer. A body panics if a decoder violates its contract: no input may cause a panic, and
+//! every decoded value must survive a round trip. Checksums would reject almost all fuzzed inputs, so the bodies
+//! repair them.
 //!
-//! [`seeds`] are made by our own encoders: run the example `seeds` to write them to the corpora.
-// A body that panics has found something, which is what it is for.
+//! Skald's own encoders produce the [`seeds`]. Run the example `seeds` to write them to the corpora.
+// A panic is the intended way for a body to report a bug.
 #![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 mod batches;
@@ -37,10 +37,10 @@ pub use seeds::{Seed, seeds};
 pub use segment::segment;
 pub use wal::wal_record;
 
-/// Takes any input.
+/// The body of a fuzz target. It accepts arbitrary bytes.
 pub type Body = fn(&[u8]);
 
-/// Every target by the name of its binary and of its corpus.
+/// All targets, each with the name of its binary and corpus.
 pub const TARGETS: [(&str, Body); 16] = [
     ("push_body", push_body),
     ("otlp_body", otlp_body),

@@ -1,6 +1,6 @@
-//! Templates, patterns and lines from which the fuzzer starts.
+//! Seed templates, patterns and lines.
 
-/// Inputs by target; a zero byte stands between what describes a stage and the line.
+/// Seeds by target. A zero byte separates the stage's argument from the line.
 pub(crate) const ALL: &[(&str, &[&str])] = &[
     ("template", TEMPLATES),
     ("json", JSON),

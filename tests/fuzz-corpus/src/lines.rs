@@ -1,7 +1,7 @@
-//! Templates and the parsers of lines, each over one line of any bytes.
+//! Templates and line parsers, each applied to one line of arbitrary bytes.
 //!
-//! A parser may find what it likes, but a log query answers every line, with its text unchanged where
-//! the stage does not say otherwise, and a metric query over the same line must not panic either.
+//! The extracted labels are not checked. A log query must return every line, unchanged unless the stage rewrites it,
+//! and a metric query over the same line must not panic.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +12,13 @@ use skald_logql::{
 use skald_model::{Direction, Labels, Rows, RowsBuilder, Timestamp};
 use skald_template::{AlertTemplate, Environment, QueryResults, RenderError, Sample};
 
-/// The instant of the line.
+/// Timestamp of the line.
 const AT: i64 = 1_661_486_015_000_000_000;
-/// Separates what describes a stage from the line.
+/// Separates the stage's argument from the line.
 const SEPARATOR: u8 = 0;
 
-/// A template before a zero byte and the line behind it, as `line_format`, as `label_format`, and in an alert
-/// whose label `line` has the line.
+/// Splits the input at a zero byte into a template and a line. Runs the template as `line_format`, as `label_format`,
+/// and in an alert whose label `line` contains the line.
 pub fn template(data: &[u8]) {
     let Some((text, line)) = described(data) else { return };
     annotation(&text, &String::from_utf8_lossy(line));
@@ -31,7 +31,7 @@ pub fn template(data: &[u8]) {
     }
 }
 
-/// Renders an alert's template; every query it asks is answered with the alert's own sample.
+/// Renders an alert template. Every query in the template returns the alert's own sample.
 fn annotation(text: &str, line: &str) {
     const QUERIES_MAX: usize = 5;
     let Ok(template) = AlertTemplate::parse(text) else { return };
@@ -54,12 +54,12 @@ fn annotation(text: &str, line: &str) {
     }
 }
 
-/// A line of JSON, for all its fields and for some.
+/// Parses a JSON line, extracting all fields and then selected ones.
 pub fn json(data: &[u8]) {
     over_line(data, &[r#"{a="b"} | json"#, r#"{a="b"} | json x="a.b[1].c", y="[\"d e\"]", z"#], true);
 }
 
-/// A line of logfmt, in all ways to read it.
+/// Parses a logfmt line in every parser mode.
 pub fn logfmt(data: &[u8]) {
     let queries = [
         r#"{a="b"} | logfmt"#,
@@ -69,12 +69,12 @@ pub fn logfmt(data: &[u8]) {
     over_line(data, &queries, true);
 }
 
-/// A packed line.
+/// Unpacks a packed line.
 pub fn unpack(data: &[u8]) {
     over_line(data, &[r#"{a="b"} | unpack"#], false);
 }
 
-/// A pattern before a zero byte and the line behind it, as a parser and as a filter.
+/// Splits the input at a zero byte into a pattern and a line. Runs the pattern as a parser and as a filter.
 pub fn pattern(data: &[u8]) {
     let Some((text, line)) = described(data) else { return };
     if let Some(answer) = run(&query(vec![Stage::Pattern(text.clone())]), line) {
@@ -88,7 +88,7 @@ pub fn pattern(data: &[u8]) {
     }
 }
 
-/// A regular expression before a zero byte and the line behind it.
+/// Splits the input at a zero byte into a regular expression and a line, and applies the expression.
 pub fn regexp(data: &[u8]) {
     let Some((text, line)) = described(data) else { return };
     if let Some(answer) = run(&query(vec![Stage::Regexp(text)]), line) {
@@ -100,7 +100,7 @@ fn quoted(text: &str) -> String {
     skald_logql::syntax::quote(text)
 }
 
-/// The text before the separator and the bytes behind it.
+/// Splits the input into the text before the separator and the bytes after it.
 fn described(data: &[u8]) -> Option<(String, &[u8])> {
     let at = data.iter().position(|b| *b == SEPARATOR).unwrap_or(data.len());
     let text = std::str::from_utf8(&data[..at]).ok()?.to_owned();
@@ -118,7 +118,7 @@ fn rows(line: &[u8]) -> Rows {
     builder.finish()
 }
 
-/// The answer of a log query over one line; `None` where the query is refused.
+/// Runs a log query over one line. Returns `None` if the query is rejected.
 fn run(log: &LogExpr, line: &[u8]) -> Option<LogEntries> {
     let params = LogParams {
         start: Timestamp(0),

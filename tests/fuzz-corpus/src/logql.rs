@@ -1,4 +1,4 @@
-//! Queries: text to tree and back, and what parses is run over a few rows.
+//! LogQL queries: parsing, formatting, and evaluation over a few rows.
 
 use std::sync::LazyLock;
 
@@ -7,13 +7,13 @@ use skald_logql::{
 };
 use skald_model::{Direction, Rows, Timestamp};
 
-/// What queries run over. Made once: making them takes longer than parsing a query.
+/// The sample rows. Cached, because building them takes longer than parsing a query.
 static ROWS: LazyLock<Rows> = LazyLock::new(crate::sample::rows);
 
-/// Runs over seconds 0 to 60 of the sample rows.
+/// End of the query range, which covers seconds 0 to 60 of the sample rows.
 const END: Timestamp = Timestamp(60_000_000_000);
 
-/// Parses a query; its canonical text and its layout parse to the same.
+/// Parses and runs a query. Checks that its canonical and pretty-printed forms parse to the same query.
 pub fn logql(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else { return };
     let _ = parse_matchers_allow_empty(text);

@@ -1,4 +1,4 @@
-//! Log exports of OpenTelemetry: the first byte of the input chooses the encoding and the tenant's rules.
+//! OpenTelemetry log exports. The first input byte selects the encoding and the tenant's rules.
 
 use bytes::Bytes;
 use skald_http_formats::push::{Payload, PayloadLimits, PushApi};
@@ -7,10 +7,10 @@ use skald_model::Timestamp;
 
 const LIMITS: PayloadLimits = PayloadLimits { body_bytes_max: 1 << 20, decompressed_bytes_max: 4 << 20 };
 
-/// Content types by the lowest bit of the first byte; the next bit asks for [`labelled`].
+/// Content types, indexed by the lowest bit of the first byte. The next bit selects [`labelled`].
 pub(crate) const CONTENT_TYPES: [&str; 2] = ["application/json", "application/x-protobuf"];
 
-/// Rules by which records leave the stream of their resource.
+/// Limits that turn record attributes into labels, so that the records of one resource form several streams.
 fn labelled() -> Limits {
     let regex = WholeRegex::new("[a-h].*").ok();
     let rule = AttributeRule { action: AttributeAction::IndexLabel, regex, ..AttributeRule::default() };

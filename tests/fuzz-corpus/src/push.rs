@@ -1,14 +1,14 @@
-//! Push bodies as clients send them: the first byte of the input chooses path and headers.
+//! Push request bodies. The first input byte selects the path and headers.
 
 use bytes::Bytes;
 use skald_http_formats::push::{Payload, PayloadLimits, PushApi};
 use skald_limits::Limits;
 use skald_model::Timestamp;
 
-/// Small, so that a compressed input that expands is refused and not worked on for seconds.
+/// Small limits, so that a highly compressed input is rejected instead of taking seconds to process.
 const LIMITS: PayloadLimits = PayloadLimits { body_bytes_max: 1 << 20, decompressed_bytes_max: 4 << 20 };
 
-/// A content type and a content encoding for each way through the outer layers.
+/// An API, content type and content encoding for each decoding path.
 pub(crate) const MODES: [(PushApi, &str, &str); 10] = [
     (PushApi::V1, "application/json", ""),
     (PushApi::Legacy, "application/json", ""),
@@ -22,10 +22,10 @@ pub(crate) const MODES: [(PushApi, &str, &str); 10] = [
     (PushApi::Legacy, "application/json", ""),
 ];
 
-/// The mode of plain protobuf, which the target compresses, so that the fuzzer sees through to it.
+/// The mode for plain protobuf. The target compresses the input itself, so that the fuzzer mutates the protobuf.
 pub(crate) const PLAIN_PROTOBUF: usize = 2;
 
-/// Opens and parses a push body, and visits every entry with its metadata.
+/// Decompresses and parses a push body, and visits every entry with its metadata.
 pub fn push_body(data: &[u8]) {
     let Some((&mode, body)) = data.split_first() else { return };
     let mode = usize::from(mode) % MODES.len();
@@ -39,7 +39,7 @@ pub fn push_body(data: &[u8]) {
     assert!(payload.len() <= LIMITS.decompressed_bytes_max);
     let Ok(parsed) = payload.parse(&Limits::default(), Timestamp(0)) else { return };
     assert_eq!(parsed.unread.is_empty(), parsed.unread.entries == 0);
-    // Each byte that is no UTF-8 becomes a character of three.
+    // Each invalid UTF-8 byte becomes a three-byte replacement character.
     let text_max = 3 * payload.len();
     let mut named = Vec::new();
     for stream in &parsed.streams {

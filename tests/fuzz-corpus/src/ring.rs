@@ -1,11 +1,11 @@
-//! Gossip: the states of the rings as other processes send them.
+//! Gossip messages with the ring state of other processes.
 
 use skald_ring::{Rings, decode, decode_tokens, encode_tokens};
 
-/// A moment after every stamp that seeds carry.
+/// A time later than every timestamp in the seeds.
 const NOW_MS: u64 = 1_700_000_000_000;
 
-/// Decodes a message, takes it into an empty and into a filled state, and passes on what changed.
+/// Decodes a message, merges it into an empty state and again into the result, and checks that the delta is complete.
 pub fn ring_message(data: &[u8]) {
     if let Ok(tokens) = decode_tokens(data) {
         assert_eq!(decode_tokens(&encode_tokens(&tokens)).as_ref(), Ok(&tokens));

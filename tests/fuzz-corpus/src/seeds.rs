@@ -1,4 +1,4 @@
-//! Inputs made by our own encoders, from which the fuzzer starts.
+//! Seed inputs for the fuzzer, produced by Skald's own encoders.
 
 use std::io::Write;
 
@@ -21,10 +21,10 @@ use crate::{
     sample::rows,
 };
 
-/// An input: target, name, bytes.
+/// A seed input: target, name and bytes.
 pub type Seed = (&'static str, String, Vec<u8>);
 
-/// All inputs of all targets.
+/// Returns the seeds of all targets.
 pub fn seeds() -> Vec<Seed> {
     let mut out = Vec::new();
     let mut add = |target: &'static str, inputs: Vec<Vec<u8>>| {
@@ -103,7 +103,7 @@ fn push_bodies() -> Vec<Vec<u8>> {
     };
     let with_mode = |mode: usize| [&[mode as u8], &body(mode)[..]].concat();
     let mut out: Vec<Vec<u8>> = (0..MODES.len()).map(with_mode).collect();
-    // Shapes at the edge of the formats.
+    // Edge cases of the formats.
     for text in [
         r#"{"streams":[]}"#,
         r#"{"streams":null}"#,
@@ -116,7 +116,7 @@ fn push_bodies() -> Vec<Vec<u8>> {
     out
 }
 
-/// Exports of OpenTelemetry in JSON, and one in protobuf, each with and without labels of records.
+/// OpenTelemetry exports in JSON, and one in protobuf, each with and without per-record labels.
 fn exports() -> Vec<Vec<u8>> {
     const JSON: [&str; 5] = [
         r#"{"resourceLogs":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"shop"}},{"key":"host.name","value":{"stringValue":"n1"}}]},"scopeLogs":[{"scope":{"name":"lib","version":"1","attributes":[{"key":"a","value":{"intValue":"7"}}]},"logRecords":[{"timeUnixNano":"1700000000000000000","observedTimeUnixNano":"1700000000000000001","severityNumber":17,"severityText":"Error","body":{"stringValue":"it broke"},"attributes":[{"key":"http","value":{"kvlistValue":{"values":[{"key":"status","value":{"intValue":500}}]}}}],"flags":1,"traceId":"5b8efff798038103d269b633813fc60c","spanId":"eee19b7ec3c1b174","eventName":"e"}]}]}]}"#,
@@ -125,7 +125,7 @@ fn exports() -> Vec<Vec<u8>> {
         r#"{"resourceLogs":[]}"#,
         r#"{"resourceLogs":[{"resource":{"attributes":{"a":1}},"scopeLogs":[{"logRecords":[{"timeUnixNano":1.7e18,"severityNumber":"SEVERITY_NUMBER_WARN2","body":"x","traceId":"W47/95gDgQPSabYzgT/GDA","spanId":[1,2,3,4,5,6,7,8]},{"body":{"text":"y"}},{"message":1},5]},{"scope":7}]}]}"#,
     ];
-    // resource {service.name: "x"}; scope "l"; a record with time, severity, body, a map, identifiers.
+    // Resource {service.name: "x"}, scope "l", and a record with a time, severity, body, map and ids.
     let key_value = |key: &str, value: &[u8]| field(1, key.as_bytes()).chain(field(2, value)).collect::<Vec<_>>();
     let text = |text: &str| field(1, text.as_bytes()).collect::<Vec<_>>();
     let map: Vec<u8> = field(6, &field(1, &key_value("k", &text("v"))).collect::<Vec<_>>()).collect();
@@ -138,7 +138,7 @@ fn exports() -> Vec<Vec<u8>> {
     json.chain([1, 3].map(|mode| [&[mode], &export[..]].concat())).collect()
 }
 
-/// A protobuf field of less than 128 bytes.
+/// Encodes a protobuf field shorter than 128 bytes.
 fn field(number: u8, bytes: &[u8]) -> impl Iterator<Item = u8> {
     [number << 3 | 2, u8::try_from(bytes.len()).unwrap()].into_iter().chain(bytes.to_vec())
 }
@@ -204,7 +204,7 @@ fn objects() -> Vec<Vec<u8>> {
     out
 }
 
-/// An object whose lines are columns of their fields; with filters, its rows have trace ids as metadata.
+/// An object that stores its lines as field columns. With filters, its rows have trace ids as metadata.
 fn columnar(text_filters: TextFilters) -> Vec<u8> {
     let options = WriterOptions { codec: Codec::None, fields: true, text_filters, ..WriterOptions::default() };
     let mut writer = ObjectWriter::new(Vec::new(), options).unwrap();
@@ -290,7 +290,7 @@ fn catalog_bodies() -> Vec<Vec<u8>> {
     second.unknown.push((1 << 40, Bytes::from_static(b"later")));
     let seal = encode_seal(&LogPosition { writer: writer("ing-1"), seq: 9 });
     let whole = [first.encode(), plain, second.encode(), page_bytes, seal];
-    // Without magic, version and checksum, which the target puts around its input.
+    // Strip the magic number, version and checksum, because the target adds them.
     let bodies = whole.iter().map(|bytes| bytes[9..bytes.len() - 4].to_vec());
     bodies.chain(whole.iter().map(|bytes| bytes.to_vec())).collect()
 }

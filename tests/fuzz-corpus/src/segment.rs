@@ -1,4 +1,4 @@
-//! Objects of the bucket: the parts alone, and whole objects whose checksums are put right.
+//! Segment objects: their individual parts, and whole objects with repaired checksums.
 
 use std::ops::Range;
 
@@ -12,13 +12,13 @@ use skald_segment::{
 const HEADER: &[u8; 8] = b"SKLDSEG\x01";
 const TRAILER_MAGIC: &[u8; 8] = b"SKLDEND\x01";
 const TRAILER_BYTES: usize = 24;
-/// Tag of the block of an index region that holds the page table, and the codec of plain bytes.
+/// Tag of the index block that holds the page table, and the codec for uncompressed bytes.
 const PAGES: u64 = 2;
 const PLAIN: u8 = 0;
-/// Columns from here on are metadata.
+/// First column number that holds structured metadata.
 const METADATA_FROM: u64 = 16;
 
-/// Reads the input as an entry, as a directory, as an object, and as an object with good checksums.
+/// Decodes the input as an entry, a directory, an object, and an object with repaired checksums.
 pub fn segment(data: &[u8]) {
     if let Ok(entry) = SectionEntry::decode(data) {
         assert_eq!(SectionEntry::decode(&entry.encode()), Ok(entry));
@@ -46,7 +46,7 @@ fn read(object: Bytes) {
     indexes.iter().for_each(|index| ask(index, &object));
 }
 
-/// Asks what is answered without restoring lines.
+/// Runs the queries that do not need to reconstruct lines.
 fn ask(index: &SectionIndex, object: &Bytes) {
     if let Ok(Some(histogram)) = index.histogram() {
         for group in 0..histogram.groups() {
@@ -71,7 +71,7 @@ fn crc(bytes: &[u8]) -> [u8; 4] {
     crc32fast::hash(bytes).to_le_bytes()
 }
 
-/// Puts magics and checksums right from the inside out, as far as the bytes can be followed.
+/// Repairs magic numbers and checksums, innermost first, as far as the bytes can be parsed.
 pub(crate) fn reseal(object: &mut [u8]) {
     let Some(trailer) = object.len().checked_sub(TRAILER_BYTES).filter(|&at| at >= HEADER.len() + 4) else { return };
     object[..8].copy_from_slice(HEADER);
@@ -96,7 +96,7 @@ pub(crate) fn reseal(object: &mut [u8]) {
     }
 }
 
-/// A block of an index region: where its checksum and its content stand.
+/// A block of an index region, with the offsets of its checksum and content.
 struct Block {
     tag: u64,
     codec: u8,
@@ -123,13 +123,14 @@ fn reseal_index(object: &mut [u8], index: Range<usize>, data: Range<usize>) {
     object[index.start + head_end..index.start + head_end + 4].copy_from_slice(&sum);
 }
 
-/// `part`, counted from the start of `whole`, if it lies inside.
+/// Offsets `part` by the start of `whole`. Returns `None` if the result is not within `whole`.
 fn within(whole: &Range<usize>, part: &Range<usize>) -> Option<Range<usize>> {
     let end = whole.start.checked_add(part.end).filter(|&end| end <= whole.end)?;
     Some(whole.start + part.start..end)
 }
 
-/// Version, heads (tag, codec, stored length, raw length, checksum), checksum of these, contents.
+/// Parses an index region: version, block headers (tag, codec, stored length, raw length, checksum), checksum of the
+/// headers, block contents.
 fn blocks(region: &[u8]) -> Option<(Vec<Block>, usize)> {
     let mut reader = Reader::new(region);
     reader.u8()?;
@@ -150,15 +151,15 @@ fn blocks(region: &[u8]) -> Option<(Vec<Block>, usize)> {
     Some((blocks, head_end))
 }
 
-/// Of every chunk of a page table: where its checksum stands, and its place in the section's data.
-/// Ends where the table cannot be followed.
+/// Returns each chunk of a page table: the offset of its checksum, and its range in the section's data.
+/// Stops at the first parse error.
 fn chunks(table: &[u8]) -> Vec<(usize, Range<usize>)> {
     let mut found = Vec::new();
     let _ = collect_chunks(&mut Reader::new(table), &mut found);
     found
 }
 
-/// What the values of a metadata column lie between: nothing, two numbers or two texts.
+/// Skips the bounds of a metadata column's values: none, two numbers or two strings.
 fn skip_range(reader: &mut Reader<'_>) -> Option<()> {
     match reader.u8()? {
         0 => {}

@@ -1,4 +1,4 @@
-//! Files of an ingester's data directory: records of the write-ahead log and its manifest.
+//! Files in an ingester's data directory: WAL records and the manifest.
 
 use bytes::Bytes;
 use skald_wal::{
@@ -7,11 +7,11 @@ use skald_wal::{
     scan::{Found, Scan, header},
 };
 
-/// The salt of the files made here.
+/// Checksum salt of the generated files.
 const SALT: u32 = 7;
 const TYPE_PUSH: u8 = 1;
 
-/// Reads the input as a record, as a file of records, as the body of a record, and as the manifest.
+/// Decodes the input as a record, a file of records, a record body, and a manifest.
 pub fn wal_record(data: &[u8]) {
     skald_wal::scan::fuzz(data);
     in_a_file(data);
@@ -22,8 +22,8 @@ pub fn wal_record(data: &[u8]) {
     }
 }
 
-/// What is a record alone is one in a file. What stands behind it may be anything, records included:
-/// a fuzzer learns checksums by and by.
+/// Checks that a record that decodes on its own is also found in a file. The bytes after it may contain further valid
+/// records, because a fuzzer eventually finds valid checksums.
 fn in_a_file(body: &[u8]) {
     let framed = [&frame(body), body].concat();
     let alone = record::decode(&Bytes::from(framed.clone()), 0, SALT);

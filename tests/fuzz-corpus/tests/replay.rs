@@ -1,11 +1,11 @@
-//! Every file of every corpus, and every seed, through the body of its target.
+//! Replays every corpus file and every seed through the body of its target.
 #![cfg(test)]
 
 use std::{fs, path::Path};
 
 use skald_fuzz_corpus::{Body, TARGETS, seeds};
 
-/// Below this a corpus would not reach much.
+/// Minimum size of a corpus. A smaller one would cover little code.
 const FILES_MIN: usize = 5;
 
 fn body(target: &str) -> Body {
