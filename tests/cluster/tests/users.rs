@@ -3,6 +3,7 @@
 mod bounds;
 mod processes;
 mod rights;
+mod sources;
 
 use std::{fs, path::Path, process::Stdio, time::Duration};
 

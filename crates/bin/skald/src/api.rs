@@ -99,7 +99,7 @@ mod tests {
         }
         let routes = skald_access::ROUTES.iter().map(|(route, _)| *route);
         let others: Vec<_> = routes.filter(|route| !paths.contains_key(*route)).collect();
-        assert_eq!(others, ["/opentelemetry.proto.collector.logs.v1.LogsService/{method}", "/assets/{*path}"]);
+        assert_eq!(others, ["/opentelemetry.proto.collector.logs.v1.LogsService/Export", "/assets/{*path}"]);
     }
 
     #[test]

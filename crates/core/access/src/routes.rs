@@ -25,7 +25,7 @@ pub const ROUTES: &[(&str, Need)] = &[
     ("/loki/api/v1/push", PUSH),
     ("/api/prom/push", PUSH),
     ("/otlp/v1/logs", PUSH),
-    ("/opentelemetry.proto.collector.logs.v1.LogsService/{method}", PUSH),
+    ("/opentelemetry.proto.collector.logs.v1.LogsService/Export", PUSH),
     ("/loki/api/v1/query", QUERY),
     ("/loki/api/v1/query_range", QUERY),
     ("/loki/api/v1/tail", QUERY),

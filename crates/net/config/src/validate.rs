@@ -47,6 +47,11 @@ impl Config {
             admin_address.is_empty() || (admin_port != 0 && admin_address.parse::<std::net::IpAddr>().is_ok()),
             "server.admin_listen_address must be an IP address, and needs server.admin_listen_port",
         );
+        let otlp_port = self.server.otlp_listen_port;
+        check(
+            otlp_port == 0 || (otlp_port != admin_port && !ports.contains(&otlp_port)),
+            "server.otlp_listen_port must differ from the other ports",
+        );
         check(
             self.distributor.max_recv_msg_size.bytes() <= PUSH_BYTES_MAX,
             "distributor.max_recv_msg_size must be at most 128MB",

@@ -28,7 +28,7 @@ use skald_model::Timestamp;
 
 pub use label_text::{LabelTextError, parse_label_text};
 pub use names::stored_name;
-pub use otlp::{OtlpEncoding, OtlpOverGrpc};
+pub use otlp::{GRPC_ENCODINGS, OtlpEncoding, grpc_frame};
 pub use payload::{Payload, PayloadLimits};
 pub use unreadable::UnreadableEntries;
 
@@ -77,6 +77,8 @@ pub enum PushApi {
     Legacy,
     /// `/otlp/v1/logs`
     Otlp,
+    /// OTLP over gRPC. The body is a length-prefixed message, and `grpc-encoding` names its content encoding.
+    OtlpGrpc,
 }
 
 /// The reason why a body was rejected. The messages are meant for the client.

@@ -1,8 +1,9 @@
-//! Authentication and authorization on the HTTP port.
+//! Authentication and authorization of external clients.
 //!
 //! Each request is matched to a user, and the user's rights are checked against the route. `skald-access` makes the
 //! decisions. This module reads the headers (`login`), verifies and caches passwords (`passwords`) and JWTs
-//! (`provider`), loads users and keys (`source`), and writes the audit log (`audit`). The gRPC port has no users.
+//! (`provider`), loads users and keys (`source`), and writes the audit log (`audit`). Calls between services have no
+//! users.
 
 mod audit;
 mod denial;

@@ -17,7 +17,7 @@ use crate::{
     admin::{self, Admin},
     admin_port::{self, PortRouting},
     auth::{self, Guard, Logins},
-    body_timeout,
+    body_timeout, grpc_error,
     instrument::{self, Instrument},
     request_id,
     tenant::TenantPolicy,
@@ -64,7 +64,7 @@ pub(crate) fn http_router(
     let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: prefix.into(), has_page };
     let routing =
         PortRouting { has_admin_port: parts.config.server.admin_listen_port != 0, prefix: prefix.into(), has_page };
-    // The last layer is the outermost: request IDs, then metrics, rejections, panics and auth.
+    // The last layer is the outermost: request IDs, then gRPC statuses, metrics, rejections, panics and auth.
     routes
         .layer(DefaultBodyLimit::max(FORM_BYTES_MAX))
         .layer(Extension(tenants))
@@ -73,14 +73,27 @@ pub(crate) fn http_router(
         .layer(catch_panic(parts))
         .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), body_timeout::middleware))
         .layer(middleware::from_fn_with_state(state, instrument::http))
+        .layer(middleware::from_fn(grpc_error::middleware))
         .layer(middleware::from_fn(request_id::middleware))
 }
 
-/// Builds the gRPC router: services and middleware.
-pub(crate) fn grpc_router(parts: &Arc<ServerParts>, services: Routes) -> Router {
+/// Adds the logins, rights, tenants and timeouts of the HTTP port to the gRPC `calls` of external clients.
+pub(crate) fn guard_external(parts: &ServerParts, logins: Option<Arc<Logins>>, calls: Router) -> Router {
+    let tenants = Arc::new(TenantPolicy::from_config(&parts.config));
+    let guard = Guard { logins, tenants: Arc::clone(&tenants), prefix: "".into(), has_page: false };
+    calls
+        .layer(Extension(tenants))
+        .layer(middleware::from_fn_with_state(guard, auth::middleware))
+        .layer(middleware::from_fn_with_state(parts.lifecycle.stop_token(), body_timeout::middleware))
+        .layer(middleware::from_fn(grpc_error::middleware))
+}
+
+/// Builds the router of a gRPC port: internal `services`, the `external` calls from [`guard_external`], and middleware.
+pub(crate) fn grpc_router(parts: &Arc<ServerParts>, services: Routes, external: Router) -> Router {
     let state = Instrument { metrics: parts.metrics.clone(), prefix: "".into() };
     services
         .into_axum_router()
+        .merge(external)
         .layer(catch_panic(parts))
         .layer(middleware::from_fn_with_state(state, instrument::grpc))
         .layer(middleware::from_fn(request_id::middleware))

@@ -3,7 +3,8 @@
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use axum::{Router, routing::MethodRouter};
-use tonic::service::RoutesBuilder;
+use skald_config::Role;
+use tonic::service::{Routes, RoutesBuilder};
 use tonic_health::{ServingStatus, server::HealthReporter};
 
 use crate::{
@@ -12,7 +13,7 @@ use crate::{
     admin_port,
     auth::Logins,
     handshake::Handshakes,
-    router::{grpc_router, http_router},
+    router::{grpc_router, guard_external, http_router},
     serve::{Port, Switch},
 };
 
@@ -23,6 +24,9 @@ pub struct Mount {
     pub http: Router,
     /// Services of the gRPC port. The health service is added to them.
     pub grpc: RoutesBuilder,
+    /// gRPC calls of external clients, for the gRPC port and the OTLP port. They need the same logins and rights as
+    /// HTTP routes, and their HTTP errors are translated to gRPC statuses.
+    pub external_grpc: Router,
     /// Paths and descriptions of pages to link from `/status`.
     pub links: Vec<(&'static str, &'static str)>,
     /// Handler of `/`. Without one, `/` shows the same page as `/status`.
@@ -73,6 +77,8 @@ pub struct Server {
     admin: Option<(Port, Switch)>,
     grpc: Port,
     grpc_routes: Switch,
+    /// The OTLP port and its routes, if configured. It serves no internal service.
+    otlp: Option<(Port, Switch)>,
     health: HealthReporter,
     /// Becomes `Running` when the routes are mounted, so that the process is not ready earlier.
     service: ServiceHandle,
@@ -100,9 +106,9 @@ impl Server {
         let starting = Router::new().fallback(|| async { ApiError::unavailable("starting", Duration::from_secs(1)) });
         let starting = http_router(&parts, logins.clone(), starting, &[], None);
         let http_routes = Switch::new(starting.clone());
-        let grpc_routes = Switch::new(
-            Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() }),
-        );
+        let grpc_starting =
+            Router::new().fallback(|| async { tonic::Status::unavailable("starting").into_http::<axum::body::Body>() });
+        let grpc_routes = Switch::new(grpc_starting.clone());
         let http =
             open(SocketAddr::new(addresses.http, server.http_listen_port), &http_routes, tls.http_handshakes()).await?;
         let grpc =
@@ -113,8 +119,14 @@ impl Server {
             admin = Some((open(addr, &routes, tls.http_handshakes()).await?, routes));
             tracing::info!(admin = %addr, "listening");
         }
+        let mut otlp = None;
+        if server.otlp_listen_port != 0 && parts.config.roles().contains(&Role::Distributor) {
+            let (addr, routes) = (SocketAddr::new(addresses.http, server.otlp_listen_port), Switch::new(grpc_starting));
+            otlp = Some((open(addr, &routes, tls.otlp_handshakes()).await?, routes));
+            tracing::info!(otlp = %addr, "listening");
+        }
         tracing::info!(http = %http.addr, grpc = %grpc.addr, "listening");
-        Ok(Self { parts, logins, addresses, tls, http, http_routes, admin, grpc, grpc_routes, health, service })
+        Ok(Self { parts, logins, addresses, tls, http, http_routes, admin, grpc, grpc_routes, otlp, health, service })
     }
 
     /// The listen addresses of the ports, including gossip.
@@ -144,12 +156,16 @@ impl Server {
 
     /// Installs the routes of the services. The process is not ready before this call.
     pub async fn mount(&mut self, mount: Mount) {
-        let Mount { http, mut grpc, links, home } = mount;
+        let Mount { http, mut grpc, external_grpc, links, home } = mount;
         let (health, service) = tonic_health::server::health_reporter();
         health.set_service_status("", ServingStatus::Serving).await;
         self.health = health;
         grpc.add_service(service);
-        self.grpc_routes.set(grpc_router(&self.parts, grpc.routes()));
+        let external = guard_external(&self.parts, self.logins.clone(), external_grpc);
+        if let Some((_, routes)) = &self.otlp {
+            routes.set(grpc_router(&self.parts, Routes::default(), external.clone()));
+        }
+        self.grpc_routes.set(grpc_router(&self.parts, grpc.routes(), external));
         let http = http.fallback(|| async { ApiError::not_found() });
         let http = http_router(&self.parts, self.logins.clone(), http, &links, home);
         if let Some((_, routes)) = &self.admin {
@@ -168,7 +184,8 @@ impl Server {
     /// cancelled.
     pub async fn close(&self) {
         let timeout = self.parts.config.server.graceful_shutdown_timeout.duration();
-        let ports = [&self.http, &self.grpc].into_iter().chain(self.admin.as_ref().map(|(port, _)| port));
+        let optional = self.admin.iter().chain(&self.otlp).map(|(port, _)| port);
+        let ports = [&self.http, &self.grpc].into_iter().chain(optional);
         let closing: Vec<_> = ports.map(|port| port.close(timeout)).collect();
         if futures::future::join_all(closing).await.contains(&false) {
             tracing::warn!(after = ?timeout, "requests were cut off, see server.graceful_shutdown_timeout");

@@ -108,6 +108,12 @@ impl Tls {
         Some(self.handshakes("http", self.http.as_ref()?, &["http/1.1", "h2"]))
     }
 
+    /// Uses the HTTP port's certificate and rules, because the clients are external. They must not need a certificate
+    /// of the cluster, which would admit them to the gRPC port.
+    pub(crate) fn otlp_handshakes(&self) -> Option<Arc<Handshakes>> {
+        Some(self.handshakes("otlp", self.http.as_ref()?, &["h2", "http/1.1"]))
+    }
+
     pub(crate) fn grpc_handshakes(&self) -> Option<Arc<Handshakes>> {
         Some(self.handshakes("grpc", self.grpc.as_ref()?, &["h2", "http/1.1"]))
     }

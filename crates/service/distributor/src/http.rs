@@ -13,7 +13,7 @@ use axum::{
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use prometheus_client::metrics::gauge::Gauge;
-use skald_http_formats::push::{OtlpEncoding, OtlpOverGrpc, PushApi, PushBodyError};
+use skald_http_formats::push::{OtlpEncoding, PushApi, PushBodyError};
 use skald_memory::{Part, Share};
 use skald_server::ApiError;
 
@@ -39,7 +39,6 @@ pub(crate) fn router(distributor: Arc<Distributor>) -> Router {
         .route("/loki/api/v1/push", post(push_v1))
         .route("/api/prom/push", post(push_legacy))
         .route("/otlp/v1/logs", post(push_otlp))
-        .route_service(&format!("/{}/{{method}}", OtlpOverGrpc::NAME), OtlpOverGrpc)
         // `read_body` enforces the configured limit, with its own error text.
         .layer(DefaultBodyLimit::disable())
         .with_state(distributor)
@@ -121,7 +120,7 @@ fn otlp_response(outcome: Result<(), PushError>, encoding: OtlpEncoding) -> Resp
 }
 
 /// Reads the body and runs the push. Failures are counted and logged.
-async fn push(
+pub(crate) async fn push(
     distributor: Arc<Distributor>,
     api: PushApi,
     sender: Sender,
@@ -139,7 +138,10 @@ async fn push(
                 let body = read_body(body, headers, distributor.body_bytes_max, &memory).await?;
                 bytes = body.len() as u64;
                 let content_type = text(headers, header::CONTENT_TYPE);
-                let content_encoding = text(headers, header::CONTENT_ENCODING);
+                let content_encoding = match api {
+                    PushApi::OtlpGrpc => text(headers, HeaderName::from_static("grpc-encoding")),
+                    _ => text(headers, header::CONTENT_ENCODING),
+                };
                 let sender = Arc::clone(&sender);
                 distributor.push(PushRequest { sender, api, content_type, content_encoding, body, memory }).await
             }

@@ -3,7 +3,8 @@
 //!
 //! Modules, in the order in which a push passes through them:
 //!
-//! - `http`: the endpoints, and the statuses of errors. `sender`: the tenant and the client.
+//! - `http`: the endpoints, and the statuses of errors. `otlp_grpc`: OTLP over gRPC.
+//! - `sender`: the tenant and the client.
 //! - `push`: the steps of a push.
 //! - `admission`: validation and encoding, with `labels`, `timestamps`, `rates`, `entries`, `level` and `numbering`.
 //! - `replicate`: requests to ingesters, and quorums.
@@ -23,6 +24,7 @@ mod labels;
 mod level;
 mod metrics;
 mod numbering;
+mod otlp_grpc;
 mod push;
 mod rates;
 mod rejection;
@@ -125,7 +127,12 @@ impl Distributor {
 
     /// The public HTTP routes.
     pub fn router(self: &Arc<Self>) -> axum::Router {
-        http::router(Arc::clone(self))
+        http::router(Arc::clone(self)).merge(self.grpc_router())
+    }
+
+    /// The gRPC calls of external clients. [`Distributor::router`] includes them.
+    pub fn grpc_router(self: &Arc<Self>) -> axum::Router {
+        otlp_grpc::router(Arc::clone(self))
     }
 
     /// Waits for the ingester requests in flight. Call it after the server has stopped accepting pushes.

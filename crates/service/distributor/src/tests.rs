@@ -1,5 +1,7 @@
 //! Tests of whole pushes, from the router to three ingesters, and of the responses.
 
+mod otlp_grpc;
+
 use std::{sync::Arc, time::Duration};
 
 use axum::{
@@ -297,17 +299,6 @@ async fn otlp_reports_unreadable_records() {
         assert!(got.0 == status && got.1.contains(text), "{body}: {got:?}");
         assert_eq!(pushes.lock().len(), 3 * stored, "{body}");
     }
-}
-
-#[tokio::test]
-async fn otlp_over_grpc_points_to_the_http_endpoint() {
-    let (distributor, _) = World::default().distributor();
-    let path = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
-    let request = Request::post(path).header(header::CONTENT_TYPE, "application/grpc").body(Body::empty());
-    let response = distributor.router().oneshot(request.expect("valid")).await.expect("never fails");
-    assert_eq!(response.headers()["grpc-status"], "12");
-    let text = response.headers()["grpc-message"].to_str().expect("ASCII");
-    assert!(text.contains("otlphttp"), "{text}");
 }
 
 #[tokio::test]

@@ -29,6 +29,10 @@ spec:
     - {name: http-metrics, port: 3100, targetPort: http-metrics}
     - {name: grpc, port: 9095, targetPort: grpc, appProtocol: kubernetes.io/h2c}
     {{- end }}
+    {{- $otlp := dig "server" "otlp_listen_port" 0 $root.Values.config | int }}
+    {{- if and $otlp (has "/otlp/v1/logs" ($c.paths | default list)) }}
+    - {name: grpc-otlp, port: {{ $otlp }}, targetPort: {{ $otlp }}, appProtocol: {{ ternary "tls" "kubernetes.io/h2c" (eq $closed.scheme "https") }}}
+    {{- end }}
 {{- end }}
 {{- end }}
 {{- if ne .Values.mode "single" }}

@@ -132,7 +132,7 @@ paths:
       summary: Push OpenTelemetry logs
       description: >-
         Accepts `ExportLogsServiceRequest` as protobuf or JSON. `limits_config.otlp_config` selects the attributes that become labels.
-        OpenTelemetry's gRPC service is on the same port.
+        OpenTelemetry's gRPC service for logs is on this port, on the gRPC port and on `server.otlp_listen_port`.
       x-roles: [distributor]
       requestBody: {required: true, content: {application/json: {}, application/x-protobuf: {}}}
       responses:

@@ -4,7 +4,6 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use skald_distributor::{Distributor, DistributorParts};
-use skald_http_formats::push::OtlpOverGrpc;
 use skald_ring::{DISTRIBUTOR_RING, INGESTER_RING};
 
 use crate::process::Process;
@@ -33,7 +32,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         })
     });
     process.route(distributor.router());
-    process.mount.grpc.add_service(OtlpOverGrpc);
+    process.mount.external_grpc = distributor.grpc_router();
     process.lifecycle.add_drain_step("distributor", move || async move { distributor.shutdown().await });
     Ok(())
 }

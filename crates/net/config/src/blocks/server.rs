@@ -72,7 +72,7 @@ pub struct ServerConfig {
     /// Default empty. Listen address of the gRPC port. If empty, the HTTP port's address is used. An address that this
     /// machine lacks, or that other members could not reach, is ignored with a warning.
     pub grpc_listen_address: String,
-    /// Default `9095`. Port for calls between services. `0` picks a free port.
+    /// Default `9095`. Port for calls between services, which also accepts OTLP logs. `0` picks a free port.
     pub grpc_listen_port: u16,
     /// TLS of the HTTP port.
     pub http_tls_config: PortTlsConfig,
@@ -90,6 +90,9 @@ pub struct ServerConfig {
     pub admin_listen_port: u16,
     /// Default empty. IP address of the admin port, such as `127.0.0.1`. If empty, the HTTP port's address is used.
     pub admin_listen_address: String,
+    /// Default `0`. Port on which a distributor serves only OTLP logs over gRPC, usually `4317`. It has the address,
+    /// TLS settings and users of the HTTP port. `0` disables it.
+    pub otlp_listen_port: u16,
     /// Default empty. Prefix of every HTTP route, such as `/logs`.
     pub http_path_prefix: String,
     /// Default `30s`. Time that requests in flight get to finish at shutdown.
@@ -113,6 +116,7 @@ impl Default for ServerConfig {
             tls_transition: TlsTransition::None,
             admin_listen_port: 0,
             admin_listen_address: String::new(),
+            otlp_listen_port: 0,
             http_path_prefix: String::new(),
             graceful_shutdown_timeout: Period::secs(30),
             log_level: LogLevel::Info,

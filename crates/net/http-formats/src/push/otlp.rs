@@ -20,7 +20,8 @@ mod value;
 
 use std::borrow::Cow;
 
-pub use grpc::OtlpOverGrpc;
+pub(super) use grpc::message as grpc_message;
+pub use grpc::{GRPC_ENCODINGS, grpc_frame};
 pub(super) use json::parse as parse_json;
 pub(super) use protobuf::parse as parse_protobuf;
 pub use response::OtlpEncoding;

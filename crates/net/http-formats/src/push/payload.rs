@@ -55,6 +55,10 @@ impl Payload {
             let (size, max) = (body.len() as u64, limits.body_bytes_max as u64);
             return Err(PushBodyError::TooLarge { qualifier: "", size, max });
         }
+        if api == PushApi::OtlpGrpc {
+            let bytes = otlp::grpc_message(content_encoding, &body, limits.decompressed_bytes_max)?;
+            return Ok(Self { bytes, format: Format::OtlpProtobuf });
+        }
         let media_type = media_type(content_type)?;
         let format = match (media_type.as_str(), api) {
             ("application/json", PushApi::V1) => Format::Json,

@@ -1,64 +1,87 @@
-//! A stub for OTLP over gRPC, which points exporters to the HTTP endpoint.
+//! The framing of OTLP over gRPC: one length-prefixed message in each direction.
+//!
+//! The message is read in place by the decoder of OTLP over HTTP, so no generated service is involved.
+//! Format: <https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md>.
 
-use std::{
-    convert::Infallible,
-    future::poll_fn,
-    pin::pin,
-    task::{Context, Poll},
-};
+use bytes::Bytes;
 
-use bytes::Buf;
-use tonic::{
-    Status,
-    body::Body,
-    codegen::{Body as HttpBody, BoxFuture, Service, http},
-    server::NamedService,
-};
+use crate::push::{PushBodyError, content_encoding::decode};
 
-/// Limit on the request bytes that are discarded before responding. Exporters send a few MB at most.
-const READ_BYTES_MAX: usize = 16 << 20;
+/// The supported values of `grpc-encoding`, in the form of the header `grpc-accept-encoding`.
+pub const GRPC_ENCODINGS: &str = "identity,gzip,deflate,zstd,snappy";
 
-/// Rejects every export with a message that names the HTTP endpoint. Exporters log that message.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct OtlpOverGrpc;
+/// Size of a message's prefix: the compression flag and a 32-bit length.
+const PREFIX_BYTES: usize = 5;
 
-impl OtlpOverGrpc {
-    /// The name of the service, and the first part of its paths.
-    pub const NAME: &'static str = "opentelemetry.proto.collector.logs.v1.LogsService";
+/// Prefixes an uncompressed response `message`.
+pub fn grpc_frame(message: &[u8]) -> Vec<u8> {
+    [&[0][..], &(message.len() as u32).to_be_bytes(), message].concat()
 }
 
-impl NamedService for OtlpOverGrpc {
-    const NAME: &'static str = Self::NAME;
+/// Extracts the only message of `body`. If it is compressed, decompresses it with `encoding` to at most `max` bytes.
+pub(in crate::push) fn message(encoding: &str, body: &Bytes, max: usize) -> Result<Bytes, PushBodyError> {
+    let Some((&[flag, ref length @ ..], rest)) = body.split_first_chunk::<PREFIX_BYTES>() else {
+        return Err(PushBodyError::invalid("the gRPC call has no message"));
+    };
+    let (declared, received) = (u32::from_be_bytes(*length) as usize, rest.len());
+    if declared != received {
+        return Err(PushBodyError::invalid(format!(
+            "the gRPC call must have one message: its prefix declares {declared} bytes, and {received} follow"
+        )));
+    }
+    let message = body.slice(PREFIX_BYTES..);
+    match (flag, encoding) {
+        (0, _) => Ok(message),
+        (1, "gzip" | "deflate" | "zstd") => decode(encoding, message, max),
+        (1, "snappy") => decode("x-snappy-framed", message, max),
+        (1, _) => Err(PushBodyError::invalid(format!(
+            "grpc-encoding \"{encoding}\" not supported for a compressed message: use gzip, deflate, zstd or snappy"
+        ))),
+        _ => Err(PushBodyError::invalid(format!("the gRPC message has the unknown compression flag {flag}"))),
+    }
 }
 
-impl<B> Service<http::Request<B>> for OtlpOverGrpc
-where
-    B: HttpBody + Send + 'static,
-    B::Data: Send,
-    B::Error: Send,
-{
-    type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<Self::Response, Infallible>;
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        Poll::Ready(Ok(()))
+    use super::*;
+
+    fn compressed(bytes: &[u8]) -> Vec<u8> {
+        let mut frame = grpc_frame(bytes);
+        frame[0] = 1;
+        frame
     }
 
-    fn call(&mut self, request: http::Request<B>) -> Self::Future {
-        let text = "OTLP over gRPC is not supported: send logs over HTTP to /otlp/v1/logs on the HTTP port, as the \
-                    otlphttp exporter of the collector does, or with OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf";
-        Box::pin(async move {
-            // A client that is still sending would see an early response as a broken connection.
-            let mut body = pin!(request.into_body());
-            let mut room = READ_BYTES_MAX;
-            while let Some(Ok(frame)) = poll_fn(|context| body.as_mut().poll_frame(context)).await {
-                match room.checked_sub(frame.data_ref().map_or(0, Buf::remaining)) {
-                    Some(left) => room = left,
-                    None => break,
-                }
+    #[test]
+    fn messages() {
+        let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        gzip.write_all(b"logs").unwrap();
+        let mut snappy = Vec::new();
+        snap::read::FrameEncoder::new(&b"logs"[..]).read_to_end(&mut snappy).unwrap();
+        let zstd = |bytes: &[u8]| compressed(&zstd::encode_all(bytes, 1).unwrap());
+        for (encoding, body, expect) in [
+            ("", grpc_frame(b"logs"), Ok("logs")),
+            ("", grpc_frame(b""), Ok("")),
+            // Clients may leave a message uncompressed although they name an encoding.
+            ("gzip", grpc_frame(b"logs"), Ok("logs")),
+            ("gzip", compressed(&gzip.finish().unwrap()), Ok("logs")),
+            ("zstd", zstd(b"logs"), Ok("logs")),
+            ("snappy", compressed(&snappy), Ok("logs")),
+            ("zstd", zstd(&[0; 5000]), Err("decompressed message size too large than max (101 vs 100)")),
+            ("gzip", compressed(b"logs"), Err("cannot decompress")),
+            ("br", compressed(b"logs"), Err("grpc-encoding \"br\" not supported")),
+            ("", compressed(b"logs"), Err("grpc-encoding \"\" not supported")),
+            ("", Vec::new(), Err("has no message")),
+            ("", b"\0\xff\xff\xff\xffx".to_vec(), Err("declares 4294967295 bytes, and 1 follow")),
+            ("", [grpc_frame(b"a"), grpc_frame(b"b")].concat(), Err("declares 1 bytes, and 7 follow")),
+            ("", b"\x80\0\0\0\0".to_vec(), Err("compression flag 128")),
+        ] {
+            match (message(encoding, &body.into(), 100), expect) {
+                (Ok(got), Ok(expect)) => assert_eq!(got, expect),
+                (Err(got), Err(expect)) => assert!(got.to_string().contains(expect), "{got}"),
+                (got, expect) => panic!("{got:?} instead of {expect:?}"),
             }
-            Ok(Status::unimplemented(text).into_http())
-        })
+        }
     }
 }
