@@ -1,6 +1,6 @@
 //! The formats of Loki's HTTP API, without a server.
 //!
-//! - [`push`]: decoders of push bodies (protobuf, JSON, OTLP).
+//! - [`push`]: decoders of push bodies (protobuf, JSON, OTLP, Elasticsearch's bulk requests).
 //! - [`params`]: query parameters, times and durations.
 //! - [`json`]: building blocks of JSON responses.
 //!

@@ -2,10 +2,12 @@
 //!
 //! Decoding has two steps to allow that: [`Payload::open`] decompresses the body and owns the bytes, and
 //! [`Payload::parse`] reads streams from them. Lines and metadata are not copied, except for escaped JSON strings.
+//! Elasticsearch's requests need a result for each item, so they have their own steps: [`decompress`], [`Bulk::parse`].
 //!
 //! Validation (label rules, limits, times) and further processing are the distributor's job.
 //! Formats and statuses: <https://grafana.com/docs/loki/latest/reference/loki-http-api/>.
 
+mod bulk;
 mod content_encoding;
 mod fields;
 mod json;
@@ -26,6 +28,8 @@ use std::{borrow::Cow, ops::Range};
 
 use skald_model::Timestamp;
 
+pub use bulk::{Bulk, BulkFailure, BulkItem, BulkOptions, bulk_response};
+pub use content_encoding::decode as decompress;
 pub use label_text::{LabelTextError, parse_label_text};
 pub use names::stored_name;
 pub use otlp::{GRPC_ENCODINGS, OtlpEncoding, grpc_frame};
@@ -87,7 +91,7 @@ pub enum PushBodyError {
     /// The body is too large, before or after decompression.
     #[error("request body too large: {qualifier}message size too large than max ({size} vs {max})")]
     TooLarge {
-        /// Empty, or `decompressed `.
+        /// Empty, `decompressed ` or `decoded `.
         qualifier: &'static str,
         /// The size in bytes. If the total is unknown, the first size that exceeded the limit.
         size: u64,

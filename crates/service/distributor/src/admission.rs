@@ -71,7 +71,7 @@ pub(crate) fn admit(
             Some(Ok(labels)) => admission.stream(position, stream, &labels, &timestamps, &mut buffers),
             Some(Err(Rejection { reason, text })) => {
                 let bytes = stream.entries.iter().map(|e| e.line.len() as u64).sum();
-                admission.out.rejections.add(position, reason, stream.entries.len() as u64, bytes, || text);
+                admission.out.rejections.add_entries(position, reason, 0..stream.entries.len(), bytes, || text);
             }
         }
     }
@@ -117,7 +117,7 @@ impl Admission<'_> {
             Ok(shards) => shards,
             Err(reason) => {
                 let text = || stream_limit_text(reason, labels, line_bytes, limits);
-                return self.out.rejections.add(position, reason, stream.entries.len() as u64, line_bytes, text);
+                return self.out.rejections.add_entries(position, reason, 0..stream.entries.len(), line_bytes, text);
             }
         };
         buffers.parts.resize_with(shards.max(buffers.parts.len()), StreamBatchBuilder::default);
@@ -129,7 +129,13 @@ impl Admission<'_> {
                 Ok(checked) => checked,
                 Err(fault) => {
                     let text = || rules.describe(entry, fault);
-                    self.out.rejections.add(position, fault.reason(), 1, entry.line.len() as u64, text);
+                    self.out.rejections.add_entries(
+                        position,
+                        fault.reason(),
+                        index..index + 1,
+                        entry.line.len() as u64,
+                        text,
+                    );
                     continue;
                 }
             };

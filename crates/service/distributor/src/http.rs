@@ -20,7 +20,7 @@ use skald_server::ApiError;
 use crate::{
     Distributor,
     excerpt::shorten,
-    push::{BLOCKED, PushError, PushRequest, RejectedLines},
+    push::{BLOCKED, Prepared, Push, PushError, RejectedLines},
     sender::Sender,
 };
 
@@ -119,7 +119,7 @@ fn otlp_response(outcome: Result<(), PushError>, encoding: OtlpEncoding) -> Resp
     response
 }
 
-/// Reads the body and runs the push. Failures are counted and logged.
+/// Runs a push in one of Loki's formats or in OTLP.
 pub(crate) async fn push(
     distributor: Arc<Distributor>,
     api: PushApi,
@@ -127,6 +127,25 @@ pub(crate) async fn push(
     headers: &HeaderMap,
     body: Body,
 ) -> Result<(), PushError> {
+    let content_type = text(headers, header::CONTENT_TYPE);
+    let content_encoding = match api {
+        PushApi::OtlpGrpc => text(headers, HeaderName::from_static("grpc-encoding")),
+        _ => text(headers, header::CONTENT_ENCODING),
+    };
+    let decode = move |distributor: &Distributor, push: &mut Push| {
+        distributor.decode(push, api, &content_type, &content_encoding)
+    };
+    receive(distributor, sender, headers, body, decode).await?
+}
+
+/// Reads the body and runs the push with `decode`, see [`Distributor::push`]. Failures are counted and logged.
+pub(crate) async fn receive<T: Send + 'static>(
+    distributor: Arc<Distributor>,
+    sender: Sender,
+    headers: &HeaderMap,
+    body: Body,
+    decode: impl FnOnce(&Distributor, &mut Push) -> Result<(Prepared, T), PushError> + Send + 'static,
+) -> Result<T, PushError> {
     let sender = Arc::new(sender);
     let mut bytes = content_length(headers).unwrap_or(0);
     let outcome = match distributor.inflight.try_acquire() {
@@ -137,13 +156,7 @@ pub(crate) async fn push(
                 let memory = distributor.memory.share(Part::Pushes);
                 let body = read_body(body, headers, distributor.body_bytes_max, &memory).await?;
                 bytes = body.len() as u64;
-                let content_type = text(headers, header::CONTENT_TYPE);
-                let content_encoding = match api {
-                    PushApi::OtlpGrpc => text(headers, HeaderName::from_static("grpc-encoding")),
-                    _ => text(headers, header::CONTENT_ENCODING),
-                };
-                let sender = Arc::clone(&sender);
-                distributor.push(PushRequest { sender, api, content_type, content_encoding, body, memory }).await
+                distributor.push(Arc::clone(&sender), body, memory, decode).await
             }
             .await
         }
@@ -171,7 +184,7 @@ impl Drop for InFlight<'_> {
 }
 
 /// Value of a header, or the empty string.
-fn text(headers: &HeaderMap, name: HeaderName) -> String {
+pub(crate) fn text(headers: &HeaderMap, name: HeaderName) -> String {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
 }
 

@@ -4,7 +4,7 @@
 //! Modules, in the order in which a push passes through them:
 //!
 //! - `http`: the endpoints, and the statuses of errors. `otlp_grpc`: OTLP over gRPC.
-//! - `sender`: the tenant and the client.
+//! - `elasticsearch`: the bulk API. `sender`: the tenant and the client.
 //! - `push`: the steps of a push.
 //! - `admission`: validation and encoding, with `labels`, `timestamps`, `rates`, `entries`, `level` and `numbering`.
 //! - `replicate`: requests to ingesters, and quorums.
@@ -15,6 +15,7 @@
 //! The distributor stores no data. A restart loses only its rate measurements.
 
 mod admission;
+mod elasticsearch;
 mod entries;
 mod excerpt;
 #[cfg(test)]
@@ -74,6 +75,8 @@ pub struct DistributorParts<'r> {
     pub remote_timeout: Duration,
     /// Maximum size of a body, before and after decompression (`distributor.max_recv_msg_size`).
     pub body_bytes_max: usize,
+    /// Fields of Elasticsearch documents that become labels (`distributor.elasticsearch_labels`).
+    pub elasticsearch_labels: Vec<String>,
     /// Replication factor, used only for the metric of that name.
     pub replication_factor: usize,
     /// Memory budget of the process, which pushes count against.
@@ -90,6 +93,7 @@ pub struct Distributor {
     ingester_ring: Arc<dyn Fn() -> Arc<RingView> + Send + Sync>,
     healthy_distributors: Arc<dyn Fn() -> usize + Send + Sync>,
     body_bytes_max: usize,
+    elasticsearch_labels: Vec<String>,
     memory: Memory,
     clock: Clock,
     numbering: Numbering,
@@ -113,6 +117,7 @@ impl Distributor {
             ingester_ring: parts.ingester_ring,
             healthy_distributors: parts.healthy_distributors,
             body_bytes_max: parts.body_bytes_max,
+            elasticsearch_labels: parts.elasticsearch_labels,
             memory: parts.memory,
             clock: parts.clock,
             numbering: Numbering::default(),
@@ -127,7 +132,7 @@ impl Distributor {
 
     /// The public HTTP routes.
     pub fn router(self: &Arc<Self>) -> axum::Router {
-        http::router(Arc::clone(self)).merge(self.grpc_router())
+        http::router(Arc::clone(self)).merge(self.grpc_router()).merge(elasticsearch::router(Arc::clone(self)))
     }
 
     /// The gRPC calls of external clients. [`Distributor::router`] includes them.

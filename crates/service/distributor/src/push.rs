@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skald_http_formats::push::{Payload, PayloadLimits, PushApi, PushBodyError};
+use skald_http_formats::push::{Payload, PayloadLimits, PushApi, PushBody, PushBodyError};
 use skald_limits::{IngestionRateStrategy, Limits};
 use skald_memory::Share;
 use skald_model::{StreamBatch, Timestamp};
@@ -18,7 +18,7 @@ use crate::{
     Distributor,
     admission::{self, Admitted},
     excerpt::{shorten, without_quoted},
-    rejection::{Count, Reason},
+    rejection::{Count, Reason, Rejections},
     replicate::ReplicateError,
     sender::Sender,
 };
@@ -30,15 +30,26 @@ pub(crate) const INFLIGHT_PUSHES_MAX: usize = 1024;
 /// Loki's status for blocked tenants. It is a non-standard 2xx code, after which most agents drop the lines.
 pub(crate) const BLOCKED: u16 = 260;
 
-/// A push as received.
-pub(crate) struct PushRequest {
-    pub(crate) sender: Arc<Sender>,
-    pub(crate) api: PushApi,
-    pub(crate) content_type: String,
-    pub(crate) content_encoding: String,
-    pub(crate) body: Bytes,
+/// A received push, as its decoder sees it.
+pub(crate) struct Push {
+    sender: Arc<Sender>,
+    limits: Arc<Limits>,
+    pub(crate) now: Timestamp,
+    body: Bytes,
     /// Memory reservation of the push, which already covers the body.
-    pub(crate) memory: Share,
+    memory: Share,
+}
+
+impl Push {
+    /// Takes the body, so that a compressed one is freed after decompression.
+    pub(crate) fn take_body(&mut self) -> Bytes {
+        std::mem::take(&mut self.body)
+    }
+
+    /// Sets the memory reservation to `bytes`.
+    pub(crate) fn reserve(&self, bytes: usize) -> Result<(), PushError> {
+        self.memory.hold(bytes as u64).map_err(|shortage| PushError::Busy(shortage.to_string()))
+    }
 }
 
 /// Reason why a push was not fully accepted.
@@ -73,53 +84,77 @@ pub(crate) struct RejectedLines {
     pub(crate) text: String,
 }
 
-/// Output of the blocking part of a push.
-struct Prepared {
+/// The encoded rows of a push.
+#[derive(Default)]
+pub(crate) struct Prepared {
     number: u64,
     batches: Vec<StreamBatch>,
-    /// Memory reservation for these rows. An ingester in the same process makes its own.
-    memory: Share,
-    /// If lines were rejected: whether some of them can be retried, and the details.
-    rejected: Option<(bool, RejectedLines)>,
 }
 
 impl Distributor {
-    /// Runs one push.
-    pub(crate) async fn push(self: &Arc<Self>, request: PushRequest) -> Result<(), PushError> {
-        let limits = self.limits.for_tenant(&request.sender.tenant);
-        let view = self.ingesters(&request.sender.tenant, &limits);
-        let sender = Arc::clone(&request.sender);
+    /// Runs one push. `decode` runs on the blocking pool. It parses the body, calls [`Distributor::prepare`], and
+    /// returns the rows and the response that is due once they are stored.
+    pub(crate) async fn push<T: Send + 'static>(
+        self: &Arc<Self>,
+        sender: Arc<Sender>,
+        body: Bytes,
+        memory: Share,
+        decode: impl FnOnce(&Self, &mut Push) -> Result<(Prepared, T), PushError> + Send + 'static,
+    ) -> Result<T, PushError> {
+        let limits = self.limits.for_tenant(&sender.tenant);
+        let view = self.ingesters(&sender.tenant, &limits);
         let this = Arc::clone(self);
-        let prepared = blocking(move || this.prepare(request, &limits))
-            .await
-            .map_err(|_| PushError::Unavailable("the push could not be decoded".into()))??;
-        let Prepared { number, batches, memory, rejected } = prepared;
+        let (Push { sender, memory, .. }, decoded) = blocking(move || {
+            let mut push = Push { sender, limits, now: Timestamp(this.clock.now_ns()), body, memory };
+            let decoded = decode(&this, &mut push);
+            (push, decoded)
+        })
+        .await
+        .map_err(|_| PushError::Unavailable("the push could not be decoded".into()))?;
+        let (Prepared { number, batches }, response) = decoded?;
+        // Only the rows remain in memory. An ingester in the same process makes its own reservation.
+        memory.force_hold(batches.iter().map(|batch| batch.bytes().len() as u64).sum());
         if !batches.is_empty() {
             let stored = self.replicator.replicate(&view, &sender.tenant, number, batches).await;
             stored.map_err(|error| self.replicate_error(&sender, error))?;
         }
-        drop(memory);
-        match rejected {
-            None => Ok(()),
-            Some((true, rejection)) => Err(PushError::Limited(rejection.text)),
-            Some((false, rejection)) => Err(PushError::Rejected(rejection)),
-        }
+        Ok(response)
     }
 
-    /// All steps before replication: decoding, validation, limits and encoding.
-    fn prepare(&self, request: PushRequest, limits: &Limits) -> Result<Prepared, PushError> {
-        let PushRequest { sender, api, content_type, content_encoding, body, memory } = request;
-        let body_len = body.len() as u64;
-        let now = Timestamp(self.clock.now_ns());
+    /// The decoder for Loki's formats and OTLP, whose responses describe all rejected lines together.
+    pub(crate) fn decode(
+        &self,
+        push: &mut Push,
+        api: PushApi,
+        content_type: &str,
+        content_encoding: &str,
+    ) -> Result<(Prepared, Result<(), PushError>), PushError> {
+        let body = push.take_body();
+        let body_len = body.len();
         let bounds = PayloadLimits { body_bytes_max: self.body_bytes_max, decompressed_bytes_max: self.body_bytes_max };
-        let payload = Payload::open(api, &content_type, &content_encoding, body, bounds).map_err(PushError::Body)?;
+        let payload = Payload::open(api, content_type, content_encoding, body, bounds).map_err(PushError::Body)?;
         // The decompressed size is not known until here.
-        let bytes = 2 * body_len.max(payload.len() as u64);
-        memory.hold(bytes).map_err(|shortage| PushError::Busy(shortage.to_string()))?;
-        let body = payload.parse(limits, now).map_err(PushError::Body)?;
-        let admitted = admission::admit(&body, &sender.tenant, limits, &self.stream_rates, now);
-        self.check_blocked(&sender, limits, now, &admitted)?;
-        self.check_rate(&sender, limits, now, &admitted)?;
+        push.reserve(2 * body_len.max(payload.len()))?;
+        let body = payload.parse(&push.limits, push.now).map_err(PushError::Body)?;
+        let (prepared, rejections) = self.prepare(push, &body)?;
+        let outcome = if rejections.is_empty() {
+            Ok(())
+        } else if rejections.counts().iter().any(|count| count.reason == Reason::PerStreamRateLimit) {
+            // Rate-limited lines must be retried. After a 400 agents would drop them with the rest.
+            Err(PushError::Limited(rejections.text()))
+        } else {
+            let partial = !prepared.batches.is_empty();
+            Err(PushError::Rejected(RejectedLines { partial, lines: rejections.lines(), text: rejections.text() }))
+        };
+        Ok((prepared, outcome))
+    }
+
+    /// The steps between parsing and replication, which all protocols share: validation, limits and encoding.
+    pub(crate) fn prepare(&self, push: &Push, body: &PushBody<'_>) -> Result<(Prepared, Rejections), PushError> {
+        let (sender, limits, now) = (&push.sender, &*push.limits, push.now);
+        let mut admitted = admission::admit(body, &sender.tenant, limits, &self.stream_rates, now);
+        self.check_blocked(sender, limits, now, &admitted)?;
+        self.check_rate(sender, limits, now, &admitted)?;
         self.metrics.admitted(&sender.tenant, &admitted);
         for Count { reason, entries, bytes, example } in admitted.rejections.counts() {
             // Parser errors quote their input, which may be a log line.
@@ -128,20 +163,14 @@ impl Distributor {
                 _ => example.clone(),
             };
             self.metrics.discarded(&sender.tenant, reason.label(), *entries, *bytes);
-            self.log_rejection(&sender, reason.log_label(), *entries, *bytes, &example);
+            self.log_rejection(sender, reason.log_label(), *entries, *bytes, &example);
         }
-        let rejected = (!admitted.rejections.is_empty()).then(|| {
-            // Rate-limited lines must be retried. After a 400 agents would drop them with the rest.
-            let limited = admitted.rejections.counts().iter().any(|count| count.reason == Reason::PerStreamRateLimit);
-            let (lines, text) = (admitted.rejections.lines(), admitted.rejections.text());
-            (limited, RejectedLines { partial: !admitted.is_empty(), lines, text })
-        });
+        let rejections = std::mem::take(&mut admitted.rejections);
         if admitted.is_empty() {
-            return Ok(Prepared { number: 0, batches: Vec::new(), memory, rejected });
+            return Ok((Prepared::default(), rejections));
         }
         let (number, batches) = admitted.encode(&self.numbering, now);
-        memory.force_hold(batches.iter().map(|batch| batch.bytes().len() as u64).sum());
-        Ok(Prepared { number, batches, memory, rejected })
+        Ok((Prepared { number, batches }, rejections))
     }
 
     fn check_blocked(

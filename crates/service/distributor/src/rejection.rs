@@ -1,6 +1,6 @@
 //! Reasons for rejecting lines: the metric label and the text for the client.
 
-use std::fmt::Write;
+use std::{fmt::Write, ops::Range};
 
 use skald_http_formats::push::UnreadableEntries;
 
@@ -84,6 +84,17 @@ pub(crate) struct Rejections {
     counts: Vec<Count>,
     /// Number of rejections without a text.
     more: usize,
+    /// The rejected entries in the order of the push, for protocols with a result for each entry.
+    runs: Vec<Run>,
+}
+
+/// Consecutive entries of a stream that were rejected for the same reason.
+#[derive(Debug)]
+struct Run {
+    /// Position of the stream in the push.
+    stream: usize,
+    entries: Range<usize>,
+    reason: Reason,
 }
 
 /// One text for all rejections with the same stream and reason.
@@ -137,6 +148,37 @@ impl Rejections {
             self.counts.push(Count { reason, entries, bytes, example: text.clone() });
         }
         self.texts.push(Text { stream, reason, text, count: 1 });
+    }
+
+    /// Like [`Rejections::add`], and also records the positions of the `entries` in their stream. Calls must follow the
+    /// order of the push.
+    pub(crate) fn add_entries(
+        &mut self,
+        stream: usize,
+        reason: Reason,
+        entries: Range<usize>,
+        bytes: u64,
+        text: impl FnOnce() -> String,
+    ) {
+        self.add(stream, reason, entries.len() as u64, bytes, text);
+        match self.runs.last_mut() {
+            Some(run) if (run.stream, run.reason, run.entries.end) == (stream, reason, entries.start) => {
+                run.entries.end = entries.end;
+            }
+            _ => self.runs.push(Run { stream, entries, reason }),
+        }
+    }
+
+    /// The reason why the entry at these positions was rejected, or `None` if it was accepted.
+    pub(crate) fn reason_of(&self, stream: usize, entry: usize) -> Option<Reason> {
+        let run = self.runs.get(self.runs.partition_point(|run| (run.stream, run.entries.end) <= (stream, entry)))?;
+        (run.stream == stream && run.entries.contains(&entry)).then_some(run.reason)
+    }
+
+    /// The text of a rejection for `reason`, from the stream at position `stream` if it has one.
+    pub(crate) fn example(&self, stream: usize, reason: Reason) -> Option<&str> {
+        let texts = self.texts.iter().filter(|text| text.reason == reason);
+        texts.min_by_key(|text| text.stream != stream).map(|text| text.text.as_str())
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -1,5 +1,6 @@
 //! Tests of whole pushes, from the router to three ingesters, and of the responses.
 
+mod elasticsearch;
 mod otlp_grpc;
 
 use std::{sync::Arc, time::Duration};
@@ -52,6 +53,7 @@ impl World {
             ingesters: clients,
             remote_timeout: Duration::from_secs(60),
             body_bytes_max: 1000,
+            elasticsearch_labels: vec!["_index".to_owned()],
             replication_factor: 3,
             memory: Memory::unlimited(),
             clock: Clock::fixed(NOW),

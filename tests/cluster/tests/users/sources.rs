@@ -61,3 +61,20 @@ async fn otlp_over_grpc_needs_the_right_to_push_on_every_port() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn documents_of_a_bulk_request_come_back_with_labels_level_and_fields() -> Result<()> {
+    let _lock = CLUSTER_LOCK.lock().await;
+    let skald = Skald::start(users(), &[]).await?;
+    let document = json!({"message": "paid", "service": {"name": "shop"}, "log": {"level": "WARN"}, "user": {"id": 7}});
+    let body = format!("{{\"create\":{{}}}}\n{document}\n");
+    for (user, tenant, expect) in [("", "t", 401), ("reader", "t", 403), ("agent", "other", 403), ("agent", "", 200)] {
+        let caller = skald.as_user(user, tenant);
+        let got = caller.send(reqwest::Method::POST, "/elasticsearch/logs-shop-prod/_bulk", &[], &body).await?;
+        ensure!(got.0 == expect, "as {user:?} of {tenant:?}: {got:?}");
+    }
+    let query = r#"{index="logs-shop-prod", service_name="shop"} | detected_level="warn" | user_id="7""#;
+    let got = stored(&skald, query).await?;
+    ensure!(got == ["paid"], "{got:?}");
+    Ok(())
+}

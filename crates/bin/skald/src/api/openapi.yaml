@@ -144,6 +144,66 @@ paths:
         - type: application/json
           body: '{"resourceLogs":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"shop"}}]},"scopeLogs":[{"logRecords":[{"timeUnixNano":"NOW","severityText":"ERROR","body":{"stringValue":"payment refused"}}]}]}]}'
           status: 200
+  /elasticsearch/_bulk:
+    x-needs: push
+    post:
+      tags: [Pushing lines]
+      summary: Push Elasticsearch documents
+      description: >-
+        Accepts the actions `create` and `index`, each followed by a line with its document. `message` becomes the line,
+        `@timestamp` the time, the fields in `distributor.elasticsearch_labels` labels, and the others structured metadata.
+      x-roles: [distributor]
+      x-methods: [put]
+      requestBody: {required: true, content: {application/x-ndjson: {}}}
+      responses:
+        "200": {description: "`items` has a status for each action: 201 if stored, 400 if rejected permanently, 429 to retry."}
+        "400": {description: "An action is malformed."}
+        "413": {description: "The request is too large. Send smaller batches."}
+        "429": {description: "Rate limited. Retry after `Retry-After`."}
+        "503": {description: "Temporary failure. Retry."}
+      x-examples:
+        - type: application/x-ndjson
+          body: "{\"create\":{\"_index\":\"logs-shop-prod\"}}\n{\"message\":\"order shipped\",\"log\":{\"level\":\"info\"}}\n"
+          status: 200
+  /elasticsearch/{index}/_bulk:
+    x-needs: push
+    post:
+      tags: [Pushing lines]
+      summary: Push Elasticsearch documents to an index
+      x-roles: [distributor]
+      x-methods: [put]
+      parameters:
+        - {name: index, in: path, required: true, schema: {type: string}, description: "The index or data stream of actions that name none."}
+      requestBody: {required: true, content: {application/x-ndjson: {}}}
+      responses: {"200": {description: "As for `/elasticsearch/_bulk`."}}
+  /elasticsearch/:
+    x-needs: push
+    x-paths: [/elasticsearch, /elasticsearch/_license, /elasticsearch/_xpack, /elasticsearch/_cluster/health]
+    get:
+      tags: [Pushing lines]
+      summary: Connect an Elasticsearch client
+      description: Fixed responses with the version, licence, features and health that clients check before they push.
+      x-roles: [distributor]
+      responses: {"200": {description: "A JSON object in Elasticsearch's format."}}
+      x-examples:
+        - {status: 200}
+  /elasticsearch/_index_template/{name}:
+    x-needs: push
+    x-paths:
+      - /elasticsearch/_component_template/{name}
+      - /elasticsearch/_template/{name}
+      - /elasticsearch/_ilm/policy/{name}
+      - /elasticsearch/_ingest/pipeline/{name}
+      - /elasticsearch/_data_stream/{name}
+    get:
+      tags: [Pushing lines]
+      summary: Complete an Elasticsearch client's setup
+      description: Reports that every template, policy, pipeline and data stream exists. Uploads are acknowledged and discarded.
+      x-roles: [distributor]
+      x-methods: [put, post]
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}, description: "Any name."}
+      responses: {"200": {description: "A JSON object in Elasticsearch's format."}}
 
   /loki/api/v1/query_range:
     x-needs: query

@@ -25,6 +25,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             ingesters: shared.peers.ingesters(),
             remote_timeout: INGESTER_TIMEOUT,
             body_bytes_max: shared.config.distributor.max_recv_msg_size.as_usize(),
+            elasticsearch_labels: shared.config.distributor.elasticsearch_labels.clone(),
             replication_factor: shared.ring.replication_factor,
             memory: shared.memory.clone(),
             clock: shared.clock.clone(),

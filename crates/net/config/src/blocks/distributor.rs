@@ -1,4 +1,4 @@
-//! `distributor`: limits on push requests.
+//! `distributor`: limits and mapping of push requests.
 
 use serde::{Deserialize, Serialize};
 use skald_limits::ByteSize;
@@ -10,10 +10,34 @@ pub struct DistributorConfig {
     /// Default `100MB`. Size limit of a push body, both before and after decompression. At most `128MB`. Larger bodies
     /// are rejected with 413.
     pub max_recv_msg_size: ByteSize,
+    /// Default `_index, service.name, service.environment, host.name, data_stream.dataset, data_stream.namespace,
+    /// kubernetes.namespace, kubernetes.namespace_name, kubernetes.container.name, kubernetes.container_name,
+    /// winlog.channel`. Fields of Elasticsearch documents that become labels, with `_` for each dot. `_index` is the
+    /// name of the index or data stream without a trailing date, and becomes the label `index`.
+    pub elasticsearch_labels: Vec<String>,
 }
+
+/// The default of [`DistributorConfig::elasticsearch_labels`]: ECS fields with few values, and their equivalents in
+/// Fluent Bit and Fluentd.
+const ELASTICSEARCH_LABELS: [&str; 11] = [
+    "_index",
+    "service.name",
+    "service.environment",
+    "host.name",
+    "data_stream.dataset",
+    "data_stream.namespace",
+    "kubernetes.namespace",
+    "kubernetes.namespace_name",
+    "kubernetes.container.name",
+    "kubernetes.container_name",
+    "winlog.channel",
+];
 
 impl Default for DistributorConfig {
     fn default() -> Self {
-        Self { max_recv_msg_size: ByteSize::mib(100) }
+        Self {
+            max_recv_msg_size: ByteSize::mib(100),
+            elasticsearch_labels: ELASTICSEARCH_LABELS.map(str::to_owned).to_vec(),
+        }
     }
 }

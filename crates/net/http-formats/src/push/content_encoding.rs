@@ -21,7 +21,7 @@ const SNAPPY_FRAMES: &[u8] = b"\xff\x06\x00\x00sNaPpY";
 ///
 /// # Errors
 /// If an encoding is unknown, a limit is exceeded, or the compressed data is corrupt.
-pub(super) fn decode(encodings: &str, body: Bytes, max: usize) -> Result<Bytes, PushBodyError> {
+pub fn decode(encodings: &str, body: Bytes, max: usize) -> Result<Bytes, PushBodyError> {
     let names = || encodings.split(',').map(str::trim).filter(|name| !name.is_empty());
     if names().count() > ENCODINGS_MAX {
         return Err(PushBodyError::invalid(format!("more than {ENCODINGS_MAX} encodings in Content-Encoding")));

@@ -1,0 +1,167 @@
+//! Elasticsearch's bulk requests: pairs of lines, each an action and its document.
+//!
+//! This module reads the actions and groups the documents into streams. [`document`] maps one document to a row, and
+//! [`response`] writes the result of each item.
+//!
+//! Format: <https://www.elastic.co/docs/api/doc/elasticsearch/operation/operation-bulk>.
+
+mod document;
+mod response;
+#[cfg(test)]
+mod tests;
+
+use std::{borrow::Cow, collections::HashMap};
+
+use skald_model::Timestamp;
+
+use super::{
+    Pair, PushBody, PushBodyError, PushEntry, PushStream,
+    names::name_labels,
+    reader::{Kind, Reader},
+    unreadable::Unreadable,
+};
+use document::Document;
+pub use response::{BulkFailure, bulk_response};
+
+/// Limit on the memory of the decoded items and their results. Names of nested fields repeat their parents' names, and
+/// an item is larger in memory than in the body, so a small body could otherwise exhaust memory.
+const DECODED_BYTES_MAX: usize = 256 << 20;
+
+/// Estimated memory of an item without its names and fields: the item, its entry and its result.
+const ITEM_BYTES: usize = 320;
+
+/// Settings for decoding one request.
+#[derive(Clone, Copy, Debug)]
+pub struct BulkOptions<'a> {
+    /// The index in the request's path, for actions that name none. May be empty.
+    pub index: &'a str,
+    /// Fields that become labels (`distributor.elasticsearch_labels`).
+    pub labels: &'a [String],
+    /// Timestamp of documents without one.
+    pub now: Timestamp,
+}
+
+/// A decoded bulk request.
+#[derive(Debug, Default)]
+pub struct Bulk<'a> {
+    /// The readable documents.
+    pub body: PushBody<'a>,
+    /// All items in request order.
+    pub items: Vec<BulkItem<'a>>,
+    /// Estimated memory of `body`, `items` and the response.
+    pub decoded_bytes: usize,
+}
+
+/// One action of a request.
+#[derive(Debug)]
+pub struct BulkItem<'a> {
+    action: &'static str,
+    index: Cow<'a, str>,
+    id: Cow<'a, str>,
+    /// Positions of the document's stream in [`Bulk::body`] and of its entry in that stream, or the reason why there
+    /// is no entry.
+    pub entry: Result<(usize, usize), String>,
+}
+
+/// Running estimate of the memory that decoding has allocated.
+#[derive(Default)]
+struct Budget(usize);
+
+impl Budget {
+    fn add(&mut self, bytes: usize) -> Result<(), PushBodyError> {
+        self.0 += bytes;
+        if self.0 > DECODED_BYTES_MAX {
+            let (size, max) = (self.0 as u64, DECODED_BYTES_MAX as u64);
+            return Err(PushBodyError::TooLarge { qualifier: "decoded ", size, max });
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Bulk<'a> {
+    /// Decodes a decompressed request. An unusable document fails only its item.
+    ///
+    /// # Errors
+    /// If an action is malformed or lacks its document, since later lines cannot be paired then, or if the decoded
+    /// request would be too large.
+    pub fn parse(bytes: &'a [u8], options: BulkOptions<'a>) -> Result<Self, PushBodyError> {
+        let (mut bulk, mut budget, mut streams) = (Self::default(), Budget::default(), HashMap::new());
+        let mut lines = bytes.split(|&byte| byte == b'\n').map(<[u8]>::trim_ascii).zip(1usize..);
+        while let Some((line, number)) = lines.find(|(line, _)| !line.is_empty()) {
+            let malformed = |error| PushBodyError::invalid(format!("malformed action in line {number}: {error}"));
+            let mut item = read_action(line, options.index).map_err(malformed)?;
+            // The index and the ID are stored with the row and repeated in the response.
+            budget.add(ITEM_BYTES + item.index.len() + item.id.len() + json_len(&item.index) + json_len(&item.id))?;
+            let source = match item.action {
+                "delete" => &[][..],
+                _ => lines.next().ok_or_else(|| malformed(PushBodyError::invalid("no document follows")))?.0,
+            };
+            let document = match item.action {
+                "create" | "index" => Document::read(source, &item.index, &item.id, options, &mut budget),
+                _ => Err(PushBodyError::invalid("logs are append-only: use the action create or index")),
+            };
+            item.entry = match document {
+                Ok(document) => Ok(bulk.add(document, &mut streams, &mut budget)?),
+                Err(error @ PushBodyError::TooLarge { .. }) => return Err(error),
+                Err(error) => {
+                    let text = error.to_string();
+                    budget.add(text.len())?;
+                    let unreadable = Unreadable { error, bytes: source.len() };
+                    bulk.body.unread.add(1, || format!("the item in line {number}"), &unreadable);
+                    Err(text)
+                }
+            };
+            bulk.items.push(item);
+        }
+        Ok(Self { decoded_bytes: budget.0, ..bulk })
+    }
+
+    /// Appends `document` to its stream. `streams` maps labels to positions. Returns the positions of stream and entry.
+    fn add(
+        &mut self,
+        document: Document<'a>,
+        streams: &mut HashMap<Vec<Pair<'a>>, usize>,
+        budget: &mut Budget,
+    ) -> Result<(usize, usize), PushBodyError> {
+        let Document { labels, timestamp, line, metadata } = document;
+        let position = match streams.get(&labels) {
+            Some(&position) => position,
+            None => {
+                budget.add(size_of::<PushStream<'_>>() + ITEM_BYTES + 2 * size_of_val(&labels[..]))?;
+                self.body.streams.push(PushStream { labels: name_labels(&labels), ..PushStream::default() });
+                *streams.entry(labels).or_insert(self.body.streams.len() - 1)
+            }
+        };
+        let stream = &mut self.body.streams[position];
+        let start = stream.metadata.len() as u32;
+        stream.metadata.extend(metadata);
+        stream.entries.push(PushEntry { timestamp, line, metadata: start..stream.metadata.len() as u32, shared: 0..0 });
+        Ok((position, stream.entries.len() - 1))
+    }
+}
+
+/// Upper bound on the length of `text` after JSON escaping.
+fn json_len(text: &str) -> usize {
+    text.bytes().map(|byte| if matches!(byte, ..b' ' | b'"' | b'\\') { 6 } else { 1 }).sum()
+}
+
+/// Reads an action line. The item has no entry yet.
+fn read_action<'a>(line: &'a [u8], default_index: &'a str) -> Result<BulkItem<'a>, PushBodyError> {
+    let expected = || PushBodyError::invalid("expected exactly one of create, index, update and delete");
+    let (mut reader, mut action) = (Reader::new(line), None);
+    let (mut index, mut id) = (Cow::Borrowed(default_index), Cow::Borrowed(""));
+    reader.members(|reader, name| {
+        let known = ["create", "index", "update", "delete"].into_iter().find(|known| *known == name);
+        action = Some(known.filter(|_| action.is_none()).ok_or_else(expected)?);
+        reader.members(|reader, name| {
+            match (&*name, reader.kind()?) {
+                ("_index", Kind::Text) => index = reader.text()?,
+                ("_id", Kind::Text | Kind::Number) => id = reader.any_text()?,
+                _ => _ = reader.skip()?,
+            }
+            Ok(())
+        })
+    })?;
+    reader.end()?;
+    Ok(BulkItem { action: action.ok_or_else(expected)?, index, id, entry: Err(String::new()) })
+}

@@ -1,0 +1,77 @@
+//! The requests that Elasticsearch's clients send before their first bulk request.
+//!
+//! Skald has no templates, lifecycle policies or ingest pipelines. It reports that each one exists, so that clients
+//! skip their setup, and acknowledges and discards those that they upload anyway.
+
+use axum::{
+    Json, Router,
+    extract::Path,
+    middleware::from_extractor,
+    routing::{MethodRouter, get},
+};
+use bytes::Bytes;
+use serde_json::{Value, json};
+use skald_server::Tenant;
+
+/// The reported version. Clients choose their request format by it, and from version 8 on they send no mapping types.
+const VERSION: &str = "8.19.0";
+
+/// ID of the cluster and its licence. It is fixed, so that all distributors appear as one cluster.
+const CLUSTER_ID: &str = "skald-0000000000000000";
+
+pub(super) fn router() -> Router {
+    Router::new()
+        .route("/elasticsearch", get(info))
+        .route("/elasticsearch/", get(info))
+        .route("/elasticsearch/_license", get(async || Json(json!({"license": license()}))))
+        .route("/elasticsearch/_xpack", get(features))
+        .route("/elasticsearch/_cluster/health", get(health))
+        .route("/elasticsearch/_ilm/policy/{name}", resource(|name| json!({name: {"policy": {"phases": {}}}})))
+        .route("/elasticsearch/_template/{name}", resource(|name| json!({name: {}})))
+        .route("/elasticsearch/_ingest/pipeline/{name}", resource(|name| json!({name: {"processors": []}})))
+        .route("/elasticsearch/_data_stream/{name}", resource(|name| json!({"data_streams": [{"name": name}]})))
+        .route(
+            "/elasticsearch/_index_template/{name}",
+            resource(|name| json!({"index_templates": [{"name": name, "index_template": {}}]})),
+        )
+        .route(
+            "/elasticsearch/_component_template/{name}",
+            resource(|name| json!({"component_templates": [{"name": name, "component_template": {}}]})),
+        )
+        // A client without a valid tenant fails when it connects, not with its first batch.
+        .route_layer(from_extractor::<Tenant>())
+}
+
+async fn info() -> Json<Value> {
+    Json(json!({
+        "name": "skald",
+        "cluster_name": "skald",
+        "cluster_uuid": CLUSTER_ID,
+        "version": {
+            "number": VERSION,
+            "build_flavor": "default",
+            "minimum_wire_compatibility_version": "7.17.0",
+            "minimum_index_compatibility_version": "7.0.0",
+        },
+        "tagline": "You Know, for Search",
+    }))
+}
+
+fn license() -> Value {
+    json!({"uid": CLUSTER_ID, "type": "basic", "mode": "basic", "status": "active"})
+}
+
+async fn features() -> Json<Value> {
+    Json(json!({"license": license(), "features": {"ilm": {"available": true, "enabled": true}}}))
+}
+
+async fn health() -> Json<Value> {
+    Json(json!({"cluster_name": "skald", "status": "green", "timed_out": false}))
+}
+
+/// Handles a kind of named resource. `describe` builds the response to a `GET` from the name.
+fn resource(describe: fn(String) -> Value) -> MethodRouter {
+    // The body is read so that the client can finish sending and reuse its connection.
+    let acknowledge = async |_: Bytes| Json(json!({"acknowledged": true}));
+    get(move |Path(name): Path<String>| async move { Json(describe(name)) }).put(acknowledge).post(acknowledge)
+}
