@@ -16,6 +16,7 @@ mod fields;
 mod line_seeds;
 mod lines;
 mod logql;
+mod loki;
 mod otlp;
 mod push;
 mod ring;
@@ -30,6 +31,7 @@ pub use entries::log_entries;
 pub use fields::fields;
 pub use lines::{json, logfmt, pattern, regexp, template, unpack};
 pub use logql::logql;
+pub use loki::{loki_chunk, loki_index};
 pub use otlp::otlp_body;
 pub use push::push_body;
 pub use ring::ring_message;
@@ -41,7 +43,7 @@ pub use wal::wal_record;
 pub type Body = fn(&[u8]);
 
 /// All targets, each with the name of its binary and corpus.
-pub const TARGETS: [(&str, Body); 16] = [
+pub const TARGETS: [(&str, Body); 18] = [
     ("push_body", push_body),
     ("otlp_body", otlp_body),
     ("logql", logql),
@@ -58,4 +60,6 @@ pub const TARGETS: [(&str, Body); 16] = [
     ("pattern", pattern),
     ("regexp", regexp),
     ("unpack", unpack),
+    ("loki_chunk", loki_chunk),
+    ("loki_index", loki_index),
 ];

@@ -40,6 +40,8 @@ pub fn seeds() -> Vec<Seed> {
     add("catalog_root", catalog_bodies());
     add("stream_batch", batches());
     add("log_entries", crate::entries::answers());
+    add("loki_chunk", crate::loki::chunk_seeds());
+    add("loki_index", crate::loki::index_seeds());
     for (target, inputs) in crate::line_seeds::ALL {
         add(target, inputs.iter().map(|input| input.as_bytes().to_vec()).collect());
     }
