@@ -2,32 +2,27 @@
 //!
 //! The queries count all lines and their bytes, and fetch the first and last lines.
 
+mod query;
+
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail, ensure};
-use skald_model::{SERVICE_NAME_LABEL, Stretch, Timestamp, is_label_name};
+use anyhow::{Context, ensure};
+use skald_model::{SERVICE_NAME_LABEL, Stretch, is_label_name};
 
 use super::{progress::date, report::ListedDay};
 use crate::{
     cli::{ImportLokiArgs, ServerArgs},
-    client::{Client, Params},
+    client::Client,
     notes,
-    response::{Envelope, QueryData, QueryResult},
+    response::Envelope,
 };
-
-/// Lines compared at each end of a day.
-const SAMPLE_LINES: usize = 100;
-
-/// Uncompressed size from which a day is counted hour by hour, so that Loki does not time out.
-const LARGE_DAY_BYTES: u64 = 4 << 30;
+use query::{Query, difference};
 
 /// Time after which Skald's servers have seen a commit: index gateways probe for new roots once a minute.
 const VISIBILITY_DELAY: Duration = Duration::from_secs(65);
 
 /// Interval at which a query is repeated until then.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(2);
-
-const HOUR_MS: i64 = 3_600_000;
 
 /// Compares the servers for `days`, within `times`.
 ///
@@ -63,12 +58,12 @@ pub(super) async fn run(
                 Some(selector) => vec![selector.clone()],
                 None => all_streams(&loki, times).await.with_context(|| format!("{name}: Loki's label names"))?,
             };
-            for query in selectors.iter().flat_map(|selector| queries_of(selector, times, day.bytes)) {
+            for query in selectors.iter().flat_map(|selector| Query::all(selector, times, day.bytes)) {
                 queries += 1;
-                let compared = query.compare(&loki, &skald, visible_at).await;
-                if let Some(difference) = compared.with_context(|| format!("{name}: {}", query.text))? {
+                let found = query.find_difference(async |query| compare(query, &loki, &skald, visible_at).await).await;
+                if let Some((query, difference)) = found.with_context(|| format!("{name}: {query}"))? {
                     differences += 1;
-                    notes::print(&format!("{name}: {}: {difference}", query.text));
+                    notes::print(&format!("{name}: {query}: {difference}"));
                 }
             }
         }
@@ -94,73 +89,19 @@ async fn all_streams(loki: &Client, (from, to): Stretch) -> anyhow::Result<Vec<S
     Ok(names.iter().enumerate().map(selector).collect())
 }
 
-struct Query {
-    text: String,
-    path: &'static str,
-    params: Params<'static>,
-}
-
-fn queries_of(selector: &str, (from, to): Stretch, day_bytes: u64) -> Vec<Query> {
-    let mut queries = Vec::new();
-    // A range is open at its start and closed at its end, and has whole milliseconds. The lines that this leaves out at
-    // the ends of the day are among the samples.
-    let (mut start_ms, last_ms) = (from.saturating_add(999_999).as_millis(), to.as_millis() - 1);
-    while start_ms < last_ms {
-        let end_ms = if day_bytes < LARGE_DAY_BYTES { last_ms } else { last_ms.min(start_ms + HOUR_MS) };
-        for function in ["count_over_time", "bytes_over_time"] {
-            let text = format!("sum({function}({selector}[{}ms]))", end_ms - start_ms);
-            let params = vec![("time", Timestamp::from_millis(end_ms).to_string())];
-            queries.push(Query { text, path: "loki/api/v1/query", params });
-        }
-        start_ms = end_ms;
-    }
-    for direction in ["forward", "backward"] {
-        let (start, end, limit) = (from.to_string(), to.to_string(), SAMPLE_LINES.to_string());
-        let params = vec![("start", start), ("end", end), ("limit", limit), ("direction", direction.to_owned())];
-        queries.push(Query { text: selector.to_owned(), path: "loki/api/v1/query_range", params });
-    }
-    queries
-}
-
-impl Query {
-    /// Returns the first difference. Before `visible_at` a difference may be an unseen commit, so Skald is asked again.
-    async fn compare(&self, loki: &Client, skald: &Client, visible_at: Instant) -> anyhow::Result<Option<String>> {
-        let expected = self.run(loki).await.context("on Loki")?;
-        loop {
-            let is_final = Instant::now() >= visible_at;
-            match difference(&expected, &self.run(skald).await.context("on Skald")?) {
-                Some(_) if !is_final => tokio::time::sleep(REPEAT_INTERVAL).await,
-                difference => return Ok(difference),
-            }
+/// Returns the first difference. Before `visible_at` it may be due to an unseen commit, so Skald is asked again.
+async fn compare(
+    query: Query<'_>,
+    loki: &Client,
+    skald: &Client,
+    visible_at: Instant,
+) -> anyhow::Result<Option<String>> {
+    let expected = query.run(loki).await.context("on Loki")?;
+    loop {
+        let is_final = Instant::now() >= visible_at;
+        match difference(&expected, &query.run(skald).await.context("on Skald")?) {
+            Some(_) if !is_final => tokio::time::sleep(REPEAT_INTERVAL).await,
+            difference => return Ok(difference),
         }
     }
-
-    /// The result as sorted texts.
-    async fn run(&self, client: &Client) -> anyhow::Result<Vec<String>> {
-        let params = self.params.iter().cloned().chain([("query", self.text.clone())]).collect();
-        let mut items: Vec<String> = match client.get::<Envelope<QueryData>>(self.path, params).await?.data.result {
-            QueryResult::Vector(samples) => samples.into_iter().map(|sample| sample.value.1).collect(),
-            QueryResult::Streams(streams) => {
-                let mut entries: Vec<_> = streams.into_iter().flat_map(|stream| stream.values).collect();
-                if entries.len() >= SAMPLE_LINES {
-                    // Among lines with the timestamp at which the limit cuts, each server may return different ones.
-                    let times = entries.iter().map(|entry| entry.timestamp);
-                    let cut =
-                        if self.params.iter().any(|(_, value)| value == "forward") { times.max() } else { times.min() };
-                    entries.retain(|entry| Some(entry.timestamp) != cut);
-                }
-                entries.into_iter().map(|entry| format!("{} {:?}", entry.timestamp, entry.line)).collect()
-            }
-            QueryResult::Matrix(_) | QueryResult::Scalar(_) => bail!("unexpected type of result"),
-        };
-        items.sort_unstable();
-        Ok(items)
-    }
-}
-
-/// Describes the first difference between two results.
-fn difference(loki: &[String], skald: &[String]) -> Option<String> {
-    let at = (0..loki.len().max(skald.len())).find(|&at| loki.get(at) != skald.get(at))?;
-    let item = |items: &[String]| items.get(at).map_or("nothing".to_owned(), |item| item.chars().take(200).collect());
-    Some(format!("Loki has {}, Skald has {}", item(loki), item(skald)))
 }
