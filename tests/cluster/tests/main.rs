@@ -8,6 +8,7 @@ mod agents;
 mod availability;
 mod closed;
 mod dependencies;
+mod importing;
 mod laptop;
 mod limits;
 mod links;
