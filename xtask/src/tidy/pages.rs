@@ -7,10 +7,11 @@ use clap::CommandFactory;
 use super::{crates, read, root};
 
 /// The public byte formats, each with its page and the crate that writes it.
-const FORMATS: [(&str, &str); 4] = [
+const FORMATS: [(&str, &str); 5] = [
     ("docs/format/segment.md", "core/segment"),
     ("docs/format/wal.md", "store/wal"),
     ("docs/format/catalog.md", "store/catalog"),
+    ("docs/format/import.md", "store/import"),
     ("docs/format/import.md", "store/import"),
 ];
 
