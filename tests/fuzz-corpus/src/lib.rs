@@ -10,6 +10,7 @@
 #![allow(clippy::unwrap_used, reason = "test support: `clippy.toml` covers only `#[test]` and `#[cfg(test)]`")]
 
 mod batches;
+mod bulk;
 mod catalog;
 mod entries;
 mod fields;
@@ -26,6 +27,7 @@ mod segment;
 mod wal;
 
 pub use batches::stream_batch;
+pub use bulk::bulk_body;
 pub use catalog::catalog_root;
 pub use entries::log_entries;
 pub use fields::fields;
@@ -43,9 +45,10 @@ pub use wal::wal_record;
 pub type Body = fn(&[u8]);
 
 /// All targets, each with the name of its binary and corpus.
-pub const TARGETS: [(&str, Body); 18] = [
+pub const TARGETS: [(&str, Body); 19] = [
     ("push_body", push_body),
     ("otlp_body", otlp_body),
+    ("bulk_body", bulk_body),
     ("logql", logql),
     ("wal_record", wal_record),
     ("segment", segment),
