@@ -52,6 +52,8 @@ async fn talk(mut socket: WebSocket, text: &'static str, reason: &'static str) {
     socket.send(Message::Ping("x".into())).await.unwrap();
     socket.send(Message::Text(text.into())).await.unwrap();
     socket.send(Message::Close(Some(CloseFrame { code: 1011, reason: reason.into() }))).await.unwrap();
+    // Closing a socket with an unread pong resets the connection, and the client may then miss the close frame.
+    while let Some(Ok(_)) = socket.recv().await {}
 }
 
 #[tokio::test]
