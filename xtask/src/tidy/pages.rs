@@ -7,11 +7,10 @@ use clap::CommandFactory;
 use super::{crates, read, root};
 
 /// The public byte formats, each with its page and the crate that writes it.
-const FORMATS: [(&str, &str); 5] = [
+const FORMATS: [(&str, &str); 4] = [
     ("docs/format/segment.md", "core/segment"),
     ("docs/format/wal.md", "store/wal"),
     ("docs/format/catalog.md", "store/catalog"),
-    ("docs/format/import.md", "store/import"),
     ("docs/format/import.md", "store/import"),
 ];
 
