@@ -19,7 +19,7 @@ info:
 tags:
   - name: Pushing lines
   - name: Queries
-  - name: Labels, series and fields
+  - name: Labels and fields
   - name: Rules and alerts
   - name: Deleting lines
   - name: Cluster operations
@@ -278,7 +278,7 @@ paths:
     x-needs: query
     x-paths: [/loki/api/v1/label]
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: List label names
       x-roles: [query-frontend]
       x-form: true
@@ -292,7 +292,7 @@ paths:
   /loki/api/v1/label/{name}/values:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: List the values of a label
       x-roles: [query-frontend]
       x-form: true
@@ -308,7 +308,7 @@ paths:
     x-needs: query
     x-paths: [/api/prom/series]
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: List streams
       x-roles: [query-frontend]
       x-form: true
@@ -322,7 +322,7 @@ paths:
   /loki/api/v1/index/stats:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: Get statistics for a selector
       x-roles: [query-frontend]
       x-form: true
@@ -332,7 +332,7 @@ paths:
   /loki/api/v1/index/volume:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: Get log volume by label
       x-roles: [query-frontend]
       x-form: true
@@ -349,7 +349,7 @@ paths:
   /loki/api/v1/index/volume_range:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: Get log volume by label over time
       x-roles: [query-frontend]
       x-form: true
@@ -367,7 +367,7 @@ paths:
   /loki/api/v1/patterns:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: Detect patterns, with their counts over time
       description: Each `pattern` can follow `|>` in a query. It matches exactly the lines counted, unless `warnings` says that counts are extrapolated.
       x-roles: [query-frontend]
@@ -378,7 +378,7 @@ paths:
   /loki/api/v1/detected_labels:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: Detect labels that are useful for grouping, with their cardinality
       x-roles: [query-frontend]
       x-form: true
@@ -388,7 +388,7 @@ paths:
   /loki/api/v1/detected_fields:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: Detect fields, with their type, parser and cardinality
       x-roles: [query-frontend]
       x-form: true
@@ -398,7 +398,7 @@ paths:
   /loki/api/v1/detected_field/{name}/values:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: List the values of a field
       x-roles: [query-frontend]
       x-form: true
@@ -408,7 +408,7 @@ paths:
   /loki/api/v1/drilldown-limits:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: Get the limits for Grafana's Logs Drilldown
       x-roles: [query-frontend]
       x-form: true
@@ -417,7 +417,7 @@ paths:
   /api/prom/query:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: Run a log query (legacy, for Grafana before 6.5)
       x-roles: [query-frontend]
       x-form: true
@@ -427,7 +427,7 @@ paths:
   /api/prom/label:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: List label names (legacy)
       x-roles: [query-frontend]
       x-form: true
@@ -436,7 +436,7 @@ paths:
   /api/prom/label/{name}/values:
     x-needs: query
     get:
-      tags: [Labels, series and fields]
+      tags: [Labels and fields]
       summary: List the values of a label (legacy)
       x-roles: [query-frontend]
       x-form: true
