@@ -15,7 +15,7 @@ pub struct LifecyclerConfig {
     pub addr: String,
     /// Its HTTP address, `host:port`.
     pub http_addr: String,
-    /// See [`Instance::login`].
+    /// See [`skald_ring::Instance::login`].
     pub login: Option<[u8; 32]>,
     /// The availability zone, empty for none.
     pub zone: String,
