@@ -8,7 +8,7 @@
 ///
 /// # Errors
 /// The line number of a `${` that is never closed.
-pub(crate) fn expand(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Result<String, usize> {
+pub fn expand(text: &str, lookup: impl Fn(&str) -> Option<String>) -> Result<String, usize> {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(start) = rest.find("${") {

@@ -35,6 +35,7 @@ mod validate;
 
 pub use blocks::*;
 pub use effective::{as_yaml, diff_yaml};
+pub use env::expand as expand_env;
 pub use error::{ConfigError, Problem};
 pub use flags::{Command, HELP};
 pub use handle::LimitsHandle;

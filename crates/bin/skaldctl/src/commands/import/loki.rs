@@ -6,8 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context, ensure};
-use skald_config::Config;
+use anyhow::{Context, anyhow, ensure};
+use skald_config::{Config, expand_env};
 use skald_import::{Bucket, Location, Source};
 use skald_limits::LimitsTable;
 use skald_loki_bucket::{IndexKind, LokiConfig, StoreSettings};
@@ -16,8 +16,12 @@ use crate::{bucket, cli::ImportLokiArgs};
 
 /// Reads Loki's configuration and opens its stores. Makes no request.
 pub(super) fn source(args: &ImportLokiArgs) -> anyhow::Result<Source> {
-    let text = fs::read_to_string(&args.config)?;
-    let config = LokiConfig::parse(&if args.expand_env { expand_env(&text) } else { text })?;
+    let mut text = fs::read_to_string(&args.config)?;
+    if args.expand_env {
+        text = expand_env(&text, |name| env::var(name).ok())
+            .map_err(|line| anyhow!("line {line}: '${{' is never closed"))?;
+    }
+    let config = LokiConfig::parse(&text)?;
     let mut stores: HashMap<String, Location> = HashMap::new();
     let mut open = |name: &str| {
         if !stores.contains_key(name) {
@@ -66,19 +70,4 @@ fn retention(config: &LokiConfig, args: &ImportLokiArgs) -> anyhow::Result<Limit
         text.with_context(|| format!("cannot read the overrides in {} (see --loki-overrides)", file.display()))
     };
     Ok(config.retention(&files.iter().map(|file| read(file)).collect::<Result<Vec<_>, _>>()?)?)
-}
-
-/// Replaces `${NAME}` and `${NAME:-default}`, as Loki's `-config.expand-env` does.
-fn expand_env(text: &str) -> String {
-    let (mut out, mut rest) = (String::new(), text);
-    while let Some((before, after)) = rest.split_once("${")
-        && let Some((variable, after)) = after.split_once('}')
-    {
-        let (name, default) = variable.split_once(':').unwrap_or((variable, ""));
-        let value = env::var(name).ok().filter(|value| !value.is_empty());
-        out.push_str(before);
-        out.push_str(value.as_deref().unwrap_or(default.strip_prefix('-').unwrap_or(default)));
-        rest = after;
-    }
-    out + rest
 }
