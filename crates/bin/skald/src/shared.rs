@@ -104,7 +104,7 @@ impl Shared {
             limits,
             memory,
             clock,
-            monotonic: monotonic(),
+            monotonic: MonotonicClock::system(),
             identity,
             gossip,
             ring,
@@ -224,12 +224,4 @@ async fn gossip(config: &Config, server: &Server, identity: &Identity, clock: &C
         ..GossipConfig::default()
     };
     Gossip::start(settings, clock.clone()).await.context("memberlist")
-}
-
-/// A clock that never goes back and keeps running while the machine is suspended.
-fn monotonic() -> MonotonicClock {
-    MonotonicClock::new(|| {
-        let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-        Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
-    })
 }

@@ -52,6 +52,14 @@ impl fmt::Debug for Clock {
 pub struct MonotonicClock(Arc<dyn Fn() -> Duration + Send + Sync>);
 
 impl MonotonicClock {
+    /// The time since the machine booted.
+    pub fn system() -> Self {
+        Self::new(|| {
+            let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+            Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
+        })
+    }
+
     /// A clock that calls `now` for the time since some fixed moment.
     pub fn new(now: impl Fn() -> Duration + Send + Sync + 'static) -> Self {
         Self(Arc::new(now))

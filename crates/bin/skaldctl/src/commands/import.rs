@@ -133,7 +133,7 @@ fn destination(args: &ImportLokiArgs, config: &Config) -> anyhow::Result<Destina
         retention_enabled: config.compactor.retention_enabled,
         field_columns: config.compactor.field_columns,
         clock: Clock::system(),
-        monotonic: MonotonicClock::new(time_since_boot),
+        monotonic: MonotonicClock::system(),
         seed: rand::random(),
     })
 }
@@ -148,10 +148,4 @@ fn limit_arenas() {
     unsafe {
         libc::mallopt(libc::M_ARENA_MAX, 2);
     }
-}
-
-/// Unlike `Instant`, this clock counts the time during which the machine is suspended.
-fn time_since_boot() -> Duration {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
 }
