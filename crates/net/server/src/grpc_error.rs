@@ -6,6 +6,8 @@
 
 use axum::{body::to_bytes, extract::Request, middleware::Next, response::Response};
 use http::{HeaderMap, StatusCode, header};
+use prost::Message;
+use prost_types::Any;
 use tonic::{
     Code, Status,
     metadata::{MetadataMap, MetadataValue},
@@ -50,34 +52,34 @@ fn code(status: StatusCode) -> Code {
 }
 
 /// Builds a status, with a `google.rpc.RetryInfo` if the client should retry after some seconds.
-fn status(code: Code, text: &str, retry_after: Option<usize>) -> Status {
+fn status(code: Code, text: &str, retry_after: Option<i64>) -> Status {
     let Some(seconds) = retry_after else { return Status::new(code, text) };
-    let retry_info = bytes_field(1, &number_field(1, seconds));
-    let any = [bytes_field(1, b"type.googleapis.com/google.rpc.RetryInfo"), bytes_field(2, &retry_info)].concat();
-    let details = [number_field(1, code as usize), bytes_field(2, text.as_bytes()), bytes_field(3, &any)].concat();
+    let retry_delay = Some(prost_types::Duration { seconds, nanos: 0 });
+    let retry_info = RetryInfo { retry_delay }.encode_to_vec();
+    let detail = Any { type_url: "type.googleapis.com/google.rpc.RetryInfo".to_owned(), value: retry_info.clone() };
+    let details = RpcStatus { code: code as i32, message: text.to_owned(), details: vec![detail] }.encode_to_vec();
     // Python's exporter reads this key instead of the details.
     let mut metadata = MetadataMap::new();
     metadata.insert_bin("google.rpc.retryinfo-bin", MetadataValue::from_bytes(&retry_info));
     Status::with_details_and_metadata(code, text, details.into(), metadata)
 }
 
-/// Encodes a protobuf field with a varint.
-fn number_field(field: u8, mut value: usize) -> Vec<u8> {
-    let mut out = vec![field << 3];
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-    out
+/// `google.rpc.Status`.
+#[derive(Message)]
+struct RpcStatus {
+    #[prost(int32, tag = "1")]
+    code: i32,
+    #[prost(string, tag = "2")]
+    message: String,
+    #[prost(message, repeated, tag = "3")]
+    details: Vec<Any>,
 }
 
-/// Encodes a length-delimited protobuf field.
-fn bytes_field(field: u8, bytes: &[u8]) -> Vec<u8> {
-    let mut out = number_field(field, bytes.len());
-    out[0] |= 2;
-    out.extend_from_slice(bytes);
-    out
+/// `google.rpc.RetryInfo`.
+#[derive(Message)]
+struct RetryInfo {
+    #[prost(message, optional, tag = "1")]
+    retry_delay: Option<prost_types::Duration>,
 }
 
 #[cfg(test)]
