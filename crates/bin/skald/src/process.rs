@@ -28,7 +28,7 @@ impl Process {
         Self { shared: Arc::new(shared), mount: Mount::default(), lifecycle, metrics, roles }
     }
 
-    /// Whether this process runs `role`, even if that role has not started yet.
+    /// Returns true if `role` is configured for this process, even before it has started.
     pub(crate) fn runs(&self, role: Role) -> bool {
         self.roles.contains(&role)
     }

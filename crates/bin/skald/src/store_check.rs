@@ -40,7 +40,7 @@ pub(crate) struct Needs {
     writes: bool,
     reads: bool,
     deletes: bool,
-    /// Whether other processes may write, too.
+    /// True in a cluster, where other processes also write to the store.
     other_writers: bool,
 }
 
@@ -92,7 +92,7 @@ type State = Arc<Mutex<Option<Outage>>>;
 struct Outage {
     since: Instant,
     text: String,
-    /// Whether the store has never passed a probe.
+    /// True until the store passes its first probe.
     at_startup: bool,
 }
 
@@ -139,7 +139,7 @@ pub(crate) async fn check(
 struct Watch {
     store: Arc<MeteredStore>,
     needs: Needs,
-    /// Whether the store has passed the full probe.
+    /// True once the store has passed the full probe.
     verified: bool,
     state: State,
 }

@@ -128,7 +128,7 @@ pub(crate) enum Command {
 }
 
 impl Cli {
-    /// Whether the command sends requests that need authentication.
+    /// Returns true for commands whose requests need authentication.
     pub(crate) fn needs_user(&self) -> bool {
         if let Command::Import(ImportCommand::Loki(args)) = &self.command {
             return args.verify;

@@ -65,7 +65,7 @@ impl fmt::Display for ServerError {
 
 impl std::error::Error for ServerError {}
 
-/// Whether a retry cannot fix `error`, as with an invalid query or tenant.
+/// Returns true for a permanent error, such as an invalid query or tenant.
 pub(crate) fn is_permanent(error: &anyhow::Error) -> bool {
     let status = error.downcast_ref::<ServerError>().map(|e| e.status);
     status.is_some_and(|status| status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS)

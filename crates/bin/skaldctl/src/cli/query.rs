@@ -74,7 +74,7 @@ pub(crate) struct PartsArgs {
 }
 
 impl PartsArgs {
-    /// Whether to read the range in parts.
+    /// Returns true if the range is read in parts.
     pub(crate) fn is_enabled(&self) -> bool {
         self.parallel_max_workers.get() > 1 || self.part_path_prefix.is_some()
     }

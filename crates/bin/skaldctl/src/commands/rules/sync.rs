@@ -128,7 +128,7 @@ async fn fetch_rules(session: &Session) -> anyhow::Result<BTreeMap<String, Vec<R
     }
 }
 
-/// Whether `error` is the 404 that Loki returns when there are no rules.
+/// Returns true for Loki's 404 for a tenant without rules.
 fn is_empty(error: &anyhow::Error) -> bool {
     let server = error.downcast_ref::<ServerError>();
     server.is_some_and(|e| e.status == StatusCode::NOT_FOUND && e.to_string().contains("no rule groups found"))
