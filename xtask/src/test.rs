@@ -165,6 +165,13 @@ const EMULATORS: &str = "SKALD_EMULATORS";
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments).current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
+    // `cargo run` sets these for xtask. The build script of `ring` watches them, so passing them on would compile it
+    // and everything above it again after a build from a shell.
+    for (name, _) in env::vars_os() {
+        if name.to_str().is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
+            command.env_remove(name);
+        }
+    }
     command
 }
 
@@ -177,6 +184,13 @@ pub(crate) fn workspace() -> Result<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn nested_cargo_does_not_inherit_the_package_variables() {
+        // Both cargo and `cargo xtask test` set this variable for test programs.
+        let command = cargo(&["build"]);
+        assert!(command.get_envs().any(|(name, value)| name == "CARGO_MANIFEST_DIR" && value.is_none()));
+    }
 
     #[test]
     fn shares_stay_below_forty_minutes() {
