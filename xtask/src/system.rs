@@ -5,8 +5,13 @@ use std::{env, ffi::OsString, path::Path, process::Command};
 use anyhow::{Context, Result, bail, ensure};
 
 /// The programs that tests run, each with its Debian package. The driver's package depends on the browser.
-pub(crate) const PROGRAMS: [(&str, &str); 12] = [
+pub(crate) const PROGRAMS: [(&str, &str); 17] = [
     ("redis-server", "redis-server"),
+    ("memcached", "memcached"),
+    ("etcd", "etcd-server"),
+    ("rsyslogd", "rsyslog"),
+    ("logger", "bsdutils"),
+    ("kcat", "kcat"),
     ("prometheus", "prometheus"),
     ("prometheus-alertmanager", "prometheus-alertmanager"),
     ("nginx", "nginx"),

@@ -8,6 +8,7 @@ mod querier;
 mod query_frontend;
 mod query_scheduler;
 mod ruler;
+mod syslog;
 
 use skald_config::Role;
 

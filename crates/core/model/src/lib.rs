@@ -51,3 +51,7 @@ pub use time_set::{Stretch, TimeSet};
 /// The label that names a stream's service. It is the primary sort key of streams, so the rows of one service are
 /// adjacent in a segment.
 pub const SERVICE_NAME_LABEL: &str = "service_name";
+
+/// Value of a stream label that was demoted. Each row of the stream has the real value in its structured metadata,
+/// under the label's name.
+pub const DEMOTED_VALUE: &str = "__demoted__";

@@ -9,6 +9,8 @@ mod compactor;
 mod distributor;
 mod frontend;
 mod ingester;
+mod kafka;
+mod kvstore;
 mod memberlist;
 mod querier;
 mod root;
@@ -16,16 +18,19 @@ mod ruler;
 mod runtime;
 mod server;
 mod storage;
+mod syslog;
 mod target;
 mod tls;
 
 pub use auth::{AuthConfig, JwtConfig};
-pub use cache::{CacheConfig, DiskCacheConfig, RedisConfig};
+pub use cache::*;
 pub use common::{CommonConfig, RingConfig};
 pub use compactor::CompactorConfig;
 pub use distributor::DistributorConfig;
 pub use frontend::{FrontendConfig, QueryRangeConfig};
 pub use ingester::{IngesterConfig, LifecyclerConfig, WalConfig};
+pub use kafka::*;
+pub use kvstore::*;
 pub use memberlist::MemberlistConfig;
 pub use querier::QuerierConfig;
 pub use root::Config;
@@ -38,5 +43,6 @@ pub use storage::{
     AzureConfig, AzureEnvironment, Backend, FilesystemConfig, GcsConfig, S3BucketLookup, S3Config, S3EncryptionConfig,
     S3EncryptionType, S3HttpConfig, StorageConfig,
 };
+pub use syslog::*;
 pub use target::{Role, Target};
 pub use tls::{ClientAuthType, ClusterTlsConfig, PortTlsConfig, TlsTransition};

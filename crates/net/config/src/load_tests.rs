@@ -358,7 +358,7 @@ fn no_setting_shows_the_password_of_a_url() {
 }
 
 /// Settings are kept few, because each must be documented, tested and supported forever.
-const SETTINGS_MAX: usize = 185;
+const SETTINGS_MAX: usize = 260;
 
 #[test]
 fn settings_are_few() {

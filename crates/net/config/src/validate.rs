@@ -1,5 +1,9 @@
 //! Validation across settings. All problems are reported at once.
 
+mod kafka;
+mod kvstore;
+mod memcached;
+mod syslog;
 mod tls;
 
 use skald_limits::Limits;
@@ -85,6 +89,10 @@ impl Config {
         self.validate_ruler(&mut check);
         self.validate_auth(&mut check);
         self.validate_tls(&mut check);
+        self.validate_syslog(&mut check);
+        self.validate_kafka(&mut check);
+        self.validate_kvstore(&mut check);
+        self.validate_memcached(&mut check);
 
         match self.storage_config.backend {
             Backend::S3 => self.storage_config.s3.problems().iter().for_each(|text| check(false, text)),

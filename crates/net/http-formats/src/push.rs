@@ -21,6 +21,7 @@ mod payload;
 mod property_tests;
 mod protobuf;
 mod reader;
+mod records;
 mod unexpected;
 mod unreadable;
 
@@ -34,6 +35,7 @@ pub use label_text::{LabelTextError, parse_label_text};
 pub use names::stored_name;
 pub use otlp::{GRPC_ENCODINGS, OtlpEncoding, grpc_frame};
 pub use payload::{Payload, PayloadLimits};
+pub use records::{IngestError, Records};
 pub use unreadable::UnreadableEntries;
 
 /// A name and its value, borrowed from the body where possible.

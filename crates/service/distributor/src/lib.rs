@@ -4,7 +4,8 @@
 //! Modules, in the order in which a push passes through them:
 //!
 //! - `http`: the endpoints, and the statuses of errors. `otlp_grpc`: OTLP over gRPC.
-//! - `elasticsearch`: the bulk API. `sender`: the tenant and the client.
+//! - `elasticsearch`: the bulk API. `syslog`: listeners for syslog.
+//! - `ingest`: the entry point for sources without responses. `sender`: the tenant and the client.
 //! - `push`: the steps of a push.
 //! - `admission`: validation and encoding, with `labels`, `timestamps`, `rates`, `entries`, `level` and `numbering`.
 //! - `replicate`: requests to ingesters, and quorums.
@@ -21,6 +22,7 @@ mod excerpt;
 #[cfg(test)]
 mod fakes;
 mod http;
+mod ingest;
 mod labels;
 mod level;
 mod metrics;
@@ -32,6 +34,7 @@ mod rejection;
 mod rejection_log;
 mod replicate;
 mod sender;
+pub mod syslog;
 #[cfg(test)]
 mod tests;
 mod timestamps;
@@ -47,6 +50,7 @@ use skald_runtime::Clock;
 use skald_wire::api::{ClientFactory, IngesterApi};
 use tokio::sync::Semaphore;
 
+pub use crate::sender::Sender;
 use crate::{
     metrics::Metrics,
     numbering::Numbering,

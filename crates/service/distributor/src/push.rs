@@ -33,7 +33,7 @@ pub(crate) const BLOCKED: u16 = 260;
 /// A received push, as its decoder sees it.
 pub(crate) struct Push {
     sender: Arc<Sender>,
-    limits: Arc<Limits>,
+    pub(crate) limits: Arc<Limits>,
     pub(crate) now: Timestamp,
     body: Bytes,
     /// Memory reservation of the push, which already covers the body.

@@ -16,12 +16,13 @@ const FORWARDED_FOR: &str = "x-forwarded-for";
 
 /// The sender of a push, as far as it is known.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Sender {
-    pub(crate) tenant: TenantId,
+pub struct Sender {
+    /// The tenant that owns the lines.
+    pub tenant: TenantId,
     /// Address of the client, and of the proxy if there is one.
-    pub(crate) client: String,
-    /// The `User-Agent` header.
-    pub(crate) user_agent: String,
+    pub client: String,
+    /// The `User-Agent` header, or the name of the protocol.
+    pub user_agent: String,
 }
 
 impl Sender {

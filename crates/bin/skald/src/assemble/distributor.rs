@@ -34,6 +34,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     });
     process.route(distributor.router());
     process.mount.external_grpc = distributor.grpc_router();
+    super::syslog::assemble(process, &distributor).await?;
     process.lifecycle.add_drain_step("distributor", move || async move { distributor.shutdown().await });
     Ok(())
 }

@@ -5,8 +5,8 @@ use skald_limits::Limits;
 
 use super::{
     AuthConfig, Backend, CacheConfig, ClusterTlsConfig, CommonConfig, CompactorConfig, DistributorConfig,
-    FrontendConfig, IngesterConfig, MemberlistConfig, QuerierConfig, QueryRangeConfig, Role, RulerConfig,
-    RuntimeConfig, ServerConfig, StorageConfig, Target,
+    FrontendConfig, IngesterConfig, KafkaConfig, MemberlistConfig, QuerierConfig, QueryRangeConfig, Role, RulerConfig,
+    RuntimeConfig, ServerConfig, StorageConfig, SyslogConfig, Target,
 };
 
 /// The whole configuration. [`Default`] corresponds to an empty file.
@@ -31,6 +31,10 @@ pub struct Config {
     pub cluster_tls: ClusterTlsConfig,
     /// Handling of pushes.
     pub distributor: DistributorConfig,
+    /// Listeners for syslog, see [Syslog](syslog.md).
+    pub syslog: SyslogConfig,
+    /// Topics that the `kafka` role consumes, see [Kafka](kafka.md).
+    pub kafka: KafkaConfig,
     /// The write-ahead log, the memtable and its flushes.
     pub ingester: IngesterConfig,
     /// Query execution.
@@ -64,6 +68,8 @@ impl Default for Config {
             memberlist: MemberlistConfig::default(),
             cluster_tls: ClusterTlsConfig::default(),
             distributor: DistributorConfig::default(),
+            syslog: SyslogConfig::default(),
+            kafka: KafkaConfig::default(),
             ingester: IngesterConfig::default(),
             querier: QuerierConfig::default(),
             frontend: FrontendConfig::default(),

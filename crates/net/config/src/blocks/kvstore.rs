@@ -1,0 +1,1 @@
+//! `common.ring.kvstore`: the ring in Consul or etcd.

@@ -1,0 +1,27 @@
+//! Records from a source that has no client waiting for a response, such as a syslog listener or a Kafka partition.
+
+use skald_limits::Limits;
+use skald_model::Timestamp;
+
+use super::PushBody;
+
+/// A batch of undecoded records for one tenant. It is decoded again for each attempt to store it.
+pub trait Records: Send + Sync + 'static {
+    /// Size of the records in bytes, for the memory budget.
+    fn bytes(&self) -> usize;
+
+    /// Decodes the records and calls `consume` once with their streams. Undecodable records are counted in
+    /// [`PushBody::unread`]. Runs on the blocking pool.
+    fn decode(&self, limits: &Limits, now: Timestamp, consume: &mut dyn FnMut(&PushBody<'_>));
+}
+
+/// Reason why a batch of [`Records`] must be submitted again.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum IngestError {
+    /// A limit is exceeded, too few ingesters respond, or there is no capacity. Retry after a pause.
+    #[error("{0}")]
+    Retryable(String),
+    /// The batch exceeds a burst size. Submit it in smaller parts.
+    #[error("{0}")]
+    TooLarge(String),
+}

@@ -1,0 +1,1 @@
+//! Ingestion rules and catch-up.

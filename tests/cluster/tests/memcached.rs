@@ -1,0 +1,1 @@
+//! Memcached as a cache tier.
