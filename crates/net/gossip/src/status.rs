@@ -55,6 +55,8 @@ pub struct RingMemberStatus {
     pub writer: String,
     /// The newest object of that log it reported.
     pub last_seq: u64,
+    /// Time before which all rows that it accepted are in the bucket, RFC 3339; empty if it is unknown.
+    pub flushed_timestamp: String,
     /// The software version.
     pub version: String,
 }
@@ -90,6 +92,7 @@ fn shard(member: &Member, share: f64) -> RingMemberStatus {
         ownership: (share * 10_000.0).round() / 100.0,
         writer: instance.writer.as_ref().map(ToString::to_string).unwrap_or_default(),
         last_seq: instance.last_seq,
+        flushed_timestamp: if instance.flushed_ms == 0 { String::new() } else { rfc3339(instance.flushed_ms) },
         version: instance.version.clone(),
     }
 }
