@@ -42,7 +42,7 @@ pub(crate) fn hints(config: &Config) -> Vec<Problem> {
                     pushes fail; leave it out, or set it to 1";
         hints.push(Problem::new("", text));
     }
-    if config.is_standalone() && config.roles().len() < Role::ALL.len() {
+    if config.is_standalone() && !Role::ALL.iter().all(|role| config.roles().contains(role)) {
         let text = "memberlist.join_members names nobody: without the roles of others this process serves little";
         hints.push(Problem::new("", text));
     }

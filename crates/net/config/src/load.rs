@@ -193,7 +193,7 @@ impl Inputs {
             is_standalone: config.is_standalone(),
             has_own_ring: self.ineffective.iter().any(|key| !key.unsupported && key.entry.is_ring()),
             has_gossip_keys: !config.memberlist.keys_file.as_os_str().is_empty(),
-            has_all_roles: config.roles().len() == Role::ALL.len(),
+            has_all_roles: Role::ALL.iter().all(|role| config.roles().contains(role)),
         };
         let mut findings = classify(&self.ineffective, context);
         findings.problems.splice(0..0, self.problems);
