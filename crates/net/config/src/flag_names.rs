@@ -86,7 +86,6 @@ const PREFIXES: &[(&str, &str)] = &[
     ("ingester.tailer.", "ingester."),
     ("ingester.wal_", "ingester.wal."),
     ("jobqueue.", "block_scheduler."),
-    ("kafka.", "kafka_config."),
     ("limits.aggregation_", "limits_config.metric_aggregation_"),
     ("limits.ingestion_partition_", "limits_config.ingestion_partitions_"),
     (
@@ -182,6 +181,7 @@ const OTHER_BLOCKS: &[(&str, &[&str])] = &[
     ("experimental.querier.", &["limits_config."]),
     ("frontend.", &["query_range.", "limits_config."]),
     ("ingester.", &["ingester.lifecycler.", "limits_config."]),
+    ("kafka.", &["kafka_config."]),
     ("limits.", &["limits_config.", ""]),
     ("querier.", &["query_range.", "limits_config."]),
     ("store.", &["storage_config.", "limits_config."]),

@@ -50,16 +50,17 @@ fn visit(folder: &Path, blocks: &mut BTreeMap<String, Block>) -> Result<()> {
 
 fn read(source: &str, blocks: &mut BTreeMap<String, Block>) {
     let mut doc = String::new();
-    let mut flattened = false;
+    let (mut flattened, mut renamed) = (false, None);
     let mut open: Option<(String, Block)> = None;
     for line in source.lines().map(str::trim) {
         if let Some(text) = line.strip_prefix("///") {
             doc = format!("{doc} {}", text.trim()).trim().to_owned();
         } else if line.starts_with("#[") {
             flattened |= line.contains("serde(flatten)");
+            renamed = line.strip_prefix("#[serde(rename = \"").and_then(|rest| rest.split('"').next()).or(renamed);
         } else {
             let doc = std::mem::take(&mut doc);
-            let flattened = std::mem::take(&mut flattened);
+            let (flattened, renamed) = (std::mem::take(&mut flattened), renamed.take());
             if let Some(name) = line.strip_prefix("pub struct ").and_then(|rest| rest.strip_suffix(" {")) {
                 open = Some((name.to_owned(), Block { doc, fields: Vec::new() }));
             } else if line == "}" {
@@ -67,7 +68,7 @@ fn read(source: &str, blocks: &mut BTreeMap<String, Block>) {
             } else if let (Some((_, block)), Some(field)) = (&mut open, line.strip_prefix("pub "))
                 && let Some((name, kind)) = field.trim_end_matches(',').split_once(": ")
             {
-                let (name, kind) = (name.to_owned(), kind.to_owned());
+                let (name, kind) = (renamed.unwrap_or(name).to_owned(), kind.to_owned());
                 block.fields.push(Field { name, kind, doc, flattened });
             }
         }
@@ -80,7 +81,8 @@ mod tests {
 
     #[test]
     fn structs_are_read_with_their_comments() {
-        let source = "/// Some.\n#[derive(X)]\npub struct A {\n    /// Default `1`.\n    /// More.\n    pub a: u8,\n\n    \
+        let source = "/// Some.\n#[derive(X)]\npub struct A {\n    /// Default `1`.\n    /// More.\n    \
+                      #[serde(rename = \"a\")]\n    pub kind: u8,\n\n    \
                       // --- part\n    /// Inner.\n    #[serde(flatten)]\n    pub b: B,\n}\n\nimpl A {\n    pub fn x() {}\n}\n";
         let mut blocks = BTreeMap::new();
         read(source, &mut blocks);
