@@ -34,7 +34,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
     });
     process.route(distributor.router());
     process.mount.external_grpc = distributor.grpc_router();
-    super::syslog::assemble(process, &distributor).await?;
-    process.lifecycle.add_drain_step("distributor", move || async move { distributor.shutdown().await });
-    Ok(())
+    let drained = Arc::clone(&distributor);
+    process.lifecycle.add_drain_step("distributor", move || async move { drained.shutdown().await });
+    // Drain steps run in reverse order, so the listeners drain while the distributor still stores lines.
+    super::syslog::assemble(process, &distributor).await
 }
