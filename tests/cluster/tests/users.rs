@@ -35,7 +35,7 @@ fn token(user: &str) -> String {
 }
 
 /// An entry of the users file.
-fn user(name: &str, tenants: &[&str], rights: &[&str], selectors: &Value) -> Value {
+pub(crate) fn user(name: &str, tenants: &[&str], rights: &[&str], selectors: &Value) -> Value {
     let tokens = [TokenHash::of(token(name).as_bytes()).to_string()];
     json!({"name": name, "tokens": tokens, "tenants": tenants, "rights": rights, "selectors": selectors})
 }
@@ -48,7 +48,7 @@ fn users_file(folder: &Path, mut users: Vec<Value>) -> Result<String> {
     Ok(file.display().to_string())
 }
 
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
+pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
     let looking = async {
         let mut polling = tokio::time::interval(POLL_INTERVAL);
         while !holds().await? {
@@ -60,14 +60,14 @@ async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Resu
 }
 
 /// One process with all roles.
-struct Skald {
+pub(crate) struct Skald {
     url: String,
     folder: tempfile::TempDir,
     _process: Child,
 }
 
 impl Skald {
-    async fn start(users: Vec<Value>, settings: &[&str]) -> Result<Self> {
+    pub(crate) async fn start(users: Vec<Value>, settings: &[&str]) -> Result<Self> {
         let (folder, address) = (tempfile::tempdir()?, own_address());
         let mut command = Command::new(Binaries::locate()?.all_in_one());
         command.arg(format!("-auth.users_file={}", users_file(folder.path(), users)?));
@@ -84,7 +84,7 @@ impl Skald {
         Ok(skald)
     }
 
-    fn as_user(&self, user: &str, tenant: &str) -> Caller {
+    pub(crate) fn as_user(&self, user: &str, tenant: &str) -> Caller {
         Caller::new(&self.url, user, tenant)
     }
 
@@ -94,7 +94,7 @@ impl Skald {
 }
 
 /// A user's client for one process. An empty user name or tenant is not sent.
-struct Caller {
+pub(crate) struct Caller {
     http: reqwest::Client,
     url: String,
     headers: Vec<(&'static str, String)>,
@@ -114,22 +114,28 @@ impl Caller {
         Ok(self.headers.iter().fold(request.timeout(TIMEOUT), |request, (name, value)| request.header(*name, value)))
     }
 
-    async fn send(&self, method: Method, path: &str, params: &Params<'_>, body: &str) -> Result<(u16, String)> {
+    pub(crate) async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        params: &Params<'_>,
+        body: &str,
+    ) -> Result<(u16, String)> {
         answer(self.request(method, path, params)?.body(body.to_owned())).await
     }
 
-    async fn get(&self, path: &str, params: &Params<'_>) -> Result<(u16, String)> {
+    pub(crate) async fn get(&self, path: &str, params: &Params<'_>) -> Result<(u16, String)> {
         answer(self.request(Method::GET, path, params)?).await
     }
 
-    async fn push(&self, streams: &[Value]) -> Result<()> {
+    pub(crate) async fn push(&self, streams: &[Value]) -> Result<()> {
         let request = self.request(Method::POST, "/loki/api/v1/push", &[])?.json(&json!({"streams": streams}));
         let (status, text) = answer(request).await?;
         ensure!(status == 204, "push: {status} {text}");
         Ok(())
     }
 
-    async fn tail(&self, params: &Params<'_>) -> Result<Tail> {
+    pub(crate) async fn tail(&self, params: &Params<'_>) -> Result<Tail> {
         let url = Url::parse_with_params(&format!("{}/loki/api/v1/tail", self.url.replace("http", "ws")), params)?;
         let mut request = url.as_str().into_client_request()?;
         // Send the origin that a browser sends from the server's own page.
@@ -146,16 +152,23 @@ async fn answer(request: RequestBuilder) -> Result<(u16, String)> {
     Ok((response.status().as_u16(), response.text().await?))
 }
 
-struct Tail(WebSocketStream<MaybeTlsStream<TcpStream>>);
+pub(crate) struct Tail(WebSocketStream<MaybeTlsStream<TcpStream>>);
 
 impl Tail {
+    /// Waits for the next message and returns its streams.
+    pub(crate) async fn streams(&mut self) -> Result<Value> {
+        loop {
+            if let Message::Text(text) = timeout(TIMEOUT, self.0.next()).await?.context("the tail ended")?? {
+                return Ok(serde_json::from_str::<Value>(&text)?["streams"].take());
+            }
+        }
+    }
+
     /// Waits for at least `count` more lines and returns them sorted.
     async fn lines(&mut self, count: usize) -> Result<Vec<String>> {
         let mut all = Vec::new();
         while all.len() < count {
-            if let Message::Text(text) = timeout(TIMEOUT, self.0.next()).await?.context("the tail ended")?? {
-                all.extend(lines(&serde_json::from_str::<Value>(&text)?["streams"]));
-            }
+            all.extend(lines(&self.streams().await?));
         }
         all.sort();
         Ok(all)
