@@ -16,7 +16,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
 use tokio_util::sync::CancellationToken;
 
-use crate::linger::Lingering;
+use crate::Duplex;
 
 /// Timeout from accepting a connection to completing its handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -40,9 +40,19 @@ const REJECTION: &str = "this port speaks TLS: use https://\n";
 pub(crate) type Failures = Family<[(&'static str, &'static str); 2], Counter>;
 
 /// A connection that may be served.
-pub(crate) enum Admitted {
-    Tls(Box<TlsStream<BufReader<Lingering>>>),
-    Clear(BufReader<Lingering>),
+pub(crate) enum Admitted<S> {
+    Tls(Box<TlsStream<BufReader<S>>>),
+    Clear(BufReader<S>),
+}
+
+/// A port's treatment of clients that do not speak TLS.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ClearText {
+    Serve,
+    /// Responds with an HTTP error.
+    Reject,
+    /// Closes the connection, on a port whose protocol has no responses.
+    Close,
 }
 
 /// The TLS acceptor of one port, with its timeout, limit and metrics.
@@ -50,27 +60,19 @@ pub(crate) struct Handshakes {
     /// The port's name in logs and metrics.
     port: &'static str,
     acceptor: TlsAcceptor,
-    /// Whether clear-text clients are served too.
-    accepts_clear_text: bool,
+    clear_text: ClearText,
     failures: Failures,
     pending: Pending,
     last_warning: Mutex<Option<Instant>>,
 }
 
 impl Handshakes {
-    pub(crate) fn new(port: &'static str, acceptor: TlsAcceptor, accepts_clear_text: bool, failures: Failures) -> Self {
-        Self {
-            port,
-            acceptor,
-            accepts_clear_text,
-            failures,
-            pending: Pending::default(),
-            last_warning: Mutex::new(None),
-        }
+    pub(crate) fn new(port: &'static str, acceptor: TlsAcceptor, clear_text: ClearText, failures: Failures) -> Self {
+        Self { port, acceptor, clear_text, failures, pending: Pending::default(), last_warning: Mutex::new(None) }
     }
 
     /// Performs the handshake. Returns `None` if the connection was rejected or closed.
-    pub(crate) async fn admit(&self, stream: Lingering, peer: SocketAddr) -> Option<Admitted> {
+    pub(crate) async fn admit<S: Duplex>(&self, stream: S, peer: SocketAddr) -> Option<Admitted<S>> {
         let slot = self.pending.enter();
         let (reason, error) = tokio::select! {
             outcome = self.handshake(stream) => match outcome {
@@ -90,7 +92,7 @@ impl Handshakes {
         None
     }
 
-    async fn handshake(&self, stream: Lingering) -> Result<Option<Admitted>, (&'static str, io::Error)> {
+    async fn handshake<S: Duplex>(&self, stream: S) -> Result<Option<Admitted<S>>, (&'static str, io::Error)> {
         let mut stream = BufReader::with_capacity(READ_BYTES, stream);
         // A probe that connects and disconnects is not a failure.
         let Ok(start @ [first, ..]) = stream.fill_buf().await else { return Ok(None) };
@@ -100,12 +102,15 @@ impl Handshakes {
                 Err(error) => Err((reason(&error), error)),
             };
         }
-        if self.accepts_clear_text {
-            return Ok(Some(Admitted::Clear(stream)));
+        match self.clear_text {
+            ClearText::Serve => return Ok(Some(Admitted::Clear(stream))),
+            ClearText::Reject => {
+                let rejection = if start.starts_with(b"PRI ") { http2_rejection() } else { http1_rejection() };
+                // A write error means that the client has disconnected and needs no response.
+                let _ = stream.write_all(&rejection).await;
+            }
+            ClearText::Close => {}
         }
-        let rejection = if start.starts_with(b"PRI ") { http2_rejection() } else { http1_rejection() };
-        // A write error means that the client has disconnected and needs no response.
-        let _ = stream.write_all(&rejection).await;
         Err(("clear_text", io::Error::other("the client speaks clear text")))
     }
 }

@@ -8,7 +8,7 @@
 //! - [`Tenant`]: a request's tenant. Routes that return lines use [`Bounded`] or [`Tenants`]. `auth` handles users.
 //! - [`Metrics`], [`logging`]: the metric registry, logs and traces.
 //! - [`GrpcPool`], [`Dialer`]: connections to other services.
-//! - [`Tls`]: certificates for the ports and for those connections.
+//! - [`Tls`]: certificates for the ports and for those connections. [`SyslogTls`]: those of syslog listeners.
 //! - [`status_page()`], [`Markup`]: the HTML of status pages.
 //! - [`Workers`]: threads for CPU-bound query work, separate from those that serve requests.
 //! - [`Overrides`]: per-tenant limits, reloaded at run time.
@@ -47,6 +47,7 @@ mod router;
 mod serve;
 mod server;
 mod stall;
+mod syslog_tls;
 mod tail;
 mod tenant;
 #[cfg(test)]
@@ -74,6 +75,7 @@ pub use request_id::{
 };
 pub use router::{FORM_BYTES_MAX, gzip};
 pub use server::{Mount, Server, ServerError};
+pub use syslog_tls::{SyslogAcceptor, SyslogTls};
 pub use tail::TailEnd;
 pub use tenant::{Bounded, NO_AUTH_TENANT, ORG_ID, Tenant, Tenants};
 pub use tls::Tls;

@@ -11,7 +11,8 @@ use skald_tls::{
 use crate::{
     Dialer, GrpcPool, MetricRegistry, Metrics,
     dialer::Connector,
-    handshake::{Failures, Handshakes},
+    handshake::{ClearText, Failures, Handshakes},
+    syslog_tls::SyslogTls,
 };
 
 /// The TLS setup of a process. Empty if TLS is not configured.
@@ -22,6 +23,7 @@ pub struct Tls {
     cluster: Option<ClientTls>,
     dialer: Dialer,
     transition: TlsTransition,
+    min_version: MinVersion,
     reloader: Reloader,
     failures: Failures,
 }
@@ -59,7 +61,7 @@ impl Tls {
             }
             None => Dialer::default(),
         };
-        Ok(Self { http, grpc, cluster, dialer, transition: server.tls_transition, reloader, failures })
+        Ok(Self { http, grpc, cluster, dialer, transition: server.tls_transition, min_version, reloader, failures })
     }
 
     /// Warnings about certificates that loaded but will fail in handshakes.
@@ -88,6 +90,11 @@ impl Tls {
     pub fn grpc_pool(&self) -> GrpcPool {
         let tls = self.cluster.as_ref().filter(|_| self.transition != TlsTransition::Accept);
         tls.map_or_else(GrpcPool::new, |tls| GrpcPool::with_tls(Connector::new(tls, "h2")))
+    }
+
+    /// Returns the loader for the certificates of syslog listeners. Only distributors need those files.
+    pub fn syslog(&self) -> SyslogTls {
+        SyslogTls { reloader: self.reloader.clone(), min_version: self.min_version, failures: self.failures.clone() }
     }
 
     /// Parses the file at `path` and reloads it like a certificate. `setting` is the key that names the file.
@@ -119,8 +126,8 @@ impl Tls {
     }
 
     fn handshakes(&self, port: &'static str, tls: &ServerTls, protocols: &[&str]) -> Arc<Handshakes> {
-        let accepts_clear_text = self.transition != TlsTransition::None;
-        Arc::new(Handshakes::new(port, tls.acceptor(protocols), accepts_clear_text, self.failures.clone()))
+        let clear_text = if self.transition == TlsTransition::None { ClearText::Reject } else { ClearText::Serve };
+        Arc::new(Handshakes::new(port, tls.acceptor(protocols), clear_text, self.failures.clone()))
     }
 }
 
