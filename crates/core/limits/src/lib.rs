@@ -3,15 +3,17 @@
 //! - [`Limits`]: all limits of one tenant, under Loki's names and with Loki's defaults.
 //! - [`LimitsTable`]: the defaults plus per-tenant overrides.
 //! - [`RateLimiter`]: a token bucket that takes the time as an argument.
+//! - [`IngestionRule`], [`DemoteLabels`], [`CatchUp`]: handling of pushes before they are stored.
 //! - [`OtlpConfig`]: which attributes of OpenTelemetry become labels.
 //! - [`AlertmanagerConfig`], [`RemoteWriteTarget`]: where alerts and recorded series go.
-//! - [`Relabeling`]: Prometheus relabelling of those alerts and series.
+//! - [`Relabeling`]: Prometheus relabelling of those alerts and series, and of pushed streams.
 //! - [`Secret`], [`mask_urls`]: masking of credentials.
 //! - [`ByteSize`], [`Period`]: sizes and durations as people write them in configuration files.
 //!
 //! The crate is pure. It does not read or reload files, or count limit violations.
 
 mod byte_size;
+mod ingestion;
 mod limits;
 mod otlp;
 mod period;
@@ -26,6 +28,7 @@ mod user_info;
 mod whole_regex;
 
 pub use byte_size::{ByteSize, ByteSizeError};
+pub use ingestion::{CatchUp, DemoteLabels, IngestionRule, RuleAction};
 pub use limits::{ChunkEncoding, DeletionMode, IngestionRateStrategy, Limits, ShardStreams, StreamRetention};
 pub use otlp::{AttributeAction, AttributeRule, OtlpConfig, ResourceAttributes};
 pub use period::{Period, PeriodError};

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AlertmanagerConfig, ByteSize, OtlpConfig, Period, RemoteWriteTarget};
+use crate::{
+    AlertmanagerConfig, ByteSize, CatchUp, DemoteLabels, IngestionRule, OtlpConfig, Period, RemoteWriteTarget,
+};
 
 /// Sharing of a tenant's ingestion rate between distributors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,6 +98,10 @@ pub struct Limits {
     pub max_line_size: ByteSize,
     /// Default `false`. On: long lines are truncated to `max_line_size` instead of rejected.
     pub max_line_size_truncate: bool,
+    /// Handling of old lines after an outage.
+    pub catch_up: CatchUp,
+    /// Default none. Rules that drop or change lines before the limits apply, in this order.
+    pub ingestion_rules: Vec<IngestionRule>,
 
     // --- streams
     /// Default `5000` active streams in the whole cluster. More memory per ingester when raised.
@@ -115,6 +121,8 @@ pub struct Limits {
     pub max_label_value_length: u32,
     /// Default none. Streams that lack one of these labels are rejected.
     pub enforced_labels: Vec<String>,
+    /// Labels that are stored as structured metadata.
+    pub demote_labels: DemoteLabels,
 
     // --- time
     /// Default `true`. Off: lines of any age are accepted.
@@ -214,6 +222,8 @@ impl Default for Limits {
             per_stream_rate_limit_burst: ByteSize::mib(15),
             max_line_size: ByteSize::kib(256),
             max_line_size_truncate: false,
+            catch_up: CatchUp::default(),
+            ingestion_rules: Vec::new(),
             max_global_streams_per_user: 5000,
             shard_streams: ShardStreams::default(),
             ingestion_tenant_shard_size: 12,
@@ -221,6 +231,7 @@ impl Default for Limits {
             max_label_name_length: 1024,
             max_label_value_length: 2048,
             enforced_labels: Vec::new(),
+            demote_labels: DemoteLabels::default(),
             reject_old_samples: true,
             reject_old_samples_max_age: Period::days(7),
             creation_grace_period: Period::minutes(10),
@@ -346,6 +357,11 @@ impl Limits {
             self.ingestion_burst_size_mb.is_finite() && self.ingestion_burst_size_mb > 0.0,
             "ingestion_burst_size_mb must be greater than 0",
         );
+        check(
+            self.catch_up.rate_factor.is_finite() && self.catch_up.rate_factor > 0.0,
+            "catch_up.rate_factor must be greater than 0, catch_up.enabled switches catch-up off",
+        );
+        check(!self.catch_up.min_age.is_zero(), "catch_up.min_age must be greater than 0");
         check(self.max_query_parallelism > 0, "max_query_parallelism must be greater than 0");
         check(!self.query_timeout.is_zero(), "query_timeout must be greater than 0");
         for (i, stream) in self.retention_stream.iter().enumerate() {
@@ -359,6 +375,7 @@ impl Limits {
             !alertmanager.is_some_and(AlertmanagerConfig::has_foreign_server_name),
             "ruler_alertmanager_config.alertmanager_client.tls_server_name must be the host of alertmanager_url",
         );
+        problems.extend(self.demote_labels.problems(&self.enforced_labels));
         problems.extend(self.otlp_config.problems());
         problems
     }

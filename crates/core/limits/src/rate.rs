@@ -1,5 +1,7 @@
 //! A token bucket that takes the time as an argument, so it can be tested and simulated.
 
+use std::time::Duration;
+
 use skald_model::Timestamp;
 
 /// Allows `rate` units per second on average and up to `burst` units at once.
@@ -12,7 +14,7 @@ pub struct RateLimiter {
     rate: f64,
     /// Size of the bucket in units.
     burst: f64,
-    /// Units in the bucket at `at`.
+    /// Units in the bucket at `at`. Negative while units are reserved in advance.
     tokens: f64,
     /// When `tokens` was computed.
     at: Timestamp,
@@ -34,6 +36,23 @@ impl RateLimiter {
             self.tokens -= n;
         }
         allowed
+    }
+
+    /// Takes `n` units in advance, and returns the time until they have accumulated. Takes nothing and returns `None`
+    /// if that is longer than `wait_max`. Later reservations wait for earlier ones.
+    pub fn reserve(&mut self, now: Timestamp, n: u64, wait_max: Duration) -> Option<Duration> {
+        self.refill(now);
+        let missing = n as f64 - self.tokens;
+        let wait = if missing > 0.0 { Duration::try_from_secs_f64(missing / self.rate).ok()? } else { Duration::ZERO };
+        (wait <= wait_max).then(|| {
+            self.tokens = -missing;
+            wait
+        })
+    }
+
+    /// Returns `n` units that were taken but not used.
+    pub fn refund(&mut self, n: u64) {
+        self.tokens = (self.tokens + n as f64).min(self.burst);
     }
 
     /// Changes rate and burst from `now` on. Accumulated tokens are kept, up to the new burst.
@@ -69,7 +88,7 @@ fn usable(value: f64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use super::{RateLimiter, Timestamp};
+    use super::{Duration, RateLimiter, Timestamp};
 
     #[test]
     fn bucket() {
@@ -93,6 +112,21 @@ mod tests {
         limiter.set(10.0, 5.0, at(200_000));
         assert!(limiter.allow(at(200_000), 5));
         assert!(!limiter.allow(at(200_000), 1));
+    }
+
+    #[test]
+    fn reservations_queue_up() {
+        let mut limiter = RateLimiter::new(100.0, 200.0, Timestamp(0));
+        let reserve = |limiter: &mut RateLimiter, ms, n| {
+            limiter.reserve(Timestamp::from_millis(ms), n, Duration::from_secs(2)).map(|wait| wait.as_millis())
+        };
+        // (time in ms, units, wait in ms)
+        for (ms, n, wait) in [(0, 150, Some(0)), (0, 100, Some(500)), (0, 151, None), (500, 200, Some(2000))] {
+            assert_eq!(reserve(&mut limiter, ms, n), wait, "{ms} ms, {n} units");
+        }
+        limiter.refund(200);
+        assert_eq!(reserve(&mut limiter, 500, 100), Some(1000));
+        assert_eq!(reserve(&mut RateLimiter::new(0.0, 0.0, Timestamp(0)), 0, 1), None);
     }
 
     #[test]

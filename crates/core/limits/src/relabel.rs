@@ -71,7 +71,7 @@ impl Relabeling {
         self.0.is_empty()
     }
 
-    /// Relabels `labels`. Returns false if the alert or series is dropped, by a step or because no label is left.
+    /// Relabels `labels`. Returns false if the set is dropped, by a step or because no label is left.
     pub fn apply(&self, labels: &mut BTreeMap<String, String>) -> bool {
         self.0.iter().all(|step| step.apply(labels)) && !labels.is_empty()
     }
