@@ -6,7 +6,8 @@
 //! 1. Go's literals, durations, sizes and regex dialect, from [`skald_go_compat`]. [`Matcher`] builds on them.
 //! 2. [`syntax`]: from text to a tree and back.
 //! 3. `required`: the literals that a line must contain to match a filter.
-//! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own.
+//! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own,
+//!    and [`LineTest`] any line filter.
 //! 5. [`parse()`] and its variants: parsing plus validation of the stages.
 //! 6. `analysis`: facts about a query that storage can prune with, such as [`LineConditions`].
 //! 7. [`Pipeline`]: runs the stages over a batch of rows. [`FieldPlan`] and [`FieldQuery`] find the fields that a query
@@ -24,6 +25,7 @@ mod error;
 pub mod eval;
 mod fields;
 mod line_regex;
+mod line_test;
 mod matcher;
 mod metric;
 mod parse;
@@ -44,6 +46,7 @@ pub use eval::{
     LogEvaluator, LogParams, MetricEvaluator, MetricParams, MetricResult, RangeNeed, RowCounts, Sample, Series,
 };
 pub use fields::{FieldPlan, FieldQuery};
+pub use line_test::LineTest;
 pub use matcher::{MatchOp, Matcher};
 pub use metric::Counted;
 pub use parse::{

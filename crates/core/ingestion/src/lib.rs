@@ -1,0 +1,1 @@
+//! Ingestion rules and label demotion, as pure functions.
