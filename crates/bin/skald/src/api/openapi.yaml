@@ -178,11 +178,16 @@ paths:
       responses: {"200": {description: "As for `/elasticsearch/_bulk`."}}
   /elasticsearch/:
     x-needs: push
-    x-paths: [/elasticsearch, /elasticsearch/_license, /elasticsearch/_xpack, /elasticsearch/_cluster/health]
+    x-paths:
+      - /elasticsearch
+      - /elasticsearch/_license
+      - /elasticsearch/_xpack
+      - /elasticsearch/_cluster/health
+      - /elasticsearch/_nodes/ingest
     get:
       tags: [Pushing lines]
       summary: Connect an Elasticsearch client
-      description: Fixed responses with the version, licence, features and health that clients check before they push.
+      description: Fixed responses with the version, licence, features, health and ingest nodes that clients check before they push.
       x-roles: [distributor]
       responses: {"200": {description: "A JSON object in Elasticsearch's format."}}
       x-examples:
@@ -195,15 +200,29 @@ paths:
       - /elasticsearch/_ilm/policy/{name}
       - /elasticsearch/_ingest/pipeline/{name}
       - /elasticsearch/_data_stream/{name}
+      - /elasticsearch/_alias/{name}
     get:
       tags: [Pushing lines]
       summary: Complete an Elasticsearch client's setup
-      description: Reports that every template, policy, pipeline and data stream exists. Uploads are acknowledged and discarded.
+      description: Reports that every template, policy, pipeline, data stream and alias exists. Uploads are acknowledged and discarded.
       x-roles: [distributor]
       x-methods: [put, post]
       parameters:
         - {name: name, in: path, required: true, schema: {type: string}, description: "Any name."}
       responses: {"200": {description: "A JSON object in Elasticsearch's format."}}
+  /elasticsearch/{index}:
+    x-needs: push
+    get:
+      tags: [Pushing lines]
+      summary: Look up or create an Elasticsearch index
+      description: Reports that every index exists. A request to create one is acknowledged and has no effect.
+      x-roles: [distributor]
+      x-methods: [put, post]
+      parameters:
+        - {name: index, in: path, required: true, schema: {type: string}, description: "Any index or alias."}
+      responses:
+        "200": {description: "A JSON object in Elasticsearch's format."}
+        "404": {description: "The name begins with an underscore, like `_search` and the other APIs that Skald lacks."}
 
   /loki/api/v1/query_range:
     x-needs: query

@@ -1,12 +1,16 @@
 //! The requests that Elasticsearch's clients send before their first bulk request.
 //!
-//! Skald has no templates, lifecycle policies or ingest pipelines. It reports that each one exists, so that clients
-//! skip their setup, and acknowledges and discards those that they upload anyway.
+//! Skald has no indices, aliases, templates, lifecycle policies or ingest pipelines. It reports that each one exists,
+//! so that clients skip their setup, and acknowledges and discards those that they upload anyway.
+//!
+//! `/_nodes/http` is left out on purpose. Clients that sniff replace their configured address with its list of nodes,
+//! and keep that address only if the request fails.
 
 use axum::{
     Json, Router,
-    extract::Path,
-    middleware::from_extractor,
+    extract::{Path, Request},
+    http::StatusCode,
+    middleware::{from_extractor, map_request},
     routing::{MethodRouter, get},
 };
 use bytes::Bytes;
@@ -26,6 +30,10 @@ pub(super) fn router() -> Router {
         .route("/elasticsearch/_license", get(async || Json(json!({"license": license()}))))
         .route("/elasticsearch/_xpack", get(features))
         .route("/elasticsearch/_cluster/health", get(health))
+        // Filebeat's modules look for a node that lacks one of their processors.
+        .route("/elasticsearch/_nodes/ingest", get(async || Json(json!({"nodes": {}}))))
+        .route("/elasticsearch/{index}", resource(|name| json!({name: {}})).route_layer(map_request(only_indices)))
+        .route("/elasticsearch/_alias/{name}", resource(|name| json!({&name: {"aliases": {&name: {}}}})))
         .route("/elasticsearch/_ilm/policy/{name}", resource(|name| json!({name: {"policy": {"phases": {}}}})))
         .route("/elasticsearch/_template/{name}", resource(|name| json!({name: {}})))
         .route("/elasticsearch/_ingest/pipeline/{name}", resource(|name| json!({name: {"processors": []}})))
@@ -67,6 +75,14 @@ async fn features() -> Json<Value> {
 
 async fn health() -> Json<Value> {
     Json(json!({"cluster_name": "skald", "status": "green", "timed_out": false}))
+}
+
+/// Rejects APIs such as `_search`, whose paths look like that of an index. No index begins with an underscore.
+async fn only_indices(Path(index): Path<String>, request: Request) -> Result<Request, (StatusCode, &'static str)> {
+    match index.starts_with('_') {
+        true => Err((StatusCode::NOT_FOUND, "of Elasticsearch's API, Skald serves only _bulk and its setup requests")),
+        false => Ok(request),
+    }
 }
 
 /// Handles a kind of named resource. `describe` builds the response to a `GET` from the name.

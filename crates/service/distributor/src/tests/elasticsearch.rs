@@ -1,6 +1,9 @@
 //! Elasticsearch's API through the router.
 
-use axum::{body::Body, http::Request};
+use axum::{
+    body::Body,
+    http::{HeaderValue, Request},
+};
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
 use skald_limits::{ByteSize, Limits, ShardStreams};
@@ -71,29 +74,57 @@ async fn only_the_items_of_a_limited_stream_get_429() {
     assert_eq!(statuses(&text), [429, 201, 429], "{text}");
 }
 
+/// Sends a request such as `GET /_license`. Returns the status, the product header and the JSON body, if any.
+async fn ask(request: &str) -> (u16, Option<HeaderValue>, Value) {
+    let (distributor, _) = World::default().distributor();
+    let (method, path) = request.split_once(' ').unwrap();
+    let request = Request::builder().method(method).uri(format!("/elasticsearch{path}")).header("x-scope-orgid", "t");
+    let response = distributor.router().oneshot(request.body(Body::from("{}")).unwrap()).await.unwrap();
+    let (status, product) = (response.status().as_u16(), response.headers().get("x-elastic-product").cloned());
+    let body = response.into_body().collect().await.unwrap().to_bytes();
+    (status, product, serde_json::from_slice(&body).unwrap_or_default())
+}
+
+/// The requests and the fields that are read follow the sources of the clients. Filebeat and Winlogbeat share theirs.
 #[tokio::test]
 async fn clients_find_their_setup_done() {
-    let (distributor, _) = World::default().distributor();
-    for (method, path, pointer, expect) in [
-        ("GET", "", "/version/build_flavor", json!("default")),
-        ("GET", "/", "/version/number", json!("8.19.0")),
-        ("GET", "/_license", "/license/status", json!("active")),
-        ("GET", "/_xpack", "/features/ilm/enabled", json!(true)),
-        ("GET", "/_cluster/health", "/status", json!("green")),
-        ("GET", "/_ilm/policy/filebeat", "/filebeat/policy/phases", json!({})),
-        ("GET", "/_data_stream/logs-a-b", "/data_streams/0/name", json!("logs-a-b")),
-        ("HEAD", "/_index_template/filebeat", "", Value::Null),
-        ("PUT", "/_template/logstash", "/acknowledged", json!(true)),
+    // (client, request, pointer to a field that it reads, value)
+    for (client, request, pointer, expect) in [
+        ("Beats", "GET ", "/version/number", json!("8.19.0")),
+        ("Beats", "GET /_license?human=false", "/license/type", json!("basic")),
+        ("Beats", "GET /_ilm/policy/filebeat", "/filebeat/policy/phases", json!({})),
+        ("Beats", "HEAD /_index_template/filebeat-9.1.0", "", Value::Null),
+        ("Beats", "GET /_data_stream/filebeat-9.1.0", "/data_streams/0/name", json!("filebeat-9.1.0")),
+        ("Beats 7", "GET /_xpack", "/features/ilm", json!({"available": true, "enabled": true})),
+        ("Beats 7", "PUT /_template/filebeat-7.10.2", "/acknowledged", json!(true)),
+        ("Beats 7", "GET /_alias/filebeat-7.10.2", "/filebeat-7.10.2/aliases", json!({"filebeat-7.10.2": {}})),
+        ("Filebeat's modules", "GET /_nodes/ingest", "/nodes", json!({})),
+        ("Filebeat's modules", "GET /_ingest/pipeline/nginx", "/nginx/processors", json!([])),
+        ("Logstash", "HEAD /", "", Value::Null),
+        ("Logstash", "GET /", "/version/build_flavor", json!("default")),
+        ("Logstash", "GET /", "/cluster_uuid", json!("skald-0000000000000000")),
+        ("Logstash", "GET /_license", "/license/status", json!("active")),
+        ("Logstash without data streams", "HEAD /_index_template/ecs-logstash", "", Value::Null),
+        ("Logstash without data streams", "HEAD /ecs-logstash", "", Value::Null),
+        (
+            "Logstash without data streams",
+            "GET /_ilm/policy/logstash-policy",
+            "/logstash-policy/policy/phases",
+            json!({}),
+        ),
+        ("Fluentd with lifecycles", "HEAD /_alias/fluentd", "", Value::Null),
+        ("Vector", "GET /_cluster/health", "/status", json!("green")),
+        ("libraries", "PUT /orders", "/acknowledged", json!(true)),
     ] {
-        let request =
-            Request::builder().method(method).uri(format!("/elasticsearch{path}")).header("x-scope-orgid", "t");
-        let response = distributor.router().oneshot(request.body(Body::from("{}")).unwrap()).await.unwrap();
-        assert!(response.status() == 200 && response.headers()["x-elastic-product"] == "Elasticsearch", "{path}");
-        let body = response.into_body().collect().await.unwrap().to_bytes();
-        assert_eq!(
-            serde_json::from_slice::<Value>(&body).unwrap_or_default().pointer(pointer),
-            Some(&expect),
-            "{path}"
-        );
+        let (status, product, body) = ask(request).await;
+        assert!(status == 200 && product.is_some_and(|name| name == "Elasticsearch"), "{client}: {request}: {status}");
+        assert_eq!(body.pointer(pointer), Some(&expect), "{client}: {request}");
+    }
+}
+
+#[tokio::test]
+async fn other_apis_are_not_mistaken_for_setup() {
+    for request in ["POST /_search", "GET /_nodes", "GET /_nodes/http", "POST /orders/_search", "POST /orders/_doc"] {
+        assert_eq!(ask(request).await.0, 404, "{request}");
     }
 }
