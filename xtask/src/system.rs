@@ -25,8 +25,16 @@ pub(crate) const PROGRAMS: [(&str, &str); 17] = [
     ("rpmbuild", "rpm"),
 ];
 
-/// Packages that enable and start a service of the same name. Tests start their own instances.
-const SERVICES: [&str; 4] = ["redis-server", "prometheus", "prometheus-alertmanager", "nginx"];
+/// Packages that enable and start a service, each with that service. Tests start their own instances.
+const SERVICES: [(&str, &str); 7] = [
+    ("redis-server", "redis-server"),
+    ("memcached", "memcached"),
+    ("etcd-server", "etcd"),
+    ("rsyslog", "rsyslog"),
+    ("prometheus", "prometheus"),
+    ("prometheus-alertmanager", "prometheus-alertmanager"),
+    ("nginx", "nginx"),
+];
 
 /// Returns `PATH` with the directory of nginx, which Debian puts only on root's path.
 pub(crate) fn path() -> OsString {
@@ -42,6 +50,14 @@ fn is_found(program: &str) -> bool {
 /// Returns the packages of the `programs` that are not installed.
 pub(crate) fn missing<'a>(programs: &[(&str, &'a str)]) -> Vec<&'a str> {
     programs.iter().filter(|(program, _)| !is_found(program)).map(|(_, package)| *package).collect()
+}
+
+/// Returns all packages that a test run needs and that are not installed.
+pub(crate) fn missing_for_tests() -> Vec<&'static str> {
+    // Debian ships the module that virtual environments need in a separate package.
+    let probe = Command::new("python3").args(["-c", "import ensurepip"]).output();
+    let lacks_venv = !probe.is_ok_and(|probe| probe.status.success());
+    missing(&PROGRAMS).into_iter().chain(lacks_venv.then_some("python3-venv")).collect()
 }
 
 /// Finds a program, or installs the package that has it.
@@ -62,10 +78,12 @@ pub(crate) fn install(packages: &[&str]) -> Result<()> {
          sudo apt-get install --no-install-recommends {names}"
     );
     run("apt-get", &["-qq", "update"])?;
-    let install = [&["-qq", "install", "-y", "--no-install-recommends"], packages].concat();
+    // Without `--no-remove`, rsyslog would replace the machine's own syslog daemon.
+    let install = [&["-qq", "install", "-y", "--no-install-recommends", "--no-remove"], packages].concat();
     let installed = run("apt-get", &install).with_context(|| format!("install by hand: {names}"));
     // A partly failed installation may also have enabled services.
-    for service in packages.iter().filter(|package| SERVICES.contains(package) && is_found(package)) {
+    let absent = missing(&PROGRAMS);
+    for (_, service) in SERVICES.iter().filter(|(package, _)| packages.contains(package) && !absent.contains(package)) {
         if let Err(error) = disable(service) {
             eprintln!("warning: disable the service {service} by hand: {error:#}");
         }
@@ -76,6 +94,13 @@ pub(crate) fn install(packages: &[&str]) -> Result<()> {
 fn disable(service: &str) -> Result<()> {
     if Path::new("/run/systemd/system").exists() {
         return run("systemctl", &["disable", "--now", "--quiet", service]);
+    }
+    // A service without an init script cannot have been started, but systemd would start it at the next boot.
+    if !Path::new("/etc/init.d").join(service).exists() {
+        let mut helper = Command::new("deb-systemd-helper");
+        // The helper runs only on behalf of a package.
+        helper.args(["disable", &format!("{service}.service")]).env("DPKG_MAINTSCRIPT_PACKAGE", service);
+        return succeed(helper);
     }
     // This also removes the links that systemd would use.
     run("update-rc.d", &[service, "disable"])?;
@@ -103,5 +128,13 @@ mod tests {
     #[test]
     fn only_packages_of_absent_programs_are_missing() {
         assert_eq!(missing(&[("sh", "dash"), ("no-such-program", "its-package")]), ["its-package"]);
+    }
+
+    /// A package without a program would never count as installed, and its service would stay enabled.
+    #[test]
+    fn every_service_belongs_to_the_package_of_a_program() {
+        for (package, _) in SERVICES {
+            assert!(PROGRAMS.iter().any(|(_, known)| *known == package), "{package}");
+        }
     }
 }
