@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 
 use crate::{
     system::{ensure_program, succeed},
-    tools::{is_current, pip, target, virtual_environment},
+    tools::{ensure_python_packages, is_current, target},
 };
 
 /// The last release that runs on the Node of Debian 12 and 13.
@@ -27,7 +27,7 @@ const PYTHON_PACKAGES: &str = "tests/testkit/emulators.txt";
 pub(crate) fn ensure(root: &Path) -> Result<PathBuf> {
     let folder = target(root).join("emulators");
     azurite(&folder.join("azurite"))?;
-    google(root, &folder.join("google"))?;
+    ensure_python_packages(root, PYTHON_PACKAGES, &folder.join("google"), "gcp-storage-emulator")?;
     Ok(folder)
 }
 
@@ -44,16 +44,4 @@ fn azurite(folder: &Path) -> Result<()> {
     command.args(["--before", NPM_DAY, "--prefix"]).arg(folder).arg(AZURITE);
     succeed(command).context("npm could not install it; is its registry reachable?")?;
     fs::write(&stamp, AZURITE).with_context(|| stamp.display().to_string())
-}
-
-fn google(root: &Path, folder: &Path) -> Result<()> {
-    let packages = root.join(PYTHON_PACKAGES);
-    let required = fs::read_to_string(&packages).with_context(|| packages.display().to_string())?;
-    let stamp = folder.join("installed");
-    if is_current(&stamp, &required, "gcp-storage-emulator") {
-        return Ok(());
-    }
-    virtual_environment(folder)?;
-    pip(root, folder, &["--no-deps", "-r", PYTHON_PACKAGES])?;
-    fs::write(&stamp, required).with_context(|| stamp.display().to_string())
 }

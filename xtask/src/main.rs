@@ -4,6 +4,7 @@
 //! - `dev_cluster`: builds the binaries and runs a local cluster.
 //! - `chart_readme`: generates the Helm chart's README from the comments in its values.
 //! - `page_tools`: installs a browser and the checkers for the search page.
+//! - `senders`: installs the client libraries with which a cluster test pushes.
 //! - `tidy`: tests that keep `ARCHITECTURE.md`, `README.md` and the manifests consistent.
 //!
 //! This crate has few dependencies, because it is compiled on its own before anything else.
@@ -16,6 +17,7 @@ mod doc_tests;
 mod emulators;
 mod page_tools;
 mod phase;
+mod senders;
 mod summary;
 mod system;
 mod test;
@@ -63,6 +65,8 @@ enum Command {
     PageTools,
     /// Install emulators of Azure's and Google's object stores below the target folder, for the tests of both.
     Emulators,
+    /// Install the OpenTelemetry SDKs and Elasticsearch clients below the target folder, for a cluster test.
+    Senders,
     /// Write the README of the Helm chart from the comments of its values.
     ChartReadme,
 }
@@ -74,6 +78,7 @@ fn main() -> ExitCode {
         Command::DeployTools => test::workspace().and_then(|root| tools::ensure_deploy_tools(&root)).map(|_| true),
         Command::PageTools => test::workspace().and_then(|root| page_tools::ensure(&root)).map(|_| true),
         Command::Emulators => test::workspace().and_then(|root| emulators::ensure(&root)).map(|_| true),
+        Command::Senders => test::workspace().and_then(|root| senders::ensure(&root)).map(|_| true),
         Command::ChartReadme => test::workspace().and_then(|root| chart_readme::write(&root)).map(|()| true),
     };
     match outcome {

@@ -1,0 +1,19 @@
+//! Installs the libraries and linters of the programs in `tests/cluster/senders` below the target directory: the
+//! OpenTelemetry SDKs and the Elasticsearch clients of Python and Node.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+
+use crate::tools::{ensure_npm_packages, ensure_python_packages, target};
+
+/// The programs' directory, with the files that pin their packages.
+const SOURCE: &str = "tests/cluster/senders";
+
+/// Installs the packages if they are missing or outdated, and returns their directory.
+pub(crate) fn ensure(root: &Path) -> Result<PathBuf> {
+    let folder = target(root).join("senders");
+    ensure_python_packages(root, &format!("{SOURCE}/requirements.txt"), &folder.join("python"), "senders for Python")?;
+    ensure_npm_packages(&root.join(SOURCE), &folder.join("node"), "senders for Node")?;
+    Ok(folder)
+}
