@@ -7,6 +7,7 @@
 //! - `cases` shows where a server deviates from the LogQL worked cases.
 //! - `storage` starts its own server and measures the storage engine against its targets.
 //! - `grow` shows how cost scales with the size of a workload.
+//! - `senders` runs many senders in four protocols at once, and checks for errors, lost lines and growing memory.
 //!
 //! These are not tests. Figures depend on the machine, so quote ratios from one run, with the command used.
 
@@ -17,6 +18,7 @@ mod load;
 mod process;
 mod push;
 mod query;
+mod senders;
 mod server;
 mod storage;
 
@@ -43,6 +45,8 @@ enum Command {
     Grow(grow::Options),
     /// Run queries over loaded data and report latencies.
     Query(query::Options),
+    /// Start a server, push from many senders in four protocols at once, and check errors, lines and memory.
+    Senders(senders::Options),
     /// Start an object store and a server, and compare the storage engine's figures with their limits.
     Storage(storage::Options),
 }
@@ -57,6 +61,7 @@ async fn main() -> ExitCode {
         Command::Grow(options) => grow::run(options).await,
         Command::Load(options) => load::run(options).await,
         Command::Query(options) => query::run(options).await,
+        Command::Senders(options) => senders::run(options).await,
         Command::Storage(options) => storage::run(options).await,
     };
     match outcome {

@@ -130,10 +130,13 @@ impl Drop for Process {
 }
 
 /// Returns ports that are currently free.
-fn free_ports() -> Result<[u16; 3]> {
-    let listen = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    // Keep all listeners open until the ports are read, so that the ports are distinct.
-    let listeners = [listen()?, listen()?, listen()?];
-    let [a, b, c] = listeners.each_ref().map(TcpListener::local_addr);
-    Ok([a?.port(), b?.port(), c?.port()])
+pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N]> {
+    let (mut ports, mut listeners) = ([0; N], Vec::new());
+    for port in &mut ports {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        *port = listener.local_addr()?.port();
+        // Keep all listeners open until the end, so that the ports are distinct.
+        listeners.push(listener);
+    }
+    Ok(ports)
 }
