@@ -17,7 +17,7 @@ use crate::{
     artifacts::{Artifacts, Suite, TestProgram},
     doc_tests, emulators, page_tools,
     phase::{Phase, PhaseResult},
-    summary, system, tools,
+    senders, summary, system, tools,
 };
 
 /// The test phases: name, budget in minutes, suite, and whether to stream output because one executable takes minutes.
@@ -32,13 +32,14 @@ const SUITES: [(&str, u64, Suite, bool); 5] = [
 /// Runs all phases and returns whether they passed.
 pub(crate) fn run(long: bool) -> Result<bool> {
     let root = workspace()?;
-    let missing = system::missing(&system::PROGRAMS);
+    let missing = system::missing_for_tests();
     announce(&missing, &tools::target(&root), long);
     ensure_free_ports()?;
     system::install(&missing)?;
     let deploy_tools = tools::ensure_deploy_tools(&root)?;
     let page_tools = page_tools::ensure(&root)?;
     let emulators = emulators::ensure(&root)?;
+    let senders = senders::ensure(&root)?;
     let mut done = vec![check("formatting", 1, cargo(&["fmt", "--all", "--check"]))?, check("lint", 5, lint())?];
     let mut build = Phase::begin("build", 18);
     let messages =
@@ -49,7 +50,7 @@ pub(crate) fn run(long: bool) -> Result<bool> {
     if built {
         let artifacts = Artifacts::parse(&messages, &root)?;
         let binaries = artifacts.binaries.clone().context("no program `skald`")?;
-        let environment = Environment { binaries, deploy_tools, page_tools, emulators, long };
+        let environment = Environment { binaries, deploy_tools, page_tools, emulators, senders, long };
         for (name, budget, suite, live) in SUITES {
             let mut phase = Phase::begin(name, budget);
             for test in artifacts.of(suite) {
@@ -72,7 +73,8 @@ fn announce(missing: &[&str], target: &Path, long: bool) {
     println!("Every check and test of Skald.");
     println!("  time      {time}, on two cores");
     println!("  disk      about 15 GB below {}", target.display());
-    println!("  installs  there: helm, kubernetes-validate, gcp-storage-emulator (PyPI); tsc, biome, azurite (npm)");
+    println!("  installs  there: helm, kubernetes-validate, gcp-storage-emulator, ruff (PyPI); tsc, biome, azurite");
+    println!("            (npm); OpenTelemetry's SDKs and Elasticsearch's clients (both)");
     println!("            with apt-get: {packages}\n");
 }
 
@@ -124,6 +126,8 @@ struct Environment {
     page_tools: PathBuf,
     /// Emulators of object stores.
     emulators: PathBuf,
+    /// Libraries of the senders in Python and Node.
+    senders: PathBuf,
     /// More cases in random tests.
     long: bool,
 }
@@ -134,7 +138,7 @@ impl Environment {
         let mut command = Command::new(&test.executable);
         command.current_dir(&test.package).env("CARGO_MANIFEST_DIR", &test.package);
         command.env(BINARIES, &self.binaries).env(DEPLOY_TOOLS, &self.deploy_tools);
-        command.env(PAGE_TOOLS, &self.page_tools).env(EMULATORS, &self.emulators);
+        command.env(PAGE_TOOLS, &self.page_tools).env(EMULATORS, &self.emulators).env(SENDERS, &self.senders);
         command.env("PATH", system::path());
         if self.long {
             command.env(LONG, LONG_FACTOR);
@@ -160,6 +164,9 @@ const PAGE_TOOLS: &str = "SKALD_PAGE_TOOLS";
 
 /// Variable with the directory of the object store emulators.
 const EMULATORS: &str = "SKALD_EMULATORS";
+
+/// Variable with the directory of the senders' libraries.
+const SENDERS: &str = "SKALD_SENDERS";
 
 /// Returns a cargo command that runs in the workspace root.
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
@@ -213,6 +220,7 @@ mod tests {
                 deploy_tools: "/t/deploy-tools/bin".into(),
                 page_tools: "/t/page-tools/bin".into(),
                 emulators: "/t/emulators".into(),
+                senders: "/t/senders".into(),
                 long,
             };
             let command = environment.command(&test);
@@ -225,6 +233,7 @@ mod tests {
             assert_eq!(variable(DEPLOY_TOOLS), Some("/t/deploy-tools/bin".into()));
             assert_eq!(variable(PAGE_TOOLS), Some("/t/page-tools/bin".into()));
             assert_eq!(variable(EMULATORS), Some("/t/emulators".into()));
+            assert_eq!(variable(SENDERS), Some("/t/senders".into()));
             assert_eq!(variable(LONG).is_some(), long);
         }
     }
