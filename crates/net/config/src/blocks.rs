@@ -3,6 +3,7 @@
 //! The field comments in `blocks/` become `docs/configuration.md`. Each setting's comment starts with its default.
 
 mod auth;
+mod backend_tls;
 mod cache;
 mod common;
 mod compactor;
@@ -23,14 +24,15 @@ mod target;
 mod tls;
 
 pub use auth::{AuthConfig, JwtConfig};
-pub use cache::*;
+pub use backend_tls::BackendTlsConfig;
+pub use cache::{CacheConfig, DiskCacheConfig, MemcachedConfig, RedisConfig};
 pub use common::{CommonConfig, RingConfig};
 pub use compactor::CompactorConfig;
 pub use distributor::DistributorConfig;
 pub use frontend::{FrontendConfig, QueryRangeConfig};
 pub use ingester::{IngesterConfig, LifecyclerConfig, WalConfig};
 pub use kafka::*;
-pub use kvstore::*;
+pub use kvstore::{ConsulConfig, EtcdConfig, KvStoreConfig, MultiStoreConfig, RingStore};
 pub use memberlist::MemberlistConfig;
 pub use querier::QuerierConfig;
 pub use root::Config;

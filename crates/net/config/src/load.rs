@@ -12,7 +12,9 @@ use crate::{
     derive::{bucket, derive, hints},
     env, flag_names, flags,
     keys::{
-        aliases, client_tls, foreign,
+        aliases,
+        backends::{Backends, order_rings, overridden_store},
+        client_tls, foreign,
         ineffective::{Context, Findings, Ineffective, classify},
         leaf::Leaf,
         schema,
@@ -123,6 +125,7 @@ impl Inputs {
         self.problems.append(&mut walk.problems);
         self.ineffective.append(&mut walk.ineffective);
         self.leaves = in_order(walk.leaves);
+        order_rings(&mut self.leaves);
     }
 
     fn read_flags(&mut self, tree: &Value, settings: &[flags::Setting]) {
@@ -164,6 +167,7 @@ impl Inputs {
         let is_set = |name: &str| self.leaves.iter().any(|leaf| leaf.path.join(".") == name);
         let (replicas_are_set, backend_is_set) =
             (is_set("common.replication_factor"), is_set("storage_config.backend"));
+        let backends = Backends::of(&self.leaves);
         let mut locations = Locations::of(&self.leaves);
         if let Some(location) = self.store_location {
             locations.add("storage_config.backend", location);
@@ -187,11 +191,11 @@ impl Inputs {
             let text = format!("schema_config: there is no object_store '{store}', see storage_config.backend");
             self.problems.push(Problem::new("", text));
         }
+        let disabled = backends.apply(&mut config);
         derive(&mut config, replicas_are_set);
         let context = Context {
             has_store,
             is_standalone: config.is_standalone(),
-            has_own_ring: self.ineffective.iter().any(|key| !key.unsupported && key.entry.is_ring()),
             has_gossip_keys: !config.memberlist.keys_file.as_os_str().is_empty(),
             has_all_roles: Role::ALL.iter().all(|role| config.roles().contains(role)),
         };
@@ -199,7 +203,8 @@ impl Inputs {
         findings.problems.splice(0..0, self.problems);
         findings.problems.extend(config.validate());
         findings.problems = findings.problems.into_iter().map(|problem| locations.locate(problem)).collect();
-        findings.warnings.extend(hints(&config).into_iter().map(|hint| locations.locate(hint)));
+        findings.warnings.extend(disabled.into_iter().chain(hints(&config)).map(|hint| locations.locate(hint)));
+        findings.harmless.extend(overridden_store(&config).map(|note| locations.locate(note)));
         (Some(config), findings)
     }
 }

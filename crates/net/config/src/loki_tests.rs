@@ -118,14 +118,6 @@ fn dangerous_keys_are_rejected() {
     };
     for (flags, file, expect) in [
         // Cluster membership.
-        ("", "common:\n  ring: {kvstore: {store: consul}}".to_owned(), "line 2: common.ring.kvstore.store cannot"),
-        (
-            "",
-            "ingester: {lifecycler: {ring: {kvstore: {store: etcd}}}}".to_owned(),
-            "lifecycler.ring.kvstore.store cannot",
-        ),
-        ("-ring.store=consul", String::new(), "flag -ring.store: "),
-        ("-common.storage.ring.store=etcd", String::new(), "flag -common.storage.ring.store: "),
         ("-target=querier", "frontend_worker: {frontend_address: 'f:9095'}".to_owned(), "see memberlist.join_members"),
         (
             "-target=query-frontend",
@@ -165,6 +157,7 @@ fn dangerous_keys_are_harmless_unless_their_condition_applies() {
     for (flags, file) in [
         ("", "common: {ring: {kvstore: {store: consul}}}\nmemberlist: {join_members: [a]}"),
         ("", "frontend_worker: {frontend_address: 'f:9095'}"),
+        ("-target=querier -ring.store=consul", "frontend_worker: {frontend_address: 'f:9095'}"),
         ("-target=querier", "frontend_worker: {frontend_address: 'f:9095'}\nmemberlist: {join_members: [a]}"),
         ("", "storage_config: {backend: s3, cos: {bucketnames: b}, s3: {bucketnames: b}}"),
         (
@@ -193,11 +186,6 @@ fn replaced_keys_warn_with_their_replacement() {
         ),
         ("", "ruler:\n  sharding_algo: by-rule", "c.yaml line 2: ruler.sharding_algo has no effect: "),
         ("-ruler.sharding-algo=by-rule", "", "flag -ruler.sharding-algo: ruler.sharding_algo has no effect: "),
-        (
-            "",
-            "chunk_store_config: {chunk_cache_config: {memcached_client: {addresses: 'dns+m:11211', timeout: 1s}}}",
-            "see cache.redis",
-        ),
     ];
     for (flags, file, expect) in cases {
         let loaded =
@@ -218,6 +206,14 @@ fn lokis_flags_mean_their_keys() {
         ("-ingester.unregister-on-shutdown=false", "ingester.lifecycler.unregister_on_shutdown", "false"),
         ("-auth.enabled=false", "auth_enabled", "false"),
         ("-memberlist.join=a:7946", "memberlist.join_members", "- a:7946"),
+        ("-ring.prefix=logs/", "common.ring.kvstore.prefix", "logs/"),
+        ("-consul.hostname=c:8500", "common.ring.kvstore.consul.host", "c:8500"),
+        ("-common.storage.ring.consul.hostname=c:8500", "common.ring.kvstore.consul.host", "c:8500"),
+        ("-consul.acl-token=t", "common.ring.kvstore.consul.acl_token", "<secret>"),
+        ("-etcd.endpoints=a:1 -etcd.endpoints=b:2", "common.ring.kvstore.etcd.endpoints", "- a:1\n- b:2"),
+        ("-etcd.tls-enabled", "common.ring.kvstore.etcd.tls_enabled", "true"),
+        ("-multi.primary=etcd", "common.ring.kvstore.multi.primary", "etcd"),
+        ("-frontend.memcached.max-item-size=1048576", "cache.results_memcached.max_item_size", "1MB"),
         ("-common.storage.s3.buckets=b", "storage_config.s3.bucketnames", "- b"),
         ("-s3.force-path-style", "storage_config.s3.s3forcepathstyle", "true"),
         ("-s3.url=s3://k:s@eu/logs", "storage_config.s3.region", "eu"),
@@ -239,7 +235,7 @@ fn lokis_flags_mean_their_keys() {
         "-server.grpc-max-recv-msg-size-bytes=4194304",
         "-ingester.chunks-idle-period=1h",
         "-reporting.enabled=false",
-        "-consul.hostname=consul:8500",
+        "-consul.client-timeout=20s",
         "-ring.store=inmemory",
         "-log-config-reverse-order",
     ] {

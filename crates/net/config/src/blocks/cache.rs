@@ -1,10 +1,11 @@
-//! `cache`: caches for stored data and query results, in memory, on the local disk and in Redis.
+//! `cache`: caches for stored data and query results, in memory, on the local disk, in Redis and in Memcached.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use skald_limits::ByteSize;
 
+use super::BackendTlsConfig;
 use crate::Secret;
 
 /// The cache tiers, fastest first. A tier is consulted only if the previous one misses.
@@ -17,11 +18,28 @@ pub struct CacheConfig {
     pub disk: DiskCacheConfig,
     /// The Redis tier, which processes share.
     pub redis: RedisConfig,
+    /// The Memcached tier, which processes share.
+    pub memcached: MemcachedConfig,
+    /// Separate Memcached servers for query results. Without them, results go to `memcached`, too.
+    pub results_memcached: MemcachedConfig,
 }
 
 impl Default for CacheConfig {
     fn default() -> Self {
-        Self { memory_size: ByteSize::mib(64), disk: DiskCacheConfig::default(), redis: RedisConfig::default() }
+        Self {
+            memory_size: ByteSize::mib(64),
+            disk: DiskCacheConfig::default(),
+            redis: RedisConfig::default(),
+            memcached: MemcachedConfig::default(),
+            results_memcached: MemcachedConfig::default(),
+        }
+    }
+}
+
+impl CacheConfig {
+    /// The two Memcached blocks with their paths: the general one, then that for results.
+    pub fn memcached_blocks(&self) -> [(&'static str, &MemcachedConfig); 2] {
+        [("cache.memcached", &self.memcached), ("cache.results_memcached", &self.results_memcached)]
     }
 }
 
@@ -60,4 +78,47 @@ pub struct RedisConfig {
     pub tls_enabled: bool,
     /// Default empty. File with the trusted CA certificates. If empty, the system's are used.
     pub tls_ca_path: PathBuf,
+}
+
+/// A cache in Memcached. An outage of a server causes misses, never errors.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MemcachedConfig {
+    /// Default none. The servers: `host:port`, `dns+name:port` for all addresses of a name, or `dnssrv+name` and
+    /// `dnssrvnoa+name` for its SRV records. If this and `host` are unset, the block is not used. See
+    /// [Caches](caches.md).
+    pub addresses: Vec<String>,
+    /// Default empty. Alternative to `addresses`: the servers are the SRV records of `_<service>._tcp.<host>`.
+    pub host: String,
+    /// Default `memcached`. Name of the SRV service of `host`.
+    pub service: String,
+    /// Default `0`. The servers' item size limit (`-I`). Larger values are not sent. With `0`, values of up to 2MB are
+    /// sent, except for sizes that a server has rejected.
+    pub max_item_size: ByteSize,
+    /// TLS for the connections.
+    #[serde(flatten)]
+    pub tls: BackendTlsConfig,
+}
+
+impl Default for MemcachedConfig {
+    fn default() -> Self {
+        Self {
+            addresses: Vec::new(),
+            host: String::new(),
+            service: "memcached".to_owned(),
+            max_item_size: ByteSize(0),
+            tls: BackendTlsConfig::default(),
+        }
+    }
+}
+
+impl MemcachedConfig {
+    /// The entries of `addresses`, or else `host` and `service` in the same form. Empty if the block is not used.
+    pub fn servers(&self) -> Vec<String> {
+        let addresses: Vec<String> = self.addresses.iter().filter(|address| !address.is_empty()).cloned().collect();
+        if addresses.is_empty() && !self.host.is_empty() {
+            return vec![format!("dnssrvnoa+_{}._tcp.{}", self.service, self.host)];
+        }
+        addresses
+    }
 }

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use skald_limits::{ByteSize, Period};
 
+use super::KvStoreConfig;
+
 /// Settings shared by several components. Loki's `common.storage` is an alias of `storage_config`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -13,7 +15,8 @@ pub struct CommonConfig {
     /// filesystem object store in `objects`.
     pub path_prefix: PathBuf,
     /// Default `3`. Number of ingesters that store each line: 1, 3 or 5. With 3, one ingester may be lost, and with 5,
-    /// two. The default is `1` if `memberlist.join_members` is empty or there is no configuration file.
+    /// two. The default is `1` if there is no configuration file, or neither `memberlist.join_members` nor a ring store
+    /// is set.
     pub replication_factor: u32,
     /// Default `0`. Memory that the process may use, at least `128MB`. `0` uses the limit of the container or machine.
     /// When memory runs short, pushes wait and the largest query is cancelled.
@@ -57,10 +60,17 @@ pub struct RingConfig {
     pub heartbeat_timeout: Period,
     /// Default `false`. Places the replicas of a stream in different availability zones.
     pub zone_awareness_enabled: bool,
+    /// The ring in Consul or etcd instead of gossip, see [The ring](ring.md).
+    pub kvstore: KvStoreConfig,
 }
 
 impl Default for RingConfig {
     fn default() -> Self {
-        Self { instance_id: String::new(), heartbeat_timeout: Period::minutes(1), zone_awareness_enabled: false }
+        Self {
+            instance_id: String::new(),
+            heartbeat_timeout: Period::minutes(1),
+            zone_awareness_enabled: false,
+            kvstore: KvStoreConfig::default(),
+        }
     }
 }

@@ -3,7 +3,7 @@
 //! An alias also covers the keys below it. If a file has both names, the canonical one wins.
 
 /// `(Loki's path, ours)`. A longer path comes before its own prefix.
-const ALIASES: [(&str, &str); 45] = [
+const ALIASES: &[(&str, &str)] = &[
     ("common.storage", "storage_config"),
     ("storage_config.filesystem.chunks_directory", "storage_config.filesystem.directory"),
     ("storage_config.aws", "storage_config.s3"),
@@ -40,6 +40,8 @@ const ALIASES: [(&str, &str); 45] = [
     ("ruler.remote_write.client", "ruler.remote_write.clients.default"),
     ("chunk_store_config.chunk_cache_config.redis", "cache.redis"),
     ("query_range.results_cache.cache.redis", "cache.redis"),
+    ("chunk_store_config.chunk_cache_config.memcached_client", "cache.memcached"),
+    ("query_range.results_cache.cache.memcached_client", "cache.results_memcached"),
     ("chunk_store_config.max_look_back_period", "limits_config.max_query_lookback"),
     ("limits_config.per_tenant_override_config", "runtime_config.file"),
     ("storage_config.s3.http.tls_ca_path", "storage_config.s3.http_config.ca_file"),
@@ -53,7 +55,7 @@ const ALIASES: [(&str, &str); 45] = [
 
 /// All aliases as `(Loki's path, ours)`. Each one also covers the keys below it.
 pub fn key_aliases() -> impl Iterator<Item = (&'static str, &'static str)> {
-    ALIASES.into_iter().chain(super::client_tls::ALIASES.iter().copied())
+    ALIASES.iter().chain(super::client_tls::ALIASES).copied()
 }
 
 /// Resolves all aliases in `path`. Returns the canonical path and whether an alias was used.

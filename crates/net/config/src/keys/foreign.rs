@@ -8,6 +8,7 @@ mod blocks;
 mod compactor;
 mod gcs;
 mod limits;
+mod memcached;
 mod read;
 mod ring;
 mod ruler;
@@ -47,9 +48,7 @@ pub enum Condition {
     Always,
     /// No other setting selects a store, so lines would go to the local disk.
     NoStore,
-    /// `memberlist.join_members` is empty.
-    Standalone,
-    /// `memberlist.join_members` is empty, and this process lacks some roles.
+    /// There are neither members to join nor a ring store, and this process lacks some roles.
     Incomplete,
     /// `memberlist.keys_file` is not set.
     ClearGossip,
@@ -102,11 +101,6 @@ impl Foreign {
         self.weight == Severity::Dangerous(Condition::NoStore)
     }
 
-    /// Whether the key selects the key-value store of a ring.
-    pub(crate) fn is_ring(&self) -> bool {
-        self.weight == Severity::Dangerous(Condition::Standalone)
-    }
-
     /// Whether this entry covers the key at `path`.
     fn covers(&self, path: &str) -> bool {
         match self.path.strip_suffix('*') {
@@ -125,12 +119,13 @@ pub(crate) static UNNAMED_STORE: Foreign = replaced(
 
 /// Every entry, in the order of the file.
 pub(crate) fn all() -> impl Iterator<Item = &'static Foreign> {
-    let tables: [&'static [Foreign]; 12] = [
+    let tables: [&'static [Foreign]; 13] = [
         blocks::KEYS,
         server::KEYS,
         ring::KEYS,
         write::KEYS,
         read::KEYS,
+        memcached::KEYS,
         storage::KEYS,
         s3::KEYS,
         gcs::KEYS,
@@ -168,10 +163,11 @@ pub fn foreign_keys() -> impl Iterator<Item = (&'static str, Severity, &'static 
 const SEGMENTS: &str = "there are no chunks: memtables are flushed whole, see ingester.memtable_size and memtable_age";
 const ONE_RING: &str = "all components share one ring, see common.ring and memberlist";
 const CACHE: &str = "all caches are configured in the cache block";
-const MEMCACHED: &str = "there is no memcached: see cache.redis for a cache that processes share, and cache.disk";
+const NO_SUCH_SETTING: &str = "the block has no such setting";
+const VERIFIED: &str = "certificates are always verified, see tls_ca_path and tls_server_name in the same block";
 const LATER: &str = "not part of this version";
 const CONSTANT: &str = "not configurable, a fixed value serves";
-const NO_KAFKA: &str = "there is no Kafka path";
+const NO_KAFKA: &str = "Kafka is not used between components; to consume topics, see the kafka block";
 const RULES: &str = "rules lie in the bucket below rules/, see ruler.storage";
 const PATTERNS: &str = "patterns are found when somebody asks for them";
 const PARALLEL: &str = "see limits_config.max_query_parallelism";
@@ -181,7 +177,7 @@ const VARIANTS: &str = "a query has one variant";
 const ONE_ENGINE: &str = "there is one engine";
 const FILTERS: &str = "every segment holds text filters, nothing needs building";
 const RECORDED: &str = "recorded samples wait in ruler-wal below common.path_prefix, up to 256MB for each receiver";
-const GOSSIP: &str = "processes find each other by gossip alone, see memberlist.join_members";
+const GOSSIP: &str = "processes find each other in the ring, see memberlist.join_members and common.ring.kvstore";
 
 #[cfg(test)]
 mod tests {

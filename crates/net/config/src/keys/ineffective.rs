@@ -20,10 +20,8 @@ pub(crate) struct Ineffective {
 pub(crate) struct Context {
     /// A supported setting selects the object store.
     pub(crate) has_store: bool,
-    /// `memberlist.join_members` is empty.
+    /// There are neither members to join nor a ring store.
     pub(crate) is_standalone: bool,
-    /// The file has an in-memory ring, so it is meant for one process regardless of the settings of other rings.
-    pub(crate) has_own_ring: bool,
     /// Gossip is encrypted.
     pub(crate) has_gossip_keys: bool,
     /// The process has all roles.
@@ -71,7 +69,6 @@ impl Condition {
             Self::Always => true,
             Self::ClearGossip => !context.has_gossip_keys,
             Self::NoStore => !context.has_store,
-            Self::Standalone => context.is_standalone && !context.has_own_ring,
             Self::Incomplete => context.is_standalone && !context.has_all_roles,
         }
     }
@@ -80,11 +77,7 @@ impl Condition {
     const fn remark(self) -> &'static str {
         match self {
             Self::Always | Self::NoStore | Self::ClearGossip => "",
-            Self::Standalone => {
-                ", which names nobody, so that each process would be a cluster of its own; \
-                 a single process has the store 'inmemory'"
-            }
-            Self::Incomplete => ", which names nobody, so that this process would not find those whose roles it lacks",
+            Self::Incomplete => "; with neither, this process would not find the roles that it lacks",
         }
     }
 }

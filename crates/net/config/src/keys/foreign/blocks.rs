@@ -1,13 +1,12 @@
 //! Whole blocks and top-level keys.
 
 use super::{
-    CACHE, CONSTANT, Condition, FILTERS, Foreign, LATER, MEMCACHED, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS, dangerous,
-    harmless, replaced,
+    CACHE, CONSTANT, Condition, FILTERS, Foreign, LATER, MESSAGES, NO_KAFKA, OVERRIDES, PATTERNS, dangerous, harmless,
+    replaced,
 };
 
 pub(super) const KEYS: &[Foreign] = &[
     harmless("schema_config", "segments carry their own version; the store is chosen by storage_config.backend"),
-    replaced("chunk_store_config.chunk_cache_config.memcached_client", MEMCACHED),
     harmless("chunk_store_config", CACHE),
     harmless("cache_config", CACHE),
     replaced(

@@ -1,8 +1,8 @@
 //! `querier`, `frontend`, `query_range` and `query_scheduler`.
 
 use super::{
-    CACHE, CONSTANT, Condition, Foreign, GOSSIP, LATER, MEMCACHED, MESSAGES, NO_KAFKA, ONE_ENGINE, ONE_RING, PARALLEL,
-    VARIANTS, dangerous, harmless, replaced,
+    CACHE, CONSTANT, Condition, Foreign, GOSSIP, LATER, MESSAGES, NO_KAFKA, ONE_ENGINE, ONE_RING, PARALLEL, VARIANTS,
+    dangerous, harmless, replaced,
 };
 
 const SCHEDULERS: &str = "query schedulers are found in the ring";
@@ -45,7 +45,6 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("frontend_worker", CONSTANT),
     harmless("query_range.max_retries", "a part of a query that failed with 5xx is tried again five times")
         .unless(&["5"]),
-    replaced("query_range.results_cache.cache.memcached_client", MEMCACHED),
     harmless("query_range.results_cache", CACHE),
     harmless("query_range.index_stats_results_cache", CACHE),
     harmless("query_range.volume_results_cache", CACHE),

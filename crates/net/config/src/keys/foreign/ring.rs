@@ -1,12 +1,24 @@
 //! `common` and `memberlist`.
 
-use super::{CONSTANT, Condition, Foreign, GOSSIP, dangerous, harmless, replaced};
+use super::{CONSTANT, Condition, Foreign, GOSSIP, NO_SUCH_SETTING, VERIFIED, dangerous, harmless, replaced};
 
 const GOSSIP_KEYS: &str = "gossip is encrypted with shared keys in place of TLS, see memberlist.keys_file";
+const STORE_TIMES: &str = "timeouts and intervals follow from common.ring.heartbeat_timeout";
 
 pub(super) const KEYS: &[Foreign] = &[
-    dangerous("common.ring.kvstore.store", Condition::Standalone, GOSSIP).unless(&["memberlist", "inmemory"]),
-    harmless("common.ring.kvstore", GOSSIP),
+    harmless("common.ring.kvstore.consul.http_client_timeout", STORE_TIMES),
+    harmless("common.ring.kvstore.consul.client_timeout", STORE_TIMES),
+    harmless("common.ring.kvstore.consul.watch_*", STORE_TIMES),
+    harmless("common.ring.kvstore.consul.cas_retry_delay", STORE_TIMES),
+    harmless("common.ring.kvstore.consul.consistent_reads", "reads go to the leader"),
+    harmless("common.ring.kvstore.etcd.dial_timeout", STORE_TIMES),
+    harmless("common.ring.kvstore.etcd.dial_keep*", STORE_TIMES),
+    harmless("common.ring.kvstore.etcd.max_retries", "requests are retried until they succeed"),
+    harmless("common.ring.kvstore.etcd.tls_cipher_suites", CONSTANT),
+    harmless("common.ring.kvstore.etcd.tls_min_version", CONSTANT),
+    replaced("common.ring.kvstore.etcd.tls_insecure_skip_verify", VERIFIED).unless(&["false"]),
+    harmless("common.ring.kvstore.multi.mirror_*", "both stores of multi are always read and written"),
+    replaced("common.ring.kvstore.*", NO_SUCH_SETTING),
     harmless("common.ring.heartbeat_period", "there are twelve heartbeats in common.ring.heartbeat_timeout")
         .unless(&["5s"]),
     harmless("common.ring.tokens_file_path", "the place in the ring is remembered in ingester.wal.dir"),

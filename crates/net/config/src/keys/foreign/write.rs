@@ -29,7 +29,7 @@ pub(super) const KEYS: &[Foreign] = &[
     harmless("ingester.lifecycler.tokens_file_path", "the place in the ring is remembered in ingester.wal.dir"),
     harmless(
         "ingester.lifecycler.min_ready_duration",
-        "three heartbeats (15s), for others to see the ingester; nothing without memberlist.join_members",
+        "three heartbeats (15s), for others to see the ingester; nothing for a single process",
     ),
     harmless("ingester.lifecycler.observe_period", CONSTANT),
     harmless("ingester.lifecycler.join_after", CONSTANT),
