@@ -103,6 +103,7 @@ impl Config {
     /// The roles of this process, with groups expanded and duplicates removed.
     pub fn roles(&self) -> Vec<Role> {
         let named = |role: &Role| self.target.iter().any(|target| target.roles().contains(role));
-        Role::ALL.into_iter().filter(named).collect()
+        let kafka = named(&Role::Kafka) || (self.target.contains(&Target::All) && !self.kafka.topics.is_empty());
+        Role::ALL.into_iter().filter(named).chain(kafka.then_some(Role::Kafka)).collect()
     }
 }

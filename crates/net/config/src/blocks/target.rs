@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Target {
-    /// Every role in one process.
+    /// Every role in one process. It includes `kafka` only if there are topics.
     All,
     /// The roles that serve queries.
     Read,
@@ -32,6 +32,8 @@ pub enum Target {
     Compactor,
     /// Evaluates rules.
     Ruler,
+    /// Consumes Kafka topics.
+    Kafka,
 }
 
 /// One role of a process.
@@ -53,10 +55,12 @@ pub enum Role {
     Compactor,
     /// Evaluates rules.
     Ruler,
+    /// Consumes Kafka topics.
+    Kafka,
 }
 
 impl Role {
-    /// Every role.
+    /// The roles that every installation has. [`Role::Kafka`] is optional.
     pub const ALL: [Self; 8] = [
         Self::Distributor,
         Self::Ingester,
@@ -79,6 +83,7 @@ impl Role {
             Self::IndexGateway => "index-gateway",
             Self::Compactor => "compactor",
             Self::Ruler => "ruler",
+            Self::Kafka => "kafka",
         }
     }
 }
@@ -108,6 +113,7 @@ impl Target {
             Self::IndexGateway => &[Role::IndexGateway],
             Self::Compactor => &[Role::Compactor],
             Self::Ruler => &[Role::Ruler],
+            Self::Kafka => &[Role::Kafka],
         }
     }
 }
