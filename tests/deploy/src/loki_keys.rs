@@ -30,12 +30,11 @@ const EFFECTLESS: [(&str, &str, &[Severity]); 4] = [
     ),
     (
         "Keys that are refused where they matter",
-        "Those of stores while nothing else says which store to use; those of rings and addresses while \
-         `memberlist.join_members` names nobody and the process needs others; that of gossip's TLS while \
+        "Those of stores while nothing else says which store to use; those of addresses while the process needs \
+         others and has neither `memberlist.join_members` nor a ring store; that of gossip's TLS while \
          `memberlist.keys_file` is not set.",
         &[
             Severity::Dangerous(Condition::NoStore),
-            Severity::Dangerous(Condition::Standalone),
             Severity::Dangerous(Condition::Incomplete),
             Severity::Dangerous(Condition::ClearGossip),
         ],

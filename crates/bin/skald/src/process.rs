@@ -35,7 +35,7 @@ impl Process {
 
     /// The bucket, checked for the needs of this process's roles.
     pub(crate) async fn store(&self) -> Result<Arc<dyn BlobStore>> {
-        // A process that gossips may share the bucket with other writers.
+        // A process with peers may share the bucket with other writers.
         let needs = Needs::of(&self.roles, !self.shared.config.is_standalone());
         self.shared.store(needs, &self.lifecycle).await
     }

@@ -2,8 +2,8 @@
 
 use std::{path::Path, sync::Arc};
 
-use rustls::pki_types::ServerName;
-use skald_config::{Config, PortTlsConfig, TlsTransition};
+use rustls::{ClientConfig, pki_types::ServerName};
+use skald_config::{BackendTlsConfig, Config, PortTlsConfig, TlsTransition};
 use skald_tls::{
     Authorities, ClientAuth, ClientTls, Identity, Live, MinVersion, Reloader, ServerTls, Source, TlsError,
 };
@@ -97,6 +97,24 @@ impl Tls {
         SyslogTls { reloader: self.reloader.clone(), min_version: self.min_version, failures: self.failures.clone() }
     }
 
+    /// Returns the client side of TLS for an external server, without ALPN. `block` is the path of `settings`. The
+    /// files are reloaded when they change.
+    ///
+    /// # Errors
+    /// If a file is unreadable or invalid.
+    pub async fn backend(&self, block: &str, settings: &BackendTlsConfig) -> Result<ClientConfig, TlsError> {
+        let loader = Loader { reloader: &self.reloader, min_version: MinVersion::Tls12 };
+        let file = |name: &str, path: &Path| {
+            (!path.as_os_str().is_empty()).then(|| Source::File(format!("{block}.tls_{name}_path"), path.to_owned()))
+        };
+        let server_name = server_name(&format!("{block}.tls_server_name"), &settings.tls_server_name)?;
+        let (cert, key) = (file("cert", &settings.tls_cert_path), file("key", &settings.tls_key_path));
+        let tls = loader.client(cert, key, file("ca", &settings.tls_ca_path), server_name).await?;
+        let mut config = tls.config("");
+        config.alpn_protocols.clear();
+        Ok(config)
+    }
+
     /// Parses the file at `path` and reloads it like a certificate. `setting` is the key that names the file.
     ///
     /// # Errors
@@ -157,19 +175,24 @@ impl Loader<'_> {
             return Ok(None);
         }
         let file = |name: &str, path: &Path| source("cluster_tls", name, path, "");
-        let server_name = match cluster.server_name.as_str() {
-            "" => None,
-            name => Some(ServerName::try_from(name.to_owned()).map_err(|_| TlsError {
-                location: "cluster_tls.server_name".to_owned(),
-                reason: format!("'{name}' is neither a host name nor an IP address"),
-            })?),
-        };
-        let identity = self.identity(file("cert", &cluster.cert_file), file("key", &cluster.key_file)).await?;
-        let authorities: Option<Live<Authorities>> = match file("ca", &cluster.ca_file) {
+        let server_name = server_name("cluster_tls.server_name", &cluster.server_name)?;
+        let (cert, key) = (file("cert", &cluster.cert_file), file("key", &cluster.key_file));
+        self.client(cert, key, file("ca", &cluster.ca_file), server_name).await.map(Some)
+    }
+
+    async fn client(
+        &self,
+        cert: Option<Source>,
+        key: Option<Source>,
+        ca: Option<Source>,
+        server_name: Option<ServerName<'static>>,
+    ) -> Result<ClientTls, TlsError> {
+        let identity = self.identity(cert, key).await?;
+        let authorities: Option<Live<Authorities>> = match ca {
             Some(bundle) => Some(self.reloader.authorities(bundle).await?),
             None => self.reloader.system_authorities().await,
         };
-        Ok(Some(ClientTls { identity, authorities, server_name, own: None, min_version: self.min_version }))
+        Ok(ClientTls { identity, authorities, server_name, own: None, min_version: self.min_version })
     }
 
     async fn identity(&self, cert: Option<Source>, key: Option<Source>) -> Result<Option<Live<Identity>>, TlsError> {
@@ -178,6 +201,15 @@ impl Loader<'_> {
             None => Ok(None),
         }
     }
+}
+
+/// Parses `name`, the value of `setting`. Returns `None` if it is empty.
+fn server_name(setting: &str, name: &str) -> Result<Option<ServerName<'static>>, TlsError> {
+    let parsed = (!name.is_empty()).then(|| ServerName::try_from(name.to_owned())).transpose();
+    parsed.map_err(|_| TlsError {
+        location: setting.to_owned(),
+        reason: format!("'{name}' is neither a host name nor an IP address"),
+    })
 }
 
 /// The setting `<block>.<name>_file` or `<block>.<name>`, whichever is set.

@@ -31,6 +31,7 @@ pub(crate) struct Counters {
     pub(crate) memory_bytes: AtomicU64,
     pub(crate) disk_bytes: AtomicU64,
     pub(crate) redis_bytes: AtomicU64,
+    pub(crate) memcached_bytes: AtomicU64,
     pub(crate) bucket_bytes: AtomicU64,
     pub(crate) bucket_requests: AtomicU64,
     pub(crate) page_cache: CacheUse,
@@ -139,6 +140,7 @@ impl Counters {
         add(&kind.found_bytes, bytes);
         match tier {
             "redis" => add(&self.redis_bytes, bytes),
+            "memcached" => add(&self.memcached_bytes, bytes),
             "disk" => add(&self.disk_bytes, bytes),
             _ => add(&self.memory_bytes, bytes),
         }
@@ -185,6 +187,7 @@ impl Counters {
             fetched_memory_bytes: self.memory_bytes.load(Relaxed),
             fetched_disk_bytes: self.disk_bytes.load(Relaxed),
             fetched_redis_bytes: self.redis_bytes.load(Relaxed),
+            fetched_memcached_bytes: self.memcached_bytes.load(Relaxed),
             fetched_bucket_bytes: self.bucket_bytes.load(Relaxed),
             bucket_requests: self.bucket_requests.load(Relaxed),
             queue_ns: 0,

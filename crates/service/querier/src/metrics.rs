@@ -47,6 +47,7 @@ impl Metrics {
             ("memory", stats.fetched_memory_bytes),
             ("disk", stats.fetched_disk_bytes),
             ("redis", stats.fetched_redis_bytes),
+            ("memcached", stats.fetched_memcached_bytes),
             ("bucket", stats.fetched_bucket_bytes),
         ] {
             self.fetched_bytes.get_or_create(&[("tier", tier)]).inc_by(bytes);

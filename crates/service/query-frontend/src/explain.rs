@@ -136,9 +136,11 @@ fn cost(stats: &Stats) -> Vec<(&'static str, String)> {
         ("memory", tasks.fetched_memory_bytes),
         ("disk", tasks.fetched_disk_bytes),
         ("Redis", tasks.fetched_redis_bytes),
+        ("Memcached", tasks.fetched_memcached_bytes),
         ("the bucket", tasks.fetched_bucket_bytes),
     ];
-    let from = list(tiers.iter().map(|(name, n)| format!("{} from {name}", bytes(*n))));
+    let tiers = tiers.iter().filter(|(name, n)| *name != "Memcached" || *n > 0);
+    let from = list(tiers.map(|(name, n)| format!("{} from {name}", bytes(*n))));
     lines.push(("fetched", format!("{from} in {}", count(tasks.bucket_requests, "request", "requests"))));
     lines.push(("result", count(stats.entries, "line or series", "lines or series")));
     lines

@@ -52,6 +52,7 @@ impl Stats {
         sum.fetched_memory_bytes += task.fetched_memory_bytes;
         sum.fetched_disk_bytes += task.fetched_disk_bytes;
         sum.fetched_redis_bytes += task.fetched_redis_bytes;
+        sum.fetched_memcached_bytes += task.fetched_memcached_bytes;
         sum.fetched_bucket_bytes += task.fetched_bucket_bytes;
         sum.bucket_requests += task.bucket_requests;
         sum.queue_ns += task.queue_ns;

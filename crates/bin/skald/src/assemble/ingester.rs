@@ -71,7 +71,7 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
         }
     });
     // A lone ingester has no peers that need to see it return.
-    if !shared.config.memberlist.join_members.iter().all(String::is_empty) {
+    if !shared.config.is_standalone() {
         delay_readiness(process, shared.heartbeat_period() * SETTLED_HEARTBEATS);
     }
     process.lifecycle.add_drain_step("ingester", move || async move { ingester.shutdown().await });

@@ -95,9 +95,9 @@ impl Config {
         config
     }
 
-    /// Whether this process is standalone, with no members to join.
+    /// Whether this process is standalone, with neither members to join nor a ring store.
     pub fn is_standalone(&self) -> bool {
-        self.memberlist.join_members.iter().all(String::is_empty)
+        !self.gossips() && self.ring_stores().is_empty()
     }
 
     /// The roles of this process, with groups expanded and duplicates removed.

@@ -68,7 +68,7 @@ impl Config {
             ),
             (!is_strict, "server.tls_transition is set: all ports still take clear text from anybody"),
             (
-                is_closed && !has_keys && !self.is_standalone(),
+                is_closed && !has_keys && self.gossips(),
                 "cluster_tls.enabled does not cover gossip, which is open to anybody: set memberlist.keys_file",
             ),
             (

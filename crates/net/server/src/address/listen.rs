@@ -55,9 +55,9 @@ pub(super) fn choose(
         }),
     };
     let grpc = port("server.grpc_listen_address", &config.server.grpc_listen_address);
-    let gossip = match config.is_standalone() {
-        true => http,
-        false => port("memberlist.bind_addr", &config.memberlist.bind_addr.join(",")),
+    let gossip = match config.gossips() {
+        true => port("memberlist.bind_addr", &config.memberlist.bind_addr.join(",")),
+        false => http,
     };
     Ok((Addresses { http, grpc, gossip }, warnings))
 }

@@ -132,6 +132,7 @@ impl Stats {
                 tasks.fetched_memory_bytes
                     + tasks.fetched_disk_bytes
                     + tasks.fetched_redis_bytes
+                    + tasks.fetched_memcached_bytes
                     + tasks.fetched_bucket_bytes,
                 tasks.duplicates,
                 tasks.rows_after_filter,
