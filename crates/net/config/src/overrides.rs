@@ -34,7 +34,7 @@ const LIMITS: &str = "limits_config";
 /// Loki's blocks in this file that have no effect here.
 const FOREIGN: [(&str, &str); 2] = [
     ("configs", "operational settings per tenant are not part of this version"),
-    ("multi_kv_config", "the ring travels by gossip only"),
+    ("multi_kv_config", "both stores of common.ring.kvstore.multi are always read and written"),
 ];
 
 /// Parses the overrides in `text` and applies them to `base`. `file` is used in messages.
