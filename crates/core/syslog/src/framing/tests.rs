@@ -1,0 +1,89 @@
+//! Tests of framing. In expected frames, a final `…` marks truncation.
+
+use proptest::{prelude::*, test_runner::RngSeed};
+
+use super::*;
+
+const BYTES_MAX: usize = 12;
+
+fn describe(frame: &Frame) -> String {
+    format!("{}{}", String::from_utf8_lossy(&frame.bytes), if frame.truncated { "…" } else { "" })
+}
+
+fn frames(stream: &[u8], read_bytes: usize) -> Vec<String> {
+    let (mut framer, mut frames) = (Framer::new(BYTES_MAX), Vec::new());
+    for bytes in stream.chunks(read_bytes) {
+        framer.push(bytes);
+        frames.extend(std::iter::from_fn(|| framer.next_frame()));
+        assert!(framer.buffer.len() <= BYTES_MAX + TERMINATOR_BYTES_MAX + read_bytes);
+    }
+    frames.iter().chain(&framer.finish()).map(describe).collect()
+}
+
+#[test]
+fn streams() {
+    let cases: &[(&str, &[&str])] = &[
+        ("<1>a\n<2>b\r\n<3>c\0<4>d\n\0\n\r\n<5>e", &["<1>a", "<2>b", "<3>c", "<4>d", "<5>e"]),
+        ("4 <1>a7 <2>b\n\0c5 <3>d\n", &["<1>a", "<2>b\n\0c", "<3>d"]),
+        ("4 <1>a\n<2>b\n4 <3>c\r\n4 <4>d", &["<1>a", "<2>b", "<3>c", "<4>d"]),
+        // Lines without a priority.
+        ("2026 Mar 1\n12: x\n7\n3 <a>\n0 <1>a\n12", &["2026 Mar 1", "12: x", "7", "3 <a>", "0 <1>a", "12"]),
+        ("123456789 <1\n", &["123456789 <1"]),
+        ("4 <1>a4 bare", &["<1>a", "bare"]),
+        // The length limit.
+        ("<1>456789012\r\n14 <1>456789012\r\n", &["<1>456789012", "<1>456789012"]),
+        ("<1>4567890123\n<1>45678901234567890\n<2>b\n", &["<1>456789012…", "<1>456789012…", "<2>b"]),
+        ("13 <1>456789012320 <1>4567890123\n56789\n4 <2>b", &["<1>456789012…", "<1>456789012…", "<2>b"]),
+        ("<1>45678901ä\n", &["<1>45678901…"]),
+        // The stream ends within a message.
+        ("4 <1>a9 <2>b", &["<1>a", "<2>b…"]),
+        ("99999999 <1>45678901234567890", &["<1>456789012…"]),
+        ("4 <1>a9 ", &["<1>a"]),
+    ];
+    for (stream, expect) in cases {
+        for read_bytes in 1..=stream.len() {
+            assert_eq!(frames(stream.as_bytes(), read_bytes), *expect, "{stream:?} in reads of {read_bytes}");
+        }
+    }
+}
+
+#[test]
+fn datagrams() {
+    let cases: &[(&str, &[&str])] = &[
+        ("<1>a", &["<1>a"]),
+        ("<1>a\r\n\0", &["<1>a"]),
+        ("<1>a\n b\n<c>", &["<1>a\n b\n<c>"]),
+        ("<1>a\n<2>b\n", &["<1>a", "<2>b"]),
+        ("4 <1>a", &["<1>a"]),
+        ("5 <1>a", &["5 <1>a"]),
+        ("<1>4567890123", &["<1>456789012…"]),
+        ("\n", &[]),
+        ("", &[]),
+    ];
+    for (datagram, expect) in cases {
+        let frames: Vec<_> = datagram_frames(datagram.as_bytes(), BYTES_MAX).map(|frame| describe(&frame)).collect();
+        assert_eq!(frames, *expect, "{datagram:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn any_mix_of_framings_yields_its_messages(
+        messages in prop::collection::vec(("<[0-9]>[0-9 <a]{0,20}", 0..5_usize), 0..20),
+        read_bytes in 1..40_usize,
+    ) {
+        let framed = |(text, framing): &(String, usize)| match framing {
+            0 => format!("{} {text}", text.len()),
+            1 => format!("{} {text}\n", text.len() + 1),
+            _ => format!("{text}{}", ["\n", "\r\n", "\0"][framing - 2]),
+        };
+        let limited = |(text, _): &(String, usize)| match text.len() > BYTES_MAX {
+            true => format!("{}…", &text[..BYTES_MAX]),
+            false => text.clone(),
+        };
+        let stream: String = messages.iter().map(framed).collect();
+        prop_assert_eq!(frames(stream.as_bytes(), read_bytes), messages.iter().map(limited).collect::<Vec<_>>());
+    }
+}
