@@ -24,6 +24,7 @@ mod ring;
 mod sample;
 mod seeds;
 mod segment;
+mod syslog;
 mod wal;
 
 pub use batches::stream_batch;
@@ -39,16 +40,18 @@ pub use push::push_body;
 pub use ring::ring_message;
 pub use seeds::{Seed, seeds};
 pub use segment::segment;
+pub use syslog::syslog;
 pub use wal::wal_record;
 
 /// The body of a fuzz target. It accepts arbitrary bytes.
 pub type Body = fn(&[u8]);
 
 /// All targets, each with the name of its binary and corpus.
-pub const TARGETS: [(&str, Body); 19] = [
+pub const TARGETS: [(&str, Body); 20] = [
     ("push_body", push_body),
     ("otlp_body", otlp_body),
     ("bulk_body", bulk_body),
+    ("syslog", syslog),
     ("logql", logql),
     ("wal_record", wal_record),
     ("segment", segment),

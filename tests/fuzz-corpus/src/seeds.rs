@@ -33,6 +33,7 @@ pub fn seeds() -> Vec<Seed> {
     add("push_body", push_bodies());
     add("otlp_body", exports());
     add("bulk_body", crate::bulk::seeds());
+    add("syslog", crate::syslog::SEEDS.map(<[u8]>::to_vec).into());
     add("logql", QUERIES.iter().map(|query| query.as_bytes().to_vec()).collect());
     add("wal_record", wal_files());
     add("segment", objects());
