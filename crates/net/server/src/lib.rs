@@ -75,7 +75,7 @@ pub use request_id::{
 };
 pub use router::{FORM_BYTES_MAX, gzip};
 pub use server::{Mount, Server, ServerError};
-pub use syslog_tls::{SyslogAcceptor, SyslogTls};
+pub use syslog_tls::{SyslogAcceptor, SyslogTls, SyslogTlsStream};
 pub use tail::TailEnd;
 pub use tenant::{Bounded, NO_AUTH_TENANT, ORG_ID, Tenant, Tenants};
 pub use tls::Tls;

@@ -4,12 +4,13 @@ use std::{net::SocketAddr, path::PathBuf};
 
 use skald_config::SyslogTlsConfig;
 use skald_tls::{ClientAuth, MinVersion, Reloader, ServerTls, Source, TlsError};
-use tokio::net::TcpStream;
+use tokio::{io::BufReader, net::TcpStream};
+use tokio_rustls::server::TlsStream;
 
-use crate::{
-    Duplex,
-    handshake::{Admitted, ClearText, Failures, Handshakes},
-};
+use crate::handshake::{Admitted, ClearText, Failures, Handshakes};
+
+/// A syslog connection after its handshake.
+pub type SyslogTlsStream = Box<TlsStream<BufReader<TcpStream>>>;
 
 /// Loads the certificates of syslog listeners.
 pub struct SyslogTls {
@@ -46,7 +47,7 @@ pub struct SyslogAcceptor(Handshakes);
 
 impl SyslogAcceptor {
     /// Performs the handshake. Returns `None` if it fails, which is counted and logged.
-    pub async fn accept(&self, stream: TcpStream, peer: SocketAddr) -> Option<Box<dyn Duplex>> {
+    pub async fn accept(&self, stream: TcpStream, peer: SocketAddr) -> Option<SyslogTlsStream> {
         match self.0.admit(stream, peer).await? {
             Admitted::Tls(stream) => Some(stream),
             Admitted::Clear(_) => None,

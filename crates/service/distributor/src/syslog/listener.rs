@@ -1,0 +1,105 @@
+//! The settings and metrics that the tasks of one listener share, and the messages that they exchange.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
+
+use jiff::tz::TimeZone;
+use skald_config::SyslogListener;
+use skald_model::{TenantId, Timestamp};
+use skald_server::NO_AUTH_TENANT;
+use skald_syslog::Frame;
+
+use super::metrics::{Dropped, Families, Metrics};
+use crate::{Distributor, sender::Sender};
+
+/// One listener.
+pub(super) struct Listener {
+    pub(super) distributor: Arc<Distributor>,
+    /// The tenant, with the listener's name in place of a client address.
+    pub(super) sender: Arc<Sender>,
+    pub(super) metrics: Metrics,
+    pub(super) labels: BTreeMap<String, String>,
+    pub(super) zone: TimeZone,
+    pub(super) use_incoming_timestamp: bool,
+    pub(super) strip_header: bool,
+    pub(super) message_bytes_max: usize,
+}
+
+/// The address from which a message came.
+pub(super) struct Source {
+    pub(super) ip: IpAddr,
+    pub(super) ip_text: String,
+    pub(super) port_text: String,
+}
+
+impl Source {
+    pub(super) fn new(address: SocketAddr) -> Arc<Self> {
+        // A socket on `[::]` reports IPv4 peers as `::ffff:10.0.0.1`.
+        let ip = address.ip().to_canonical();
+        Arc::new(Self { ip, ip_text: ip.to_string(), port_text: address.port().to_string() })
+    }
+}
+
+/// A message as it was read from the socket.
+pub(super) struct Received {
+    pub(super) frame: Frame,
+    pub(super) source: Arc<Source>,
+    pub(super) at: Timestamp,
+}
+
+impl Received {
+    /// Memory that a message needs besides its bytes. It also approximates the size of its metadata.
+    pub(super) const OVERHEAD_BYTES: usize = 128;
+
+    /// Size of the message for the limits of queues and batches.
+    pub(super) fn size(&self) -> usize {
+        self.frame.bytes.len() + Self::OVERHEAD_BYTES
+    }
+}
+
+impl Listener {
+    pub(super) fn new(
+        config: &SyslogListener,
+        address: SocketAddr,
+        distributor: Arc<Distributor>,
+        metrics: &Families,
+    ) -> io::Result<Self> {
+        let name = format!("{}://{address}", config.listen_protocol);
+        let tenant = if config.tenant.is_empty() { NO_AUTH_TENANT } else { &config.tenant };
+        let tenant = TenantId::new(tenant).map_err(io::Error::other)?;
+        Ok(Self {
+            distributor,
+            metrics: metrics.of(&name),
+            sender: Arc::new(Sender { tenant, client: name, user_agent: "syslog".to_owned() }),
+            labels: config.labels.clone(),
+            zone: config.time_zone().ok_or_else(|| io::Error::other("invalid timezone"))?,
+            use_incoming_timestamp: config.use_incoming_timestamp,
+            strip_header: config.strip_header,
+            message_bytes_max: config.max_message_length.as_usize(),
+        })
+    }
+
+    /// Counts a message and records its time of receipt.
+    pub(super) fn receive(&self, frame: Frame, source: &Arc<Source>) -> Received {
+        self.metrics.received.inc();
+        self.metrics.truncated.inc_by(frame.truncated.into());
+        Received { frame, source: Arc::clone(source), at: Timestamp(self.distributor.clock.now_ns()) }
+    }
+
+    /// Counts and logs lost messages.
+    pub(super) fn dropped(&self, reason: Dropped, messages: u64) {
+        if messages > 0 {
+            self.metrics.dropped(reason).inc_by(messages);
+            self.warn(reason.label(), messages, reason.explanation());
+        }
+    }
+
+    /// Logs a problem, at most every ten seconds for each tenant and reason.
+    pub(super) fn warn(&self, reason: &str, messages: u64, error: &str) {
+        self.distributor.log_rejection(&self.sender, &format!("syslog_{reason}"), messages, 0, error);
+    }
+}

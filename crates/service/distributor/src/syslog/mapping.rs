@@ -1,0 +1,163 @@
+//! Turns messages into labels, lines and structured metadata.
+
+use std::{borrow::Cow, collections::HashMap, ops::Range, sync::Arc};
+
+use skald_http_formats::push::{Pair, PushBody, PushEntry, PushStream, Records};
+use skald_limits::Limits;
+use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, Timestamp};
+use skald_syslog::{Facility, Message, Severity};
+
+use super::listener::{Listener, Received};
+
+/// Names of the fields that are labels, unless the listener has a label of the same name.
+const FIELDS: [&str; 3] = ["hostname", "app_name", "facility"];
+
+/// Values of [`FIELDS`].
+type Fields<'a> = [Option<&'a str>; FIELDS.len()];
+
+/// A message with the decisions that must not change between attempts.
+pub(super) struct Placed {
+    pub(super) received: Received,
+    pub(super) timestamp: Timestamp,
+    /// Whether the values of its labels are stored as structured metadata.
+    pub(super) is_demoted: bool,
+}
+
+/// Consecutive messages that are stored together.
+#[derive(Clone)]
+pub(super) struct Batch {
+    pub(super) listener: Arc<Listener>,
+    pub(super) messages: Arc<[Placed]>,
+    pub(super) range: Range<usize>,
+}
+
+impl Records for Batch {
+    fn bytes(&self) -> usize {
+        self.messages[self.range.clone()].iter().map(|placed| placed.received.size()).sum()
+    }
+
+    fn decode(&self, limits: &Limits, _now: Timestamp, consume: &mut dyn FnMut(&PushBody<'_>)) {
+        let (listener, mut body) = (&*self.listener, PushBody::default());
+        let mut positions: HashMap<Fields<'_>, usize> = HashMap::new();
+        for placed in &self.messages[self.range.clone()] {
+            let message = skald_syslog::parse(&placed.received.frame.bytes);
+            let mut labels = label_fields(listener, &message, &placed.received);
+            if placed.is_demoted {
+                labels = labels.map(|value| value.and(Some(DEMOTED_VALUE)));
+            }
+            let position = *positions.entry(labels).or_insert_with(|| {
+                body.streams.push(stream(listener, labels));
+                body.streams.len() - 1
+            });
+            add_entry(&mut body.streams[position], listener, placed, &message, limits);
+        }
+        consume(&body);
+    }
+}
+
+fn fields<'a>(message: &Message<'a>, received: &'a Received) -> Fields<'a> {
+    [message.hostname.or(Some(&received.source.ip_text)), message.app_name, message.facility.map(Facility::name)]
+}
+
+/// The values that `message` adds to the listener's labels.
+pub(super) fn label_fields<'a>(listener: &Listener, message: &Message<'a>, received: &'a Received) -> Fields<'a> {
+    let fields = fields(message, received);
+    std::array::from_fn(|at| fields[at].filter(|_| !listener.labels.contains_key(FIELDS[at])))
+}
+
+fn stream<'a>(listener: &'a Listener, fields: Fields<'a>) -> PushStream<'a> {
+    let fixed = listener.labels.iter().filter(|(_, value)| !value.is_empty());
+    let fixed = fixed.map(|(name, value)| (name.into(), value.into()));
+    PushStream { labels: fixed.chain(pairs(FIELDS.into_iter().zip(fields))).collect(), ..PushStream::default() }
+}
+
+fn add_entry<'a>(
+    stream: &mut PushStream<'a>,
+    listener: &Listener,
+    placed: &'a Placed,
+    message: &Message<'a>,
+    limits: &Limits,
+) {
+    let Received { frame, source, .. } = &placed.received;
+    let start = stream.metadata.len();
+    let is_metadata = |name: &str| listener.labels.get(name).map_or(placed.is_demoted, String::is_empty);
+    let fields = FIELDS.into_iter().zip(fields(message, &placed.received)).filter(|(name, _)| is_metadata(name));
+    let service = || discovered_service(listener, limits, label_fields(listener, message, &placed.received));
+    stream.metadata.extend(pairs(fields.chain([
+        (SERVICE_NAME_LABEL, placed.is_demoted.then(service).flatten()),
+        ("severity", message.severity.map(Severity::name)),
+        ("proc_id", message.proc_id),
+        ("msg_id", message.msg_id),
+        ("source_ip", Some(&*source.ip_text)),
+        // The port distinguishes equal messages that a load balancer has sent to different distributors.
+        ("source_port", Some(&*source.port_text)),
+        ("truncated", frame.truncated.then_some("true")),
+    ])));
+
+    // The remaining pairs can be large. They are omitted where they would get the line rejected.
+    let mut room = Room::left(limits, &stream.metadata[start..]);
+    let mut line = &*frame.bytes;
+    if listener.strip_header
+        && let Ok(header) = str::from_utf8(&line[..line.len() - message.text.len()])
+        && let Some(pair) = room.take(("syslog_header".into(), header.into()))
+    {
+        stream.metadata.push(pair);
+        line = message.text;
+    }
+    stream.metadata.extend(replaced_bytes(line).and_then(|hex| room.take(("replaced_bytes".into(), hex.into()))));
+    let parameters = message.structured_data.parameters();
+    let parameters = parameters.map(|p| (Cow::Owned(format!("sd_{}_{}", p.id, p.name)), p.value));
+    stream.metadata.extend(parameters.map_while(|pair| room.take(pair)));
+
+    let metadata = start as u32..stream.metadata.len() as u32;
+    stream.entries.push(PushEntry { timestamp: placed.timestamp, line: line.into(), metadata, shared: 0..0 });
+}
+
+/// Returns the field that becomes the stream's `service_name`, if any. That label is demoted with the field.
+fn discovered_service<'a>(listener: &Listener, limits: &Limits, labels: Fields<'a>) -> Option<&'a str> {
+    let names = [SERVICE_NAME_LABEL].into_iter().chain(limits.discover_service_name.iter().map(String::as_str));
+    let mut before_fixed = names.take_while(|name| listener.labels.get(*name).is_none_or(String::is_empty));
+    before_fixed.find_map(|name| labels[FIELDS.iter().position(|field| *field == name)?])
+}
+
+/// Returns the bytes behind each U+FFFD that a JSON response shows for `line`, in hexadecimal. Returns `None` for valid
+/// UTF-8, which responses leave unchanged.
+fn replaced_bytes(line: &[u8]) -> Option<String> {
+    str::from_utf8(line).err()?;
+    let replaced = line.utf8_chunks().flat_map(|chunk| {
+        let literal = chunk.valid().matches(char::REPLACEMENT_CHARACTER).map(str::as_bytes);
+        literal.chain(chunk.invalid().chunks(1))
+    });
+    let hex = replaced.map(|bytes| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+    Some(hex.collect::<Vec<_>>().join(" "))
+}
+
+fn pairs<'a>(fields: impl Iterator<Item = (&'a str, Option<&'a str>)>) -> impl Iterator<Item = Pair<'a>> {
+    fields.filter_map(|(name, value)| Some((name.into(), value?.into())))
+}
+
+/// The structured metadata that the tenant's limits still allow for an entry.
+struct Room {
+    pairs: usize,
+    bytes: usize,
+}
+
+impl Room {
+    fn left(limits: &Limits, used: &[Pair<'_>]) -> Self {
+        let left = |limit: usize, used: usize| if limit == 0 { usize::MAX } else { limit.saturating_sub(used) };
+        Self {
+            pairs: left(limits.max_structured_metadata_entries_count as usize, used.len()),
+            bytes: left(limits.max_structured_metadata_size.as_usize(), used.iter().map(size).sum()),
+        }
+    }
+
+    /// Returns `pair` if there is room for it.
+    fn take<'a>(&mut self, pair: Pair<'a>) -> Option<Pair<'a>> {
+        (self.pairs, self.bytes) = (self.pairs.checked_sub(1)?, self.bytes.checked_sub(size(&pair))?);
+        Some(pair)
+    }
+}
+
+fn size((name, value): &Pair<'_>) -> usize {
+    name.len() + value.len()
+}

@@ -1,0 +1,114 @@
+//! Metrics of the syslog listeners.
+
+use prometheus_client::{
+    encoding::EncodeLabelSet,
+    metrics::{counter::Counter, family::Family, gauge::Gauge},
+    registry::Registry,
+};
+use skald_server::MetricRegistry;
+
+/// Reason why a listener lost messages.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Dropped {
+    QueueFull,
+    SocketBuffer,
+    TooLarge,
+    Shutdown,
+}
+
+impl Dropped {
+    const ALL: [Self; 4] = [Self::QueueFull, Self::SocketBuffer, Self::TooLarge, Self::Shutdown];
+
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::QueueFull => "queue_full",
+            Self::SocketBuffer => "socket_buffer",
+            Self::TooLarge => "too_large",
+            Self::Shutdown => "shutdown",
+        }
+    }
+
+    pub(super) fn explanation(self) -> &'static str {
+        match self {
+            Self::QueueFull => "UDP messages arrive faster than they are stored: check the tenant's limits, or use TCP",
+            Self::SocketBuffer => "the kernel dropped UDP messages: raise the sysctl net.core.rmem_max, or use TCP",
+            Self::TooLarge => {
+                "a message exceeds limits_config.ingestion_burst_size_mb or limits_config.per_stream_rate_limit_burst"
+            }
+            Self::Shutdown => "messages could not be stored before the shutdown timeout",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ListenerLabels {
+    listener: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct DroppedLabels {
+    listener: String,
+    reason: &'static str,
+}
+
+/// The metrics of all listeners.
+pub(super) struct Families {
+    received: Family<ListenerLabels, Counter>,
+    truncated: Family<ListenerLabels, Counter>,
+    demoted: Family<ListenerLabels, Counter>,
+    replaced_timestamps: Family<ListenerLabels, Counter>,
+    retries: Family<ListenerLabels, Counter>,
+    queued: Family<ListenerLabels, Gauge>,
+    connections: Family<ListenerLabels, Gauge>,
+    dropped: Family<DroppedLabels, Counter>,
+}
+
+/// The metrics of one listener.
+pub(super) struct Metrics {
+    pub(super) received: Counter,
+    pub(super) truncated: Counter,
+    pub(super) demoted: Counter,
+    pub(super) replaced_timestamps: Counter,
+    pub(super) retries: Counter,
+    pub(super) queued: Gauge,
+    pub(super) connections: Gauge,
+    dropped: [Counter; Dropped::ALL.len()],
+}
+
+impl Families {
+    pub(super) fn register(registry: &mut Registry) -> Self {
+        Self {
+            received: registry.metric("skald_syslog_received_messages", "Messages read from the socket"),
+            truncated: registry.metric("skald_syslog_truncated_messages", "Messages that were too long or incomplete"),
+            demoted: registry.metric("skald_syslog_demoted_messages", "Messages beyond the listener's stream limit"),
+            replaced_timestamps: registry
+                .metric("skald_syslog_replaced_timestamps", "Implausible timestamps replaced by the time of receipt"),
+            retries: registry.metric("skald_syslog_retries", "Failed attempts to store a batch"),
+            queued: registry.metric("skald_syslog_queued_messages", "Messages that are received and not yet stored"),
+            connections: registry.metric("skald_syslog_connections", "Open TCP connections"),
+            dropped: registry.metric("skald_syslog_dropped_messages", "Messages that were lost"),
+        }
+    }
+
+    pub(super) fn of(&self, listener: &str) -> Metrics {
+        let labels = ListenerLabels { listener: listener.to_owned() };
+        let dropped =
+            Dropped::ALL.map(|reason| DroppedLabels { listener: listener.to_owned(), reason: reason.label() });
+        Metrics {
+            received: self.received.get_or_create_owned(&labels),
+            truncated: self.truncated.get_or_create_owned(&labels),
+            demoted: self.demoted.get_or_create_owned(&labels),
+            replaced_timestamps: self.replaced_timestamps.get_or_create_owned(&labels),
+            retries: self.retries.get_or_create_owned(&labels),
+            queued: self.queued.get_or_create_owned(&labels),
+            connections: self.connections.get_or_create_owned(&labels),
+            dropped: dropped.map(|labels| self.dropped.get_or_create_owned(&labels)),
+        }
+    }
+}
+
+impl Metrics {
+    pub(super) fn dropped(&self, reason: Dropped) -> &Counter {
+        &self.dropped[reason as usize]
+    }
+}

@@ -1,0 +1,119 @@
+//! Decides the timestamp and the stream of each message, so that the tenant's limits accept it.
+
+use std::{
+    collections::HashMap,
+    hash::{BuildHasher, Hash, RandomState},
+    time::Duration,
+};
+
+use skald_limits::Limits;
+use skald_model::Timestamp;
+use skald_syslog::{Message, Sequencer};
+
+use super::{
+    listener::{Listener, Received},
+    mapping::{Placed, label_fields},
+};
+
+/// 2003-01-01. Clocks that were never set start in 1970, 1993, 2000 or 2002.
+const OLDEST: Timestamp = Timestamp::from_secs(1_041_379_200);
+
+/// Distance that a timestamp keeps from the tenant's age limit, so that it is still accepted after retries.
+const AGE_MARGIN: Duration = Duration::from_secs(3600);
+
+/// Limit on the streams of a listener whose tenant has a higher limit, or none.
+const STREAMS_MAX: u64 = 100_000;
+
+/// Time after which a silent stream no longer counts.
+const STREAM_IDLE: Duration = Duration::from_secs(3600);
+
+/// Minimum interval between scans for silent streams.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The recent timestamps and streams of a listener.
+#[derive(Default)]
+pub(super) struct Placement {
+    sequencer: Sequencer,
+    streams: Streams,
+}
+
+impl Placement {
+    pub(super) fn place(&mut self, listener: &Listener, limits: &Limits, received: Received) -> Placed {
+        let message = skald_syslog::parse(&received.frame.bytes);
+        let timestamp = match sent_at(listener, limits, &message, received.at) {
+            Some(sent) => self.sequencer.sent_at(received.source.ip, sent),
+            None => self.sequencer.received_at(received.at),
+        };
+        let is_demoted = !self.streams.admit(label_fields(listener, &message, &received), limits, received.at);
+        listener.metrics.demoted.inc_by(is_demoted.into());
+        Placed { received, timestamp, is_demoted }
+    }
+}
+
+/// Returns the message's own timestamp if it should be used.
+fn sent_at(listener: &Listener, limits: &Limits, message: &Message<'_>, now: Timestamp) -> Option<Timestamp> {
+    let time = message.time.filter(|_| listener.use_incoming_timestamp)?;
+    let rejected_after = limits.reject_old_samples.then_some(limits.reject_old_samples_max_age);
+    let ages = rejected_after.into_iter().chain([limits.retention_period]).filter(|age| !age.is_zero());
+    let oldest = ages.map(|age| now.earlier_by(age.0 - AGE_MARGIN.min(age.0 / 2))).fold(OLDEST, Timestamp::max);
+    let plausible = oldest..=now.later_by(limits.creation_grace_period.0);
+    let sent = time.resolve(&listener.zone, now).filter(|sent| plausible.contains(sent));
+    listener.metrics.replaced_timestamps.inc_by(sent.is_none().into());
+    sent
+}
+
+/// The active streams of a listener.
+///
+/// Senders choose the values of labels. A batch with a stream beyond the tenant's limit is retried, which would stop
+/// all senders of the listener. So a listener uses only three quarters of that limit, and demotes further streams.
+#[derive(Default)]
+struct Streams {
+    /// Time of the last message, by the hash of the labels.
+    last_seen: HashMap<u64, Timestamp>,
+    hasher: RandomState,
+    next_sweep: Timestamp,
+}
+
+impl Streams {
+    /// Returns true if the stream is active or there is room for it.
+    fn admit(&mut self, labels: impl Hash, limits: &Limits, now: Timestamp) -> bool {
+        if now >= self.next_sweep {
+            self.last_seen.retain(|_, last| last.later_by(STREAM_IDLE) > now);
+            self.next_sweep = now.later_by(SWEEP_INTERVAL);
+        }
+        let limit = match limits.max_global_streams_per_user {
+            0 => STREAMS_MAX,
+            limit => (limit / 4 * 3).min(STREAMS_MAX),
+        };
+        let hash = self.hasher.hash_one(labels);
+        let is_admitted = (self.last_seen.len() as u64) < limit || self.last_seen.contains_key(&hash);
+        if is_admitted {
+            self.last_seen.insert(hash, now);
+        }
+        is_admitted
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn silent_streams_make_room() {
+        let (mut streams, limits) =
+            (Streams::default(), Limits { max_global_streams_per_user: 4, ..Limits::default() });
+        for (minute, stream, expect) in [
+            (0, "a", true),
+            (0, "b", true),
+            (0, "c", true),
+            (0, "d", false),
+            (30, "a", true),
+            (59, "d", false),
+            (61, "d", true),
+            (61, "e", true),
+            (61, "b", false),
+        ] {
+            assert_eq!(streams.admit(stream, &limits, Timestamp::from_secs(minute * 60)), expect, "{minute} {stream}");
+        }
+    }
+}

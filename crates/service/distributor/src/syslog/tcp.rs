@@ -1,0 +1,148 @@
+//! Syslog over TCP and TLS.
+//!
+//! The protocol has no acknowledgements, so a sender treats written bytes as delivered. While the queue is full, a
+//! connection therefore stops reading instead of dropping messages.
+
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+
+use skald_config::SyslogListener;
+use skald_server::SyslogAcceptor;
+use skald_syslog::Framer;
+use tokio::{
+    net::{TcpListener, TcpSocket, TcpStream},
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::sleep,
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use super::{
+    connection::{Connection, Stream},
+    listener::{Listener, Source},
+    queue::Queue,
+};
+
+/// Size of a listener's queue. It is small, because a crash loses its messages, and senders can wait.
+pub(super) const QUEUE_BYTES: usize = 4 << 20;
+
+/// Limit on connections that the kernel has established and the listener has not yet accepted.
+const BACKLOG: u32 = 1024;
+
+/// Size of a connection's read buffer.
+const READ_BYTES: usize = 16 << 10;
+
+/// Delay before retrying a failed `accept`, as when file descriptors run out.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// The first bytes of every TLS connection: a handshake record and the major version.
+const TLS_START: [u8; 2] = [0x16, 3];
+
+pub(super) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    // Connections inherit this. Without an idle timeout, nothing else detects a device that has lost power.
+    socket.set_keepalive(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
+
+/// The state that the connections of a listener share.
+pub(super) struct Port {
+    listener: Arc<Listener>,
+    queue: Queue,
+    tls: Option<SyslogAcceptor>,
+    /// One permit for each connection that may be opened.
+    slots: Arc<Semaphore>,
+    idle_timeout: Duration,
+    /// Cancelled once the listening socket is closed, so that senders cannot reconnect to it.
+    closed: CancellationToken,
+}
+
+impl Port {
+    pub(super) fn new(
+        config: &SyslogListener,
+        listener: Arc<Listener>,
+        queue: Queue,
+        tls: Option<SyslogAcceptor>,
+    ) -> Arc<Self> {
+        let slots = Arc::new(Semaphore::new(config.max_connections as usize));
+        let idle_timeout = if config.idle_timeout.is_zero() { Duration::MAX } else { config.idle_timeout.duration() };
+        Arc::new(Self { listener, queue, tls, slots, idle_timeout, closed: CancellationToken::new() })
+    }
+
+    /// Accepts connections until `stop` is cancelled.
+    pub(super) async fn run(self: Arc<Self>, socket: TcpListener, stop: CancellationToken, tasks: TaskTracker) {
+        // `accept` is cancel safe.
+        while let Some(accepted) = stop.run_until_cancelled(self.accept(&socket)).await {
+            match accepted {
+                Ok((stream, peer, slot)) => {
+                    tasks.spawn(Arc::clone(&self).serve(stream, peer, Some(slot)));
+                }
+                Err(error) => {
+                    self.listener.warn("accept", 0, &format!("cannot accept a connection: {error}"));
+                    sleep(ACCEPT_RETRY_DELAY).await;
+                }
+            }
+        }
+        // The connections in the backlog may already have sent messages.
+        for (stream, peer) in close(socket) {
+            tasks.spawn(Arc::clone(&self).serve(stream, peer, None));
+        }
+        self.closed.cancel();
+    }
+
+    async fn accept(&self, socket: &TcpListener) -> io::Result<(TcpStream, SocketAddr, OwnedSemaphorePermit)> {
+        if self.slots.available_permits() == 0 {
+            self.listener.warn("connection_limit", 0, "max_connections is reached: further connections must wait");
+        }
+        let slot = Arc::clone(&self.slots).acquire_owned().await.map_err(io::Error::other)?;
+        let (stream, peer) = socket.accept().await?;
+        Ok((stream, peer, slot))
+    }
+
+    async fn serve(self: Arc<Self>, stream: TcpStream, peer: SocketAddr, _slot: Option<OwnedSemaphorePermit>) {
+        self.listener.metrics.connections.inc();
+        let stream = match &self.tls {
+            // Shutdown need not wait for a handshake, because no message precedes its end.
+            Some(tls) => self.closed.run_until_cancelled(tls.accept(stream, peer)).await.flatten().map(Stream::Tls),
+            None => Some(Stream::Plain(stream)),
+        };
+        if let Some(stream) = stream {
+            self.read_messages(Connection::new(stream, self.idle_timeout, &self.closed), peer).await;
+        }
+        self.listener.metrics.connections.dec();
+    }
+
+    async fn read_messages(&self, mut connection: Connection<'_>, peer: SocketAddr) {
+        let (listener, source) = (&self.listener, Source::new(peer));
+        let (mut framer, mut buffer) = (Framer::new(listener.message_bytes_max), vec![0; READ_BYTES]);
+        let mut read = connection.read(&mut buffer).await;
+        if buffer.starts_with(&TLS_START) {
+            return listener.warn("unexpected_tls", 0, &format!("{peer} uses TLS, but the listener has no tls_config"));
+        }
+        while let Ok(len @ 1..) = read {
+            framer.push(&buffer[..len]);
+            while let Some(frame) = framer.next_frame() {
+                if !self.queue.push(listener.receive(frame, &source)).await {
+                    return;
+                }
+            }
+            read = connection.read(&mut buffer).await;
+        }
+        if connection.is_past_deadline() {
+            listener.warn("unread", 0, &format!("the connection of {peer} was closed before all messages were read"));
+        }
+        if let Some(mut frame) = framer.finish() {
+            frame.truncated |= read.is_err();
+            self.queue.push(listener.receive(frame, &source)).await;
+        }
+    }
+}
+
+/// Closes `socket` and returns the connections in its backlog.
+fn close(socket: TcpListener) -> Vec<(TcpStream, SocketAddr)> {
+    let Ok(socket) = socket.into_std() else { return Vec::new() };
+    let register = |(stream, peer): (std::net::TcpStream, _)| {
+        stream.set_nonblocking(true).and_then(|()| TcpStream::from_std(stream)).ok().map(|stream| (stream, peer))
+    };
+    (0..=BACKLOG).map_while(|_| socket.accept().ok()).filter_map(register).collect()
+}

@@ -1,0 +1,139 @@
+//! Delivery under failures, limits and shutdown.
+
+use std::sync::atomic::Ordering;
+
+use skald_config::{SyslogListener, SyslogProtocol};
+use skald_limits::{Limits, Period};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::UdpSocket,
+    task::yield_now,
+};
+
+use super::{START, World, send};
+use crate::syslog::{tcp, udp};
+
+/// Limits that allow `burst` bytes at once, and `rate` bytes per second.
+fn limited(rate: f64, burst: f64) -> Limits {
+    const MIB: f64 = 1024.0 * 1024.0;
+    Limits { ingestion_rate_mb: rate / MIB, ingestion_burst_size_mb: burst / MIB, ..Limits::default() }
+}
+
+fn over_udp() -> SyslogListener {
+    SyslogListener { listen_protocol: SyslogProtocol::Udp, ..SyslogListener::default() }
+}
+
+#[tokio::test]
+async fn equal_messages_are_kept_and_retries_are_not() {
+    let mut world = World::new(Limits::default());
+    let mut stream = send(world.open(SyslogListener::default()), "").await;
+    for round in 1..=3 {
+        let retries = world.metric("retries");
+        world.lacks_quorum.store(true, Ordering::Relaxed);
+        stream.write_all("<13>Mar  1 12:00:00 web app: same\n<13>no time\n".repeat(2).as_bytes()).await.unwrap();
+        world.until(|world| world.metric("retries") > retries).await;
+        world.lacks_quorum.store(false, Ordering::Relaxed);
+        world.until(|world| world.metric("received") == round * 4 && world.metric("queued") == 0).await;
+    }
+    let rows = world.rows();
+    assert_eq!(rows.len(), 12);
+    let dated = rows.iter().filter(|row| row.line.ends_with(b"same"));
+    assert_eq!(dated.map(|row| row.timestamp - START).collect::<Vec<_>>(), [0, 1, 2, 3, 4, 5]);
+}
+
+#[tokio::test]
+async fn a_batch_above_the_burst_is_split_and_keeps_its_order() {
+    let mut world = World::new(limited(5000.0, 1000.0));
+    let lines: Vec<_> = (0..30).map(|n| format!("<13>Mar  1 12:00:00 web app: {n}")).collect();
+    let (before, after) = lines.split_at(10);
+    send(world.open(SyslogListener::default()), [before, &["x".repeat(2000)], after].concat().join("\n")).await;
+    world.until(|world| world.metric("received") == 31 && world.metric("queued") == 0).await;
+    assert_eq!(world.lines(), lines);
+    assert_eq!((world.metric("too_large"), world.metric("dropped")), (1, 1));
+}
+
+#[tokio::test]
+async fn a_limited_tenant_delays_no_other() {
+    let mut world = World::new(limited(1.0, 1000.0));
+    let [busy, quiet] = ["busy", "quiet"].map(|tenant| SyslogListener { tenant: tenant.into(), ..Default::default() });
+    send(world.open(busy), "<13>text\n".repeat(100)).await;
+    world.until(|world| world.metric("retries") > 0).await;
+    send(world.open(quiet), "<13>other").await;
+    world.until(|world| world.lines().contains(&"<13>other".to_owned())).await;
+    assert!(world.metric("queued") > 80);
+}
+
+#[tokio::test]
+async fn tcp_waits_while_the_queue_is_full() {
+    const MESSAGE_BYTES: usize = 32 << 10;
+    let (capacity, mut world) = (tcp::QUEUE_BYTES / MESSAGE_BYTES, World::new(Limits::unconfigured()));
+    world.lacks_quorum.store(true, Ordering::Relaxed);
+    let bytes = format!("<13>{}\n", "x".repeat(MESSAGE_BYTES)).repeat(2 * capacity);
+    let sender = tokio::spawn(send(world.open(SyslogListener::default()), bytes));
+    world.until(|world| world.metric("received") >= capacity).await;
+    let retries = world.metric("retries");
+    world.until(|world| world.metric("retries") > retries + 1).await;
+    assert!(world.metric("received") < capacity * 5 / 4);
+
+    world.lacks_quorum.store(false, Ordering::Relaxed);
+    sender.await.unwrap();
+    world.until(|world| world.metric("received") == 2 * capacity).await;
+    world.shutdown().await;
+    assert_eq!((world.rows().len(), world.metric("dropped")), (2 * capacity, 0));
+}
+
+#[tokio::test]
+async fn udp_drops_are_counted() {
+    const MESSAGE_BYTES: usize = 8 << 10;
+    let mut world = World::new(Limits::default());
+    world.lacks_quorum.store(true, Ordering::Relaxed);
+    let (address, socket) = (world.open(over_udp()), UdpSocket::bind("127.0.0.1:0").await.unwrap());
+    let messages = udp::QUEUE_BYTES / MESSAGE_BYTES + 200;
+    let listener = std::sync::Arc::clone(&world.listeners.as_ref().unwrap().open[0]);
+    for sent in 1..=messages {
+        socket.send_to(&[b'x'; MESSAGE_BYTES], address).await.unwrap();
+        // Waiting for the reader keeps the kernel from dropping any.
+        while listener.metrics.received.get() < sent as u64 {
+            yield_now().await;
+        }
+    }
+    let (queued, dropped) = (world.metric("queued"), world.metric("queue_full"));
+    assert!(dropped > 100 && queued + dropped == messages, "{queued} and {dropped} of {messages}");
+
+    tokio::time::pause();
+    world.shutdown().await;
+    assert_eq!(world.metric("\"shutdown\""), queued);
+}
+
+#[tokio::test]
+async fn shutdown_stores_what_was_sent() {
+    let mut world = World::new(Limits::default());
+    let address = world.open(SyslogListener { max_connections: 1, ..SyslogListener::default() });
+    let mut open = send(address, "<13>a\n").await;
+    send(address, "<13>b, in the backlog").await;
+    world.until(|world| world.lines() == ["<13>a"]).await;
+    assert_eq!((world.metric("connections"), world.metric("received")), (1, 1));
+
+    let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+    socket.send_to(b"<13>c, in the socket buffer", world.open(over_udp())).unwrap();
+    let late = async move {
+        assert_eq!(open.read(&mut [0]).await.unwrap(), 0);
+        open.write_all(b"99 <13>d, after the close").await.unwrap();
+    };
+    tokio::join!(world.shutdown(), late);
+    let mut lines = world.lines();
+    lines.sort();
+    assert_eq!(lines, ["<13>a", "<13>b, in the backlog", "<13>c, in the socket buffer", "<13>d, after the close"]);
+    assert_eq!(world.metric("truncated"), 1);
+}
+
+#[tokio::test]
+async fn idle_connections_and_tls_clients_make_room() {
+    let mut world = World::new(Limits::default());
+    let config = SyslogListener { max_connections: 1, idle_timeout: Period::millis(50), ..SyslogListener::default() };
+    let address = world.open(config);
+    let _idle = send(address, "<13>a").await;
+    let _tls = send(address, b"\x16\x03\x01\x00\x01\x01").await;
+    send(address, "<13>b").await;
+    world.until(|world| world.lines() == ["<13>a", "<13>b"]).await;
+}
