@@ -1,7 +1,7 @@
 //! Certificate and key files: loading of the gossip keys, and the check of all files for `-verify-config`.
 
 use anyhow::Result;
-use skald_config::{Config, TlsTransition};
+use skald_config::{Config, Role, TlsTransition};
 use skald_gossip::{ClearText, Encryption, GossipKeys};
 use skald_server::{Metrics, Tls};
 
@@ -24,6 +24,11 @@ pub(crate) fn verify(config: &Config) -> Result<Vec<String>> {
     tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
         let tls = Tls::load(config, &Metrics::default()).await?;
         gossip_encryption(config, &tls).await?;
+        if config.roles().contains(&Role::Distributor) {
+            for (index, listener) in config.syslog.listeners.iter().enumerate() {
+                tls.syslog().load(index, &listener.tls_config).await?;
+            }
+        }
         Ok(tls.warnings())
     })
 }

@@ -17,7 +17,7 @@ use skald_ring::{
     RingConfig, RingView, SCHEDULER_RING, State,
 };
 use skald_runtime::{Clock, MonotonicClock, blocking};
-use skald_server::{Dialer, Lifecycle, Metrics, Server, Workers};
+use skald_server::{Dialer, Lifecycle, Metrics, Server, SyslogTls, Workers};
 use tokio::sync::OnceCell;
 
 use crate::{
@@ -56,6 +56,8 @@ pub(crate) struct Shared {
     pub(crate) peers: Arc<Peers>,
     /// Connects to the HTTP ports of other processes.
     pub(crate) dialer: Dialer,
+    /// Loads the certificates of syslog listeners.
+    pub(crate) syslog_tls: SyslogTls,
     /// Threads for the work of queries, shared by all roles.
     pub(crate) workers: Workers,
     /// The error of the store check that stops the process, if any.
@@ -110,6 +112,7 @@ impl Shared {
             ring,
             peers,
             dialer: server.tls().dialer(),
+            syslog_tls: server.tls().syslog(),
             workers: Workers::for_each_core(),
             fatal_error: FatalError::default(),
             store: OnceCell::new(),
