@@ -4,6 +4,7 @@
 //! network or clocks. Its layers, from the bottom, each use only those before them:
 //!
 //! 1. Go's literals, durations, sizes and regex dialect, from [`skald_go_compat`]. [`Matcher`] builds on them.
+//!    [`demoted`] applies matchers to labels that are stored as metadata, and restores their streams.
 //! 2. [`syntax`]: from text to a tree and back.
 //! 3. `required`: the literals that a line must contain to match a filter.
 //! 4. `stage`: the compiled stages, one file each, working on a `row`. [`PatternFilter`] is the `|>` filter on its own,
@@ -20,6 +21,7 @@
 
 mod analysis;
 mod budget;
+pub mod demoted;
 mod entries;
 mod error;
 pub mod eval;

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use regex::Regex;
-use skald_go_compat::{literal::quote, regex_dialect};
+use skald_go_compat::{literal::quote, regex_dialect, text::text};
 use skald_model::Labels;
 
 use crate::plain_texts::TextSet;
@@ -97,7 +97,12 @@ impl Matcher {
         found == matches!(self.op, MatchOp::Eq | MatchOp::Re)
     }
 
-    /// Returns whether a stream with these labels matches.
+    /// Like [`Matcher::matches_value`], for a value from structured metadata, which may be invalid UTF-8.
+    pub fn matches_bytes(&self, value: &[u8]) -> bool {
+        self.matches_value(&text(value))
+    }
+
+    /// Returns whether a stream with these labels matches. For stored streams, see [`crate::demoted::may_match`].
     pub fn matches(&self, labels: &Labels) -> bool {
         self.matches_value(labels.get(&self.name).unwrap_or(""))
     }

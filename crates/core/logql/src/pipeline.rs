@@ -8,9 +8,10 @@
 
 mod hint;
 mod program;
+mod run;
 mod tally;
 
-use skald_model::{Labels, Rows, Timestamp};
+use skald_model::{Rows, Timestamp};
 
 use crate::{
     error::QueryError,
@@ -20,17 +21,7 @@ use crate::{
 };
 
 pub(crate) use program::{Passed, Program};
-
-/// Splits an ascending selection by the runs of `rows`. Skips runs without selected rows.
-pub(crate) fn selected_runs<'a>(rows: &'a Rows, selection: &'a [u32]) -> impl Iterator<Item = (&'a Labels, &'a [u32])> {
-    let mut rest = selection;
-    rows.streams().filter_map(move |(labels, range)| {
-        let count = rest.partition_point(|row| (*row as usize) < range.end);
-        let (here, after) = rest.split_at(count);
-        rest = after;
-        (!here.is_empty()).then_some((labels, here))
-    })
-}
+pub(crate) use run::{Run, runs, stored_runs};
 
 /// Selects the rows of a batch that pass the stages of a log query, for filtering rows before they are sent.
 #[derive(Debug)]
@@ -75,12 +66,17 @@ impl Pipeline {
             return Ok(());
         }
         let candidates = std::mem::take(out);
-        for (labels, selected) in selected_runs(rows, &candidates) {
-            let view = self.program.view(labels, rows, selected);
-            self.program.run(rows, &view, selected, |passed| {
+        let mut is_interleaved = false;
+        for run in runs(rows, &candidates) {
+            is_interleaved |= run.stored.is_some();
+            let view = self.program.view(rows, &run);
+            self.program.run(rows, &view, &run.selected, |passed| {
                 out.push(passed.row as u32);
                 Ok::<(), QueryError>(())
             })?;
+        }
+        if is_interleaved {
+            out.sort_unstable();
         }
         self.program.end_batch();
         Ok(())

@@ -3,7 +3,7 @@
 //! Rows arrive in any order, and replicas may send duplicates. Only slightly more than `limit` entries are buffered.
 //! Rows that can no longer be part of the result skip the stages.
 
-use skald_model::{Direction, Labels, Rows, Timestamp};
+use skald_model::{Direction, Rows, Timestamp};
 
 use super::{
     best_lines::BestLines,
@@ -13,7 +13,7 @@ use crate::{
     budget::{Account, Budget},
     entries::LogEntries,
     error::QueryError,
-    pipeline::{Program, selected_runs},
+    pipeline::{Program, Run, runs},
     row::Names,
     stage::{Needed, Step},
     syntax::ast::LogExpr,
@@ -64,7 +64,7 @@ impl LogEvaluator {
         self
     }
 
-    /// Processes rows from streams that match the query's matchers.
+    /// Processes rows that match the query's matchers.
     ///
     /// # Errors
     /// The budget or the limit on buffered lines is exceeded.
@@ -84,14 +84,14 @@ impl LogEvaluator {
         self.program.filter_lines(rows, &mut selection);
         self.best.begin_batch(rows, selection.len());
         let mut part = Vec::new();
-        for (labels, selected) in selected_runs(rows, &selection) {
+        for run in runs(rows, &selection) {
             // Start at the end of the run that has the best rows, so that the others can skip the stages.
             part.clear();
-            part.extend_from_slice(selected);
+            part.extend_from_slice(&run.selected);
             if self.params.direction == Direction::Backward {
                 part.reverse();
             }
-            self.push_run(rows, labels, &part)?;
+            self.push_run(rows, &run, &part)?;
         }
         self.selection = selection;
         if self.program.end_batch() {
@@ -100,9 +100,10 @@ impl LogEvaluator {
         self.best.end_batch()
     }
 
-    fn push_run(&mut self, rows: &Rows, labels: &Labels, selected: &[u32]) -> Result<(), QueryError> {
+    /// Processes the rows of `run` in the order of `selected`.
+    fn push_run(&mut self, rows: &Rows, run: &Run<'_>, selected: &[u32]) -> Result<(), QueryError> {
         let Self { program, params, best, .. } = self;
-        let view = program.view(labels, rows, selected);
+        let view = program.view(rows, run);
         best.begin_run();
         // The bound tightens as rows are added, so it is checked again for each chunk.
         const CHUNK: usize = 64;
@@ -111,7 +112,7 @@ impl LogEvaluator {
             let time_key = |timestamp: i64| directed(params.direction, timestamp);
             let mut eligible: smallvec::SmallVec<[u32; CHUNK]> = smallvec::SmallVec::from_slice(chunk);
             eligible.retain(|row| worst.is_none_or(|worst| time_key(rows.timestamps[*row as usize]) <= worst));
-            program.run(rows, &view, &eligible, |passed| best.add(rows, labels, &passed))?;
+            program.run(rows, &view, &eligible, |passed| best.add(rows, &run.labels, &passed))?;
         }
         Ok(())
     }

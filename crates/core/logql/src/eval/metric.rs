@@ -96,9 +96,9 @@ impl MetricEvaluator {
 
     /// Processes rows for range selector `need`.
     ///
-    /// The rows must be deduplicated and come from streams that match the selector's matchers. Rows of one stream must
-    /// be in time order. Streams may come in any order and across any number of calls. Rows outside the selector's time
-    /// range are ignored.
+    /// The rows must be deduplicated and match the selector's matchers. Rows of one stream must be in time order.
+    /// Streams may come in any order and across any number of calls. Rows outside the selector's time range are
+    /// ignored.
     ///
     /// # Errors
     /// A sample carries an error label, or there are too many series, or the budget is exceeded.

@@ -19,7 +19,7 @@ use crate::{
     error::QueryError,
     fields::FieldPlan,
     metric::{ABSENT, Grid, RangeStore, RunSeries, RunValues, StepSeries, is_absent, new_store},
-    pipeline::{Program, selected_runs},
+    pipeline::{Program, Run, stored_runs},
     row::{ERROR, NameId, Names},
     stage::{Step, unwrap::UnwrapExec},
     syntax::ast::{Grouping, LogExpr, RangeAggregation, RangeOp},
@@ -182,30 +182,40 @@ impl RangeState {
         }
         self.program.filter_lines(rows, &mut selection);
         let plain = self.program.only_line_filters() && !matches!(self.kind, SampleKind::Unwrapped(_));
-        for (labels, selected) in selected_runs(rows, &selection) {
-            if !plain {
-                self.push_rows(rows, labels, selected, Samples::Each)?;
+        for (labels, selected) in stored_runs(rows, &selection) {
+            if plain && self.keying.ignores_demoted(labels, &self.program.names) {
+                self.push_plain(rows, &Run::new(labels, selected))?;
                 continue;
             }
-            let view = self.program.view(labels, rows, selected);
-            if view.sparse_names().any(|name| self.keying.keeps(name)) {
-                self.push_rows(rows, labels, selected, Samples::Each)?;
-                continue;
-            }
-            let grouped_columns = view.metadata().iter().filter(|(name, _)| self.keying.keeps(*name));
-            match *grouped_columns.take(2).collect::<SmallVec<[_; 2]>>() {
-                [] => {
-                    let series = RunSeries::One(self.plain_series(labels, None)?);
-                    let grown = self.store.add_run(series, &rows.timestamps, selected, self.kind.of_rows(rows));
-                    self.account.add(grown)?;
+            for run in Run::restore(rows, labels, selected) {
+                match plain {
+                    true => self.push_plain(rows, &run)?,
+                    false => self.push_rows(rows, &run, Samples::Each)?,
                 }
-                [(name, column)] => self.push_by_column(rows, labels, (*name, column), selected)?,
-                _ => self.push_rows(rows, labels, selected, Samples::Each)?,
             }
         }
         self.selection = selection;
         self.end_batch();
         Ok(())
+    }
+
+    /// Adds the rows of a run that need no row-by-row stages.
+    fn push_plain(&mut self, rows: &Rows, run: &Run<'_>) -> Result<(), QueryError> {
+        let view = self.program.view(rows, run);
+        if view.sparse_names().any(|name| self.keying.keeps(name)) {
+            return self.push_rows(rows, run, Samples::Each);
+        }
+        let grouped_columns = view.metadata().iter().filter(|(name, _)| self.keying.keeps(*name));
+        let grouped_columns: SmallVec<[_; 2]> = grouped_columns.take(2).collect();
+        match *grouped_columns {
+            [] => {
+                let series = RunSeries::One(self.plain_series(&run.labels, None)?);
+                let grown = self.store.add_run(series, &rows.timestamps, &run.selected, self.kind.of_rows(rows));
+                self.account.add(grown)
+            }
+            [(name, column)] => self.push_by_column(rows, &run.labels, (*name, column), &run.selected),
+            _ => self.push_rows(rows, run, Samples::Each),
+        }
     }
 
     fn end_batch(&mut self) {

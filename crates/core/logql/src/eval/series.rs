@@ -5,8 +5,9 @@ use skald_model::Labels;
 
 use crate::{
     budget::Account,
+    demoted,
     error::QueryError,
-    row::{NameId, Names},
+    row::{EXTRACTED_SUFFIX, NameId, Names},
     stage::Needed,
     syntax::ast::Grouping,
 };
@@ -51,6 +52,16 @@ impl Keying {
         let mut needed = Needed::none();
         labels.iter().for_each(|label| needed.add(*label));
         needed
+    }
+
+    /// Returns whether the series of a stored stream are the same whether or not its demoted labels are restored.
+    pub(super) fn ignores_demoted(&self, stream: &Labels, names: &Names) -> bool {
+        let Self::By(list) = self else { return false };
+        // Until a label is restored, its metadata collides with it and appears with the suffix.
+        let is_kept = |name: &str| {
+            list.iter().any(|kept| matches!(names.text(*kept).strip_prefix(name), Some("" | EXTRACTED_SUFFIX)))
+        };
+        !demoted::names(stream).any(is_kept)
     }
 
     /// Returns whether the label is part of a series' identity.

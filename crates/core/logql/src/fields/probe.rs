@@ -11,7 +11,7 @@ use skald_model::{Labels, LineKind, LineShape, RowsBuilder, ShapeUse, Timestamp}
 use super::plan::{FieldPlan, Role};
 use crate::{
     error::QueryError,
-    pipeline::Program,
+    pipeline::{Program, Run},
     row::Names,
     stage::Needed,
     syntax::ast::{LogExpr, Stage},
@@ -143,7 +143,8 @@ impl Probe {
             if !matches!((stage, kind), (Stage::Json(_), LineKind::Json) | (Stage::Logfmt { .. }, LineKind::Logfmt)) {
                 continue;
             }
-            let view = program.view(&stream, &rows, &[0]);
+            let run = Run::new(&stream, &[0]);
+            let view = program.view(&rows, &run);
             let Ok(()) = program.run(&rows, &view, &[0], |passed| {
                 has_error |= passed.labels.error().is_some();
                 for (name, value) in passed.labels.parsed_pairs() {

@@ -2,9 +2,13 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
-use skald_model::{Labels, Rows, Timestamp};
+use skald_model::{Rows, Timestamp};
 
-use super::{hint::HintExec, selected_runs, tally::Tally};
+use super::{
+    hint::HintExec,
+    run::{Run, stored_runs},
+    tally::Tally,
+};
 use crate::{
     analysis,
     error::QueryError,
@@ -159,7 +163,7 @@ impl Program {
         }
         let before = std::mem::take(selection);
         let mut part = Vec::new();
-        for (labels, selected) in selected_runs(rows, &before) {
+        for (labels, selected) in stored_runs(rows, &before) {
             part.clear();
             part.extend_from_slice(selected);
             for (i, hint) in self.hints.iter_mut().enumerate() {
@@ -170,11 +174,9 @@ impl Program {
         }
     }
 
-    /// Returns the view of a run's stream labels and metadata. `selected` may be ascending or descending.
-    pub(crate) fn view<'a>(&mut self, labels: &'a Labels, rows: &'a Rows, selected: &[u32]) -> StreamView<'a> {
-        let ends = selected.first().zip(selected.last());
-        let range = ends.map_or(0..0, |(a, b)| *a.min(b) as usize..*a.max(b) as usize + 1);
-        StreamView::new(labels, &rows.metadata, range, &mut self.names)
+    /// Returns the view of a run's stream labels and metadata.
+    pub(crate) fn view<'a>(&mut self, rows: &'a Rows, run: &'a Run<'_>) -> StreamView<'a> {
+        StreamView::new(&run.labels, run.stored, &rows.metadata, &run.selected, &mut self.names)
     }
 
     /// Runs the row-by-row stages over selected rows of one stream, which must have passed [`Self::filter_lines`].

@@ -1,8 +1,6 @@
 //! The labels that the rows of a run arrive with: stream labels and structured metadata.
 
-use std::ops::Range;
-
-use skald_model::{Labels, MetadataColumn, MetadataColumns};
+use skald_model::{DEMOTED_VALUE, Labels, MetadataColumn, MetadataColumns};
 
 use super::{ERROR, ERROR_DETAILS, NameId, Names};
 
@@ -30,11 +28,13 @@ pub(super) fn is_error(name: NameId) -> bool {
 }
 
 impl<'a> StreamView<'a> {
-    /// Creates the view of the rows `range` of a run with these `labels`.
+    /// Creates the view of the ascending `rows` of a stream with these `labels`. If they were restored from a `stored`
+    /// stream, the metadata that holds its demoted labels is hidden.
     pub(crate) fn new(
         labels: &'a Labels,
+        stored: Option<&Labels>,
         metadata: &'a MetadataColumns,
-        range: Range<usize>,
+        rows: &[u32],
         names: &mut Names,
     ) -> Self {
         let stream: Vec<(NameId, &str)> = labels.iter().map(|(name, value)| (names.id(name), value)).collect();
@@ -43,11 +43,19 @@ impl<'a> StreamView<'a> {
             let clashes = is_error(id) || stream.iter().any(|(name, _)| *name == id);
             if clashes { names.extracted(id) } else { id }
         };
-        let columns: Vec<(NameId, &MetadataColumn)> =
-            metadata.columns().iter().map(|column| (visible(&column.name), column)).collect();
+        let is_shown = |name: &str| stored.is_none_or(|stored| stored.get(name) != Some(DEMOTED_VALUE));
+        let columns = metadata.columns().iter().filter(|column| is_shown(&column.name));
+        let columns: Vec<(NameId, &MetadataColumn)> = columns.map(|column| (visible(&column.name), column)).collect();
         let values = metadata.sparse();
-        let sparse: Vec<(u32, NameId, &[u8])> =
-            values.within(range).iter().map(|value| (value.row, visible(&value.name), values.text(value))).collect();
+        let mut sparse: Vec<(u32, NameId, &[u8])> = Vec::new();
+        if !values.is_empty() {
+            // Restored runs interleave, so the whole range of each would be quadratic.
+            for adjacent in rows.chunk_by(|a, b| a + 1 == *b) {
+                let first = adjacent[0] as usize;
+                let shown = values.within(first..first + adjacent.len()).iter().filter(|value| is_shown(&value.name));
+                sparse.extend(shown.map(|value| (value.row, visible(&value.name), values.text(value))));
+            }
+        }
         let all = stream.iter().map(|(name, _)| *name).chain(columns.iter().map(|(name, _)| *name));
         let all = all.chain(sparse.iter().map(|(_, name, _)| *name));
         Self { labels, names: all.fold(0, |bits, name| bits | bit(name)), metadata: columns, sparse, stream }

@@ -20,12 +20,12 @@ pub(super) type Slots = Arc<[Option<u32>]>;
 impl Fields {
     /// Returns the field of each slot between the `texts` of a shape, or `None` if its fields are not whole values.
     pub fn of_shape(&mut self, labels: &Labels, kind: LineKind, texts: &[&[u8]]) -> Option<Slots> {
-        self.cached(labels, kind as u64, texts, |fields| fields.probe(labels, kind, texts))
+        self.cached(labels, kind as u64, texts, |fields, labels| fields.probe(labels, kind, texts))
     }
 
     /// The field of a metadata key.
     pub fn of_metadata(&mut self, labels: &Labels, key: &str) -> Option<u32> {
-        let probe = |fields: &mut Self| {
+        let probe = |fields: &mut Self, labels: &Labels| {
             let mut rows = RowsBuilder::new();
             rows.push(labels, Timestamp(0), 0, b"", [(key, MARK.as_bytes())]);
             let entries = evaluate("", &rows.finish()).ok()?;
@@ -52,7 +52,7 @@ impl Fields {
         labels: &Labels,
         seed: u64,
         texts: &[&[u8]],
-        probe: impl FnOnce(&mut Self) -> Option<Slots>,
+        probe: impl FnOnce(&mut Self, &Labels) -> Option<Slots>,
     ) -> Option<Slots> {
         let parts = labels.iter().map(|(name, _)| name.as_bytes()).chain(texts.iter().copied());
         let key = parts.fold(seed, |hash, part| xxh3_64_with_seed(part, hash));
@@ -62,7 +62,8 @@ impl Fields {
         if self.named.len() == CACHED_MAX {
             self.named.clear();
         }
-        let slots = probe(self);
+        // Only the names matter. A demoted label would vanish, since the probe has no value for it.
+        let slots = probe(self, &Labels::from_pairs(labels.iter().map(|(name, _)| (name, "any"))));
         self.named.insert(key, slots.clone());
         slots
     }

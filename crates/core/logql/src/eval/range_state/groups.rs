@@ -9,7 +9,7 @@ use crate::{
         RowCounts,
         series::{Keying, append_to_identity},
     },
-    pipeline::selected_runs,
+    pipeline::runs,
 };
 
 impl RangeState {
@@ -21,9 +21,9 @@ impl RangeState {
         }
         // These are not real rows, so they must not show up in the row counts of the steps.
         let tally = self.program.tally();
-        for (labels, range) in rows.streams() {
-            let selected: Vec<u32> = range.map(|row| row as u32).collect();
-            self.push_rows(rows, labels, &selected, Samples::Counted(counts))?;
+        let all: Vec<u32> = (0..rows.len() as u32).collect();
+        for run in runs(rows, &all) {
+            self.push_rows(rows, &run, Samples::Counted(counts))?;
         }
         self.program.set_tally(tally);
         self.end_batch();
@@ -70,8 +70,8 @@ impl RangeState {
         let mut kept = vec![None; examples.len()];
         self.program.weigh(&rows.sizes);
         self.program.filter_lines(examples, &mut selection);
-        for (labels, selected) in selected_runs(examples, &selection) {
-            self.push_rows(examples, labels, selected, Samples::Kept(&mut kept))?;
+        for run in runs(examples, &selection) {
+            self.push_rows(examples, &run, Samples::Kept(&mut kept))?;
         }
         self.program.weigh(&[]);
         self.end_batch();

@@ -1,7 +1,7 @@
 //! The row-by-row path: runs the stages on each row and finds its series.
 
 use skald_go_compat::text::text;
-use skald_model::{Labels, Rows};
+use skald_model::Rows;
 
 use super::{RangeState, SampleKind, Samples};
 use crate::{
@@ -10,18 +10,12 @@ use crate::{
         RowCounts,
         series::{Keying, append_to_identity},
     },
-    pipeline::Passed,
+    pipeline::{Passed, Run},
 };
 
 impl RangeState {
     /// Processes the selected rows of one run individually.
-    pub(super) fn push_rows(
-        &mut self,
-        rows: &Rows,
-        labels: &Labels,
-        selected: &[u32],
-        mut samples: Samples<'_>,
-    ) -> Result<(), QueryError> {
+    pub(super) fn push_rows(&mut self, rows: &Rows, run: &Run<'_>, mut samples: Samples<'_>) -> Result<(), QueryError> {
         let Self {
             program,
             keying,
@@ -36,10 +30,10 @@ impl RangeState {
             builder,
             ..
         } = self;
-        let view = program.view(labels, rows, selected);
+        let view = program.view(rows, run);
         // Series of the previous row, whose key is in `previous`.
         let mut number = None;
-        program.run(rows, &view, selected, |passed| {
+        program.run(rows, &view, &run.selected, |passed| {
             let Passed { row, view, line, labels, names } = passed;
             let value = match &*kind {
                 SampleKind::Line => 1.0,
