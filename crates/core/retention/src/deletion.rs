@@ -1,8 +1,6 @@
 //! Matching of rows against a delete request.
 
-use std::ops::Range;
-
-use skald_logql::{Matcher, ParseError, Pipeline, QueryError, parse_log_selector_allow_empty};
+use skald_logql::{Matcher, ParseError, Pipeline, QueryError, demoted, parse_log_selector_allow_empty};
 use skald_model::{Labels, Rows, Timestamp};
 
 /// Error from compiling the query of a delete request.
@@ -53,10 +51,15 @@ impl Deletion {
 
     /// True if it may cover rows of the stream.
     pub fn matches(&self, labels: &Labels) -> bool {
-        self.matchers.iter().all(|matcher| matcher.matches(labels))
+        demoted::may_match(&self.matchers, labels)
     }
 
-    /// True if it covers every row of a matching stream in `from..=through`.
+    /// True if its selector matches every row of the stream, regardless of its demoted labels.
+    pub fn matches_whole(&self, labels: &Labels) -> bool {
+        self.matches(labels) && !demoted::tests_rows(&self.matchers, labels)
+    }
+
+    /// True if it covers every row in `from..=through` that its selector matches.
     pub fn takes_all(&self, from: Timestamp, through: Timestamp) -> bool {
         self.pipeline.is_none() && self.from <= from && self.through >= through
     }
@@ -86,28 +89,20 @@ impl Deletion {
         let is_covered = |i: usize| {
             time.contains(&rows.timestamps[i]) && arrived_by.is_none_or(|arrival| rows.arrivals[i] <= arrival)
         };
-        let streams: Vec<Range<usize>> =
-            rows.streams().filter(|(labels, _)| self.matches(labels)).map(|(_, range)| range).collect();
-        if !streams.iter().cloned().flatten().any(is_covered) {
-            return Ok(());
+        let streams = rows.streams().filter(|(labels, _)| self.matches(labels));
+        let matching =
+            streams.flat_map(|(labels, range)| demoted::matching_rows(&self.matchers, labels, &rows.metadata, range));
+        let mut covered: Vec<usize> = matching.filter(|&i| is_covered(i)).collect();
+        if let Some(pipeline) = self.pipeline.as_mut().filter(|_| !covered.is_empty()) {
+            pipeline.select(rows, &mut self.passed)?;
+            let mut passed = self.passed.iter().map(|&i| i as usize).peekable();
+            covered.retain(|&i| {
+                while passed.next_if(|&earlier| earlier < i).is_some() {}
+                passed.peek() == Some(&i)
+            });
         }
-        let marked = &mut self.marked;
-        let mut mark = |i: usize| {
-            if is_covered(i) && !std::mem::replace(&mut hidden[i], true) {
-                *marked += 1;
-            }
-        };
-        let Some(pipeline) = &mut self.pipeline else {
-            streams.into_iter().flatten().for_each(mark);
-            return Ok(());
-        };
-        pipeline.select(rows, &mut self.passed)?;
-        let mut passed = self.passed.iter().map(|&i| i as usize).peekable();
-        for range in streams {
-            while passed.next_if(|&i| i < range.start).is_some() {}
-            while let Some(i) = passed.next_if(|&i| i < range.end) {
-                mark(i);
-            }
+        for i in covered {
+            self.marked += u64::from(!std::mem::replace(&mut hidden[i], true));
         }
         Ok(())
     }

@@ -1,13 +1,13 @@
 //! Retention periods of a tenant's streams.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
     time::Duration,
 };
 
 use skald_limits::Limits;
-use skald_logql::{Matcher, ParseError, only_values, parse_matchers};
+use skald_logql::{Matcher, ParseError, demoted, only_values, parse_matchers};
 use skald_model::{Labels, Timestamp};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -94,6 +94,20 @@ impl Rules {
         Self { default, rules, by_value, others, shortest, longest, fingerprint }
     }
 
+    /// Returns the distinct periods that rows of a stream with demoted labels may have, shortest first.
+    fn possible(&self, labels: &Labels) -> Vec<Keep> {
+        let (mut periods, mut fallback) = (BTreeSet::new(), self.default);
+        for rule in self.rules.iter().filter(|rule| demoted::may_match(&rule.matchers, labels)) {
+            if !demoted::tests_rows(&rule.matchers, labels) {
+                fallback = rule.keep;
+                break;
+            }
+            periods.insert(rule.keep);
+        }
+        periods.insert(fallback);
+        periods.into_iter().collect()
+    }
+
     /// Returns the first of the ascending `indexes` below `before` whose rule matches, or else `before`.
     fn first(&self, indexes: &[usize], before: usize, labels: &Labels) -> usize {
         let matches = |index: &&usize| self.rules[**index].matchers.iter().all(|matcher| matcher.matches(labels));
@@ -129,13 +143,34 @@ impl Retention {
         Self(Arc::new(Rules::new(Keep::Forever, Vec::new(), 0)))
     }
 
-    /// Returns the retention period of the stream `labels`.
+    /// Returns the retention period of the stream `labels`. If it depends on demoted labels, returns the longest that a
+    /// row may have.
     pub fn of(&self, labels: &Labels) -> Keep {
+        let rules = &*self.0;
+        if !rules.rules.is_empty() && demoted::is_in(labels) {
+            return rules.possible(labels).last().copied().unwrap_or(rules.default);
+        }
+        self.of_restored(labels)
+    }
+
+    /// Returns the retention period of a stream with its real values, even if one is spelled like the placeholder.
+    pub(crate) fn of_restored(&self, labels: &Labels) -> Keep {
         let rules = &*self.0;
         let of_value = rules.by_value.iter().filter_map(|(name, values)| values.get(labels.get(name)?));
         let lists = of_value.chain([&rules.others]);
         let first = lists.fold(rules.rules.len(), |first, indexes| rules.first(indexes, first, labels));
         rules.rules.get(first).map_or(rules.default, |rule| rule.keep)
+    }
+
+    /// Returns the periods below [`Retention::of`] that rows of the stream may have, shortest first. There are none
+    /// unless the period depends on demoted labels.
+    pub fn shorter(&self, labels: &Labels) -> Vec<Keep> {
+        if self.uniform().is_some() || !demoted::is_in(labels) {
+            return Vec::new();
+        }
+        let mut periods = self.0.possible(labels);
+        periods.pop();
+        periods
     }
 
     /// Returns the period shared by all streams, if there is only one.

@@ -1,6 +1,6 @@
 //! Retention and deletions at one moment, applied to rows.
 
-use skald_logql::QueryError;
+use skald_logql::{QueryError, demoted};
 use skald_model::{Labels, Rows, Timestamp};
 
 use crate::{Deletion, Keep, Retention};
@@ -35,6 +35,16 @@ impl Visible {
         self.retention.of(labels).since(self.now)
     }
 
+    /// Like [`Visible::since`], for a stream whose demoted labels have been restored.
+    pub fn restored_since(&self, labels: &Labels) -> Timestamp {
+        self.retention.of_restored(labels).since(self.now)
+    }
+
+    /// True if rows of the stream from `from` on may be expired or not depending on their demoted labels.
+    pub fn expires_by_row(&self, labels: &Labels, from: Timestamp) -> bool {
+        self.retention.shorter(labels).first().is_some_and(|keep| from < keep.since(self.now))
+    }
+
     /// Returns the timestamp from which retention hides no row of any stream.
     pub fn all_retained_since(&self) -> Timestamp {
         self.retention.shortest().since(self.now)
@@ -50,7 +60,8 @@ impl Visible {
         self.deletions.iter().any(|d| d.needs_lines() && d.touches(from, to))
     }
 
-    /// True when structured metadata is needed to decide about rows of `from..to`.
+    /// True when structured metadata is needed to decide about rows of `from..to`. The values of demoted labels
+    /// are always needed.
     pub fn needs_metadata(&self, from: Timestamp, to: Timestamp) -> bool {
         self.deletions.iter().any(|d| d.needs_metadata() && d.touches(from, to))
     }
@@ -67,6 +78,14 @@ impl Visible {
         self.hidden.clear();
         self.hidden.resize(rows.len(), false);
         for (labels, range) in rows.streams() {
+            if self.expires_by_row(labels, first) {
+                for (labels, indexes) in demoted::restore(labels, &rows.metadata, range.start as u32..range.end as u32)
+                {
+                    let since = self.restored_since(&labels).0;
+                    indexes.into_iter().for_each(|i| self.hidden[i as usize] = rows.timestamps[i as usize] < since);
+                }
+                continue;
+            }
             let keep = self.retention.of(labels);
             if keep == Keep::Forever {
                 continue;

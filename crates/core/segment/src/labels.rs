@@ -1,7 +1,9 @@
 //! The labels of a section's streams as interned names and values, so that a matcher runs once per distinct value
 //! rather than once per stream.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
+
+use skald_model::DEMOTED_VALUE;
 
 /// A label name and a predicate on its value. Streams without the label have the empty value.
 pub type LabelTest<'a> = (&'a str, &'a dyn Fn(&str) -> bool);
@@ -15,6 +17,8 @@ pub struct LabelTable {
     pub(crate) pairs: Vec<(u32, u32)>,
     /// End of each stream's pairs.
     pub(crate) ends: Vec<usize>,
+    /// Names of the labels that some stream has demoted.
+    pub(crate) demoted: Vec<Arc<str>>,
 }
 
 /// Cached result of a matcher for one value.
@@ -29,6 +33,22 @@ impl LabelTable {
     /// The distinct label names.
     pub fn names(&self) -> &[Arc<str>] {
         &self.names
+    }
+
+    /// The names of the labels that some stream has demoted.
+    pub fn demoted(&self) -> &[Arc<str>] {
+        &self.demoted
+    }
+
+    /// Finds the demoted labels, once all streams are added.
+    pub(crate) fn find_demoted(&mut self) {
+        let is_placeholder = |value: &Arc<str>| **value == *DEMOTED_VALUE;
+        if !self.values.iter().any(is_placeholder) {
+            return;
+        }
+        let pairs = self.pairs.iter().filter(|(_, value)| is_placeholder(&self.values[*value as usize]));
+        let names: BTreeSet<u32> = pairs.map(|(name, _)| *name).collect();
+        self.demoted = names.into_iter().map(|name| self.names[name as usize].clone()).collect();
     }
 
     /// Returns the distinct values of the label `name`, or the distinct label names if `name` is empty, in no
@@ -56,6 +76,9 @@ impl LabelTable {
     }
 
     /// Returns, for each stream in the streams table, whether it passes all `tests`.
+    ///
+    /// A demoted label passes every test here. Its values must be tested with
+    /// [`PageRead::select_rows`](crate::PageRead::select_rows).
     pub fn select(&self, tests: &[LabelTest<'_>]) -> Vec<bool> {
         let mut selected = vec![true; self.ends.len()];
         for (name, test) in tests {
@@ -75,7 +98,8 @@ impl LabelTable {
                     Some(&(_, value)) => {
                         let cached = &mut cached[value as usize];
                         if *cached == Verdict::Untested {
-                            *cached = if test(&self.values[value as usize]) { Verdict::Pass } else { Verdict::Fail };
+                            let value = &*self.values[value as usize];
+                            *cached = if value == DEMOTED_VALUE || test(value) { Verdict::Pass } else { Verdict::Fail };
                         }
                         *cached == Verdict::Pass
                     }

@@ -63,7 +63,7 @@ pub use labels::{LabelTable, LabelTest};
 pub use merge::{Merge, MergeStats, RowSource, merge};
 pub use page::{Chunk, Column, PageMeta};
 pub use plan::{Columns, LineSelection, MetadataSelection, ReadPlan, plan_read, plan_streams};
-pub use read::{ColumnPage, PageFeatures, PageRead};
+pub use read::{ColumnPage, PageFeatures, PageRead, RowTest};
 pub use sort::{SortedRows, sort_rows};
 pub use streams::StreamMeta;
 pub use verify::{Verification, verify};

@@ -4,7 +4,7 @@ mod filter;
 
 use std::{ops::Range, sync::Arc};
 
-use skald_model::{Labels, TimeSet, Timestamp};
+use skald_model::{DEMOTED_VALUE, Labels, TimeSet, Timestamp};
 
 use crate::{
     entry::is_before,
@@ -35,7 +35,7 @@ pub enum LineSelection {
     None,
 }
 
-/// The columns to read. Timestamps are always read.
+/// The columns to read. Timestamps and the values of demoted labels are always read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Columns {
     /// The lines.
@@ -101,7 +101,7 @@ pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, co
             skipped_by_labels += 1;
             continue;
         }
-        let (ranges, chunks) = ranges(index, page, columns);
+        let (ranges, chunks) = ranges(index, page, columns, &demoted_keys(index, &selection));
         pages.push(PageRead {
             page: number as u32,
             ranges,
@@ -113,6 +113,7 @@ pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, co
             span,
             selection,
             times: times.clone(),
+            tests: Vec::new(),
             blank_lines: columns.lines == LineSelection::Lengths,
             chunks,
         });
@@ -145,11 +146,25 @@ fn select(
     (selection, span)
 }
 
-/// Returns the byte ranges of the selected columns, and their chunks.
-fn ranges(index: &SectionIndex, page: &PageMeta, columns: &Columns) -> (Vec<Range<u64>>, Vec<PlannedChunk>) {
+/// Returns the metadata columns that hold the demoted labels of the selected streams.
+fn demoted_keys(index: &SectionIndex, selection: &[StreamRows]) -> Vec<Column> {
+    let is_selected = |name: &str| selection.iter().any(|(labels, _)| labels.get(name) == Some(DEMOTED_VALUE));
+    let names = index.labels().demoted().iter().filter(|name| is_selected(name));
+    names.filter_map(|name| index.key_number(name)).map(Column::Metadata).collect()
+}
+
+/// Returns the byte ranges of the selected and the `demoted` columns, and their chunks.
+fn ranges(
+    index: &SectionIndex,
+    page: &PageMeta,
+    columns: &Columns,
+    demoted: &[Column],
+) -> (Vec<Range<u64>>, Vec<PlannedChunk>) {
     let mut ranges: Vec<Range<u64>> = Vec::new();
     let mut chunks = Vec::new();
-    for chunk in page.chunks.iter().filter(|chunk| is_selected(index, chunk, columns)) {
+    for chunk in
+        page.chunks.iter().filter(|chunk| is_selected(index, chunk, columns) || demoted.contains(&chunk.column))
+    {
         let start = index.data_offset + chunk.offset;
         let end = start + chunk.stored_len;
         match ranges.last_mut() {

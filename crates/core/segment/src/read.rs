@@ -1,6 +1,7 @@
 //! Decodes rows from the bytes of one page.
 
 mod columns;
+mod demoted;
 mod narrow;
 mod summary;
 mod text;
@@ -13,7 +14,7 @@ use skald_model::{Labels, LineCondition, Rows, StreamRun, TimeSet, Timestamp};
 use crate::{
     append::RowsAppender,
     codec,
-    column::numbers,
+    column::{self, Dictionary, MetadataValues, numbers},
     entry::{SectionKey, is_before},
     error::{Fault, SegmentError},
     fields::PlannedFields,
@@ -21,6 +22,8 @@ use crate::{
 };
 
 pub use columns::ColumnPage;
+pub use demoted::RowTest;
+use demoted::true_ranges;
 pub use summary::PageFeatures;
 use text::TextPage;
 
@@ -50,6 +53,8 @@ pub struct PageRead {
     pub(crate) selection: Vec<StreamRows>,
     /// Rows outside these time ranges are skipped.
     pub(crate) times: Arc<TimeSet>,
+    /// Rows whose demoted labels fail these tests are skipped.
+    pub(crate) tests: Vec<RowTest>,
     /// Whether only line lengths are read. Lines are then filled with zeros.
     pub(crate) blank_lines: bool,
     pub(crate) chunks: Vec<PlannedChunk>,
@@ -114,6 +119,12 @@ impl PageRead {
             }
             return page.rows().map(Some);
         }
+        let passing = self.passing(fetched)?;
+        if let Some(passing) = &passing
+            && !self.selection.iter().any(|(_, range)| passing[range.clone()].contains(&true))
+        {
+            return Ok(Some(Rows::default()));
+        }
         let mut columns = TextPage::default();
         let take = |columns: &mut TextPage, planned: &PlannedChunk| {
             columns.take(planned, self.raw(planned, fetched)?, self.rows).map_err(|fault| self.fail(fault, planned))
@@ -130,7 +141,7 @@ impl PageRead {
             take(&mut columns, planned)?;
         }
         let page = columns.finish(self.rows, self.blank_lines).map_err(|fault| self.fail_whole(fault))?;
-        Ok(Some(self.pick(page)))
+        Ok(Some(self.pick(page, passing.as_deref())))
     }
 
     /// Returns the timestamps of the rows that [`PageRead::decode`] returns, in order, at a fraction of its cost.
@@ -140,7 +151,8 @@ impl PageRead {
     pub fn timestamps(&self, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
         self.check_encoding()?;
         let all = self.all_timestamps(fetched)?;
-        Ok(self.selected_ranges(&all).into_iter().flat_map(|(_, range)| &all[range]).copied().collect())
+        let selected = self.selected_ranges(&all, self.passing(fetched)?.as_deref());
+        Ok(selected.into_iter().flat_map(|(_, range)| &all[range]).copied().collect())
     }
 
     /// Restricts the read to rows in `times`.
@@ -175,6 +187,16 @@ impl PageRead {
         numbers::take(planned.chunk.encoding, &raw, self.rows).map_err(|fault| self.fail(fault, planned))
     }
 
+    /// Decodes a metadata chunk, without expanding its dictionary.
+    fn metadata_values(&self, planned: &PlannedChunk, fetched: &[Bytes]) -> Result<MetadataValues, SegmentError> {
+        let raw = self.raw(planned, fetched)?;
+        let values = match planned.chunk.encoding {
+            column::DICTIONARY => Dictionary::take(&raw, self.rows).map(MetadataValues::Coded),
+            encoding => column::take_values(encoding, &raw, self.rows).map(MetadataValues::Plain),
+        };
+        values.map_err(|fault| self.fail(fault, planned))
+    }
+
     fn all_timestamps(&self, fetched: &[Bytes]) -> Result<Vec<i64>, SegmentError> {
         self.numbers(self.chunk(Column::Timestamps).ok_or_else(|| self.fail_whole(NO_TIMESTAMPS))?, fetched)
     }
@@ -200,16 +222,18 @@ impl PageRead {
         fault.within(&self.section, format!("page {} {column}", self.page), planned.offset)
     }
 
-    /// Returns the selected rows within the time ranges, given the page's `timestamps`.
-    fn selected_ranges(&self, timestamps: &[i64]) -> Vec<(&Labels, Range<usize>)> {
+    /// Returns the selected rows within the time ranges, given the page's `timestamps` and its `passing` rows.
+    fn selected_ranges(&self, timestamps: &[i64], passing: Option<&[bool]>) -> Vec<(&Labels, Range<usize>)> {
         let mut picked: Vec<(&Labels, Range<usize>)> = Vec::with_capacity(self.selection.len());
         for (labels, range) in &self.selection {
             let mut rest = range.clone();
             for (from, to) in self.times.stretches() {
                 let start = rest.start + timestamps[rest.clone()].partition_point(|&t| t < from.0);
                 let end = start + timestamps[start..rest.end].partition_point(|&t| is_before(t, *to));
-                if start < end {
-                    picked.push((labels, start..end));
+                match passing {
+                    None if start < end => picked.push((labels, start..end)),
+                    None => {}
+                    Some(passing) => picked.extend(true_ranges(passing, start..end).map(|range| (labels, range))),
                 }
                 rest.start = end;
                 if rest.is_empty() {
@@ -221,8 +245,8 @@ impl PageRead {
     }
 
     /// Picks the selected rows within the time ranges from `page`, which has all rows and no runs.
-    fn pick(&self, page: Rows) -> Rows {
-        let picked = self.selected_ranges(&page.timestamps);
+    fn pick(&self, page: Rows, passing: Option<&[bool]>) -> Rows {
+        let picked = self.selected_ranges(&page.timestamps, passing);
         let (Some(first), Some(last)) = (picked.first(), picked.last()) else { return Rows::default() };
         let all = first.1.start..last.1.end;
         let contiguous = picked.windows(2).all(|w| w[0].1.end == w[1].1.start);

@@ -129,7 +129,8 @@ impl<'a> Dictionary<'a> {
 
 /// Decodes the output of [`encode_streams`].
 pub(crate) fn decode_streams(bytes: &[u8]) -> Result<(Vec<StreamMeta>, LabelTable), Fault> {
-    let (streams, labels) = streams(&mut Reader::new(bytes)).ok_or(Fault::Malformed("streams table"))?;
+    let (streams, mut labels) = streams(&mut Reader::new(bytes)).ok_or(Fault::Malformed("streams table"))?;
+    labels.find_demoted();
     if streams.windows(2).all(|w| w[0].labels < w[1].labels) {
         Ok((streams, labels))
     } else {

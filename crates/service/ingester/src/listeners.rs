@@ -10,7 +10,7 @@ use std::sync::{
 
 use hashbrown::HashMap;
 use parking_lot::{Mutex, RwLock};
-use skald_logql::Matcher;
+use skald_logql::{Matcher, demoted};
 use skald_memory::{Memory, Part, Share};
 use skald_model::{StreamBatch, TenantId};
 use skald_wire::RpcError;
@@ -102,7 +102,7 @@ impl Listeners {
         let listeners = self.listeners.read();
         let Some(listeners) = listeners.as_ref().and_then(|l| l.get(tenant)) else { return };
         for listener in listeners {
-            for batch in batches.iter().filter(|b| listener.matchers.iter().all(|m| m.matches(b.labels()))) {
+            for batch in batches.iter().filter(|b| demoted::may_match(&listener.matchers, b.labels())) {
                 let bytes = batch.bytes().len() as u64;
                 if listener.backlog.try_reserve(bytes) {
                     match listener.batches.try_send(batch.clone()) {
@@ -118,7 +118,7 @@ impl Listeners {
         }
     }
 
-    /// Registers a listener for the tenant's streams that satisfy `matchers`. Fails during shutdown.
+    /// Registers a listener for the tenant's streams that may satisfy `matchers`. Fails during shutdown.
     pub(crate) fn subscribe(&self, tenant: TenantId, matchers: Vec<Matcher>) -> Result<Subscription, RpcError> {
         let (batches, receiver) = mpsc::channel(BATCHES_MAX);
         let backlog = Arc::new(Backlog {

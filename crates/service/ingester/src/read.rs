@@ -6,11 +6,16 @@
 mod labels;
 mod limited;
 mod query;
+mod restored;
 mod rows;
 
 use std::collections::BTreeMap;
 
-use skald_logql::{Matcher, parse_matchers_allow_empty};
+use skald_logql::{
+    Matcher,
+    demoted::{self, Listing},
+    parse_matchers_allow_empty,
+};
 use skald_memtable::{SortedBatches, StreamRows, join};
 use skald_model::{Labels, Rows, StreamRange, TimeSet, Timestamp};
 use skald_segment::{Merge, RowSource, merge};
@@ -21,6 +26,7 @@ pub(crate) use labels::labels;
 #[cfg(test)]
 pub(crate) use limited::limited;
 pub(crate) use query::query;
+use restored::Split;
 pub(crate) use rows::{EncodedParts, select_rows};
 
 use crate::{
@@ -62,8 +68,9 @@ impl RowSelector {
         Ok(Self { streams, ..self })
     }
 
+    /// Returns whether a stream may have selected rows. [`select_rows`] tests its demoted labels.
     pub(crate) fn matches(&self, labels: &Labels) -> bool {
-        self.streams.contains(labels) && self.matchers.iter().all(|m| m.matches(labels))
+        self.streams.contains(labels) && demoted::may_match(&self.matchers, labels)
     }
 }
 
@@ -114,15 +121,23 @@ impl Selected {
 
 /// Finds the data that may contain rows of `selector`.
 pub(crate) fn select(snapshot: &Snapshot, selector: &RowSelector) -> Result<Selected, FileError> {
-    let matches = |labels: &Labels| selector.matches(labels);
+    select_streams(snapshot, selector, &|labels| selector.matches(labels))
+}
+
+/// Like [`select`], for the streams that `matches` accepts.
+fn select_streams(
+    snapshot: &Snapshot,
+    selector: &RowSelector,
+    matches: &dyn Fn(&Labels) -> bool,
+) -> Result<Selected, FileError> {
     let (mut selections, mut files) = (Vec::new(), Vec::new());
     for frozen in &snapshot.frozen {
         match frozen.backing() {
-            Backing::Memory(m) => selections.push(m.select(&selector.tenant, &matches, selector.from, selector.to)),
-            Backing::File(file) => files.extend(file.rows(&selector.tenant, &matches, selector.from, selector.to)?),
+            Backing::Memory(m) => selections.push(m.select(&selector.tenant, matches, selector.from, selector.to)),
+            Backing::File(file) => files.extend(file.rows(&selector.tenant, matches, selector.from, selector.to)?),
         }
     }
-    selections.push(snapshot.active.select(&selector.tenant, &matches, selector.from, selector.to));
+    selections.push(snapshot.active.select(&selector.tenant, matches, selector.from, selector.to));
     Ok(Selected { streams: join(selections), files })
 }
 
@@ -142,7 +157,8 @@ pub(crate) fn streams(snapshot: &Snapshot, selector: &RowSelector) -> Result<Vec
         info.min_ns = info.min_ns.min(min.0);
         info.max_ns = info.max_ns.max(max.0);
     };
-    let matches = |labels: &Labels| selector.matches(labels);
+    let split = Split::new(selector, demoted::is_in);
+    let matches = |labels: &Labels| split.is_listed_as_stored(labels);
     let mut memtables = vec![snapshot.active.clone()];
     for frozen in &snapshot.frozen {
         match frozen.backing() {
@@ -160,6 +176,10 @@ pub(crate) fn streams(snapshot: &Snapshot, selector: &RowSelector) -> Result<Vec
             add(&stream.labels, stream.rows, stream.raw_bytes, stream.min, stream.max);
         }
     }
+    let mut listing = Listing::new(None);
+    split.restore(snapshot, selector.from, |stored, stream| {
+        add(&listing.entry(stored, stream.labels), stream.rows, stream.raw_bytes, stream.min, stream.max);
+    })?;
     Ok(found.into_values().collect())
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
-use skald_logql::{Pipeline, parse_log_selector_allow_empty};
+use skald_logql::{Matcher, Pipeline, parse_log_selector_allow_empty};
 use skald_model::{Rows, StreamBatch, TenantId, Timestamp};
 use skald_server::Workers;
 use skald_wire::{RpcError, api::RpcStream, labels_to_bytes, pb};
@@ -31,16 +31,22 @@ pub(crate) fn tail(
     let log = parse_log_selector_allow_empty(&request.query).map_err(|e| RpcError::Invalid(e.to_string()))?;
     let pipeline = Pipeline::compile(&log, now).map_err(|e| RpcError::Invalid(e.to_string()))?;
     let Subscription { receiver, backlog } = listeners.subscribe(tenant, log.matchers.clone())?;
-    let state = Some((receiver, pipeline, backlog, workers));
+    let state = Some((receiver, Filter { matchers: log.matchers, pipeline }, backlog, workers));
     Ok(stream::unfold(state, next_parts).flat_map(stream::iter).boxed())
 }
 
+/// The compiled query of a tail.
+struct Filter {
+    matchers: Vec<Matcher>,
+    pipeline: Pipeline,
+}
+
 type Parts = Vec<Result<pb::TailPart, RpcError>>;
-type TailState = Option<(mpsc::Receiver<StreamBatch>, Pipeline, Arc<Backlog>, Workers)>;
+type TailState = Option<(mpsc::Receiver<StreamBatch>, Filter, Arc<Backlog>, Workers)>;
 
 /// Waits for a batch, then turns it and the batches queued behind it into parts (usually one).
 async fn next_parts(state: TailState) -> Option<(Parts, TailState)> {
-    let (mut receiver, mut pipeline, backlog, workers) = state?;
+    let (mut receiver, mut filter, backlog, workers) = state?;
     loop {
         let mut batches = vec![receiver.recv().await?];
         let mut bytes = batches[0].bytes().len();
@@ -54,24 +60,24 @@ async fn next_parts(state: TailState) -> Option<(Parts, TailState)> {
         backlog.release(bytes as u64);
         // Batches are dropped only while others are queued, so there is always a part to report them.
         let lost = std::mem::take(&mut *backlog.dropped.lock());
-        let result = on_worker(&workers, move |_| parts(&batches, &lost, &mut pipeline).map(|parts| (parts, pipeline)));
+        let result = on_worker(&workers, move |_| parts(&batches, &lost, &mut filter).map(|parts| (parts, filter)));
         let (parts, returned) = match result.await {
             Ok(result) => result,
             Err(error) => return Some((vec![Err(error)], None)),
         };
-        pipeline = returned;
+        filter = returned;
         if !parts.is_empty() {
-            return Some((parts.into_iter().map(Ok).collect(), Some((receiver, pipeline, backlog, workers))));
+            return Some((parts.into_iter().map(Ok).collect(), Some((receiver, filter, backlog, workers))));
         }
     }
 }
 
-/// Filters the new and the dropped rows through the pipeline and encodes them as parts.
-fn parts(batches: &[StreamBatch], lost: &Dropped, pipeline: &mut Pipeline) -> Result<Vec<pb::TailPart>, RpcError> {
+/// Filters the new and the dropped rows and encodes them as parts.
+fn parts(batches: &[StreamBatch], lost: &Dropped, filter: &mut Filter) -> Result<Vec<pb::TailPart>, RpcError> {
     let mut scratch = Vec::new();
     let mut selected = |batches: &[StreamBatch]| {
         let rows: Rows = batches.iter().map(StreamBatch::rows).collect();
-        select_rows(rows, Some(&mut *pipeline), &mut scratch)
+        select_rows(rows, &filter.matchers, Some(&mut filter.pipeline), &mut scratch)
     };
     let rows = selected(batches)?;
     let lost_rows = selected(&lost.batches)?;

@@ -1,6 +1,7 @@
 //! Tests of whole ingesters, on a simulated disk and an in-memory bucket.
 
 mod crash;
+mod demoted;
 mod disk_full;
 mod flush;
 mod limits;

@@ -11,7 +11,7 @@ mod minutes;
 use std::{ops::Range, sync::Arc};
 
 use skald_logql::{RangeNeed, RowCounts};
-use skald_model::{Labels, Rows, RowsBuilder, TimeSet, Timestamp};
+use skald_model::{DEMOTED_VALUE, Labels, Rows, RowsBuilder, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_segment::{Histogram, SectionIndex};
 
@@ -28,10 +28,21 @@ pub(crate) struct SectionCounts {
     pub(crate) rest: Vec<(Vec<bool>, TimeSet)>,
 }
 
-/// Returns whether the section's index has all the data that the query uses.
+/// Returns whether the section's index has all the data that the query uses, except in streams that [`needs_rows`].
 pub(crate) fn can_count(index: &SectionIndex, need: &RangeNeed) -> bool {
-    let other = |key: &str| key != Histogram::LEVEL_KEY && uses_label(need, key);
+    let is_demoted = |key: &str| index.labels().demoted().iter().any(|name| **name == *key);
+    let other = |key: &str| key != Histogram::LEVEL_KEY && uses_label(need, key) && !is_demoted(key);
     need.takes_counts && !(need.needs_metadata && index.metadata_keys().iter().any(|key| other(key)))
+}
+
+/// Returns whether the query depends on a stream's metadata under a name that the section has demoted.
+pub(crate) fn needs_rows(index: &SectionIndex, need: &RangeNeed, stream: &Labels) -> bool {
+    index.labels().demoted().iter().any(|name| match stream.get(name) {
+        Some(DEMOTED_VALUE) => uses_label(need, name) || need.selector.matchers.iter().any(|m| m.name() == &**name),
+        // Metadata that collides with a stream label is renamed.
+        Some(_) => need.needs_metadata && uses_label(need, &format!("{name}_extracted")),
+        None => need.needs_metadata && uses_label(need, name),
+    })
 }
 
 fn uses_label(need: &RangeNeed, label: &str) -> bool {
@@ -58,6 +69,29 @@ pub(crate) fn share_read(
 /// Counts the rows of the selected streams in `times`. Requires [`can_count`]. Calls `histogram` only if some stream
 /// cannot be counted as a whole.
 pub(crate) fn count(
+    index: &SectionIndex,
+    histogram: impl FnOnce() -> Option<Arc<Histogram>>,
+    need: &RangeNeed,
+    is_selected: &[bool],
+    times: &TimeSet,
+    visible: &Visible,
+) -> SectionCounts {
+    if index.labels().demoted().is_empty() {
+        return count_streams(index, histogram, need, is_selected, times, visible);
+    }
+    let split = index.streams().iter().zip(is_selected).map(|(stream, &is_selected)| {
+        let is_read = is_selected && needs_rows(index, need, &stream.labels);
+        (is_selected && !is_read, is_read)
+    });
+    let (countable, read): (Vec<bool>, Vec<bool>) = split.unzip();
+    let mut counts = count_streams(index, histogram, need, &countable, times, visible);
+    counts.rest.push((read, times.clone()));
+    counts.rest.retain(|(streams, _)| streams.contains(&true));
+    counts
+}
+
+/// Like [`count`], for streams of which none [`needs_rows`].
+fn count_streams(
     index: &SectionIndex,
     histogram: impl FnOnce() -> Option<Arc<Histogram>>,
     need: &RangeNeed,

@@ -2,14 +2,16 @@
 //!
 //! Pages are excluded by stream, time, the ranges of their metadata values, and their text filters for lines and
 //! metadata. If a filter is damaged its pages are read, so results never depend on filters.
+//!
+//! Every read of stored rows is planned here, so this is also where matchers are applied to demoted labels.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use skald_logql::{LineConditions, LogExpr, Matcher, required_values};
-use skald_model::{LineCondition, TimeSet};
-use skald_segment::{Columns, FilterPlan, PageRead, ReadPlan, SectionIndex, plan_streams};
+use skald_logql::{LineConditions, LogExpr, MatchOp, Matcher, required_values};
+use skald_model::{DEMOTED_VALUE, LineCondition, TimeSet};
+use skald_segment::{Columns, FilterPlan, PageRead, ReadPlan, RowTest, SectionIndex, plan_streams};
 use skald_server::TimeSlice;
 
 use crate::{
@@ -26,12 +28,14 @@ const SECTIONS_AT_ONCE: usize = 16;
 /// Maximum number of metadata values to check per page. More would hardly exclude more pages.
 const VALUES_MAX: usize = 16;
 
-/// Conditions that a query's stages put on stored rows. Derived once and applied to each section.
+/// Conditions that a query puts on stored rows. Derived once and applied to each section.
 pub(crate) struct PageFilter {
     /// Conditions on lines.
     conditions: LineConditions,
     /// Required values, which a row may have as metadata or as stream labels.
     values: Vec<Matcher>,
+    /// The matchers of the selector, for streams that have demoted their labels.
+    tests: Vec<RowTest>,
 }
 
 /// Selected streams and times of a section.
@@ -119,7 +123,9 @@ async fn prune_part<'a>(
     columns: &Columns,
 ) -> Result<Remaining<'a>, Failure> {
     let (index, page_filter, columns) = (section.index.clone(), page_filter.clone(), columns.clone());
-    let plan = move |_: &TimeSlice| Ok(page_filter.plan(&index, plan_streams(&index, &is_selected, &times, &columns)));
+    let plan = move |_: &TimeSlice| {
+        Ok(page_filter.plan(&index, &is_selected, plan_streams(&index, &is_selected, &times, &columns)))
+    };
     let Planned { mut pages, condition, planned_bytes, mut skipped, filters } =
         on_thread(&attempt.workers, plan).await?;
     if let Some(filters) = filters {
@@ -142,20 +148,28 @@ async fn prune_part<'a>(
 impl PageFilter {
     /// Derives the conditions of `expr`.
     pub(crate) fn of(expr: &LogExpr) -> Self {
-        let values = required_values(expr).into_iter().take(VALUES_MAX).cloned().collect();
-        Self { conditions: LineConditions::of(expr), values }
+        let equal = expr.matchers.iter().filter(|matcher| matcher.op() == MatchOp::Eq && !matcher.matches_empty());
+        let values = required_values(expr).into_iter().chain(equal).take(VALUES_MAX).cloned().collect();
+        let tests = expr.matchers.iter().map(|matcher| {
+            let owned = matcher.clone();
+            RowTest::new(matcher.name(), move |value| owned.matches_bytes(value))
+        });
+        Self { conditions: LineConditions::of(expr), values, tests: tests.collect() }
     }
 
     /// Prunes pages with the index alone, and plans the reads of the text filters.
-    fn plan(&self, index: &SectionIndex, read: ReadPlan) -> Planned {
+    fn plan(&self, index: &SectionIndex, is_selected: &[bool], read: ReadPlan) -> Planned {
         let planned = read.pages.len();
         let planned_bytes = read.pages.iter().map(PageRead::bytes).sum();
         let condition = Arc::new(self.condition(index));
-        let (metadata, mut pages) = (self.metadata(index), read.pages);
+        let (metadata, mut pages) = (self.metadata(index, is_selected), read.pages);
         pages.retain(|read| {
             let page = &index.pages()[read.page as usize];
             metadata.iter().all(|(key, value)| index.may_hold(page, key, value.as_bytes()))
         });
+        if !index.labels().demoted().is_empty() {
+            pages.iter_mut().for_each(|page| page.select_rows(&self.tests));
+        }
         let filters = FilterPlan::with_values(index, &condition, &metadata, &pages);
         let skipped = Skipped {
             by_time: read.skipped_by_time,
@@ -167,9 +181,16 @@ impl PageFilter {
     }
 
     /// Returns the metadata keys and values that matching rows of a section must have.
-    fn metadata(&self, index: &SectionIndex) -> Vec<(&str, &str)> {
-        // If a stream label has the same name, rows can match without the metadata.
-        let is_label = |name: &str| index.labels().names().iter().any(|label| **label == *name);
+    fn metadata(&self, index: &SectionIndex, is_selected: &[bool]) -> Vec<(&str, &str)> {
+        let lists = |names: &[Arc<str>], name: &str| names.iter().any(|other| **other == *name);
+        // If an ordinary stream label has the same name, rows can match without the metadata.
+        let is_label = |name: &str| {
+            if !lists(index.labels().demoted(), name) {
+                return lists(index.labels().names(), name);
+            }
+            let mut selected = index.streams().iter().zip(is_selected).filter(|(_, is_selected)| **is_selected);
+            selected.any(|(stream, _)| stream.labels.get(name).is_some_and(|value| value != DEMOTED_VALUE))
+        };
         self.values.iter().map(|value| (value.name(), value.value())).filter(|(name, _)| !is_label(name)).collect()
     }
 

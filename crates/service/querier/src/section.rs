@@ -5,7 +5,7 @@ use std::{collections::HashMap, ops::Range, sync::Arc};
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_blob::{RANGE_JOIN_BYTES_MAX, RANGE_JOIN_GAP_BYTES, join_ranges};
 use skald_logql::{MatchOp, Matcher};
-use skald_model::{SERVICE_NAME_LABEL, StreamRange, TenantId};
+use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, StreamRange, TenantId};
 use skald_segment::{LabelTest, SectionEntry, SectionIndex, StreamMeta};
 use skald_server::TimeSlice;
 use skald_wire::pb;
@@ -30,6 +30,14 @@ pub(crate) struct Section {
     pub(crate) unfolded: bool,
 }
 
+impl Section {
+    /// Returns the writer that flushed the section, or `None` if it is folded.
+    pub(crate) fn replica(&self) -> Option<String> {
+        let writer = || self.entry.sources.iter().next().map(|(writer, _)| writer.to_string()).unwrap_or_default();
+        self.unfolded.then(writer)
+    }
+}
+
 /// A section with the streams that a query selects.
 pub(crate) struct Selected {
     pub(crate) section: Section,
@@ -45,7 +53,8 @@ impl Selected {
     }
 }
 
-/// Returns the sections that have streams in `range` matching all matchers.
+/// Returns the sections that have streams in `range` matching all matchers. Demoted labels are tested later, when
+/// [`crate::prune`] plans the pages.
 ///
 /// # Errors
 /// If the task is cancelled.
@@ -99,7 +108,8 @@ fn may_hold(entry: &SectionEntry, matchers: &[Matcher], range: &StreamRange) -> 
         _ => first != last || matcher.matches_value(first),
     };
     let mut of_service = matchers.iter().filter(|matcher| matcher.name() == SERVICE_NAME_LABEL);
-    range.overlaps(&entry.first, &entry.last) && of_service.all(passes)
+    let may_be_demoted = (first..=last).contains(&DEMOTED_VALUE);
+    range.overlaps(&entry.first, &entry.last) && (may_be_demoted || of_service.all(passes))
 }
 
 /// Maximum bytes of lines in the sections of a task that can be split by time. The indexes of more would evict each
@@ -229,6 +239,8 @@ mod tests {
             ("b", "d", "{service_name=~\"x.*\"}", true),
             ("b", "b", "{service_name=~\"x.*\"}", false),
             ("b", "b", "{service_name!=\"b\"}", false),
+            ("A", "b", "{service_name=\"x\"}", true),
+            ("__demoted__", "__demoted__", "{service_name=~\"x.*\"}", true),
         ];
         for (first, last, matchers, opened) in cases {
             let found = parse_matchers_allow_empty(matchers).unwrap();

@@ -15,6 +15,7 @@ pub(crate) use fetching::{Fetching, decode_part, next_fetch};
 use std::{collections::VecDeque, sync::Arc};
 
 use bytes::Bytes;
+use skald_logql::demoted;
 use skald_model::{LineCondition, Rows};
 use skald_segment::{PageRead, RowSource};
 use skald_server::Workers;
@@ -126,7 +127,7 @@ pub(crate) enum Content {
     Whole,
     /// Stubs instead of lines, see [`Rows::stubs`]. Ingesters send them on request.
     Stubs {
-        /// Whether metadata is kept.
+        /// Whether metadata is kept, besides the values of demoted labels.
         metadata: bool,
     },
 }
@@ -158,7 +159,7 @@ impl FetchedSource {
                 let rows = page.decode(&self.counters)?;
                 Some(match self.content {
                     Content::Whole => rows,
-                    Content::Stubs { metadata } => rows.stubs(metadata),
+                    Content::Stubs { metadata } => demoted::stubs(&rows, metadata),
                 })
             }
         })

@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt, stream::FuturesUnordered};
 use skald_logql::{Matcher, only_values};
-use skald_model::{CommitVector, TenantId};
+use skald_model::{CommitVector, DEMOTED_VALUE, TenantId};
 use skald_wire::{RpcError, api::GatewayApi, pb};
 
 use crate::{
@@ -72,6 +72,9 @@ pub(crate) async fn fetch(
     Err(Failure::from(last_error))
 }
 
+/// Returns the values that a stored stream can have if some of its rows satisfy `matcher`, provided that they are few.
 fn label_values(matcher: &Matcher) -> Option<pb::LabelValues> {
-    only_values(matcher).map(|values| pb::LabelValues { name: matcher.name().to_owned(), values })
+    let mut values = only_values(matcher)?;
+    values.push(DEMOTED_VALUE.to_owned());
+    Some(pb::LabelValues { name: matcher.name().to_owned(), values })
 }

@@ -47,6 +47,11 @@ impl Dictionary {
         self.values.len()
     }
 
+    /// The distinct values, in the order of their codes.
+    pub(crate) fn values(&self) -> impl Iterator<Item = &[u8]> {
+        self.values.iter().map(|value| &self.texts[value.clone()])
+    }
+
     #[inline]
     pub(crate) fn code(&self, row: usize) -> u8 {
         self.codes.get(row).copied().unwrap_or(0)

@@ -7,7 +7,7 @@ use skald_model::{
 
 use super::{PageRead, PlannedChunk};
 use crate::{
-    column::{self, Dictionary, MetadataValues},
+    column::{self, MetadataValues},
     error::{Fault, SegmentError},
     fields::{OpenPage, Partition, Selection},
     page::Column,
@@ -36,7 +36,8 @@ impl PageRead {
             return Ok(None);
         }
         let timestamps = self.all_timestamps(fetched)?;
-        let selected: Vec<_> = self.selected_ranges(&timestamps).into_iter().map(|(_, rows)| rows).collect();
+        let selected = self.selected_ranges(&timestamps, self.passing(fetched)?.as_deref());
+        let selected: Vec<_> = selected.into_iter().map(|(_, rows)| rows).collect();
         self.reopen(fetched, Selection::of(timestamps, &selected)).map(Some)
     }
 
@@ -152,12 +153,7 @@ impl<'a> ColumnPage<'a> {
     ) -> Result<Vec<(&'a PlannedChunk, MetadataValues)>, SegmentError> {
         let mut columns = Vec::new();
         for planned in self.read.chunks.iter().filter(|planned| planned.key.as_deref().is_some_and(&selected)) {
-            let raw = self.read.raw(planned, self.fetched)?;
-            let values = match planned.chunk.encoding {
-                column::DICTIONARY => Dictionary::take(&raw, self.read.rows).map(MetadataValues::Coded),
-                encoding => column::take_values(encoding, &raw, self.read.rows).map(MetadataValues::Plain),
-            };
-            columns.push((planned, values.map_err(|fault| self.read.fail(fault, planned))?));
+            columns.push((planned, self.read.metadata_values(planned, self.fetched)?));
         }
         Ok(columns)
     }

@@ -35,7 +35,8 @@ impl PageRead {
                 payloads.iter().map(|range| chunk.offset + range.start as u64..chunk.offset + range.end as u64),
             );
             for planned in &self.chunks {
-                let is_read = planned.key.as_deref().is_some_and(|key| reader.reads_metadata(key));
+                let is_read =
+                    planned.key.as_deref().is_some_and(|key| reader.reads_metadata(key) || self.is_tested(key));
                 if is_read || planned.chunk.column == Column::Timestamps {
                     ranges.push(planned.offset..planned.offset + planned.chunk.stored_len);
                 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use skald_model::Labels;
+use skald_model::{DEMOTED_VALUE, Labels};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{ColumnPage, PageRead};
@@ -56,13 +56,14 @@ impl ColumnPage<'_> {
     /// As [`PageRead::decode`].
     pub fn values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
         let rows = self.selection.rows().to_vec();
-        // A label renames a field of the same name, so group the streams by their label names.
-        let mut by_names: BTreeMap<Vec<&str>, (&Labels, Vec<u32>)> = BTreeMap::new();
+        // A label renames a field of the same name, so group the streams by their label names. A demoted label
+        // also hides its metadata.
+        let mut by_names: BTreeMap<Vec<(&str, bool)>, (&Labels, Vec<u32>)> = BTreeMap::new();
         for (labels, range) in &self.read.selection {
             let [start, end] =
                 [range.start, range.end].map(|at| rows.partition_point(|&row| (row as usize) < at) as u32);
             if start < end {
-                let names = labels.iter().map(|(name, _)| name).collect();
+                let names = labels.iter().map(|(name, value)| (name, value == DEMOTED_VALUE)).collect();
                 by_names.entry(names).or_insert((labels, Vec::new())).1.extend(start..end);
             }
         }
@@ -71,6 +72,9 @@ impl ColumnPage<'_> {
             let selection = self.selection.gather(&indexes);
             self.fields.values(&selection, labels, sink, &mut whole).map_err(|fault| self.fail(fault))?;
             for (planned, values) in &metadata {
+                if planned.key.as_ref().is_some_and(|key| labels.get(key) == Some(DEMOTED_VALUE)) {
+                    continue;
+                }
                 let mut field = None;
                 let mut emit = |row: usize, value: &[u8]| {
                     let name = || sink.metadata(labels, planned.key.as_deref()?);

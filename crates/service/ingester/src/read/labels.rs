@@ -1,10 +1,11 @@
 //! Label names and values of unflushed rows, collected without listing their streams.
 
+use skald_logql::demoted::Listing;
 use skald_memtable::Memtable;
 use skald_model::{LabelTexts, Labels, Timestamp};
 use skald_wire::pb;
 
-use super::{RowSelector, streams};
+use super::{RowSelector, restored::Split, streams};
 use crate::{
     flush_file::FileError,
     tables::{Backing, Snapshot},
@@ -18,7 +19,9 @@ pub(crate) fn labels(
     labels: &pb::LabelsRequest,
 ) -> Result<(Vec<String>, Vec<pb::StreamInfo>), FileError> {
     let seen_from = Timestamp(labels.seen_from_ns);
-    let matches = |labels: &Labels| selector.matches(labels);
+    let rule = Listing::new(Some(&labels.name));
+    let split = Split::new(&selector, |labels| rule.needs_rows(&selector.matchers, labels));
+    let matches = |labels: &Labels| split.is_listed_as_stored(labels);
     let from = selector.from.max(seen_from);
     let mut texts = LabelTexts::of(&labels.name);
     let mut add = |memtable: &Memtable| memtable.labels(&selector.tenant, &matches, from, selector.to, &mut texts);
@@ -33,6 +36,8 @@ pub(crate) fn labels(
     for stream in flushed_streams.iter().filter(|stream| matches(&stream.labels)) {
         texts.add(&stream.labels);
     }
+    let mut listing = Listing::new(Some(&labels.name));
+    split.restore(snapshot, from, |stored, stream| texts.add(&listing.entry(stored, stream.labels)))?;
     let unverified = match selector.from < seen_from {
         true => streams(snapshot, &RowSelector { to: selector.to.min(seen_from), ..selector })?,
         false => Vec::new(),

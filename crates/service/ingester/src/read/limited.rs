@@ -36,7 +36,7 @@ pub(crate) fn limited(
         while !is_cancelled()
             && let Some(rows) = pages.next().map_err(internal_error)?
         {
-            top.offer(&select_rows(rows, filter.as_deref_mut(), &mut scratch)?);
+            top.offer(&select_rows(rows, &selector.matchers, filter.as_deref_mut(), &mut scratch)?);
         }
     }
     let mut batches: Vec<StreamBatch> = streams.into_iter().flat_map(|s| s.batches).collect();
@@ -56,7 +56,7 @@ pub(crate) fn limited(
         };
         let selection: Vec<u32> = (0..rows.len() as u32).filter(inside).collect();
         let rows = if selection.len() == rows.len() { rows } else { rows.gather(&selection) };
-        top.offer(&select_rows(rows, filter.as_deref_mut(), &mut scratch)?);
+        top.offer(&select_rows(rows, &selector.matchers, filter.as_deref_mut(), &mut scratch)?);
     }
     Ok(top.finish())
 }

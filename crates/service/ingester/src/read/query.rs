@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::StreamExt;
-use skald_logql::{Pipeline, parse_log_selector_allow_empty};
+use skald_logql::{Pipeline, demoted, parse_log_selector_allow_empty};
 use skald_model::{Direction, Rows, TimeSet, Timestamp};
 use skald_segment::{Merge, RowSource};
 use skald_server::{TimeSlice, Workers};
@@ -137,7 +137,8 @@ impl Response {
         let internal_error = |e: FileError| RpcError::Internal(e.to_string());
         let mut scratch = Vec::new();
         while !parts.is_cancelled() {
-            let content = |rows: Rows| if self.request.lines { rows } else { rows.stubs(self.request.metadata) };
+            let content =
+                |rows: Rows| if self.request.lines { rows } else { demoted::stubs(&rows, self.request.metadata) };
             let empty = Remaining::Sorted(EncodedParts::default(), None);
             let (remaining, part) = match std::mem::replace(&mut self.remaining, empty) {
                 Remaining::All(snapshot) => {
@@ -166,7 +167,7 @@ impl Response {
                     (None, Some(mut source)) => match source.next().map_err(internal_error)? {
                         None => return Ok(None),
                         Some(rows) => {
-                            let rows = select_rows(rows, self.filter.as_mut(), &mut scratch)?;
+                            let rows = select_rows(rows, &self.selector.matchers, self.filter.as_mut(), &mut scratch)?;
                             (Remaining::Sorted(EncodedParts::new(content(rows)), Some(source)), None)
                         }
                     },

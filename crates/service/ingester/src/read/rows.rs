@@ -1,7 +1,7 @@
 //! Filtering and encoding of rows, for queries and live tails.
 
 use bytes::Bytes;
-use skald_logql::Pipeline;
+use skald_logql::{Matcher, Pipeline, demoted};
 use skald_model::Rows;
 use skald_wire::RpcError;
 
@@ -10,8 +10,14 @@ const PART_BYTES: usize = 1 << 20;
 /// Maximum number of rows in one part.
 const PART_ROWS: usize = 1 << 16;
 
-/// Returns the rows that pass `filter`.
-pub(crate) fn select_rows(rows: Rows, filter: Option<&mut Pipeline>, scratch: &mut Vec<u32>) -> Result<Rows, RpcError> {
+/// Returns the rows that satisfy `matchers` and pass `filter`. Their streams must have been selected by `matchers`.
+pub(crate) fn select_rows(
+    rows: Rows,
+    matchers: &[Matcher],
+    filter: Option<&mut Pipeline>,
+    scratch: &mut Vec<u32>,
+) -> Result<Rows, RpcError> {
+    let rows = demoted::keep_matching(matchers, rows);
     let Some(filter) = filter else { return Ok(rows) };
     filter.select(&rows, scratch).map_err(|e| RpcError::Invalid(e.to_string()))?;
     Ok(if scratch.len() == rows.len() { rows } else { rows.gather(scratch) })

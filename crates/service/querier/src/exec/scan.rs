@@ -2,8 +2,8 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use skald_logql::{FieldPlan, MetricEvaluator, RangeNeed};
-use skald_model::{MetadataColumns, Rows, StreamRange};
+use skald_logql::{FieldPlan, MetricEvaluator, RangeNeed, demoted};
+use skald_model::{Rows, StreamRange};
 use skald_retention::Visible;
 use skald_segment::{Columns, LineSelection, MetadataSelection};
 use skald_server::TimeSlice;
@@ -117,7 +117,7 @@ impl Scan {
         }
         if !self.need.needs_metadata {
             // Metadata that was read only for delete requests must not become labels.
-            rows.metadata = MetadataColumns::default();
+            rows.metadata = demoted::only_values(&rows);
         }
         rows
     }

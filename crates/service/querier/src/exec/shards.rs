@@ -103,6 +103,7 @@ fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> StreamSize
     let sizes = streams.map(|stream| {
         let size = share(Size { rows: stream.rows, bytes: stream.raw_bytes }, stream.tmin.0, stream.tmax.0, from, to);
         let bytes = size.rows * ROW_BYTES + if reads_lines { size.bytes } else { 0 };
+        let read = if counts::needs_rows(&section.index, need, &stream.labels) { 1.0 } else { read };
         (stream.labels.clone(), (bytes as f64 * read) as u64)
     });
     sizes.collect()

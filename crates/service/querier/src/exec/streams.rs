@@ -3,17 +3,25 @@
 //! The set of streams is exact. Rows and bytes are estimates, as in Loki. A stream's rows in a section are scaled by
 //! the fraction of its time span that the range covers. Unfolded rows may be duplicated across flushed objects and
 //! memtables, so only the largest replica is added to the folded rows.
+//!
+//! Streams with demoted labels are `restored` from their rows. Where they are not, these labels are left out.
 
 mod labels;
+mod restored;
+mod usage;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use skald_logql::Matcher;
+use skald_logql::{Matcher, demoted};
 use skald_model::{Labels, StreamRange, Timestamp};
 use skald_retention::Visible;
 use skald_ring::Instance;
 use skald_server::TimeSlice;
 use skald_wire::{labels_from_bytes, labels_to_bytes, pb, task::StreamsTask};
+
+use restored::Restored;
+pub(super) use usage::Size;
+use usage::Usage;
 
 use super::selector;
 use crate::{
@@ -22,40 +30,8 @@ use crate::{
     cpu::on_thread,
     error::Failure,
     ingesters,
-    section::{self, Section},
+    section::{self, Selected},
 };
-
-/// Rows and bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Size {
-    pub(super) rows: u64,
-    pub(super) bytes: u64,
-}
-
-impl Size {
-    fn add(&mut self, other: Self) {
-        self.rows += other.rows;
-        self.bytes += other.bytes;
-    }
-}
-
-/// Sizes of one stream.
-#[derive(Default)]
-struct Usage {
-    /// Folded rows, which have no duplicates.
-    folded: Size,
-    /// Unfolded rows by replica (a writer's log or an ingester).
-    replicas: BTreeMap<String, Size>,
-}
-
-impl Usage {
-    fn total(&self) -> Size {
-        let fullest = self.replicas.values().max_by_key(|size| size.rows).copied().unwrap_or_default();
-        let mut total = self.folded;
-        total.add(fullest);
-        total
-    }
-}
 
 /// The streams found so far.
 struct Found {
@@ -74,23 +50,21 @@ impl Found {
             return false;
         }
         let size = share(size, min, max, from, self.to);
-        let stream = self.uses.entry(labels).or_default();
-        match replica {
-            Some(replica) => stream.replicas.entry(replica.to_owned()).or_default().add(size),
-            None => stream.folded.add(size),
-        }
+        self.uses.entry(demoted::without(labels)).or_default().add(replica, size);
         true
     }
 }
 
 /// Ingester responses and sections that may have rows of a selection.
 struct Sources {
-    matchers: Vec<Matcher>,
     from: i64,
     to: i64,
     visible: Visible,
     in_memory: Vec<(Arc<Instance>, pb::StreamsResponse)>,
-    sections: Vec<Section>,
+    /// The sections, with the streams that are listed as they are stored.
+    sections: Vec<Selected>,
+    /// The other streams of the sections.
+    restored: Restored,
 }
 
 /// Runs a streams task.
@@ -104,7 +78,8 @@ pub(crate) async fn streams(attempt: &Attempt, task: &StreamsTask) -> Result<pb:
 
 async fn load_sources(attempt: &Attempt, task: &StreamsTask) -> Result<Sources, Failure> {
     let text = task.selector.clone();
-    let matchers = on_thread(&attempt.workers, move |_| Ok(skald_logql::parse_matchers_allow_empty(&text)?)).await?;
+    let matchers: Vec<Matcher> =
+        on_thread(&attempt.workers, move |_| Ok(skald_logql::parse_matchers_allow_empty(&text)?)).await?;
     let (Timestamp(from), Timestamp(to)) = task.range.half_open();
     let visible = attempt.visible()?;
     let seen_from_ns = visible.all_retained_since().0;
@@ -120,12 +95,20 @@ async fn load_sources(attempt: &Attempt, task: &StreamsTask) -> Result<Sources, 
     let refs = section::entries(attempt.view(range, &matchers, &responses.need).await?.sections)?;
     let sections = attempt.load_sections(refs, &matchers, &StreamRange::all()).await?;
     add(&attempt.counters.sections, sections.len() as u64);
-    Ok(Sources { matchers, from, to, visible, in_memory: responses.by_ingester, sections })
+    let select = move |time_slice: &TimeSlice| {
+        Ok((section::select(sections, &matchers, &StreamRange::all(), time_slice)?, matchers))
+    };
+    let (sections, matchers) = on_thread(&attempt.workers, select).await?;
+    let (sections, restored) = restored::read(attempt, task, matchers, sections).await?;
+    Ok(Sources { from, to, visible, in_memory: responses.by_ingester, sections, restored })
 }
 
 fn list_streams(all: Sources, time_slice: &TimeSlice) -> Result<pb::StreamsOutcome, Failure> {
-    let Sources { matchers, from, to, visible, in_memory, sections } = all;
+    let Sources { from, to, visible, in_memory, sections, restored } = all;
     let mut found = Found { visible, from, to, uses: BTreeMap::new() };
+    for (labels, usage) in restored.uses {
+        found.uses.entry(demoted::without(labels)).or_default().merge(usage);
+    }
     let mut chunks = 0;
     for (instance, pb::StreamsResponse { streams, .. }) in in_memory {
         // An ingester's memory and its flushed objects form one replica.
@@ -138,15 +121,13 @@ fn list_streams(all: Sources, time_slice: &TimeSlice) -> Result<pb::StreamsOutco
         }
         chunks += u64::from(any);
     }
-    for selected in section::select(sections, &matchers, &StreamRange::all(), time_slice)? {
+    for (number, selected) in sections.iter().enumerate() {
         time_slice.check()?;
-        let sources = &selected.section.entry.sources;
-        let writer = sources.iter().next().map(|(writer, _)| writer.to_string()).unwrap_or_default();
-        let replica = selected.section.unfolded.then_some(writer.as_str());
-        let mut any = false;
+        let replica = selected.section.replica();
+        let mut any = restored.sections.contains(&number);
         for stream in selected.streams() {
             let size = Size { rows: stream.rows, bytes: stream.raw_bytes };
-            any |= found.add(replica, stream.labels.clone(), size, stream.tmin.0, stream.tmax.0);
+            any |= found.add(replica.as_deref(), stream.labels.clone(), size, stream.tmin.0, stream.tmax.0);
         }
         chunks += u64::from(any);
     }
@@ -171,13 +152,6 @@ pub(super) fn share(size: Size, min: i64, max: i64, from: i64, to: i64) -> Size 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn replicas_count_once() {
-        let size = |rows| Size { rows, bytes: rows * 10 };
-        let replicas = BTreeMap::from([("a".to_owned(), size(5)), ("b".to_owned(), size(7))]);
-        assert_eq!(Usage { folded: size(3), replicas }.total(), size(10));
-    }
 
     #[test]
     fn shares_of_a_stream() {

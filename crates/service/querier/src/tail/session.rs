@@ -10,6 +10,7 @@ use futures::{
     SinkExt, StreamExt,
     stream::{SplitSink, SplitStream},
 };
+use skald_logql::demoted;
 use skald_memory::Share;
 use skald_model::{Rows, TenantId, Timestamp};
 use skald_server::{TailEnd, TimeSlice};
@@ -220,7 +221,8 @@ impl<'a> Session<'a> {
         for (_, row) in self.dropped.extract_if(.., |(at, _)| *at <= now) {
             // Mark the row as seen, so that it is not sent if it arrives after the report.
             if self.seen.insert((row.stream.hash64(), row.timestamp_ns, row.row_hash)) {
-                self.outbox.missed(row.timestamp_ns, row.stream);
+                // The report does not carry the values of demoted labels.
+                self.outbox.missed(row.timestamp_ns, demoted::without(row.stream));
             }
         }
     }

@@ -17,7 +17,7 @@ use skald_cache::{MemoryCache, MemoryConfig};
 use skald_config::LimitsHandle;
 use skald_logql::{LogEntries, LogEntry};
 use skald_memory::Memory;
-use skald_model::{CommitVector, Labels, Rows, RowsBuilder, TenantId, Timestamp, Writer};
+use skald_model::{CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, TenantId, Timestamp, Writer};
 use skald_ring::{INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
 use skald_runtime::Clock;
 use skald_segment::{Arrivals, Codec, Level, ObjectWriter, SectionKey, TextFilters, WriterOptions, sort_rows};
@@ -51,7 +51,7 @@ pub(super) enum Location {
     Folded,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Row {
     pub(super) app: String,
     pub(super) time: i64,
@@ -59,21 +59,29 @@ pub(super) struct Row {
     pub(super) line: Vec<u8>,
     /// Value of the metadata key `note`; empty for none.
     pub(super) note: Vec<u8>,
+    /// Stream labels besides `app`.
+    pub(super) labels: Vec<(&'static str, String)>,
+    /// Names of the `labels` that are stored demoted.
+    pub(super) demoted: Vec<&'static str>,
 }
 
 pub(super) fn row(app: &str, time: i64, arrival: u64, line: &str) -> Row {
-    Row { app: app.into(), time, arrival, line: line.into(), note: Vec::new() }
+    Row { app: app.into(), time, arrival, line: line.into(), ..Row::default() }
 }
 
 pub(super) fn to_rows<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Rows {
     let mut builder = RowsBuilder::new();
     for row in rows {
-        let labels = Labels::from_pairs([("app", row.app.as_str())]);
+        let pairs = row.labels.iter().map(|(name, value)| (*name, value.as_str()));
+        let (demoted, ordinary): (Vec<_>, Vec<_>) = pairs.partition(|(name, _)| row.demoted.contains(name));
+        let placeholders = demoted.iter().map(|(name, _)| (*name, DEMOTED_VALUE));
+        let labels = Labels::from_pairs(placeholders.chain(ordinary).chain([("app", row.app.as_str())]));
         // Some rows get metadata, depending on their arrival number.
         let trace = (row.arrival % 4 == 1).then_some(("trace", &b"1"[..]));
         let level = [None, Some(&b"info"[..]), Some(&b"error"[..])][row.arrival as usize % 3];
         let metadata = trace.into_iter().chain(level.map(|level| ("detected_level", level)));
         let metadata = metadata.chain([("note", row.note.as_slice())]);
+        let metadata = metadata.chain(demoted.iter().map(|(name, value)| (*name, value.as_bytes())));
         builder.push(&labels, Timestamp(row.time), row.arrival, &row.line, metadata);
     }
     sort_rows(vec![builder.finish()]).into_rows()

@@ -1,12 +1,11 @@
 //! Label names and values. Labels shared by many streams are visited once, so the work scales with the result.
 
-use skald_model::{LabelTexts, Timestamp};
-use skald_segment::LabelTest;
+use skald_model::{DEMOTED_VALUE, LabelTexts, Timestamp};
 use skald_server::TimeSlice;
 use skald_wire::{labels_from_bytes, pb};
 
 use super::Sources;
-use crate::{error::Failure, section::Section};
+use crate::{error::Failure, section::Selected};
 
 /// Lists the values of the label `name` in the selected streams, or all label names if `name` is empty.
 pub(super) fn list(sources: Sources, name: &str, time_slice: &TimeSlice) -> Result<pb::StreamsOutcome, Failure> {
@@ -20,20 +19,22 @@ pub(super) fn list(sources: Sources, name: &str, time_slice: &TimeSlice) -> Resu
             }
         }
     }
-    for section in &sources.sections {
+    sources.restored.uses.keys().for_each(|labels| texts.add(labels));
+    for selected in &sources.sections {
         time_slice.check()?;
-        let found = section.index.labels().texts_of(&sources.selected(section), name);
+        let found = selected.section.index.labels().texts_of(&sources.selected(selected), name);
         found.into_iter().for_each(|text| texts.add_text(text));
     }
-    Ok(pb::StreamsOutcome { streams: Vec::new(), chunks: 0, labels: texts.into_sorted() })
+    let mut labels = texts.into_sorted();
+    // Values beyond the limit of a listing arrive as the placeholder.
+    labels.retain(|text| name.is_empty() || text != DEMOTED_VALUE);
+    Ok(pb::StreamsOutcome { streams: Vec::new(), chunks: 0, labels })
 }
 
 impl Sources {
     /// Returns, for each stream of a section, whether it matches and has visible rows in the range.
-    fn selected(&self, section: &Section) -> Vec<bool> {
-        let tests: Vec<_> = self.matchers.iter().map(|m| (m.name(), |value: &str| m.matches_value(value))).collect();
-        let tests: Vec<LabelTest<'_>> = tests.iter().map(|(name, test)| (*name, test as _)).collect();
-        let mut selected = section.index.labels().select(&tests);
+    fn selected(&self, Selected { section, is_selected }: &Selected) -> Vec<bool> {
+        let mut selected = is_selected.clone();
         let all_retained_since = self.visible.all_retained_since();
         for (selected, stream) in selected.iter_mut().zip(section.index.streams()) {
             *selected = *selected

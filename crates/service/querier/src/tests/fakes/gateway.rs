@@ -47,7 +47,9 @@ impl GatewayApi for FakeGateway {
         for FakeSection { section, entry, position } in &self.sections {
             let shown = !faults.lags || position.as_ref().is_none_or(|(writer, seq)| need.get(writer) >= *seq);
             let inside = entry.overlaps(Timestamp(request.from_ns), Timestamp(request.to_ns));
-            if shown && inside && entry.key.tenant.as_str() == request.tenant {
+            let has =
+                |label: &pb::LabelValues| label.values.iter().any(|value| entry.labels.may_have(&label.name, value));
+            if shown && inside && request.labels.iter().all(has) && entry.key.tenant.as_str() == request.tenant {
                 sections.push(section.clone());
             }
         }

@@ -9,7 +9,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::StreamExt;
 use parking_lot::Mutex;
-use skald_model::{CommitVector, LabelTexts, Labels, Rows};
+use skald_logql::demoted;
+use skald_model::{CommitVector, LabelTexts, Labels, Rows, RowsBuilder};
 use skald_wire::{
     RpcError,
     api::{IngesterApi, RpcStream},
@@ -71,13 +72,24 @@ impl FakeIngester {
         let matchers = skald_logql::parse_matchers_allow_empty(&selection.matchers).unwrap();
         let mut chosen = Vec::new();
         for (labels, range) in self.rows.streams() {
-            if matchers.iter().all(|m| m.matches(labels)) {
+            if demoted::may_match(&matchers, labels) {
                 let inside = |i: &usize| (selection.from_ns..selection.to_ns).contains(&self.rows.timestamps[*i]);
                 chosen.extend(range.filter(inside).map(|i| i as u32));
             }
         }
-        self.rows.gather(&chosen)
+        demoted::keep_matching(&matchers, self.rows.gather(&chosen))
     }
+}
+
+/// Returns `rows` under their original streams.
+fn restored(rows: &Rows) -> Rows {
+    let mut builder = RowsBuilder::new();
+    for (stored, range) in rows.streams() {
+        for (labels, indexes) in demoted::restore(stored, &rows.metadata, range.start as u32..range.end as u32) {
+            indexes.into_iter().for_each(|row| builder.push_row(&labels, rows, row as usize));
+        }
+    }
+    builder.finish()
 }
 
 /// Guard that counts one hanging query.
@@ -110,7 +122,7 @@ impl IngesterApi for FakeIngester {
             return std::future::pending().await;
         }
         let rows = self.select(&request.selection.unwrap());
-        let rows = if request.lines { rows } else { rows.stubs(request.metadata) };
+        let rows = if request.lines { rows } else { demoted::stubs(&rows, request.metadata) };
         let times = rows.timestamps.iter().map(|t| pb::TimeStretch { from_ns: *t, to_ns: t + 1 }).collect();
         let need = Some(pb::CommitVector::from(&self.need));
         let mut parts = vec![Ok(pb::QueryRowsPart { need, rows: Bytes::new(), times })];
@@ -128,7 +140,7 @@ impl IngesterApi for FakeIngester {
 
     async fn streams(&self, selection: pb::Selection) -> Result<pb::StreamsResponse, RpcError> {
         self.check()?;
-        let rows = self.select(&selection);
+        let rows = restored(&self.select(&selection));
         let info = |(labels, range): (&Labels, std::ops::Range<usize>)| pb::StreamInfo {
             labels: labels_to_bytes(labels),
             rows: range.len() as u64,

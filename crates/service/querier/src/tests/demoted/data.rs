@@ -1,0 +1,159 @@
+//! Seeded rows and queries.
+
+use skald_limits::{Limits, LimitsTable};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::tests::{
+    counting::MINUTE,
+    fakes::{Location, Row, WINDOW, World, row},
+    mixed_locations,
+};
+
+const ROWS: usize = 900;
+/// A time after the last row.
+pub(super) const END: i64 = WINDOW + 200 * MINUTE;
+
+/// The same rows with ordinary labels, and with demoted labels in several layouts.
+pub(super) struct Worlds {
+    pub(super) ordinary: World,
+    pub(super) demoted: [(&'static str, World); 4],
+}
+
+impl Worlds {
+    pub(super) async fn new(seed: u64) -> Self {
+        let mut random = Random(seed);
+        let rows: Vec<Row> = (0..ROWS).map(|i| random.row(i)).collect();
+        let ordinary = rows.iter().map(|row| (Row { demoted: Vec::new(), ..row.clone() }, vec![Location::Memory(0)]));
+        let at = async |locations: fn(usize) -> Vec<Location>| {
+            World::new(&rows.iter().cloned().zip((0..).map(locations)).collect::<Vec<_>>()).await
+        };
+        let demoted = [
+            ("memory", at(|_| vec![Location::Memory(0)]).await),
+            ("flushed", at(|_| vec![Location::Flushed(0)]).await),
+            ("folded", at(|_| vec![Location::Folded]).await),
+            ("mixed", at(|i| if i < ROWS / 3 { vec![Location::Folded] } else { mixed_locations(i) }).await),
+        ];
+        let worlds = Self { ordinary: World::new(&ordinary.collect::<Vec<_>>()).await, demoted };
+        for world in worlds.all() {
+            world
+                .executor
+                .cluster
+                .limits
+                .replace(LimitsTable::new(Limits { max_query_series: 0, ..Limits::default() }));
+        }
+        worlds
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &World> {
+        self.demoted.iter().map(|(_, world)| world).chain([&self.ordinary])
+    }
+}
+
+const MATCHERS: [&str; 17] = [
+    r#"app="a""#,
+    r#"app=~"b|c""#,
+    r#"app=~".+""#,
+    r#"pod="p1""#,
+    r#"pod!="p2""#,
+    r#"pod=~"p[0-2]""#,
+    r#"pod=~"p0|p3""#,
+    r#"pod!~"p1|p3""#,
+    r#"pod=~".+""#,
+    r#"pod="""#,
+    r#"pod=~"_.*|p2""#,
+    r#"ns!="secret""#,
+    r#"ns="prod""#,
+    r#"ns!="__demoted__""#,
+    r#"service_name="web""#,
+    r#"service_name!~"w.*""#,
+    r#"shard="2""#,
+];
+
+const STAGES: [&str; 16] = [
+    "",
+    "",
+    "",
+    r#"|= "7""#,
+    r#"| pod="p1""#,
+    r#"| pod_extracted="""#,
+    r#"| detected_level="error" | shard > 1"#,
+    "| json | drop __error__, __error_details__",
+    r#"| logfmt | pod_extracted="in1""#,
+    r#"| logfmt | pod=~"p1|in0""#,
+    r#"| json ns="status" | __error__="""#,
+    r#"| pattern "pod=<pod> <_>""#,
+    "| drop pod, trace",
+    r#"| keep ns, pod="p2""#,
+    r#"| label_format pod=ns, was="{{.shard}}""#,
+    r#"| line_format "{{.pod}} {{.ns}}" |= "p1""#,
+];
+
+/// Queries with `$` for a log query and `@` for a range.
+const METRICS: [&str; 16] = [
+    "count_over_time($ [@])",
+    "sum(count_over_time($ [@]))",
+    "sum(bytes_over_time($ [@]))",
+    "sum by (app) (rate($ [@]))",
+    "sum by (pod) (count_over_time($ [@]))",
+    "sum by (ns, detected_level) (bytes_over_time($ [@]))",
+    "sum by (pod_extracted) (count_over_time($ [@]))",
+    "sum by (status) (count_over_time($ [@]))",
+    "sum without (pod, took) (count_over_time($ [@]))",
+    "count by (service_name) (count_over_time($ [@]))",
+    "absent_over_time($ [@])",
+    "sum by (ns) (sum_over_time($ | unwrap shard [@]))",
+    r#"avg_over_time($ | logfmt | keep pod, took | unwrap took | __error__="" [@])"#,
+    r#"max_over_time($ | logfmt | unwrap took | __error__="" [@]) by (pod)"#,
+    r#"last_over_time($ | logfmt | unwrap took | __error__="" [@]) by (ns)"#,
+    r#"quantile_over_time(0.5, $ | logfmt | unwrap took | __error__="" [@]) without (shard, pod_extracted)"#,
+];
+
+/// A seeded generator.
+pub(super) struct Random(pub(super) u64);
+
+impl Random {
+    pub(super) fn below(&mut self, bound: usize) -> usize {
+        self.0 = xxh3_64(&self.0.to_le_bytes());
+        self.0 as usize % bound
+    }
+
+    pub(super) fn pick<T: Clone>(&mut self, items: &[T]) -> T {
+        items[self.below(items.len())].clone()
+    }
+
+    /// Generates row `i`. The lines have fields that collide with the labels.
+    fn row(&mut self, i: usize) -> Row {
+        let (app, inner, took) = (self.pick(&["a", "b", "c"]), self.below(2), self.below(100));
+        let line = match app {
+            "a" => format!(r#"{{"status":{},"pod":"in{inner}","took":{took}}}"#, self.pick(&[200, 404])),
+            _ => format!("pod=in{inner} took={took}"),
+        };
+        let mut labels = vec![
+            ("ns", self.pick(&["prod", "dev", "secret"]).to_owned()),
+            ("service_name", self.pick(&["web", "db"]).to_owned()),
+            ("shard", (1 + self.below(2)).to_string()),
+        ];
+        labels.extend((self.below(6) > 0).then(|| ("pod", format!("p{}", self.below(4)))));
+        // A stream is demoted always, for a period, or row by row.
+        let demoted = match app {
+            "a" => vec!["pod", "ns", "shard", "service_name"],
+            "b" if i > ROWS / 2 => vec!["pod", "shard", "service_name"],
+            "c" if self.below(3) > 0 => vec!["ns", "pod", "shard"],
+            _ => Vec::new(),
+        };
+        Row { labels, demoted, ..row(app, WINDOW + MINUTE + i as i64 * 13_000_000_007, i as u64, &line) }
+    }
+
+    pub(super) fn selector(&mut self) -> String {
+        let matchers: Vec<&str> = (0..=self.below(2)).map(|_| self.pick(&MATCHERS)).collect();
+        format!("{{{}}}", matchers.join(", "))
+    }
+
+    pub(super) fn log_query(&mut self) -> String {
+        format!("{} {}", self.selector(), self.pick(&STAGES))
+    }
+
+    pub(super) fn metric_query(&mut self) -> String {
+        self.pick(&METRICS).replace('@', self.pick(&["4h", "20m", "90s"])).replace('$', &self.log_query())
+    }
+}
