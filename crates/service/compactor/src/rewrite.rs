@@ -46,7 +46,7 @@ use crate::{
     config::CompactorConfig,
     error::CompactError,
     ids::RandomIds,
-    rules::{LimitsOf, Removed, Rules, class},
+    rules::{LimitsOf, Removed, Rules},
 };
 
 /// Bytes of lines and metadata merged at once, duplicates included: a few dozen pages.
@@ -123,7 +123,10 @@ impl Rewriter {
         let inputs = groups.iter().flat_map(|group| group.inputs.iter().chain(&group.existing));
         let ranges = inputs.map(|input| (&input.object, &input.section.data, &input.section.index));
         let reader = Reader::new(self.settings.store.clone(), self.damage.clone(), ranges);
-        self.rewrite_groups(&reader, groups, rules, created).await.inspect_err(|error| self.damage.record(error))
+        // The future holds a whole pack writer. Unboxed, its copies in the callers' frames can overflow the stack.
+        Box::pin(self.rewrite_groups(&reader, groups, rules, created))
+            .await
+            .inspect_err(|error| self.damage.record(error))
     }
 
     async fn rewrite_groups(
@@ -148,9 +151,8 @@ impl Rewriter {
         }
         let (mut entries, bytes) = packs.finish().await?;
         for entry in &mut entries {
-            // All streams of a section share one retention period, so the first stream represents them.
             let retention = retentions.get(entry.tenant());
-            entry.keep = retention.map(|retention| class(retention, retention.of(&entry.section.first)));
+            entry.keep = retention.map(|retention| rules.class_of(&entry.section, retention));
             entry.deletes = rules.applied(entry.tenant());
         }
         Ok(Rewritten { entries, bytes, rows, removed })
@@ -212,14 +214,14 @@ fn time_range_of(inputs: &[Input]) -> (Timestamp, Timestamp) {
     (from, inputs.iter().map(|input| input.section.tmax).max().unwrap_or_default())
 }
 
-/// Partitions the streams by retention period.
+/// Partitions the streams by the retention periods that their rows may have.
 fn by_class(retention: &Retention, streams: Vec<StreamSize>) -> Vec<Vec<StreamSize>> {
     if retention.uniform().is_some() {
         return vec![streams];
     }
-    let mut classes: BTreeMap<Keep, Vec<StreamSize>> = BTreeMap::new();
+    let mut classes: BTreeMap<(Keep, Vec<Keep>), Vec<StreamSize>> = BTreeMap::new();
     for size in streams {
-        classes.entry(retention.of(&size.labels)).or_default().push(size);
+        classes.entry((retention.of(&size.labels), retention.shorter(&size.labels))).or_default().push(size);
     }
     classes.into_values().collect()
 }

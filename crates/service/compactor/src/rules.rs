@@ -6,6 +6,7 @@ use skald_catalog::{DeleteChange, DeleteRequest, Entry, KeepClass};
 use skald_limits::{DeletionMode, Limits};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Deletion, Keep, Retention, Visible};
+use skald_segment::SectionEntry;
 
 use crate::{config::CompactorConfig, error::CompactError};
 
@@ -42,12 +43,15 @@ pub(crate) fn fate(entry: &Entry, retention: &Retention, now: Timestamp) -> Fate
     if newest < retention.longest().since(now) {
         return Fate::Expired;
     }
-    match entry.keep {
-        Some(stored) if stored.rules == class(retention, Keep::Forever).rules => {
-            let keep = if stored.seconds == 0 { Keep::Forever } else { Keep::For(Duration::from_secs(stored.seconds)) };
-            if newest < keep.since(now) { Fate::Expired } else { Fate::Kept }
-        }
-        _ => Fate::Unclear,
+    let Some(stored) = entry.keep else { return Fate::Unclear };
+    let keep = if stored.seconds == 0 { Keep::Forever } else { Keep::For(Duration::from_secs(stored.seconds)) };
+    let is_due = newest < keep.since(now);
+    if stored.rules == class(retention, keep).rules {
+        if is_due { Fate::Expired } else { Fate::Kept }
+    } else if stored.rules == partial_class(retention, keep).rules && !is_due {
+        Fate::Kept
+    } else {
+        Fate::Unclear
     }
 }
 
@@ -119,6 +123,17 @@ impl Rules {
         Ok((Visible::new(retention.clone(), self.now, deletions), numbers))
     }
 
+    /// Returns the retention class of a section that the job has written.
+    pub(crate) fn class_of(&self, section: &SectionEntry, retention: &Retention) -> KeepClass {
+        // All streams of a section have the same periods, so the first stream represents them.
+        let mut shorter = retention.shorter(&section.first).into_iter();
+        // The job has dropped all rows of the periods that have already passed.
+        match shorter.find(|keep| section.tmax >= keep.since(self.now)) {
+            Some(next) => partial_class(retention, next),
+            None => class(retention, retention.of(&section.first)),
+        }
+    }
+
     /// Number up to which all of the tenant's requests are applied to the job's output.
     pub(crate) fn applied(&self, tenant: &TenantId) -> u64 {
         let first = self.waiting.iter().filter(|request| request.tenant == *tenant).map(|request| request.number).min();
@@ -156,4 +171,11 @@ pub(crate) fn class(retention: &Retention, keep: Keep) -> KeepClass {
         Keep::Forever => 0,
     };
     KeepClass { seconds, rules: retention.fingerprint() as u32 }
+}
+
+/// The class of a section in which only some rows expire after `keep`, depending on their demoted labels. Its
+/// fingerprint differs from that of [`class`], so no version drops such a section as a whole.
+fn partial_class(retention: &Retention, keep: Keep) -> KeepClass {
+    let whole = class(retention, keep);
+    KeepClass { rules: !whole.rules, ..whole }
 }

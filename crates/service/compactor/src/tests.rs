@@ -1,5 +1,6 @@
 mod cluster;
 mod deletion;
+mod demoted;
 
 use std::sync::atomic::Ordering;
 

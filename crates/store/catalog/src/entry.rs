@@ -32,7 +32,8 @@ pub struct Entry {
 pub struct KeepClass {
     /// Retention period in seconds. 0 means forever.
     pub seconds: u64,
-    /// Fingerprint of the rules that gave this period. The class is meaningless under other rules.
+    /// Fingerprint of the rules that gave this period. The class is meaningless under other rules. Its bits are
+    /// inverted if only some rows expire after the period, because of demoted labels.
     pub rules: u32,
 }
 

@@ -55,11 +55,13 @@ fn verdict(entry: &Entry, index: &SectionIndex, requests: &[DeleteRequest]) -> R
     let mut verdict = Verdict::Clean;
     for request in requests {
         let deletion = Deletion::new(&request.query, request.from, request.through)?;
-        let mut streams = index.streams().iter().map(|stream| deletion.matches(&stream.labels));
-        if deletion.takes_all(entry.section.tmin, entry.section.tmax) && streams.clone().all(|matches| matches) {
+        let mut streams = index.streams().iter().map(|stream| &stream.labels);
+        if deletion.takes_all(entry.section.tmin, entry.section.tmax)
+            && streams.clone().all(|labels| deletion.matches_whole(labels))
+        {
             return Ok(Verdict::All(request.number));
         }
-        if streams.any(|matches| matches) {
+        if streams.any(|labels| deletion.matches(labels)) {
             verdict = Verdict::Some;
         }
     }

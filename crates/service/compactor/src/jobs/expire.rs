@@ -1,9 +1,12 @@
 //! Retention: removes expired sections from the catalog. Garbage collection deletes their objects later.
 //!
-//! All rows of a section have the same retention period, so a section almost always expires as a whole, without being
+//! The rows of a section have the same retention period, so a section almost always expires as a whole, without being
 //! read. If the rules have changed since it was written, its index tells when at least half of it will have expired. At
 //! that point the rest is rewritten. Expiry uses the bucket's time, so that a compactor with a fast clock cannot delete
 //! early.
+//!
+//! Where the period depends on a demoted label, the rows of one stream differ. Such streams have sections of their own,
+//! which are rewritten whenever one of the shorter periods has passed.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -31,11 +34,13 @@ pub(crate) struct ExpireJob {
     half_expiries: HashMap<EntryKey, (u64, Timestamp)>,
 }
 
-/// Time at which at least half of the bytes of `streams` will have expired.
+/// Time at which at least half of the bytes of `streams` will have expired. A stream whose period depends on
+/// demoted labels counts as expired with its shortest period.
 fn half_expiry(streams: &[StreamMeta], retention: &Retention) -> Timestamp {
     let mut ends: BTreeMap<Timestamp, u64> = BTreeMap::new();
     for stream in streams {
-        let end = match retention.of(&stream.labels) {
+        let shortest = retention.shorter(&stream.labels).first().copied();
+        let end = match shortest.unwrap_or_else(|| retention.of(&stream.labels)) {
             Keep::Forever => Timestamp::MAX,
             Keep::For(period) => stream.tmax.later_by(period),
         };

@@ -15,7 +15,7 @@ use skald_blob::{BlobStore, MemoryStore};
 use skald_catalog::{Catalog, Content, FlushBody, FlushOutcome, RootCursor, keys};
 use skald_limits::{DeletionMode, Limits};
 use skald_memory::Memory;
-use skald_model::{Labels, LogPosition, Rows, RowsBuilder, TenantId, Timestamp, Writer};
+use skald_model::{DEMOTED_VALUE, Labels, LogPosition, Rows, RowsBuilder, TenantId, Timestamp, Writer};
 use skald_ring::{COMPACTOR_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
 use skald_runtime::{Clock, MonotonicClock};
 use skald_segment::{
@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{Compactor, CompactorConfig, CompactorParts};
 
-/// tenant, stream, timestamp, arrival, line
+/// tenant, stream, timestamp, arrival, line. A stream `x/p` has the app `x` and the demoted pod `p`.
 pub(super) type Line = (&'static str, &'static str, i64, u64, String);
 
 /// Reading of the compactors' wall clocks.
@@ -126,8 +126,10 @@ impl Cluster {
                 window_start: Timestamp(timestamp.div_euclid(self.window_ns) * self.window_ns),
                 window_len: self.window_ns as u64,
             };
-            let labels = Labels::from_pairs([("app", app)]);
-            groups.entry(key).or_default().push(&labels, Timestamp(*timestamp), *arrival, line.as_bytes(), []);
+            let (app, pod) = app.split_once('/').unwrap_or((app, ""));
+            let labels = Labels::from_pairs([("app", app), ("pod", if pod.is_empty() { "" } else { DEMOTED_VALUE })]);
+            let metadata = [("pod", pod.as_bytes())];
+            groups.entry(key).or_default().push(&labels, Timestamp(*timestamp), *arrival, line.as_bytes(), metadata);
         }
         let mut object = ObjectWriter::new(Vec::new(), WriterOptions::default()).unwrap();
         for (key, rows) in groups {

@@ -44,7 +44,7 @@ async fn expired_rows_go_section_by_section_and_when_rules_change() {
 }
 
 /// Calls the delete API as tenant `t`. Returns the status, the request id and the body.
-async fn delete_api(compactor: &Arc<Compactor>, method: &str, query: &str) -> (u16, Option<String>, String) {
+pub(super) async fn delete_api(compactor: &Arc<Compactor>, method: &str, query: &str) -> (u16, Option<String>, String) {
     delete_api_of("t", compactor, method, query).await
 }
 
