@@ -28,6 +28,27 @@ schema_config:
 }
 
 #[test]
+fn unreadable_periods_give_their_reason() {
+    let cases = [
+        ("store: boltdb-shipper, schema: v9, index: {period: 24h}", None),
+        ("store: tsdb, schema: v14, index: {period: 1d}", None),
+        ("store: cassandra, schema: v11", Some("store 'cassandra', whose index is not in the bucket")),
+        ("store: boltdb-shipper, schema: v6", Some("schema v6, but only v9 to v14 can be read")),
+        ("store: tsdb, schema: v15", Some("schema v15, but only v9 to v14 can be read")),
+        (
+            "store: boltdb-shipper, schema: v11, index: {period: 168h}",
+            Some("index.period 168h, but only tables of 24h can be read"),
+        ),
+    ];
+    for (keys, expected) in cases {
+        let config = LokiConfig::parse(&format!("schema_config: {{configs: [{{from: 2020-01-01, {keys}}}]}}")).unwrap();
+        let reason =
+            if let IndexKind::Unsupported(reason) = &config.periods()[0].index { Some(&**reason) } else { None };
+        assert_eq!(reason, expected);
+    }
+}
+
+#[test]
 fn problems_name_the_key() {
     let period = "{from: 2024-01-01, store: tsdb, schema: v13}";
     let cases = [

@@ -67,8 +67,8 @@ pub(crate) async fn list_tables<'a>(
         if days.is_empty() {
             continue;
         }
-        if let IndexKind::Unsupported(store) = &period.index {
-            return Err(ImportError::UnsupportedIndex(store.clone()));
+        if let IndexKind::Unsupported(reason) = &period.index {
+            return Err(ImportError::UnsupportedIndex(reason.clone()));
         }
         let (directory, prefix) =
             (format!("{}{}", location.naming.prefix, period.path_prefix), table_prefix(period, location));

@@ -20,7 +20,7 @@ const STREAMS: [&[(&str, &str)]; 4] = [
 pub(crate) fn empty_world(rng: &mut SmallRng) -> World {
     World::with_format(Format {
         store: *[Store::Filesystem, Store::S3, Store::Azure].choose(rng).unwrap(),
-        schema: rng.random_range(11..=14),
+        schema: rng.random_range(9..=14),
         tsdb_version: *[None, Some(2), Some(3), Some(4)].choose(rng).unwrap(),
         ..Format::v13(Store::S3)
     })
@@ -84,6 +84,19 @@ async fn count_requests(seed: u64) {
     assert!(outcome.days.is_sorted_by(|a, b| a.day >= b.day));
     let lines_read: u64 = outcome.days.iter().map(|day| day.chunks.lines).sum();
     assert_eq!(lines_read, outcome.lines.written + outcome.lines.duplicates);
+}
+
+#[tokio::test]
+async fn every_schema_is_imported_from_every_store() {
+    for schema in 9..=14 {
+        for store in [Store::Filesystem, Store::S3, Store::Azure] {
+            let tsdb_version = (schema >= 13).then_some(3);
+            let mut world = World::with_format(Format { schema, tsdb_version, ..Format::v13(store) });
+            add_chunks(&mut world, &mut SmallRng::seed_from_u64(schema.into()), 1).await;
+            world.import().await;
+            world.check().await;
+        }
+    }
 }
 
 fn block_on(test: impl Future<Output = ()>) {
