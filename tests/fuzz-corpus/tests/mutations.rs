@@ -1,0 +1,76 @@
+//! Mutates the seeds of the Loki targets at random. Unlike a fuzzer, this needs no special build.
+#![cfg(test)]
+
+use std::env;
+
+use skald_fuzz_corpus::{TARGETS, seeds};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Inputs for each seed, unless the environment variable `SKALD_MUTATIONS` gives another number.
+const MUTATIONS: u64 = 2000;
+
+/// Numbers at the limits of integer types and of the formats' fields.
+const EDGES: [u64; 12] =
+    [0, 1, 0x7f, 0x80, 0xff, 0xffff, 1 << 20, (1 << 31) - 1, (1 << 32) - 1, (1 << 63) - 1, 1 << 63, u64::MAX];
+
+/// A deterministic sequence of random numbers.
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, end: usize) -> usize {
+        self.0 = xxh3_64(&self.0.to_le_bytes());
+        (self.0 % end as u64) as usize
+    }
+}
+
+/// Applies one change. Most keep the length, because the formats locate their parts by offsets.
+fn mutate(bytes: &mut Vec<u8>, random: &mut Random) {
+    if bytes.is_empty() {
+        return;
+    }
+    let (at, other) = (random.below(bytes.len()), random.below(bytes.len()));
+    let (edge, width) = (EDGES[random.below(EDGES.len())], 1 << random.below(4));
+    let patch = match random.below(16) {
+        0..3 => vec![bytes[at] ^ 1 << random.below(8)],
+        3..5 => vec![bytes[at].wrapping_add(random.below(17) as u8).wrapping_sub(8)],
+        5 => vec![random.below(256) as u8],
+        6..8 => edge.to_be_bytes()[8 - width..].to_vec(),
+        8..10 => edge.to_le_bytes()[..width].to_vec(),
+        10..12 => varint(edge),
+        12..14 => bytes[other..].iter().copied().take(random.below(40)).collect(),
+        14 => return drop(bytes.drain(at.min(other)..at.max(other))),
+        _ => return drop(bytes.splice(at..at, varint(edge))),
+    };
+    bytes[at..].iter_mut().zip(patch).for_each(|(byte, new)| *byte = new);
+}
+
+fn varint(value: u64) -> Vec<u8> {
+    let mut out = Vec::new();
+    skald_model::varint::put_u64(&mut out, value);
+    out
+}
+
+fn run(target: &str) {
+    let body = TARGETS.iter().find(|(name, _)| *name == target).unwrap().1;
+    let mutations = env::var("SKALD_MUTATIONS").map_or(MUTATIONS, |number| number.parse().unwrap());
+    let seeds: Vec<_> = seeds().into_iter().filter(|(name, ..)| *name == target).collect();
+    assert!(!seeds.is_empty());
+    for (_, name, seed) in seeds {
+        for number in 0..mutations {
+            let (mut bytes, random) = (seed.clone(), &mut Random(xxh3_64(&seed) ^ number));
+            (0..=random.below(4)).for_each(|_| mutate(&mut bytes, random));
+            let outcome = std::panic::catch_unwind(|| body(&bytes));
+            assert!(outcome.is_ok(), "mutation {number} of {target}/{name}: {bytes:02x?}");
+        }
+    }
+}
+
+#[test]
+fn loki_chunks() {
+    run("loki_chunk");
+}
+
+#[test]
+fn loki_indexes() {
+    run("loki_index");
+}
