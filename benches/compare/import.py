@@ -1,0 +1,149 @@
+#!/usr/bin/env python3
+"""Runs `skald-bench compare` with a Skald that gets the lines only through Loki's bucket.
+
+    benches/compare/import.py --loki PATH [--against loki|skald] [-- OPTIONS OF skald-bench compare]
+
+A proxy stands in for that Skald. It passes the pushes to Loki. At the first query it flushes and restarts Loki, so
+that Loki also reads the bucket, and imports it. `--against skald` compares with a Skald that gets the lines by push.
+`skald`, `skaldctl` and `skald-bench` must be in PATH.
+"""
+
+import argparse
+import contextlib
+import http.client
+import http.server
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+import threading
+import time
+import traceback
+import urllib.parse
+
+CONFIG = pathlib.Path(__file__).resolve().with_name("loki.yaml")
+LOKI, IMPORTED, PUSHED, IMPORTED_PROXY, LOKI_PROXY = (f"127.77.1.{number}" for number in range(1, 6))
+PORT = 3100
+START_SECONDS = 120
+
+# Loki cannot encode a constant NaN for its scheduler. It retries forever, and later queries wait behind it.
+HANGS_LOKI = re.compile(r"/loki/api/v1/query(_range)?\?query=-?\d+ [/%] 0&")
+
+
+def request(host, method, path, body=None, headers=()):
+    with contextlib.closing(http.client.HTTPConnection(host, PORT, timeout=START_SECONDS)) as connection:
+        # The proxy passes on no response headers, so responses must not be compressed.
+        headers = {name: value for name, value in dict(headers).items() if name.lower() != "accept-encoding"}
+        connection.request(method, path, body, headers)
+        response = connection.getresponse()
+        return response.status, response.read()
+
+
+class Servers(contextlib.ExitStack):
+    """The servers of one run, in a temporary folder. All are killed at the end."""
+
+    def __init__(self, loki_program):
+        super().__init__()
+        self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
+        self.loki_program, self.loki, self.is_imported = loki_program, None, False
+
+    def start(self, host, command):
+        log = self.folder / f"{host}.log"
+        with log.open("a") as output:
+            process = subprocess.Popen(command, cwd=self.folder, stdout=output, stderr=output)
+        self.callback(process.wait)
+        self.callback(process.kill)
+        deadline = time.monotonic() + START_SECONDS
+        while process.poll() is None and time.monotonic() < deadline:
+            with contextlib.suppress(OSError):
+                if request(host, "GET", "/ready")[0] == 200:
+                    return process
+            time.sleep(0.2)
+        raise RuntimeError(f"{command[0]} has not started:\n{log.read_text()}")
+
+    def start_loki(self):
+        self.loki = self.start(LOKI, [self.loki_program, f"-config.file={CONFIG}"])
+
+    def start_skald(self, host):
+        flags = [f"-common.path_prefix={host}", f"-server.http_listen_address={host}"]
+        limits = ["-limits_config.discover_log_levels=false", "-limits_config.max_query_series=100000"]
+        self.start(host, ["skald", *flags, *limits])
+
+    def import_once(self):
+        if self.is_imported:
+            return
+        self.is_imported = True
+        request(LOKI, "POST", "/ingester/shutdown?flush=true&terminate=true")
+        self.loki.wait()
+        for local in ["wal", "tsdb-shipper-active", "tsdb-shipper-cache"]:
+            shutil.rmtree(self.folder / "loki" / local, ignore_errors=True)
+        self.start_loki()
+        (self.folder / IMPORTED / "objects").mkdir(parents=True)
+        command = ["skaldctl", "import", "loki", f"--config={CONFIG}", f"--folder={IMPORTED}/objects"]
+        subprocess.run(command, cwd=self.folder, check=True)
+        self.start_skald(IMPORTED)
+
+
+def start_proxy(host, respond):
+    """Serves `respond(method, path, body, headers)`. An exception in it ends the program."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            body = self.rfile.read(int(self.headers.get("content-length", 0)))
+            try:
+                status, body = respond(self.command, self.path, body, self.headers)
+            except Exception:
+                traceback.print_exc()
+                return signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+            self.send_response(status)
+            self.send_header("content-length", len(body))
+            self.end_headers()
+            self.wfile.write(body)
+
+        do_POST = do_GET
+
+        def log_message(self, *_):
+            pass
+
+    threading.Thread(target=http.server.HTTPServer((host, PORT), Handler).serve_forever, daemon=True).start()
+    return f"http://{host}:{PORT}"
+
+
+def compare(servers, against, options):
+    def imported(method, *rest):
+        if method == "POST":
+            return request(LOKI, method, *rest)
+        servers.import_once()
+        return request(IMPORTED, method, *rest)
+
+    def loki(method, path, *rest):
+        if method == "POST":
+            return 204, b""
+        if HANGS_LOKI.match(urllib.parse.unquote_plus(path)):
+            return 500, b"not sent, because Loki would hang"
+        return request(LOKI, method, path, *rest)
+
+    servers.start_loki()
+    if against == "loki":
+        reference = start_proxy(LOKI_PROXY, loki)
+    else:
+        servers.start_skald(PUSHED)
+        reference = f"http://{PUSHED}:{PORT}"
+    urls = [f"--url={start_proxy(IMPORTED_PROXY, imported)}", f"--against={reference}"]
+    subprocess.run(["skald-bench", "compare", *urls, *options], check=True)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--loki", required=True, type=lambda path: pathlib.Path(path).resolve(), help="Loki's program")
+    parser.add_argument("--against", choices=["loki", "skald"], default="loki")
+    parser.add_argument("options", nargs="*", help="options of `skald-bench compare`")
+    args = parser.parse_args()
+    with Servers(args.loki) as servers:
+        compare(servers, args.against, args.options)
+
+
+if __name__ == "__main__":
+    main()
