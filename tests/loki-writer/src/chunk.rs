@@ -6,6 +6,7 @@ use flate2::{
     Compression,
     write::{DeflateEncoder, GzEncoder},
 };
+use lz4_flex::frame::{BlockSize, FrameEncoder, FrameInfo};
 
 use crate::{put_checked, put_text, put_uvar, put_zvar};
 
@@ -46,10 +47,16 @@ pub fn compress(codec: u8, bytes: &[u8]) -> Vec<u8> {
         encoder.write_all(bytes).unwrap();
         encoder
     }
+    let lz4 = |size| {
+        fill(FrameEncoder::with_frame_info(FrameInfo::new().block_size(size), Vec::new()), bytes).finish().unwrap()
+    };
     match codec {
         0 => bytes.to_vec(),
         1 => fill(GzEncoder::new(Vec::new(), Compression::fast()), bytes).finish().unwrap(),
-        3 | 5 | 6 | 7 => fill(lz4_flex::frame::FrameEncoder::new(Vec::new()), bytes).finish().unwrap(),
+        3 => lz4(BlockSize::Max64KB),
+        5 => lz4(BlockSize::Max256KB),
+        6 => lz4(BlockSize::Max1MB),
+        7 => lz4(BlockSize::Max4MB),
         4 => fill(snap::write::FrameEncoder::new(Vec::new()), bytes).into_inner().unwrap(),
         8 => fill(DeflateEncoder::new(Vec::new(), Compression::fast()), bytes).finish().unwrap(),
         9 => zstd::encode_all(bytes, 1).unwrap(),

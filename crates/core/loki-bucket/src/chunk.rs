@@ -1,6 +1,7 @@
 //! Chunk objects: a JSON header, then blocks of entries in data versions 1 to 4.
 
 mod codec;
+mod frames;
 mod symbols;
 mod wrapper;
 
