@@ -1,10 +1,11 @@
 //! `import loki` between two folders. Further tests are in `skald-import` and `tests/cluster`.
 
-use std::fs;
+use std::{fs, time::Duration};
 
 use serde_json::Value;
 use skald_loki_writer::{Bucket, DAY_NS, Entry, Format, Store};
 use tempfile::TempDir;
+use tokio::time::timeout;
 
 use crate::support::{Run, command, finish};
 
@@ -64,6 +65,18 @@ async fn damage_is_named_and_fails_the_run() {
     let run = import(&folder, &["--quiet"]).await;
     assert!(run.code == Some(1) && run.stdout.contains("Lines imported: 60."), "{run:?}");
     assert!(run.stderr.starts_with(&format!("skipped {key}: wrong checksum\n")), "{run:?}");
+}
+
+#[tokio::test]
+async fn a_notice_is_printed_and_the_import_continues() {
+    let (folder, _) = folders();
+    import(&folder, &[]).await;
+    for record in fs::read_dir(folder.path().join("skald/objects/import/loki/20001")).unwrap() {
+        fs::write(record.unwrap().path(), "damaged").unwrap();
+    }
+    let run = timeout(Duration::from_secs(60), import(&folder, &[])).await.expect("the import hangs");
+    assert!(run.code == Some(0) && run.stdout.contains("30 already in Skald"), "{run:?}");
+    assert!(run.stderr.contains("is unreadable, so its chunks are read again"), "{run:?}");
 }
 
 #[tokio::test]

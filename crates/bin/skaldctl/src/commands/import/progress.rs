@@ -61,10 +61,11 @@ impl Progress {
     }
 
     pub(super) fn note(&self, text: &str) {
-        self.suspend(|| self.notes.print(&format!("{}: {text}", self.bar.message())));
+        let line = format!("{}: {text}", self.bar.message());
+        self.suspend(|| self.notes.print(&line));
     }
 
-    /// Hides the bar while `print` runs.
+    /// Hides the bar while `print` runs. The bar is locked meanwhile, so `print` must not use it.
     pub(super) fn suspend(&self, print: impl FnOnce()) {
         self.bar.suspend(print);
     }
