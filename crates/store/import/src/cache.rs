@@ -18,13 +18,24 @@ use skald_loki_bucket::ChunkRef;
 use skald_model::{TenantId, Timestamp};
 use skald_runtime::blocking;
 
-use crate::{context::Context, error::Result, source::ObjectKind};
+use crate::{context::Context, error::Result};
 
 /// Size at which a spool starts a new file. A file is freed with the last of its chunks.
 const SPOOL_FILE_BYTES: u64 = 64 << 20;
 
 /// Chunks kept for later. Each takes about 100 bytes of memory.
 const KEPT_MAX: usize = 400_000;
+
+/// Size up to which checksums are verified on the runtime's thread. That takes less time than a switch of threads.
+const INLINE_BYTES_MAX: usize = 128 << 10;
+
+/// A request for a chunk.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ChunkRead {
+    pub(crate) chunk: ChunkRef,
+    /// Whether it will be requested again.
+    pub(crate) keep: bool,
+}
 
 /// Bytes that count towards a total until the charge is dropped.
 #[derive(Debug)]
@@ -106,28 +117,34 @@ impl ChunkCache {
         Arc::new(Self { context, kept, kept_spool, overflow_spool, memory_bytes })
     }
 
-    /// Returns a chunk, and keeps it for another call if `keep`. A missing or damaged chunk is reported and `None`.
+    /// Returns the intact ones of some chunks of one period, and reports the others.
     pub(crate) async fn get(
         self: &Arc<Self>,
         tenant: &TenantId,
-        chunk: ChunkRef,
-        keep: bool,
-    ) -> Result<Option<Fetched>> {
-        let (context, id) = (&self.context, (tenant.clone(), chunk));
-        let cached = if keep { self.kept.lock().get(&id).cloned() } else { self.kept.lock().remove(&id) };
-        if let Some(cached) = cached {
-            return Ok(cached);
+        reads: &[ChunkRead],
+    ) -> Result<Vec<(ChunkRef, Fetched)>> {
+        let (mut found, mut missing) = (Vec::with_capacity(reads.len()), Vec::with_capacity(reads.len()));
+        for &read in reads {
+            let (id, mut kept) = ((tenant.clone(), read.chunk), self.kept.lock());
+            match if read.keep { kept.get(&id).cloned() } else { kept.remove(&id) } {
+                Some(cached) => found.extend(cached.map(|fetched| (read.chunk, fetched))),
+                None => missing.push(read),
+            }
         }
-        let (bucket, key) = context.source.locate(tenant, &chunk);
-        let object = context.client.get(bucket, &key, ObjectKind::Chunk).await?;
-        let has_disk = self.kept_spool.bytes.load(Ordering::Relaxed) < context.settings.budgets.chunk_disk_bytes;
-        let keep = keep && has_disk && self.kept.lock().len() < KEPT_MAX;
-        let cache = self.clone();
-        let fetched = blocking(move || cache.admit(&key, chunk, object, keep)).await??;
-        if keep {
-            self.kept.lock().insert(id, fetched.clone());
+        let budgets = &self.context.settings.budgets;
+        for (read, object) in self.download(tenant, missing).await? {
+            let has_disk = self.kept_spool.bytes.load(Ordering::Relaxed) < budgets.chunk_disk_bytes;
+            let keep = read.keep && has_disk && self.kept.lock().len() < KEPT_MAX;
+            let fetched = match object {
+                Some(object) => Some(self.hold(object, keep).await?),
+                None => None,
+            };
+            if keep {
+                self.kept.lock().insert((tenant.clone(), read.chunk), fetched.clone());
+            }
+            found.extend(fetched.map(|fetched| (read.chunk, fetched)));
         }
-        Ok(fetched)
+        Ok(found)
     }
 
     /// Drops the kept chunks that have no entries before `time`.
@@ -135,24 +152,41 @@ impl ChunkCache {
         self.kept.lock().retain(|(_, chunk), _| chunk.span().0 < time);
     }
 
-    fn admit(&self, key: &str, chunk: ChunkRef, object: Option<Bytes>, keep: bool) -> io::Result<Option<Fetched>> {
-        let settings = &self.context.settings;
-        let object = match object {
-            Some(object) if chunk.matches(&object) => object,
-            other => {
-                let reason =
-                    if other.is_some() { "wrong checksum" } else { "the index lists it, but it does not exist" };
-                self.context.report_damage(key, reason);
-                return Ok(None);
-            }
+    /// Downloads chunks of one period. A missing or damaged one is reported and `None`.
+    async fn download(&self, tenant: &TenantId, reads: Vec<ChunkRead>) -> Result<Vec<(ChunkRead, Option<Bytes>)>> {
+        let Some(first) = reads.first() else { return Ok(Vec::new()) };
+        let context = self.context.clone();
+        let keys: Vec<String> = reads.iter().map(|read| context.source.key(tenant, &read.chunk)).collect();
+        let objects = context.client.get_chunks(context.source.bucket(&first.chunk), &keys).await?;
+        let is_small = objects.iter().flatten().map(Bytes::len).sum::<usize>() <= INLINE_BYTES_MAX;
+        let verify = move || {
+            let all = reads.into_iter().zip(keys).zip(objects);
+            all.map(|((read, key), object)| (read, intact(&context, &key, read.chunk, object))).collect()
         };
-        Ok(Some(if keep {
-            self.kept_spool.append(&object, &settings.temp_dir)?
-        } else if self.memory_bytes.load(Ordering::Relaxed) < settings.budgets.chunk_memory_bytes {
-            let charge = Charge::new(&self.memory_bytes, object.len() as u64);
-            Fetched::Memory(Arc::new((object, charge)))
-        } else {
-            self.overflow_spool.append(&object, &settings.temp_dir)?
-        }))
+        Ok(if is_small { verify() } else { blocking(verify).await? })
     }
+
+    /// Holds a chunk in memory if it is needed only once and fits the budget, or else on disk.
+    async fn hold(self: &Arc<Self>, object: Bytes, keep: bool) -> Result<Fetched> {
+        if !keep && self.memory_bytes.load(Ordering::Relaxed) < self.context.settings.budgets.chunk_memory_bytes {
+            let charge = Charge::new(&self.memory_bytes, object.len() as u64);
+            return Ok(Fetched::Memory(Arc::new((object, charge))));
+        }
+        let cache = self.clone();
+        let append = move || {
+            let spool = if keep { &cache.kept_spool } else { &cache.overflow_spool };
+            spool.append(&object, &cache.context.settings.temp_dir)
+        };
+        Ok(blocking(append).await??)
+    }
+}
+
+/// Returns the object of `chunk`, or reports it as missing or damaged.
+fn intact(context: &Context, key: &str, chunk: ChunkRef, object: Option<Bytes>) -> Option<Bytes> {
+    match object {
+        Some(object) if chunk.matches(&object) => return Some(object),
+        Some(_) => context.report_damage(key, "wrong checksum"),
+        None => context.report_damage(key, "the index lists it, but it does not exist"),
+    }
+    None
 }

@@ -89,7 +89,7 @@ impl Context {
     }
 
     pub(crate) fn report_damaged_chunk(&self, tenant: &TenantId, chunk: &ChunkRef, reason: impl Display) {
-        self.report_damage(&self.source.locate(tenant, chunk).1, reason);
+        self.report_damage(&self.source.key(tenant, chunk), reason);
     }
 }
 

@@ -6,6 +6,9 @@ use skald_model::{
     varint::{self, Reader},
 };
 
+/// Usual size of an encoded part.
+const ENCODED_BYTES: usize = 56;
+
 /// Time range of a UTC day, counted from 1970.
 pub(crate) fn day_range(day: i64) -> Stretch {
     (Timestamp::from_millis(day * DAY_MS), Timestamp::from_millis((day + 1) * DAY_MS))
@@ -57,6 +60,7 @@ impl Part {
 
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         let ChunkRef { fingerprint, from_ms, through_ms, checksum } = self.chunk;
+        out.reserve(ENCODED_BYTES);
         varint::put_u64(out, fingerprint);
         varint::put_i64(out, from_ms);
         varint::put_i64(out, through_ms);

@@ -6,21 +6,17 @@
 mod commit;
 mod decode;
 mod existing;
+mod fetch;
 mod pack;
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
-use futures::{StreamExt, TryStreamExt, stream};
-use skald_loki_bucket::ChunkRef;
 use skald_model::TenantId;
 use skald_runtime::blocking;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use crate::{
-    cache::{ChunkCache, Fetched},
+    cache::ChunkCache,
     context::Context,
     error::Result,
     plan::{Slice, Slicer},
@@ -30,20 +26,11 @@ pub(crate) use commit::Committer;
 use decode::{Decoded, Decoder};
 use existing::Existing;
 pub(crate) use existing::read_index;
+use fetch::{Chunks, fetch};
 use pack::OpenPack;
 
 /// Slices that wait between two stages.
 const QUEUE_SLICES: usize = 1;
-
-/// Chunks fetched concurrently. Many hide the latency of small chunks, but large ones would take too much memory.
-const SMALL_CHUNK_READS_MAX: usize = 48;
-const LARGE_CHUNK_READS_MAX: usize = 8;
-
-/// Uncompressed size from which a chunk counts as large.
-const LARGE_CHUNK_BYTES: u64 = 2 << 20;
-
-/// The intact chunks of a slice.
-type Chunks = HashMap<ChunkRef, Fetched>;
 
 /// Imports all slices of `day`. `counts` receives the lines of every commit, even if a later one fails.
 pub(crate) async fn run(
@@ -78,26 +65,6 @@ async fn fetch_stage(
             return Ok(());
         }
     }
-}
-
-async fn fetch(context: &Context, cache: &Arc<ChunkCache>, slice: &Slice) -> Result<Chunks> {
-    let (window, requested) = (slice.target.times(), context.settings.times);
-    let (mut is_needed_again, mut concurrency) = (BTreeMap::new(), SMALL_CHUNK_READS_MAX);
-    for part in slice.pieces.iter().flat_map(|piece| &piece.parts) {
-        // Windows are visited backwards in time, and the pieces of a stream forwards.
-        let (from, to) = part.chunk.span();
-        is_needed_again
-            .insert(part.chunk, from.max(requested.0) < window.0 || part.times.1 < to.min(window.1).min(requested.1));
-        if part.chunk_bytes() > LARGE_CHUNK_BYTES {
-            concurrency = LARGE_CHUNK_READS_MAX;
-        }
-    }
-    let reads = is_needed_again.into_iter().map(async |(chunk, keep)| {
-        let fetched = cache.get(&slice.target.key.tenant, chunk, keep).await;
-        fetched.map(|fetched| Some((chunk, fetched?)))
-    });
-    let fetched: Vec<_> = stream::iter(reads).buffer_unordered(concurrency).try_collect().await?;
-    Ok(fetched.into_iter().flatten().collect())
 }
 
 async fn decode_stage(

@@ -18,7 +18,7 @@ use skald_runtime::blocking;
 use tempfile::SpooledTempFile;
 
 use crate::{
-    cache::ChunkCache,
+    cache::{ChunkCache, ChunkRead},
     context::Context,
     error::Result,
     ledger,
@@ -82,7 +82,8 @@ pub(crate) async fn plan_day(context: &Arc<Context>, cache: &Arc<ChunkCache>, ta
 /// Reads the labels of a boltdb-shipper stream from its first intact pending chunk, which stays cached for decoding.
 async fn fetch_labels(context: &Context, cache: &Arc<ChunkCache>, stream: &ListedStream) -> Result<Option<Labels>> {
     for part in &stream.pending {
-        let Some(fetched) = cache.get(&stream.tenant, part.chunk, true).await? else { continue };
+        let read = ChunkRead { chunk: part.chunk, keep: true };
+        let Some((_, fetched)) = cache.get(&stream.tenant, &[read]).await?.pop() else { continue };
         match blocking(move || fetched.bytes().map(|object| chunk_labels(&object))).await?? {
             Ok(labels) => return Ok(Some(labels)),
             Err(error) => context.report_damaged_chunk(&stream.tenant, &part.chunk, error),

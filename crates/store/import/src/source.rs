@@ -12,7 +12,7 @@ use skald_runtime::blocking;
 
 use crate::error::{ImportError, Result};
 pub use bucket::Bucket;
-pub(crate) use bucket::{Client, ObjectKind};
+pub(crate) use bucket::Client;
 pub(crate) use tables::{Table, list_tables};
 
 /// Limit of the unpacked file of delete requests, which is held in memory.
@@ -46,15 +46,20 @@ pub struct Source {
 }
 
 impl Source {
-    /// Store and key of a chunk. Both follow the period in which the chunk starts.
-    ///
-    /// # Panics
-    /// If there are no periods. Chunks are found through the tables of periods, so there is one.
-    pub(crate) fn locate(&self, tenant: &TenantId, chunk: &ChunkRef) -> (&Bucket, String) {
+    /// Number of the period in which a chunk starts. It decides the chunk's store and key.
+    pub(crate) fn period_of(&self, chunk: &ChunkRef) -> usize {
         let day = chunk.from_ms.div_euclid(DAY_MS);
-        let number = self.periods.partition_point(|(period, _)| period.first_day <= day).saturating_sub(1);
-        let (period, location) = &self.periods[number];
-        (&location.bucket, location.naming.chunk_key(tenant.as_str(), chunk, period.schema))
+        self.periods.partition_point(|(period, _)| period.first_day <= day).saturating_sub(1)
+    }
+
+    /// Store of a chunk. Chunks are found through the tables of periods, so there is a period.
+    pub(crate) fn bucket(&self, chunk: &ChunkRef) -> &Bucket {
+        &self.periods[self.period_of(chunk)].1.bucket
+    }
+
+    pub(crate) fn key(&self, tenant: &TenantId, chunk: &ChunkRef) -> String {
+        let (period, location) = &self.periods[self.period_of(chunk)];
+        location.naming.chunk_key(tenant.as_str(), chunk, period.schema)
     }
 
     /// Reads the delete requests, by tenant.
@@ -66,7 +71,7 @@ impl Source {
         files.retain(|file| DELETES_FILES.iter().any(|name| file.key.strip_prefix(&directory) == Some(name)));
         let newest_ms = files.iter().map(|file| file.modified_ms).max().unwrap_or_default();
         for file in files.iter().filter(|file| file.modified_ms >= newest_ms - DELETES_LAG_MS_MAX) {
-            let packed = client.get(bucket, &file.key, ObjectKind::Index).await?;
+            let packed = client.get(bucket, &file.key).await?;
             let packed = packed.ok_or_else(|| ImportError::Deletes(format!("{} disappeared", file.key)))?;
             let requests = blocking(move || parse_deletes(&packed)).await?;
             let damaged = |error| ImportError::Deletes(format!("{}: {error} (see --ignore-delete-requests)", file.key));

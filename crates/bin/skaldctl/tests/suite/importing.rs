@@ -39,7 +39,7 @@ async fn import(folder: &TempDir, args: &[&str]) -> Run {
 async fn runs_import_only_what_is_missing() {
     let (folder, _) = folders();
     let steps: [(&[&str], &str); 7] = [
-        (&["--dry-run"], "To import: 3 chunks"),
+        (&["--dry-run"], "To import: 3 chunks with about 768 B"),
         (&["--tenants=nobody"], "lists no stream"),
         (&["--tenants=beta,nobody"], "Lines imported: 30."),
         (&["--selector={app=\"a\"}", "--from=2024-10-05"], "lists no stream"),

@@ -1,14 +1,14 @@
 //! Turns the chunks of a slice into sorted rows without duplicates and deleted lines. All functions block.
 
-use std::{collections::HashMap, ops::ControlFlow, sync::Arc};
+use std::{ops::ControlFlow, sync::Arc};
 
-use skald_loki_bucket::{Chunk, ChunkRef, FormatError};
+use skald_loki_bucket::{Chunk, FormatError};
 use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
 use skald_retention::{Deletion, Keep, Retention, Visible};
 use skald_segment::sort_rows;
 
+use super::fetch::Chunks;
 use crate::{
-    cache::Fetched,
     context::Context,
     error::{ImportError, Result},
     part::Part,
@@ -64,7 +64,7 @@ impl Decoder {
         Self { context, deletions: None }
     }
 
-    pub(super) fn decode(&mut self, slice: &Slice, chunks: &HashMap<ChunkRef, Fetched>) -> Result<Outcome> {
+    pub(super) fn decode(&mut self, slice: &Slice, chunks: &Chunks) -> Result<Outcome> {
         let (tenant, mut halves) = (&slice.target.key.tenant, slice.halve());
         let slice_bytes = self.context.settings.budgets.slice_bytes;
         let memory_max = if halves.is_some() { slice_bytes * OVERSHOOT_MAX } else { INSTANT_BYTES_MAX };

@@ -31,6 +31,9 @@ const UNLABELLED_MAX: usize = 256;
 /// Assumed size of a chunk whose index records none.
 const UNKNOWN_CHUNK_BYTES: u64 = 256 << 10;
 
+/// Assumed size of a chunk whose size the index rounds to 0 KiB. Without it, such chunks would show no progress.
+const TINY_CHUNK_BYTES: u64 = 256;
+
 /// A stream of the index, compared with the ledger and the requested time.
 pub(super) struct ListedStream {
     pub(super) tenant: TenantId,
@@ -133,9 +136,7 @@ impl Join {
             if whole.times.0 >= self.day.0 {
                 index += Amount { streams: 0, lines: whole.lines, bytes: whole.bytes };
             }
-            if labels.is_none() {
-                whole.bytes = UNKNOWN_CHUNK_BYTES;
-            }
+            whole.bytes = if labels.is_some() { whole.bytes.max(TINY_CHUNK_BYTES) } else { UNKNOWN_CHUNK_BYTES };
             let of_day = intersect(whole.times, self.day);
             let Some(requested) = of_day.and_then(|times| intersect(times, self.context.settings.times)) else {
                 chunk_counts.out_of_range += 1;

@@ -20,7 +20,7 @@ use crate::{
     part::Part,
     records::tenant_key,
     sort::Sorter,
-    source::{Bucket, ObjectKind, Table},
+    source::{Bucket, Table},
 };
 
 /// First byte of a sort value with labels and chunks.
@@ -62,7 +62,7 @@ pub(super) async fn read_table(context: &Arc<Context>, table: &mut Table<'_>) ->
 
 async fn download(context: &Context, bucket: &Bucket, file: &BlobMeta) -> Result<Option<Packed>> {
     if file.size <= DOWNLOAD_BYTES {
-        return Ok(context.client.get(bucket, &file.key, ObjectKind::Index).await?.map(Packed::Memory));
+        return Ok(context.client.get(bucket, &file.key).await?.map(Packed::Memory));
     }
     let directory = context.settings.temp_dir.clone();
     let mut local = blocking(move || tempfile::tempfile_in(directory)).await??;

@@ -10,6 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use skald_blob::{BlobError, BlobMeta, BlobStore};
 use skald_runtime::blocking;
@@ -37,7 +38,7 @@ pub enum Bucket {
 
 /// Kind of object, for the count of requests.
 #[derive(Clone, Copy)]
-pub(crate) enum ObjectKind {
+enum ObjectKind {
     Index,
     Chunk,
 }
@@ -53,13 +54,27 @@ impl Client {
         *self.requests.lock()
     }
 
-    /// Reads an object. `None` if it does not exist.
-    pub(crate) async fn get(&self, bucket: &Bucket, key: &str, kind: ObjectKind) -> Result<Option<Bytes>> {
+    /// Reads an index file or the file of delete requests. `None` if it does not exist.
+    pub(crate) async fn get(&self, bucket: &Bucket, key: &str) -> Result<Option<Bytes>> {
         let outcome = match bucket {
-            Bucket::Directory(root) => on_disk(root, key, |path| Ok(fs::read(path)?.into())).await?,
+            Bucket::Directory(root) => on_disk(root, key, read_file).await?,
             Bucket::Store(store) => retry(async || store.get(key).await).await,
         };
-        self.count(outcome, kind)
+        self.count(outcome, ObjectKind::Index)
+    }
+
+    /// Reads chunks one after another. `None` stands for one that does not exist.
+    pub(crate) async fn get_chunks(&self, bucket: &Bucket, keys: &[String]) -> Result<Vec<Option<Bytes>>> {
+        let outcomes: Vec<_> = match bucket {
+            Bucket::Directory(root) => {
+                let paths: Vec<_> = keys.iter().map(|key| root.join(key)).collect();
+                blocking(move || paths.iter().map(|path| on_path(path, read_file)).collect()).await?
+            }
+            Bucket::Store(store) => {
+                stream::iter(keys).then(|key| retry(async move || store.get(key).await)).collect().await
+            }
+        };
+        outcomes.into_iter().map(|outcome| self.count(outcome, ObjectKind::Chunk)).collect()
     }
 
     /// Reads a range of an index file. `None` if the file does not exist.
@@ -122,16 +137,21 @@ async fn on_disk<T: Send + 'static>(
     operation: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
 ) -> Result<Result<T, BlobError>> {
     let path = root.join(key);
-    let run = move || {
-        operation(&path).map_err(|error| {
-            let key = path.display().to_string();
-            match error.kind() {
-                io::ErrorKind::NotFound => BlobError::NotFound { key },
-                _ => BlobError::Other { key, reason: error.to_string() },
-            }
-        })
-    };
-    Ok(blocking(run).await?)
+    Ok(blocking(move || on_path(&path, operation)).await?)
+}
+
+fn on_path<T>(path: &Path, operation: impl FnOnce(&Path) -> io::Result<T>) -> Result<T, BlobError> {
+    operation(path).map_err(|error| {
+        let key = path.display().to_string();
+        match error.kind() {
+            io::ErrorKind::NotFound => BlobError::NotFound { key },
+            _ => BlobError::Other { key, reason: error.to_string() },
+        }
+    })
+}
+
+fn read_file(path: &Path) -> io::Result<Bytes> {
+    fs::read(path).map(Bytes::from)
 }
 
 fn read_range(path: &Path, range: Range<u64>) -> io::Result<Bytes> {
