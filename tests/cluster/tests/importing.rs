@@ -15,7 +15,7 @@ use anyhow::{Context, Result, ensure};
 use skald_blob::{AzureConfig, AzureLogin, GcsConfig, GcsLogin, S3Config, StoreConfig, open};
 use skald_loki_writer::{Bucket, DAY_NS, Entry, Format, Store};
 use skald_testkit::{
-    Binaries, Emulator, Line, Load, Topology,
+    Binaries, Client, Emulator, Line, Load, Topology,
     cluster::own_address,
     emulators::{ACCOUNT, ACCOUNT_KEY, BUCKET},
     load::now,
@@ -23,7 +23,7 @@ use skald_testkit::{
 };
 use tokio::{process::Command, sync::Notify, time::timeout};
 
-use crate::{CLUSTER_LOCK, TIMEOUT, cluster_of};
+use crate::{CLUSTER_LOCK, TIMEOUT, cluster_of, laptop::Started};
 
 const KILLS: i64 = 20;
 
@@ -114,7 +114,7 @@ async fn killed_imports_into_a_busy_cluster_lose_and_duplicate_nothing() -> Resu
 
     // The process is killed at a ledger record: either before it is written, or when it has just been written.
     let (records_left, reached) = (Arc::new(AtomicI64::new(0)), Arc::new(Notify::new()));
-    let args = ["--config.file=skald.yaml", "--commit-kb=1"];
+    let args = ["--config.file=skald.yaml", "--commit-kb=1", "--no-wait"];
     for kill in 0..KILLS {
         let (left, notify) = (records_left.clone(), reached.clone());
         records_left.store(1 + kill % 2, Ordering::Relaxed);
@@ -149,6 +149,38 @@ async fn killed_imports_into_a_busy_cluster_lose_and_duplicate_nothing() -> Resu
     let oracle = load.finish().await?;
     oracle.check_lines(&client).await?;
     oracle.check_counts(&client).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lines_in_the_memory_of_an_ingester_are_not_imported() -> Result<()> {
+    let _lock = CLUSTER_LOCK.lock().await;
+    let (folder, address) = (tempfile::tempdir().context("a folder")?, own_address());
+    let (url, start) = (format!("http://{address}:3100"), (now() / DAY_NS - 2) * DAY_NS);
+    let mut command = Command::new(Binaries::locate()?.all_in_one());
+    command.args([&format!("-server.http_listen_address={address}"), "-ingester.wal.disk_full_threshold=1"]);
+    let mut skald = Started::new(command.current_dir(&folder))?;
+    skald.printed("Ctrl-C").await?;
+
+    // Only Loki splits the stream, only Skald names its service, and they detect different levels.
+    let lines: Vec<_> = (0..30).map(|n| Line { timestamp: start + n, text: format!("level=notice n={n}") }).collect();
+    let entry = |line: &Line| Entry::new(line.timestamp, line.text.clone()).with("detected_level", "unknown");
+    let mut bucket = Bucket::new(Format::v13(Store::Filesystem));
+    bucket.chunk("fake", &[("__stream_shard__", "1"), ("app", "a")], &lines.iter().map(entry).collect::<Vec<_>>());
+    bucket.index(false);
+    bucket.write_to(&folder.path().join("loki/chunks"));
+    fs::write(folder.path().join("loki.yaml"), format!("common: {{path_prefix: loki}}\n{}", bucket.schema_config()))?;
+    let client = Client::new(vec![url.clone()], vec![url.clone()], "fake")?;
+    ensure!(client.push(&[("app", "a")], &lines[10..], 100).await?, "the push is rejected");
+
+    let text = output(&mut import(folder.path(), &["--addr", &url])?).await?;
+    ensure!(text.contains("Lines imported: 10.") && text.contains("20 already in Skald"), "{text}");
+    skald.interrupt().await?;
+    // A new process sees the import at once.
+    let mut skald = Started::new(&mut command)?;
+    skald.printed("Ctrl-C").await?;
+    let found = client.lines(r#"{app="a"}"#, start, now(), 100).await?;
+    ensure!(found == lines, "{found:?}");
+    skald.interrupt().await
 }
 
 /// Imports from `store` into a folder, and checks the report.

@@ -25,10 +25,11 @@ pub enum ImportError {
         source: SegmentError,
     },
     /// A period in the requested time has an index that cannot be read.
-    #[error(
-        "a period of schema_config has store '{0}', whose index is not in the bucket: exclude it with --from or --to"
-    )]
+    #[error("a period of schema_config has {0}: exclude it with --from or --to")]
     UnsupportedIndex(String),
+    /// Skald's ingesters hold rows that the import must compare with Loki's, and do not flush them.
+    #[error("{0}")]
+    Unflushed(String),
     /// Delete requests cannot be applied. Importing without them would bring deleted lines back.
     #[error("cannot apply delete requests: {0}")]
     Deletes(String),

@@ -13,10 +13,11 @@ use crate::{
     cache::ChunkCache,
     context::Context,
     error::{ImportError, Result},
+    ingesters::may_hold_rows,
     ledger,
     part::day_range,
     pipeline::{self, Committer, read_index},
-    plan::{Slicer, TenantPlan, plan_day},
+    plan::{Plan, Slicer, TenantPlan, plan_day},
     report::{Amount, DayReport, Event, LineCounts, Observer, Requests},
     settings::{Destination, Settings},
     snapshot::Snapshot,
@@ -38,7 +39,8 @@ const INDEX_READS_MAX: usize = 4;
 /// Damaged objects are reported to `observer` and do not stop the import. The future can be dropped at any time.
 ///
 /// # Errors
-/// If a bucket or the temporary directory fails permanently, or delete requests cannot be applied.
+/// If a bucket or the temporary directory fails permanently, delete requests cannot be applied, or Skald's ingesters do
+/// not flush.
 pub async fn import(
     source: Source,
     destination: Destination,
@@ -111,6 +113,7 @@ impl Importer {
             return Ok(());
         }
 
+        wait_for_pushed_rows(&context, table.day, &plan).await?;
         let snapshot = Snapshot::take(&context.destination.catalog, self.committer.refresh().await?, table.day).await?;
         let (share_runs, mut targets) = (state.attempts <= SHARED_RUN_ATTEMPTS, Vec::new());
         for (tenant, plan) in plan.tenants.iter().filter(|(_, plan)| plan.pending_streams > 0) {
@@ -137,6 +140,18 @@ impl Importer {
         }
         Ok(())
     }
+}
+
+/// Waits until the planned lines that agents also pushed to Skald are in its bucket.
+async fn wait_for_pushed_rows(context: &Context, day: i64, plan: &Plan) -> Result<()> {
+    let Destination { ingesters: Some(ingesters), limits, .. } = &context.destination else { return Ok(()) };
+    let (end, now) = (day_range(day).1, context.now());
+    let mut pending = plan.tenants.iter().filter(|(_, plan)| plan.pending_streams > 0);
+    if pending.any(|(tenant, _)| may_hold_rows(limits.for_tenant(tenant), end, now)) {
+        // The clock of Loki's store may be ahead.
+        ingesters.wait_for_flush(plan.indexed_at.min(now)).await.map_err(ImportError::Unflushed)?;
+    }
+    Ok(())
 }
 
 /// Size of a tenant's day in the catalog.

@@ -8,6 +8,7 @@
 //! - `plan`: joins a day's index files with the `ledger`, and orders the missing chunks as segments need them.
 //! - `pipeline`: fetches, decodes, deduplicates, writes and commits the planned chunks.
 //! - `snapshot`: the part of Skald's catalog that a day is compared with, and the windows and runs to write to.
+//! - [`Ingesters`]: the wait for pushed rows to reach the bucket, where the snapshot sees them.
 //! - `cache`, `sort`: temporary files that keep memory bounded.
 //!
 //! Not here: Loki's formats (`skald-loki-bucket`), configuration files and the terminal (`skaldctl`).
@@ -15,6 +16,7 @@ mod cache;
 mod context;
 mod error;
 mod importer;
+mod ingesters;
 mod ledger;
 mod part;
 mod pipeline;
@@ -29,6 +31,7 @@ mod source;
 
 pub use error::ImportError;
 pub use importer::import;
+pub use ingesters::Ingesters;
 pub use report::{Amount, ChunkCounts, DayReport, Event, LineCounts, Observer, Requests};
 pub use settings::{Budgets, Destination, Settings, Share};
 pub use source::{Bucket, Location, Source};

@@ -13,7 +13,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_loki_bucket::chunk_labels;
-use skald_model::{Labels, TenantId};
+use skald_model::{Labels, TenantId, Timestamp};
 use skald_runtime::blocking;
 use tempfile::SpooledTempFile;
 
@@ -38,6 +38,8 @@ const SPOOL_MEMORY_BYTES: usize = 16 << 20;
 /// The plan of one day.
 pub(crate) struct Plan {
     pub(crate) tenants: BTreeMap<TenantId, TenantPlan>,
+    /// Time at which Loki wrote the day's newest index file. It had received all planned lines by then.
+    pub(crate) indexed_at: Timestamp,
     /// The pending streams of all tenants, as records.
     file: SpooledTempFile,
 }
@@ -56,7 +58,7 @@ pub(crate) struct TenantPlan {
 
 /// Reads the day's index files and ledger, and plans the rest.
 pub(crate) async fn plan_day(context: &Arc<Context>, cache: &Arc<ChunkCache>, table: &mut Table<'_>) -> Result<Plan> {
-    let mut sorter = scan::read_table(context, table).await?;
+    let (mut sorter, indexed_at) = scan::read_table(context, table).await?;
     if !context.settings.recheck {
         sorter = ledger::load(context, table.day, sorter).await?;
     }
@@ -67,7 +69,7 @@ pub(crate) async fn plan_day(context: &Arc<Context>, cache: &Arc<ChunkCache>, ta
         let unlabelled;
         (join, unlabelled) = blocking(move || join.advance(labelled).map(|unlabelled| (join, unlabelled))).await??;
         if unlabelled.is_empty() {
-            return blocking(move || join.finish()).await?;
+            return blocking(move || join.finish(indexed_at)).await?;
         }
         let reads = unlabelled.into_iter().map(async |stream| {
             let labels = fetch_labels(context, cache, &stream).await;

@@ -1,12 +1,14 @@
 //! Input of an import: its scope, its destination and its budgets.
 
-use std::{collections::BTreeSet, path::PathBuf};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 
 use skald_catalog::Catalog;
 use skald_limits::LimitsTable;
 use skald_logql::Matcher;
 use skald_model::{Stretch, TenantId, Timestamp};
 use skald_runtime::{Clock, MonotonicClock};
+
+use crate::ingesters::Ingesters;
 
 /// Scope and mode of an import.
 #[derive(Clone, Debug)]
@@ -106,7 +108,9 @@ impl Default for Budgets {
 pub struct Destination {
     /// Its catalog.
     pub catalog: Catalog,
-    /// Its tenants' limits, for retention and compression.
+    /// Its ingesters. `None`: their flushes are not awaited.
+    pub ingesters: Option<Arc<dyn Ingesters>>,
+    /// Its tenants' limits, for retention, compression and the age of pushed rows.
     pub limits: LimitsTable,
     /// `compactor.retention_enabled`.
     pub retention_enabled: bool,

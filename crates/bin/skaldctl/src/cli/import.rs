@@ -43,7 +43,7 @@ pub(crate) struct ImportLokiArgs {
     /// Import only the streams that match, for example '{namespace="shop"}'
     #[arg(long, value_name = "SELECTOR")]
     pub(crate) selector: Option<String>,
-    /// Read only the index, and print the size, duration, requests and cost of the import
+    /// Write nothing, and print the size, duration, requests and cost of the import
     #[arg(long, conflicts_with = "verify")]
     pub(crate) dry_run: bool,
     /// Import every COUNT-th day, so that COUNT processes can share the work: 1/3, 2/3 and 3/3
@@ -52,6 +52,10 @@ pub(crate) struct ImportLokiArgs {
     /// Read the chunks that earlier runs imported again, and add any lines that Skald lacks
     #[arg(long)]
     pub(crate) recheck: bool,
+    /// Do not wait for Skald's ingesters (--addr) to flush. Lines that agents have pushed to both servers may then
+    /// appear twice
+    #[arg(long)]
+    pub(crate) no_wait: bool,
     /// Do not read Loki's delete requests. Lines that Loki hides but has not removed yet are imported
     #[arg(long)]
     pub(crate) ignore_delete_requests: bool,

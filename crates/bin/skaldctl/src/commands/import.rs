@@ -1,5 +1,6 @@
 //! `import loki`: copies the history in a Loki bucket to Skald's bucket. The work is done by `skald-import`.
 
+mod flushes;
 mod loki;
 mod progress;
 mod report;
@@ -20,12 +21,14 @@ use skald_runtime::{Clock, MonotonicClock};
 use crate::{
     bucket,
     cli::{ImportLokiArgs, ServerArgs},
+    client::Client,
     error::Usage,
     notes,
     session::Session,
     time::rfc3339_millis,
     values::Moment,
 };
+use flushes::Flushes;
 use progress::Progress;
 use report::Report;
 
@@ -41,9 +44,15 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &ImportLok
     let config = bucket::config(&args.bucket)?;
     let settings = settings(session, args, &config)?;
     let source = loki::source(args).with_context(|| format!("Loki's configuration {}", args.config.display()))?;
-    let destination = destination(args, &config)?;
+    let mut destination = destination(args, &config)?;
 
     let (progress, times) = (Arc::new(Progress::new(session.notes, args.dry_run)), settings.times);
+    if !args.no_wait {
+        // The default address is not tried, because during a migration it is often Loki's.
+        let client = server.named_addr().map(|_| Client::new(server)).transpose()?;
+        let flushes = Flushes::new(client, destination.catalog.clone(), flush_time(&config), progress.clone());
+        destination.ingesters = Some(Arc::new(flushes));
+    }
     let report = Arc::new(Mutex::new(Report::new(session, args.dry_run)));
     let observer = {
         let (progress, report) = (progress.clone(), report.clone());
@@ -76,13 +85,18 @@ pub(crate) async fn run(session: &Session, server: &ServerArgs, args: &ImportLok
     Ok(())
 }
 
+/// Time within which a running ingester flushes a row.
+fn flush_time(config: &Config) -> Duration {
+    config.ingester.memtable_age.0 + FLUSH_MARGIN
+}
+
 fn settings(session: &Session, args: &ImportLokiArgs, config: &Config) -> anyhow::Result<Settings> {
     let usage = |text: String| anyhow!(Usage(text));
     let resolve = |moment: &Option<Moment>| {
         moment.as_ref().map(|moment| moment.resolve(session.now, &session.zone).map(Timestamp)).transpose()
     };
-    // Rows that are still in an ingester's memory cannot be compared with Loki's.
-    let flushed = Timestamp(session.now).earlier_by(config.ingester.memtable_age.0 + FLUSH_MARGIN);
+    // Newer lines may still be on their way to Skald's bucket, and need not be waited for.
+    let flushed = Timestamp(session.now).earlier_by(flush_time(config));
     let times = (resolve(&args.from)?.unwrap_or(Timestamp::MIN), resolve(&args.to)?.unwrap_or(flushed));
     if times.0 >= times.1 {
         return Err(usage(format!(
@@ -129,6 +143,7 @@ fn destination(args: &ImportLokiArgs, config: &Config) -> anyhow::Result<Destina
     };
     Ok(Destination {
         catalog: Catalog::new(store, SHARD_ZERO),
+        ingesters: None,
         limits,
         retention_enabled: config.compactor.retention_enabled,
         field_columns: config.compactor.field_columns,

@@ -1,7 +1,8 @@
 //! Drops the rows that Skald already stores: from an earlier import, or because agents pushed them to both systems.
 //!
 //! An imported row must be equal in everything. A pushed row is compared without the labels and metadata that each
-//! server adds on its own, because Loki and Skald may have split the stream or detected the level differently.
+//! server adds on its own, because Loki and Skald may have split the stream or detected the level differently, and
+//! because Loki 2 adds no service name.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -121,9 +122,10 @@ impl Bounds {
 
     /// Streams sort by service first, which is the only part of their order that shard labels cannot change.
     fn may_overlap(&self, Entry { section, .. }: &Entry) -> bool {
+        let (first, last) = (service(&self.first), service(&self.last));
+        // Skald may have added any service name to a stream without one.
         section.overlaps(self.times.0, self.times.1)
-            && service(&section.first) <= service(&self.last)
-            && service(&section.last) >= service(&self.first)
+            && (first.is_empty() || (service(&section.first) <= last && service(&section.last) >= first))
     }
 }
 
@@ -141,6 +143,8 @@ struct Comparison {
     streams: HashSet<u64>,
     /// The same with the timestamp of each row.
     instants: HashSet<(u64, i64)>,
+    /// Whether one of the streams has no service name.
+    lacks_service: bool,
     /// Stored rows of earlier imports, by their exact identity.
     imported: HashSet<RowId>,
     /// Stored rows that were pushed, by their identity without the server's additions.
@@ -149,19 +153,28 @@ struct Comparison {
 
 impl Comparison {
     fn new(decoded: Decoded) -> Self {
-        let (mut streams, mut instants) = (HashSet::new(), HashSet::new());
+        let (mut streams, mut instants, mut lacks_service) = (HashSet::new(), HashSet::new(), false);
         for rows in &decoded.rows {
             for (labels, range) in rows.streams() {
                 let stream = unsharded_hash(labels);
                 streams.insert(stream);
+                lacks_service |= service(labels).is_empty();
                 instants.extend(rows.timestamps[range].iter().map(|&time| (stream, time)));
             }
         }
-        Self { decoded, streams, instants, imported: HashSet::new(), pushed: HashSet::new() }
+        Self { decoded, streams, instants, lacks_service, imported: HashSet::new(), pushed: HashSet::new() }
     }
 
     fn plan(&self, index: &SectionIndex, (from, to): Stretch) -> Vec<PageRead> {
-        plan_read(index, &|labels| self.streams.contains(&unsharded_hash(labels)), from, to, &Columns::ALL).pages
+        plan_read(index, &|labels| !self.counterparts(labels).is_empty(), from, to, &Columns::ALL).pages
+    }
+
+    /// The slice's streams whose lines Skald may have stored under `labels`.
+    fn counterparts(&self, labels: &Labels) -> Vec<u64> {
+        let unnamed = (self.lacks_service && !service(labels).is_empty()).then(|| {
+            unsharded_hash(&Labels::from_pairs(labels.iter().filter(|(name, _)| *name != SERVICE_NAME_LABEL)))
+        });
+        unnamed.into_iter().chain([unsharded_hash(labels)]).filter(|stream| self.streams.contains(stream)).collect()
     }
 
     /// Adds the rows of `pages`. `fetched` has the bytes of all their ranges.
@@ -171,12 +184,13 @@ impl Comparison {
             (own, fetched) = fetched.split_at(page.ranges.len());
             let rows = page.decode(own)?;
             for (labels, range) in rows.streams() {
-                let stream = unsharded_hash(labels);
-                for row in range.filter(|&row| self.instants.contains(&(stream, rows.timestamps[row]))) {
-                    if rows.arrivals[row] >= PUSHED_ARRIVAL_MIN {
-                        self.pushed.insert((stream, rows.timestamps[row], pushed_hash(&rows, row)));
-                    } else {
-                        self.imported.insert((labels.hash64(), rows.timestamps[row], rows.row_hash(row)));
+                for stream in self.counterparts(labels) {
+                    for row in range.clone().filter(|&row| self.instants.contains(&(stream, rows.timestamps[row]))) {
+                        if rows.arrivals[row] >= PUSHED_ARRIVAL_MIN {
+                            self.pushed.insert((stream, rows.timestamps[row], pushed_hash(&rows, row)));
+                        } else {
+                            self.imported.insert((labels.hash64(), rows.timestamps[row], rows.row_hash(row)));
+                        }
                     }
                 }
             }

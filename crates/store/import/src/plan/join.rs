@@ -81,7 +81,7 @@ impl Join {
     }
 
     /// Writes the pending streams to the plan's file.
-    pub(super) fn finish(self) -> Result<Plan> {
+    pub(super) fn finish(self, indexed_at: Timestamp) -> Result<Plan> {
         let Self { context, by_labels, mut tenants, .. } = self;
         let mut file = BufWriter::new(tempfile::spooled_tempfile_in(SPOOL_MEMORY_BYTES, &context.settings.temp_dir));
         let (mut sorted, mut offset) = (by_labels.finish()?, 0);
@@ -98,7 +98,7 @@ impl Join {
             tenant.pending_streams += 1;
             offset += write_record(&mut file, &stream.encode())?;
         }
-        Ok(Plan { tenants, file: file.into_inner().map_err(io::IntoInnerError::into_error)? })
+        Ok(Plan { tenants, indexed_at, file: file.into_inner().map_err(io::IntoInnerError::into_error)? })
     }
 
     /// The streams with one fingerprint. There are several only after a hash collision in Loki.

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use skald_blob::BlobMeta;
 use skald_loki_bucket::{FormatError, IndexFile, IndexKind, Series, read_boltdb, read_tsdb, unpack_file};
-use skald_model::TenantId;
+use skald_model::{TenantId, Timestamp};
 use skald_runtime::blocking;
 
 use super::SPOOL_MEMORY_BYTES;
@@ -41,9 +41,12 @@ enum Packed {
     Disk(File),
 }
 
-/// Reads all files of `table`. A damaged file is reported, and costs the series from the damage on.
-pub(super) async fn read_table(context: &Arc<Context>, table: &mut Table<'_>) -> Result<Sorter> {
+/// Reads all files of `table`, and returns their series with the time at which the newest file was written.
+///
+/// A damaged file is reported, and costs the series from the damage on.
+pub(super) async fn read_table(context: &Arc<Context>, table: &mut Table<'_>) -> Result<(Sorter, Timestamp)> {
     let files = table.take_files(&context.client, &context.settings).await?;
+    let written_at = Timestamp::from_millis(files.iter().map(|file| file.modified_ms).max().unwrap_or(0));
     let largest = files.iter().map(|file| file.size).max().unwrap_or(0);
     let concurrency = (DOWNLOAD_BYTES / largest.max(1)).clamp(1, READS_MAX) as usize;
     let (bucket, prefix) = (&table.location.bucket, table.prefix());
@@ -57,7 +60,7 @@ pub(super) async fn read_table(context: &Arc<Context>, table: &mut Table<'_>) ->
         let is_tsdb = table.period.index == IndexKind::Tsdb;
         sorter = blocking(move || scan.run(packed, is_tsdb)).await??;
     }
-    Ok(sorter)
+    Ok((sorter, written_at))
 }
 
 async fn download(context: &Context, bucket: &Bucket, file: &BlobMeta) -> Result<Option<Packed>> {

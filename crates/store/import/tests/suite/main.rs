@@ -2,6 +2,7 @@
 #![cfg(test)]
 
 mod crashes;
+mod flushes;
 mod random;
 mod rules;
 mod skald;

@@ -67,6 +67,22 @@ async fn lines_pushed_to_both_systems_are_not_imported() {
 }
 
 #[tokio::test]
+async fn a_service_name_that_only_skald_has_added_is_ignored() {
+    let mut world = World::new();
+    let lines = entries(DAY, 1, 2);
+    for labels in [A, &[("app", "b"), ("service_name", "b")]] {
+        world.chunk("acme", labels, &lines);
+    }
+    world.flush(true).await;
+    for app in ["a", "b"] {
+        let labels = Labels::from_pairs([("app", app), ("service_name", "z")]);
+        world.skald.fold(&("acme".to_owned(), labels, lines[0].clone())).await;
+    }
+    let lines = world.import().await.lines;
+    assert_eq!((lines.present, lines.written), (1, 3));
+}
+
+#[tokio::test]
 async fn equal_lines_in_two_shards_are_both_imported() {
     let mut world = World::new();
     for shard in ["1", "2"] {

@@ -27,7 +27,11 @@ pub(crate) struct Skald {
 
 impl Skald {
     pub(crate) fn new() -> Self {
-        Self { catalog: Catalog::new(Arc::new(MemoryStore::new()), SHARD_ZERO), ids: AtomicU64::new(1) }
+        Self::with_catalog(Catalog::new(Arc::new(MemoryStore::new()), SHARD_ZERO))
+    }
+
+    pub(crate) fn with_catalog(catalog: Catalog) -> Self {
+        Self { catalog, ids: AtomicU64::new(1) }
     }
 
     pub(crate) async fn content(&self) -> Content {

@@ -73,6 +73,7 @@ impl World {
         let skald = Skald::new();
         let destination = Destination {
             catalog: skald.catalog.clone(),
+            ingesters: None,
             limits: LimitsTable::default(),
             retention_enabled: false,
             field_columns: true,

@@ -60,6 +60,13 @@ impl Progress {
         ));
     }
 
+    /// Keeps a wait before the first chunk out of the rate.
+    pub(super) fn restart_clock(&self) {
+        if self.bar.position() == 0 {
+            self.bar.reset_elapsed();
+        }
+    }
+
     pub(super) fn note(&self, text: &str) {
         let line = format!("{}: {text}", self.bar.message());
         self.suspend(|| self.notes.print(&line));
