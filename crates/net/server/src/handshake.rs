@@ -12,11 +12,9 @@ use std::{
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::{counter::Counter, family::Family};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
 use tokio_util::sync::CancellationToken;
-
-use crate::Duplex;
 
 /// Timeout from accepting a connection to completing its handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -72,7 +70,11 @@ impl Handshakes {
     }
 
     /// Performs the handshake. Returns `None` if the connection was rejected or closed.
-    pub(crate) async fn admit<S: Duplex>(&self, stream: S, peer: SocketAddr) -> Option<Admitted<S>> {
+    pub(crate) async fn admit<S: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        stream: S,
+        peer: SocketAddr,
+    ) -> Option<Admitted<S>> {
         let slot = self.pending.enter();
         let (reason, error) = tokio::select! {
             outcome = self.handshake(stream) => match outcome {
@@ -92,7 +94,10 @@ impl Handshakes {
         None
     }
 
-    async fn handshake<S: Duplex>(&self, stream: S) -> Result<Option<Admitted<S>>, (&'static str, io::Error)> {
+    async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        stream: S,
+    ) -> Result<Option<Admitted<S>>, (&'static str, io::Error)> {
         let mut stream = BufReader::with_capacity(READ_BYTES, stream);
         // A probe that connects and disconnects is not a failure.
         let Ok(start @ [first, ..]) = stream.fill_buf().await else { return Ok(None) };
