@@ -4,7 +4,7 @@ use std::{borrow::Cow, collections::HashMap, ops::Range, sync::Arc};
 
 use skald_http_formats::push::{Pair, PushBody, PushEntry, PushStream, Records};
 use skald_limits::Limits;
-use skald_model::{DEMOTED_VALUE, SERVICE_NAME_LABEL, Timestamp};
+use skald_model::Timestamp;
 use skald_syslog::{Facility, Message, Severity};
 
 use super::listener::{Listener, Received};
@@ -15,12 +15,15 @@ const FIELDS: [&str; 3] = ["hostname", "app_name", "facility"];
 /// Values of [`FIELDS`].
 type Fields<'a> = [Option<&'a str>; FIELDS.len()];
 
+/// Label of the stream for messages beyond the listener's stream limit. It replaces [`FIELDS`].
+const OVERFLOW_LABEL: (&str, &str) = ("syslog_overflow", "true");
+
 /// A message with the decisions that must not change between attempts.
 pub(super) struct Placed {
     pub(super) received: Received,
     pub(super) timestamp: Timestamp,
-    /// Whether the values of its labels are stored as structured metadata.
-    pub(super) is_demoted: bool,
+    /// Whether it goes to the overflow stream, with its fields as structured metadata.
+    pub(super) is_overflow: bool,
 }
 
 /// Consecutive messages that are stored together.
@@ -38,13 +41,10 @@ impl Records for Batch {
 
     fn decode(&self, limits: &Limits, _now: Timestamp, consume: &mut dyn FnMut(&PushBody<'_>)) {
         let (listener, mut body) = (&*self.listener, PushBody::default());
-        let mut positions: HashMap<Fields<'_>, usize> = HashMap::new();
+        let mut positions: HashMap<Option<Fields<'_>>, usize> = HashMap::new();
         for placed in &self.messages[self.range.clone()] {
             let message = skald_syslog::parse(&placed.received.frame.bytes);
-            let mut labels = label_fields(listener, &message, &placed.received);
-            if placed.is_demoted {
-                labels = labels.map(|value| value.and(Some(DEMOTED_VALUE)));
-            }
+            let labels = (!placed.is_overflow).then(|| label_fields(listener, &message, &placed.received));
             let position = *positions.entry(labels).or_insert_with(|| {
                 body.streams.push(stream(listener, labels));
                 body.streams.len() - 1
@@ -65,10 +65,15 @@ pub(super) fn label_fields<'a>(listener: &Listener, message: &Message<'a>, recei
     std::array::from_fn(|at| fields[at].filter(|_| !listener.labels.contains_key(FIELDS[at])))
 }
 
-fn stream<'a>(listener: &'a Listener, fields: Fields<'a>) -> PushStream<'a> {
+/// Creates the stream with `fields`, or the overflow stream.
+fn stream<'a>(listener: &'a Listener, fields: Option<Fields<'a>>) -> PushStream<'a> {
     let fixed = listener.labels.iter().filter(|(_, value)| !value.is_empty());
-    let fixed = fixed.map(|(name, value)| (name.into(), value.into()));
-    PushStream { labels: fixed.chain(pairs(FIELDS.into_iter().zip(fields))).collect(), ..PushStream::default() }
+    let mut labels: Vec<Pair<'a>> = fixed.map(|(name, value)| (name.into(), value.into())).collect();
+    match fields {
+        Some(fields) => labels.extend(pairs(FIELDS.into_iter().zip(fields))),
+        None => labels.push((OVERFLOW_LABEL.0.into(), OVERFLOW_LABEL.1.into())),
+    }
+    PushStream { labels, ..PushStream::default() }
 }
 
 fn add_entry<'a>(
@@ -80,11 +85,9 @@ fn add_entry<'a>(
 ) {
     let Received { frame, source, .. } = &placed.received;
     let start = stream.metadata.len();
-    let is_metadata = |name: &str| listener.labels.get(name).map_or(placed.is_demoted, String::is_empty);
+    let is_metadata = |name: &str| listener.labels.get(name).map_or(placed.is_overflow, String::is_empty);
     let fields = FIELDS.into_iter().zip(fields(message, &placed.received)).filter(|(name, _)| is_metadata(name));
-    let service = || discovered_service(listener, limits, label_fields(listener, message, &placed.received));
     stream.metadata.extend(pairs(fields.chain([
-        (SERVICE_NAME_LABEL, placed.is_demoted.then(service).flatten()),
         ("severity", message.severity.map(Severity::name)),
         ("proc_id", message.proc_id),
         ("msg_id", message.msg_id),
@@ -111,13 +114,6 @@ fn add_entry<'a>(
 
     let metadata = start as u32..stream.metadata.len() as u32;
     stream.entries.push(PushEntry { timestamp: placed.timestamp, line: line.into(), metadata, shared: 0..0 });
-}
-
-/// Returns the field that becomes the stream's `service_name`, if any. That label is demoted with the field.
-fn discovered_service<'a>(listener: &Listener, limits: &Limits, labels: Fields<'a>) -> Option<&'a str> {
-    let names = [SERVICE_NAME_LABEL].into_iter().chain(limits.discover_service_name.iter().map(String::as_str));
-    let mut before_fixed = names.take_while(|name| listener.labels.get(*name).is_none_or(String::is_empty));
-    before_fixed.find_map(|name| labels[FIELDS.iter().position(|field| *field == name)?])
 }
 
 /// Returns the bytes behind each U+FFFD that a JSON response shows for `line`, in hexadecimal. Returns `None` for valid

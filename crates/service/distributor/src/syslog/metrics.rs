@@ -55,7 +55,7 @@ struct DroppedLabels {
 pub(super) struct Families {
     received: Family<ListenerLabels, Counter>,
     truncated: Family<ListenerLabels, Counter>,
-    demoted: Family<ListenerLabels, Counter>,
+    overflow: Family<ListenerLabels, Counter>,
     replaced_timestamps: Family<ListenerLabels, Counter>,
     retries: Family<ListenerLabels, Counter>,
     queued: Family<ListenerLabels, Gauge>,
@@ -67,7 +67,7 @@ pub(super) struct Families {
 pub(super) struct Metrics {
     pub(super) received: Counter,
     pub(super) truncated: Counter,
-    pub(super) demoted: Counter,
+    pub(super) overflow: Counter,
     pub(super) replaced_timestamps: Counter,
     pub(super) retries: Counter,
     pub(super) queued: Gauge,
@@ -80,7 +80,7 @@ impl Families {
         Self {
             received: registry.metric("skald_syslog_received_messages", "Messages read from the socket"),
             truncated: registry.metric("skald_syslog_truncated_messages", "Messages that were too long or incomplete"),
-            demoted: registry.metric("skald_syslog_demoted_messages", "Messages beyond the listener's stream limit"),
+            overflow: registry.metric("skald_syslog_overflow_messages", "Messages beyond the listener's stream limit"),
             replaced_timestamps: registry
                 .metric("skald_syslog_replaced_timestamps", "Implausible timestamps replaced by the time of receipt"),
             retries: registry.metric("skald_syslog_retries", "Failed attempts to store a batch"),
@@ -97,7 +97,7 @@ impl Families {
         Metrics {
             received: self.received.get_or_create_owned(&labels),
             truncated: self.truncated.get_or_create_owned(&labels),
-            demoted: self.demoted.get_or_create_owned(&labels),
+            overflow: self.overflow.get_or_create_owned(&labels),
             replaced_timestamps: self.replaced_timestamps.get_or_create_owned(&labels),
             retries: self.retries.get_or_create_owned(&labels),
             queued: self.queued.get_or_create_owned(&labels),

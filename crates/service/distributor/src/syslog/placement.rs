@@ -44,9 +44,13 @@ impl Placement {
             Some(sent) => self.sequencer.sent_at(received.source.ip, sent),
             None => self.sequencer.received_at(received.at),
         };
-        let is_demoted = !self.streams.admit(label_fields(listener, &message, &received), limits, received.at);
-        listener.metrics.demoted.inc_by(is_demoted.into());
-        Placed { received, timestamp, is_demoted }
+        // A demoted host name creates no streams. A demoted `app_name` does, because it is also the `service_name`.
+        let [hostname, app_name, facility] = label_fields(listener, &message, &received);
+        let demoted = &limits.demote_labels;
+        let hostname = hostname.filter(|_| demoted.max_values == 0 && !demoted.names.iter().any(|n| n == "hostname"));
+        let is_overflow = !self.streams.admit([hostname, app_name, facility], limits, received.at);
+        listener.metrics.overflow.inc_by(is_overflow.into());
+        Placed { received, timestamp, is_overflow }
     }
 }
 
@@ -65,7 +69,7 @@ fn sent_at(listener: &Listener, limits: &Limits, message: &Message<'_>, now: Tim
 /// The active streams of a listener.
 ///
 /// Senders choose the values of labels. A batch with a stream beyond the tenant's limit is retried, which would stop
-/// all senders of the listener. So a listener uses only three quarters of that limit, and demotes further streams.
+/// all senders of the listener. So a listener uses only three quarters of that limit, and then one overflow stream.
 #[derive(Default)]
 struct Streams {
     /// Time of the last message, by the hash of the labels.

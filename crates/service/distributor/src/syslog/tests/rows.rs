@@ -119,15 +119,18 @@ async fn wrong_clocks_lose_no_line() {
 }
 
 #[tokio::test]
-async fn streams_beyond_the_limit_are_demoted() {
-    let messages: String = ["a", "b", "c", "d", "e", "a"].map(|app| format!("<14>web {app}[1]: text\n")).concat();
-    let limits = Limits { max_global_streams_per_user: 4, ..Limits::default() };
-    let rows = store(SyslogListener::default(), limits, messages).await;
-    let is_demoted: Vec<_> = rows.iter().map(|row| row.labels.contains("__demoted__")).collect();
-    assert_eq!(is_demoted, [false, false, false, true, true, false]);
-    assert_eq!(rows[3].labels, rows[4].labels);
+async fn streams_beyond_the_limit_share_one() {
+    let messages: String = ["a", "b", "c", "d", "e", "a"].map(|host| format!("<14>{host} app[1]: text\n")).concat();
+    let mut limits = Limits { max_global_streams_per_user: 4, ..Limits::default() };
+    let is_overflow = |row: &Row| row.labels == r#"{job="syslog", service_name="syslog", syslog_overflow="true"}"#;
+    let rows = store(SyslogListener::default(), limits.clone(), &messages).await;
+    assert_eq!(rows.iter().map(is_overflow).collect::<Vec<_>>(), [false, false, false, true, true, false]);
     assert_eq!(
         rows[4].metadata.join(" "),
-        "app_name=e detected_level=info facility=user hostname=web proc_id=1 service_name=e severity=informational"
+        "app_name=app detected_level=info facility=user hostname=e proc_id=1 severity=informational"
     );
+
+    limits.demote_labels.names = vec!["hostname".to_owned()];
+    let rows = store(SyslogListener::default(), limits, &messages).await;
+    assert_eq!((rows.len(), rows.iter().any(is_overflow)), (6, false));
 }
