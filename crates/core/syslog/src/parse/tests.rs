@@ -1,6 +1,7 @@
 //! Tests of the parser. An expected message is written as `priority|time|hostname|app_name|proc_id|msg_id|text`.
 
 use jiff::tz::TimeZone;
+use proptest::{prelude::*, sample::select, test_runner::RngSeed};
 use skald_model::Timestamp;
 
 use super::parse;
@@ -162,8 +163,8 @@ fn other_vendors() {
     check(
         r#"
 # Fortinet
-<189>date=2026-03-01 time=14:00:00 devname="fw 1" eventtime=1772366400123456789 logid="13"
-    local7.notice|12:00:00.123456789Z|fw 1|||13|date=2026-03-01 time=14:00:00 devname="fw 1" eventtime=1772366400123456789 logid="13"
+<189>date=2026-03-01 devname="fw 1" eventtime=1772366400123456789 logid="13"
+    local7.notice|12:00:00.123456789Z|fw 1|||13|date=2026-03-01 devname="fw 1" eventtime=1772366400123456789 logid="13"
 <189>date=2026-03-01,time=14:00:00,devname=fw,tz="+0200"
     local7.notice|12:00:00Z|fw||||date=2026-03-01,time=14:00:00,devname=fw,tz="+0200"
 # Juniper
@@ -243,5 +244,26 @@ fn byte_order_marks_and_other_encodings() {
     for (input, text) in cases {
         let message = parse(input);
         assert_eq!((message.hostname, message.app_name, message.text), (Some("h"), Some("a"), text));
+    }
+}
+
+/// Parts of headers, separated by `~`.
+const PARTS: &str = "<13>~1 ~- ~ ~:~: ~52~*~Mar  1 ~12:00:00~2026-03-01T~9999-12-31 23:59:60~9999999999~.5~+99:99~-25:59~Z~ \
+                     UTC~ 2026~web~[7]~[a ~b=\"~\"~]~\\~%A-5-B~ R/0/CPU0~CEF:~|~date=~time=~tz=~eventtime=~a,info~ä~\u{feff}";
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 20_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn any_header_leaves_a_suffix_as_the_text(
+        start in select(vec!["", "<13>", "<13>1 - - - - - ", "<13>Mar  1 12:00:00"]),
+        parts in prop::collection::vec(select(PARTS.split('~').collect::<Vec<_>>()), 0..12),
+    ) {
+        let input = format!("{start}{}", parts.concat());
+        let message = parse(input.as_bytes());
+        prop_assert!(input.as_bytes().ends_with(message.text));
+        prop_assert!(message.structured_data.parameters().all(|parameter| input.contains(parameter.name)));
+        // No date may overflow.
+        time_of(input.as_bytes(), NOW);
     }
 }

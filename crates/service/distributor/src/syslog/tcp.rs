@@ -33,6 +33,9 @@ const READ_BYTES: usize = 16 << 10;
 /// Delay before retrying a failed `accept`, as when file descriptors run out.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
+/// Time that a TLS handshake may still take at shutdown. The client finishes first, and may already have sent messages.
+const HANDSHAKE_GRACE: Duration = Duration::from_secs(1);
+
 /// The first bytes of every TLS connection: a handshake record and the major version.
 const TLS_START: [u8; 2] = [0x16, 3];
 
@@ -102,8 +105,10 @@ impl Port {
     async fn serve(self: Arc<Self>, stream: TcpStream, peer: SocketAddr, _slot: Option<OwnedSemaphorePermit>) {
         self.listener.metrics.connections.inc();
         let stream = match &self.tls {
-            // Shutdown need not wait for a handshake, because no message precedes its end.
-            Some(tls) => self.closed.run_until_cancelled(tls.accept(stream, peer)).await.flatten().map(Stream::Tls),
+            Some(tls) => tokio::select! {
+                stream = tls.accept(stream, peer) => stream.map(Stream::Tls),
+                () = async { self.closed.cancelled().await; sleep(HANDSHAKE_GRACE).await } => None,
+            },
             None => Some(Stream::Plain(stream)),
         };
         if let Some(stream) = stream {
