@@ -80,10 +80,13 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     process.start().await?;
     let target = Target { url: process.url.clone(), syslog };
 
+    let mut connections = Vec::new();
+    for (number, protocol) in (0..options.senders).zip(Protocol::ALL.into_iter().cycle()) {
+        connections.push((number, protocol, Connection::open(protocol, &target, number).await?));
+    }
     let (start, duration) = (Instant::now(), Duration::from_secs(options.seconds.into()));
     let mut tasks = Vec::new();
-    for (number, protocol) in (0..options.senders).zip(Protocol::ALL.into_iter().cycle()) {
-        let connection = Connection::open(protocol, &target, number).await?;
+    for (number, protocol, connection) in connections {
         // Real senders do not tick in step.
         let first = start + BATCH_INTERVAL * number / options.senders;
         tasks.push((protocol, tokio::spawn(send(connection, number, options.lines, first, start + duration))));
