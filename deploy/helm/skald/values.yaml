@@ -177,6 +177,9 @@ components:
     volume: {size: 1Gi}
     paths: [/loki/api/v1/rules, /loki/api/v1/rules/, /api/prom/rules, /api/prom/rules/, /prometheus/api/v1/rules, /prometheus/api/v1/alerts]
     pages: [/ruler/ring]
+  # -- Consumes `config.kafka.topics`, and exists only if there are any. Replicas beyond the number of partitions idle.
+  kafka:
+    resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 1Gi}}
 
 # -- Name of an entry in `sizes`.
 size: ""
@@ -199,6 +202,9 @@ gateway:
   image: docker.io/nginxinc/nginx-unprivileged:1.28-alpine
   # -- HTTP port. With `closed.enabled`, the gateway uses HTTPS on 443, and this port only during `closed.transition`.
   port: 80
+  # -- Port for OTLP over gRPC, or `0` for none. With `closed.enabled`, the gateway uses TLS on 4443, and this port only
+  # during `closed.transition`.
+  otlpPort: 4317
   # -- Type of the gateway's Service.
   serviceType: ClusterIP
   # -- Secret with the key `.htpasswd`. Users must then log in, and the user name is the tenant, regardless of
@@ -219,6 +225,33 @@ ingress:
   hosts: [skald.example.com]
   # -- Entries `{secretName, hosts}`.
   tls: []
+  otlp:
+    # -- Adds an Ingress for OTLP over gRPC on the same hosts. Most controllers accept gRPC only with `ingress.tls`.
+    enabled: false
+    # -- Added to `ingress.annotations`, to select gRPC for the backend. The chart does so for ingress-nginx.
+    annotations: {}
+
+# -- The Service `<full name>-syslog`, which has only the ports of `config.syslog.listeners`.
+syslog:
+  # -- `LoadBalancer` or `NodePort` for devices outside the cluster.
+  serviceType: ClusterIP
+  annotations: {}
+  # -- Maps a listener's port to the Service's, such as `{"1514": 514}`, because pods may not listen below 1024.
+  ports: {}
+  # -- Address ranges that the load balancer admits. Syslog has no login, so set this if the address is public.
+  loadBalancerSourceRanges: []
+  # -- `Local` preserves the addresses of senders outside the cluster.
+  externalTrafficPolicy: Local
+
+networkPolicy:
+  # -- Lets only this release's pods reach its gRPC and gossip ports, MinIO and Redis. Outgoing traffic is not restricted.
+  enabled: false
+  # -- Peers that may reach the gateway, as under `from` in a NetworkPolicy. Empty: everyone.
+  gatewayFrom: []
+  # -- Peers that may reach the components' HTTP and OTLP ports, such as Prometheus and the ingress controller. Empty: everyone.
+  httpFrom: []
+  # -- Peers that may reach the syslog listeners. Empty: everyone.
+  syslogFrom: []
 
 monitoring:
   # -- Requires the Prometheus operator, as does `rules`.

@@ -27,7 +27,7 @@ const SENDERS: [(&str, &str); 4] =
 /// Number of records per sender.
 const RECORDS: usize = 10_000;
 
-/// Number of records per line of input. The SDKs drop what exceeds their queue of 2048.
+/// Number of records per line of input. It fits into the SDKs' queues of 2048 records.
 const BATCH: usize = 1000;
 
 /// The OTLP port. It is not 4317, which a collector on the machine may have bound on all addresses.

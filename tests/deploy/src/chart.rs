@@ -11,6 +11,9 @@ use crate::tools;
 /// Path of the chart.
 pub const CHART: &str = "deploy/helm/skald";
 
+/// Values with every source of lines.
+pub const SOURCES: &str = "tests/deploy/values-sources.yaml";
+
 /// A test case: its name and its helm arguments.
 pub type Case = (&'static str, &'static [&'static str]);
 
@@ -18,7 +21,7 @@ pub type Case = (&'static str, &'static [&'static str]);
 pub type Rendered = (&'static str, Vec<Object>);
 
 /// The test cases: every values file, both modes, and every switch on and off.
-pub const CASES: [Case; 13] = [
+pub const CASES: [Case; 15] = [
     ("defaults", &[]),
     ("minikube", &["-f", "deploy/helm/skald/values-minikube.yaml"]),
     ("production, small", &["-f", "deploy/helm/skald/values-production-s3.yaml"]),
@@ -79,6 +82,11 @@ pub const CASES: [Case; 13] = [
     ),
     ("closing", &["--set", "closed.enabled=true,closed.secret=users,closed.tlsSecret=mine,closed.transition=accept"]),
     ("single, closed", &["--set", "mode=single,closed.enabled=true,closed.secret=users,closed.tlsSecret=mine"]),
+    ("every source", &["-f", SOURCES]),
+    (
+        "single, every source",
+        &["-f", SOURCES, "--set", "mode=single,gateway.basicAuthSecret=users,config.server.otlp_listen_port=4317"],
+    ),
     (
         "long names",
         &[
@@ -142,6 +150,14 @@ impl Object {
             _ => self.list("/spec/template/spec/containers"),
         }
     }
+}
+
+/// Returns the object of `kind` that is called `name`.
+///
+/// # Errors
+/// If there is none.
+pub fn find<'a>(all: &'a [Object], kind: &str, name: &str) -> Result<&'a Object> {
+    all.iter().find(|o| o.kind() == kind && o.name() == name).with_context(|| format!("no {kind} {name}"))
 }
 
 /// Returns whether `selector` matches `labels`. An empty selector matches nothing.

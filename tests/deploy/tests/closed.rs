@@ -5,7 +5,7 @@ use std::{fs, path::Path, process::Command, time::Duration};
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use skald_deploy_tests::{
-    chart::{Object, render},
+    chart::{find, render},
     read, root, tools,
 };
 use skald_testkit::{Access, Binaries, Client, Line, cluster::own_address, load::now};
@@ -31,10 +31,6 @@ pub(crate) fn with_secrets(config: &str, folder: &Path) -> String {
     config.replace("/etc/skald-tls/", &here).replace("/etc/skald-users/", &here)
 }
 
-fn find<'a>(all: &'a [Object], kind: &str, name: &str) -> Result<&'a Object> {
-    all.iter().find(|o| o.kind() == kind && o.name() == name).with_context(|| format!("no {kind} {name}"))
-}
-
 /// In each step, processes, gateway and monitor use only protocols that the pods of the previous step accept. Only the
 /// last step rejects plain or anonymous requests.
 #[test]
@@ -53,6 +49,8 @@ fn each_step_of_the_transition_fits_the_one_before() -> Result<()> {
         let annotations = find(&all, "Ingress", "skald")?.labels("/metadata/annotations");
         ensure!(annotations.values().any(|value| value == "HTTPS") == (scheme == "https"), "{step}: {annotations:?}");
         ensure!(nginx.contains("listen 8080") != is_strict, "{step}: the gateway's plain port");
+        ensure!(nginx.contains("listen 4317") != is_strict, "{step}: the gateway's plain port for OTLP");
+        ensure!(nginx.contains("grpc_pass grpcs://") == (scheme == "https"), "{step}: OTLP to the distributors");
         ensure!(config["auth"]["users_file"].is_string() == is_strict, "{step}: the login");
     }
     Ok(())
@@ -128,6 +126,8 @@ async fn the_closed_chart_runs_and_follows_a_new_certificate() -> Result<()> {
     ensure!(client("nobody")?.push_once(&[("app", "a")], &lines).await?.0 == 401, "a push without a login");
     ensure!(client("agent")?.push_once(&[("app", "a")], &lines).await?.0 == 204, "a push of the agent");
     ensure!(client("grafana")?.tail(r#"{app="a"}"#, lines[0].timestamp).await?.next().await? == lines, "the tail");
+    ensure!(gateway.export(&access("nobody"), None, "t", "closed").await? == "16", "an export without a login");
+    ensure!(gateway.export(&access("agent"), None, "t", "closed").await? == "0", "an export of the agent");
 
     // Rotate the authority. The request succeeds only after both nginx and the server have reloaded it.
     fs::remove_file(here.join("ca.key"))?;

@@ -10,9 +10,10 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use axum::{Router, http::StatusCode, routing::post};
+use http_body_util::BodyExt;
 use serde_json::Value;
 use skald_deploy_tests::chart::{Object, render};
-use skald_testkit::{Client, Cluster, Line, Process, cluster::own_address, load::now};
+use skald_testkit::{Access, Client, Cluster, Line, Process, cluster::own_address, load::now};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpSocket, TcpStream},
@@ -33,6 +34,8 @@ const AGENT_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct Gateway {
     child: Child,
     pub(crate) url: String,
+    /// The endpoint for OTLP over gRPC.
+    otlp_url: String,
     config: String,
     folder: tempfile::TempDir,
 }
@@ -62,7 +65,7 @@ impl Gateway {
         let all = render(arguments)?;
         let map = all.iter().find(|object| object.name() == "skald-gateway" && object.kind() == "ConfigMap");
         let folder = tempfile::tempdir().context("a folder")?;
-        let (scheme, port) = if secrets.is_some() { ("https", 8443) } else { ("http", 8080) };
+        let (scheme, port, otlp_port) = if secrets.is_some() { ("https", 8443, 4443) } else { ("http", 8080, 4317) };
         if let Some(secrets) = secrets {
             std::os::unix::fs::symlink(secrets, folder.path().join("tls")).context("a link")?;
         }
@@ -78,6 +81,7 @@ impl Gateway {
         }
         for (from, to) in [
             (format!("listen {port}"), format!("listen {address}:{port}")),
+            (format!("listen {otlp_port}"), format!("listen {address}:{otlp_port}")),
             (" /tmp/".to_owned(), format!(" {here}/")),
             ("/etc/skald-tls/".to_owned(), format!("{here}/tls/")),
             ("/etc/skald-gateway-users/".to_owned(), format!("{here}/")),
@@ -91,7 +95,8 @@ impl Gateway {
         let mut command = command(&all, folder.path())?;
         let child =
             command.env("POD_IP", address.to_string()).stdin(Stdio::null()).stderr(log).spawn().context("sh")?;
-        let gateway = Self { child, url: format!("{scheme}://{address}:{port}"), config, folder };
+        let [url, otlp_url] = [port, otlp_port].map(|port| format!("{scheme}://{address}:{port}"));
+        let gateway = Self { child, url, otlp_url, config, folder };
         let deadline = Instant::now() + START_TIMEOUT;
         while TcpStream::connect((address, port)).await.is_err() {
             let output_text = std::fs::read_to_string(gateway.folder.path().join("log")).unwrap_or_default();
@@ -102,6 +107,37 @@ impl Gateway {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(gateway)
+    }
+
+    /// Exports one record with OTLP over gRPC, optionally with the `password` of the gateway's user. Returns the gRPC
+    /// status, or the HTTP status of a response that has none.
+    pub(crate) async fn export(
+        &self,
+        access: &Access,
+        password: Option<&str>,
+        tenant: &str,
+        line: &str,
+    ) -> Result<String> {
+        let mut client = reqwest::Client::builder().http2_prior_knowledge();
+        if let Some(file) = &access.ca_file {
+            client = client.tls_certs_only(reqwest::Certificate::from_pem_bundle(&std::fs::read(file)?)?);
+        }
+        let url = format!("{}/opentelemetry.proto.collector.logs.v1.LogsService/Export", self.otlp_url);
+        let request = client.build()?.post(url).header("content-type", "application/grpc").header("te", "trailers");
+        let request = match (&access.token, password) {
+            (Some(token), _) => request.bearer_auth(token),
+            (None, Some(_)) => request.basic_auth("deploy", password),
+            (None, None) => request,
+        };
+        // From the inside out: string value, body, record, scope, resource.
+        let field = |bytes: Vec<u8>, number: u8| [vec![number << 3 | 2, bytes.len() as u8], bytes].concat();
+        let export = [1, 5, 2, 2, 1].into_iter().fold(line.as_bytes().to_vec(), field);
+        let frame = [vec![0, 0, 0, 0, export.len() as u8], export].concat();
+        let response = request.header("x-scope-orgid", tenant).body(frame).send().await?;
+        let (head, body) = axum::http::Response::from(response).into_parts();
+        let body = body.collect().await?;
+        let status = body.trailers().unwrap_or(&head.headers).get("grpc-status");
+        Ok(status.map_or(Ok(head.status.as_str()), |status| status.to_str())?.to_owned())
     }
 }
 
@@ -129,13 +165,14 @@ fn command(all: &[Object], folder: &Path) -> Result<Command> {
 #[test]
 fn nginx_listens_where_its_pod_is() -> Result<()> {
     let all = render(&[])?;
-    for (ip, expected) in [("10.1.2.3", None), ("fd00::7", Some("listen [::]:8080;\n"))] {
+    for (ip, expected) in [("10.1.2.3", ""), ("fd00::7", "listen [::]:8080;\nlisten [::]:4317 http2;\n")] {
         let folder = tempfile::tempdir().context("a folder")?;
         // nginx is not on this `PATH`, so the script exits after its setup.
         let status = command(&all, folder.path())?.env("PATH", folder.path()).env("POD_IP", ip).status()?;
         ensure!(status.code() == Some(127), "{ip}: {status}");
-        let written = std::fs::read_to_string(folder.path().join("listen-ipv6.conf")).ok();
-        ensure!(written.as_deref() == expected, "{ip}: {written:?}");
+        let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap_or_default();
+        let written = read("listen-ipv6.conf") + &read("otlp-listen-ipv6.conf");
+        ensure!(written == expected, "{ip}: {written:?}");
     }
     Ok(())
 }
@@ -196,8 +233,27 @@ pub(crate) async fn the_gateway_is_all_that_clients_need(cluster: &Cluster) -> R
     ensure!(client.push(&[("app", "gateway")], &lines, 20).await?, "not acknowledged");
     ensure!(client.lines(r#"{app="gateway"}"#, time, time + 100, 500).await? == lines, "other lines");
     ensure!(tail.next().await?[0].text.starts_with('0'), "the tail shows something else");
+    otlp_over_grpc_arrives(&gateway).await?;
     urls_arrive_as_they_are_written(&gateway).await?;
     every_path_is_routed_to_its_role(&gateway).await
+}
+
+/// Returns the texts of the lines that [`Gateway::export`] has stored for `tenant`.
+async fn exported(gateway: &Gateway, tenant: &str) -> Result<Vec<String>> {
+    let client = Client::new(Vec::new(), vec![gateway.url.clone()], tenant)?;
+    let lines = client.lines(r#"{service_name="unknown_service"}"#, now() - 600_000_000_000, now(), 10).await?;
+    Ok(lines.into_iter().map(|line| line.text).collect())
+}
+
+/// Both the status of a success, which is in the trailers, and that of a rejection reach the exporter.
+async fn otlp_over_grpc_arrives(gateway: &Gateway) -> Result<()> {
+    for (tenant, expect) in [("exporter", "0"), ("one|two", "3")] {
+        let status = gateway.export(&Access::default(), None, tenant, "over gRPC").await?;
+        ensure!(status == expect, "{tenant}: status {status}");
+    }
+    let lines = exported(gateway, "exporter").await?;
+    ensure!(lines == ["over gRPC"], "{lines:?}");
+    Ok(())
 }
 
 /// nginx passes on every URL that Skald accepts: raw quotes and umlauts, a doubled slash, a 1 MB query.
@@ -254,5 +310,13 @@ pub(crate) async fn users_are_tenants(cluster: &Cluster) -> Result<()> {
     let request = reqwest::Client::new().get(url).header("x-scope-orgid", "another");
     let response = request.basic_auth("deploy", Some("let-me-in")).send().await?.text().await?;
     ensure!(response.contains("gateway"), "not the labels of the user's tenant: {response}");
+
+    for (password, expect) in [(None, "401"), (Some("let-me-in"), "0")] {
+        let status = gateway.export(&Access::default(), password, "another", "of the user").await?;
+        ensure!(status == expect, "an export with the password {password:?}: status {status}");
+    }
+    let open = Gateway::start(cluster, &[]).await?;
+    let (own, other) = (exported(&open, "deploy").await?, exported(&open, "another").await?);
+    ensure!(own == ["of the user"] && other.is_empty(), "{own:?} for the user, {other:?} for the header");
     Ok(())
 }

@@ -11,6 +11,7 @@
 //! - `running`: a running cluster exposes the metrics of rules and dashboard, and responds to probes.
 //! - `gateway`: the chart's nginx in front of that cluster.
 //! - `closed`: chart and Compose file with TLS and a login.
+//! - `sources`: Services, Ingress and network policies for OTLP over gRPC, syslog and Kafka.
 //! - `upgrade`: changes to an existing cluster that the chart rejects.
 
 mod admission;
@@ -25,4 +26,5 @@ mod programs;
 mod references;
 mod render;
 mod running;
+mod sources;
 mod upgrade;

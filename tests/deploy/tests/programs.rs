@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, path::Path, process::Command};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use skald_config::Role;
 use skald_deploy_tests::{
     chart::{Object, cases, render},
     root, tools,
@@ -13,8 +14,13 @@ use skald_testkit::Binaries;
 use crate::closed;
 
 /// The pods' environment, with values that expose quoting mistakes.
-const ENVIRONMENT: [(&str, &str); 4] =
-    [("POD_IP", "10.1.2.3"), ("S3_ACCESS_KEY", "0123"), ("S3_SECRET_KEY", "a#b: \"c"), ("REDIS_PASSWORD", "true")];
+const ENVIRONMENT: [(&str, &str); 5] = [
+    ("POD_IP", "10.1.2.3"),
+    ("S3_ACCESS_KEY", "0123"),
+    ("S3_SECRET_KEY", "a#b: \"c"),
+    ("REDIS_PASSWORD", "true"),
+    ("KAFKA_PASSWORD", "1e3"),
+];
 
 /// Checks `arguments` with `-verify-config`. Any warning is a failure, except the one about a TLS transition.
 pub(crate) fn verify(arguments: &[String]) -> Result<()> {
@@ -58,7 +64,10 @@ fn rendered_arguments_and_files_are_accepted() -> Result<()> {
         }
         let every: BTreeSet<_> = match case.starts_with("single") {
             true => BTreeSet::from(["all".to_owned()]),
-            false => skald_config::Role::ALL.map(|role| role.name().to_owned()).into(),
+            false => {
+                let kafka = (*case == "every source").then_some(Role::Kafka);
+                Role::ALL.into_iter().chain(kafka).map(|role| role.name().to_owned()).collect()
+            }
         };
         ensure!(roles == every, "{case} starts {roles:?}");
     }

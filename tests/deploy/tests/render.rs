@@ -65,6 +65,11 @@ fn wrong_values_are_refused_with_a_reason() -> Result<()> {
         ("closed.enabled=true,closed.secret=s,closed.tlsSecret=t,gateway.basicAuthSecret=u", "basicAuthSecret"),
         ("config.server.admin_listen_port=3101", "Services and probes"),
         ("config.server.http_path_prefix=/logs", "Services and probes"),
+        ("config.syslog.listeners[0].listen_address=127.0.0.1:1514", "cannot reach the listen_address 127.0.0.1:1514"),
+        ("config.syslog.listeners[0].listen_address=1514", "use one like :1514"),
+        ("syslog.ports.udp=514", "syslog.ports"),
+        ("networkPolicy.httpFrom[0].namespace=a", "networkPolicy.httpFrom"),
+        ("ingress.enabled=true,ingress.otlp.enabled=true,gateway.basicAuthSecret=u,gateway.otlpPort=0", "otlpPort"),
     ] {
         let error = render_text(&["--set", set]).err().with_context(|| format!("{set} is accepted"))?;
         ensure!(error.to_string().contains(reason), "{set}: {error}");

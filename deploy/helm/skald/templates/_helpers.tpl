@@ -136,7 +136,8 @@ order, and has `role`, the value of -target. The other templates iterate over th
 */}}
 {{- define "skald.components" -}}
 {{- $root := . -}}
-{{- $chosen := .Values.components -}}
+{{- $chosen := omit .Values.components "kafka" -}}
+{{- if (.Values.config.kafka | default dict).topics }}{{ $_ := set $chosen "kafka" (.Values.components.kafka | default dict) }}{{ end -}}
 {{- if eq .Values.mode "single" }}{{ $chosen = dict "single" .Values.single }}{{ end -}}
 {{- $size := dict -}}
 {{- with .Values.size -}}

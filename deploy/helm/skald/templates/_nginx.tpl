@@ -103,5 +103,53 @@ http {
     {{- end }}
     {{- end }}
   }
+  {{- include "skald.nginxOtlp" . }}
 }
+{{- end -}}
+
+{{/* The server for OTLP over gRPC. It has ports of its own, so that the other clients keep using HTTP/1.1. */}}
+{{- define "skald.nginxOtlp" -}}
+{{- $closed := include "skald.closed" . | fromYaml -}}
+{{- $ports := include "skald.gatewayOtlp" . | fromYaml -}}
+{{- $c := include "skald.otlpComponent" . | fromYaml -}}
+{{- if or $ports.plain $ports.tls }}
+  # Not the upstream above, whose idle connections speak HTTP/1.1.
+  upstream {{ $c.name }}-grpc {
+    {{- range until 3 }}
+    server {{ $c.name }}.{{ $.Release.Namespace }}.svc:3100 max_fails=0;
+    {{- end }}
+    {{- if $closed.enabled }}
+    keepalive 16;
+    keepalive_time 1m;
+    {{- end }}
+  }
+  server {
+    # `http2 on` would need nginx 1.25.
+    {{- if $ports.plain }}
+    listen 4317 http2;
+    {{- end }}
+    {{- if $ports.tls }}
+    listen 4443 ssl http2;
+    ssl_certificate /etc/skald-tls/tls.crt;
+    ssl_certificate_key /etc/skald-tls/tls.key;
+    ssl_protocols TLSv1.2 TLSv1.3;
+    grpc_ssl_protocols TLSv1.2 TLSv1.3;
+    grpc_ssl_verify on;
+    grpc_ssl_verify_depth 4;
+    grpc_ssl_trusted_certificate /etc/skald-tls/ca.crt;
+    grpc_ssl_name {{ $closed.serverName }};
+    {{- end }}
+    include /tmp/otlp-listen*.conf;
+    {{- if .Values.gateway.basicAuthSecret }}
+    auth_basic "Skald";
+    auth_basic_user_file /etc/skald-gateway-users/.htpasswd;
+    grpc_set_header X-Scope-OrgID $remote_user;
+    {{- end }}
+    grpc_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+    grpc_connect_timeout 2s;
+    grpc_next_upstream_timeout 10s;
+    location / { return 404; }
+    location = {{ include "skald.otlpMethod" . }} { grpc_pass {{ ternary "grpcs" "grpc" (eq $closed.scheme "https") }}://{{ $c.name }}-grpc; }
+  }
+{{- end }}
 {{- end -}}

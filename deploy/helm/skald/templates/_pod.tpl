@@ -64,6 +64,12 @@ spec:
         {{- if ne $root.Values.mode "single" }}
         - {name: gossip, containerPort: 7946}
         {{- end }}
+        {{- with include "skald.otlpPort" . | atoi }}
+        - {name: grpc-otlp, containerPort: {{ . }}}
+        {{- end }}
+        {{- range $name, $listener := include "skald.syslogPorts" . | fromYaml }}
+        - {name: {{ $name }}, containerPort: {{ $listener.port }}, protocol: {{ $listener.protocol }}}
+        {{- end }}
       # The port responds from startup, even while the write-ahead log is replayed.
       startupProbe:
         {{ $alive }}

@@ -3,6 +3,7 @@
 {{- $services := list }}
 {{- range include "skald.components" . | fromYaml }}{{ $services = append $services .name }}{{ end }}
 {{- if .Values.gateway.enabled }}{{ $services = append $services (printf "%s-gateway" (include "skald.fullname" .)) }}{{ end }}
+{{- if (.Values.config.syslog | default dict).listeners }}{{ $services = append $services (printf "%s-syslog" (include "skald.fullname" .)) }}{{ end }}
 {{- $names := list $closed.serverName "localhost" }}
 {{- range $services }}
 {{- $names = concat $names (list . (printf "%s.%s" . $.Release.Namespace) (printf "%s.%s.svc" . $.Release.Namespace) (printf "%s.%s.svc.cluster.local" . $.Release.Namespace)) }}

@@ -3,6 +3,7 @@
 {{- $name := printf "%s-gateway" (include "skald.fullname" .) }}
 {{- $closed := include "skald.closed" . | fromYaml }}
 {{- $probed := ternary "port: https, scheme: HTTPS" "port: http" $closed.enabled }}
+{{- $otlp := include "skald.gatewayOtlp" . | fromYaml }}
 {{- $config := include "skald.nginx" . }}
 ---
 apiVersion: v1
@@ -51,6 +52,12 @@ spec:
               {{- if not $closed.strict }}
               case "$POD_IP" in *:*) echo 'listen [::]:8080;' > /tmp/listen-ipv6.conf ;; esac
               {{- end }}
+              {{- if $otlp.plain }}
+              case "$POD_IP" in *:*) echo 'listen [::]:4317 http2;' > /tmp/otlp-listen-ipv6.conf ;; esac
+              {{- end }}
+              {{- if $otlp.tls }}
+              case "$POD_IP" in *:*) echo 'listen [::]:4443 ssl http2;' > /tmp/otlp-listen-ipv6-tls.conf ;; esac
+              {{- end }}
               {{- if $closed.enabled }}
               case "$POD_IP" in *:*) echo 'listen [::]:8443 ssl;' > /tmp/listen-ipv6-tls.conf ;; esac
               # nginx rereads certificates only on reload. It replaces this shell and inherits its process id.
@@ -73,6 +80,12 @@ spec:
             {{- end }}
             {{- if $closed.enabled }}
             - {name: https, containerPort: 8443}
+            {{- end }}
+            {{- if $otlp.plain }}
+            - {name: grpc-otlp, containerPort: 4317}
+            {{- end }}
+            {{- if $otlp.tls }}
+            - {name: tls-otlp, containerPort: 4443}
             {{- end }}
           readinessProbe:
             httpGet: {path: /healthz, {{ $probed }}}
@@ -124,5 +137,11 @@ spec:
     {{- end }}
     {{- if $closed.enabled }}
     - {name: https, port: 443, targetPort: https}
+    {{- end }}
+    {{- with $otlp.plain }}
+    - {name: grpc-otlp, port: {{ . }}, targetPort: grpc-otlp, appProtocol: kubernetes.io/h2c}
+    {{- end }}
+    {{- with $otlp.tls }}
+    - {name: tls-otlp, port: {{ . }}, targetPort: tls-otlp, appProtocol: tls}
     {{- end }}
 {{- end }}

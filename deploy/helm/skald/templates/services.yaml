@@ -1,7 +1,9 @@
-{{- /* Two Services per component, one of them headless, and one Service for gossip. */}}
+{{- /* Two Services per component, one of them headless, and one each for syslog and gossip. */}}
 {{- $root := . }}
 {{- $closed := include "skald.closed" . | fromYaml }}
 {{- range $key, $c := include "skald.components" . | fromYaml }}
+{{- $otlp := include "skald.otlpPort" (dict "root" $root "component" $c) | atoi }}
+{{- $listeners := include "skald.syslogPorts" (dict "root" $root "component" $c) | fromYaml }}
 {{- range $headless := list false true }}
 ---
 apiVersion: v1
@@ -29,9 +31,46 @@ spec:
     - {name: http-metrics, port: 3100, targetPort: http-metrics}
     - {name: grpc, port: 9095, targetPort: grpc, appProtocol: kubernetes.io/h2c}
     {{- end }}
-    {{- $otlp := dig "server" "otlp_listen_port" 0 $root.Values.config | int }}
-    {{- if and $otlp (has "/otlp/v1/logs" ($c.paths | default list)) }}
-    - {name: grpc-otlp, port: {{ $otlp }}, targetPort: {{ $otlp }}, appProtocol: {{ ternary "tls" "kubernetes.io/h2c" (eq $closed.scheme "https") }}}
+    {{- $protocol := ternary "tls" "kubernetes.io/h2c" (eq $closed.scheme "https") }}
+    {{- if $otlp }}
+    - {name: grpc-otlp, port: {{ $otlp }}, targetPort: grpc-otlp, appProtocol: {{ $protocol }}}
+    {{- else if and (not $headless) (has "/otlp/v1/logs" ($c.paths | default list)) }}
+    {{- /* The HTTP port serves gRPC, too. */}}
+    - {name: grpc-otlp, port: 4317, targetPort: http-metrics, appProtocol: {{ $protocol }}}
+    {{- end }}
+    {{- range $name, $listener := $listeners }}
+    - {name: {{ $name }}, port: {{ $listener.port }}, targetPort: {{ $name }}, protocol: {{ $listener.protocol }}}
+    {{- end }}
+{{- end }}
+{{- if $listeners }}
+{{- $syslog := $root.Values.syslog | default dict }}
+{{- $type := $syslog.serviceType | default "ClusterIP" }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "skald.fullname" $root }}-syslog
+  labels:
+    {{- include "skald.labels" (dict "root" $root "component" $c.role) | nindent 4 }}
+    prometheus.io/service-monitor: "false"
+  {{- with $syslog.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ $type }}
+  {{- if ne $type "ClusterIP" }}
+  externalTrafficPolicy: {{ $syslog.externalTrafficPolicy | default "Local" }}
+  {{- end }}
+  {{- if and (eq $type "LoadBalancer") $syslog.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson $syslog.loadBalancerSourceRanges }}
+  {{- end }}
+  selector:
+    {{- include "skald.selector" (dict "root" $root "component" $c.role) | nindent 4 }}
+  ports:
+    {{- range $name, $listener := $listeners }}
+    {{- $port := get ($syslog.ports | default dict) (toString $listener.port) | default $listener.port }}
+    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}, protocol: {{ $listener.protocol }}}
     {{- end }}
 {{- end }}
 {{- end }}

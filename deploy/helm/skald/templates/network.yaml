@@ -1,0 +1,41 @@
+{{- /*
+NetworkPolicies. The first admits the release's own pods everywhere, which also closes all ports to others. The rest
+open the ports for clients.
+*/}}
+{{- $policy := .Values.networkPolicy | default dict }}
+{{- if $policy.enabled }}
+{{- $root := . }}
+{{- $release := include "skald.selector" (dict "root" . "component" "") | fromYaml }}
+{{- $rules := dict "" (list (dict "from" (list (dict "podSelector" (dict "matchLabels" $release))))) }}
+{{- range include "skald.components" . | fromYaml }}
+{{- $pod := dict "root" $root "component" . }}
+{{- $http := list (dict "port" "http-metrics") }}
+{{- if include "skald.otlpPort" $pod | atoi }}{{ $http = append $http (dict "port" "grpc-otlp") }}{{ end }}
+{{- $own := list (dict "from" $policy.httpFrom "ports" $http) }}
+{{- $syslog := list }}
+{{- range $name, $listener := include "skald.syslogPorts" $pod | fromYaml }}
+{{- $syslog = append $syslog (dict "port" $name "protocol" $listener.protocol) }}
+{{- end }}
+{{- if $syslog }}{{ $own = append $own (dict "from" $policy.syslogFrom "ports" $syslog) }}{{ end }}
+{{- $_ := set $rules .role $own }}
+{{- end }}
+{{- if .Values.gateway.enabled }}{{ $_ := set $rules "gateway" (list (dict "from" $policy.gatewayFrom)) }}{{ end }}
+{{- range $role, $ingress := $rules }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "skald.fullname" $root }}{{ with $role }}-{{ . }}{{ end }}
+  labels:
+    {{- include "skald.labels" (dict "root" $root "component" $role) | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "skald.selector" (dict "root" $root "component" $role) | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    {{- range $ingress }}
+    - {{ toJson (ternary (omit . "from") . (empty .from)) }}
+    {{- end }}
+{{- end }}
+{{- end }}
