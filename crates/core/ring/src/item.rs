@@ -3,7 +3,7 @@
 //! Gossip queues the keys of changed items rather than messages. It therefore always sends an item's newest value, a
 //! packet carries as many items as fit, and the queue is never longer than the state.
 
-use crate::{Rings, codec, record_codec::encode_record};
+use crate::{Rings, codec, record_codec::encode_record, state::wins};
 use skald_model::Writer;
 use std::sync::Arc;
 
@@ -33,6 +33,17 @@ impl Rings {
         let heads = self.heads.iter().map(|(writer, _)| Item::Head(writer.clone()));
         let generations = self.generations.keys().map(|shard| Item::Generation(shard.clone()));
         instances.chain(heads).chain(generations).collect()
+    }
+
+    /// Whether merging this state into `other` would change `item` there.
+    pub fn is_ahead_of(&self, other: &Self, item: &Item) -> bool {
+        match item {
+            Item::Instance { ring, id } => self.get(ring, id).is_some_and(|mine| {
+                other.get(ring, id).is_none_or(|theirs| wins(ring, &mine.instance, &theirs.instance))
+            }),
+            Item::Head(writer) => self.heads.get(writer) > other.heads.get(writer),
+            Item::Generation(shard) => self.generation(shard) > other.generation(shard),
+        }
     }
 
     /// Returns the newest values of the longest prefix of `items` that encodes to at most `bytes_max`, and the length

@@ -193,6 +193,15 @@ impl Rings {
         dropped
     }
 
+    /// Takes `silence_ms` off the silence of every member, for a time in which no heartbeat could arrive. Members that
+    /// were healthy before that time stay healthy, and the others do not.
+    pub fn excuse_silence(&mut self, silence_ms: u64, now_ms: u64) {
+        let records = self.rings.values_mut().flat_map(BTreeMap::values_mut);
+        for record in records.filter(|record| record.instance.state != State::Left) {
+            record.seen_ms = record.seen_ms.saturating_add(silence_ms).min(now_ms);
+        }
+    }
+
     pub(crate) fn put(&mut self, ring: &str, record: Record) {
         let id: Arc<str> = record.instance.id.as_str().into();
         match self.rings.get_mut(ring) {
@@ -221,7 +230,7 @@ fn all_instances(state: &Rings) -> Vec<(Arc<str>, Arc<Instance>)> {
 }
 
 /// A total order on the records of one instance, so that every copy picks the same one.
-fn wins(ring: &str, theirs: &Instance, mine: &Instance) -> bool {
+pub(crate) fn wins(ring: &str, theirs: &Instance, mine: &Instance) -> bool {
     let key = |i: &Instance| (i.stamp, i.state.rank(), i.sealed);
     match key(theirs).cmp(&key(mine)) {
         std::cmp::Ordering::Greater => true,

@@ -2,6 +2,7 @@
 //!
 //! The whole process shares one handle. A read takes a snapshot, an `Arc` that holds no lock. A write merges a delta,
 //! wakes the subscribers and queues the delta for peers. Without a network (all-in-one, tests) there is no queue.
+//! A key-value store exchanges the same state through [`Gossip::subscribe`] and [`Gossip::merge`].
 
 use crate::{
     GossipConfig, GossipError,
@@ -10,9 +11,10 @@ use crate::{
     state::SharedState,
 };
 use skald_model::Writer;
-use skald_ring::{Instance, RingConfig, RingView, Rings};
+use skald_ring::{Instance, Item, RingConfig, RingView, Rings};
 use skald_runtime::Clock;
 use std::{
+    collections::HashSet,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -106,6 +108,29 @@ impl Gossip {
     /// Records that the log of a forgotten member was sealed in its absence; see [`Rings::mark_sealed`].
     pub fn mark_sealed(&self, ring: &str, id: &str, stamp: u64) {
         self.shared.change(|state, now_ms| state.mark_sealed(ring, id, stamp, now_ms));
+    }
+
+    /// Merges changes that arrived by other means than gossip, and passes them on to peers.
+    pub fn merge(&self, theirs: &Rings) {
+        if !theirs.is_empty() {
+            self.shared.merge(theirs);
+        }
+    }
+
+    /// The items that this process has changed last.
+    pub fn authored(&self) -> HashSet<Item> {
+        self.shared.authored.lock().clone()
+    }
+
+    /// Takes `silence` off the silence of every member; see [`Rings::excuse_silence`].
+    pub fn excuse_silence(&self, silence: Duration) {
+        let (silence_ms, now_ms) = (silence.as_millis() as u64, self.now_ms());
+        self.shared.state.send_modify(|state| Arc::make_mut(state).excuse_silence(silence_ms, now_ms));
+    }
+
+    /// Drops tombstones older than `left_timeout`. A network does so by itself.
+    pub fn prune(&self, left_timeout: Duration) {
+        self.shared.prune(left_timeout);
     }
 
     /// The nodes in gossip, including this one. Empty without a network.

@@ -7,6 +7,7 @@
 //! - [`Encryption`]: shared keys, which can be rotated while gossip runs.
 //! - [`register_metrics`]: the rings in `/metrics`.
 //! - [`address_toward`]: the local address that members can reach.
+//! - [`discover`]: the servers behind a `dns+` or `dnssrv+` name.
 //!
 //! Health is derived from heartbeats in the ring, never from memberlist's failure detector. Only `network` and `keys`
 //! use memberlist's types. Placement decisions are in `skald_ring`, and the HTTP routes in `skald`.
@@ -32,5 +33,5 @@ pub use keys::GossipKeys;
 pub use lifecycler::{Lifecycler, LifecyclerConfig, LifecyclerError};
 pub use metrics::register_metrics;
 pub use network::Node;
-pub use resolve::address_toward;
+pub use resolve::{address_toward, discover};
 pub use status::{MemberlistStatus, RingMemberStatus, RingStatus, forget_request, status_json};

@@ -1,6 +1,6 @@
-//! Resolution of join members, and choice of the advertised address.
+//! Resolution of join members and other servers, and choice of the advertised address.
 
-use hickory_resolver::{TokioResolver, config::LookupIpStrategy};
+use hickory_resolver::{Name, TokioResolver, config::LookupIpStrategy};
 use std::{
     io,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -9,39 +9,71 @@ use std::{
 /// Default port of join members, as in Loki.
 const PORT_DEFAULT: u16 = 7946;
 
-/// Prefixes of members given by SRV records. In Loki the second form resolves targets only when dialling, which makes
-/// no difference here.
-const SERVICE: [&str; 2] = ["dnssrv+", "dnssrvnoa+"];
+/// Prefix of a name that stands for all its addresses.
+const ADDRESSES: &str = "dns+";
+/// Prefix of a name that stands for the addresses of its SRV targets.
+const SERVICE: &str = "dnssrv+";
+/// Prefix of a name that stands for its SRV targets, which are resolved only when dialling.
+const SERVICE_NAMES: &str = "dnssrvnoa+";
+
+/// The hosts and ports that `address` stands for, in Loki's notation. Without a prefix it stands for itself.
+///
+/// # Errors
+/// If a name with a prefix does not resolve.
+pub async fn discover(address: &str, default_port: u16) -> io::Result<Vec<(String, u16)>> {
+    if let Some(service) = address.strip_prefix(SERVICE_NAMES) {
+        let targets = service_targets(&system_resolver()?, service).await?;
+        return Ok(targets.iter().map(|(name, port)| (name.to_ascii().trim_end_matches('.').into(), *port)).collect());
+    }
+    if address.starts_with(ADDRESSES) || address.starts_with(SERVICE) {
+        let addrs = resolve_with_port(address, default_port).await?;
+        return Ok(addrs.iter().map(|addr| (addr.ip().to_string(), addr.port())).collect());
+    }
+    let (host, port) = split_port(address);
+    Ok(vec![(host.to_owned(), port.unwrap_or(default_port))])
+}
 
 /// All addresses of one join member. A headless service has one per process.
 pub(crate) async fn resolve(member: &str) -> io::Result<Vec<SocketAddr>> {
-    if let Some(service) = SERVICE.iter().find_map(|prefix| member.strip_prefix(prefix)) {
-        // A new resolver each time, because the system's settings may have changed.
-        let mut builder = TokioResolver::builder_tokio().map_err(io::Error::other)?;
-        builder.options_mut().ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-        return resolve_service(&builder.build(), service).await;
-    }
-    let member = member.strip_prefix("dns+").unwrap_or(member);
-    if let Ok(addr) = member.parse::<SocketAddr>() {
-        return Ok(vec![addr]);
-    }
-    if let Ok(ip) = member.parse::<IpAddr>() {
-        return Ok(vec![SocketAddr::new(ip, PORT_DEFAULT)]);
-    }
-    let (name, port) = split_port(member);
-    Ok(tokio::net::lookup_host((name, port.unwrap_or(PORT_DEFAULT))).await?.collect())
+    resolve_with_port(member, PORT_DEFAULT).await
 }
 
-/// Resolves the SRV targets of `service`. A port in `service` overrides those of the records.
-async fn resolve_service(resolver: &TokioResolver, service: &str) -> io::Result<Vec<SocketAddr>> {
+async fn resolve_with_port(address: &str, default_port: u16) -> io::Result<Vec<SocketAddr>> {
+    if let Some(service) = [SERVICE, SERVICE_NAMES].iter().find_map(|prefix| address.strip_prefix(prefix)) {
+        return resolve_service(&system_resolver()?, service).await;
+    }
+    let address = address.strip_prefix(ADDRESSES).unwrap_or(address);
+    if let Ok(addr) = address.parse::<SocketAddr>() {
+        return Ok(vec![addr]);
+    }
+    if let Ok(ip) = address.parse::<IpAddr>() {
+        return Ok(vec![SocketAddr::new(ip, default_port)]);
+    }
+    let (name, port) = split_port(address);
+    Ok(tokio::net::lookup_host((name, port.unwrap_or(default_port))).await?.collect())
+}
+
+/// A new resolver, since the system's settings may have changed.
+fn system_resolver() -> io::Result<TokioResolver> {
+    let mut builder = TokioResolver::builder_tokio().map_err(io::Error::other)?;
+    builder.options_mut().ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
+    Ok(builder.build())
+}
+
+/// The SRV targets of `service`. A port in `service` overrides those of the records.
+async fn service_targets(resolver: &TokioResolver, service: &str) -> io::Result<Vec<(Name, u16)>> {
     let (name, port) = split_port(service);
     let records = resolver.srv_lookup(name).await.map_err(io::Error::other)?;
-    let lookups = records.iter().map(|record| async move {
-        let port = port.unwrap_or(record.port());
-        match resolver.lookup_ip(record.target().clone()).await {
+    Ok(records.iter().map(|record| (record.target().clone(), port.unwrap_or(record.port()))).collect())
+}
+
+/// The addresses of the SRV targets of `service`.
+async fn resolve_service(resolver: &TokioResolver, service: &str) -> io::Result<Vec<SocketAddr>> {
+    let lookups = service_targets(resolver, service).await?.into_iter().map(|(target, port)| async move {
+        match resolver.lookup_ip(target.clone()).await {
             Ok(ips) => ips.iter().map(|ip| SocketAddr::new(ip, port)).collect(),
             Err(error) => {
-                tracing::debug!(target = %record.target(), %error, "the target of an SRV record does not resolve");
+                tracing::debug!(%target, %error, "the target of an SRV record does not resolve");
                 Vec::new()
             }
         }
@@ -91,7 +123,6 @@ pub(crate) async fn advertise_ip(bind: IpAddr, join_members: &[String]) -> IpAdd
 mod tests {
     use super::*;
     use hickory_resolver::{
-        Name,
         config::{NameServerConfigGroup, ResolverConfig},
         name_server::TokioConnectionProvider,
         proto::{
@@ -115,6 +146,19 @@ mod tests {
         ];
         for (member, expect) in cases {
             assert_eq!(resolve(member).await.unwrap(), [expect.parse().unwrap()], "{member}");
+        }
+    }
+
+    #[tokio::test]
+    async fn only_names_with_a_prefix_are_expanded() {
+        for (address, host, port) in [
+            ("cache.invalid", "cache.invalid", 7),
+            ("cache.invalid:8", "cache.invalid", 8),
+            ("[::1]:9", "::1", 9),
+            ("dns+localhost", "127.0.0.1", 7),
+        ] {
+            let found = discover(address, 7).await.unwrap();
+            assert!(found.contains(&(host.to_owned(), port)), "{address}: {found:?}");
         }
     }
 
@@ -164,6 +208,9 @@ mod tests {
             let found = resolve_service(&resolver, service).await.unwrap();
             assert_eq!(found, expect.map(|addr| addr.parse().unwrap()), "{service}");
         }
+        let targets = service_targets(&resolver, "_gossip._tcp.skald").await.unwrap();
+        let targets: Vec<String> = targets.iter().map(|(name, port)| format!("{name}:{port}")).collect();
+        assert_eq!(targets, ["a.skald.:7946", "b.skald.:7947"]);
         assert!(resolve_service(&resolver, "_gossip._tcp.nobody").await.is_err());
     }
 

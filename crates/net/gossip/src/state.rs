@@ -1,9 +1,11 @@
 //! This process's copy of all rings, shared by the handle and the network.
 
 use crate::outbox::Outbox;
-use skald_ring::Rings;
+use parking_lot::Mutex;
+use skald_ring::{Item, Rings};
 use skald_runtime::Clock;
 use std::{
+    collections::HashSet,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -20,6 +22,8 @@ pub(crate) struct SharedState {
     pub(crate) clock: Clock,
     pub(crate) outbox: Option<Outbox>,
     pub(crate) state: watch::Sender<Arc<Rings>>,
+    /// The items whose current value comes from this process. It changes only while `state` is locked.
+    pub(crate) authored: Mutex<HashSet<Item>>,
     joined: watch::Sender<bool>,
     started: Instant,
     pub(crate) invalid_messages: AtomicU64,
@@ -36,6 +40,7 @@ impl SharedState {
             clock,
             outbox,
             state: watch::Sender::new(Arc::default()),
+            authored: Mutex::default(),
             joined: watch::Sender::new(joined),
             started: Instant::now(),
             invalid_messages: AtomicU64::new(0),
@@ -46,8 +51,27 @@ impl SharedState {
         self.state.borrow().clone()
     }
 
-    /// Applies `change`, and passes the delta that it returns to subscribers and peers.
+    /// Applies a `change` made by this process.
     pub(crate) fn change(&self, change: impl FnOnce(&mut Rings, u64) -> Rings) {
+        self.publish(|state, now_ms| {
+            let delta = change(state, now_ms);
+            self.authored.lock().extend(delta.items());
+            delta
+        });
+    }
+
+    /// Merges changes made by others.
+    pub(crate) fn merge(&self, theirs: &Rings) {
+        self.publish(|state, now_ms| {
+            let delta = state.merge(theirs, now_ms);
+            let mut authored = self.authored.lock();
+            delta.items().iter().for_each(|item| _ = authored.remove(item));
+            delta
+        });
+    }
+
+    /// Applies `change`, and passes the delta that it returns to subscribers and peers.
+    fn publish(&self, change: impl FnOnce(&mut Rings, u64) -> Rings) {
         let now_ms = self.now_ms();
         self.state.send_if_modified(|state| {
             let delta = change(Arc::make_mut(state), now_ms);
@@ -61,7 +85,7 @@ impl SharedState {
     /// Merges a peer's message. Invalid messages are logged and dropped.
     pub(crate) fn receive(&self, bytes: &[u8]) {
         match skald_ring::decode(bytes) {
-            Ok(theirs) => self.change(|state, now_ms| state.merge(&theirs, now_ms)),
+            Ok(theirs) => self.merge(&theirs),
             Err(error) => {
                 self.invalid_messages.fetch_add(1, Ordering::Relaxed);
                 tracing::warn!(%error, bytes = bytes.len(), "dropped a gossip message");
@@ -84,7 +108,10 @@ impl SharedState {
     pub(crate) fn prune(&self, left_timeout: Duration) {
         let now_ms = self.now_ms();
         self.state.send_if_modified(|state| {
-            Arc::make_mut(state).prune(now_ms, left_timeout.as_millis() as u64);
+            if Arc::make_mut(state).prune(now_ms, left_timeout.as_millis() as u64) > 0 {
+                let items: HashSet<Item> = state.items().into_iter().collect();
+                self.authored.lock().retain(|item| items.contains(item));
+            }
             false
         });
     }

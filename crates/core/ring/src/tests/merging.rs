@@ -64,6 +64,12 @@ proptest! {
     }
 
     #[test]
+    fn the_items_that_are_ahead_are_those_that_a_merge_changes(a in rings(), b in rings()) {
+        let ahead: Vec<_> = merged(&a, &b).items().into_iter().filter(|item| a.is_ahead_of(&b, item)).collect();
+        prop_assert_eq!(ahead, b.clone().merge(&a, 7).items());
+    }
+
+    #[test]
     fn a_delta_is_exactly_what_changed(a in rings(), b in rings()) {
         let mut whole = a.clone();
         let delta = whole.merge(&b, 7);
@@ -273,4 +279,14 @@ fn ingesters_are_forgotten_only_while_a_quorum_of_every_stream_stays() {
     // Without logs, all silent members are forgotten.
     let rings = super::active(&super::names(4));
     assert_eq!(auto_forget(&rings, "r", 100_000, &rule(3)).len(), 4);
+}
+
+#[test]
+fn excused_silence_keeps_the_age_of_members_and_not_of_tombstones() {
+    let mut rings = Rings::new();
+    for (id, state, seen_ms) in [("dead", State::Active, 10), ("left", State::Left, 20), ("own", State::Active, 190)] {
+        rings.update("r", Instance { state, ..Instance::new("r", id, "x") }, seen_ms).unwrap();
+    }
+    rings.excuse_silence(100, 200);
+    assert_eq!(rings.records("r").map(|record| record.seen_ms).collect::<Vec<_>>(), [110, 20, 200]);
 }
