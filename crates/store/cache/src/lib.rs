@@ -3,9 +3,11 @@
 //! A cache may drop any entry at any time, and never fails: every error becomes a miss and is counted. Values are
 //! opaque to this crate.
 //!
-//! - Tiers: [`MemoryCache`], [`DiskCache`] and [`RedisCache`], combined by [`TieredCache`].
+//! - Tiers: [`MemoryCache`], [`DiskCache`], [`RedisCache`] and [`MemcachedCache`], combined by [`TieredCache`].
+//!   [`SelectiveCache`] restricts a tier to some keys.
 //! - [`ReadThrough`]: one shared fetch for concurrent misses.
-//! - `envelope`: the checksum around values on disk and in Redis.
+//! - `envelope`: the checksum around values on disk and on servers.
+//! - `write_queue`, `health`: background writes to a server, and its problems for the operator.
 //!
 //! **Keys** have the form `<kind>/<tenant>/<object>/<part>`, built by [`cache_key`]. Two tenants never share an entry,
 //! regardless of their names. Keys name immutable data, so an entry never goes stale. Data that does change, such as
@@ -13,18 +15,24 @@
 mod counters;
 mod disk;
 mod envelope;
+mod health;
+mod memcached;
 mod memory;
 mod read_through;
 mod redis;
+mod selective;
 mod tiered;
+mod write_queue;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 
 pub use disk::{DiskCache, DiskConfig, DiskError};
+pub use memcached::{Discover, MemcachedCache, MemcachedConfig, MemcachedServer};
 pub use memory::{MemoryCache, MemoryConfig};
 pub use read_through::ReadThrough;
 pub use redis::{RedisCache, RedisConfig, RedisError, RedisServers};
+pub use selective::SelectiveCache;
 pub use tiered::TieredCache;
 
 /// A best-effort store of bytes by key.
@@ -57,7 +65,7 @@ pub struct Found {
 /// Counters of one tier.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CacheStats {
-    /// Name of the tier: `memory`, `disk` or `redis`.
+    /// Name of the tier, such as `memory`, `disk`, `redis` or `memcached`.
     pub tier: &'static str,
     /// Keys found.
     pub hits: u64,

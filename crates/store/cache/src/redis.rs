@@ -5,14 +5,10 @@
 //!
 //! - `link`: a circuit breaker. After a few failures or timeouts it skips the server until a reconnect succeeds.
 //! - `connector`, `connection`: connecting to any of the three topologies.
-//! - `writer`: a bounded write queue, which drops values when it is full.
-//! - `health`: reports problems to the operator, since they never fail a request.
 
 mod connection;
 mod connector;
-mod health;
 mod link;
-mod writer;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,9 +16,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 
+use crate::write_queue::{Batch, WriteQueue};
 use crate::{Cache, CacheStats, Found, counters::Counters, envelope};
 use link::Link;
-use writer::Writer;
 
 const TIER: &str = "redis";
 
@@ -115,8 +111,8 @@ pub struct RedisError {
 /// A cache in Redis. Dropping it ends its background tasks.
 pub struct RedisCache {
     link: Arc<Link>,
-    writer: Writer,
-    config: RedisConfig,
+    writer: WriteQueue,
+    config: Arc<RedisConfig>,
     counters: Arc<Counters>,
 }
 
@@ -127,7 +123,9 @@ impl RedisCache {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let counters = Arc::new(Counters::default());
         let link = Link::start(&config, counters.clone()).map_err(|e| RedisError { reason: e.to_string() })?;
-        let writer = Writer::start(link.clone(), &config, counters.clone());
+        let config = Arc::new(config);
+        let (to, settings, counts) = (link.clone(), config.clone(), counters.clone());
+        let writer = WriteQueue::start(move |batch| write(to.clone(), settings.clone(), counts.clone(), batch));
         Ok(RedisCache { link, writer, config, counters })
     }
 
@@ -170,6 +168,25 @@ impl RedisCache {
             self.counters.failed();
         }
         value
+    }
+}
+
+/// Sends a batch of values.
+async fn write(link: Arc<Link>, config: Arc<RedisConfig>, counters: Arc<Counters>, batch: Batch) {
+    let ttl_ms = u64::try_from(config.ttl.as_millis()).unwrap_or(u64::MAX).max(1);
+    let set = |(key, value): (String, Bytes)| {
+        let mut set = redis::cmd("SET");
+        set.arg(format!("{}{key}", config.key_prefix)).arg(&envelope::seal(&key, &value)[..]).arg("PX").arg(ttl_ms);
+        set
+    };
+    let values = batch.len();
+    match link.execute(batch.into_iter().map(set).collect(), config.put_timeout).await {
+        Some(Ok(())) => {}
+        Some(Err(e)) => {
+            counters.failed();
+            tracing::debug!(error = %e, values, "values were not written to redis");
+        }
+        None => counters.dropped(values),
     }
 }
 

@@ -12,22 +12,14 @@ use std::time::Duration;
 use futures::future::join_all;
 
 use redis::{Cmd, ErrorKind, FromRedisValue, Pipeline, RedisError, RedisResult, RetryMethod};
-use skald_runtime::Backoff;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::RedisConfig;
 use super::connection::Connection;
 use super::connector::{CONNECT_TIMEOUT, Connector};
-use super::health::{Health, Purpose};
 use crate::counters::Counters;
-
-/// Consecutive failures that take the link down. One or two slow responses are not an outage.
-pub(super) const FAILURES_MAX: u32 = 3;
-
-/// Backoff between connection attempts. It starts short, since a restart is quick.
-const RECONNECT_MIN: Duration = Duration::from_millis(50);
-const RECONNECT_MAX: Duration = Duration::from_secs(2);
+use crate::health::{FAILURES_MAX, Health, Purpose, reconnect_backoff};
 
 pub(super) struct Link {
     /// The connections, or `None` while down. Only the reconnect task sets them.
@@ -47,7 +39,7 @@ impl Link {
     pub(super) fn start(config: &RedisConfig, counters: Arc<Counters>) -> RedisResult<Arc<Link>> {
         let mut connector = Connector::new(config)?;
         let (state, mut watched) = watch::channel(None);
-        let health = Arc::new(Health::new());
+        let health = Arc::new(Health::new("redis".to_owned()));
         let link = Arc::new(Link { state, reconnect_task: std::sync::OnceLock::new(), health: Arc::clone(&health) });
         let weak = Arc::downgrade(&link);
         // Cancellation at any await leaves at most an unused connection, which is then closed.
@@ -150,6 +142,11 @@ fn is_rejection(error: &RedisError) -> bool {
         && matches!(error.retry_method(), RetryMethod::NoRetry)
 }
 
+/// Whether the server or the client library reports a wrong or missing login.
+fn is_login(error: &RedisError) -> bool {
+    error.kind() == ErrorKind::AuthenticationFailed || matches!(error.code(), Some("NOAUTH" | "WRONGPASS"))
+}
+
 impl Drop for Link {
     fn drop(&mut self) {
         if let Some(reconnect_task) = self.reconnect_task.get() {
@@ -170,14 +167,14 @@ async fn with_timeout<T>(timeout: Duration, request: impl Future<Output = RedisR
 }
 
 async fn connect_with_retries(connector: &mut Connector, counters: &Counters, health: &Health) -> Connections {
-    let mut backoff = Backoff::new(RECONNECT_MIN, RECONNECT_MAX);
+    let mut backoff = reconnect_backoff();
     loop {
         // This timeout also covers name resolution and requests to sentinels.
         match with_timeout(CONNECT_TIMEOUT * 2, connector.connect()).await {
             Ok(pool) => return Connections { pool, next: AtomicUsize::new(0), failures: AtomicU32::new(0) },
             Err(e) => {
                 counters.connect_failed();
-                health.connect_failed(&e);
+                health.connect_failed(&e, is_login(&e));
             }
         }
         backoff.sleep().await;

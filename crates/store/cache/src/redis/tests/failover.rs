@@ -5,7 +5,7 @@ use super::{
     servers::{Server, free_port, text, until},
     *,
 };
-use crate::redis::link::FAILURES_MAX;
+use crate::health::FAILURES_MAX;
 
 /// A cache whose timeouts are much shorter than a failover, so that the link goes down first.
 fn start(servers: RedisServers) -> RedisCache {

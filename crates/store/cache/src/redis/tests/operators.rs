@@ -6,7 +6,7 @@ use super::{
     servers::{Server, free_port, until},
     *,
 };
-use crate::redis::link::FAILURES_MAX;
+use crate::health::FAILURES_MAX;
 
 /// Creates a self-signed certificate for 127.0.0.1. Returns it and the server arguments that use it.
 fn make_certificate(folder: &Path) -> (Vec<u8>, Vec<String>) {

@@ -1,19 +1,32 @@
-//! Problems with Redis, for the operator. The cache never fails a request, so each cause is logged once and the latest
-//! can be queried.
+//! Problems with a cache server, and the settings of its circuit breaker.
+//!
+//! The cache never fails a request, so each cause is logged once and the latest can be queried.
 
-use std::fmt::Display;
+use std::{fmt::Display, time::Duration};
 
 use parking_lot::Mutex;
-use redis::{ErrorKind, RedisError};
+use skald_runtime::Backoff;
+
+/// Consecutive failures that take a server down. One or two slow responses are not an outage.
+pub(crate) const FAILURES_MAX: u32 = 3;
+
+/// Backoff between connection attempts. It starts short, since a restart is quick.
+pub(crate) fn reconnect_backoff() -> Backoff {
+    Backoff::new(Duration::from_millis(50), Duration::from_secs(2))
+}
 
 /// Kind of a request. A server may reject one kind and serve the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub(crate) enum Purpose {
     Read,
     Write,
 }
 
-pub(super) struct Health(Mutex<State>);
+pub(crate) struct Health {
+    /// The server's name in the log.
+    server: String,
+    state: Mutex<State>,
+}
 
 #[derive(Default)]
 struct State {
@@ -45,13 +58,14 @@ impl State {
 
 impl Health {
     /// The state of a cache that has not connected yet.
-    pub(super) fn new() -> Self {
-        Self(Mutex::new(State { connect_error: Some("it has not answered yet".to_owned()), ..State::default() }))
+    pub(crate) fn new(server: String) -> Self {
+        let state = State { connect_error: Some("it has not answered yet".to_owned()), ..State::default() };
+        Self { server, state: Mutex::new(state) }
     }
 
     /// The current problem, as a sentence without a full stop.
-    pub(super) fn text(&self) -> Option<String> {
-        let state = self.0.lock();
+    pub(crate) fn text(&self) -> Option<String> {
+        let state = self.state.lock();
         if let Some(error) = &state.connect_error {
             return Some(error.clone());
         }
@@ -61,54 +75,48 @@ impl Health {
     }
 
     /// Records that a connection broke or stopped responding.
-    pub(super) fn lost(&self) {
-        let mut state = self.0.lock();
+    pub(crate) fn lost(&self) {
+        let mut state = self.state.lock();
         state.connect_error = Some("it stopped answering".to_owned());
         if state.mark_logged(Cause::Unreachable) {
-            tracing::warn!("redis is not answering: its cache is skipped until it does");
+            tracing::warn!("{} is not answering: its cache is skipped until it does", self.server);
         }
     }
 
-    /// Records a failed connection attempt.
-    pub(super) fn connect_failed(&self, error: &RedisError) {
-        let mut state = self.0.lock();
-        let login = is_login(error);
+    /// Records a failed connection attempt. `login` is true if the server rejected the login.
+    pub(crate) fn connect_failed(&self, error: &impl Display, login: bool) {
+        let mut state = self.state.lock();
         let subject = if login { "it refuses the login" } else { "it cannot be reached" };
         state.connect_error = Some(format!("{subject}: {}", line(error)));
         if login && state.mark_logged(Cause::Login) {
-            tracing::error!(%error, "redis refuses the login: its cache is not used until user and password are right");
+            tracing::error!(%error, "{} refuses the login: its cache is not used until user and password are right", self.server);
         } else if !login && state.mark_logged(Cause::Unreachable) {
-            tracing::warn!(%error, "redis cannot be reached: its cache is skipped until it can");
+            tracing::warn!(%error, "{} cannot be reached: its cache is skipped until it can", self.server);
         }
     }
 
-    pub(super) fn connected(&self) {
-        let state = std::mem::take(&mut *self.0.lock());
+    pub(crate) fn connected(&self) {
+        let state = std::mem::take(&mut *self.state.lock());
         if state.logged.iter().any(|cause| matches!(cause, Cause::Unreachable | Cause::Login)) {
-            tracing::info!("redis answers: its cache is used");
+            tracing::info!("{} answers: its cache is used", self.server);
         }
     }
 
     /// Records that the server rejected a request.
-    pub(super) fn rejected(&self, purpose: Purpose, error: &RedisError) {
-        let mut state = self.0.lock();
+    pub(crate) fn rejected(&self, purpose: Purpose, error: &impl Display) {
+        let mut state = self.state.lock();
         state.rejected = Some((purpose, line(error)));
         if state.mark_logged(Cause::Rejection(purpose)) {
-            tracing::warn!(%error, ?purpose, "redis refuses requests, those of other kinds are still made");
+            tracing::warn!(%error, ?purpose, "{} refuses requests, those of other kinds are still made", self.server);
         }
     }
 
-    pub(super) fn accepted(&self, purpose: Purpose) {
-        let mut state = self.0.lock();
+    pub(crate) fn accepted(&self, purpose: Purpose) {
+        let mut state = self.state.lock();
         if state.rejected.as_ref().is_some_and(|(rejected, _)| *rejected == purpose) {
             state.rejected = None;
         }
     }
-}
-
-/// Whether the server or the client library reports a wrong or missing login.
-fn is_login(error: &RedisError) -> bool {
-    error.kind() == ErrorKind::AuthenticationFailed || matches!(error.code(), Some("NOAUTH" | "WRONGPASS"))
 }
 
 /// An error on a single line, for display in lists.

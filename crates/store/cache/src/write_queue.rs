@@ -1,4 +1,4 @@
-//! The bounded queue of background writes to Redis.
+//! The bounded queue of background writes to a cache server.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,10 +7,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::AbortHandle;
-
-use super::RedisConfig;
-use super::link::Link;
-use crate::{counters::Counters, envelope};
 
 /// Maximum queued values, sized for a burst of a large query's pages. Dropped values are simply read from the bucket
 /// again.
@@ -23,7 +19,10 @@ const QUEUE_BYTES_MAX: u64 = 32 << 20;
 const BATCH_VALUES_MAX: usize = 64;
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-pub(super) struct Writer {
+/// Keys and values that are sent together.
+pub(crate) type Batch = Vec<(String, Bytes)>;
+
+pub(crate) struct WriteQueue {
     queue: mpsc::Sender<(String, Bytes)>,
     backlog: Arc<Backlog>,
     task: AbortHandle,
@@ -45,16 +44,19 @@ impl Backlog {
     }
 }
 
-impl Writer {
-    pub(super) fn start(link: Arc<Link>, config: &RedisConfig, counters: Arc<Counters>) -> Writer {
+impl WriteQueue {
+    /// Starts a task that passes the queued values to `send`, one batch at a time.
+    pub(crate) fn start<F: Future<Output = ()> + Send + 'static>(
+        send: impl Fn(Batch) -> F + Send + 'static,
+    ) -> WriteQueue {
         let (queue, receiver) = mpsc::channel(QUEUE_VALUES_MAX);
         let backlog = Arc::new(Backlog::default());
-        let task = tokio::spawn(run(receiver, link, config.clone(), counters, backlog.clone())).abort_handle();
-        Writer { queue, backlog, task }
+        let task = tokio::spawn(run(receiver, send, backlog.clone())).abort_handle();
+        WriteQueue { queue, backlog, task }
     }
 
     /// Queues a value, and returns whether there was room.
-    pub(super) fn enqueue(&self, key: &str, value: Bytes) -> bool {
+    pub(crate) fn enqueue(&self, key: &str, value: Bytes) -> bool {
         let bytes = value.len() as u64;
         // Add before sending, so that the task's subtraction cannot underflow.
         self.backlog.values.fetch_add(1, Ordering::AcqRel);
@@ -66,11 +68,11 @@ impl Writer {
         accepted
     }
 
-    pub(super) fn queued_bytes(&self) -> u64 {
+    pub(crate) fn queued_bytes(&self) -> u64 {
         self.backlog.bytes.load(Ordering::Relaxed)
     }
 
-    pub(super) async fn drain(&self, timeout: Duration) {
+    pub(crate) async fn drain(&self, timeout: Duration) {
         let empty = async {
             loop {
                 let emptied = self.backlog.emptied.notified();
@@ -85,43 +87,30 @@ impl Writer {
     }
 }
 
-impl Drop for Writer {
+impl Drop for WriteQueue {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
 /// Sends batches until the queue closes. Aborting it loses only the queued values.
-async fn run(
+async fn run<F: Future<Output = ()>>(
     mut queue: mpsc::Receiver<(String, Bytes)>,
-    link: Arc<Link>,
-    config: RedisConfig,
-    counters: Arc<Counters>,
+    send: impl Fn(Batch) -> F,
     backlog: Arc<Backlog>,
 ) {
-    let ttl_ms = u64::try_from(config.ttl.as_millis()).unwrap_or(u64::MAX).max(1);
     while let Some(first) = queue.recv().await {
-        let mut commands = Vec::new();
-        let (mut values, mut bytes) = (0, 0);
-        let mut next = Some(first);
-        while let Some((key, value)) = next {
-            let sealed = envelope::seal(&key, &value);
-            let mut set = redis::cmd("SET");
-            set.arg(format!("{}{key}", config.key_prefix)).arg(&sealed[..]).arg("PX").arg(ttl_ms);
-            commands.push(set);
-            values += 1;
-            bytes += value.len();
-            let full = values >= BATCH_VALUES_MAX || bytes >= BATCH_BYTES_MAX;
-            next = if full { None } else { queue.try_recv().ok() };
+        let mut bytes = first.1.len();
+        let mut batch = vec![first];
+        while batch.len() < BATCH_VALUES_MAX
+            && bytes < BATCH_BYTES_MAX
+            && let Ok(next) = queue.try_recv()
+        {
+            bytes += next.1.len();
+            batch.push(next);
         }
-        match link.execute(commands, config.put_timeout).await {
-            Some(Ok(())) => {}
-            Some(Err(e)) => {
-                counters.failed();
-                tracing::debug!(error = %e, values, "values were not written to redis");
-            }
-            None => counters.dropped(values),
-        }
+        let values = batch.len();
+        send(batch).await;
         backlog.subtract(values, bytes);
     }
 }
