@@ -1,5 +1,7 @@
 //! Construction of the cache from its settings, and its metrics.
 
+mod memcached;
+
 use std::{fs, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result};
@@ -13,21 +15,29 @@ use skald_cache::{
     TieredCache,
 };
 use skald_config::CacheConfig;
-use skald_server::{Lifecycle, Metrics};
+use skald_server::{Lifecycle, Metrics, Tls};
 
-/// Lifetime of a Redis entry. Dashboards repeat their queries within it, and unused entries expire.
-const REDIS_TTL: Duration = Duration::from_secs(3600);
+pub(crate) use self::memcached::MemcachedTiers;
+
+/// Lifetime of an entry in Redis or Memcached. Dashboards repeat their queries within it, and unused entries expire.
+const SHARED_TTL: Duration = Duration::from_secs(3600);
 
 /// A slower response counts as a miss, since the bucket is hardly slower.
-const REDIS_TIMEOUT: Duration = Duration::from_millis(200);
+const SHARED_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The cache takes at most one part in this many of the process's memory, regardless of its configured size.
 const MEMORY_PART: u64 = 4;
+
+/// Prepares the Memcached tiers for [`open`].
+pub(crate) async fn load_memcached(config: &CacheConfig, tls: &Tls) -> MemcachedTiers {
+    MemcachedTiers::load(config, tls, SHARED_TTL, SHARED_TIMEOUT).await
+}
 
 /// Opens the cache tiers, nearest first, for a process limited to `memory` bytes. Blocks on the disk, and needs a
 /// runtime context.
 pub(crate) fn open(
     config: &CacheConfig,
+    memcached: MemcachedTiers,
     memory: u64,
     lifecycle: &Lifecycle,
     metrics: &Metrics,
@@ -48,6 +58,7 @@ pub(crate) fn open(
         lifecycle.add_dependency("cache.redis", move || shown.problem().map_or(Ok(()), Err));
         tiers.push(redis);
     }
+    tiers.extend(memcached.start(lifecycle));
     let cache: Arc<dyn Cache> = Arc::new(TieredCache::new(tiers));
     let collector = Box::new(CacheCollector(Arc::clone(&cache)));
     metrics.register(|registry| registry.register_collector(collector));
@@ -74,8 +85,8 @@ fn redis(config: &CacheConfig) -> Result<Option<RedisCache>> {
         password: non_empty(redis.password.reveal()),
         sentinel_password: non_empty(redis.sentinel_password.reveal()),
         authorities,
-        ttl: REDIS_TTL,
-        get_timeout: REDIS_TIMEOUT,
+        ttl: SHARED_TTL,
+        get_timeout: SHARED_TIMEOUT,
         ..RedisConfig::new(servers)
     };
     Ok(Some(RedisCache::start(settings).context("cache.redis")?))

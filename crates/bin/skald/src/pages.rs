@@ -4,6 +4,8 @@
 mod gossip;
 mod tenants;
 
+use std::sync::Arc;
+
 use axum::{
     Router,
     extract::State,
@@ -17,6 +19,7 @@ use skald_page::Page;
 use skald_ring::{
     COMPACTOR_RING, DISTRIBUTOR_RING, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING, RingConfig, SCHEDULER_RING,
 };
+use skald_ring_store::RingStores;
 use skald_server::{ApiError, root_of, status_page};
 
 use crate::process::Process;
@@ -44,6 +47,7 @@ pub(crate) fn add(process: &mut Process) {
         process.mount.home = Some(page.home());
     }
     process.route(router(process.shared.gossip.clone(), process.shared.ring));
+    process.route(members(process.shared.gossip.clone(), Arc::clone(&process.shared.ring_stores)));
     process.mount.links.push(("/ring", "the ring of ingesters"));
     process.mount.links.push(("/memberlist", "members of the cluster"));
     process.route(tenants::router(process.metrics.clone(), process.shared.clone()));
@@ -70,11 +74,17 @@ fn router(gossip: Gossip, config: RingConfig) -> Router {
         };
         router = router.route(path, get(show).post(forget));
     }
-    let members = |State(gossip): State<Gossip>, headers: HeaderMap| async move {
-        let status = MemberlistStatus::new(&gossip).await;
-        page(&headers, || status.json(), || status_page("./", "Gossip", &gossip::memberlist(&status)))
+    router.with_state(gossip)
+}
+
+/// The route of `/memberlist`, which shows the means by which the rings are exchanged.
+fn members(gossip: Gossip, stores: Arc<RingStores>) -> Router {
+    let show = move |headers: HeaderMap| async move {
+        let (status, stores) = (MemberlistStatus::new(&gossip).await, stores.status());
+        let html = || status_page("./", "Gossip", &gossip::memberlist(&status, &stores));
+        page(&headers, || gossip::memberlist_json(&status, &stores), html)
     };
-    router.route("/memberlist", get(members)).with_state(gossip)
+    Router::new().route("/memberlist", get(show))
 }
 
 /// Responds with JSON if the request accepts it, and with HTML otherwise.

@@ -1,9 +1,17 @@
-//! Certificate and key files: loading of the gossip keys, and the check of all files for `-verify-config`.
+//! Certificate and key files: loading of the gossip keys and the ring stores' clients, and the check of all files for
+//! `-verify-config`.
+
+mod store_clients;
+
+use std::time::Duration;
 
 use anyhow::Result;
 use skald_config::{Config, Role, TlsTransition};
 use skald_gossip::{ClearText, Encryption, GossipKeys};
 use skald_server::{Metrics, Tls};
+
+pub(crate) use self::store_clients::store_clients;
+use crate::cache;
 
 /// The encryption of gossip, if there are keys.
 pub(crate) async fn gossip_encryption(config: &Config, tls: &Tls) -> Result<Option<Encryption>> {
@@ -29,6 +37,14 @@ pub(crate) fn verify(config: &Config) -> Result<Vec<String>> {
                 tls.syslog().load(index, &listener.tls_config).await?;
             }
         }
-        Ok(tls.warnings())
+        let mut warnings = tls.warnings();
+        warnings.extend(cache::load_memcached(&config.cache, &tls).await.errors());
+        // The clients make no requests, so their period does not matter.
+        match store_clients(config, &tls, Duration::ZERO).await {
+            Ok(_) => {}
+            Err(error) if config.gossips() => warnings.push(format!("{error:#}; only gossip is used")),
+            Err(error) => return Err(error),
+        }
+        Ok(warnings)
     })
 }

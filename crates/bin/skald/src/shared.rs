@@ -1,5 +1,7 @@
 //! Resources shared by the roles of a process. Each is created once, here.
 
+mod ring_stores;
+
 use std::{
     net::{Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
@@ -16,12 +18,13 @@ use skald_ring::{
     AutoForget, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_AFTER_TIMEOUTS, INDEX_GATEWAY_RING, INGESTER_RING, RULER_RING,
     RingConfig, RingView, SCHEDULER_RING, State,
 };
+use skald_ring_store::{RingStores, SyncConfig};
 use skald_runtime::{Clock, MonotonicClock, blocking};
 use skald_server::{Dialer, Lifecycle, Metrics, Server, SyslogTls, Workers};
 use tokio::sync::OnceCell;
 
 use crate::{
-    cache,
+    cache::{self, MemcachedTiers},
     identity::Identity,
     peers::Peers,
     secrets,
@@ -52,6 +55,8 @@ pub(crate) struct Shared {
     pub(crate) monotonic: MonotonicClock,
     pub(crate) identity: Identity,
     pub(crate) gossip: Gossip,
+    /// The links of the rings to Consul or etcd, if any.
+    pub(crate) ring_stores: Arc<RingStores>,
     pub(crate) ring: RingConfig,
     pub(crate) peers: Arc<Peers>,
     /// Connects to the HTTP ports of other processes.
@@ -63,11 +68,12 @@ pub(crate) struct Shared {
     /// The error of the store check that stops the process, if any.
     pub(crate) fatal_error: FatalError,
     store: OnceCell<Arc<dyn BlobStore>>,
+    memcached: MemcachedTiers,
     cache: OnceCell<Arc<dyn Cache>>,
 }
 
 impl Shared {
-    /// Joins gossip. The bucket and the cache are opened on first use.
+    /// Connects to the ring. The bucket and the cache are opened on first use.
     pub(crate) async fn new(
         config: Arc<Config>,
         limits: LimitsHandle,
@@ -79,6 +85,13 @@ impl Shared {
         let identity = Identity::new(&config, server).await?;
         let clock = Clock::system();
         let gossip = gossip(&config, server, &identity, &clock).await?;
+        let sync = SyncConfig {
+            instance: identity.id.clone(),
+            heartbeat_period: heartbeat_period(&config),
+            left_timeout: GossipConfig::default().left_timeout,
+        };
+        let ring_stores = ring_stores::start(&config, server.tls(), &gossip, &sync, lifecycle, metrics).await?;
+        let memcached = cache::load_memcached(&config.cache, server.tls()).await;
         let settings = &config.common.ring;
         let ring = RingConfig {
             replication_factor: config.common.replication_factor as usize,
@@ -109,6 +122,7 @@ impl Shared {
             monotonic: MonotonicClock::system(),
             identity,
             gossip,
+            ring_stores,
             ring,
             peers,
             dialer: server.tls().dialer(),
@@ -116,6 +130,7 @@ impl Shared {
             workers: Workers::for_each_core(),
             fatal_error: FatalError::default(),
             store: OnceCell::new(),
+            memcached,
             cache: OnceCell::new(),
         })
     }
@@ -153,8 +168,8 @@ impl Shared {
     pub(crate) async fn cache(&self, lifecycle: &Lifecycle, metrics: &Metrics) -> Result<Arc<dyn Cache>> {
         let open = || async {
             let (config, memory) = (Arc::clone(&self.config), self.memory.limit());
-            let (lifecycle, metrics) = (lifecycle.clone(), metrics.clone());
-            blocking(move || cache::open(&config.cache, memory, &lifecycle, &metrics))
+            let (memcached, lifecycle, metrics) = (self.memcached.clone(), lifecycle.clone(), metrics.clone());
+            blocking(move || cache::open(&config.cache, memcached, memory, &lifecycle, &metrics))
                 .await
                 .context("opening the cache")?
         };
@@ -168,7 +183,7 @@ impl Shared {
 
     /// Interval between this process's heartbeats.
     pub(crate) fn heartbeat_period(&self) -> Duration {
-        self.ring.heartbeat_timeout / HEARTBEATS_PER_TIMEOUT
+        heartbeat_period(&self.config)
     }
 
     /// Membership settings for a ring of stateless services, in which silent members are forgotten.
@@ -178,7 +193,7 @@ impl Shared {
             zone: self.config.ingester.lifecycler.availability_zone.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             heartbeat_period: self.heartbeat_period(),
-            join_wait: if self.config.is_standalone() { Duration::ZERO } else { JOIN_WAIT },
+            join_wait: if self.config.gossips() { JOIN_WAIT } else { Duration::ZERO },
             auto_forget: Some(AutoForget {
                 silent_for: self.ring.heartbeat_timeout * FORGET_AFTER_TIMEOUTS,
                 heartbeat_timeout: self.ring.heartbeat_timeout,
@@ -202,10 +217,15 @@ impl Shared {
     }
 }
 
+/// Interval between heartbeats.
+fn heartbeat_period(config: &Config) -> Duration {
+    config.common.ring.heartbeat_timeout.0 / HEARTBEATS_PER_TIMEOUT
+}
+
 /// Starts gossip over the network, or within the process if there are no members to join.
 async fn gossip(config: &Config, server: &Server, identity: &Identity, clock: &Clock) -> Result<Gossip> {
     let settings = &config.memberlist;
-    if config.is_standalone() {
+    if !config.gossips() {
         return Ok(Gossip::in_process(clock.clone()));
     }
     let advertise = identity.gossip;

@@ -1,6 +1,7 @@
 //! The content of the ring pages and of `/memberlist`.
 
 use skald_gossip::{MemberlistStatus, RingMemberStatus, RingStatus};
+use skald_ring_store::StoreStatus;
 use skald_server::Markup;
 
 /// The members of a ring, each with a button to forget it.
@@ -28,16 +29,37 @@ fn member_row(member: &RingMemberStatus) -> Markup {
     Markup::row(Some(&member.state), cells)
 }
 
-/// The gossiping processes, and the log heads and generations that they have announced.
-pub(super) fn memberlist(status: &MemberlistStatus) -> Markup {
+/// The ring's stores, the gossiping processes, and the log heads and generations that have been announced.
+pub(super) fn memberlist(status: &MemberlistStatus, stores: &[StoreStatus]) -> Markup {
     let members =
         status.members.iter().map(|node| Markup::row(None, [&node.name, &node.addr, &node.state].map(Markup::text)));
     Markup::from_iter([
         current_time(&status.now),
+        if stores.is_empty() { Markup::text("") } else { store_table(stores) },
         Markup::table(&["Name", "Address", "State"], members),
         Markup::table(&["Log", "Newest object"], status.heads.iter().map(number_row)),
         Markup::table(&["Shard", "Generation"], status.generations.iter().map(number_row)),
     ])
+}
+
+/// The same as JSON. The field `stores` exists only if there are any.
+pub(super) fn memberlist_json(status: &MemberlistStatus, stores: &[StoreStatus]) -> String {
+    if stores.is_empty() {
+        return status.json();
+    }
+    let mut json = serde_json::json!(status);
+    json["stores"] = serde_json::json!(stores);
+    json.to_string()
+}
+
+fn store_table(stores: &[StoreStatus]) -> Markup {
+    let row = |store: &StoreStatus| {
+        let state = store.problem.as_ref().map_or_else(|| "Running".to_owned(), |problem| format!("Failed: {problem}"));
+        let (keys, silence) = (store.keys.to_string(), format!("{:.1} s ago", store.silent_seconds));
+        let bridge = if store.is_bridge { "this process" } else { "" };
+        Markup::row(None, [store.store, &store.endpoint, &state, &keys, &silence, bridge].map(Markup::text))
+    };
+    Markup::table(&["Store", "Address", "State", "Keys", "Last change", "Bridge"], stores.iter().map(row))
 }
 
 fn number_row((name, number): &(String, u64)) -> Markup {

@@ -26,7 +26,7 @@ impl Backends {
     /// Disables the backends that the file does not mean to use or that cannot work, and returns a warning for each.
     pub(crate) fn apply(self, config: &mut Config) -> Vec<Problem> {
         let mut warnings = Vec::new();
-        // A file with one in-memory ring is meant for a single process, whatever it says of the other rings.
+        // A file with one in-memory ring is meant for a single process, regardless of its other rings.
         if let Some((location, written)) = self.local_ring
             && !config.gossips()
             && !KvStoreConfig::NO_STORE.contains(&config.common.ring.kvstore.store.as_str())

@@ -1,7 +1,6 @@
 //! Validation of the `kvstore` settings, and the choice between gossip and the stores.
 //!
-//! With members to join, gossip carries the ring whatever `kvstore` says, as in Loki. A mistake in `kvstore` is then
-//! only a warning.
+//! With members to join, gossip overrides any single store, as in Loki. A mistake in `kvstore` is then only a warning.
 
 use crate::{BackendTlsConfig, Config, KvStoreConfig, RingStore};
 

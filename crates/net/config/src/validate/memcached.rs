@@ -53,7 +53,7 @@ chunk_store_config:
     background: {writeback_buffer: 500000, writeback_goroutines: 1, writeback_size_limit: 500MB}
     default_validity: 0s
     memcached: {batch_size: 4, parallelism: 5}
-    memcached_client: {addresses: dnssrvnoa+_client._tcp.chunks.svc, consistent_hash: true, max_idle_conns: 72, timeout: 2000ms}
+    memcached_client: {addresses: dnssrvnoa+_client._tcp.chunks.svc, consistent_hash: true, max_idle_conns: 72}
 query_range:
   cache_results: true
   results_cache:

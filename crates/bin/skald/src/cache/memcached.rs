@@ -1,0 +1,95 @@
+//! Construction of the Memcached tiers.
+
+use std::{sync::Arc, time::Duration};
+
+use skald_cache::{Cache, Discover, MemcachedCache, MemcachedConfig, MemcachedServer, SelectiveCache};
+use skald_config::CacheConfig;
+use skald_server::{Lifecycle, Tls};
+
+/// Port of an address without one.
+const PORT_DEFAULT: u16 = 11211;
+
+/// Names of the tiers, in the order of [`CacheConfig::memcached_blocks`].
+const TIERS: [&str; 2] = ["memcached", "memcached_results"];
+
+/// The settings of the configured Memcached tiers, with their certificates.
+#[derive(Clone)]
+pub(crate) struct MemcachedTiers(Vec<Tier>);
+
+#[derive(Clone)]
+struct Tier {
+    /// The path of its settings.
+    block: &'static str,
+    /// An error disables the tier. Like any failure of a cache, it does not stop the process.
+    settings: Result<MemcachedConfig, String>,
+    /// Selects the keys that it holds.
+    selects: fn(&str) -> bool,
+}
+
+impl MemcachedTiers {
+    /// Reads the certificates, without connecting.
+    pub(crate) async fn load(config: &CacheConfig, tls: &Tls, ttl: Duration, get_timeout: Duration) -> Self {
+        let has_result_servers = !config.results_memcached.servers().is_empty();
+        let selections: [fn(&str) -> bool; 2] =
+            [if has_result_servers { |key| !is_result(key) } else { |_| true }, is_result];
+        let mut tiers = Vec::new();
+        for (position, (block, memcached)) in config.memcached_blocks().into_iter().enumerate() {
+            let mut settings = MemcachedConfig::new(memcached.servers(), discover());
+            if settings.addresses.is_empty() {
+                continue;
+            }
+            (settings.tier, settings.ttl, settings.get_timeout) = (TIERS[position], ttl, get_timeout);
+            if memcached.max_item_size.0 > 0 {
+                settings.item_bytes_max = usize::try_from(memcached.max_item_size.0).unwrap_or(usize::MAX);
+            }
+            let settings = match memcached.tls.tls_enabled {
+                false => Ok(settings),
+                true => match tls.backend(block, &memcached.tls).await {
+                    Ok(tls) => Ok(MemcachedConfig { tls: Some(Arc::new(tls)), ..settings }),
+                    Err(error) => Err(format!("{error}; this cache is not used")),
+                },
+            };
+            tiers.push(Tier { block, settings, selects: selections[position] });
+        }
+        Self(tiers)
+    }
+
+    /// The reasons why tiers are disabled.
+    pub(crate) fn errors(&self) -> impl Iterator<Item = String> {
+        self.0.iter().filter_map(|tier| tier.settings.as_ref().err().cloned())
+    }
+
+    /// Starts the tiers, and registers each as a dependency. Needs a runtime context.
+    pub(super) fn start(self, lifecycle: &Lifecycle) -> Vec<Arc<dyn Cache>> {
+        let mut caches: Vec<Arc<dyn Cache>> = Vec::new();
+        for Tier { block, settings, selects } in self.0 {
+            match settings {
+                Ok(settings) => {
+                    let cache = Arc::new(MemcachedCache::start(settings));
+                    let shown = Arc::clone(&cache);
+                    lifecycle.add_dependency(block, move || shown.problem().map_or(Ok(()), Err));
+                    caches.push(Arc::new(SelectiveCache::new(cache, selects)));
+                }
+                Err(error) => {
+                    tracing::error!(error, "memcached");
+                    lifecycle.add_dependency(block, move || Err(error.clone()));
+                }
+            }
+        }
+        caches
+    }
+}
+
+/// Whether `key` belongs to the query frontend's results cache.
+fn is_result(key: &str) -> bool {
+    key.starts_with("result/")
+}
+
+fn discover() -> Discover {
+    Arc::new(|address| {
+        Box::pin(async move {
+            let servers = skald_gossip::discover(&address, PORT_DEFAULT).await?;
+            Ok(servers.into_iter().map(|(host, port)| MemcachedServer { host, port }).collect())
+        })
+    })
+}
