@@ -8,3 +8,4 @@
 
 pub mod blob;
 pub mod cache;
+pub mod ring_store;

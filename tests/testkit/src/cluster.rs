@@ -29,6 +29,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 pub use binaries::{Binaries, workspace_root};
+pub use ports::own_socket;
 pub use process::Process;
 pub use receivers::{Receiver, ReceiverProcess};
 pub use redis::Redis;
@@ -137,6 +138,11 @@ impl Cluster {
     /// Changes a setting for processes that are added or reconfigured later.
     pub fn set(&mut self, path: &str, value: &str) {
         self.topology.settings.push((path.to_owned(), value.to_owned()));
+    }
+
+    /// Undoes all changes of a setting, for processes that are added or reconfigured later.
+    pub fn unset(&mut self, path: &str) {
+        self.topology.settings.retain(|(other, _)| other != path);
     }
 
     /// Enables TLS and authentication for processes that are added or reconfigured later.

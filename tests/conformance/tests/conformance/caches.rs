@@ -1,4 +1,4 @@
-//! The cache suite for every tier; Redis has further tests beside its code.
+//! The cache suite for every tier but Memcached, which has its own module. Redis has further tests beside its code.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -11,6 +11,8 @@ mod blob_s3_refusals;
 mod blob_s3_tls;
 mod caches;
 mod gcs_server;
+mod memcached;
+mod ring_stores;
 
 use std::sync::Arc;
 

@@ -1,6 +1,9 @@
 //! Chooses a cluster's ports: the defaults, unless another server has bound them on all addresses.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::{
+    net::{Ipv4Addr, SocketAddr, TcpListener},
+    sync::atomic::{AtomicU8, Ordering},
+};
 
 use anyhow::{Context, Result};
 
@@ -23,6 +26,15 @@ impl Ports {
         let [http, grpc, gossip, s3, redis] = [3100, 9095, 7946, 9000, 6379].map(|usual| free(spare, usual));
         Ok(Self { http: http?, grpc: grpc?, gossip: gossip?, s3: s3?, redis: redis? })
     }
+}
+
+/// Returns a new loopback address outside all clusters, with a free port from `usual` on.
+pub fn own_socket(usual: u16) -> Result<SocketAddr> {
+    static TAKEN: AtomicU8 = AtomicU8::new(0);
+    let (pid, number) = (std::process::id(), TAKEN.fetch_add(1, Ordering::Relaxed));
+    // The addresses of clusters end at 127.215.
+    let address = Ipv4Addr::new(127, 216 + (pid % 32) as u8, (pid / 32) as u8, 1 + number % 254);
+    Ok((address, free(address, usual)?).into())
 }
 
 fn free(address: Ipv4Addr, usual: u16) -> Result<u16> {

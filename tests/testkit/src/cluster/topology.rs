@@ -133,7 +133,11 @@ impl Topology {
             settings.push(("ingester.lifecycler.availability_zone".to_owned(), zone));
         }
         settings.extend(cluster.secrets().into_iter().flat_map(Secrets::settings));
-        settings.extend(self.settings.iter().cloned());
+        for (path, value) in &self.settings {
+            // Repeating the flag of a list appends to it, so an empty value could not clear it.
+            settings.retain(|(other, _)| other != path || !value.is_empty());
+            settings.push((path.clone(), value.clone()));
+        }
         let mut arguments = vec![format!("-config.file={}", config.display()), "-config.expand-env".to_owned()];
         arguments.push(format!("-target={}", service.name()));
         arguments.extend(settings.into_iter().map(|(path, value)| format!("-{path}={value}")));
