@@ -1,1 +1,27 @@
-//! Ingestion rules and label demotion, as pure functions.
+//! Decisions about pushed lines before they are stored: ingestion rules, label demotion and the pacing of backlog.
+//!
+//! - [`Rules`]: a tenant's compiled rules. Each has a [`Selector`] and an [`Action`].
+//! - [`LineId`], [`Throttle`]: sampling and throttling that keep the same lines when a push is retried.
+//! - [`Demotion`]: the labels of a stream that become structured metadata. [`Cardinality`] finds those with many values.
+//! - [`BacklogQueues`]: how long a push of old lines waits.
+//!
+//! The crate is pure. It does not decode pushes, read a clock or wait.
+
+mod backlog;
+mod cardinality;
+mod demotion;
+mod line_id;
+mod recent;
+mod replace;
+mod rules;
+mod selector;
+mod throttle;
+
+pub use backlog::{Backlog, BacklogQueues, Deferral, Reservation};
+pub use cardinality::Cardinality;
+pub use demotion::Demotion;
+pub use line_id::LineId;
+pub use replace::{GrowthError, Replacer};
+pub use rules::{Action, Rule, Rules};
+pub use selector::Selector;
+pub use throttle::{Repeats, Throttle};

@@ -1,0 +1,195 @@
+//! Validation and compilation of `ingestion_rules`.
+
+use std::{collections::HashSet, ops::Deref};
+
+use skald_limits::{IngestionRule, Relabeling, RuleAction};
+use skald_model::is_label_name;
+
+use crate::{replace::Replacer, selector::Selector, throttle::LINES_PER_SECOND_MAX};
+
+/// Default of `replacement`.
+const REDACTED: &str = "<redacted>";
+
+/// Default of `regex` in a rule with `fields`.
+const WHOLE_VALUE: &str = "(?s).+";
+
+/// The rules of a tenant, in the order in which they apply.
+#[derive(Debug)]
+pub struct Rules(Vec<Rule>);
+
+/// A compiled rule.
+#[derive(Debug)]
+pub struct Rule {
+    /// The name, which needs no escaping in metrics.
+    pub name: String,
+    /// The lines that the rule applies to.
+    pub selector: Selector,
+    /// The effect on those lines.
+    pub action: Action,
+}
+
+/// The effect of a rule.
+#[derive(Debug)]
+pub enum Action {
+    /// Drops the lines.
+    Drop,
+    /// Keeps this fraction of the lines.
+    Sample(f64),
+    /// Keeps this many lines of each stream and second.
+    Throttle(usize),
+    /// Replaces text in lines and values.
+    Replace(Replacer),
+    /// Renames a label or structured metadata. The selector has no filters.
+    Rename {
+        /// The old name.
+        from: String,
+        /// The new name.
+        to: String,
+    },
+    /// Relabels the stream, which may drop it. The selector has no filters.
+    Relabel(Relabeling),
+}
+
+impl Rules {
+    /// Compiles `rules`.
+    ///
+    /// # Errors
+    /// One message for each invalid rule, which starts with the key.
+    pub fn compile(rules: &[IngestionRule]) -> Result<Self, Vec<String>> {
+        let (mut compiled, mut problems, mut names) = (Vec::new(), Vec::new(), HashSet::new());
+        for (index, rule) in rules.iter().enumerate() {
+            let result = match names.insert(&rule.name) {
+                true => Rule::compile(rule),
+                false => Err(format!("name '{}' is used by an earlier rule", rule.name)),
+            };
+            match result {
+                Ok(rule) => compiled.push(rule),
+                Err(problem) => problems.push(format!("ingestion_rules[{index}].{problem}")),
+            }
+        }
+        if problems.is_empty() { Ok(Self(compiled)) } else { Err(problems) }
+    }
+}
+
+impl Deref for Rules {
+    type Target = [Rule];
+
+    fn deref(&self) -> &[Rule] {
+        &self.0
+    }
+}
+
+impl Rule {
+    fn compile(rule: &IngestionRule) -> Result<Self, String> {
+        let name = rule.name.clone();
+        if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte)) {
+            return Err(format!("name '{name}' must consist of letters, digits, '_', '-' and '.'"));
+        }
+        check_keys(rule)?;
+        let selector = match &rule.selector {
+            Some(query) => Selector::compile(query).map_err(|error| format!("selector '{query}': {error}"))?,
+            None => Selector::default(),
+        };
+        if selector.has_filters() && matches!(rule.action, RuleAction::Rename | RuleAction::Relabel) {
+            return Err("selector must have no filters, because this action changes whole streams".to_owned());
+        }
+        Ok(Self { name, selector, action: Action::compile(rule)? })
+    }
+}
+
+impl Action {
+    fn compile(rule: &IngestionRule) -> Result<Self, String> {
+        match rule.action {
+            // An omitted selector must not discard everything that a tenant sends.
+            RuleAction::Drop if rule.selector.is_none() => Err("selector must be set; '{}' drops all lines".to_owned()),
+            RuleAction::Drop => Ok(Self::Drop),
+            RuleAction::Sample => match rule.ratio {
+                Some(ratio @ 0.0..=1.0) => Ok(Self::Sample(ratio)),
+                _ => Err("ratio must be between 0 and 1".to_owned()),
+            },
+            RuleAction::Throttle => match rule.lines_per_second {
+                Some(limit @ 1..=LINES_PER_SECOND_MAX) => Ok(Self::Throttle(limit as usize)),
+                _ => Err(format!("lines_per_second must be between 1 and {LINES_PER_SECOND_MAX}")),
+            },
+            RuleAction::Replace => {
+                rule.fields.iter().try_for_each(|name| check_field("fields", name))?;
+                let whole_value = (!rule.fields.is_empty()).then_some(WHOLE_VALUE);
+                let regex = rule.regex.as_deref().or(whole_value).ok_or("regex must be set, unless fields is")?;
+                let replacer = Replacer::compile(regex, rule.replacement.as_deref().unwrap_or(REDACTED), &rule.fields);
+                replacer.map(Self::Replace).map_err(|error| format!("regex '{regex}': {error}"))
+            }
+            RuleAction::Rename => {
+                let from = rule.from.clone().ok_or("from must be set")?;
+                check_field("from", &from)?;
+                match rule.to.clone() {
+                    Some(to) if is_label_name(&to) && to != from => Ok(Self::Rename { from, to }),
+                    _ => Err("to must be a valid label name that differs from the old name".to_owned()),
+                }
+            }
+            RuleAction::Relabel if rule.relabel_configs.is_empty() => Err("relabel_configs must be set".to_owned()),
+            RuleAction::Relabel => Ok(Self::Relabel(rule.relabel_configs.clone())),
+        }
+    }
+}
+
+/// Rejects keys that belong to another action.
+fn check_keys(rule: &IngestionRule) -> Result<(), String> {
+    let keys = [
+        ("ratio", rule.ratio.is_some(), RuleAction::Sample),
+        ("lines_per_second", rule.lines_per_second.is_some(), RuleAction::Throttle),
+        ("regex", rule.regex.is_some(), RuleAction::Replace),
+        ("replacement", rule.replacement.is_some(), RuleAction::Replace),
+        ("fields", !rule.fields.is_empty(), RuleAction::Replace),
+        ("from", rule.from.is_some(), RuleAction::Rename),
+        ("to", rule.to.is_some(), RuleAction::Rename),
+        ("relabel_configs", !rule.relabel_configs.is_empty(), RuleAction::Relabel),
+    ];
+    match keys.into_iter().find(|&(_, is_set, action)| is_set && action != rule.action) {
+        Some((key, _, action)) => Err(format!("{key} needs the action {}", format!("{action:?}").to_lowercase())),
+        None => Ok(()),
+    }
+}
+
+/// Rejects a name that stored metadata cannot have, because the rule would silently match nothing.
+fn check_field(key: &str, name: &str) -> Result<(), String> {
+    match !name.is_empty() && name.chars().all(|c| c == '_' || c.is_alphanumeric()) {
+        true => Ok(()),
+        false => Err(format!("{key}: write '{name}' as queries show it, with '_' in place of dots and dashes")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_rules_are_rejected_by_key() {
+        for (rule, expect) in [
+            ("name: first, action: drop, selector: '{}'", "name 'first' is used by an earlier rule"),
+            ("name: 'a\"b', action: drop, selector: '{}'", "name 'a\"b' must consist of letters"),
+            ("name: r, action: drop", "selector must be set"),
+            ("name: r, action: drop, selector: ''", "selector '': parse error"),
+            ("name: r, action: drop, selector: '{} |~ \"(\"'", "selector '{} |~ \"(\"': "),
+            ("name: r, action: drop, selector: '{} | json'", "selector '{} | json': only line filters"),
+            ("name: r, action: drop, selector: '{} | a > 1'", "selector '{} | a > 1': only line filters"),
+            ("name: r, action: drop, selector: '{}', regex: x", "regex needs the action replace"),
+            ("name: r, action: sample", "ratio must be between 0 and 1"),
+            ("name: r, action: sample, ratio: 10", "ratio must be between 0 and 1"),
+            ("name: r, action: sample, ratio: .nan", "ratio must be between 0 and 1"),
+            ("name: r, action: throttle, lines_per_second: 0", "lines_per_second must be between 1 and 100000"),
+            ("name: r, action: replace", "regex must be set"),
+            ("name: r, action: replace, regex: '('", "regex '(': "),
+            ("name: r, action: replace, regex: '\\b\\d*'", "regex '\\b\\d*': it matches the empty text"),
+            ("name: r, action: replace, fields: [user.password]", "fields: write 'user.password' as queries show it"),
+            ("name: r, action: rename, to: b", "from must be set"),
+            ("name: r, action: rename, from: a, to: b.c", "to must be a valid label name"),
+            ("name: r, action: rename, from: a, to: b, selector: '{} |= \"x\"'", "selector must have no filters"),
+            ("name: r, action: relabel", "relabel_configs must be set"),
+        ] {
+            let text = format!("[{{name: first, action: sample, ratio: 1}}, {{{rule}}}]");
+            let problems = Rules::compile(&yaml_serde::from_str::<Vec<_>>(&text).unwrap()).unwrap_err();
+            let expect = format!("ingestion_rules[1].{expect}");
+            assert!(matches!(&problems[..], [problem] if problem.starts_with(&expect)), "{rule}: {problems:?}");
+        }
+    }
+}
