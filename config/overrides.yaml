@@ -23,3 +23,21 @@ overrides:
     max_global_streams_per_user: 500
     max_query_parallelism: 4
     max_query_memory: 128MB
+
+  # A tenant whose applications log too much, with secrets and request ids in labels. See docs/ingestion.md.
+  team-noisy:
+    ingestion_rules:
+      - name: health-checks
+        action: drop
+        selector: '{service_name="gateway"} |= "GET /healthz"'
+      - name: debug
+        action: sample
+        selector: '{} | detected_level="debug"'
+        ratio: 0.1
+      - name: tokens
+        action: replace
+        regex: '(?i)(bearer )\S+'
+        replacement: '$1<redacted>'
+    demote_labels:
+      over_limit: true
+      max_values: 500

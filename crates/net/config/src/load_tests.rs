@@ -357,6 +357,23 @@ fn no_setting_shows_the_password_of_a_url() {
     }
 }
 
+#[test]
+fn ingestion_settings_are_validated() {
+    for (setting, expect) in [
+        ("ingestion_rules: [{name: r, action: drop, selector: '{a='}]", "ingestion_rules[0].selector '{a=': "),
+        ("ingestion_rules: [{name: r, action: shred}]", "ingestion_rules: unknown variant `shred`"),
+        ("ingestion_rules: [{name: r, selector: '{}'}]", "ingestion_rules: missing field `action`"),
+        ("ingestion_rules: [{name: r, action: drop, selektor: '{}'}]", "ingestion_rules: unknown field `selektor`"),
+        ("demote_labels: {names: [pod, service_name]}", "demote_labels.names: 'service_name' cannot be demoted"),
+        ("demote_labels: {names: [k8s.pod]}", "demote_labels.names: 'k8s.pod' is not a valid label name"),
+        ("catch_up: {rate_factor: 0}", "catch_up.rate_factor must be greater than 0"),
+        ("catch_up: {min_age: 0s}", "catch_up.min_age must be greater than 0"),
+    ] {
+        let error = load("-config.file=c.yaml", &format!("limits_config:\n  {setting}\n")).unwrap_err();
+        assert!(error.contains(&format!("c.yaml line 2: limits_config.{expect}")), "{error}");
+    }
+}
+
 /// Settings are kept few, because each must be documented, tested and supported forever.
 const SETTINGS_MAX: usize = 260;
 
@@ -397,5 +414,5 @@ fn shipped_files_are_valid_without_warnings() {
     let text = std::fs::read_to_string(&name).unwrap();
     let (table, warnings) = overrides::parse(&name, &text, &single.config.limits_config).unwrap();
     assert_eq!(warnings, []);
-    assert_eq!(table.tenants().count(), 3);
+    assert_eq!(table.tenants().count(), 4);
 }

@@ -25,7 +25,7 @@ use crate::{
     },
     leaves::{Locations, in_order, with_leaves},
     text::parse_yaml,
-    validate::limits_problems,
+    validate::{limits_problems, rule_problems},
 };
 
 /// The configuration block whose keys a tenant may override.
@@ -96,7 +96,12 @@ pub fn parse(file: &str, text: &str, base: &Limits) -> Result<(LimitsTable, Vec<
             if !sets_remote_write {
                 limits.ruler_remote_write_config.clone_from(&base.ruler_remote_write_config);
             }
-            for text in limits_problems(&limits) {
+            let mut problems = limits_problems(&limits);
+            // Inherited rules are valid, and compiling them for every tenant would be slow.
+            if limits.ingestion_rules != base.ingestion_rules {
+                problems.extend(rule_problems(&limits));
+            }
+            for text in problems {
                 let location = locations.of_text(&text).unwrap_or(&location);
                 walk.problems.push(Problem::new(location, format!("{}.{text}", written.join("."))));
             }
@@ -186,6 +191,10 @@ mod tests {
             (
                 "overrides:\n  a:\n    retention_stream: [{selector: '{a=', period: 24h}]\n",
                 "o.yaml line 3: overrides.a.retention_stream[0].selector '{a=': ",
+            ),
+            (
+                "overrides:\n  a:\n    ingestion_rules: [{name: r, action: sample, ratio: 2}]\n",
+                "o.yaml line 3: overrides.a.ingestion_rules[0].ratio must be between 0 and 1",
             ),
             ("overides: {}\n", "unknown key 'overides', expected 'overrides'"),
             ("overrides:\n  a/b: {}\n", "tenant ID 'a/b' contains unsupported character '/'"),

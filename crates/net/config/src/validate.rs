@@ -6,6 +6,7 @@ mod memcached;
 mod syslog;
 mod tls;
 
+use skald_ingestion::Rules;
 use skald_limits::Limits;
 use skald_retention::Retention;
 
@@ -114,7 +115,7 @@ impl Config {
             redis.tls_enabled || redis.tls_ca_path.as_os_str().is_empty(),
             "cache.redis.tls_enabled must be true for cache.redis.tls_ca_path to be used",
         );
-        let limits = limits_problems(&self.limits_config).into_iter();
+        let limits = limits_problems(&self.limits_config).into_iter().chain(rule_problems(&self.limits_config));
         problems.extend(limits.map(|text| Problem::new("", format!("limits_config.{text}"))));
         problems
     }
@@ -169,11 +170,16 @@ impl Config {
     }
 }
 
-/// All problems in a set of limits. Each message starts with the key.
+/// All problems in a set of limits, except in its ingestion rules. Each message starts with the key.
 pub(crate) fn limits_problems(limits: &Limits) -> Vec<String> {
     let mut problems = limits.problems();
     problems.extend(Retention::new(limits).err().map(|error| error.to_string()));
     problems
+}
+
+/// All problems in the ingestion rules. Each message starts with the key.
+pub(crate) fn rule_problems(limits: &Limits) -> Vec<String> {
+    Rules::compile(&limits.ingestion_rules).err().unwrap_or_default()
 }
 
 /// Whether `url` has an HTTP or HTTPS scheme and a host.
