@@ -1,15 +1,19 @@
 //! Admission: validates a parsed push, encodes the accepted entries as batches, and records why the others were
 //! rejected.
 //!
-//! The only state is the stream rates; the body, the limits and the time are arguments. The checks and their order are
-//! Loki's, because they determine which error a client sees.
+//! The only state is the stream rates and the counts of label values; the body, the limits and the time are arguments.
+//! The checks and their order are Loki's, because they determine which error a client sees.
 
-use skald_http_formats::push::{PushBody, PushStream, UnreadableEntries};
+use parking_lot::Mutex;
+use skald_http_formats::push::PushStream;
+use skald_ingestion::{Backlog, Cardinality, Demotion};
 use skald_limits::Limits;
-use skald_model::{BatchEncoder, Labels, LabelsBuilder, StreamBatch, StreamBatchBuilder, TenantId, Timestamp};
+use skald_model::{
+    BatchEncoder, DEMOTED_VALUE, Labels, LabelsBuilder, StreamBatch, StreamBatchBuilder, TenantId, Timestamp,
+};
 
 use crate::{
-    entries::{EntryRules, Metadata},
+    entries::{EntryRules, Metadata, make_room},
     excerpt,
     labels::{self, STREAM_SHARD_LABEL},
     level::{DETECTED_LEVEL, LevelDetector},
@@ -29,6 +33,11 @@ pub(crate) struct Admitted {
     pub(crate) bytes: u64,
     /// The part of `bytes` that is metadata.
     pub(crate) metadata_bytes: u64,
+    /// Number of accepted entries with a demoted label.
+    pub(crate) demoted_lines: u64,
+    /// The part of `bytes` in streams that are behind, and a hash of those streams.
+    backlog_bytes: u64,
+    backlog_id: u64,
     /// The rejected entries.
     pub(crate) rejections: Rejections,
 }
@@ -39,33 +48,33 @@ const ENTRY_BYTES: usize = 14;
 /// Estimated encoded size of a stream without its entries, mostly labels.
 const STREAM_BYTES: usize = 192;
 
-/// Checks every stream and entry of `body`.
-pub(crate) fn admit(
-    body: &PushBody<'_>,
-    tenant: &TenantId,
-    limits: &Limits,
-    rates: &StreamRates,
-    now: Timestamp,
-) -> Admitted {
-    let entries = body.streams.iter().flat_map(|stream| &stream.entries);
-    let bytes = entries.map(|entry| entry.line.len() + ENTRY_BYTES).sum::<usize>() + body.streams.len() * STREAM_BYTES;
-    let mut out = Admitted { accepted: BatchEncoder::with_capacity(bytes), ..Admitted::default() };
-    if !body.unread.is_empty() {
-        // Unreadable entries belong to no stream.
-        let UnreadableEntries { entries, bytes, .. } = body.unread;
-        out.rejections.add(usize::MAX, Reason::Unreadable, entries, bytes, || body.unread.to_string());
-    }
+/// The tenant of a push, its state, and the time.
+#[derive(Clone, Copy)]
+pub(crate) struct Context<'p> {
+    pub(crate) tenant: &'p TenantId,
+    pub(crate) limits: &'p Limits,
+    pub(crate) rates: &'p StreamRates,
+    /// `None` unless the tenant demotes labels with many values.
+    pub(crate) cardinality: Option<&'p Mutex<Cardinality>>,
+    pub(crate) now: Timestamp,
+}
+
+/// Checks every stream and entry, and adds the rejected ones to `rejections`.
+pub(crate) fn admit(streams: &[PushStream<'_>], rejections: Rejections, context: Context<'_>) -> Admitted {
+    let entries = streams.iter().flat_map(|stream| &stream.entries);
+    let bytes = entries.map(|entry| entry.line.len() + ENTRY_BYTES).sum::<usize>() + streams.len() * STREAM_BYTES;
+    let out = Admitted { accepted: BatchEncoder::with_capacity(bytes), rejections, ..Admitted::default() };
+    let limits = context.limits;
     let levels = LevelDetector::of_tenant(limits);
-    let mut admission = Admission { tenant, limits, rates, now, levels: levels.as_ref(), out };
+    let mut admission = Admission { context, levels: levels.as_ref(), out };
     let mut buffers = Buffers::default();
     let mut label_pairs = LabelsBuilder::new();
-    let labels = body
-        .streams
+    let labels = streams
         .iter()
         .map(|stream| (!stream.entries.is_empty()).then(|| labels::admit(&stream.labels, limits, &mut label_pairs)));
     let labels: Vec<_> = labels.collect();
-    let timestamps = Timestamps::of(&body.streams, labels.iter().map(|labels| labels.as_ref()?.as_ref().ok()), limits);
-    for (position, (stream, labels)) in body.streams.iter().zip(labels).enumerate() {
+    let timestamps = Timestamps::of(streams, labels.iter().map(|labels| labels.as_ref()?.as_ref().ok()), limits);
+    for (position, (stream, labels)) in streams.iter().zip(labels).enumerate() {
         match labels {
             None => {}
             Some(Ok(labels)) => admission.stream(position, stream, &labels, &timestamps, &mut buffers),
@@ -80,10 +89,7 @@ pub(crate) fn admit(
 
 /// Context and output shared by all streams of a push.
 struct Admission<'p> {
-    tenant: &'p TenantId,
-    limits: &'p Limits,
-    rates: &'p StreamRates,
-    now: Timestamp,
+    context: Context<'p>,
     levels: Option<&'p LevelDetector<'p>>,
     out: Admitted,
 }
@@ -105,16 +111,21 @@ impl Admission<'_> {
         timestamps: &Timestamps,
         buffers: &mut Buffers<'a>,
     ) {
-        let limits = self.limits;
-        let rules = EntryRules::new(limits, self.levels, labels, self.now);
-        let line_bytes: u64 = stream.entries.iter().map(|e| e.line.len() as u64).sum();
-        let verdict = match self.rates.admit(self.tenant, labels, line_bytes, limits, self.now) {
-            StreamVerdict::Shards(shards) => Ok(shards as usize),
+        let Context { tenant, limits, rates, now, .. } = self.context;
+        let rules = EntryRules::new(limits, self.levels, labels, now);
+        let (line_bytes, newest) = (stream.entries.iter())
+            .fold((0, Timestamp::MIN), |(bytes, at), entry| (bytes + entry.line.len() as u64, entry.timestamp.max(at)));
+        let stored = self.demote(labels, newest);
+        let demoted = stored.as_ref().map_or_else(Vec::new, |stored| demoted_pairs(labels, stored));
+        let labels = stored.as_ref().unwrap_or(labels);
+        let verdict = match rates.admit(tenant, labels, line_bytes, newest, limits, now) {
+            StreamVerdict::Shards(shards) => Ok((shards as usize, false)),
+            StreamVerdict::Backlog(shards) => Ok((shards as usize, true)),
             StreamVerdict::Limited => Err(Reason::PerStreamRateLimit),
             StreamVerdict::OverBurst => Err(Reason::StreamBurst),
         };
-        let shards = match verdict {
-            Ok(shards) => shards,
+        let (shards, is_backlog) = match verdict {
+            Ok(accepted) => accepted,
             Err(reason) => {
                 let text = || stream_limit_text(reason, labels, line_bytes, limits);
                 return self.out.rejections.add_entries(position, reason, 0..stream.entries.len(), line_bytes, text);
@@ -122,7 +133,7 @@ impl Admission<'_> {
         };
         buffers.parts.resize_with(shards.max(buffers.parts.len()), StreamBatchBuilder::default);
         let mut moved = timestamps.of_stream(position).peekable();
-        let mut accepted = 0;
+        let (mut accepted, bytes_before) = (0, self.out.bytes);
         for (index, entry) in stream.entries.iter().enumerate() {
             let timestamp = moved.next_if(|&(entry, _)| entry == index).map_or(entry.timestamp, |(_, at)| at);
             let checked = match rules.admit(stream, entry, &mut buffers.metadata) {
@@ -139,8 +150,12 @@ impl Admission<'_> {
                     continue;
                 }
             };
+            if !demoted.is_empty() {
+                make_room(&mut buffers.metadata, &demoted);
+                self.out.demoted_lines += 1;
+            }
             let level = checked.level.as_deref().map(|level| (DETECTED_LEVEL, level));
-            let metadata = buffers.metadata.iter().map(|(n, v)| (&**n, *v)).chain(level);
+            let metadata = buffers.metadata.iter().map(|(n, v)| (&**n, *v)).chain(level).chain(demoted.iter().copied());
             let metadata_bytes = metadata.clone().map(|(n, v)| (n.len() + v.len()) as u64).sum::<u64>();
             // A push above the tenant's burst is rejected as a whole, so the remaining entries are only counted.
             // Encoding them could turn a small body into a lot of memory, because entries share metadata.
@@ -160,6 +175,16 @@ impl Admission<'_> {
         for (shard, rows) in buffers.parts.iter_mut().enumerate().filter(|(_, rows)| !rows.is_empty()) {
             self.add(labels, shards, shard, rows);
         }
+        if is_backlog {
+            self.out.backlog_bytes += self.out.bytes - bytes_before;
+            self.out.backlog_id = self.out.backlog_id.wrapping_add(labels.hash64() ^ newest.as_nanos().cast_unsigned());
+        }
+    }
+
+    /// Returns the labels to store, or `None` if no label is demoted.
+    fn demote(&self, labels: &Labels, newest: Timestamp) -> Option<Labels> {
+        let mut cardinality = self.context.cardinality.map(Mutex::lock);
+        Demotion::new(self.context.limits).apply(labels, cardinality.as_deref_mut().map(|counts| (counts, newest)))
     }
 
     /// Encodes the rows of one shard of a stream.
@@ -169,6 +194,12 @@ impl Admission<'_> {
             _ => self.out.accepted.add(&with_shard(labels, shard), rows),
         }
     }
+}
+
+/// Returns the pairs of `labels` that are demoted in `stored`, sorted by name.
+fn demoted_pairs<'l>(labels: &'l Labels, stored: &Labels) -> Vec<(&'l str, &'l str)> {
+    let pairs = labels.iter().zip(stored.iter());
+    pairs.filter(|&(_, (_, value))| value == DEMOTED_VALUE).map(|(pair, _)| pair).collect()
 }
 
 /// Error text for a stream that exceeds its rate limit.
@@ -195,6 +226,12 @@ impl Admitted {
     /// Returns true if no entry was accepted.
     pub(crate) fn is_empty(&self) -> bool {
         self.accepted.is_empty()
+    }
+
+    /// Returns the backlog of the push, if that is most of it. A few old lines must not delay many fresh ones.
+    pub(crate) fn backlog(&self) -> Option<Backlog> {
+        let backlog = Backlog { id: self.backlog_id, bytes: self.backlog_bytes, push_bytes: self.bytes };
+        (backlog.bytes > self.bytes / 2).then_some(backlog)
     }
 
     /// Assigns arrival numbers to the accepted rows. Returns the number of the push and its batches.
@@ -231,7 +268,8 @@ mod tests {
 
     fn run(streams: Vec<PushStream<'_>>, limits: &Limits) -> Admitted {
         let tenant = TenantId::new("t").expect("valid");
-        admit(&PushBody { streams, ..PushBody::default() }, &tenant, limits, &StreamRates::default(), NOW)
+        let context = Context { tenant: &tenant, limits, rates: &StreamRates::default(), cardinality: None, now: NOW };
+        admit(&streams, Rejections::default(), context)
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use skald_http_formats::push::{PushEntry, PushStream};
+use skald_http_formats::push::{PushEntry, PushStream, stored_name};
 use skald_limits::Limits;
 use skald_model::{Labels, Timestamp};
 
@@ -11,6 +11,9 @@ use crate::{
     level::{DETECTED_LEVEL, LevelDetector, of_severity_number},
     rejection::Reason,
 };
+
+/// Suffix with which LogQL shows metadata that has the name of a label.
+const EXTRACTED_SUFFIX: &str = "_extracted";
 
 /// Checks for the entries of one stream.
 pub(crate) struct EntryRules<'l> {
@@ -82,11 +85,36 @@ impl<'l> EntryRules<'l> {
         Ok(Checked { line, level })
     }
 
+    /// Returns the entry's value of a label or of structured metadata as a query would see it, or the empty string.
+    pub(crate) fn field<'a>(&self, stream: &'a PushStream<'a>, entry: &'a PushEntry<'a>, name: &str) -> Cow<'a, str>
+    where
+        'l: 'a,
+    {
+        if let Some(value) = self.labels.get(name) {
+            return Cow::Borrowed(value);
+        }
+        // Such an entry is rejected anyway, and a million entries may share its metadata.
+        if exceeds_count(entry, self.limits) {
+            return Cow::Borrowed("");
+        }
+        if let Some((_, value)) = stream.metadata_of(entry).find(|(own, _)| stored_name(own) == name) {
+            return Cow::Borrowed(value);
+        }
+        match (self.levels.filter(|_| name == DETECTED_LEVEL), self.stream_level) {
+            (None, _) => Cow::Borrowed(""),
+            (Some(_), Some(level)) => Cow::Borrowed(level),
+            (Some(detector), None) => {
+                let mut metadata = Metadata::new();
+                stream.name_metadata(entry, &mut metadata);
+                level_of(detector, &metadata, &entry.line)
+            }
+        }
+    }
+
     fn check_metadata(&self, stream: &PushStream<'_>, entry: &PushEntry<'_>) -> Result<(), Fault> {
         // Check the count first: it needs no scan of metadata that a million entries may share.
-        let (count, count_max) = (entry.metadata_len(), self.limits.max_structured_metadata_entries_count as usize);
-        if count_max > 0 && count > count_max {
-            return Err(Fault::MetadataTooMany(count));
+        if exceeds_count(entry, self.limits) {
+            return Err(Fault::MetadataTooMany(entry.metadata_len()));
         }
         let bytes: usize = stream.metadata_of(entry).map(|(n, v)| n.len() + v.len()).sum();
         let bytes_max = self.limits.max_structured_metadata_size.as_usize();
@@ -177,6 +205,26 @@ pub(crate) fn stored_line<'a>(line: &'a [u8], limits: &Limits) -> Option<&'a [u8
     match max == 0 || line.len() <= max {
         true => Some(line),
         false => limits.max_line_size_truncate.then(|| cut_at_character(line, max)),
+    }
+}
+
+fn exceeds_count(entry: &PushEntry<'_>, limits: &Limits) -> bool {
+    let count_max = limits.max_structured_metadata_entries_count as usize;
+    count_max > 0 && entry.metadata_len() > count_max
+}
+
+/// Renames the pairs of `metadata` that have the name of a `demoted` label, whose value takes that name. They get the
+/// suffix that queries show for metadata with the name of a label. `demoted` must be sorted by name.
+pub(crate) fn make_room(metadata: &mut Metadata<'_>, demoted: &[(&str, &str)]) {
+    let is_demoted = |name: &str| demoted.binary_search_by_key(&name, |&(name, _)| name).is_ok();
+    for index in 0..metadata.len() {
+        if is_demoted(&metadata[index].0) {
+            let mut name = format!("{}{EXTRACTED_SUFFIX}", metadata[index].0);
+            while is_demoted(&name) || metadata.iter().any(|(other, _)| *other == name) {
+                name.push_str(EXTRACTED_SUFFIX);
+            }
+            metadata[index].0 = Cow::Owned(name);
+        }
     }
 }
 

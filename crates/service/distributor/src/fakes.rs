@@ -1,6 +1,6 @@
 //! Fake ingesters that accept, reject, fail or hang, and a ring of them.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -16,6 +16,8 @@ use skald_wire::{
 pub(crate) enum Behaviour {
     #[default]
     Store,
+    /// Stores one push after the other, at this many bytes per second.
+    Slow(f64),
     Reject,
     Fail,
     Silent,
@@ -27,6 +29,7 @@ pub(crate) type Stored = Arc<Mutex<Vec<pb::PushBatches>>>;
 struct Fake {
     behaviour: Behaviour,
     stored: Stored,
+    disk: tokio::sync::Mutex<()>,
 }
 
 #[async_trait]
@@ -34,6 +37,13 @@ impl IngesterApi for Fake {
     async fn push(&self, request: pb::PushBatches) -> Result<pb::PushOutcome, RpcError> {
         match self.behaviour {
             Behaviour::Store => {
+                self.stored.lock().push(request);
+                Ok(pb::PushOutcome::default())
+            }
+            Behaviour::Slow(rate) => {
+                let _disk = self.disk.lock().await;
+                let bytes: usize = request.batches.iter().map(|batch| batch.len()).sum();
+                tokio::time::sleep(Duration::from_secs_f64(bytes as f64 / rate)).await;
                 self.stored.lock().push(request);
                 Ok(pb::PushOutcome::default())
             }
@@ -71,7 +81,7 @@ impl IngesterApi for Fake {
 /// Creates three ingesters. Returns their clients and the stored requests.
 pub(crate) fn ingesters(behaviours: [Behaviour; 3]) -> (ClientFactory<dyn IngesterApi>, Stored) {
     let stored = Stored::default();
-    let fake = |behaviour| Arc::new(Fake { behaviour, stored: Arc::clone(&stored) });
+    let fake = |behaviour| Arc::new(Fake { behaviour, stored: Arc::clone(&stored), disk: Default::default() });
     let fakes: BTreeMap<_, _> = behaviours.into_iter().enumerate().map(|(i, b)| (address(i), fake(b))).collect();
     (Arc::new(move |addr: &str| fakes[addr].clone() as Arc<dyn IngesterApi>), stored)
 }

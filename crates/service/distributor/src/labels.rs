@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use skald_ingestion::Demotion;
 use skald_limits::Limits;
 use skald_model::{Labels, LabelsBuilder, SERVICE_NAME_LABEL, is_label_name};
 use smallvec::SmallVec;
@@ -20,7 +21,7 @@ pub(crate) const STREAM_SHARD_LABEL: &str = "__stream_shard__";
 /// Builds the canonical label set of `pairs`. `builder` is a scratch buffer.
 ///
 /// # Errors
-/// If the labels violate a limit of the tenant. All entries of the stream are then rejected.
+/// If the labels violate a limit of the tenant, and demotion cannot help. All entries of the stream are then rejected.
 pub(crate) fn admit(
     pairs: &[(Cow<'_, str>, Cow<'_, str>)],
     limits: &Limits,
@@ -37,12 +38,20 @@ pub(crate) fn admit(
         ));
     }
     check(pairs, builder, limits)?;
+    Ok(with_service_name(builder, limits))
+}
+
+/// Builds the labels in `builder`, with a `service_name` derived from them if there is none.
+pub(crate) fn with_service_name(builder: &mut LabelsBuilder, limits: &Limits) -> Labels {
     let discover = &limits.discover_service_name;
     if !discover.is_empty() && builder.get(SERVICE_NAME_LABEL).is_none() {
-        let service = discover.iter().find_map(|name| builder.get(name)).unwrap_or(UNKNOWN_SERVICE).to_owned();
+        // A value that is too long may be demoted, but `service_name` may not.
+        let usable =
+            |name: &String| builder.get(name).filter(|value| !exceeds(value.len(), limits.max_label_value_length));
+        let service = discover.iter().find_map(usable).unwrap_or(UNKNOWN_SERVICE).to_owned();
         builder.push(SERVICE_NAME_LABEL, &service);
     }
-    Ok(builder.build())
+    builder.build()
 }
 
 /// Checks `pairs`, which are also in `builder`. A label set is built only when an error text may need it.
@@ -52,11 +61,11 @@ fn check(
     limits: &Limits,
 ) -> Result<(), Rejection> {
     let reject = |reason, text| Err(Rejection::new(reason, text));
-    let limit = limits.max_label_names_per_series;
+    let (limit, demotion) = (limits.max_label_names_per_series, Demotion::new(limits));
     if exceeds(pairs.len(), limit) {
         let labels = builder.build();
         let counted = labels.iter().filter(|&(name, _)| name != SERVICE_NAME_LABEL).count();
-        if exceeds(counted, limit) {
+        if exceeds(counted, limit) && !demotion.fixes_names(&labels) {
             let text = format!(
                 "entry for stream '{}' has {counted} label names; limit {limit} (see limits_config.max_label_names_per_series)",
                 excerpt::labels(labels)
@@ -84,7 +93,7 @@ fn check(
             );
             return reject(Reason::LabelNameTooLong, text);
         }
-        if exceeds(value.len(), value_max) {
+        if exceeds(value.len(), value_max) && !demotion.fixes_value(name, value) {
             let text = format!(
                 "stream '{}' has label value too long: '{}' ({} bytes of '{}', limit: {value_max}, see limits_config.max_label_value_length)",
                 excerpt::labels(builder.build()),

@@ -6,16 +6,19 @@
 //! - `http`: the endpoints, and the statuses of errors. `otlp_grpc`: OTLP over gRPC.
 //! - `elasticsearch`: the bulk API. `syslog`: listeners for syslog.
 //! - `ingest`: the entry point for sources without responses. `sender`: the tenant and the client.
-//! - `push`: the steps of a push.
+//! - `push`: the steps of a push. `prepare`: those between parsing and replication.
+//! - `rules`: the tenant's ingestion rules. `tenants`: compiled rules and other state by tenant.
 //! - `admission`: validation and encoding, with `labels`, `timestamps`, `rates`, `entries`, `level` and `numbering`.
+//! - `catch_up`: the wait of pushes with old lines.
 //! - `replicate`: requests to ingesters, and quorums.
 //! - `rejection`, `rejection_log`, `excerpt`: reasons for rejected lines, for the client and for the log.
 //!
 //! `skald_http_formats::push` decodes bodies, and `skald_ring` places streams on ingesters.
 //!
-//! The distributor stores no data. A restart loses only its rate measurements.
+//! The distributor stores no data. A restart loses only its measurements of rates and label values.
 
 mod admission;
+mod catch_up;
 mod elasticsearch;
 mod entries;
 mod excerpt;
@@ -28,13 +31,16 @@ mod level;
 mod metrics;
 mod numbering;
 mod otlp_grpc;
+mod prepare;
 mod push;
 mod rates;
 mod rejection;
 mod rejection_log;
 mod replicate;
+mod rules;
 mod sender;
 pub mod syslog;
+mod tenants;
 #[cfg(test)]
 mod tests;
 mod timestamps;
@@ -42,6 +48,7 @@ mod timestamps;
 use std::{sync::Arc, time::Duration};
 
 use skald_config::LimitsHandle;
+use skald_ingestion::{Cardinality, Throttle};
 use skald_limits::Limits;
 use skald_memory::Memory;
 use skald_model::TenantId;
@@ -52,12 +59,14 @@ use tokio::sync::Semaphore;
 
 pub use crate::sender::Sender;
 use crate::{
+    catch_up::CatchUp,
     metrics::Metrics,
     numbering::Numbering,
     push::INFLIGHT_PUSHES_MAX,
     rates::{StreamRates, TenantRates},
     rejection_log::RejectionLog,
     replicate::Replicator,
+    tenants::{PerTenant, RuleCache},
 };
 
 /// Timeout at shutdown for ingester requests that have outlived their push.
@@ -103,6 +112,10 @@ pub struct Distributor {
     numbering: Numbering,
     tenant_rates: TenantRates,
     stream_rates: StreamRates,
+    rules: RuleCache,
+    throttles: PerTenant<Throttle>,
+    cardinalities: PerTenant<Cardinality>,
+    catch_up: CatchUp,
     replicator: Replicator,
     inflight: Semaphore,
     metrics: Arc<Metrics>,
@@ -116,6 +129,8 @@ impl Distributor {
         // Ingesters skip a push whose id they have seen. Push numbers follow the clock, so only this random suffix
         // keeps ids unique if the clock is set back or two distributors have the same instance id.
         let name = format!("{}-{:016x}", parts.id, rand::random::<u64>());
+        // Half of the pushes in flight are left for fresh lines.
+        let catch_up = CatchUp::new(INFLIGHT_PUSHES_MAX / 2, &parts.memory, parts.clock.clone(), Arc::clone(&metrics));
         Arc::new(Self {
             limits: parts.limits,
             ingester_ring: parts.ingester_ring,
@@ -127,6 +142,10 @@ impl Distributor {
             numbering: Numbering::default(),
             tenant_rates: TenantRates::default(),
             stream_rates: StreamRates::default(),
+            rules: RuleCache::default(),
+            throttles: PerTenant::default(),
+            cardinalities: PerTenant::default(),
+            catch_up,
             replicator: Replicator::new(parts.ingesters, parts.remote_timeout, name, Arc::clone(&metrics)),
             inflight: Semaphore::new(INFLIGHT_PUSHES_MAX),
             metrics,

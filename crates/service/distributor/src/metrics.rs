@@ -1,5 +1,7 @@
 //! The distributor's metrics. They have Loki's names and labels where they have the same meaning.
 
+use std::{sync::atomic::AtomicU64, time::Duration};
+
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family, gauge::Gauge},
@@ -9,7 +11,7 @@ use skald_model::TenantId;
 use skald_server::MetricRegistry;
 use skald_wire::RpcError;
 
-use crate::admission::Admitted;
+use crate::{admission::Admitted, rules::Effect};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct TenantLabels {
@@ -19,6 +21,12 @@ struct TenantLabels {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct DiscardedLabels {
     reason: String,
+    tenant: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct RuleLabels {
+    rule: String,
     tenant: String,
 }
 
@@ -35,6 +43,15 @@ pub(crate) struct Metrics {
     lines: Family<TenantLabels, Counter>,
     discarded_samples: Family<DiscardedLabels, Counter>,
     discarded_bytes: Family<DiscardedLabels, Counter>,
+    rule_dropped_lines: Family<RuleLabels, Counter>,
+    rule_dropped_bytes: Family<RuleLabels, Counter>,
+    rule_changed_lines: Family<RuleLabels, Counter>,
+    demoted_lines: Family<TenantLabels, Counter>,
+    backlog_bytes: Family<TenantLabels, Counter>,
+    backlog_wait: Family<TenantLabels, Counter<f64, AtomicU64>>,
+    backlog_deferrals: Family<TenantLabels, Counter>,
+    /// Pushes of backlog that wait for their turn.
+    pub(crate) backlog_waiting: Gauge,
     appends: Family<IngesterLabels, Counter>,
     append_failures: Family<IngesterLabels, Counter>,
     append_timeouts: Family<IngesterLabels, Counter>,
@@ -53,6 +70,17 @@ impl Metrics {
             lines: registry.metric("loki_distributor_lines_received", "Accepted lines"),
             discarded_samples: registry.metric("loki_discarded_samples", "Lines that were refused"),
             discarded_bytes: registry.metric("loki_discarded_bytes", "Bytes of lines that were refused"),
+            rule_dropped_lines: registry.metric("skald_distributor_rule_dropped_lines", "Lines that a rule dropped"),
+            rule_dropped_bytes: registry
+                .metric("skald_distributor_rule_dropped_bytes", "Bytes of lines that a rule dropped"),
+            rule_changed_lines: registry.metric("skald_distributor_rule_changed_lines", "Lines that a rule changed"),
+            demoted_lines: registry.metric("skald_distributor_demoted_lines", "Accepted lines with a demoted label"),
+            backlog_bytes: registry.metric("skald_distributor_backlog_bytes", "Bytes of backlog sent to ingesters"),
+            backlog_wait: registry.metric("skald_distributor_backlog_wait_seconds", "Time that this backlog waited"),
+            backlog_deferrals: registry
+                .metric("skald_distributor_backlog_deferred_pushes", "Pushes of backlog that must be retried"),
+            backlog_waiting: registry
+                .metric("skald_distributor_backlog_waiting_pushes", "Pushes of backlog that are waiting"),
             appends: registry.metric("loki_distributor_ingester_appends", "Calls to ingesters"),
             append_failures: registry
                 .metric("loki_distributor_ingester_append_failures", "Calls to ingesters that failed"),
@@ -68,6 +96,34 @@ impl Metrics {
         self.bytes.get_or_create(&labels).inc_by(admitted.bytes);
         self.metadata_bytes.get_or_create(&labels).inc_by(admitted.metadata_bytes);
         self.lines.get_or_create(&labels).inc_by(admitted.lines);
+        if admitted.demoted_lines > 0 {
+            self.demoted_lines.get_or_create(&labels).inc_by(admitted.demoted_lines);
+        }
+    }
+
+    /// Counts the effect of an ingestion rule on a push.
+    pub(crate) fn rule(&self, tenant: &TenantId, rule: &str, effect: &Effect) {
+        let labels = || RuleLabels { rule: rule.to_owned(), tenant: tenant.to_string() };
+        if effect.dropped_lines > 0 {
+            let labels = labels();
+            self.rule_dropped_lines.get_or_create(&labels).inc_by(effect.dropped_lines);
+            self.rule_dropped_bytes.get_or_create(&labels).inc_by(effect.dropped_bytes);
+        }
+        if effect.changed_lines > 0 {
+            self.rule_changed_lines.get_or_create(&labels()).inc_by(effect.changed_lines);
+        }
+    }
+
+    /// Counts backlog that is sent after waiting for `wait`.
+    pub(crate) fn backlog_sent(&self, tenant: &TenantId, bytes: u64, wait: Duration) {
+        let labels = TenantLabels { tenant: tenant.to_string() };
+        self.backlog_bytes.get_or_create(&labels).inc_by(bytes);
+        self.backlog_wait.get_or_create(&labels).inc_by(wait.as_secs_f64());
+    }
+
+    /// Counts a push of backlog that could not wait for its turn.
+    pub(crate) fn backlog_deferred(&self, tenant: &TenantId) {
+        self.backlog_deferrals.get_or_create(&TenantLabels { tenant: tenant.to_string() }).inc();
     }
 
     /// Counts lines rejected for `reason`.

@@ -1,24 +1,25 @@
 //! The steps of a push.
 //!
-//! 1. Decompress and parse the body, check every entry, and encode, all on the blocking pool.
-//! 2. Check for a blocked tenant and the tenant's rate limit. Both apply to the whole push.
-//! 3. Find the replicas in the ring, send the requests and wait for the quorum.
-//! 4. Return success, or a text that describes the rejected lines.
+//! 1. Decompress and parse the body, apply the tenant's rules, check every entry, and encode, all on the blocking pool.
+//! 2. Check for a blocked tenant and the tenant's rate limits. Both apply to the whole push.
+//! 3. If the push is backlog, wait for its turn.
+//! 4. Find the replicas in the ring, send the requests and wait for the quorum.
+//! 5. Return success, or a text that describes the rejected lines.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skald_http_formats::push::{Payload, PayloadLimits, PushApi, PushBody, PushBodyError};
-use skald_limits::{IngestionRateStrategy, Limits};
+use skald_http_formats::push::{Payload, PayloadLimits, PushApi, PushBodyError};
+use skald_limits::{Limits, RuleAction};
 use skald_memory::Share;
 use skald_model::{StreamBatch, Timestamp};
 use skald_runtime::blocking;
 
 use crate::{
     Distributor,
-    admission::{self, Admitted},
+    catch_up::Ticket,
     excerpt::{shorten, without_quoted},
-    rejection::{Count, Reason, Rejections},
+    rejection::Reason,
     replicate::ReplicateError,
     sender::Sender,
 };
@@ -32,7 +33,7 @@ pub(crate) const BLOCKED: u16 = 260;
 
 /// A received push, as its decoder sees it.
 pub(crate) struct Push {
-    sender: Arc<Sender>,
+    pub(crate) sender: Arc<Sender>,
     pub(crate) limits: Arc<Limits>,
     pub(crate) now: Timestamp,
     body: Bytes,
@@ -50,6 +51,25 @@ impl Push {
     pub(crate) fn reserve(&self, bytes: usize) -> Result<(), PushError> {
         self.memory.hold(bytes as u64).map_err(|shortage| PushError::Busy(shortage.to_string()))
     }
+
+    /// Adds `bytes` to the memory reservation.
+    pub(crate) fn reserve_more(&self, bytes: usize) -> Result<(), PushError> {
+        self.reserve(self.memory.reserved() as usize + bytes)
+    }
+
+    /// Returns a parser's error text for the client. If the tenant has rules that replace secrets, the quoted input is
+    /// removed: it is an excerpt of an unreadable entry, in which the rules might not recognise a secret.
+    pub(crate) fn without_secrets(&self, text: String) -> String {
+        let has_secrets = self.limits.ingestion_rules.iter().any(|rule| rule.action == RuleAction::Replace);
+        if has_secrets { without_quoted(&text) } else { text }
+    }
+
+    fn error_without_secrets(&self, mut error: PushError) -> PushError {
+        if let PushError::Body(PushBodyError::Invalid(text) | PushBodyError::NothingFound(text)) = &mut error {
+            *text = self.without_secrets(std::mem::take(text));
+        }
+        error
+    }
 }
 
 /// Reason why a push was not fully accepted.
@@ -59,7 +79,7 @@ pub(crate) enum PushError {
     Body(PushBodyError),
     /// 400, if the client is still connected: the body was not received completely.
     Aborted(String),
-    /// 413: the push exceeds the tenant's burst, so a retry cannot succeed.
+    /// 413: the push exceeds the tenant's burst, or rules enlarge it too much, so a retry cannot succeed.
     OverBurst(String),
     /// 400: some lines were rejected permanently, and the others are stored.
     Rejected(RejectedLines),
@@ -87,8 +107,10 @@ pub(crate) struct RejectedLines {
 /// The encoded rows of a push.
 #[derive(Default)]
 pub(crate) struct Prepared {
-    number: u64,
-    batches: Vec<StreamBatch>,
+    pub(crate) number: u64,
+    pub(crate) batches: Vec<StreamBatch>,
+    /// The push's place in the queue, if it is backlog.
+    pub(crate) ticket: Option<Ticket>,
 }
 
 impl Distributor {
@@ -102,23 +124,36 @@ impl Distributor {
         decode: impl FnOnce(&Self, &mut Push) -> Result<(Prepared, T), PushError> + Send + 'static,
     ) -> Result<T, PushError> {
         let limits = self.limits.for_tenant(&sender.tenant);
-        let view = self.ingesters(&sender.tenant, &limits);
         let this = Arc::clone(self);
-        let (Push { sender, memory, .. }, decoded) = blocking(move || {
+        let (Push { sender, limits, memory, .. }, decoded) = blocking(move || {
             let mut push = Push { sender, limits, now: Timestamp(this.clock.now_ns()), body, memory };
-            let decoded = decode(&this, &mut push);
+            let decoded = decode(&this, &mut push).map_err(|error| push.error_without_secrets(error));
             (push, decoded)
         })
         .await
         .map_err(|_| PushError::Unavailable("the push could not be decoded".into()))?;
-        let (Prepared { number, batches }, response) = decoded?;
+        let (prepared, response) = decoded?;
         // Only the rows remain in memory. An ingester in the same process makes its own reservation.
-        memory.force_hold(batches.iter().map(|batch| batch.bytes().len() as u64).sum());
-        if !batches.is_empty() {
-            let stored = self.replicator.replicate(&view, &sender.tenant, number, batches).await;
-            stored.map_err(|error| self.replicate_error(&sender, error))?;
+        memory.force_hold(prepared.batches.iter().map(|batch| batch.bytes().len() as u64).sum());
+        if !prepared.batches.is_empty() {
+            self.store(&sender, &limits, prepared).await?;
         }
         Ok(response)
+    }
+
+    /// Sends the rows to their replicas. Backlog first waits for its turn.
+    async fn store(&self, sender: &Arc<Sender>, limits: &Limits, prepared: Prepared) -> Result<(), PushError> {
+        let overloaded = || PushError::Busy("the ingesters are too busy for more old lines, try again".to_owned());
+        let permit = match prepared.ticket {
+            Some(ticket) => Some(self.catch_up.wait(ticket).await.ok_or_else(overloaded)?),
+            None => None,
+        };
+        let view = self.ingesters(&sender.tenant, limits);
+        let stored = self.replicator.replicate(&view, &sender.tenant, prepared.number, prepared.batches).await;
+        if let Some(permit) = permit {
+            permit.finish(matches!(stored, Err(ReplicateError::Quorum(_) | ReplicateError::Busy)));
+        }
+        stored.map_err(|error| self.replicate_error(sender, error))
     }
 
     /// The decoder for Loki's formats and OTLP, whose responses describe all rejected lines together.
@@ -147,81 +182,6 @@ impl Distributor {
             Err(PushError::Rejected(RejectedLines { partial, lines: rejections.lines(), text: rejections.text() }))
         };
         Ok((prepared, outcome))
-    }
-
-    /// The steps between parsing and replication, which all protocols share: validation, limits and encoding.
-    pub(crate) fn prepare(&self, push: &Push, body: &PushBody<'_>) -> Result<(Prepared, Rejections), PushError> {
-        let (sender, limits, now) = (&push.sender, &*push.limits, push.now);
-        let mut admitted = admission::admit(body, &sender.tenant, limits, &self.stream_rates, now);
-        self.check_blocked(sender, limits, now, &admitted)?;
-        self.check_rate(sender, limits, now, &admitted)?;
-        self.metrics.admitted(&sender.tenant, &admitted);
-        for Count { reason, entries, bytes, example } in admitted.rejections.counts() {
-            // Parser errors quote their input, which may be a log line.
-            let example = match reason {
-                Reason::Unreadable => format!("cannot parse {}", shorten(without_quoted(example))),
-                _ => example.clone(),
-            };
-            self.metrics.discarded(&sender.tenant, reason.label(), *entries, *bytes);
-            self.log_rejection(sender, reason.log_label(), *entries, *bytes, &example);
-        }
-        let rejections = std::mem::take(&mut admitted.rejections);
-        if admitted.is_empty() {
-            return Ok((Prepared::default(), rejections));
-        }
-        let (number, batches) = admitted.encode(&self.numbering, now);
-        Ok((Prepared { number, batches }, rejections))
-    }
-
-    fn check_blocked(
-        &self,
-        sender: &Arc<Sender>,
-        limits: &Limits,
-        now: Timestamp,
-        admitted: &Admitted,
-    ) -> Result<(), PushError> {
-        let until = match limits.block_ingestion_until.parse::<jiff::Timestamp>() {
-            Ok(until) if until.as_nanosecond() > i128::from(now.as_nanos()) => until,
-            _ => return Ok(()),
-        };
-        let tenant = &sender.tenant;
-        let text = format!("ingestion blocked for user '{tenant}' until '{until}' with status code '{BLOCKED}'");
-        self.discard(sender, Reason::Blocked.label(), admitted.lines, admitted.bytes, &text);
-        let lines = admitted.lines + admitted.rejections.lines();
-        Err(PushError::Blocked(RejectedLines { partial: false, lines, text }))
-    }
-
-    fn check_rate(
-        &self,
-        sender: &Arc<Sender>,
-        limits: &Limits,
-        now: Timestamp,
-        admitted: &Admitted,
-    ) -> Result<(), PushError> {
-        let mut rate = limits.ingestion_rate_bytes();
-        if limits.ingestion_rate_strategy == IngestionRateStrategy::Global {
-            rate /= self.healthy_distributors().max(1) as f64;
-        }
-        let (tenant, burst) = (&sender.tenant, limits.ingestion_burst_bytes());
-        if self.tenant_rates.allow(tenant, rate, burst, now, admitted.bytes) {
-            return Ok(());
-        }
-        let (lines, bytes) = (admitted.lines, admitted.bytes);
-        let error = if bytes as f64 > burst {
-            PushError::OverBurst(format!(
-                "ingestion rate limit exceeded for user {tenant} (burst: {} bytes, see limits_config.ingestion_burst_size_mb) while attempting to ingest '{lines}' lines totaling '{bytes}' bytes: so much at once is never taken, send smaller batches",
-                burst as u64
-            ))
-        } else {
-            PushError::Limited(format!(
-                "ingestion rate limit exceeded for user {tenant} (limit: {} bytes/sec, see limits_config.ingestion_rate_mb) while attempting to ingest '{lines}' lines totaling '{bytes}' bytes, reduce log volume or contact your Skald administrator to see if the limit can be increased",
-                rate as u64
-            ))
-        };
-        if let PushError::OverBurst(text) | PushError::Limited(text) = &error {
-            self.discard(sender, Reason::RateLimited.label(), lines, bytes, text);
-        }
-        Err(error)
     }
 
     fn replicate_error(&self, sender: &Arc<Sender>, error: ReplicateError) -> PushError {

@@ -1,8 +1,9 @@
-//! Rate limits per tenant and per stream, and the rate measurements that drive the sharding of hot streams.
+//! Rate limits per tenant and per stream, and the measurements that find hot streams and streams that are behind.
 
 use std::{
     collections::HashMap,
     hash::{BuildHasher, BuildHasherDefault, Hasher, RandomState},
+    time::Duration,
 };
 
 use parking_lot::Mutex;
@@ -25,6 +26,13 @@ const AVERAGE_NS: f64 = 10.0 * 1e9;
 /// Maximum rate of one shard, in bytes per second (Loki's `desired_rate`). A faster stream is sharded, because it would
 /// fill one ingester's memtables while the others are idle.
 const PART_RATE_MAX: u64 = 1536 << 10;
+
+/// After a push older than `catch_up.min_age`, a stream's lines are backlog for this long, unless they are younger than
+/// [`CAUGHT_UP_AGE`]. Otherwise the last `min_age` of a backlog would hit the limits for fresh lines all at once.
+const CATCHING_UP: Duration = Duration::from_secs(5 * 60);
+
+/// Twice the time for which agents usually collect a batch.
+const CAUGHT_UP_AGE: Duration = Duration::from_secs(2);
 
 /// Token buckets of all tenants.
 #[derive(Debug, Default)]
@@ -52,6 +60,8 @@ pub(crate) enum StreamVerdict {
     OverBurst,
     /// Accepted, and spread over this many shards (1 means unsharded).
     Shards(u32),
+    /// Accepted as backlog, to which the stream's limit does not apply, and spread over this many shards.
+    Backlog(u32),
 }
 
 /// Rates of streams, as measured by this distributor.
@@ -110,24 +120,36 @@ struct StreamRate {
     average: f64,
     at: Timestamp,
     limiter: RateLimiter,
+    /// End of [`CATCHING_UP`].
+    behind_until: Timestamp,
+}
+
+impl StreamRate {
+    fn new(rate: f64, burst: f64, now: Timestamp) -> Self {
+        Self { average: 0.0, at: now, limiter: RateLimiter::new(rate, burst, now), behind_until: Timestamp::MIN }
+    }
 }
 
 impl StreamRates {
-    /// Adds `bytes` to the rate of the stream `labels` and returns the decision.
+    /// Adds `bytes` to the rate of the stream `labels`, whose newest line is at `newest`, and returns the decision.
     pub(crate) fn admit(
         &self,
         tenant: &TenantId,
         labels: &Labels,
         bytes: u64,
+        newest: Timestamp,
         limits: &Limits,
         now: Timestamp,
     ) -> StreamVerdict {
         let rate_max = limits.per_stream_rate_limit.0 as f64;
         let burst = limits.per_stream_rate_limit_burst.0 as f64;
         let key = self.hasher.hash_one((tenant.as_str(), labels.hash64()));
+        let is_older = |age| limits.catch_up.enabled && newest < now.earlier_by(age);
+        let is_old = is_older(limits.catch_up.min_age.0);
         let mut table = self.table.lock();
-        let new = || StreamRate { average: 0.0, at: now, limiter: RateLimiter::new(rate_max, burst, now) };
-        let Some(stream) = table.stream(key, now, new) else { return StreamVerdict::Shards(1) };
+        let Some(stream) = table.stream(key, now, || StreamRate::new(rate_max, burst, now)) else {
+            return if is_old { StreamVerdict::Backlog(1) } else { StreamVerdict::Shards(1) };
+        };
         let elapsed = now.as_nanos().saturating_sub(stream.at.as_nanos()).max(0) as f64;
         stream.average = stream.average * (-elapsed / AVERAGE_NS).exp() + bytes as f64 / (AVERAGE_NS / 1e9);
         stream.at = now;
@@ -135,6 +157,12 @@ impl StreamRates {
             true => ((stream.average + bytes as f64) / part_rate(limits)).ceil().clamp(1.0, f64::from(u16::MAX)) as u32,
             false => 1,
         };
+        if is_old {
+            stream.behind_until = now.later_by(CATCHING_UP);
+        }
+        if is_old || (now < stream.behind_until && is_older(CAUGHT_UP_AGE)) {
+            return StreamVerdict::Backlog(shards);
+        }
         if stream.limiter.rate() != rate_max || stream.limiter.burst() != burst {
             stream.limiter.set(rate_max, burst, now);
         }
@@ -188,7 +216,10 @@ mod tests {
         let rates = StreamRates::default();
         let tenant = TenantId::new("a").expect("valid");
         let labels = Labels::from_pairs([("app", "x")]);
-        let at = |second: i64, bytes| rates.admit(&tenant, &labels, bytes, &limits, Timestamp(second * SECOND));
+        let at = |second: i64, bytes| {
+            let now = Timestamp(second * SECOND);
+            rates.admit(&tenant, &labels, bytes, now, &limits, now)
+        };
         assert_eq!(at(0, 50), StreamVerdict::Shards(1));
         for second in 1..60 {
             at(second, 400);
@@ -202,11 +233,7 @@ mod tests {
         let mut table = StreamTable::default();
         let mut at = |key: u64, second: i64| {
             let now = Timestamp(second * SECOND);
-            let stream = table.stream(key, now, || StreamRate {
-                average: 0.0,
-                at: now,
-                limiter: RateLimiter::new(1.0, 1.0, now),
-            });
+            let stream = table.stream(key, now, || StreamRate::new(1.0, 1.0, now));
             stream.map(|stream| stream.at = now).is_some()
         };
         let full = STREAMS_MAX as u64;
@@ -216,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_has_a_limit_of_its_own() {
+    fn a_stream_has_its_own_limit_except_for_backlog() {
         let limits = Limits {
             shard_streams: ShardStreams { enabled: false },
             per_stream_rate_limit: ByteSize(10),
@@ -226,8 +253,20 @@ mod tests {
         let rates = StreamRates::default();
         let tenant = TenantId::new("a").expect("valid");
         let labels = Labels::from_pairs([("app", "x")]);
-        assert_eq!(rates.admit(&tenant, &labels, 100, &limits, Timestamp(0)), StreamVerdict::Shards(1));
-        assert_eq!(rates.admit(&tenant, &labels, 1, &limits, Timestamp(0)), StreamVerdict::Limited);
-        assert_eq!(rates.admit(&tenant, &labels, 101, &limits, Timestamp(SECOND)), StreamVerdict::OverBurst);
+        use StreamVerdict::{Backlog, Limited, OverBurst, Shards};
+        // (second, bytes, age of the newest line in seconds, verdict)
+        for (second, bytes, age, expect) in [
+            (0, 100, 0, Shards(1)),
+            (0, 1, 60, Limited),
+            (1, 101, 0, OverBurst),
+            (1, 101, 61, Backlog(1)),
+            // The end of a backlog is younger than `catch_up.min_age`.
+            (2, 101, 3, Backlog(1)),
+            (2, 20, 1, Shards(1)),
+            (301, 101, 3, OverBurst),
+        ] {
+            let (newest, now) = (Timestamp::from_secs(second - age), Timestamp::from_secs(second));
+            assert_eq!(rates.admit(&tenant, &labels, bytes, newest, &limits, now), expect, "{second} {bytes} {age}");
+        }
     }
 }

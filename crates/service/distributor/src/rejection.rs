@@ -27,6 +27,8 @@ pub(crate) enum Reason {
     StreamBurst,
     Blocked,
     Unreadable,
+    /// The replacements of ingestion rules make the push too large.
+    RuleGrowth,
 }
 
 impl Reason {
@@ -49,6 +51,7 @@ impl Reason {
             Self::PerStreamRateLimit | Self::StreamBurst => "per_stream_rate_limit",
             Self::Blocked => "blocked_ingestion",
             Self::Unreadable => UnreadableEntries::REASON,
+            Self::RuleGrowth => "request_body_too_large",
         }
     }
 
@@ -161,6 +164,20 @@ impl Rejections {
         text: impl FnOnce() -> String,
     ) {
         self.add(stream, reason, entries.len() as u64, bytes, text);
+        self.add_run(stream, reason, entries);
+    }
+
+    /// Converts the recorded positions of entries to those in the request, after rules have dropped some entries.
+    /// `positions` has the original positions of each stream's remaining entries.
+    pub(crate) fn restore_positions(&mut self, positions: &[Vec<u32>]) {
+        for Run { stream, entries, reason } in std::mem::take(&mut self.runs) {
+            for &position in &positions[stream][entries] {
+                self.add_run(stream, reason, position as usize..position as usize + 1);
+            }
+        }
+    }
+
+    fn add_run(&mut self, stream: usize, reason: Reason, entries: Range<usize>) {
         match self.runs.last_mut() {
             Some(run) if (run.stream, run.reason, run.entries.end) == (stream, reason, entries.start) => {
                 run.entries.end = entries.end;

@@ -1,7 +1,10 @@
 //! Tests of whole pushes, from the router to three ingesters, and of the responses.
 
+mod catch_up;
+mod demotion;
 mod elasticsearch;
 mod otlp_grpc;
+mod rules;
 
 use std::{sync::Arc, time::Duration};
 
@@ -35,6 +38,8 @@ struct World {
     ingesters: Behaviour,
     /// Number of pushes already in flight.
     busy: usize,
+    /// The clock, if it does not stand still at [`NOW`].
+    clock: Option<Clock>,
 }
 
 impl World {
@@ -56,7 +61,7 @@ impl World {
             elasticsearch_labels: vec!["_index".to_owned()],
             replication_factor: 3,
             memory: Memory::unlimited(),
-            clock: Clock::fixed(NOW),
+            clock: self.clock.clone().unwrap_or(Clock::fixed(NOW)),
             registry,
         });
         (distributor, stored)
@@ -182,6 +187,56 @@ fn rows(stored: &Stored) -> Vec<Vec<(String, i64, String)>> {
         (0..rows.len()).map(row).collect::<Vec<_>>()
     };
     stored.lock().drain(..).map(|request| request.batches.iter().flat_map(rows).collect()).collect()
+}
+
+/// Takes the rows that one ingester stored, each as `labels line metadata`.
+async fn stored_rows(distributor: &Distributor, stored: &Stored) -> Vec<String> {
+    distributor.shutdown().await;
+    let mut requests = std::mem::take(&mut *stored.lock());
+    requests.sort_by_key(|request| request.number);
+    requests.dedup_by_key(|request| request.number);
+    let mut out = Vec::new();
+    for batch in requests.into_iter().flat_map(|request| request.batches) {
+        let batch = StreamBatch::decode(batch).expect("whole");
+        let (labels, rows) = (batch.labels().to_string().replace('"', ""), batch.rows());
+        for i in 0..rows.len() {
+            let metadata: String =
+                rows.metadata.row(i).map(|(name, value)| format!(" {name}={}", text(value))).collect();
+            out.push(format!("{labels} {}{metadata}", text(rows.lines.get(i))));
+        }
+    }
+    out
+}
+
+/// Parses limits. Nothing is derived from lines or labels unless `yaml` asks for it.
+fn limits(yaml: &str) -> Limits {
+    let base = Limits { discover_log_levels: false, discover_service_name: Vec::new(), ..Limits::default() };
+    let parsed = skald_config::overrides::parse("test", &format!("overrides: {{t: {{{yaml}}}}}"), &base);
+    let (table, _) = parsed.unwrap_or_else(|error| panic!("{error}"));
+    Limits::clone(table.tenants().next().expect("one tenant").1)
+}
+
+/// Builds a body of one stream. `labels` is `a=1 b=2`, and each entry is a line or `line|a=1 b=2`.
+fn stream_body(labels: &str, timestamp: i64, entries: &[&str]) -> String {
+    let object = |pairs: &str| {
+        let pairs = pairs.split(' ').filter_map(|pair| pair.split_once('='));
+        pairs.map(|(name, value)| (name.to_owned(), json!(value))).collect::<serde_json::Map<_, _>>()
+    };
+    let value = |entry: &&str| {
+        let (line, metadata) = entry.split_once('|').unwrap_or((entry, ""));
+        json!([timestamp.to_string(), line, object(metadata)])
+    };
+    json!({ "streams": [{ "stream": object(labels), "values": entries.iter().map(value).collect::<Vec<_>>() }] })
+        .to_string()
+}
+
+/// Asserts that the metrics have all of `lines`.
+fn assert_metrics(registry: &Registry, lines: &[&str]) {
+    let mut metrics = String::new();
+    prometheus_client::encoding::text::encode(&mut metrics, registry).expect("text");
+    for line in lines {
+        assert!(metrics.lines().any(|found| found == *line), "no {line} in {metrics}");
+    }
 }
 
 fn text(bytes: &[u8]) -> String {

@@ -11,7 +11,7 @@ use skald_memory::Part;
 use skald_model::StreamBatch;
 use tower::ServiceExt;
 
-use super::{World, push_to};
+use super::{World, limits, push_to};
 use crate::fakes::Behaviour;
 
 /// Builds a request from pairs of index and message.
@@ -86,6 +86,15 @@ async fn ask(request: &str) -> (u16, Option<HeaderValue>, Value) {
 }
 
 /// The requests and the fields that are read follow the sources of the clients. Filebeat and Winlogbeat share theirs.
+#[tokio::test]
+async fn dropped_items_succeed_and_rejected_ones_keep_their_places() {
+    let limits = limits(r#"max_line_size: 4B, ingestion_rules: [{name: r, action: drop, selector: '{} |= "drop"'}]"#);
+    let (distributor, _) = World { limits, ..World::default() }.distributor();
+    let lines = ["drop", "too long", "drop, too long", "too long", "ok", "too long", "drop"];
+    let (_, text, _) = push_to(&distributor, "/elasticsearch/_bulk", bulk(&lines.map(|line| ("a", line)))).await;
+    assert_eq!(statuses(&text), [201, 400, 201, 400, 201, 400, 201], "{text}");
+}
+
 #[tokio::test]
 async fn clients_find_their_setup_done() {
     // (client, request, pointer to a field that it reads, value)

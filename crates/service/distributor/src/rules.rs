@@ -1,0 +1,127 @@
+//! Applies a tenant's ingestion rules to a parsed push, before admission sees it.
+//!
+//! The result borrows everything that the rules leave unchanged. Streams keep their positions, and [`Ruled::positions`]
+//! maps the remaining entries back to the request.
+
+mod draft;
+mod edit;
+
+use parking_lot::Mutex;
+use skald_http_formats::push::PushStream;
+use skald_ingestion::{Action, GrowthError, LineId, Repeats, Rule, Throttle};
+use skald_limits::Limits;
+use skald_model::Timestamp;
+
+use self::{draft::Draft, edit::Written};
+use crate::{entries::EntryRules, level::LevelDetector};
+
+/// A push after the rules.
+pub(crate) struct Ruled<'a> {
+    pub(crate) streams: Vec<PushStream<'a>>,
+    /// For each stream, the original positions of its entries.
+    pub(crate) positions: Vec<Vec<u32>>,
+    /// The effect of each rule.
+    pub(crate) effects: Vec<Effect>,
+    /// Estimated memory of all this.
+    pub(crate) bytes: usize,
+}
+
+/// The effect of one rule on one push.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Effect {
+    pub(crate) dropped_lines: u64,
+    /// Bytes of the dropped lines, without their metadata.
+    pub(crate) dropped_bytes: u64,
+    pub(crate) changed_lines: u64,
+}
+
+/// Applies `rules` to `streams`.
+///
+/// # Errors
+/// If replacements add more than `growth_max` bytes.
+pub(crate) fn apply<'a>(
+    rules: &[Rule],
+    streams: &'a [PushStream<'a>],
+    limits: &'a Limits,
+    throttle: &Mutex<Throttle>,
+    growth_max: usize,
+) -> Result<Ruled<'a>, GrowthError> {
+    let (levels, written) = (LevelDetector::of_tenant(limits), Written::new(growth_max));
+    let mut pass = Pass { limits, levels, throttle, repeats: Repeats::default(), written };
+    let effects = vec![Effect::default(); rules.len()];
+    let mut out = Ruled { streams: Vec::new(), positions: Vec::new(), effects, bytes: 0 };
+    for stream in streams {
+        let mut draft = Draft::new(stream, limits);
+        out.bytes += draft.bytes();
+        for (rule, effect) in rules.iter().zip(&mut out.effects) {
+            if draft.is_selectable() && rule.selector.matches_stream(&draft.labels) {
+                pass.apply(rule, &mut draft, effect)?;
+            }
+        }
+        out.streams.push(draft.stream);
+        out.positions.push(draft.positions);
+    }
+    out.bytes += pass.written.bytes;
+    Ok(out)
+}
+
+/// State shared by all streams of a push.
+struct Pass<'p> {
+    limits: &'p Limits,
+    levels: Option<LevelDetector<'p>>,
+    throttle: &'p Mutex<Throttle>,
+    repeats: Repeats,
+    written: Written,
+}
+
+impl Pass<'_> {
+    fn apply(&mut self, rule: &Rule, draft: &mut Draft<'_>, effect: &mut Effect) -> Result<(), GrowthError> {
+        let mut selected = self.select(rule, draft);
+        match &rule.action {
+            Action::Drop => {}
+            Action::Sample(ratio) => selected.retain(|&index| !draft.line_id(rule, index).is_in_sample(*ratio)),
+            Action::Throttle(limit) => {
+                // Hashing is the larger part of the work, and needs no lock.
+                let ids: Vec<(usize, LineId)> = selected.iter().map(|&i| (i, draft.line_id(rule, i))).collect();
+                let mut throttle = self.throttle.lock();
+                let excess = ids.into_iter().filter(|&(_, id)| !throttle.keeps(id, *limit, &mut self.repeats));
+                selected = excess.map(|(index, _)| index).collect();
+            }
+            Action::Replace(replacer) => {
+                // Otherwise the stream of a line would depend on the other lines in its push.
+                let with_labels = !rule.selector.has_filters();
+                effect.changed_lines += edit::replace(draft, replacer, &selected, with_labels, &mut self.written)?;
+                selected.clear();
+            }
+            Action::Rename { from, to } => {
+                effect.changed_lines += edit::rename(draft, from, to, &mut self.written);
+                selected.clear();
+            }
+            Action::Relabel(relabeling) => {
+                if let Some(changed) = edit::relabel(draft, relabeling, &mut self.written) {
+                    effect.changed_lines += changed;
+                    selected.clear();
+                }
+            }
+        }
+        // The lines that are still selected are dropped.
+        effect.dropped_lines += selected.len() as u64;
+        effect.dropped_bytes += draft.remove(&selected);
+        Ok(())
+    }
+
+    /// Returns the indexes of the entries that pass the rule's filters, in ascending order.
+    fn select(&self, rule: &Rule, draft: &Draft<'_>) -> Vec<usize> {
+        let (stream, indexes) = (&draft.stream, 0..draft.stream.entries.len());
+        if !rule.selector.has_filters() {
+            return indexes.collect();
+        }
+        // The time affects only the checks, which are not run here.
+        let entries = EntryRules::new(self.limits, self.levels.as_ref(), &draft.labels, Timestamp::MIN);
+        let is_selected = |&index: &usize| {
+            let entry = &stream.entries[index];
+            rule.selector.matches_line(&entry.line, |name| entries.field(stream, entry, name))
+        };
+        indexes.filter(is_selected).collect()
+    }
+}

@@ -1,0 +1,89 @@
+//! A stream while rules are applied to it.
+
+use std::borrow::Cow;
+
+use skald_http_formats::push::{Pair, PushEntry, PushStream};
+use skald_ingestion::{LineId, Rule};
+use skald_limits::Limits;
+use skald_model::{Labels, LabelsBuilder};
+
+use crate::labels;
+
+/// A changeable copy of a stream that borrows the original's lines and values.
+pub(super) struct Draft<'a> {
+    pub(super) stream: PushStream<'a>,
+    /// The labels that selectors see, including a derived `service_name`.
+    pub(super) labels: Labels,
+    /// The original position of each entry.
+    pub(super) positions: Vec<u32>,
+    limits: &'a Limits,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn new(original: &'a PushStream<'a>, limits: &'a Limits) -> Self {
+        let pair = |(name, value): &'a Pair<'a>| (Cow::Borrowed(&**name), Cow::Borrowed(&**value));
+        let entry = |entry: &'a PushEntry<'a>| PushEntry {
+            timestamp: entry.timestamp,
+            line: Cow::Borrowed(&*entry.line),
+            metadata: entry.metadata.clone(),
+            shared: entry.shared.clone(),
+        };
+        let stream = PushStream {
+            labels: original.labels.iter().map(pair).collect(),
+            entries: original.entries.iter().map(entry).collect(),
+            metadata: original.metadata.iter().map(pair).collect(),
+        };
+        let (labels, positions) = (label_set(&stream.labels, limits), (0..stream.entries.len() as u32).collect());
+        Self { stream, labels, positions, limits }
+    }
+
+    /// Whether rules apply. A stream without labels is left for admission to reject.
+    pub(super) fn is_selectable(&self) -> bool {
+        !self.stream.entries.is_empty() && self.stream.labels.iter().any(|(_, value)| !value.is_empty())
+    }
+
+    /// Updates [`Draft::labels`] after a change of the stream's pairs.
+    pub(super) fn update_labels(&mut self) {
+        self.labels = label_set(&self.stream.labels, self.limits);
+    }
+
+    /// Identifies the entry at `index`. Shared metadata is left out, because it may be far larger than the entries.
+    pub(super) fn line_id(&self, rule: &Rule, index: usize) -> LineId {
+        let entry = &self.stream.entries[index];
+        let own = self.stream.metadata_of(entry).take(entry.metadata.len());
+        LineId::new(&rule.name, &self.labels, entry.timestamp, &entry.line, own.map(|(n, v)| (&**n, &**v)))
+    }
+
+    /// Removes the entries at the ascending `indexes`. Returns the bytes of their lines.
+    pub(super) fn remove(&mut self, indexes: &[usize]) -> u64 {
+        let bytes = indexes.iter().map(|&index| self.stream.entries[index].line.len() as u64).sum();
+        if !indexes.is_empty() {
+            remove(&mut self.stream.entries, indexes);
+            remove(&mut self.positions, indexes);
+        }
+        bytes
+    }
+
+    /// Memory of the copy, without any changed text.
+    pub(super) fn bytes(&self) -> usize {
+        let PushStream { labels, entries, metadata } = &self.stream;
+        size_of_val(&labels[..])
+            + size_of_val(&entries[..])
+            + size_of_val(&metadata[..])
+            + size_of_val(&self.positions[..])
+    }
+}
+
+fn label_set(pairs: &[Pair<'_>], limits: &Limits) -> Labels {
+    let mut builder = LabelsBuilder::new();
+    pairs.iter().for_each(|(name, value)| builder.push(name, value));
+    labels::with_service_name(&mut builder, limits)
+}
+
+fn remove<T>(items: &mut Vec<T>, indexes: &[usize]) {
+    let (mut removed, mut index) = (indexes.iter().peekable(), 0);
+    items.retain(|_| {
+        index += 1;
+        removed.next_if(|&&next| next == index - 1).is_none()
+    });
+}
