@@ -62,7 +62,7 @@ struct Demoted {
 }
 
 impl Cardinality {
-    /// Applies the current limits and forgets what has expired. Call it before each push. A change of the limits
+    /// Applies the current limits and removes expired counts. Call it before each push. A change of the limits
     /// forgets everything.
     pub fn refresh(&mut self, limits: &Limits, distributors: usize, now: Timestamp) {
         let (values_max, stream_limit) = (limits.demote_labels.max_values as usize, limits.max_global_streams_per_user);

@@ -2,7 +2,7 @@
 //!
 //! - [`Rules`]: a tenant's compiled rules. Each has a [`Selector`] and an [`Action`].
 //! - [`LineId`], [`Throttle`]: sampling and throttling that keep the same lines when a push is retried.
-//! - [`Demotion`]: the labels of a stream that become structured metadata. [`Cardinality`] finds those with many values.
+//! - [`Demotion`]: the labels that become structured metadata. [`Cardinality`] finds those with many values.
 //! - [`BacklogQueues`]: how long a push of old lines waits.
 //!
 //! The crate is pure. It does not decode pushes, read a clock or wait.

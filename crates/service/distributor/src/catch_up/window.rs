@@ -1,6 +1,6 @@
 //! A limit on the backlog in flight to ingesters, which adapts like TCP's congestion window.
 //!
-//! An overloaded ingester makes pushes wait for its disk or its memory, so latency shows what it can take. The window
+//! An overloaded ingester makes pushes wait for its disk or its memory, so latency shows its capacity. The window
 //! halves after a slow or failed push, and grows while pushes are fast. Fresh lines bypass it.
 
 use std::time::Duration;
