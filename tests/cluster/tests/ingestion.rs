@@ -68,7 +68,7 @@ async fn dynamic_labels_stay_below_the_stream_limit(client: &Client) -> Result<(
     }
     let found = client.lines(r#"{app="api"}"#, start, now(), 1000).await?.len();
     ensure!(found == 100, "{found} lines of 100");
-    let found = client.lines(r#"{app="api"} | request="77""#, start, now(), 1000).await?;
+    let found = client.lines(r#"{request="77"}"#, start, now(), 1000).await?;
     ensure!(matches!(&found[..], [line] if line.text == "77"), "{found:?}");
     Ok(())
 }
