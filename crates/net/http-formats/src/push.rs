@@ -13,6 +13,7 @@ mod fields;
 mod json;
 mod json_legacy;
 mod json_lenient;
+mod json_object;
 mod label_text;
 mod names;
 mod otlp;
@@ -31,6 +32,7 @@ use skald_model::Timestamp;
 
 pub use bulk::{Bulk, BulkFailure, BulkItem, BulkOptions, bulk_response};
 pub use content_encoding::decode as decompress;
+pub use json_object::{field_time, json_fields};
 pub use label_text::{LabelTextError, parse_label_text};
 pub use names::stored_name;
 pub use otlp::{GRPC_ENCODINGS, OtlpEncoding, grpc_frame};

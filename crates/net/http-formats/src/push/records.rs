@@ -10,6 +10,12 @@ pub trait Records: Send + Sync + 'static {
     /// Size of the records in bytes, for the memory budget.
     fn bytes(&self) -> usize;
 
+    /// Whether the source may deliver these records again, in other batches or to another process. They must then
+    /// yield equal rows, so their streams are not sharded by rate and their timestamps are not incremented.
+    fn is_replayable(&self) -> bool {
+        false
+    }
+
     /// Decodes the records and calls `consume` once with their streams. Undecodable records are counted in
     /// [`PushBody::unread`]. Runs on the blocking pool.
     fn decode(&self, limits: &Limits, now: Timestamp, consume: &mut dyn FnMut(&PushBody<'_>));

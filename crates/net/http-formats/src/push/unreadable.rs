@@ -42,7 +42,7 @@ impl UnreadableEntries {
     }
 
     /// Adds the unreadable entries of another part of the body.
-    pub(super) fn append(&mut self, other: Self) {
+    pub fn append(&mut self, other: Self) {
         self.entries += other.entries;
         self.bytes += other.bytes;
         self.more += other.more;
