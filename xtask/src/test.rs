@@ -29,6 +29,9 @@ const SUITES: [(&str, u64, Suite, bool); 5] = [
     ("deployment, documents and search page", 1, Suite::Deploy, false),
 ];
 
+/// The optional features. Every command has them, so that no crate is compiled a second time without them.
+pub(crate) const FEATURES: &str = "--features=skald/kafka";
+
 /// Runs all phases and returns whether they passed.
 pub(crate) fn run(long: bool) -> Result<bool> {
     let root = workspace()?;
@@ -42,8 +45,8 @@ pub(crate) fn run(long: bool) -> Result<bool> {
     let senders = senders::ensure(&root)?;
     let mut done = vec![check("formatting", 1, cargo(&["fmt", "--all", "--check"]))?, check("lint", 5, lint())?];
     let mut build = Phase::begin("build", 18);
-    let messages =
-        build.output(cargo(&["build", "--workspace", "--all-targets", "--message-format=json-render-diagnostics"]))?;
+    let format = "--message-format=json-render-diagnostics";
+    let messages = build.output(cargo(&["build", "--workspace", FEATURES, "--all-targets", format]))?;
     let built = build.is_ok();
     done.push(build.end());
     // After a failed build, later phases would only repeat the compiler's errors.
@@ -96,18 +99,18 @@ fn ensure_free_ports() -> Result<()> {
 fn documentation(root: &Path) -> Result<PhaseResult> {
     let mut phase = Phase::begin("documentation", 2);
     // `--examples` makes cargo unify features as for the lints, so that no dependency is checked twice.
-    let mut doc = cargo(&["doc", "--workspace", "--no-deps", "--quiet", "--lib", "--examples"]);
+    let mut doc = cargo(&["doc", "--workspace", FEATURES, "--no-deps", "--quiet", "--lib", "--examples"]);
     doc.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private_intra_doc_links");
     phase.check(doc)?;
     match doc_tests::exist_below(&root.join("crates"))? {
-        true => phase.cargo_test(cargo(&["test", "--workspace", "--doc"]))?,
+        true => phase.cargo_test(cargo(&["test", "--workspace", FEATURES, "--doc"]))?,
         false => println!("no tests in documentation"),
     }
     Ok(phase.end())
 }
 
 fn lint() -> Command {
-    cargo(&["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"])
+    cargo(&["clippy", "--workspace", FEATURES, "--all-targets", "--", "-D", "warnings"])
 }
 
 fn check(name: &'static str, budget: u64, command: Command) -> Result<PhaseResult> {

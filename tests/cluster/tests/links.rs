@@ -7,7 +7,7 @@ use skald_testkit::{Binaries, Service};
 
 /// Crates that only some roles need. LogQL and the object store clients are in every binary, because all of them parse
 /// selectors and validate the object store in their configuration.
-const CRATES: [&str; 14] = [
+const CRATES: [&str; 15] = [
     "skald_cache",
     "skald_catalog",
     "skald_wal",
@@ -22,6 +22,7 @@ const CRATES: [&str; 14] = [
     "skald_compactor",
     "skald_rules",
     "skald_ruler",
+    "skald_kafka",
 ];
 
 /// Returns the [`CRATES`] that a role's binary must contain. Roles that read the object store locate the catalog at
@@ -36,6 +37,7 @@ fn needed(service: Service) -> &'static [&'static str] {
         Service::IndexGateway => &["skald_index_gateway", "skald_segment", "skald_catalog"],
         Service::Compactor => &["skald_compactor", "skald_segment", "skald_catalog"],
         Service::Ruler => &["skald_ruler", "skald_rules", "skald_catalog"],
+        Service::Kafka => &["skald_kafka", "skald_distributor"],
     }
 }
 
@@ -83,7 +85,7 @@ fn found(functions: &[&str]) -> BTreeSet<&'static str> {
 #[test]
 fn programs_hold_their_role_and_nothing_else() {
     let binaries = Binaries::locate().expect("programs");
-    for service in Service::ALL {
+    for service in Service::ALL.into_iter().chain([Service::Kafka]) {
         let program = fs::read(binaries.path(service)).expect("a program per service");
         let needed: BTreeSet<_> = needed(service).iter().copied().collect();
         assert_eq!(found(&functions(&program)), needed, "{}", service.name());

@@ -44,6 +44,15 @@ pub struct Part {
     pub role: Role,
     /// Function that adds the role to a process.
     pub assemble: Assemble,
+    /// Checks the role's own requirements, for `-verify-config` and before any role starts.
+    pub verify: fn(&Config) -> anyhow::Result<()>,
+}
+
+impl Part {
+    /// A role without requirements of its own.
+    const fn new(role: Role, assemble: Assemble) -> Self {
+        Self { role, assemble, verify: |_| Ok(()) }
+    }
 }
 
 /// Runs those of `parts` that `-target` names. A single part runs regardless of the target.
@@ -62,8 +71,20 @@ pub fn run(parts: &[Part]) -> ExitCode {
     if loaded.print_config {
         eprint!("{}", as_yaml(&loaded.config));
     }
+    let roles = loaded.config.roles();
+    let selected: Vec<Part> = match parts {
+        [one] => vec![*one],
+        several => several.iter().copied().filter(|part| roles.contains(&part.role)).collect(),
+    };
+    if matches!(loaded.command, Command::Run | Command::VerifyConfig)
+        && let Err(error) = selected.iter().try_for_each(|part| (part.verify)(&loaded.config))
+    {
+        warn(&loaded.warnings);
+        eprintln!("{}", ConfigError::from(vec![Problem::new("", format!("{error:#}"))]));
+        return ExitCode::FAILURE;
+    }
     match loaded.command {
-        Command::Run => start(parts, loaded),
+        Command::Run => start(&selected, loaded),
         Command::VerifyConfig => verify(&loaded),
         Command::Version => {
             println!("skald, version {}", env!("CARGO_PKG_VERSION"));
@@ -75,7 +96,7 @@ pub fn run(parts: &[Part]) -> ExitCode {
         }
         Command::ListTargets => {
             Target::GROUPS.iter().for_each(|group| println!("{group}"));
-            Role::ALL.iter().for_each(|role| println!("{role}"));
+            Role::ALL.iter().chain([&Role::Kafka]).for_each(|role| println!("{role}"));
             ExitCode::SUCCESS
         }
     }
@@ -131,11 +152,6 @@ fn warn(warnings: &[Problem]) {
 }
 
 fn start(parts: &[Part], loaded: Loaded) -> ExitCode {
-    let targets = loaded.config.roles();
-    let selected: Vec<Part> = match parts {
-        [one] => vec![*one],
-        several => several.iter().copied().filter(|part| targets.contains(&part.role)).collect(),
-    };
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
@@ -143,7 +159,7 @@ fn start(parts: &[Part], loaded: Loaded) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    match runtime.block_on(serve::run(&selected, loaded)) {
+    match runtime.block_on(serve::run(parts, loaded)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let error = format!("{error:#}");

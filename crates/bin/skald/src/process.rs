@@ -1,6 +1,6 @@
 //! A process under construction, to which roles add themselves.
 
-use std::sync::Arc;
+use std::{any::Any, sync::Arc};
 
 use anyhow::Result;
 use skald_blob::BlobStore;
@@ -19,13 +19,16 @@ pub struct Process {
     pub(crate) lifecycle: Lifecycle,
     /// Registry of metrics.
     pub(crate) metrics: Metrics,
+    /// The distributor, once a role has created it. Its type is erased, so that the programs of other roles do not link
+    /// it.
+    pub(crate) distributor: Option<Arc<dyn Any + Send + Sync>>,
     roles: Vec<Role>,
 }
 
 impl Process {
     /// A process for `roles`, none of which has been added yet.
     pub(crate) fn new(shared: Shared, lifecycle: Lifecycle, metrics: Metrics, roles: Vec<Role>) -> Self {
-        Self { shared: Arc::new(shared), mount: Mount::default(), lifecycle, metrics, roles }
+        Self { shared: Arc::new(shared), mount: Mount::default(), lifecycle, metrics, distributor: None, roles }
     }
 
     /// Returns true if `role` is configured for this process, even before it has started.

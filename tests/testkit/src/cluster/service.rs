@@ -19,10 +19,12 @@ pub enum Service {
     Compactor,
     /// Evaluates rules.
     Ruler,
+    /// Consumes Kafka topics. A cluster has none until a test adds one.
+    Kafka,
 }
 
 impl Service {
-    /// All services in start order, dependencies first.
+    /// The services of every cluster in start order, dependencies first.
     pub const ALL: [Self; 8] = [
         Self::IndexGateway,
         Self::QueryScheduler,
@@ -35,7 +37,8 @@ impl Service {
     ];
 
     /// All services in shutdown order, starting with those that accept work.
-    pub const STOP_ORDER: [Self; 8] = [
+    pub const STOP_ORDER: [Self; 9] = [
+        Self::Kafka,
         Self::Ruler,
         Self::Distributor,
         Self::QueryFrontend,
@@ -57,6 +60,7 @@ impl Service {
             Self::Distributor => "distributor",
             Self::Compactor => "compactor",
             Self::Ruler => "ruler",
+            Self::Kafka => "kafka",
         }
     }
 }

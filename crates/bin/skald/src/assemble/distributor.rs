@@ -12,6 +12,19 @@ use crate::process::Process;
 const INGESTER_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) async fn assemble(process: &mut Process) -> Result<()> {
+    let distributor = get_or_start(process).await?;
+    process.route(distributor.router());
+    process.mount.external_grpc = distributor.grpc_router();
+    // Drain steps run in reverse order, so the listeners drain while the distributor still stores lines.
+    super::syslog::assemble(process, &distributor).await
+}
+
+/// Returns the distributor of the process. The first call creates it without routes, and joins the ring whose members
+/// share the global rate limits.
+pub(super) async fn get_or_start(process: &mut Process) -> Result<Arc<Distributor>> {
+    if let Some(distributor) = process.distributor.clone().and_then(|erased| erased.downcast().ok()) {
+        return Ok(distributor);
+    }
     let shared = Arc::clone(&process.shared);
     shared.await_quorum(&process.lifecycle);
     shared.join(DISTRIBUTOR_RING, &process.lifecycle).await?;
@@ -32,10 +45,8 @@ pub(super) async fn assemble(process: &mut Process) -> Result<()> {
             registry,
         })
     });
-    process.route(distributor.router());
-    process.mount.external_grpc = distributor.grpc_router();
     let drained = Arc::clone(&distributor);
     process.lifecycle.add_drain_step("distributor", move || async move { drained.shutdown().await });
-    // Drain steps run in reverse order, so the listeners drain while the distributor still stores lines.
-    super::syslog::assemble(process, &distributor).await
+    process.distributor = Some(distributor.clone());
+    Ok(distributor)
 }
