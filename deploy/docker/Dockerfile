@@ -17,12 +17,14 @@ FROM ${BUILDER} AS build
 ARG SOURCE_DATE_EPOCH=0
 WORKDIR /src
 COPY . .
+# The role kafka needs OpenSSL, which is linked statically, as in the packages.
 # Touch the sources: cargo treats files older than the cache as built, even if they come from another checkout.
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
     find . -path ./target -prune -o -type f -exec touch {} + \
     && RUSTFLAGS="--remap-path-prefix=/src=skald --remap-path-prefix=/usr/local/cargo=cargo" \
-    cargo build --locked --release -p skald -p skaldctl --bin skald --bin skaldctl \
+    OPENSSL_STATIC=1 OPENSSL_LIB_DIR=/usr/lib/$(cc -print-multiarch) OPENSSL_INCLUDE_DIR=/usr/include \
+    cargo build --locked --release -p skald -p skaldctl --features skald/kafka --bin skald --bin skaldctl \
     && mkdir -p /out/usr/bin /out/var/lib/skald \
     && for program in skald skaldctl; do strip -o /out/usr/bin/$program target/release/$program; done \
     && chown -R 10001:10001 /out/var/lib/skald \

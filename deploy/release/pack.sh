@@ -16,6 +16,17 @@ tree=$scratch/tree
 made=$scratch/made
 mkdir -p "$out" "$made" "$scratch"/{archive,symbols}/"$name"
 
+# The packages declare no other libraries than these.
+check_libraries() {
+  local others
+  others=$(LC_ALL=C readelf --dynamic "$programs"/{skald,skaldctl} | sed -n 's/.*(NEEDED).*\[\(.*\)\]$/\1/p' |
+    sed -E '/^(lib(c|m|dl|rt|pthread|gcc_s)\.so|ld-linux)/d')
+  if [ -n "$others" ]; then
+    echo "pack.sh: the programs need ${others//$'\n'/, }: build them with deploy/release/build.sh" >&2
+    exit 1
+  fi
+}
+
 archives() {
   local program symbols
   for program in skald skaldctl; do
@@ -64,6 +75,7 @@ END
   dpkg-deb --root-owner-group -Zgzip --build "$tree" "$made" > /dev/null
 }
 
+check_libraries
 archives
 lay_out
 pack_rpm

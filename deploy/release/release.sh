@@ -13,7 +13,9 @@ fail() {
   echo "release.sh: $1" >&2
   exit 1
 }
-[[ -x $programs/skald && -x $programs/skaldctl ]] || fail "no programs in $programs: cargo build --release --locked"
+[[ -x $programs/skald && -x $programs/skaldctl ]] || fail "no programs in $programs: run deploy/release/build.sh"
+"$programs/skald" -kafka.brokers=localhost:9092 -kafka.topics=logs -verify-config > /dev/null ||
+  fail "releases include the role kafka: run deploy/release/build.sh"
 [ "$(id -u)" = 0 ] || fail "clean roots need root; pack.sh makes the packages without it"
 hash objcopy dpkg-deb rpmbuild debootstrap systemd-nspawn buildah ip ||
   fail "apt-get install binutils rpm debootstrap systemd-container buildah iproute2"
