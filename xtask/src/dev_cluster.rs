@@ -10,14 +10,14 @@ use anyhow::{Context, Result};
 use crate::{
     artifacts::Artifacts,
     phase::Phase,
-    test::{BINARIES, cargo},
+    test::{BINARIES, FEATURES, cargo},
 };
 
 /// The build that reuses `cargo build --release`: the default members and the test kit.
 const RELEASE_BUILD: &[&str] = &["build", "--release", "-p", "skald", "-p", "skaldctl", "-p", "skald-testkit"];
 
 /// The build that reuses `cargo xtask test`. With `--examples`, cargo unifies features as it does for tests.
-const DEBUG_BUILD: &[&str] = &["build", "--workspace", "--bins", "--examples"];
+const DEBUG_BUILD: &[&str] = &["build", "--workspace", "--bins", "--examples", FEATURES];
 
 /// Returns only on failure: `false` if the build failed.
 pub(crate) fn run(debug: bool, tenant: &str, closed: bool) -> Result<bool> {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skald_http_formats::push::{IngestError, Records};
-use skald_limits::{Limits, ShardStreams};
 use skald_memory::Part;
 
 use crate::{
@@ -20,9 +19,7 @@ impl Distributor {
     pub async fn ingest(self: &Arc<Self>, sender: Arc<Sender>, records: Arc<dyn Records>) -> Result<(), IngestError> {
         let decode = move |distributor: &Self, push: &mut Push| {
             push.reserve(2 * records.bytes())?;
-            if records.is_replayable() {
-                push.limits = Arc::new(independent_of_batching(&push.limits));
-            }
+            push.is_replayable = records.is_replayable();
             let mut result = Ok((Prepared::default(), Rejections::default()));
             records.decode(&push.limits, push.now, &mut |body| result = distributor.prepare(push, body));
             result
@@ -45,11 +42,6 @@ impl Distributor {
             ) => Err(IngestError::Retryable(text)),
         }
     }
-}
-
-/// Returns `limits` without the options that make a row depend on its neighbours or on the stream's current rate.
-fn independent_of_batching(limits: &Limits) -> Limits {
-    Limits { shard_streams: ShardStreams { enabled: false }, increment_duplicate_timestamp: false, ..limits.clone() }
 }
 
 fn has(rejections: &Rejections, reason: Reason) -> bool {

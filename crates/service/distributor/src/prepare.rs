@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use skald_http_formats::push::{PushBody, PushStream, UnreadableEntries};
 use skald_ingestion::{Deferral, GrowthError, Rule, Rules};
-use skald_limits::{IngestionRateStrategy, Limits};
+use skald_limits::{IngestionRateStrategy, Limits, ShardStreams};
 use skald_model::Timestamp;
 
 use crate::{
@@ -70,7 +70,8 @@ impl Distributor {
         streams: &[PushStream<'_>],
         unread: &UnreadableEntries,
     ) -> Result<(Prepared, Rejections), PushError> {
-        let (sender, limits, now) = (&push.sender, &*push.limits, push.now);
+        let replayable = push.is_replayable.then(|| independent_of_batching(&push.limits));
+        let (sender, limits, now) = (&push.sender, replayable.as_ref().unwrap_or(&push.limits), push.now);
         let mut rejections = Rejections::default();
         if !unread.is_empty() {
             // Unreadable entries belong to no stream.
@@ -168,4 +169,9 @@ impl Distributor {
             false => Err(limited(rate, "limits_config.ingestion_rate_mb")),
         }
     }
+}
+
+/// Returns `limits` without the options that make a row depend on its neighbours or on the stream's current rate.
+fn independent_of_batching(limits: &Limits) -> Limits {
+    Limits { shard_streams: ShardStreams { enabled: false }, increment_duplicate_timestamp: false, ..limits.clone() }
 }

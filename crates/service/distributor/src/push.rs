@@ -36,6 +36,8 @@ pub(crate) struct Push {
     pub(crate) sender: Arc<Sender>,
     pub(crate) limits: Arc<Limits>,
     pub(crate) now: Timestamp,
+    /// Whether the source may deliver the same lines again in other batches.
+    pub(crate) is_replayable: bool,
     body: Bytes,
     /// Memory reservation of the push, which already covers the body.
     memory: Share,
@@ -126,7 +128,8 @@ impl Distributor {
         let limits = self.limits.for_tenant(&sender.tenant);
         let this = Arc::clone(self);
         let (Push { sender, limits, memory, .. }, decoded) = blocking(move || {
-            let mut push = Push { sender, limits, now: Timestamp(this.clock.now_ns()), body, memory };
+            let mut push =
+                Push { sender, limits, now: Timestamp(this.clock.now_ns()), is_replayable: false, body, memory };
             let decoded = decode(&this, &mut push).map_err(|error| push.error_without_secrets(error));
             (push, decoded)
         })
