@@ -1,6 +1,8 @@
 //! A running cluster provides the metrics and paths that rules, dashboard, gateway and probes refer to. All checks
 //! share one cluster, because it takes seconds to start.
 
+mod source_metrics;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     process::Command,
@@ -81,6 +83,9 @@ fn the_script_of_helm_test_succeeds(cluster: &Cluster) -> Result<()> {
 async fn metrics_exist(cluster: &mut Cluster) -> Result<()> {
     let client = cluster.client("deploy")?;
     let mut exposed: Exposed = BTreeMap::new();
+
+    read_exposition(&source_metrics::of_syslog().await?, &mut exposed);
+    read_exposition(&source_metrics::of_kafka().await?, &mut exposed);
 
     // A line from 1970 is rejected and counted.
     let old = Line { timestamp: 1, text: "old".to_owned() };

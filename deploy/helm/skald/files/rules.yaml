@@ -98,6 +98,30 @@ groups:
         annotations:
           summary: '{{ printf "%.0f" $value }} lines a second of {{ $labels.tenant }} are refused: {{ $labels.reason }}'
           description: 'A limit of the tenant, or lines that break the rules. The agents see the reason too.'
+  - name: skald-sources
+    rules:
+      - alert: SkaldSyslogMessagesDropped
+        expr: sum by (namespace, job, listener, reason) (increase(skald_syslog_dropped_messages_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'The syslog listener {{ $labels.listener }} loses messages: {{ $labels.reason }}'
+          description: 'Senders do not repeat them. The log of the distributor names the remedy; TCP senders wait instead.'
+      - alert: SkaldKafkaLags
+        expr: |
+          sum by (namespace, job, topic) (skald_kafka_lag_records) > 10000
+            and sum by (namespace, job, topic) (deriv(skald_kafka_lag_records[10m])) >= 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value | humanize }} records of the topic {{ $labels.topic }} wait, and their number does not fall'
+          description: 'Nothing is lost until Kafka deletes them. If the log shows retries, check the limits of the tenant and the ingesters. Otherwise add consumers.'
+      - alert: SkaldKafkaUnreachable
+        expr: min by (namespace, job, instance) (skald_kafka_up) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} gets no response from the Kafka brokers'
+          description: 'Its lag is not measured meanwhile. The log has the error: check kafka.brokers and kafka.authentication.'
   - name: skald-storage
     rules:
       - alert: SkaldCompactionLags

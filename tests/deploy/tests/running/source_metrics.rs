@@ -1,0 +1,55 @@
+//! The metrics of syslog and Kafka. The cluster has neither, so a single process is started for each.
+
+use std::process::Stdio;
+
+use anyhow::{Context, Result, ensure};
+use rdkafka::{
+    ClientConfig,
+    mocking::MockCluster,
+    producer::{BaseProducer, BaseRecord, Producer},
+};
+use skald_testkit::{Binaries, cluster::own_address};
+use tokio::{
+    process::Command,
+    time::{sleep, timeout},
+};
+
+use super::{POLL_INTERVAL, TIMEOUT, get};
+
+pub(super) async fn of_syslog() -> Result<String> {
+    let listeners = format!("-syslog.listeners=[{{listen_address: '{}:1514'}}]", own_address());
+    scrape(&[&listeners], "skald_syslog_", &["skald_syslog_received_messages_total"]).await
+}
+
+/// Consumes one record from librdkafka's mock broker.
+pub(super) async fn of_kafka() -> Result<String> {
+    let kafka = MockCluster::new(1)?;
+    kafka.create_topic("logs", 1, 1)?;
+    let producer: BaseProducer = ClientConfig::new().set("bootstrap.servers", kafka.bootstrap_servers()).create()?;
+    producer.send(BaseRecord::<(), _>::to("logs").payload("a line")).map_err(|(error, _)| error)?;
+    producer.flush(TIMEOUT)?;
+
+    let arguments = ["-kafka.topics=logs", &format!("-kafka.brokers={}", kafka.bootstrap_servers())];
+    scrape(&arguments, "skald_kafka_", &["skald_kafka_records_total", "skald_kafka_lag_records"]).await
+}
+
+/// Runs `skald` with `arguments` until it exposes all `awaited` metrics. Returns the samples that begin with `prefix`.
+async fn scrape(arguments: &[&str], prefix: &str, awaited: &[&str]) -> Result<String> {
+    let (address, folder) = (own_address(), tempfile::tempdir()?);
+    let mut skald = Command::new(Binaries::locate()?.all_in_one());
+    skald.args(arguments).arg("-ingester.wal.disk_full_threshold=1");
+    skald.arg(format!("-server.http_listen_address={address}")).current_dir(folder.path()).kill_on_drop(true);
+    let mut skald = skald.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+    let exposed = async {
+        loop {
+            ensure!(skald.try_wait()?.is_none(), "skald {arguments:?} has ended");
+            let (_, text) = get(format!("http://{address}:3100/metrics")).await.unwrap_or_default();
+            let samples = text.lines().filter(|line| line.starts_with(prefix)).collect::<Vec<_>>().join("\n");
+            if awaited.iter().all(|metric| samples.contains(metric)) {
+                return Ok(samples);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(TIMEOUT, exposed).await.with_context(|| format!("no {awaited:?}"))?
+}
