@@ -688,7 +688,7 @@ paths:
     x-needs: operate
     get:
       tags: [Cluster operations]
-      summary: List gossip members
+      summary: List gossip members and the ring's stores
       responses: {"200": {$ref: "#/components/responses/page"}}
       x-examples: [{params: {}, status: 200}]
 
