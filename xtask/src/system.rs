@@ -4,14 +4,18 @@ use std::{env, ffi::OsString, path::Path, process::Command};
 
 use anyhow::{Context, Result, bail, ensure};
 
-/// The programs that tests run, each with its Debian package. The driver's package depends on the browser.
-pub(crate) const PROGRAMS: [(&str, &str); 17] = [
+/// The programs that tests run or that build librdkafka, each with its Debian package. The driver's package depends on
+/// the browser.
+pub(crate) const PROGRAMS: [(&str, &str); 20] = [
     ("redis-server", "redis-server"),
     ("memcached", "memcached"),
     ("etcd", "etcd-server"),
     ("rsyslogd", "rsyslog"),
     ("logger", "bsdutils"),
     ("kcat", "kcat"),
+    ("make", "make"),
+    ("g++", "g++"),
+    ("pkg-config", "pkg-config"),
     ("prometheus", "prometheus"),
     ("prometheus-alertmanager", "prometheus-alertmanager"),
     ("nginx", "nginx"),
@@ -57,7 +61,11 @@ pub(crate) fn missing_for_tests() -> Vec<&'static str> {
     // Debian ships the module that virtual environments need in a separate package.
     let probe = Command::new("python3").args(["-c", "import ensurepip"]).output();
     let lacks_venv = !probe.is_ok_and(|probe| probe.status.success());
-    missing(&PROGRAMS).into_iter().chain(lacks_venv.then_some("python3-venv")).collect()
+    // librdkafka links OpenSSL.
+    let probe = Command::new("pkg-config").args(["--exists", "openssl"]).output();
+    let lacks_openssl = !probe.is_ok_and(|probe| probe.status.success());
+    let libraries = [lacks_venv.then_some("python3-venv"), lacks_openssl.then_some("libssl-dev")];
+    missing(&PROGRAMS).into_iter().chain(libraries.into_iter().flatten()).collect()
 }
 
 /// Finds a program, or installs the package that has it.
