@@ -3,7 +3,7 @@
 use super::{read, root, section};
 
 /// Heading and number of files of each reading path.
-const PATHS: [(&str, usize); 4] = [("### A push", 9), ("### A query", 11), ("### A fold", 7), ("### A rule", 7)];
+const PATHS: [(&str, usize); 4] = [("### A push", 10), ("### A query", 11), ("### A fold", 7), ("### A rule", 7)];
 
 /// The steps of one path: its numbered list items, each joined into one line.
 fn steps(text: &str) -> Vec<String> {
