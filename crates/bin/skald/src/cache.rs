@@ -15,9 +15,9 @@ use skald_cache::{
     TieredCache,
 };
 use skald_config::CacheConfig;
-use skald_server::{Lifecycle, Metrics, Tls};
+use skald_server::{Lifecycle, Metrics};
 
-pub(crate) use self::memcached::MemcachedTiers;
+pub(crate) use self::memcached::MemcachedTls;
 
 /// Lifetime of an entry in Redis or Memcached. Dashboards repeat their queries within it, and unused entries expire.
 const SHARED_TTL: Duration = Duration::from_secs(3600);
@@ -28,16 +28,11 @@ const SHARED_TIMEOUT: Duration = Duration::from_millis(200);
 /// The cache takes at most one part in this many of the process's memory, regardless of its configured size.
 const MEMORY_PART: u64 = 4;
 
-/// Prepares the Memcached tiers for [`open`].
-pub(crate) async fn load_memcached(config: &CacheConfig, tls: &Tls) -> MemcachedTiers {
-    MemcachedTiers::load(config, tls, SHARED_TTL, SHARED_TIMEOUT).await
-}
-
 /// Opens the cache tiers, nearest first, for a process limited to `memory` bytes. Blocks on the disk, and needs a
 /// runtime context.
 pub(crate) fn open(
     config: &CacheConfig,
-    memcached: MemcachedTiers,
+    memcached_tls: MemcachedTls,
     memory: u64,
     lifecycle: &Lifecycle,
     metrics: &Metrics,
@@ -58,7 +53,7 @@ pub(crate) fn open(
         lifecycle.add_dependency("cache.redis", move || shown.problem().map_or(Ok(()), Err));
         tiers.push(redis);
     }
-    tiers.extend(memcached.start(lifecycle));
+    tiers.extend(memcached::start(config, memcached_tls, SHARED_TTL, SHARED_TIMEOUT, lifecycle));
     let cache: Arc<dyn Cache> = Arc::new(TieredCache::new(tiers));
     let collector = Box::new(CacheCollector(Arc::clone(&cache)));
     metrics.register(|registry| registry.register_collector(collector));
@@ -124,7 +119,7 @@ impl Collector for CacheCollector {
         let kind = ConstGauge::new(0_i64).metric_type();
         let mut family = encoder.encode_descriptor("loki_cache_held_bytes", "Bytes held", None, kind)?;
         for stats in &tiers {
-            let bytes = ConstGauge::new(i64::try_from(stats.held_bytes).unwrap_or(i64::MAX));
+            let bytes = ConstGauge::new(i64::try_from(stats.size_bytes).unwrap_or(i64::MAX));
             bytes.encode(family.encode_family(&[("tier", stats.tier)])?)?;
         }
         Ok(())

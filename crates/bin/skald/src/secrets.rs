@@ -38,7 +38,7 @@ pub(crate) fn verify(config: &Config) -> Result<Vec<String>> {
             }
         }
         let mut warnings = tls.warnings();
-        warnings.extend(cache::load_memcached(&config.cache, &tls).await.errors());
+        warnings.extend(cache::MemcachedTls::load(&config.cache, &tls).await.errors());
         // The clients make no requests, so their period does not matter.
         match store_clients(config, &tls, Duration::ZERO).await {
             Ok(_) => {}

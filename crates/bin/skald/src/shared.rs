@@ -24,7 +24,7 @@ use skald_server::{Dialer, Lifecycle, Metrics, Server, SyslogTls, Workers};
 use tokio::sync::OnceCell;
 
 use crate::{
-    cache::{self, MemcachedTiers},
+    cache::{self, MemcachedTls},
     identity::Identity,
     peers::Peers,
     secrets,
@@ -68,7 +68,7 @@ pub(crate) struct Shared {
     /// The error of the store check that stops the process, if any.
     pub(crate) fatal_error: FatalError,
     store: OnceCell<Arc<dyn BlobStore>>,
-    memcached: MemcachedTiers,
+    memcached_tls: MemcachedTls,
     cache: OnceCell<Arc<dyn Cache>>,
 }
 
@@ -91,7 +91,7 @@ impl Shared {
             left_timeout: GossipConfig::default().left_timeout,
         };
         let ring_stores = ring_stores::start(&config, server.tls(), &gossip, &sync, lifecycle, metrics).await?;
-        let memcached = cache::load_memcached(&config.cache, server.tls()).await;
+        let memcached_tls = MemcachedTls::load(&config.cache, server.tls()).await;
         let settings = &config.common.ring;
         let ring = RingConfig {
             replication_factor: config.common.replication_factor as usize,
@@ -130,7 +130,7 @@ impl Shared {
             workers: Workers::for_each_core(),
             fatal_error: FatalError::default(),
             store: OnceCell::new(),
-            memcached,
+            memcached_tls,
             cache: OnceCell::new(),
         })
     }
@@ -168,8 +168,8 @@ impl Shared {
     pub(crate) async fn cache(&self, lifecycle: &Lifecycle, metrics: &Metrics) -> Result<Arc<dyn Cache>> {
         let open = || async {
             let (config, memory) = (Arc::clone(&self.config), self.memory.limit());
-            let (memcached, lifecycle, metrics) = (self.memcached.clone(), lifecycle.clone(), metrics.clone());
-            blocking(move || cache::open(&config.cache, memcached, memory, &lifecycle, &metrics))
+            let (tls, lifecycle, metrics) = (self.memcached_tls.clone(), lifecycle.clone(), metrics.clone());
+            blocking(move || cache::open(&config.cache, tls, memory, &lifecycle, &metrics))
                 .await
                 .context("opening the cache")?
         };

@@ -162,8 +162,8 @@ fn sums_are_right_whatever_happens() {
             _ => {}
         }
         for part in Part::ALL {
-            let held = shares.iter().filter(|(of, _)| *of == part).map(|(_, share)| share.reserved()).sum::<u64>();
-            assert_eq!(memory.reserved(part), held, "{step} {part:?}");
+            let reserved = shares.iter().filter(|(of, _)| *of == part).map(|(_, share)| share.reserved()).sum::<u64>();
+            assert_eq!(memory.reserved(part), reserved, "{step} {part:?}");
         }
         assert!(Part::ALL.into_iter().map(|part| memory.reserved(part)).sum::<u64>() <= memory.limit(), "{step}");
     }

@@ -53,8 +53,8 @@ impl Counters {
         self.connect_errors.fetch_add(1, Relaxed);
     }
 
-    /// A snapshot of the counters, for a tier that holds `held_bytes`.
-    pub(crate) fn stats(&self, tier: &'static str, held_bytes: u64) -> CacheStats {
+    /// A snapshot of the counters, for a tier that holds `size_bytes`.
+    pub(crate) fn stats(&self, tier: &'static str, size_bytes: u64) -> CacheStats {
         CacheStats {
             tier,
             hits: self.hits.load(Relaxed),
@@ -64,7 +64,7 @@ impl Counters {
             drops: self.drops.load(Relaxed),
             errors: self.errors.load(Relaxed),
             connect_errors: self.connect_errors.load(Relaxed),
-            held_bytes,
+            size_bytes,
         }
     }
 }

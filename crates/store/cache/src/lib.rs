@@ -82,7 +82,7 @@ pub struct CacheStats {
     /// Failed connection attempts, including rejected logins.
     pub connect_errors: u64,
     /// Bytes held in this process, or on its disk.
-    pub held_bytes: u64,
+    pub size_bytes: u64,
 }
 
 /// Builds a key; see the crate's documentation. Parts are escaped, so that a tenant's name cannot forge another key.

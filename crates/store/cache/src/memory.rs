@@ -93,12 +93,12 @@ mod tests {
         let cache = MemoryCache::new(config);
         for i in 0..1000 {
             cache.put(&format!("key {i}"), vec![0; 8_000].into()).await;
-            assert!(cache.stats()[0].held_bytes <= config.bytes_max);
+            assert!(cache.stats()[0].size_bytes <= config.bytes_max);
         }
         cache.put("large", vec![0; 10_001].into()).await;
         assert_eq!(cache.get("large").await, None);
         let stats = &cache.stats()[0];
         assert_eq!((stats.puts, stats.drops, stats.misses), (1000, 1, 1));
-        assert!(stats.held_bytes > config.bytes_max / 2);
+        assert!(stats.size_bytes > config.bytes_max / 2);
     }
 }

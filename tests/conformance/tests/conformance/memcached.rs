@@ -214,6 +214,6 @@ async fn writes_to_a_silent_server_are_bounded() -> Result<()> {
         tokio::task::yield_now().await;
     }
     let stats = cache.stats().remove(0);
-    assert!(stats.held_bytes <= 32 << 20 && stats.puts > 0 && stats.drops > 100, "{stats:?}");
+    assert!(stats.size_bytes <= 32 << 20 && stats.puts > 0 && stats.drops > 100, "{stats:?}");
     Ok(())
 }

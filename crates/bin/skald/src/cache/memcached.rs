@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use rustls::ClientConfig;
 use skald_cache::{Cache, Discover, MemcachedCache, MemcachedConfig, MemcachedServer, SelectiveCache};
 use skald_config::CacheConfig;
 use skald_server::{Lifecycle, Tls};
@@ -12,72 +13,69 @@ const PORT_DEFAULT: u16 = 11211;
 /// Names of the tiers, in the order of [`CacheConfig::memcached_blocks`].
 const TIERS: [&str; 2] = ["memcached", "memcached_results"];
 
-/// The settings of the configured Memcached tiers, with their certificates.
+/// The client side of TLS for each of [`CacheConfig::memcached_blocks`], or `None` for a block without TLS. An error
+/// disables the tier. Like any failure of a cache, it does not stop the process.
 #[derive(Clone)]
-pub(crate) struct MemcachedTiers(Vec<Tier>);
+pub(crate) struct MemcachedTls(Vec<Result<Option<Arc<ClientConfig>>, String>>);
 
-#[derive(Clone)]
-struct Tier {
-    /// The path of its settings.
-    block: &'static str,
-    /// An error disables the tier. Like any failure of a cache, it does not stop the process.
-    settings: Result<MemcachedConfig, String>,
-    /// Selects the keys that it holds.
-    selects: fn(&str) -> bool,
-}
-
-impl MemcachedTiers {
+impl MemcachedTls {
     /// Reads the certificates, without connecting.
-    pub(crate) async fn load(config: &CacheConfig, tls: &Tls, ttl: Duration, get_timeout: Duration) -> Self {
-        let has_result_servers = !config.results_memcached.servers().is_empty();
-        let selections: [fn(&str) -> bool; 2] =
-            [if has_result_servers { |key| !is_result(key) } else { |_| true }, is_result];
-        let mut tiers = Vec::new();
-        for (position, (block, memcached)) in config.memcached_blocks().into_iter().enumerate() {
-            let mut settings = MemcachedConfig::new(memcached.servers(), discover());
-            if settings.addresses.is_empty() {
+    pub(crate) async fn load(config: &CacheConfig, tls: &Tls) -> Self {
+        let mut clients = Vec::new();
+        for (block, memcached) in config.memcached_blocks() {
+            if !memcached.tls.tls_enabled || memcached.servers().is_empty() {
+                clients.push(Ok(None));
                 continue;
             }
-            (settings.tier, settings.ttl, settings.get_timeout) = (TIERS[position], ttl, get_timeout);
-            if memcached.max_item_size.0 > 0 {
-                settings.item_bytes_max = usize::try_from(memcached.max_item_size.0).unwrap_or(usize::MAX);
-            }
-            let settings = match memcached.tls.tls_enabled {
-                false => Ok(settings),
-                true => match tls.backend(block, &memcached.tls).await {
-                    Ok(tls) => Ok(MemcachedConfig { tls: Some(Arc::new(tls)), ..settings }),
-                    Err(error) => Err(format!("{error}; this cache is not used")),
-                },
-            };
-            tiers.push(Tier { block, settings, selects: selections[position] });
+            clients.push(match tls.backend(block, &memcached.tls).await {
+                Ok(client) => Ok(Some(Arc::new(client))),
+                Err(error) => Err(format!("{error}; this cache is not used")),
+            });
         }
-        Self(tiers)
+        Self(clients)
     }
 
     /// The reasons why tiers are disabled.
     pub(crate) fn errors(&self) -> impl Iterator<Item = String> {
-        self.0.iter().filter_map(|tier| tier.settings.as_ref().err().cloned())
+        self.0.iter().filter_map(|client| client.as_ref().err().cloned())
     }
+}
 
-    /// Starts the tiers, and registers each as a dependency. Needs a runtime context.
-    pub(super) fn start(self, lifecycle: &Lifecycle) -> Vec<Arc<dyn Cache>> {
-        let mut caches: Vec<Arc<dyn Cache>> = Vec::new();
-        for Tier { block, settings, selects } in self.0 {
-            match settings {
-                Ok(settings) => {
-                    let cache = Arc::new(MemcachedCache::start(settings));
-                    let shown = Arc::clone(&cache);
-                    lifecycle.add_dependency(block, move || shown.problem().map_or(Ok(()), Err));
-                    caches.push(Arc::new(SelectiveCache::new(cache, selects)));
-                }
-                Err(error) => {
-                    tracing::error!(error, "memcached");
-                    lifecycle.add_dependency(block, move || Err(error.clone()));
-                }
+/// Starts the configured tiers, and registers each as a dependency. Needs a runtime context.
+pub(super) fn start(
+    config: &CacheConfig,
+    tls: MemcachedTls,
+    ttl: Duration,
+    get_timeout: Duration,
+    lifecycle: &Lifecycle,
+) -> Vec<Arc<dyn Cache>> {
+    let has_result_servers = !config.results_memcached.servers().is_empty();
+    let selections: [fn(&str) -> bool; 2] =
+        [if has_result_servers { |key| !is_result(key) } else { |_| true }, is_result];
+    let mut caches: Vec<Arc<dyn Cache>> = Vec::new();
+    for (position, ((block, memcached), tls)) in config.memcached_blocks().into_iter().zip(tls.0).enumerate() {
+        let mut settings = MemcachedConfig::new(memcached.servers(), discover());
+        if settings.addresses.is_empty() {
+            continue;
+        }
+        (settings.tier, settings.ttl, settings.get_timeout) = (TIERS[position], ttl, get_timeout);
+        if memcached.max_item_size.0 > 0 {
+            settings.item_bytes_max = usize::try_from(memcached.max_item_size.0).unwrap_or(usize::MAX);
+        }
+        match tls {
+            Ok(tls) => {
+                let cache = Arc::new(MemcachedCache::start(MemcachedConfig { tls, ..settings }));
+                let shown = Arc::clone(&cache);
+                lifecycle.add_dependency(block, move || shown.problem().map_or(Ok(()), Err));
+                caches.push(Arc::new(SelectiveCache::new(cache, selections[position])));
+            }
+            Err(error) => {
+                tracing::error!(error, "memcached");
+                lifecycle.add_dependency(block, move || Err(error.clone()));
             }
         }
-        caches
     }
+    caches
 }
 
 /// Whether `key` belongs to the query frontend's results cache.

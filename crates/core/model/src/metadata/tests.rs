@@ -106,11 +106,11 @@ fn cost_follows_values_and_not_keys() {
         (stored / ROWS, joined.heap_bytes() / ROWS)
     };
     // A column takes one byte per row when encoded, and four in memory.
-    let (stored, held) = bytes(10);
-    assert!(stored < 30 && held < 80, "{stored} {held}");
+    let (stored, in_memory) = bytes(10);
+    assert!(stored < 30 && in_memory < 80, "{stored} {in_memory}");
     for keys in [100, 1000, 10_000] {
-        let (stored, held) = bytes(keys);
-        assert!(stored < 150 && held < 4 * COLUMNS_MAX + 80, "{keys} keys: {stored} {held}");
+        let (stored, in_memory) = bytes(keys);
+        assert!(stored < 150 && in_memory < 4 * COLUMNS_MAX + 80, "{keys} keys: {stored} {in_memory}");
     }
 }
 

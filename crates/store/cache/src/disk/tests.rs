@@ -49,7 +49,7 @@ async fn values_survive_a_restart() {
     }
     let stats = &cache.stats()[0];
     assert_eq!((stats.puts, stats.drops, stats.hits, stats.misses, stats.errors), (11, 1, 4, 4, 0));
-    assert_eq!(stats.held_bytes, 10 * 3 * BLOCK_BYTES);
+    assert_eq!(stats.size_bytes, 10 * 3 * BLOCK_BYTES);
     assert_eq!(cache.shared.queued_bytes.load(Relaxed), 0);
     cache.close();
     let cache = open(directory.path(), 1 << 20);
@@ -76,7 +76,7 @@ async fn the_disk_stays_bounded_and_a_scan_pushes_out_little() {
         cache.put(&scanned(i), value(i)).await;
         if i % 100 == 0 {
             cache.wait_for_writes();
-            assert!(cache.stats()[0].held_bytes <= bytes_max);
+            assert!(cache.stats()[0].size_bytes <= bytes_max);
         }
     }
     cache.wait_for_writes();

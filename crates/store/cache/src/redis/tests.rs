@@ -56,7 +56,7 @@ async fn values_come_back_and_foreign_ones_do_not() {
     let ttl: i64 = redis::cmd("PTTL").arg("skald/b").query_async(&mut client).await.unwrap();
     assert!(ttl > 0, "entries expire");
     let stats = &cache.stats()[0];
-    assert_eq!((stats.puts, stats.drops, stats.errors, stats.held_bytes), (3, 1, 3, 0));
+    assert_eq!((stats.puts, stats.drops, stats.errors, stats.size_bytes), (3, 1, 3, 0));
 }
 
 #[tokio::test]
