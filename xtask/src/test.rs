@@ -68,7 +68,7 @@ pub(crate) fn run(long: bool) -> Result<bool> {
 
 /// Prints the run's time, disk and installation requirements before anything is changed.
 fn announce(missing: &[&str], target: &Path, long: bool) {
-    let time = if long { "more than an hour" } else { "about 35 minutes, 10 once it is built" };
+    let time = if long { "more than an hour" } else { "about 50 minutes, 18 once it is built" };
     let packages = match missing {
         [] => "nothing, so root is not needed".to_owned(),
         _ => format!("{} (needs root; their services are stopped and disabled)", missing.join(", ")),
