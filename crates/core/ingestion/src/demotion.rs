@@ -48,7 +48,7 @@ impl<'l> Demotion<'l> {
         Self(limits)
     }
 
-    /// Whether demotion can bring `labels` within `max_label_names_per_series`.
+    /// Returns whether demotion can bring `labels` within `max_label_names_per_series`.
     pub fn fixes_names(self, labels: &Labels) -> bool {
         let counted = || labels.iter().filter(|&(name, _)| name != SERVICE_NAME_LABEL);
         let names_max = self.0.max_label_names_per_series as usize;
@@ -57,7 +57,7 @@ impl<'l> Demotion<'l> {
             && !exceeds(excess, self.0.max_structured_metadata_entries_count as usize)
     }
 
-    /// Whether demotion can store a label whose value exceeds `max_label_value_length`.
+    /// Returns whether demotion can store a label whose value exceeds `max_label_value_length`.
     pub fn fixes_value(self, name: &str, value: &str) -> bool {
         self.is_exempt(name) && !exceeds(name.len() + value.len(), self.0.max_structured_metadata_size.as_usize())
     }
@@ -104,7 +104,7 @@ impl<'l> Demotion<'l> {
         candidates.into_iter().rev().take(counted - names_max).for_each(|pair| pair.1 = DEMOTED_VALUE);
     }
 
-    /// Whether the label `name` is demoted rather than rejected when it exceeds a limit.
+    /// Returns whether the label `name` is demoted rather than rejected when it exceeds a limit.
     fn is_exempt(self, name: &str) -> bool {
         (self.0.demote_labels.over_limit || self.is_listed(name)) && self.is_demotable(name)
     }
@@ -140,7 +140,7 @@ impl Rank {
     }
 }
 
-/// Whether `count` exceeds `limit`, where 0 means unlimited.
+/// Returns whether `count` exceeds `limit`, where 0 means unlimited.
 fn exceeds(count: usize, limit: usize) -> bool {
     limit > 0 && count > limit
 }

@@ -28,7 +28,7 @@ impl LineId {
         Self { second: mix(stream, second), line: mix(context, xxh3_64(line)) }
     }
 
-    /// Whether the line is in a sample of `ratio` of all lines.
+    /// Returns whether the line is in a sample of `ratio` of all lines.
     pub fn is_in_sample(self, ratio: f64) -> bool {
         // An `f64` holds 53 bits exactly.
         ((self.line >> 11) as f64) < ratio * (1u64 << 53) as f64

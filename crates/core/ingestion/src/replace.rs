@@ -24,12 +24,12 @@ impl Replacer {
         Ok(Self { regex, replacement: replacement.to_owned(), fields: fields.to_vec() })
     }
 
-    /// Whether the rule applies to lines.
+    /// Returns whether the rule applies to lines.
     pub fn covers_lines(&self) -> bool {
         self.fields.is_empty()
     }
 
-    /// Whether the rule applies to the value of the label or structured metadata `name`.
+    /// Returns whether the rule applies to the value of the label or structured metadata `name`.
     pub fn covers_field(&self, name: &str) -> bool {
         self.fields.is_empty() || self.fields.iter().any(|field| field == name)
     }

@@ -40,12 +40,12 @@ impl Selector {
         Ok(selector)
     }
 
-    /// Whether lines of the stream `labels` may be selected.
+    /// Returns whether lines of the stream `labels` may be selected.
     pub fn matches_stream(&self, labels: &Labels) -> bool {
         self.matchers.iter().all(|matcher| matcher.matches(labels))
     }
 
-    /// Whether only some lines of a matching stream may be selected.
+    /// Returns whether only some lines of a matching stream may be selected.
     pub fn has_filters(&self) -> bool {
         !self.lines.is_empty() || !self.fields.is_empty()
     }

@@ -78,7 +78,7 @@ pub struct DemoteLabels {
 }
 
 impl DemoteLabels {
-    /// Whether the label `name` may be demoted, for a tenant with these `enforced` labels.
+    /// Returns whether the label `name` may be demoted, for a tenant with these `enforced` labels.
     pub fn is_demotable(name: &str, enforced: &[String]) -> bool {
         let is_internal = name.starts_with("__") || name == "detected_level";
         !is_internal && name != SERVICE_NAME_LABEL && !enforced.iter().any(|label| label == name)

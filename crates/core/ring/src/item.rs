@@ -35,7 +35,7 @@ impl Rings {
         instances.chain(heads).chain(generations).collect()
     }
 
-    /// Whether merging this state into `other` would change `item` there.
+    /// Returns whether merging this state into `other` would change `item` there.
     pub fn is_ahead_of(&self, other: &Self, item: &Item) -> bool {
         match item {
             Item::Instance { ring, id } => self.get(ring, id).is_some_and(|mine| {

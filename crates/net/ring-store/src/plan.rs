@@ -109,7 +109,7 @@ impl Planner {
             .collect()
     }
 
-    /// Whether this process holds the lease.
+    /// Returns whether this process holds the lease.
     pub(crate) fn is_bridge(&self, mirror: &Mirror) -> bool {
         let lease = self.lease_key.as_ref().and_then(|key| mirror.get(key));
         lease.is_some_and(|lease| matches!(&lease.content, Content::Lease(holder) if *holder == self.config.instance))
@@ -138,7 +138,7 @@ impl Planner {
         local.state.items().into_iter().filter_map(candidate).collect()
     }
 
-    /// Whether a missing key should be created. Otherwise it may have been deleted as garbage.
+    /// Returns whether a missing key should be created. Otherwise it may have been deleted as garbage.
     fn is_worth_creating(&self, item: &Item, local: &Local<'_>, logs: &HashSet<&str>) -> bool {
         match item {
             Item::Instance { ring, id } => local.state.get(ring, id).is_some_and(|record| {
@@ -198,7 +198,7 @@ fn instance<'a>(state: &'a Rings, item: &Item) -> Option<&'a Instance> {
     state.get(ring, id).map(|record| &*record.instance)
 }
 
-/// Whether the two values of `item` differ in a way that changes where requests go.
+/// Returns whether the two values of `item` differ in a way that changes where requests go.
 fn changes_membership(item: &Item, old: &Rings, new: &Rings) -> bool {
     let membership = |state| instance(state, item).map(|it| (it.state, it.has_place(), &it.addr, &it.writer));
     membership(old) != membership(new)

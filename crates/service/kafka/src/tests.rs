@@ -182,7 +182,7 @@ impl Member {
         self.metric(&format!(r#"lag_records{{topic="{topic}",partition="{partition}"}}"#))
     }
 
-    /// Whether an error was logged whose kind contains `text`.
+    /// Returns whether an error was logged whose kind contains `text`.
     fn has_logged(&self, text: &str) -> bool {
         self.consumer.shared.errors.kinds().iter().any(|kind| kind.contains(text))
     }

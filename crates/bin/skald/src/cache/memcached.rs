@@ -78,7 +78,7 @@ pub(super) fn start(
     caches
 }
 
-/// Whether `key` belongs to the query frontend's results cache.
+/// Returns whether `key` belongs to the query frontend's results cache.
 fn is_result(key: &str) -> bool {
     key.starts_with("result/")
 }

@@ -70,7 +70,7 @@ pub struct KafkaAuthentication {
 }
 
 impl KafkaAuthentication {
-    /// Whether connections use TLS.
+    /// Returns whether connections use TLS.
     pub fn uses_tls(&self) -> bool {
         match self.kind {
             KafkaAuthenticationType::None => false,

@@ -107,7 +107,7 @@ pub struct EtcdConfig {
 }
 
 impl EtcdConfig {
-    /// Whether the connections use TLS.
+    /// Returns whether the connections use TLS.
     pub fn uses_tls(&self) -> bool {
         self.tls.tls_enabled || self.endpoints.iter().any(|endpoint| endpoint.starts_with("https://"))
     }

@@ -95,7 +95,7 @@ impl Config {
         config
     }
 
-    /// Whether this process is standalone, with neither members to join nor a ring store.
+    /// Returns whether this process is standalone, with neither members to join nor a ring store.
     pub fn is_standalone(&self) -> bool {
         !self.gossips() && self.ring_stores().is_empty()
     }

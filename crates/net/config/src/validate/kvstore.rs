@@ -7,7 +7,7 @@ use crate::{BackendTlsConfig, Config, KvStoreConfig, RingStore};
 const BLOCK: &str = "common.ring.kvstore";
 
 impl Config {
-    /// Whether this process takes part in gossip.
+    /// Returns whether this process takes part in gossip.
     pub fn gossips(&self) -> bool {
         self.memberlist.join_members.iter().any(|member| !member.is_empty())
     }
@@ -74,7 +74,7 @@ impl Config {
     }
 }
 
-/// Whether `text` is `host` or `host:port`, with an optional HTTP scheme.
+/// Returns whether `text` is `host` or `host:port`, with an optional HTTP scheme.
 fn is_server(text: &str) -> bool {
     let rest = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://")).unwrap_or(text);
     super::memcached::is_host_and_port(rest.strip_suffix('/').unwrap_or(rest))

@@ -30,7 +30,7 @@ impl MemcachedConfig {
     }
 }
 
-/// Whether `text` is a host name or an IP address, with an optional port. An IPv6 address must be in brackets.
+/// Returns whether `text` is a host name or an IP address, with an optional port. An IPv6 address must be in brackets.
 pub(super) fn is_host_and_port(text: &str) -> bool {
     let host = match text.rsplit_once(':') {
         Some((host, port)) if port.parse().is_ok_and(|port: u16| port > 0) => host,

@@ -37,7 +37,7 @@ impl<'a> Draft<'a> {
         Self { stream, labels, positions, limits }
     }
 
-    /// Whether rules apply. A stream without labels is left for admission to reject.
+    /// Returns whether rules apply. A stream without labels is left for admission to reject.
     pub(super) fn is_selectable(&self) -> bool {
         !self.stream.entries.is_empty() && self.stream.labels.iter().any(|(_, value)| !value.is_empty())
     }

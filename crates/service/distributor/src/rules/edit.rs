@@ -132,7 +132,7 @@ fn pairs_of<'e>(entries: impl Iterator<Item = &'e PushEntry<'e>>) -> Vec<u32> {
     indexes
 }
 
-/// Whether `entry` has one of the metadata pairs at the ascending `indexes`.
+/// Returns whether `entry` has one of the metadata pairs at the ascending `indexes`.
 fn has_any(entry: &PushEntry<'_>, indexes: &[u32]) -> bool {
     [&entry.metadata, &entry.shared].into_iter().any(|range| {
         indexes.get(indexes.partition_point(|&index| index < range.start)).is_some_and(|index| range.contains(index))

@@ -76,7 +76,7 @@ impl Server {
         self.pool.borrow().is_some()
     }
 
-    /// Whether the server is up, and may store `bytes` of key and value.
+    /// Returns whether the server is up, and may store `bytes` of key and value.
     pub(super) fn accepts(&self, bytes: usize) -> bool {
         self.pool.borrow().as_ref().is_some_and(|pool| bytes <= pool.bytes_max.load(Relaxed))
     }

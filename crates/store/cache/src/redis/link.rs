@@ -142,7 +142,7 @@ fn is_rejection(error: &RedisError) -> bool {
         && matches!(error.retry_method(), RetryMethod::NoRetry)
 }
 
-/// Whether the server or the client library reports a wrong or missing login.
+/// Returns whether the server or the client library reports a wrong or missing login.
 fn is_login(error: &RedisError) -> bool {
     error.kind() == ErrorKind::AuthenticationFailed || matches!(error.code(), Some("NOAUTH" | "WRONGPASS"))
 }

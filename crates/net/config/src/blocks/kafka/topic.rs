@@ -91,7 +91,7 @@ pub struct TopicName {
 }
 
 impl TopicName {
-    /// Whether it names `topic`. As in other Kafka clients, patterns do not match internal topics.
+    /// Returns whether it names `topic`. As in other Kafka clients, patterns do not match internal topics.
     pub fn matches(&self, topic: &str) -> bool {
         match &self.regex {
             Some(regex) => !topic.starts_with("__") && regex.is_match(topic),
@@ -99,7 +99,7 @@ impl TopicName {
         }
     }
 
-    /// Whether it is a regular expression.
+    /// Returns whether it is a regular expression.
     pub fn is_pattern(&self) -> bool {
         self.regex.is_some()
     }
