@@ -25,7 +25,8 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     && RUSTFLAGS="--remap-path-prefix=/src=skald --remap-path-prefix=/usr/local/cargo=cargo" \
     OPENSSL_STATIC=1 OPENSSL_LIB_DIR=/usr/lib/$(cc -print-multiarch) OPENSSL_INCLUDE_DIR=/usr/include \
     cargo build --locked --release -p skald -p skaldctl --features skald/kafka --bin skald --bin skaldctl \
-    && mkdir -p /out/usr/bin /out/var/lib/skald \
+    && mkdir -p /out/usr/bin /out/usr/share/doc/skald /out/var/lib/skald \
+    && cp LICENSE /out/usr/share/doc/skald && deploy/release/notices.sh > /out/usr/share/doc/skald/NOTICES \
     && for program in skald skaldctl; do strip -o /out/usr/bin/$program target/release/$program; done \
     && chown -R 10001:10001 /out/var/lib/skald \
     && find /out -exec touch --no-dereference --date=@${SOURCE_DATE_EPOCH} {} +

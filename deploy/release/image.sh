@@ -12,9 +12,10 @@ trap 'rm -rf --one-file-system "$scratch"' EXIT
 buildah=(buildah --root "$scratch/store" --runroot "$scratch/run" --storage-driver vfs)
 
 # Supplies the output of the Dockerfile's first stage, so that the stage is skipped.
-mkdir -p "$scratch/build/out/usr/bin" "$scratch/build/out/var/lib"
+mkdir -p "$scratch/build/out/"{usr/bin,usr/share/doc/skald,var/lib}
 install -d -o 10001 -g 10001 "$scratch/build/out/var/lib/skald" "$scratch/volume"
 tar -C "$scratch/build/out/usr/bin" -xzf "$archive" --strip-components=1 --wildcards '*/skald' '*/skaldctl'
+tar -C "$scratch/build/out/usr/share/doc/skald" -xzf "$archive" --strip-components=1 --wildcards '*/LICENSE' '*/NOTICES'
 version=$("$scratch/build/out/usr/bin/skald" -version)
 tag=skald:${version##* }
 tar -C "$scratch/build" -cf "$scratch/build.tar" out
@@ -47,6 +48,7 @@ for lines in 1 2; do
   container=$("${buildah[@]}" from --quiet "docker-archive:$image")
   root=$("${buildah[@]}" mount "$container")
   [ "$(stat -c %u "$root/var/lib/skald")" = 10001 ]
+  [ -s "$root/usr/share/doc/skald/NOTICES" ]
   mkdir -p "$root/proc"
   unshare --net --mount --pid --fork bash -ec 'life "$@"' bash "$root" "$scratch/volume" "$lines" > "$scratch/life.txt" 2>&1 ||
     { cat "$scratch/life.txt" >&2 && exit 1; }

@@ -34,6 +34,7 @@ archives() {
     objcopy --only-keep-debug "$programs/$program" "$symbols"
     objcopy --strip-all --add-gnu-debuglink="$symbols" "$programs/$program" "$scratch/archive/$name/$program"
   done
+  if [ -f "$programs/NOTICES" ]; then cat "$programs/NOTICES"; else ./notices.sh; fi > "$scratch/archive/$name/NOTICES"
   install -m 644 skald.{service,yaml} ../../LICENSE ../../docs/{install,configuration}.md "$scratch/archive/$name"
   tar -C "$scratch/archive" --owner=0 --group=0 -czf "$made/$name.tar.gz" "$name"
   tar -C "$scratch/symbols" --owner=0 --group=0 -czf "$made/$name-symbols.tar.gz" "$name"
@@ -43,7 +44,7 @@ lay_out() {
   install -D -t "$tree/usr/bin" "$scratch/archive/$name"/{skald,skaldctl}
   install -D -m 644 -t "$tree/usr/lib/systemd/system" skald.service
   install -D -m 644 -t "$tree/etc/skald" skald.yaml
-  install -D -m 644 -t "$tree/usr/share/doc/skald" ../../LICENSE ../../docs/*.md
+  install -D -m 644 -t "$tree/usr/share/doc/skald" "$scratch/archive/$name"/{LICENSE,NOTICES} ../../docs/*.md
 }
 
 pack_rpm() {

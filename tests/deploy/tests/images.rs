@@ -200,7 +200,7 @@ fn the_context_holds_every_member_of_the_workspace() -> Result<()> {
         let top = member.split('/').next().unwrap_or_default();
         ensure!(let_in.contains(&top), "{member} is not let in");
     }
-    for needed in ["Cargo.toml", "Cargo.lock", "proto"] {
+    for needed in ["Cargo.toml", "Cargo.lock", "LICENSE", "deploy/release/notices.sh", "proto"] {
         ensure!(let_in.contains(&needed) && root().join(needed).exists(), "{needed}");
     }
     Ok(())

@@ -34,7 +34,7 @@ fn packages_hold_stripped_programs_a_unit_and_a_configuration() -> Result<()> {
     fs::write(folder.join("main.c"), "int main(void) { return 0; }")?;
     shell(r#"cd "$1"; cc main.c -o skald; cp skald skaldctl"#, folder)?;
     shell(r#"deploy/release/pack.sh "$1" "$1/out""#, folder)?;
-    let files = ["/usr/bin/skald\n", "/usr/bin/skaldctl\n", "/lib/systemd/system/skald.service\n"];
+    let files = ["/usr/bin/skald\n", "/usr/bin/skaldctl\n", "/lib/systemd/system/skald.service\n", "/NOTICES\n"];
     for (script, expect) in [
         ("dpkg-deb --contents *.deb", &files[..]),
         ("rpm -qpl *.rpm", &files),
@@ -44,6 +44,7 @@ fn packages_hold_stripped_programs_a_unit_and_a_configuration() -> Result<()> {
         ("sha256sum --check SHA256SUMS", &[".deb: OK", ".rpm: OK", "symbols.tar.gz: OK"]),
         ("cat *.tar.gz | tar -xzi --strip-components=1; ./skald; readelf -p .gnu_debuglink skald", &["skald.debug"]),
         ("nm skald skald.debug 2>&1", &["skald: no symbols", " main\n"]),
+        ("grep -i '^memberlist \\|^====\\|^mozilla' NOTICES", &["memberlist 0.", "Mozilla Public", "OpenSSL", "librdkafka/LICENSE"]),
     ] {
         let output_text = shell(&format!(r#"cd "$1/out"; {script}"#), folder)?;
         ensure!(expect.iter().all(|text| output_text.contains(text)), "{script}: {output_text}");
