@@ -152,7 +152,7 @@ async fn killed_imports_into_a_busy_cluster_lose_and_duplicate_nothing() -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lines_in_the_memory_of_an_ingester_are_not_imported() -> Result<()> {
+async fn lines_pushed_before_or_after_their_import_appear_once() -> Result<()> {
     let _lock = CLUSTER_LOCK.lock().await;
     let (folder, address) = (tempfile::tempdir().context("a folder")?, own_address());
     let (url, start) = (format!("http://{address}:3100"), (now() / DAY_NS - 2) * DAY_NS);
@@ -180,6 +180,17 @@ async fn lines_in_the_memory_of_an_ingester_are_not_imported() -> Result<()> {
     skald.printed("Ctrl-C").await?;
     let found = client.lines(r#"{app="a"}"#, start, now(), 100).await?;
     ensure!(found == lines, "{found:?}");
+
+    // An agent that was behind delivers the rest.
+    ensure!(client.push(&[("app", "a")], &lines[..10], 100).await?, "the push is rejected");
+    ensure!(client.get("/flush", &[]).await?.0 == 204, "the flush is refused");
+    let once = async {
+        while client.lines(r#"{app="a"}"#, start, now(), 100).await? != lines {
+            client.push_body_to("/compactor/run", Vec::new(), "text/plain").await?;
+        }
+        anyhow::Ok(())
+    };
+    timeout(TIMEOUT, once).await.context("the late lines stay doubled")??;
     skald.interrupt().await
 }
 

@@ -3,21 +3,22 @@
 //! - `group`: the input that a job selects.
 //! - `slices`: cuts a group into slices that fit in memory.
 //! - `reader`, `pages`, `damage`: read the inputs, with read-ahead and handling of checksum errors.
-//! - `rows`, `late`: merge and deduplicate the rows of a slice.
+//! - `rows`, `stored`: merge and deduplicate the rows of a slice.
 //! - `pack`, `spool`: encode, buffer and upload the output.
 //!
 //! A job holds in memory the compressed pages of one slice, one decoded page per input and the read-ahead buffers.
-//! Without a disk it also holds one pack. Late rows are decoded in full, one slice at a time.
+//! Without a disk it also holds one pack. Rows that are compared with other sections are decoded in full, one
+//! slice at a time.
 
 mod damage;
 mod group;
-mod late;
 mod pack;
 mod pages;
 mod reader;
 mod rows;
 mod slices;
 mod spool;
+mod stored;
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -28,7 +29,7 @@ use std::{
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_catalog::{Catalog, Entry};
 use skald_memory::{Memory, Part, Share};
-use skald_model::{CommitVector, TenantId, Timestamp};
+use skald_model::{TenantId, Timestamp};
 use skald_retention::{Keep, Retention, Visible};
 use skald_runtime::blocking;
 use skald_segment::Level;
@@ -39,8 +40,9 @@ use self::{
     pack::{PackSettings, Packs, Section},
     pages::{INPUT_READS_MAX, PagesSource, read_indexes, read_pages},
     reader::Reader,
-    rows::{RowCounts, merge_into, merge_to_vec},
+    rows::{RowCounts, merge_into, merge_to_vec, write_new},
     slices::StreamSize,
+    stored::{Likeness, without_stored},
 };
 use crate::{
     config::CompactorConfig,
@@ -120,7 +122,7 @@ impl Rewriter {
         rules: &Rules,
         created: Timestamp,
     ) -> Result<Rewritten, CompactError> {
-        let inputs = groups.iter().flat_map(|group| group.inputs.iter().chain(&group.existing));
+        let inputs = groups.iter().flat_map(|group| group.inputs.iter().chain(&group.existing).chain(&group.imported));
         let ranges = inputs.map(|input| (&input.object, &input.section.data, &input.section.index));
         let reader = Reader::new(self.settings.store.clone(), self.damage.clone(), ranges);
         // The future holds a whole pack writer. Unboxed, its copies in the callers' frames can overflow the stack.
@@ -142,8 +144,7 @@ impl Rewriter {
         for group in groups {
             let tenant = &group.key.tenant;
             let retention = retentions.entry(tenant.clone()).or_insert_with(|| rules.retention(tenant));
-            let times = time_range_of(&group.inputs);
-            let (visible, numbers) = rules.visible(tenant, retention, times)?;
+            let (visible, numbers) = rules.visible(tenant, retention, group.time_range())?;
             let visible = rewrite_group(reader, &group, retention, visible, &mut packs, &mut rows).await?;
             for (number, deletion) in numbers.into_iter().zip(visible.deletions()) {
                 removed.add(number, group.inputs.len() as u64, deletion.marked());
@@ -168,8 +169,7 @@ async fn rewrite_group(
     rows: &mut RowCounts,
 ) -> Result<Visible, CompactError> {
     let (inputs, indexes) = read_indexes(reader, &group.inputs).await?;
-    let mut sources = CommitVector::new();
-    group.inputs.iter().for_each(|input| sources.merge(&input.section.sources));
+    let sources = group.sources();
     // Each group gets its own run id, even within one window, because groups may duplicate each other's rows.
     let run_id = group.target_run.map_or_else(|| packs.new_run(), |run| run.run_id);
     let classes = by_class(retention, slices::sizes(&indexes));
@@ -188,13 +188,14 @@ async fn rewrite_group(
             let reads: Vec<_> = parts.map(|(input, index)| read_pages(reader, input, index, &slice, only)).collect();
             let pages: Vec<PagesSource> = stream::iter(reads).buffered(INPUT_READS_MAX).try_collect().await?;
             let writer = packs.take()?;
-            let (writer, counts, returned) = if group.existing.is_empty() {
+            let (writer, counts, returned) = if group.existing.is_empty() && group.imported.is_empty() {
                 blocking(move || merge_into(pages, visible, writer)).await.map_err(CompactError::from_blocking)??
             } else {
-                let (late, counts, returned) =
+                let (merged, counts, returned) =
                     blocking(move || merge_to_vec(pages, visible)).await.map_err(CompactError::from_blocking)??;
-                let existing = late::find_existing(reader, &group.existing, &late).await?;
-                let write = move || late::write_new(late, &existing, writer, counts);
+                let new = without_stored(reader, &group.existing, Likeness::Exact, merged).await?;
+                let new = without_stored(reader, &group.imported, Likeness::Imported, new).await?;
+                let write = move || write_new(&new, writer, counts);
                 let (writer, counts) = blocking(write).await.map_err(CompactError::from_blocking)??;
                 (writer, counts, returned)
             };
@@ -206,12 +207,6 @@ async fn rewrite_group(
         }
     }
     Ok(visible)
-}
-
-/// Earliest and latest timestamp of these sections.
-fn time_range_of(inputs: &[Input]) -> (Timestamp, Timestamp) {
-    let from = inputs.iter().map(|input| input.section.tmin).min().unwrap_or_default();
-    (from, inputs.iter().map(|input| input.section.tmax).max().unwrap_or_default())
 }
 
 /// Partitions the streams by the retention periods that their rows may have.

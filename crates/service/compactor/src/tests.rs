@@ -1,6 +1,7 @@
 mod cluster;
 mod deletion;
 mod demoted;
+mod imported;
 
 use std::sync::atomic::Ordering;
 

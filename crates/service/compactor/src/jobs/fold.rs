@@ -80,7 +80,7 @@ impl FoldInput {
             }
         }
         let groups =
-            inputs.into_iter().map(|(key, inputs)| Group { key, inputs, target_run: None, existing: Vec::new() });
+            inputs.into_iter().map(|(key, inputs)| Group::new(key, inputs).compared_with_imports(view.content()));
         Self { groups: groups.collect(), objects, ended }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skald_catalog::{Change, Entry, MergeGroup, MergeReason, plan_merges, plan_moves};
+use skald_catalog::{Change, Content, Entry, MergeGroup, MergeReason, plan_merges, plan_moves};
 use skald_model::Timestamp;
 
 use super::context::Context;
@@ -56,7 +56,7 @@ impl MergeJob {
             return Ok(None);
         };
         let removed = job.groups.iter().flat_map(|group| &group.inputs).map(Entry::key).collect();
-        let groups = job.groups.into_iter().map(|group| rewrite_group(group, job.reason)).collect();
+        let groups = job.groups.into_iter().map(|group| rewrite_group(group, job.reason, &base)).collect();
         let written = context.rewrite_and_commit(groups, Change { removed, ..Change::default() }, now).await?;
         let summary = FoldSummary { merges: written.commits(), ..written };
         context.metrics.count(&summary);
@@ -75,7 +75,7 @@ impl MergeJob {
 }
 
 /// Converts a planned group into the input of a rewrite.
-fn rewrite_group(group: MergeGroup, reason: MergeReason) -> Group {
+fn rewrite_group(group: MergeGroup, reason: MergeReason, content: &Content) -> Group {
     if reason == MergeReason::Move {
         return Group::single(&group.inputs[0]);
     }
@@ -83,5 +83,7 @@ fn rewrite_group(group: MergeGroup, reason: MergeReason) -> Group {
     // Sections that already belong to the run cannot duplicate its rows.
     let in_run = group.inputs.iter().all(|entry| target_run.is_some_and(|run| entry.section.run_id == run.run_id));
     let existing = if in_run { Vec::new() } else { group.existing.into_iter().map(Input::from).collect() };
-    Group { key: group.key, inputs: group.inputs.into_iter().map(Input::from).collect(), target_run, existing }
+    let inputs = group.inputs.into_iter().map(Input::from).collect();
+    // The fold has compared these rows already, but an import may have been committed meanwhile.
+    Group::new(group.key, inputs).joining(target_run, existing).compared_with_imports(content)
 }

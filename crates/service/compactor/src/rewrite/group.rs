@@ -2,8 +2,13 @@
 
 use std::sync::Arc;
 
-use skald_catalog::Entry;
+use skald_catalog::{Content, Entry};
+use skald_model::{CommitVector, Timestamp, Writer, imported};
 use skald_segment::{Level, SectionEntry, SectionKey};
+
+/// The source of sections that were compared with imported ones. That may remove rows which queries have counted, and
+/// only a change of sources invalidates their cached results.
+const COMPARED_SOURCE: &str = "compared-with-import";
 
 /// One section to read.
 #[derive(Clone, Debug)]
@@ -27,17 +32,59 @@ pub(crate) struct Group {
     pub(crate) key: SectionKey,
     pub(crate) inputs: Vec<Input>,
     /// The existing run that the output joins. `None` starts a new run.
-    pub(crate) target_run: Option<TargetRun>,
+    pub(super) target_run: Option<TargetRun>,
     /// Sections of the target run. Input rows that they already hold are dropped.
-    pub(crate) existing: Vec<Input>,
+    pub(super) existing: Vec<Input>,
+    /// Sections with rows from Loki. Pushed copies of these rows are dropped.
+    pub(super) imported: Vec<Input>,
+    /// Generation of the root that names the `imported` sections.
+    generation: u64,
 }
 
 impl Group {
+    /// A group whose output is a new run.
+    pub(crate) fn new(key: SectionKey, inputs: Vec<Input>) -> Self {
+        Self { key, inputs, target_run: None, existing: Vec::new(), imported: Vec::new(), generation: 0 }
+    }
+
     /// A group that rewrites one section, keeping its run and level.
     pub(crate) fn single(entry: &Entry) -> Self {
         let run = TargetRun { run_id: entry.section.run_id, late: entry.section.level == Level::LATE };
         let inputs = vec![Input::from(entry.clone())];
-        Self { key: entry.section.key.clone(), inputs, target_run: Some(run), existing: Vec::new() }
+        Self { target_run: Some(run), ..Self::new(entry.section.key.clone(), inputs) }
+    }
+
+    /// Makes the output join `run`, which consists of the `existing` sections.
+    pub(crate) fn joining(self, run: Option<TargetRun>, existing: Vec<Input>) -> Self {
+        Self { target_run: run, existing, ..self }
+    }
+
+    /// Makes the rewrite drop the pushed rows that an import has already brought into `content`.
+    pub(crate) fn compared_with_imports(self, content: &Content) -> Self {
+        if self.sources().iter().all(|(writer, _)| imported::is_source(writer)) {
+            return self;
+        }
+        let (from, through) = self.time_range();
+        let overlapping = content.find(&self.key.tenant, from..through.saturating_add(1));
+        let is_imported = |entry: &&Entry| entry.section.sources.iter().any(|(writer, _)| imported::is_source(writer));
+        let imported = overlapping.filter(is_imported).cloned().map(Input::from).collect();
+        Self { imported, generation: content.root().generation, ..self }
+    }
+
+    /// Earliest and latest timestamp of the inputs.
+    pub(super) fn time_range(&self) -> (Timestamp, Timestamp) {
+        let from = self.inputs.iter().map(|input| input.section.tmin).min().unwrap_or_default();
+        (from, self.inputs.iter().map(|input| input.section.tmax).max().unwrap_or_default())
+    }
+
+    /// The sources of the output.
+    pub(super) fn sources(&self) -> CommitVector {
+        let mut sources = CommitVector::new();
+        self.inputs.iter().for_each(|input| sources.merge(&input.section.sources));
+        if !self.imported.is_empty() {
+            sources.raise(&Writer::new(COMPARED_SOURCE).expect("a valid name"), self.generation);
+        }
+        sources
     }
 }
 

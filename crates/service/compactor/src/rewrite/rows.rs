@@ -54,10 +54,21 @@ pub(super) fn merge_to_vec(
     sources: Vec<PagesSource>,
     mut visible: Visible,
 ) -> Result<(Vec<Rows>, RowCounts, Visible), CompactError> {
-    let mut late = Vec::new();
+    let mut merged = Vec::new();
     let counts = merge_kept(sources, &mut visible, |rows| {
-        late.push(rows);
+        merged.push(rows);
         Ok(())
     })?;
-    Ok((late, counts, visible))
+    Ok((merged, counts, visible))
+}
+
+/// Writes `new`, the part of a merge's rows that is not stored elsewhere. The others count as duplicates.
+pub(super) fn write_new(
+    new: &[Rows],
+    mut writer: PackWriter,
+    counts: RowCounts,
+) -> Result<(PackWriter, RowCounts), CompactError> {
+    new.iter().try_for_each(|rows| writer.push(rows))?;
+    let written: u64 = new.iter().map(|rows| rows.len() as u64).sum();
+    Ok((writer, RowCounts { duplicates: counts.read - counts.dropped - written, ..counts }))
 }

@@ -117,7 +117,6 @@ impl Cluster {
 
     /// Commits an object of the writer `id`, as an ingester does.
     pub(super) async fn flush(&self, id: &str, seq: u64, lines: &[Line]) {
-        let position = LogPosition { writer: Writer::new(id).unwrap(), seq };
         let mut groups: BTreeMap<SectionKey, RowsBuilder> = BTreeMap::new();
         for (tenant, app, timestamp, arrival, line) in lines {
             let key = SectionKey {
@@ -131,11 +130,16 @@ impl Cluster {
             let metadata = [("pod", pod.as_bytes())];
             groups.entry(key).or_default().push(&labels, Timestamp(*timestamp), *arrival, line.as_bytes(), metadata);
         }
+        self.flush_rows(id, seq, groups.into_iter().map(|(key, rows)| (key, rows.finish()))).await;
+    }
+
+    pub(super) async fn flush_rows(&self, id: &str, seq: u64, sections: impl IntoIterator<Item = (SectionKey, Rows)>) {
+        let position = LogPosition { writer: Writer::new(id).unwrap(), seq };
         let mut object = ObjectWriter::new(Vec::new(), WriterOptions::default()).unwrap();
-        for (key, rows) in groups {
+        for (key, rows) in sections {
             let sources = [(position.writer.clone(), seq)].into_iter().collect();
             object.begin_section(key, Level::FLUSHED, 1, sources).unwrap();
-            sort_rows(vec![rows.finish()]).for_each(|rows| object.push(&rows).unwrap());
+            sort_rows(vec![rows]).for_each(|rows| object.push(&rows).unwrap());
         }
         let commit = CommitInfo { position: position.clone(), flush_id: 7, row_hash: 0, receipts: Vec::new() };
         let (body, _) = object.finish(Some(commit)).unwrap();

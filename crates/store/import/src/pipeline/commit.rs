@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use skald_catalog::{Change, CommitId, Content, GRACE, RootCursor, RootOutcome, keys};
-use skald_model::{LogPosition, Writer};
+use skald_model::{LogPosition, imported};
 
 use super::pack::Pack;
 use crate::{
@@ -33,7 +33,7 @@ impl Committer {
     pub(crate) fn new(context: Arc<Context>) -> Self {
         let destination = &context.destination;
         let cursor = RootCursor::new(destination.catalog.clone(), destination.monotonic.clone(), GRACE);
-        let writer = Writer::new(&format!("import-{:016x}", context.new_id() as u64)).expect("hex digits are valid");
+        let writer = imported::source(context.new_id() as u64);
         Self { context, cursor, position: LogPosition { writer, seq: 0 }, commits: 0 }
     }
 

@@ -1,8 +1,7 @@
 //! Drops the rows that Skald already stores: from an earlier import, or because agents pushed them to both systems.
 //!
 //! An imported row must be equal in everything. A pushed row is compared without the labels and metadata that each
-//! server adds on its own, because Loki and Skald may have split the stream or detected the level differently, and
-//! because Loki 2 adds no service name.
+//! server adds on its own; see [`imported`].
 
 use std::{
     collections::{HashMap, HashSet},
@@ -12,25 +11,15 @@ use std::{
 use bytes::Bytes;
 use skald_blob::BlobError;
 use skald_catalog::{Catalog, Entry};
-use skald_model::{Labels, Rows, SERVICE_NAME_LABEL, Stretch};
+use skald_model::{Labels, Rows, SERVICE_NAME_LABEL, Stretch, imported};
 use skald_runtime::blocking;
 use skald_segment::{Columns, PageRead, SectionIndex, SegmentError, plan_read};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::decode::Decoded;
 use crate::{
     error::{ImportError, Result},
     retry::retry,
 };
-
-/// Labels with which a server splits a busy stream.
-const SHARD_LABELS: [&str; 2] = ["__stream_shard__", "__time_shard__"];
-
-/// Metadata that a server derives from the line.
-const DETECTED_LEVEL: &str = "detected_level";
-
-/// Imported rows have arrival numbers below this. Pushed rows are numbered by the clock, in nanoseconds.
-const PUSHED_ARRIVAL_MIN: u64 = 1 << 40;
 
 /// Pages fetched at a time.
 const PAGES_MAX: usize = 16;
@@ -120,17 +109,10 @@ impl Bounds {
         Some(Self { times: (from, through.saturating_add(1)), first, last })
     }
 
-    /// Streams sort by service first, which is the only part of their order that shard labels cannot change.
     fn may_overlap(&self, Entry { section, .. }: &Entry) -> bool {
-        let (first, last) = (service(&self.first), service(&self.last));
-        // Skald may have added any service name to a stream without one.
         section.overlaps(self.times.0, self.times.1)
-            && (first.is_empty() || (service(&section.first) <= last && service(&section.last) >= first))
+            && imported::may_share_lines((&self.first, &self.last), (&section.first, &section.last))
     }
-}
-
-fn service(labels: &Labels) -> &str {
-    labels.get(SERVICE_NAME_LABEL).unwrap_or_default()
 }
 
 /// Hash of the stream, timestamp, and hash of the content.
@@ -139,7 +121,7 @@ type RowId = (u64, i64, u64);
 /// The rows of a slice, and the stored rows that may equal them. All functions block.
 struct Comparison {
     decoded: Decoded,
-    /// [`unsharded_hash`] of the slice's streams.
+    /// [`imported::stream_hash`] of the slice's streams.
     streams: HashSet<u64>,
     /// The same with the timestamp of each row.
     instants: HashSet<(u64, i64)>,
@@ -156,9 +138,9 @@ impl Comparison {
         let (mut streams, mut instants, mut lacks_service) = (HashSet::new(), HashSet::new(), false);
         for rows in &decoded.rows {
             for (labels, range) in rows.streams() {
-                let stream = unsharded_hash(labels);
+                let stream = imported::stream_hash(labels);
                 streams.insert(stream);
-                lacks_service |= service(labels).is_empty();
+                lacks_service |= labels.get(SERVICE_NAME_LABEL).is_none();
                 instants.extend(rows.timestamps[range].iter().map(|&time| (stream, time)));
             }
         }
@@ -171,10 +153,12 @@ impl Comparison {
 
     /// The slice's streams whose lines Skald may have stored under `labels`.
     fn counterparts(&self, labels: &Labels) -> Vec<u64> {
-        let unnamed = (self.lacks_service && !service(labels).is_empty()).then(|| {
-            unsharded_hash(&Labels::from_pairs(labels.iter().filter(|(name, _)| *name != SERVICE_NAME_LABEL)))
-        });
-        unnamed.into_iter().chain([unsharded_hash(labels)]).filter(|stream| self.streams.contains(stream)).collect()
+        let unnamed = self.lacks_service.then(|| imported::unnamed_stream_hash(labels)).flatten();
+        unnamed
+            .into_iter()
+            .chain([imported::stream_hash(labels)])
+            .filter(|stream| self.streams.contains(stream))
+            .collect()
     }
 
     /// Adds the rows of `pages`. `fetched` has the bytes of all their ranges.
@@ -186,8 +170,8 @@ impl Comparison {
             for (labels, range) in rows.streams() {
                 for stream in self.counterparts(labels) {
                     for row in range.clone().filter(|&row| self.instants.contains(&(stream, rows.timestamps[row]))) {
-                        if rows.arrivals[row] >= PUSHED_ARRIVAL_MIN {
-                            self.pushed.insert((stream, rows.timestamps[row], pushed_hash(&rows, row)));
+                        if imported::is_pushed(rows.arrivals[row]) {
+                            self.pushed.insert((stream, rows.timestamps[row], imported::row_hash(&rows, row)));
                         } else {
                             self.imported.insert((labels.hash64(), rows.timestamps[row], rows.row_hash(row)));
                         }
@@ -203,12 +187,12 @@ impl Comparison {
         for rows in &mut decoded.rows {
             let mut new = Vec::new();
             for (labels, range) in rows.streams() {
-                let stream = unsharded_hash(labels);
+                let stream = imported::stream_hash(labels);
                 for row in range {
                     let time = rows.timestamps[row];
                     let is_present = (!imported.is_empty()
                         && imported.contains(&(labels.hash64(), time, rows.row_hash(row))))
-                        || (!pushed.is_empty() && pushed.contains(&(stream, time, pushed_hash(rows, row))));
+                        || (!pushed.is_empty() && pushed.contains(&(stream, time, imported::row_hash(rows, row))));
                     new.extend((!is_present).then_some(row as u32));
                 }
             }
@@ -219,26 +203,4 @@ impl Comparison {
         }
         decoded
     }
-}
-
-/// Hash of a label set without [`SHARD_LABELS`].
-fn unsharded_hash(labels: &Labels) -> u64 {
-    if SHARD_LABELS.iter().all(|name| labels.get(name).is_none()) {
-        return labels.hash64();
-    }
-    Labels::from_pairs(labels.iter().filter(|(name, _)| !SHARD_LABELS.contains(name))).hash64()
-}
-
-/// Hash of a row's line and metadata without [`DETECTED_LEVEL`]. Of the names only ASCII letters and digits count,
-/// because the servers normalise other characters differently.
-fn pushed_hash(rows: &Rows, row: usize) -> u64 {
-    let pair_hash = |(name, value): (&str, &[u8])| {
-        let letters = name.bytes().filter(u8::is_ascii_alphanumeric);
-        xxh3_64_with_seed(
-            value,
-            letters.fold(1, |seed: u64, letter| seed.wrapping_mul(257).wrapping_add(letter.into())),
-        )
-    };
-    let pairs = rows.metadata.row(row).filter(|(name, _)| *name != DETECTED_LEVEL);
-    pairs.map(pair_hash).fold(xxh3_64(rows.lines.get(row)), u64::wrapping_add)
 }
