@@ -116,6 +116,11 @@ impl OpenPage<'_> {
             required.push((code, columns));
         }
         selection.rows().iter().for_each(|&row| whole[row as usize] |= !is_named[self.code(row)]);
+        if selection.len() == self.rows {
+            let is_done: Vec<bool> =
+                fields.iter().enumerate().map(|(column, fields)| self.emit_from_head(column, fields, sink)).collect();
+            required.iter_mut().for_each(|(_, columns)| columns.retain(|&column| !is_done[column]));
+        }
         for (column, cells) in self.cells(selection, required)? {
             let (fields, values) = (&fields[column], ColumnValues::new(self, column, selection)?);
             match fields.iter().all(|(_, field)| *field == fields[0].1) {
@@ -129,6 +134,19 @@ impl OpenPage<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Feeds all values of a column to `sink` if the head lists them and they are of one field. Returns false if the
+    /// column must be read. `fields` has the field of each code that uses the column.
+    fn emit_from_head(&self, column: usize, fields: &[(usize, u32)], sink: &mut dyn ValueSink) -> bool {
+        let Some(&(_, field)) = fields.first() else { return false };
+        let rows: usize = fields.iter().filter(|user| user.1 == field).map(|user| self.code_rows[user.0]).sum();
+        let texts = match &self.head.columns[column] {
+            ColumnHead::Constant(text) => std::slice::from_ref(text),
+            ColumnHead::Dictionary { texts, .. } => texts,
+            _ => return false,
+        };
+        rows == self.column_rows[column] && texts.iter().all(|text| sink.value(field, text.of(self.head.fields.head)))
     }
 
     /// Groups `cells` by the field that `fields` assigns to the code of their row.
