@@ -45,7 +45,7 @@ pub fn parse_allow_empty(query: &str) -> Result<Expr, ParseError> {
 pub fn parse_log_selector(query: &str) -> Result<LogExpr, ParseError> {
     match parse(query)? {
         Expr::Log(log) => Ok(log),
-        Expr::Metric(_) => Err(ParseError::general("only log selector is supported")),
+        Expr::Metric(_) => Err(ParseError::wrong_kind("only log selector is supported")),
     }
 }
 
@@ -56,7 +56,7 @@ pub fn parse_log_selector(query: &str) -> Result<LogExpr, ParseError> {
 pub fn parse_log_selector_allow_empty(query: &str) -> Result<LogExpr, ParseError> {
     match parse_unchecked(query)? {
         Expr::Log(log) => Ok(log),
-        Expr::Metric(_) => Err(ParseError::general("only log selector is supported")),
+        Expr::Metric(_) => Err(ParseError::wrong_kind("only log selector is supported")),
     }
 }
 
@@ -81,7 +81,7 @@ pub fn parse_matchers_allow_empty(query: &str) -> Result<Vec<Matcher>, ParseErro
 fn bare_selector(query: &str) -> Result<LogExpr, ParseError> {
     match parse_unchecked(query)? {
         Expr::Log(log) if log.stages.is_empty() => Ok(log),
-        _ => Err(ParseError::general("only label matchers is supported")),
+        _ => Err(ParseError::wrong_kind("only label matchers are supported")),
     }
 }
 
@@ -127,4 +127,23 @@ fn check_stages(expr: &Expr) -> Result<(), ParseError> {
         });
     }
     problem
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_valid_query_of_another_kind_is_no_parse_error() {
+        let (filtered, metric) = (r#"{a="b"} |= "x""#, r#"rate({a="b"}[5m])"#);
+        for (error, expect) in [
+            (parse_matchers(filtered).err(), "only label matchers are supported"),
+            (parse_matchers_allow_empty(metric).err(), "only label matchers are supported"),
+            (parse_log_selector(metric).err(), "only log selector is supported"),
+            (parse_log_selector_allow_empty(metric).err(), "only log selector is supported"),
+            (parse_matchers("").err(), "parse error : syntax error: unexpected $end"),
+        ] {
+            assert_eq!(error.unwrap().to_string(), expect);
+        }
+    }
 }

@@ -34,18 +34,31 @@ pub struct ParseError {
     pub col: u32,
     /// Description of the error.
     pub message: String,
+    /// Whether the query is valid, but not of the kind that was asked for.
+    is_wrong_kind: bool,
 }
 
 impl ParseError {
+    /// Creates an error at a position.
+    pub(crate) fn at(line: u32, col: u32, message: impl Into<String>) -> Self {
+        Self { line, col, message: message.into(), is_wrong_kind: false }
+    }
+
     /// Creates an error without a position.
     pub(crate) fn general(message: impl Into<String>) -> Self {
-        Self { line: 0, col: 0, message: message.into() }
+        Self::at(0, 0, message)
+    }
+
+    /// Creates the error for a valid query of a kind that the caller does not take.
+    pub(crate) fn wrong_kind(message: &str) -> Self {
+        Self { is_wrong_kind: true, ..Self::general(message) }
     }
 }
 
 impl std::fmt::Display for ParseError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match (self.line, self.col) {
+            _ if self.is_wrong_kind => f.write_str(&self.message),
             (0, 0) => write!(f, "parse error : {}", self.message),
             (line, col) => write!(f, "parse error at line {line}, col {col}: {}", self.message),
         }

@@ -108,7 +108,7 @@ impl Parser {
             }
             (_, kind) => format!("syntax error: unexpected {}{}", kind.name(), expectations(expected)),
         };
-        Err(ParseError { line: token.line, col: token.col, message })
+        Err(ParseError::at(token.line, token.col, message))
     }
 
     /// Runs `parse` one level deeper.
@@ -130,7 +130,7 @@ impl Parser {
 
     fn too_deep<T>(&self) -> Parsed<T> {
         let Token { line, col, .. } = *self.token();
-        Err(ParseError { line, col, message: "query nests too deep".to_owned() })
+        Err(ParseError::at(line, col, "query nests too deep"))
     }
 
     /// Adds a regular expression to the total size, before it is compiled.
