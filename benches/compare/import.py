@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Runs `skald-bench compare` with a Skald that gets the lines only through Loki's bucket.
 
-    benches/compare/import.py --loki PATH [--against loki|skald] [-- OPTIONS OF skald-bench compare]
+    benches/compare/import.py --loki PATH [--against loki|skald] [--megabytes N] [-- OPTIONS OF skald-bench compare]
 
 A proxy stands in for that Skald. It passes the pushes to Loki. At the first query it flushes and restarts Loki, so
 that Loki also reads the bucket, and imports it. `--against skald` compares with a Skald that gets the lines by push.
+`--megabytes` first pushes that many other lines, and in the end the import's `--verify` compares all days.
 `skald`, `skaldctl` and `skald-bench` must be in PATH.
 """
 
@@ -69,7 +70,8 @@ class Servers(contextlib.ExitStack):
     def start_skald(self, host):
         flags = [f"-common.path_prefix={host}", f"-server.http_listen_address={host}"]
         limits = ["-limits_config.discover_log_levels=false", "-limits_config.max_query_series=100000"]
-        self.start(host, ["skald", *flags, *limits])
+        rates = ["-limits_config.ingestion_rate_mb=4000", "-limits_config.ingestion_burst_size_mb=4000"]
+        self.start(host, ["skald", *flags, *limits, *rates])
 
     def import_once(self):
         if self.is_imported:
@@ -81,9 +83,12 @@ class Servers(contextlib.ExitStack):
             shutil.rmtree(self.folder / "loki" / local, ignore_errors=True)
         self.start_loki()
         (self.folder / IMPORTED / "objects").mkdir(parents=True)
-        command = ["skaldctl", "import", "loki", f"--config={CONFIG}", f"--folder={IMPORTED}/objects"]
-        subprocess.run(command, cwd=self.folder, check=True)
+        self.run_import()
         self.start_skald(IMPORTED)
+
+    def run_import(self, *options):
+        command = ["skaldctl", "import", "loki", f"--config={CONFIG}", f"--folder={IMPORTED}/objects", *options]
+        subprocess.run(command, cwd=self.folder, check=True)
 
 
 def start_proxy(host, respond):
@@ -111,7 +116,7 @@ def start_proxy(host, respond):
     return f"http://{host}:{PORT}"
 
 
-def compare(servers, against, options):
+def compare(servers, against, megabytes, options):
     def imported(method, *rest):
         if method == "POST":
             return request(LOKI, method, *rest)
@@ -131,18 +136,25 @@ def compare(servers, against, options):
     else:
         servers.start_skald(PUSHED)
         reference = f"http://{PUSHED}:{PORT}"
+    if megabytes:
+        for host in [LOKI] if against == "loki" else [LOKI, PUSHED]:
+            load = ["skald-bench", "load", f"--url=http://{host}:{PORT}", f"--megabytes={megabytes}"]
+            subprocess.run(load, check=True)
     urls = [f"--url={start_proxy(IMPORTED_PROXY, imported)}", f"--against={reference}"]
     subprocess.run(["skald-bench", "compare", *urls, *options], check=True)
+    if megabytes:
+        servers.run_import("--verify", f"--loki-addr=http://{LOKI}:{PORT}", f"--addr=http://{IMPORTED}:{PORT}")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--loki", required=True, type=lambda path: pathlib.Path(path).resolve(), help="Loki's program")
     parser.add_argument("--against", choices=["loki", "skald"], default="loki")
+    parser.add_argument("--megabytes", type=int, default=0, help="other lines in the bucket")
     parser.add_argument("options", nargs="*", help="options of `skald-bench compare`")
     args = parser.parse_args()
     with Servers(args.loki) as servers:
-        compare(servers, args.against, args.options)
+        compare(servers, args.against, args.megabytes, args.options)
 
 
 if __name__ == "__main__":

@@ -32,5 +32,7 @@ limits_config:
   # The servers detect different levels, so lines pushed to each would differ.
   discover_log_levels: false
   max_query_series: 100000
+  ingestion_rate_mb: 4000
+  ingestion_burst_size_mb: 4000
   # Loki orders the series of a split query differently. With 1h, the time of day would decide whether it splits.
   split_queries_by_interval: 30m
