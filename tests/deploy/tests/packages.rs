@@ -44,7 +44,10 @@ fn packages_hold_stripped_programs_a_unit_and_a_configuration() -> Result<()> {
         ("sha256sum --check SHA256SUMS", &[".deb: OK", ".rpm: OK", "symbols.tar.gz: OK"]),
         ("cat *.tar.gz | tar -xzi --strip-components=1; ./skald; readelf -p .gnu_debuglink skald", &["skald.debug"]),
         ("nm skald skald.debug 2>&1", &["skald: no symbols", " main\n"]),
-        ("grep -i '^memberlist \\|^====\\|^mozilla' NOTICES", &["memberlist 0.", "Mozilla Public", "OpenSSL", "librdkafka/LICENSE"]),
+        (
+            "grep -i '^memberlist \\|^====\\|^mozilla' NOTICES",
+            &["memberlist 0.", "Mozilla Public", "OpenSSL", "librdkafka/LICENSE"],
+        ),
     ] {
         let output_text = shell(&format!(r#"cd "$1/out"; {script}"#), folder)?;
         ensure!(expect.iter().all(|text| output_text.contains(text)), "{script}: {output_text}");
