@@ -1,7 +1,8 @@
 //! Policy for keeping freed memory or returning it to the system.
 //!
 //! A returned page costs a page fault when it is used again. A busy process soon reuses freed memory, so it keeps that
-//! memory as long as this does not raise its peak.
+//! memory as long as this does not raise its peak. Keeping up to 208 MiB regardless would save 3 to 8 % of the CPU
+//! time from push to fold, but raise the peak by a tenth.
 
 /// Maximum consecutive checks without a trim. A peak is remembered for as many checks.
 const CHECKS_MAX: usize = 20;
