@@ -34,7 +34,7 @@ pub struct ParseError {
     pub col: u32,
     /// Description of the error.
     pub message: String,
-    /// Whether the query is valid, but not of the kind that was asked for.
+    /// True for a valid query of a kind that the caller does not take. Its message has no prefix.
     is_wrong_kind: bool,
 }
 

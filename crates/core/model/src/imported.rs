@@ -24,12 +24,12 @@ pub fn source(id: u64) -> Writer {
     Writer::new(&format!("{SOURCE_PREFIX}{id:016x}")).expect("hex digits are valid")
 }
 
-/// Whether `writer` stands for an import.
+/// Returns true if `writer` is the source of an import.
 pub fn is_source(writer: &Writer) -> bool {
     writer.as_str().starts_with(SOURCE_PREFIX)
 }
 
-/// Whether the row with this arrival number was pushed rather than imported.
+/// Returns true for the arrival number of a pushed row, and false for that of an imported one.
 pub fn is_pushed(arrival: u64) -> bool {
     arrival >= PUSHED_ARRIVAL_MIN
 }
@@ -48,7 +48,7 @@ pub fn unnamed_stream_hash(labels: &Labels) -> Option<u64> {
     Some(stream_hash(&Labels::from_pairs(labels.iter().filter(|(name, _)| *name != SERVICE_NAME_LABEL))))
 }
 
-/// Whether the sorted streams `imported` and `pushed`, each given by its first and last one, may share a line.
+/// Returns true if two ranges of sorted streams, each given by its first and last stream, may share a line.
 ///
 /// Streams sort by service first, which is the only part of their order that shard labels cannot change.
 pub fn may_share_lines(imported: (&Labels, &Labels), pushed: (&Labels, &Labels)) -> bool {

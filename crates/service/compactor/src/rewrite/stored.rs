@@ -18,7 +18,7 @@ use crate::error::CompactError;
 /// Pages decoded per batch. Their bytes are in memory together.
 const PAGES_PER_BATCH: usize = 64;
 
-/// What makes an input row the copy of a stored one.
+/// The rule by which an input row counts as the copy of a stored one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Likeness {
     /// They are equal in stream, timestamp, line and metadata.
@@ -84,7 +84,7 @@ pub(super) async fn without_stored(
 /// Hash of the stream, timestamp, and hash of the content.
 type RowId = (u64, i64, u64);
 
-/// Where copies of the input rows would be stored.
+/// The streams and timestamps of the input rows, to search for in stored sections.
 struct Wanted {
     likeness: Likeness,
     times: Stretch,
