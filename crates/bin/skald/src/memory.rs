@@ -11,19 +11,15 @@ mod trim_policy;
 use std::time::Duration;
 
 use skald_config::Config;
-use skald_memory::Memory;
+use skald_memory::{Memory, Part};
 use skald_server::Metrics;
 
 pub(crate) use allocator::share_arenas;
+use trim_policy::{Sample, TrimPolicy};
 
 /// Interval between samples of memory usage. Two cores can fill about 50 MB in this time, and every allowed limit has
 /// that much headroom.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);
-
-/// Samples between checks of the allocator's free memory (100 ms). The checks take 0.5 % of a core in an idle process
-/// with 20 000 streams. With 250 ms and four times as much free memory allowed, the peak while folding 1.5 GB of lines
-/// is 237 MB instead of 200.
-const SAMPLES_PER_TRIM_CHECK: u32 = 10;
 
 /// Creates the memory budget from the configured limit, or else that of the container or machine.
 pub(crate) fn budget(config: &Config, metrics: &Metrics) -> Memory {
@@ -45,21 +41,25 @@ pub(crate) fn watch(memory: Memory) {
 }
 
 fn sample_forever(memory: &Memory) {
-    let (mut free, resident, mut samples) = (allocator::FreeMemory::new(), resident::Resident::open(), 0u32);
-    let mut policy = trim_policy::TrimPolicy::default();
+    let (mut free, resident) = (allocator::FreeMemory::new(), resident::Resident::open());
+    let (mut policy, mut short_samples) = (TrimPolicy::default(), 0u32);
+    let take = || Sample { resident: resident.bytes(), is_folding: memory.reserved(Part::Folds) > 0 };
     loop {
         std::thread::sleep(SAMPLE_INTERVAL);
-        samples = samples.wrapping_add(1);
-        let mut in_use = resident.bytes();
+        let mut sample = take();
         // Return freed memory first, so that it does not cause a query to be cancelled.
-        let short = in_use.is_some_and(|bytes| memory.is_short_with(bytes));
-        if short && samples.is_multiple_of(2) || samples.is_multiple_of(SAMPLES_PER_TRIM_CHECK) && policy.is_due(in_use)
-        {
-            free.trim();
-            in_use = resident.bytes();
-            policy.record_trim(in_use);
+        let is_short = sample.resident.is_some_and(|bytes| memory.is_short_with(bytes));
+        short_samples = if is_short { short_samples.wrapping_add(1) } else { 0 };
+        let is_due = policy.is_due(sample) || short_samples == 1;
+        if is_due || short_samples % 2 == 1 {
+            match is_due {
+                true => free.trim(),
+                false => free.trim_if_grown(),
+            }
+            sample = take();
+            policy.record_trim(sample);
         }
-        if let Some(bytes) = in_use {
+        if let Some(bytes) = sample.resident {
             memory.observe(bytes);
         }
     }

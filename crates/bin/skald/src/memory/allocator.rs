@@ -13,8 +13,7 @@ pub(crate) fn share_arenas() {
     }
 }
 
-/// Freed bytes that the allocator may retain: the amount that pushes free and reuse at once. A search of all lines
-/// takes no more CPU with this value than with 16 MB.
+/// Freed bytes that the allocator may retain while memory is short: the amount that pushes free and reuse at once.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 const FREE_BYTES_MAX: usize = 4 << 20;
 
@@ -32,22 +31,36 @@ impl FreeMemory {
         }
     }
 
-    /// Returns memory to the system if much was freed. Blocks.
+    /// Returns freed memory to the system. Blocks.
     ///
     /// By itself the allocator trims only the end of an arena. Nearly all of a flushed memtable would stay resident,
     /// while a fold on other threads takes additional memory from another arena.
     pub(super) fn trim(&mut self) {
         #[cfg(all(target_os = "linux", target_env = "gnu"))]
         {
-            // SAFETY: `mallinfo2` has no arguments and only reads the allocator's tables, under their locks.
-            let free = unsafe { libc::mallinfo2() }.fordblks;
+            // SAFETY: `malloc_trim` takes an integer and touches only unused pages.
+            unsafe { libc::malloc_trim(0) };
+            self.lowest = free_bytes();
+        }
+    }
+
+    /// Trims if much was freed. This is cheap enough for frequent calls, but misses memory that was reused and freed
+    /// again between two of them.
+    pub(super) fn trim_if_grown(&mut self) {
+        #[cfg(all(target_os = "linux", target_env = "gnu"))]
+        {
+            let free = free_bytes();
             self.lowest = self.lowest.min(free);
             // Trimmed memory still counts as free, so only growth above the low-water mark is newly freed.
             if free - self.lowest > FREE_BYTES_MAX {
-                // SAFETY: `malloc_trim` takes an integer and touches only unused pages.
-                unsafe { libc::malloc_trim(0) };
-                self.lowest = free;
+                self.trim();
             }
         }
     }
+}
+
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+fn free_bytes() -> usize {
+    // SAFETY: `mallinfo2` has no arguments and only reads the allocator's tables, under their locks.
+    unsafe { libc::mallinfo2() }.fordblks
 }

@@ -1,34 +1,59 @@
 //! Policy for keeping freed memory or returning it to the system.
 //!
-//! A returned page costs a page fault when it is used again. A busy process soon reuses freed memory, so it keeps that
-//! memory as long as this does not raise its peak. Keeping up to 208 MiB regardless would save 3 to 8 % of the CPU
-//! time from push to fold, but raise the peak by a tenth.
+//! A returned page costs a page fault when it is used again, in total 8 % of the CPU time from push to fold. A busy
+//! process soon reuses freed memory, so it keeps that memory until it grows beyond the size that it recently needed.
 
-/// Maximum consecutive checks without a trim. A peak is remembered for as many checks.
-const CHECKS_MAX: usize = 20;
+/// Samples after which the size that the process needs is measured anew (30 s).
+const SAMPLES_MAX: u32 = 3000;
 
-/// Headroom below a recent peak, as one part in this many. A busy process grows that much between two checks.
-const MARGIN: u64 = 10;
+/// Growth beyond the needed size at which freed memory is returned: some bytes, or a part of a large process, in which
+/// a trim takes longer.
+const GROWTH_BYTES: u64 = 8 << 20;
+const GROWTH_DIVISOR: u64 = 32;
 
-/// Recent sizes of the process without its freed memory.
+/// The allowed growth between folds, as a part of the needed size. Pushes leave about this much in gaps. A fold needs
+/// more than that anyway, so this does not raise the peak of a process that folds while it takes pushes.
+const GAPS_DIVISOR: u64 = 6;
+
+/// The state of the process at one moment.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sample {
+    /// Its size, if that is known.
+    pub(super) resident: Option<u64>,
+    pub(super) is_folding: bool,
+}
+
+/// The recent peaks of the process without its freed memory.
 #[derive(Debug, Default)]
 pub(super) struct TrimPolicy {
-    /// Resident bytes after the trim of each recent check; 0 for a check without a trim.
-    needed: [u64; CHECKS_MAX],
-    check: usize,
+    /// The most resident bytes after a trim in the current period. `None` before its first trim.
+    needed: Option<u64>,
+    /// The same for trims between folds.
+    needed_between_folds: u64,
+    samples: u32,
 }
 
 impl TrimPolicy {
-    /// Starts a check. Returns whether to trim: the process is near its recent peak, or its size is unknown.
-    pub(super) fn is_due(&mut self, resident: Option<u64>) -> bool {
-        self.check = (self.check + 1) % CHECKS_MAX;
-        self.needed[self.check] = 0;
-        resident.is_none_or(|resident| self.needed.iter().all(|&needed| resident > needed - needed / MARGIN))
+    /// Returns whether to trim. Must be called with every sample.
+    pub(super) fn is_due(&mut self, sample: Sample) -> bool {
+        self.samples += 1;
+        if self.samples > SAMPLES_MAX {
+            *self = Self::default();
+        }
+        let Some(needed) = self.needed else { return true };
+        let between_folds = if sample.is_folding { 0 } else { self.needed_between_folds };
+        let bytes_max =
+            (needed + GROWTH_BYTES.max(needed / GROWTH_DIVISOR)).max(between_folds + between_folds / GAPS_DIVISOR);
+        sample.resident.is_some_and(|resident| resident > bytes_max)
     }
 
-    /// Records the size of the process after a trim.
-    pub(super) fn record_trim(&mut self, resident: Option<u64>) {
-        self.needed[self.check] = resident.unwrap_or(0);
+    /// Records the state of the process after a trim.
+    pub(super) fn record_trim(&mut self, sample: Sample) {
+        let resident = sample.resident.unwrap_or(0);
+        self.needed = self.needed.max(Some(resident));
+        if !sample.is_folding {
+            self.needed_between_folds = self.needed_between_folds.max(resident);
+        }
     }
 }
 
@@ -36,16 +61,33 @@ impl TrimPolicy {
 mod tests {
     use super::*;
 
+    fn sample(mebibytes: u64, is_folding: bool) -> Sample {
+        Sample { resident: Some(mebibytes << 20), is_folding }
+    }
+
+    /// Returns the largest size in MiB that causes no trim.
+    fn largest(policy: &mut TrimPolicy, is_folding: bool) -> u64 {
+        (1..).take_while(|&size| !policy.is_due(sample(size, is_folding))).count() as u64
+    }
+
     #[test]
-    fn freed_memory_is_kept_below_a_recent_peak_and_not_for_long() {
+    fn freed_memory_is_kept_up_to_a_recent_peak() {
         let mut policy = TrimPolicy::default();
-        assert!(policy.is_due(Some(220)));
-        policy.record_trim(Some(200));
-        assert!(!policy.is_due(Some(180)));
-        assert!(policy.is_due(Some(181)));
-        policy.record_trim(Some(50));
-        assert!(policy.is_due(None));
-        let kept = (0..100).take_while(|_| !policy.is_due(Some(150))).count();
-        assert_eq!(kept, CHECKS_MAX - 4);
+        assert!(policy.is_due(sample(1, false)));
+        // (size after a trim, whether a fold runs, the largest sizes afterwards: between folds, during a fold)
+        for (size, is_folding, expect) in [(120, false, (140, 128)), (50, false, (140, 128)), (200, true, (208, 208))] {
+            policy.record_trim(sample(size, is_folding));
+            assert_eq!((largest(&mut policy, false), largest(&mut policy, true)), expect, "{size}");
+        }
+        assert!(!policy.is_due(Sample { resident: None, is_folding: false }));
+    }
+
+    #[test]
+    fn a_peak_is_forgotten() {
+        let mut policy = TrimPolicy::default();
+        policy.record_trim(sample(200, false));
+        assert_eq!((0..).take_while(|_| !policy.is_due(sample(150, false))).count(), SAMPLES_MAX as usize);
+        policy.record_trim(sample(30, false));
+        assert_eq!(largest(&mut policy, false), 38);
     }
 }
