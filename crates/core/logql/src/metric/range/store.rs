@@ -1,7 +1,12 @@
 //! The buckets of all series of one aggregation, and their merging into step values.
 
+mod buckets;
+
+use std::borrow::Cow;
+
 use skald_model::GroupedRows;
 
+use self::buckets::Buckets;
 use super::{Bucket, Finish, RunSeries, RunValues};
 use crate::metric::{ABSENT, Grid, grid::Bucket as Bounds};
 
@@ -51,47 +56,6 @@ pub(super) struct Store<B> {
 
 /// Minimum growth that is reported.
 const REPORT_BYTES_MIN: usize = 4096;
-
-/// The buckets of one series, from the first used bucket to the last.
-#[derive(Clone, Debug)]
-struct Buckets<B> {
-    base: usize,
-    list: Vec<B>,
-}
-
-impl<B: Bucket> Buckets<B> {
-    #[inline]
-    fn at(&mut self, id: usize) -> &mut B {
-        let at = id.wrapping_sub(self.base);
-        if at < self.list.len() { &mut self.list[at] } else { self.extend_to(id) }
-    }
-
-    #[cold]
-    fn extend_to(&mut self, id: usize) -> &mut B {
-        if self.list.is_empty() {
-            self.base = id;
-        }
-        if id < self.base {
-            let missing = self.base - id;
-            self.list.splice(0..0, std::iter::repeat_with(B::default).take(missing));
-            self.base = id;
-        }
-        let at = id - self.base;
-        if at >= self.list.len() {
-            self.list.resize_with(at + 1, B::default);
-        }
-        &mut self.list[at]
-    }
-
-    /// Returns the size of the buckets, excluding their own allocations.
-    fn bytes(&self) -> usize {
-        self.list.capacity() * size_of::<B>()
-    }
-
-    fn get(&self, id: usize) -> Option<&B> {
-        self.list.get(id.checked_sub(self.base)?)
-    }
-}
 
 impl<B: Bucket> Store<B> {
     pub(super) fn new(grid: Grid, finish: Finish) -> Self {
@@ -194,6 +158,18 @@ impl<B: Bucket> Store<B> {
     }
 }
 
+/// Returns the timestamps and groups of at least the rows whose group is `kept`. The others are left out if they are
+/// most, because that is cheaper than counting them.
+fn kept_rows<'a>(rows: &'a GroupedRows, kept: &[Option<(u32, f64)>]) -> (Cow<'a, [i64]>, Cow<'a, [u32]>) {
+    let count: usize = kept.iter().zip(&rows.sizes).filter_map(|(kept, &size)| kept.map(|_| size as usize)).sum();
+    if count * 2 > rows.groups.len() {
+        return (Cow::Borrowed(&rows.timestamps), Cow::Borrowed(&rows.groups));
+    }
+    let all = rows.timestamps.iter().zip(&rows.groups);
+    let (timestamps, groups): (Vec<i64>, Vec<u32>) = all.filter(|&(_, &group)| kept[group as usize].is_some()).unzip();
+    (timestamps.into(), groups.into())
+}
+
 impl<B: Bucket> RangeStore for Store<B> {
     #[inline]
     fn add(&mut self, series: u32, timestamp: i64, value: f64) -> usize {
@@ -258,16 +234,17 @@ impl<B: Bucket> RangeStore for Store<B> {
     }
 
     fn count_groups(&mut self, rows: &GroupedRows, kept: &[Option<(u32, f64)>]) -> usize {
+        let (timestamps, groups) = kept_rows(rows, kept);
         // Row count per group in the current bucket, and the groups that have rows in it.
         let (mut counts, mut seen) = (vec![0u32; kept.len()], vec![0u32; kept.len() + 1]);
         let mut row = 0;
-        while let Some(&first) = rows.timestamps.get(row) {
+        while let Some(&first) = timestamps.get(row) {
             let Some(bucket) = self.grid.locate(first) else {
                 row += 1;
                 continue;
             };
             let mut distinct = 0;
-            let rest = rows.timestamps[row..].iter().zip(&rows.groups[row..]);
+            let rest = timestamps[row..].iter().zip(&groups[row..]);
             for (_, &group) in rest.take_while(|&(&timestamp, _)| {
                 timestamp == first || timestamp > bucket.after && timestamp <= bucket.until
             }) {
@@ -295,50 +272,4 @@ impl<B: Bucket> RangeStore for Store<B> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{
-        metric::{
-            Steps,
-            range::{Counting, quantile::Values},
-        },
-        syntax::ast::RangeOp,
-    };
-
-    /// Sliding, direct merging and counting by definition agree.
-    #[test]
-    fn windows_agree_with_the_definition() {
-        let samples: Vec<i64> = (0..400).map(|i| (i * 7919) % 500 - 100).collect();
-        for step in [1, 5, 10, 33] {
-            for count in [1, 2, 7, 20] {
-                for range in [1, 4, 10, 17, 50, 100, 1000] {
-                    let steps = Steps { start: 90, step, count };
-                    let grid = Grid::new(steps, range, 0);
-                    let finish = Finish { op: RangeOp::CountOverTime, range_ns: range, param: 0.0, window_end: 0 };
-                    let mut counts = Box::new(Store::<Counting>::new(grid, finish));
-                    let mut values = Box::new(Store::<Values>::new(
-                        grid,
-                        Finish { op: RangeOp::QuantileOverTime, param: 1.0, ..finish },
-                    ));
-                    for timestamp in &samples {
-                        counts.add(0, *timestamp, 1.0);
-                        values.add(0, *timestamp, *timestamp as f64);
-                    }
-                    let (counts, values) = (counts.take(0), values.take(0));
-                    for i in 0..count {
-                        let t = steps.at(i);
-                        let inside: Vec<i64> = samples.iter().copied().filter(|x| t - range < *x && *x <= t).collect();
-                        let expect = |value: Option<f64>| value.unwrap_or(ABSENT).to_bits();
-                        let n = (!inside.is_empty()).then_some(inside.len() as f64);
-                        assert_eq!(counts[i].to_bits(), expect(n), "step {step} count {count} range {range} i {i}");
-                        assert_eq!(
-                            values[i].to_bits(),
-                            expect(inside.iter().max().map(|m| *m as f64)),
-                            "step {step} range {range} i {i}"
-                        );
-                    }
-                }
-            }
-        }
-    }
-}
+mod tests;
