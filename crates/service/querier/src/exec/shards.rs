@@ -44,6 +44,12 @@ pub(super) async fn divide(
     task: &MetricTask,
 ) -> Result<Option<Vec<StreamRange>>, Failure> {
     let bytes_max = task.bytes_max;
+    // Most tasks are within the limit even if they read their sections in full.
+    let entries = sections.iter().map(|selected| &selected.section.entry);
+    let whole = entries.map(|entry| bytes_to_read(Size { rows: entry.rows, bytes: entry.raw_bytes }, &scan.need));
+    if whole.sum::<u64>() <= bytes_max {
+        return Ok(None);
+    }
     let gain = if task.divisible && scan.fields.is_some() && scan.need.needs_lines { COLUMNS_GAIN } else { 1 };
     let (owned_attempt, scanned, all) = (attempt.clone(), scan.clone(), sections.clone());
     let measure =
@@ -51,6 +57,11 @@ pub(super) async fn divide(
     let Some(sizes) = on_thread(&attempt.workers, measure).await? else { return Ok(None) };
     let passing = passing(attempt, scan, sections, gain).await?;
     on_thread(&attempt.workers, move |_| Ok(cut(sizes, passing, bytes_max))).await
+}
+
+/// Estimates the bytes to read for rows of this `size`.
+fn bytes_to_read(size: Size, need: &RangeNeed) -> u64 {
+    size.rows * ROW_BYTES + if need.needs_lines && !need.only_lengths { size.bytes } else { 0 }
 }
 
 /// Estimates the bytes to read from each section. Returns `None` if the total is within `bytes_max`.
@@ -98,11 +109,10 @@ fn sizes(selected: &Selected, need: &RangeNeed, visible: &Visible) -> StreamSize
         }
         false => 1.0,
     };
-    let reads_lines = need.needs_lines && !need.only_lengths;
     let streams = selected.streams().filter(|stream| stream.tmin.0 < to && stream.tmax.0 >= from);
     let sizes = streams.map(|stream| {
         let size = share(Size { rows: stream.rows, bytes: stream.raw_bytes }, stream.tmin.0, stream.tmax.0, from, to);
-        let bytes = size.rows * ROW_BYTES + if reads_lines { size.bytes } else { 0 };
+        let bytes = bytes_to_read(size, need);
         let read = if counts::needs_rows(&section.index, need, &stream.labels) { 1.0 } else { read };
         (stream.labels.clone(), (bytes as f64 * read) as u64)
     });
