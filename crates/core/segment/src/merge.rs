@@ -41,7 +41,7 @@ const BATCH_BYTES: usize = 1 << 20;
 const BATCH_ROWS: usize = 1 << 16;
 /// A range with at least this many bytes of lines is emitted as a slice of its source's buffer. For smaller ranges,
 /// copying is cheaper than a separate batch.
-const PASS_BYTES: usize = 128 << 10;
+const PASS_BYTES: usize = 32 << 10;
 
 /// A merge in progress. It is itself a [`RowSource`].
 #[derive(Debug)]

@@ -4,6 +4,9 @@ use std::borrow::Cow;
 
 use super::{Pair, PushBodyError};
 
+/// Labels for which room is reserved. Few streams have more, and growing the list costs more than parsing them.
+const USUAL_LABELS: usize = 12;
+
 /// A syntax error in a label set. It is formatted like the errors of Prometheus's parser.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("1:{column}: parse error: {message}")]
@@ -21,7 +24,7 @@ pub struct LabelTextError {
 /// At the first unexpected byte.
 pub fn parse_label_text(text: &str) -> Result<Vec<Pair<'_>>, LabelTextError> {
     let mut parser = Parser { text, at: 0 };
-    let mut pairs = Vec::new();
+    let mut pairs = Vec::with_capacity(USUAL_LABELS);
     parser.skip_whitespace();
     parser.expect(b'{')?;
     loop {
