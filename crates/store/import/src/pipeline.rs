@@ -3,6 +3,7 @@
 //! The stages are joined by queues of one slice. If one fails, the others are dropped, which leaves at most an object
 //! that no root names.
 
+mod batches;
 mod commit;
 mod decode;
 mod existing;

@@ -1,18 +1,18 @@
 //! Turns the chunks of a slice into sorted rows without duplicates and deleted lines. All functions block.
 
-use std::{ops::ControlFlow, sync::Arc};
+use std::sync::Arc;
 
-use skald_loki_bucket::{Chunk, FormatError};
-use skald_model::{Labels, Rows, RowsBuilder, Timestamp};
+use skald_loki_bucket::FormatError;
+use skald_model::Rows;
 use skald_retention::{Deletion, Keep, Retention, Visible};
 use skald_segment::sort_rows;
 
-use super::fetch::Chunks;
+use super::{batches::Batches, fetch::Chunks};
 use crate::{
     context::Context,
     error::{ImportError, Result},
     part::Part,
-    plan::{ROW_OVERHEAD_BYTES, Slice},
+    plan::Slice,
     report::LineCounts,
     snapshot::Target,
 };
@@ -22,9 +22,6 @@ const OVERSHOOT_MAX: u64 = 3;
 
 /// Memory for the rows of one stream at one instant, which cannot be divided. Chunks beyond it are reported as damaged.
 const INSTANT_BYTES_MAX: u64 = 64 << 20;
-
-/// Memory of a metadata value beyond its bytes.
-const PAIR_OVERHEAD_BYTES: u64 = 16;
 
 /// The rows of a slice.
 pub(super) struct Decoded {
@@ -52,13 +49,6 @@ pub(super) struct Decoder {
     deletions: Option<(Arc<Target>, Visible)>,
 }
 
-/// Running totals of a slice.
-struct Usage {
-    rows: u64,
-    memory: u64,
-    memory_max: u64,
-}
-
 impl Decoder {
     pub(super) fn new(context: Arc<Context>) -> Self {
         Self { context, deletions: None }
@@ -68,17 +58,13 @@ impl Decoder {
         let (tenant, mut halves) = (&slice.target.key.tenant, slice.halve());
         let slice_bytes = self.context.settings.budgets.slice_bytes;
         let memory_max = if halves.is_some() { slice_bytes * OVERSHOOT_MAX } else { INSTANT_BYTES_MAX };
-        let mut usage = Usage { rows: 0, memory: 0, memory_max };
-        let (mut batches, mut parts, mut planned_bytes) = (Vec::new(), Vec::new(), 0);
+        let (mut batches, mut parts, mut planned_bytes) = (Batches::new(memory_max), Vec::new(), 0);
         for (labels, part) in slice.pieces.iter().flat_map(|piece| piece.parts.iter().map(|part| (&piece.labels, part)))
         {
             planned_bytes += part.bytes;
             let Some(fetched) = chunks.get(&part.chunk) else { continue };
-            match read_part(&fetched.bytes()?, labels, part, &mut usage) {
-                Ok(Some(rows)) => {
-                    parts.push(Part { lines: rows.len() as u64, bytes: rows.raw_bytes(), ..*part });
-                    batches.push(rows);
-                }
+            match batches.add(&fetched.bytes()?, labels, part) {
+                Ok(Some(part)) => parts.push(part),
                 Ok(None) => match halves.take() {
                     Some(halves) => return Ok(Outcome::Divided(halves)),
                     None => {
@@ -89,7 +75,7 @@ impl Decoder {
                 Err(error) => self.context.report_damaged_chunk(tenant, &part.chunk, error),
             }
         }
-        let (rows, counts) = self.sort_and_filter(&slice.target, batches)?;
+        let (rows, counts) = self.sort_and_filter(&slice.target, batches.finish())?;
         Ok(Outcome::Decoded(Decoded {
             target: slice.target.clone(),
             keep: slice.keep,
@@ -115,47 +101,6 @@ impl Decoder {
         self.deletions = Some((target.clone(), visible));
         Ok((rows, LineCounts { duplicates: sorted.duplicates(), deleted, ..LineCounts::default() }))
     }
-}
-
-/// Decodes the rows of `part`. `None` if they exceed the slice's memory.
-fn read_part(object: &[u8], labels: &Labels, part: &Part, usage: &mut Usage) -> Result<Option<Rows>, FormatError> {
-    let mut builder = RowsBuilder::new();
-    let flow = Chunk::parse(object)?.read(part.times.0.0..part.times.1.0, |entry| {
-        let pairs = entry.metadata.iter().map(|(_, value)| value.len() as u64 + PAIR_OVERHEAD_BYTES);
-        usage.memory += entry.line.len() as u64 + pairs.sum::<u64>() + ROW_OVERHEAD_BYTES;
-        if usage.memory > usage.memory_max {
-            return ControlFlow::Break(());
-        }
-        usage.rows += 1;
-        builder.push(labels, Timestamp(entry.timestamp), usage.rows, entry.line, entry.metadata.iter().copied());
-        ControlFlow::Continue(())
-    })?;
-    Ok(flow.is_continue().then(|| order_like_loki(labels, builder.finish())))
-}
-
-/// Permutes the arrival numbers of rows with equal timestamps into the order in which Loki returns them: by the text of
-/// labels and metadata together, then as written.
-fn order_like_loki(labels: &Labels, mut rows: Rows) -> Rows {
-    if rows.metadata.is_empty() {
-        return rows;
-    }
-    let (mut start, metadata) = (0, &rows.metadata);
-    let text = |row: &usize| {
-        let values: Vec<_> = metadata.row(*row).map(|(name, value)| (name, String::from_utf8_lossy(value))).collect();
-        Labels::from_pairs(labels.iter().chain(values.iter().map(|(name, value)| (*name, &**value)))).to_string()
-    };
-    for equal_times in rows.timestamps.chunk_by(|a, b| a == b) {
-        let group = start..start + equal_times.len();
-        if group.clone().skip(1).any(|row| !metadata.row(row).eq(metadata.row(start))) {
-            let mut order: Vec<usize> = group.clone().collect();
-            order.sort_by_cached_key(text);
-            for (arrival, row) in (rows.arrivals[start]..).zip(order) {
-                rows.arrivals[row] = arrival;
-            }
-        }
-        start = group.end;
-    }
-    rows
 }
 
 /// Loki's delete requests and Skald's finished ones, as far as they overlap the window.
