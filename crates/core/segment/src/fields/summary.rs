@@ -3,7 +3,7 @@
 //! A *feature* is the hash of a shape, or of a key with one of its dictionary values. Features are comparable across
 //! pages, so the heads show which pages contain something new.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use skald_model::Labels;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -20,6 +20,23 @@ use crate::error::Fault;
 impl PageHead<'_> {
     fn shape_feature(&self, code: usize) -> Option<u64> {
         Some(xxh3_64(self.fields.shapes.shapes.written(self.shapes[code]?)))
+    }
+
+    /// Returns the field of each slot of the shape with this `code`, or `None` if the sink needs such lines whole.
+    fn slot_fields(&self, code: usize, labels: &Labels, sink: &mut dyn ValueSink) -> Option<Arc<[Option<u32>]>> {
+        let shape = self.shape(code)?;
+        let texts = (0..shape.slots.len()).map(|slot| shape.before(slot)).chain([shape.after()]);
+        sink.slots(labels, shape.kind, &texts.collect::<Vec<_>>())
+    }
+
+    /// Returns the values of a column if the head lists them.
+    fn listed(&self, column: usize) -> Option<impl Iterator<Item = &[u8]>> {
+        let texts = match &self.columns[column] {
+            ColumnHead::Constant(text) => std::slice::from_ref(text),
+            ColumnHead::Dictionary { texts, .. } => texts,
+            _ => return None,
+        };
+        Some(texts.iter().map(|text| text.of(self.fields.head)))
     }
 
     /// Returns the features of each column: one per dictionary code, or one for the common prefix and suffix.
@@ -55,6 +72,27 @@ impl PageFields<'_> {
         // Whole lines have rare shapes that the head does not list, so the page counts as unique.
         shapes.extend((!head.slot_columns[0].is_empty()).then(|| xxh3_64(self.head)));
         Some((shapes, head.value_features().concat()))
+    }
+
+    /// Feeds `sink` the values that the head lists, for the columns that are one field in all of `streams`.
+    pub(crate) fn listed_values(self, data_len: usize, streams: &[&Labels], sink: &mut dyn ValueSink) -> Option<()> {
+        let head = PageHead::read(self, data_len)?;
+        let mut fields: Vec<Option<Option<u32>>> = vec![None; head.columns.len()];
+        for (code, columns) in head.slot_columns.iter().enumerate() {
+            for labels in streams {
+                let named = head.slot_fields(code, labels, sink);
+                for (slot, &column) in columns.iter().enumerate() {
+                    let field = named.as_ref().and_then(|named| *named.get(slot)?);
+                    fields[column] = Some(field.filter(|_| fields[column].is_none_or(|known| known == field)));
+                }
+            }
+        }
+        for (column, field) in fields.into_iter().enumerate() {
+            if let Some((field, values)) = field.flatten().zip(head.listed(column)) {
+                values.for_each(|value| _ = sink.value(field, value));
+            }
+        }
+        Some(())
     }
 }
 
@@ -103,10 +141,7 @@ impl OpenPage<'_> {
         let mut fields: Vec<Vec<(usize, u32)>> = vec![Vec::new(); self.columns.len()];
         let (mut is_named, mut required) = (vec![false; self.head.shapes.len()], Vec::new());
         for code in self.codes_of(selection) {
-            let named = self.head.shape(code).and_then(|shape| {
-                let texts = (0..shape.slots.len()).map(|slot| shape.before(slot)).chain([shape.after()]);
-                sink.slots(labels, shape.kind, &texts.collect::<Vec<_>>())
-            });
+            let named = self.head.slot_fields(code, labels, sink);
             is_named[code] = named.is_some();
             let mut columns = Vec::new();
             for (&column, field) in self.head.slot_columns[code].iter().zip(named.as_deref().unwrap_or_default()) {
@@ -141,12 +176,8 @@ impl OpenPage<'_> {
     fn emit_from_head(&self, column: usize, fields: &[(usize, u32)], sink: &mut dyn ValueSink) -> bool {
         let Some(&(_, field)) = fields.first() else { return false };
         let rows: usize = fields.iter().filter(|user| user.1 == field).map(|user| self.code_rows[user.0]).sum();
-        let texts = match &self.head.columns[column] {
-            ColumnHead::Constant(text) => std::slice::from_ref(text),
-            ColumnHead::Dictionary { texts, .. } => texts,
-            _ => return false,
-        };
-        rows == self.column_rows[column] && texts.iter().all(|text| sink.value(field, text.of(self.head.fields.head)))
+        rows == self.column_rows[column]
+            && self.head.listed(column).is_some_and(|mut values| values.all(|value| sink.value(field, value)))
     }
 
     /// Groups `cells` by the field that `fields` assigns to the code of their row.

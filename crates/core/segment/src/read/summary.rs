@@ -33,6 +33,23 @@ impl PageRead {
         shapes.extend(self.chunks.iter().filter_map(|planned| Some(xxh3_64(planned.key.as_ref()?.as_bytes()))));
         PageFeatures { shapes, values }
     }
+
+    /// Feeds `sink` the values that the page's head lists, if all its rows are selected. Needs no fetch.
+    pub fn listed_values(&self, sink: &mut dyn ValueSink) {
+        let selected: usize = self.selection.iter().map(|(_, rows)| rows.len()).sum();
+        if selected < self.rows
+            || !self.tests.is_empty()
+            || !self.times.contains(self.span.0, self.span.1.saturating_add(1))
+        {
+            return;
+        }
+        // Only the names of labels affect the names of fields.
+        let by_names = self.selection.iter().map(|(labels, _)| (labels.iter().map(|(name, _)| name).collect(), labels));
+        let streams: Vec<&Labels> = by_names.collect::<BTreeMap<Vec<&str>, _>>().into_values().collect();
+        if let Some((fields, planned)) = self.fields.as_ref().zip(self.chunk(Column::Fields)) {
+            fields.page().listed_values(planned.chunk.stored_len as usize, &streams, sink);
+        }
+    }
 }
 
 impl ColumnPage<'_> {
