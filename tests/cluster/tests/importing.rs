@@ -158,39 +158,66 @@ async fn lines_pushed_before_or_after_their_import_appear_once() -> Result<()> {
     let (url, start) = (format!("http://{address}:3100"), (now() / DAY_NS - 2) * DAY_NS);
     let mut command = Command::new(Binaries::locate()?.all_in_one());
     command.args([&format!("-server.http_listen_address={address}"), "-ingester.wal.disk_full_threshold=1"]);
+    let rules = r"[{name: a, action: rename, from: ns, to: namespace}, {name: b, action: replace, regex: 'pin=\d+'}]";
+    command.args([&format!("-limits_config.ingestion_rules={rules}"), "-limits_config.demote_labels.names=pod"]);
+    let config = format!("common: {{path_prefix: data}}\nlimits_config: {{ingestion_rules: {rules}}}");
+    fs::write(folder.path().join("skald.yaml"), config)?;
     let mut skald = Started::new(command.current_dir(&folder))?;
     skald.printed("Ctrl-C").await?;
 
-    // Only Loki splits the stream, only Skald names its service, and they detect different levels.
-    let lines: Vec<_> = (0..30).map(|n| Line { timestamp: start + n, text: format!("level=notice n={n}") }).collect();
+    // Only Loki splits the stream, and the servers detect different levels. Only Skald names the service, renames a
+    // label, demotes another and replaces a secret.
+    let with = |secret: &str| {
+        Vec::from_iter((0..30).map(|n| Line { timestamp: start + n, text: format!("level=notice n={n} {secret}") }))
+    };
+    let (labels, lines) = ([("app", "a"), ("ns", "shop"), ("pod", "1")], with("pin=1234"));
+    let expected = [&lines[..10], &with("<redacted>")[10..]].concat();
     let entry = |line: &Line| Entry::new(line.timestamp, line.text.clone()).with("detected_level", "unknown");
     let mut bucket = Bucket::new(Format::v13(Store::Filesystem));
-    bucket.chunk("fake", &[("__stream_shard__", "1"), ("app", "a")], &lines.iter().map(entry).collect::<Vec<_>>());
+    bucket.chunk(
+        "fake",
+        &[&[("__stream_shard__", "1")], &labels[..]].concat(),
+        &lines.iter().map(entry).collect::<Vec<_>>(),
+    );
     bucket.index(false);
     bucket.write_to(&folder.path().join("loki/chunks"));
     fs::write(folder.path().join("loki.yaml"), format!("common: {{path_prefix: loki}}\n{}", bucket.schema_config()))?;
     let client = Client::new(vec![url.clone()], vec![url.clone()], "fake")?;
-    ensure!(client.push(&[("app", "a")], &lines[10..], 100).await?, "the push is rejected");
+    ensure!(client.push(&labels, &lines[10..], 100).await?, "the push is rejected");
 
-    let text = output(&mut import(folder.path(), &["--addr", &url])?).await?;
+    let text = output(&mut import(folder.path(), &["--addr", &url, "--config.file=skald.yaml"])?).await?;
     ensure!(text.contains("Lines imported: 10.") && text.contains("20 already in Skald"), "{text}");
     skald.interrupt().await?;
     // A new process sees the import at once.
     let mut skald = Started::new(&mut command)?;
     skald.printed("Ctrl-C").await?;
-    let found = client.lines(r#"{app="a"}"#, start, now(), 100).await?;
-    ensure!(found == lines, "{found:?}");
+    let check = async |when: &str| {
+        let found = client.lines(r#"{app="a"}"#, start, now(), 100).await?;
+        let parameters = [("query", r#"sum(count_over_time({app="a"}[4d]))"#)];
+        let counted = client.json("/loki/api/v1/query", &parameters).await?["data"]["result"][0]["value"][1].clone();
+        ensure!(found == expected && counted == "30", "{when}: {counted} counted, {found:?}");
+        Ok(())
+    };
+    check("after the import").await?;
 
     // An agent that was behind delivers the rest.
-    ensure!(client.push(&[("app", "a")], &lines[..10], 100).await?, "the push is rejected");
+    ensure!(client.push(&labels, &lines[..10], 100).await?, "the push is rejected");
+    check("in memory").await?;
+    skald.interrupt().await?;
+    let mut skald = Started::new(&mut command)?;
+    skald.printed("Ctrl-C").await?;
+    check("after a restart").await?;
     ensure!(client.get("/flush", &[]).await?.0 == 204, "the flush is refused");
-    let once = async {
-        while client.lines(r#"{app="a"}"#, start, now(), 100).await? != lines {
+    let dropped = async {
+        let stats = [("query", r#"{app="a"}"#), ("since", "96h")];
+        while client.json("/loki/api/v1/index/stats", &stats).await?["entries"] != 30 {
+            check("before the fold").await?;
             client.push_body_to("/compactor/run", Vec::new(), "text/plain").await?;
         }
         anyhow::Ok(())
     };
-    timeout(TIMEOUT, once).await.context("the late lines stay doubled")??;
+    timeout(TIMEOUT, dropped).await.context("the late lines stay stored twice")??;
+    check("after the fold").await?;
     skald.interrupt().await
 }
 

@@ -1,6 +1,7 @@
 //! Decisions about pushed lines before they are stored: ingestion rules, label demotion and the pacing of backlog.
 //!
 //! - [`Rules`]: a tenant's compiled rules. Each has a [`Selector`] and an [`Action`].
+//! - [`Replay`]: the effect of rules on rows that bypassed them.
 //! - [`LineId`], [`Throttle`]: sampling and throttling that keep the same lines when a push is retried.
 //! - [`Demotion`]: the labels that become structured metadata. [`Cardinality`] finds those with many values.
 //! - [`BacklogQueues`]: how long a push of old lines waits.
@@ -10,9 +11,11 @@
 mod backlog;
 mod cardinality;
 mod demotion;
+mod labels;
 mod line_id;
 mod recent;
 mod replace;
+mod replay;
 mod rules;
 mod selector;
 mod throttle;
@@ -20,8 +23,10 @@ mod throttle;
 pub use backlog::{Backlog, BacklogQueues, Deferral, Reservation};
 pub use cardinality::Cardinality;
 pub use demotion::Demotion;
+pub use labels::{relabel, with_service_name};
 pub use line_id::LineId;
 pub use replace::{GrowthError, Replacer};
+pub use replay::{Replay, ReplayedRow};
 pub use rules::{Action, Rule, Rules};
 pub use selector::Selector;
 pub use throttle::{Repeats, Throttle};

@@ -69,6 +69,11 @@ impl Rules {
         }
         if problems.is_empty() { Ok(Self(compiled)) } else { Err(problems) }
     }
+
+    /// Returns whether a rule changes rows, instead of only dropping some.
+    pub fn change_rows(&self) -> bool {
+        self.iter().any(|rule| rule.action.changes_rows())
+    }
 }
 
 impl Deref for Rules {
@@ -98,6 +103,10 @@ impl Rule {
 }
 
 impl Action {
+    pub(crate) fn changes_rows(&self) -> bool {
+        matches!(self, Self::Replace(_) | Self::Rename { .. } | Self::Relabel(_))
+    }
+
     fn compile(rule: &IngestionRule) -> Result<Self, String> {
         match rule.action {
             // An omitted selector must not discard everything that a tenant sends.

@@ -13,7 +13,7 @@
 //! - [`FieldReader`], [`LineShape`]: the fields of lines that a query reads, where these are stored as columns.
 //! - [`StreamRange`]: a range of streams, used to shard large queries.
 //! - [`Writer`], [`CommitVector`]: positions in the ingesters' logs, which readers and the catalog exchange.
-//! - [`imported`]: how a pushed row is recognised as the copy of one from Loki.
+//! - [`imported`]: the marks of rows and sections that were imported from Loki.
 //!
 //! Not here: matchers (they belong to LogQL), on-disk layouts (they belong to `segment`, `wal`, `catalog`).
 

@@ -28,6 +28,7 @@ use std::{
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_catalog::{Catalog, Entry};
+use skald_copies::{Identity, Origin};
 use skald_memory::{Memory, Part, Share};
 use skald_model::{TenantId, Timestamp};
 use skald_retention::{Keep, Retention, Visible};
@@ -42,7 +43,7 @@ use self::{
     reader::Reader,
     rows::{RowCounts, merge_into, merge_to_vec, write_new},
     slices::StreamSize,
-    stored::{Likeness, without_stored},
+    stored::without_stored,
 };
 use crate::{
     config::CompactorConfig,
@@ -145,7 +146,8 @@ impl Rewriter {
             let tenant = &group.key.tenant;
             let retention = retentions.entry(tenant.clone()).or_insert_with(|| rules.retention(tenant));
             let (visible, numbers) = rules.visible(tenant, retention, group.time_range())?;
-            let visible = rewrite_group(reader, &group, retention, visible, &mut packs, &mut rows).await?;
+            let identity = self.identity(&group).await?;
+            let visible = rewrite_group(reader, &group, (retention, &identity), visible, &mut packs, &mut rows).await?;
             for (number, deletion) in numbers.into_iter().zip(visible.deletions()) {
                 removed.add(number, group.inputs.len() as u64, deletion.marked());
             }
@@ -158,12 +160,21 @@ impl Rewriter {
         }
         Ok(Rewritten { entries, bytes, rows, removed })
     }
+
+    /// Compiles the rule for comparing the rows of `group` with imported ones, if there are any.
+    async fn identity(&self, group: &Group) -> Result<Identity, CompactError> {
+        if group.imported.is_empty() {
+            return Ok(Identity::default());
+        }
+        let limits = (self.settings.limits)(&group.key.tenant);
+        blocking(move || Identity::new(&limits)).await.map_err(CompactError::from_blocking)
+    }
 }
 
 async fn rewrite_group(
     reader: &Reader,
     group: &Group,
-    retention: &Retention,
+    (retention, identity): (&Retention, &Identity),
     mut visible: Visible,
     packs: &mut Packs,
     rows: &mut RowCounts,
@@ -193,8 +204,8 @@ async fn rewrite_group(
             } else {
                 let (merged, counts, returned) =
                     blocking(move || merge_to_vec(pages, visible)).await.map_err(CompactError::from_blocking)??;
-                let new = without_stored(reader, &group.existing, Likeness::Exact, merged).await?;
-                let new = without_stored(reader, &group.imported, Likeness::Imported, new).await?;
+                let new = without_stored(reader, &group.existing, Origin::Any, merged).await?;
+                let new = without_stored(reader, &group.imported, Origin::Pushed(identity.clone()), new).await?;
                 let write = move || write_new(&new, writer, counts);
                 let (writer, counts) = blocking(write).await.map_err(CompactError::from_blocking)??;
                 (writer, counts, returned)

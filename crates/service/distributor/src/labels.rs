@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use skald_ingestion::Demotion;
+use skald_ingestion::{Demotion, with_service_name};
 use skald_limits::Limits;
 use skald_model::{Labels, LabelsBuilder, SERVICE_NAME_LABEL, is_label_name};
 use smallvec::SmallVec;
@@ -11,9 +11,6 @@ use crate::{
     excerpt,
     rejection::{Reason, Rejection},
 };
-
-/// Value of `service_name` for streams that have no service label.
-const UNKNOWN_SERVICE: &str = "unknown_service";
 
 /// Label that distinguishes the shards of a hot stream.
 pub(crate) const STREAM_SHARD_LABEL: &str = "__stream_shard__";
@@ -39,19 +36,6 @@ pub(crate) fn admit(
     }
     check(pairs, builder, limits)?;
     Ok(with_service_name(builder, limits))
-}
-
-/// Builds the labels in `builder`, with a `service_name` derived from them if there is none.
-pub(crate) fn with_service_name(builder: &mut LabelsBuilder, limits: &Limits) -> Labels {
-    let discover = &limits.discover_service_name;
-    if !discover.is_empty() && builder.get(SERVICE_NAME_LABEL).is_none() {
-        // A value that is too long may be demoted, but `service_name` may not.
-        let usable =
-            |name: &String| builder.get(name).filter(|value| !exceeds(value.len(), limits.max_label_value_length));
-        let service = discover.iter().find_map(usable).unwrap_or(UNKNOWN_SERVICE).to_owned();
-        builder.push(SERVICE_NAME_LABEL, &service);
-    }
-    builder.build()
 }
 
 /// Checks `pairs`, which are also in `builder`. A label set is built only when an error text may need it.

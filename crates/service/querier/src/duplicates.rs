@@ -8,11 +8,11 @@ use std::collections::HashMap;
 
 use skald_model::{Labels, Stretch, TimeSet, Timestamp};
 
-use crate::section::Selected;
+use crate::{imports::Imports, section::Selected};
 
 /// Returns the times at which rows of the selected streams may have duplicates. `memory` covers the rows of ingesters,
 /// which may duplicate any others.
-pub(crate) fn possible_times(sections: &[Selected], memory: &TimeSet) -> TimeSet {
+pub(crate) fn possible_times(sections: &[Selected], memory: &TimeSet, imports: &Imports) -> TimeSet {
     let mut by_stream: HashMap<&Labels, Vec<(Stretch, usize)>> = HashMap::new();
     for (i, (section, overlaps)) in sections.iter().zip(overlapping(sections)).enumerate() {
         if !overlaps {
@@ -22,7 +22,7 @@ pub(crate) fn possible_times(sections: &[Selected], memory: &TimeSet) -> TimeSet
             by_stream.entry(&stream.labels).or_default().push(((stream.tmin, after(stream.tmax)), i));
         }
     }
-    let mut found: Vec<Stretch> = memory.stretches().to_vec();
+    let mut found: Vec<Stretch> = [memory.stretches(), imports.times(sections).stretches()].concat();
     for mut rows in by_stream.into_values().filter(|rows| rows.len() > 1) {
         rows.sort_unstable();
         for (i, (a, of_a)) in rows.iter().enumerate() {

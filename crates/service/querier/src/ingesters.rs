@@ -49,7 +49,7 @@ pub(crate) struct IngesterRows {
 
 impl IngesterRows {
     /// Returns whether the ingester has no rows. Reads messages until the first row or the end of the stream.
-    pub(crate) async fn is_empty(&mut self) -> Result<bool, RpcError> {
+    async fn is_empty(&mut self) -> Result<bool, RpcError> {
         while self.first.rows.is_empty() {
             match self.rest.next().await {
                 Some(part) => self.first = part?,
@@ -57,6 +57,30 @@ impl IngesterRows {
             }
         }
         Ok(false)
+    }
+}
+
+/// The ingesters that have rows for a request.
+pub(crate) struct InMemory {
+    /// Their ids and rows.
+    pub(crate) rows: Vec<(String, IngesterRows)>,
+    /// Time ranges that contain all these rows.
+    pub(crate) times: TimeSet,
+}
+
+impl InMemory {
+    /// Picks the `responses` with rows. `range` is the time range of the request.
+    pub(crate) async fn of(responses: Vec<(Arc<Instance>, IngesterRows)>, range: &TimeSet) -> Result<Self, Failure> {
+        let (mut with_rows, mut times) = (Vec::new(), Vec::new());
+        for (instance, mut rows) in responses {
+            let id = instance.id.clone();
+            if !rows.is_empty().await.map_err(|e| Failure::IngesterLost { id: id.clone(), reason: e.to_string() })? {
+                // Older ingesters do not report the times of their rows.
+                times.extend_from_slice(if rows.times.is_empty() { range } else { &rows.times }.stretches());
+                with_rows.push((id, rows));
+            }
+        }
+        Ok(Self { rows: with_rows, times: TimeSet::union(times) })
     }
 }
 

@@ -10,6 +10,7 @@
 //! - `section` loads indexes, `prune` excludes pages, and `source` streams the others, all through the caches in
 //!   `fetch`.
 //! - `duplicates`, `counts` and `time_spans` plan the reading (pure).
+//! - `imports` hides pushed rows whose lines were also imported from Loki.
 //!
 //! `tail` serves live tails.
 //!
@@ -31,6 +32,7 @@ mod error;
 mod exec;
 mod executor;
 mod fetch;
+mod imports;
 mod ingesters;
 mod metrics;
 mod prune;

@@ -7,6 +7,7 @@ mod demoted;
 mod fakes;
 mod fields;
 mod hidden;
+mod imports;
 mod live;
 mod surveys;
 mod tail_ends;

@@ -110,7 +110,7 @@ pub struct Destination {
     pub catalog: Catalog,
     /// Its ingesters. `None`: their flushes are not awaited.
     pub ingesters: Option<Arc<dyn Ingesters>>,
-    /// Its tenants' limits, for retention, compression and the age of pushed rows.
+    /// Its tenants' limits, for retention, compression, ingestion rules and the age of pushed rows.
     pub limits: LimitsTable,
     /// `compactor.retention_enabled`.
     pub retention_enabled: bool,

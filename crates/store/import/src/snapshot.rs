@@ -7,6 +7,7 @@ use std::{
 
 use futures::{StreamExt, TryStreamExt, stream};
 use skald_catalog::{Catalog, Content, DeleteRequest, Entry, LogObject, MergePolicy, keys};
+use skald_copies::Identity;
 use skald_model::{CommitVector, Stretch, TenantId, Timestamp, Writer};
 use skald_retention::Retention;
 use skald_segment::{Level, SectionKey};
@@ -34,6 +35,8 @@ pub(crate) struct Target {
     pub(crate) shared_run: Option<u128>,
     /// The snapshot's sections that overlap the window. New rows are compared with them.
     pub(crate) existing: Vec<Entry>,
+    /// The rule for comparing with pushed rows.
+    pub(crate) identity: Identity,
     /// The log positions of the tenant's day that the snapshot covers.
     pub(crate) compared: Arc<CommitVector>,
     /// Skald's finished delete requests that overlap the window. Nothing else would remove their rows any more.
@@ -96,6 +99,7 @@ impl Snapshot {
         let (compared, retention) = (Arc::new(compared), context.skald_retention(tenant)?);
         let pending = root.deletes.iter().filter(|request| request.tenant == *tenant && request.is_pending());
         let deletes_applied = pending.map(|request| request.number - 1).min().unwrap_or(root.generation);
+        let identity = Identity::new(context.destination.limits.for_tenant(tenant));
 
         let target = |number: i64| {
             let from = start.saturating_add(number * window_ns);
@@ -108,8 +112,9 @@ impl Snapshot {
             let shared_run = (share_runs && is_settled(to))
                 .then(|| largest_run(&existing, &key).unwrap_or_else(|| context.new_id()));
             let (compared, retention, finished_deletes) = (compared.clone(), retention.clone(), Vec::new());
+            let identity = identity.clone();
             let mut target =
-                Target { key, shared_run, existing, compared, finished_deletes, deletes_applied, retention };
+                Target { key, shared_run, existing, identity, compared, finished_deletes, deletes_applied, retention };
             target.finished_deletes =
                 root.deletes.iter().filter(|request| target.must_apply(request)).cloned().collect();
             Arc::new(target)

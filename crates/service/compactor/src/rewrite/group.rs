@@ -3,12 +3,8 @@
 use std::sync::Arc;
 
 use skald_catalog::{Content, Entry};
-use skald_model::{CommitVector, Timestamp, Writer, imported};
+use skald_model::{CommitVector, Timestamp, imported};
 use skald_segment::{Level, SectionEntry, SectionKey};
-
-/// The source of sections that were compared with imported ones. That may remove rows which queries have counted, and
-/// only a change of sources invalidates their cached results.
-const COMPARED_SOURCE: &str = "compared-with-import";
 
 /// One section to read.
 #[derive(Clone, Debug)]
@@ -61,12 +57,12 @@ impl Group {
 
     /// Makes the rewrite drop the pushed rows that an import has already brought into `content`.
     pub(crate) fn compared_with_imports(self, content: &Content) -> Self {
-        if self.sources().iter().all(|(writer, _)| imported::is_source(writer)) {
+        if !imported::has_pushed(&self.sources()) {
             return self;
         }
         let (from, through) = self.time_range();
         let overlapping = content.find(&self.key.tenant, from..through.saturating_add(1));
-        let is_imported = |entry: &&Entry| entry.section.sources.iter().any(|(writer, _)| imported::is_source(writer));
+        let is_imported = |entry: &&Entry| imported::has_imported(&entry.section.sources);
         let imported = overlapping.filter(is_imported).cloned().map(Input::from).collect();
         Self { imported, generation: content.root().generation, ..self }
     }
@@ -82,7 +78,7 @@ impl Group {
         let mut sources = CommitVector::new();
         self.inputs.iter().for_each(|input| sources.merge(&input.section.sources));
         if !self.imported.is_empty() {
-            sources.raise(&Writer::new(COMPARED_SOURCE).expect("a valid name"), self.generation);
+            sources.raise(&imported::compared_source(), self.generation);
         }
         sources
     }

@@ -52,16 +52,11 @@ async fn a_pushed_copy_of_an_imported_row_is_dropped() {
     // (imported, pushed, whether they are one line)
     let cases = [
         ("a - 5 x detected_level=unknown", "a - 5 x detected_level=info", true),
-        ("a - 5 x -", "a - 5 x detected_level=info", true),
-        ("a __stream_shard__=3 5 x -", "a - 5 x -", true),
         ("a __time_shard__=0_9 5 x -", "a __stream_shard__=1 5 x -", true),
         ("a - 5 x -", "a service_name=a 5 x -", true),
-        ("a service_name=a 5 x trace.id=1", "a service_name=a 5 x trace_id=1", true),
-        ("a service_name=b 5 x -", "a service_name=a 5 x -", false),
+        ("a pod=1 5 x -", "a pod=__demoted__ 5 x pod=1", true),
         ("a - 5 x -", "a pod=1 5 x -", false),
-        ("a - 5 x -", "a - 6 x detected_level=info", false),
         ("a - 5 x -", "a - 5 y -", false),
-        ("a - 5 x trace_id=1", "a - 5 x trace_id=2", false),
     ];
     for (from_loki, pushed, is_copy) in cases {
         // An import that is committed after the fold is noticed by the next merge.

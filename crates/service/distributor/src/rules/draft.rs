@@ -3,11 +3,9 @@
 use std::borrow::Cow;
 
 use skald_http_formats::push::{Pair, PushEntry, PushStream};
-use skald_ingestion::{LineId, Rule};
+use skald_ingestion::{LineId, Rule, with_service_name};
 use skald_limits::Limits;
 use skald_model::{Labels, LabelsBuilder};
-
-use crate::labels;
 
 /// A changeable copy of a stream that borrows the original's lines and values.
 pub(super) struct Draft<'a> {
@@ -77,7 +75,7 @@ impl<'a> Draft<'a> {
 fn label_set(pairs: &[Pair<'_>], limits: &Limits) -> Labels {
     let mut builder = LabelsBuilder::new();
     pairs.iter().for_each(|(name, value)| builder.push(name, value));
-    labels::with_service_name(&mut builder, limits)
+    with_service_name(&mut builder, limits)
 }
 
 fn remove<T>(items: &mut Vec<T>, indexes: &[usize]) {

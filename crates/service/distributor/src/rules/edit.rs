@@ -1,6 +1,6 @@
 //! The actions that change a stream. Each returns the number of lines that it changed.
 
-use std::{borrow::Cow, collections::BTreeMap, ops::Range};
+use std::{borrow::Cow, ops::Range};
 
 use skald_http_formats::push::{PushEntry, stored_name};
 use skald_ingestion::{GrowthError, Replacer};
@@ -8,9 +8,6 @@ use skald_limits::Relabeling;
 use skald_model::SERVICE_NAME_LABEL;
 
 use super::draft::Draft;
-
-/// Prometheus' prefix for labels that only carry a value from one relabelling step to the next.
-const TEMPORARY_PREFIX: &str = "__tmp";
 
 /// The text that rules have written for one push.
 pub(super) struct Written {
@@ -102,17 +99,8 @@ pub(super) fn rename(draft: &mut Draft<'_>, from: &str, to: &str, written: &mut 
 
 /// Relabels the stream. Returns `None` if a step drops it or no label is left.
 pub(super) fn relabel(draft: &mut Draft<'_>, relabeling: &Relabeling, written: &mut Written) -> Option<u64> {
-    let mut labels: BTreeMap<_, _> = draft.labels.iter().map(|(n, v)| (n.to_owned(), v.to_owned())).collect();
-    relabeling.apply(&mut labels).then_some(())?;
-    // Steps can read a derived `service_name`. Unless they set another, it is derived again from the new labels.
     let is_derived = !draft.stream.labels.iter().any(|(name, value)| name == SERVICE_NAME_LABEL && !value.is_empty());
-    let derived = draft.labels.get(SERVICE_NAME_LABEL).filter(|_| is_derived && labels.len() > 1);
-    labels.retain(|name, value| {
-        !name.starts_with(TEMPORARY_PREFIX) && (name != SERVICE_NAME_LABEL || derived != Some(value.as_str()))
-    });
-    if labels.is_empty() {
-        return None;
-    }
+    let labels = skald_ingestion::relabel(relabeling, &draft.labels, is_derived)?;
     let before = draft.labels.clone();
     draft.stream.labels = labels.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
     draft.update_labels();

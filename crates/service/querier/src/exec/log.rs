@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 use skald_logql::{LogEvaluator, LogExpr, LogParams};
-use skald_model::{Direction, Rows, Timestamp};
+use skald_model::{Direction, Rows, TimeSet, Timestamp};
 use skald_retention::Visible;
 use skald_server::TimeSlice;
 use skald_wire::{pb, task::LogTask};
@@ -30,6 +30,7 @@ use crate::{
     cpu::on_thread,
     duplicates::after,
     error::Failure,
+    imports::Imports,
     ingesters::IngesterRows,
     prune::PageFilter,
     section::{self, Listed},
@@ -44,6 +45,14 @@ use read::Evaluation;
 
 /// Largest limit for which timestamps move the horizon before lines are decoded. These timestamps are kept twice.
 const EARLY_BOUND_ROWS_MAX: u64 = 10_000;
+
+/// The response of one ingester.
+struct Sent {
+    /// Its rows, without the copies of imported ones.
+    parts: Vec<Rows>,
+    /// Number of rows that it sent.
+    rows: usize,
+}
 
 /// Runs a log task.
 ///
@@ -67,6 +76,9 @@ pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutc
         sent.push(collect_rows(attempt, &instance.id, rows).await?);
     }
     let listed = section::entries(attempt.view(range, &expr.matchers, &responses.need).await?.sections)?;
+    let memory_times = sent.iter().flatten().filter_map(Rows::time_range).map(|(first, last)| (first, after(last)));
+    let imports = Imports::load(attempt, &listed, &TimeSet::union(memory_times)).await?;
+    let sent = without_copies(attempt, &imports, sent).await?;
     let params = LogParams {
         start: Timestamp(range.0),
         end: Timestamp(range.1),
@@ -77,7 +89,7 @@ pub(crate) async fn log(attempt: &Attempt, task: &LogTask) -> Result<pb::LogOutc
     let steps = spans_with_sections(&expr, range, listed, task.direction);
     let (owned_attempt, limit, bytes_max) = (attempt.clone(), task.limit, task.bytes_max);
     let compile = move |time_slice: &TimeSlice| {
-        compile(owned_attempt, expr, params, (limit, bytes_max), sent, visible, time_slice)
+        compile(owned_attempt, expr, params, (limit, bytes_max), (sent, imports), visible, time_slice)
     };
     let (query, mut evaluation) = on_thread(&attempt.workers, compile).await?;
     for (span, listed) in steps {
@@ -107,16 +119,14 @@ fn compile(
     expr: Arc<LogExpr>,
     params: LogParams,
     (limit, bytes_max): (u64, u64),
-    sent: Vec<Vec<Rows>>,
+    (sent, imports): (Vec<Sent>, Imports),
     mut visible: Visible,
     time_slice: &TimeSlice,
 ) -> Result<(Arc<Query>, Evaluation), Failure> {
     let mut in_memory = Vec::with_capacity(sent.len());
-    for parts in sent {
+    for Sent { parts, rows: sent } in sent {
         time_slice.check()?;
-        let rows: Rows = parts.into_iter().collect();
-        let sent = rows.len();
-        let rows = visible.keep(rows)?;
+        let rows = visible.keep(parts.into_iter().collect())?;
         // The limit may have cut off visible rows in favour of hidden ones.
         if rows.len() < sent && !attempt.unlimited && sent as u64 >= limit {
             return Err(Failure::Hidden);
@@ -136,6 +146,7 @@ fn compile(
         limit,
         bytes_max,
         in_memory,
+        imports,
         horizon: Horizon::new(params.direction, params.limit),
         may_bound_early,
     };
@@ -171,6 +182,21 @@ async fn collect_rows(attempt: &Attempt, id: &str, rows: IngesterRows) -> Result
         parts.push(part);
     }
     Ok(parts)
+}
+
+/// Drops the copies of imported rows from the `responses` of ingesters.
+async fn without_copies(attempt: &Attempt, imports: &Imports, responses: Vec<Vec<Rows>>) -> Result<Vec<Sent>, Failure> {
+    let mut sent = Vec::with_capacity(responses.len());
+    for mut parts in responses {
+        let rows = parts.iter().map(Rows::len).sum();
+        if !imports.is_empty() {
+            for part in &mut parts {
+                *part = imports.without_copies(attempt, std::mem::take(part)).await?;
+            }
+        }
+        sent.push(Sent { parts, rows });
+    }
+    Ok(sent)
 }
 
 /// Divides the range into spans that are read in sequence, each with its sections.

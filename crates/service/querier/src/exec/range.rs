@@ -24,7 +24,8 @@ use crate::{
     cpu::on_thread,
     duplicates,
     error::Failure,
-    ingesters::IngesterRows,
+    imports::Imports,
+    ingesters::{InMemory, IngesterRows},
     prune::{self, Part, parts},
     section::{self, Selected},
     source::{Chain, Content, Fetching, Source},
@@ -57,11 +58,20 @@ pub(super) async fn read(
     scan.need.from = from;
     scan.deleted_by_line = visible.needs_lines(from, to);
     scan.deleted_by_metadata = visible.needs_metadata(from, to);
-    let responses = attempt.ingester_rows(&scan.request(attempt)).await?;
-    let matchers = &scan.need.selector.matchers;
-    let listed = attempt.view((from.0, to.0), matchers, &responses.need).await?.sections;
-    let considered = listed.len();
-    let listed = section::entries(listed)?;
+    let range = TimeSet::union([(from, to)]);
+    let (in_memory, listed, imports) = loop {
+        let (responses, requested) = (attempt.ingester_rows(&scan.request(attempt)).await?, scan.compared());
+        let view = attempt.view((from.0, to.0), &scan.need.selector.matchers, &responses.need).await?;
+        let (in_memory, listed) =
+            (InMemory::of(responses.by_ingester, &range).await?, section::entries(view.sections)?);
+        let imports = Imports::load(attempt, &listed, &in_memory.times).await?;
+        // Only the view shows that stubs are not enough, so ingesters may have to be asked a second time.
+        scan.meets_imports |= !imports.is_empty();
+        if scan.compared() == requested || in_memory.rows.is_empty() {
+            break (in_memory, listed, imports);
+        }
+    };
+    let (matchers, considered) = (&scan.need.selector.matchers, listed.len());
     if task.divisible {
         section::check_index_size(&listed, matchers, &scan.streams)?;
     }
@@ -81,21 +91,10 @@ pub(super) async fn read(
     }
     section::count(&attempt.counters, considered, &sections);
 
-    let range = TimeSet::union([(from, to)]);
-    let (mut in_memory, mut memory_times) = (Vec::new(), Vec::new());
-    for (instance, mut rows) in responses.by_ingester {
-        let empty = rows.is_empty().await;
-        if !empty.map_err(|error| Failure::IngesterLost { id: instance.id.clone(), reason: error.to_string() })? {
-            // Older ingesters do not report the times of their rows.
-            let times = if rows.times.is_empty() { &range } else { &rows.times };
-            memory_times.extend_from_slice(times.stretches());
-            in_memory.push((instance.id.clone(), rows));
-        }
-    }
-    let all = sections.clone();
+    let InMemory { rows: in_memory, times: memory_times } = in_memory;
+    let (all, all_imports) = (sections.clone(), imports.clone());
     let plan = move |_: &TimeSlice| {
-        let memory_times = TimeSet::union(memory_times);
-        let duplicate_times = duplicates::possible_times(&all, &memory_times).intersection(&range);
+        let duplicate_times = duplicates::possible_times(&all, &memory_times, &all_imports).intersection(&range);
         // An ingester sends its rows stream by stream over the whole range, so they all need a single merge.
         let (with_memory, others): (Vec<_>, Vec<_>) = duplicate_times
             .stretches()
@@ -106,7 +105,7 @@ pub(super) async fn read(
     };
     let (unique_times, with_memory, merges) = on_thread(&attempt.workers, plan).await?;
 
-    let reader = Reader { attempt, scan };
+    let reader = Reader { attempt, scan, imports };
     let evaluator = reader.unique(&sections, &unique_times, evaluator).await?;
     let mut evaluator = reader.merged(&sections, &with_memory, in_memory, evaluator).await?;
     for times in merges {
@@ -119,6 +118,7 @@ pub(super) async fn read(
 struct Reader<'a> {
     attempt: &'a Attempt,
     scan: Arc<Scan>,
+    imports: Imports,
 }
 
 impl Reader<'_> {
@@ -208,7 +208,8 @@ impl Reader<'_> {
         in_memory: Vec<(String, IngesterRows)>,
         mut evaluator: MetricEvaluator,
     ) -> Result<MetricEvaluator, Failure> {
-        let mut fetching = Fetching::new(self.scan.compared(), &self.attempt.workers);
+        let mut fetching =
+            Fetching::new(self.scan.compared(), &self.attempt.workers).without_copies(self.attempt, &self.imports);
         let remaining =
             prune::pages(self.attempt, &self.scan.page_filter, parts(sections, times), &Columns::ALL).await?;
         let mut sources = fetching.sections(self.attempt, remaining);

@@ -34,6 +34,8 @@ pub(super) struct Scan {
     /// Whether delete requests depend on lines, and on metadata.
     pub(super) deleted_by_line: bool,
     pub(super) deleted_by_metadata: bool,
+    /// Whether rows are compared with imported ones, which takes their whole lines.
+    pub(super) meets_imports: bool,
 }
 
 /// Groups range selectors that read the same rows into scans of `streams`. With `without_metadata`, structured metadata
@@ -52,6 +54,7 @@ pub(super) fn scans(needs: &[RangeNeed], streams: &StreamRange, without_metadata
                 streams: streams.clone(),
                 deleted_by_line: false,
                 deleted_by_metadata: false,
+                meets_imports: false,
             });
             continue;
         };
@@ -100,7 +103,7 @@ impl Scan {
 
     /// Returns the content needed for rows that are deduplicated.
     pub(super) fn compared(&self) -> Content {
-        match self.deleted_by_line || self.need.needs_lines && !self.need.only_lengths {
+        match self.meets_imports || self.deleted_by_line || self.need.needs_lines && !self.need.only_lengths {
             true => Content::Whole,
             false => Content::Stubs { metadata: self.reads_metadata() },
         }

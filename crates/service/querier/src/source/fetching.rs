@@ -4,7 +4,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use futures::StreamExt;
 use skald_model::Rows;
-use skald_segment::PageRead;
+use skald_segment::{PageRead, SectionEntry};
 use skald_server::Workers;
 use skald_wire::pb;
 use tokio::{sync::mpsc, task::JoinSet};
@@ -14,7 +14,9 @@ use super::{Content, FetchedPage, FetchedSource, Item, Source};
 use crate::{
     attempt::Attempt,
     counters::{Counters, Timer, add},
+    cpu::on_thread,
     error::Failure,
+    imports::Imports,
     ingesters::IngesterRows,
     prune::Remaining,
 };
@@ -31,10 +33,14 @@ const FETCH_BYTES: u64 = 1 << 20;
 /// A request for single columns may grow by this factor through the gaps between them, which are dropped immediately.
 const GAPS_FACTOR: u64 = 4;
 
+type Items = mpsc::Receiver<Result<Item, Failure>>;
+
 /// The tasks that fetch for one merge.
 pub(crate) struct Fetching {
     tasks: JoinSet<()>,
     content: Content,
+    /// The imports whose copies are dropped, and the attempt that reads them.
+    imports: Option<(Imports, Attempt)>,
     workers: Workers,
     cancelled: CancellationToken,
     _cancel: DropGuard,
@@ -45,10 +51,27 @@ impl Fetching {
     pub(crate) fn new(content: Content, workers: &Workers) -> Self {
         let cancelled = CancellationToken::new();
         let _cancel = cancelled.clone().drop_guard();
-        Self { tasks: JoinSet::new(), content, workers: workers.clone(), cancelled, _cancel }
+        Self { tasks: JoinSet::new(), content, imports: None, workers: workers.clone(), cancelled, _cancel }
     }
 
-    fn receiver(&self, items: mpsc::Receiver<Result<Item, Failure>>, counters: &Arc<Counters>) -> Source {
+    /// Makes the sources drop the copies of imported rows. Their content must be whole unless there are no `imports`.
+    pub(crate) fn without_copies(self, attempt: &Attempt, imports: &Imports) -> Self {
+        Self { imports: (!imports.is_empty()).then(|| (imports.clone(), attempt.clone())), ..self }
+    }
+
+    /// Returns the source that reads `items`. `section` is their section, or `None` for rows of an ingester.
+    fn receiver(&mut self, mut items: Items, counters: &Arc<Counters>, section: Option<&SectionEntry>) -> Source {
+        if let Some((imports, attempt)) = self.imports.clone()
+            && section.is_none_or(|section| imports.may_be_copied_in(section))
+        {
+            let (sender, filtered) = mpsc::channel(ITEMS_AHEAD);
+            let unfiltered = std::mem::replace(&mut items, filtered);
+            self.tasks.spawn(async move {
+                if let Err(failure) = forward_without_copies(&attempt, &imports, unfiltered, &sender).await {
+                    let _ = sender.send(Err(failure)).await;
+                }
+            });
+        }
         Source::Fetched(FetchedSource {
             items,
             pages: VecDeque::new(),
@@ -107,7 +130,7 @@ impl Fetching {
             }
             let _ = sender.send(Ok(Item::End)).await;
         });
-        self.receiver(items, counters)
+        self.receiver(items, counters, Some(&remaining.section.entry))
     }
 
     /// Starts receiving the rows of one ingester.
@@ -125,7 +148,31 @@ impl Fetching {
             }
             let _ = sender.send(Ok(Item::End)).await;
         });
-        self.receiver(items, counters)
+        self.receiver(items, counters, None)
+    }
+}
+
+/// Decodes `items` and sends their rows on, without the copies of imported rows.
+async fn forward_without_copies(
+    attempt: &Attempt,
+    imports: &Imports,
+    mut items: Items,
+    sender: &mpsc::Sender<Result<Item, Failure>>,
+) -> Result<(), Failure> {
+    let send = async |item| sender.send(Ok(item)).await.map_err(|_| Failure::Cancelled);
+    loop {
+        match items.recv().await.ok_or(Failure::Cancelled)?? {
+            Item::Rows(rows) => send(Item::Rows(imports.without_copies(attempt, rows).await?)).await?,
+            Item::Pages(pages) => {
+                for page in pages {
+                    let counters = attempt.counters.clone();
+                    add(&counters.pages_read, 1);
+                    let rows = on_thread(&attempt.workers, move |_| page.decode(&counters)).await?;
+                    send(Item::Rows(imports.without_copies(attempt, rows).await?)).await?;
+                }
+            }
+            Item::End => return send(Item::End).await,
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use skald_cache::{MemoryCache, MemoryConfig};
 use skald_config::LimitsHandle;
 use skald_logql::{LogEntries, LogEntry};
 use skald_memory::Memory;
-use skald_model::{CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, TenantId, Timestamp, Writer};
+use skald_model::{CommitVector, DEMOTED_VALUE, Labels, Rows, RowsBuilder, TenantId, Timestamp, Writer, imported};
 use skald_ring::{INDEX_GATEWAY_RING, INGESTER_RING, Instance, RingConfig, Rings, State};
 use skald_runtime::Clock;
 use skald_segment::{Arrivals, Codec, Level, ObjectWriter, SectionKey, TextFilters, WriterOptions, sort_rows};
@@ -49,6 +49,8 @@ pub(super) enum Location {
     Flushed(usize),
     /// In the folded segment.
     Folded,
+    /// In a segment that was imported from Loki.
+    Imported,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -124,6 +126,10 @@ impl World {
         if let Some(rows) = by_location.get(&Location::Folded) {
             let sources = [(writer(0), 1)].into_iter().collect();
             put(&store, &mut gateway, "seg/0/20231114/x", &sources, Level::FOLDED, None, rows).await;
+        }
+        if let Some(rows) = by_location.get(&Location::Imported) {
+            let sources = [(imported::source(1), 1)].into_iter().collect();
+            put(&store, &mut gateway, "seg/0/20231114/y", &sources, Level::FOLDED, None, rows).await;
         }
         let gateway = Arc::new(gateway);
         let bucket = Arc::new(FaultStore::new(store, 1));
@@ -295,10 +301,9 @@ async fn put(
     position: Option<(Writer, u64)>,
     rows: &[&Row],
 ) {
-    let (keep_arrivals, text_filters) = match level {
-        Level::FOLDED => (Arrivals::EqualTimestamps, TextFilters::Full),
-        _ => (Arrivals::All, TextFilters::None),
-    };
+    let is_imported = imported::has_imported(sources);
+    let (keep_arrivals, run) = if is_imported { (Arrivals::EqualTimestamps, 2) } else { (Arrivals::All, 1) };
+    let text_filters = if level == Level::FOLDED { TextFilters::Full } else { TextFilters::None };
     let histogram = level == Level::FOLDED;
     // Uncompressed pages are large enough to make filters worth reading. Folded lines with fields become columns.
     let options =
@@ -313,7 +318,7 @@ async fn put(
             window_start: Timestamp(start),
             window_len: WINDOW_LEN as u64,
         };
-        object.begin_section(key, level, 1, sources.clone()).unwrap();
+        object.begin_section(key, level, run, sources.clone()).unwrap();
         object.push(&to_rows(rows)).unwrap();
     }
     let (bytes, directory) = object.finish(None).unwrap();

@@ -120,6 +120,7 @@ impl Committer {
     fn has_new_rows(&self, target: &Target, newest: &Content) -> bool {
         let (from, to) = target.times();
         let mut sources = newest.find(&target.key.tenant, from..to).flat_map(|entry| entry.section.sources.iter());
-        sources.any(|(writer, seq)| *writer != self.position.writer && seq > target.compared.get(writer))
+        let without_news = [self.position.writer.clone(), imported::compared_source()];
+        sources.any(|(writer, seq)| !without_news.contains(writer) && seq > target.compared.get(writer))
     }
 }

@@ -96,7 +96,8 @@ impl Query {
     fn layout(&self, span: Span, sections: &[Selected]) -> Layout {
         let all = TimeSet::union([(Timestamp(span.0), Timestamp(span.1))]);
         let memory_times = self.in_memory.iter().filter_map(Rows::time_range).map(|(first, last)| (first, after(last)));
-        let duplicate_times = duplicates::possible_times(sections, &TimeSet::union(memory_times)).intersection(&all);
+        let duplicate_times =
+            duplicates::possible_times(sections, &TimeSet::union(memory_times), &self.imports).intersection(&all);
         let mut merged = Vec::new();
         for times in duplicates::merge_batches(sections, &duplicate_times) {
             let (Some((from, _)), Some((_, to))) = (times.stretches().first(), times.stretches().last()) else {

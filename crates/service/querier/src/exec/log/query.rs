@@ -9,6 +9,7 @@ use super::{columns::ColumnFilter, horizon::Horizon};
 use crate::{
     attempt::{Attempt, count},
     error::Failure,
+    imports::Imports,
     prune::PageFilter,
 };
 
@@ -22,6 +23,7 @@ pub(super) struct Query {
     pub(super) bytes_max: u64,
     /// Rows of each ingester that has any.
     pub(super) in_memory: Vec<Rows>,
+    pub(super) imports: Imports,
     pub(super) horizon: Horizon,
     /// Whether matching rows may move the horizon before evaluation. Requires that none of them is hidden.
     pub(super) may_bound_early: bool,

@@ -111,7 +111,8 @@ impl Query {
     /// Starts fetching the pages for a merge of `times`.
     async fn prefetch_merge(&self, times: &TimeSet, sections: &[Selected]) -> Result<Prefetched, Failure> {
         let attempt = &self.attempt;
-        let mut fetching = Fetching::new(source::Content::Whole, &attempt.workers);
+        let mut fetching =
+            Fetching::new(source::Content::Whole, &attempt.workers).without_copies(attempt, &self.imports);
         let remaining = prune::pages(attempt, &self.page_filter, prune::parts(sections, times), &Columns::ALL).await?;
         let sources = fetching.sections(attempt, remaining);
         Ok(Prefetched::Merge(sources, times.clone(), fetching))

@@ -19,7 +19,8 @@ use crate::{
     duplicates,
     error::Failure,
     exec::{selector, takes_every_row},
-    ingesters::IngesterRows,
+    imports::Imports,
+    ingesters::InMemory,
     prune::{self, PageFilter, parts},
     section::{self, Selected},
     source::{Chain, Content, Fetching, Piece},
@@ -70,13 +71,13 @@ pub(super) async fn read<S: Survey>(
     if reader.range.0 >= to {
         return Ok(pb::SurveyOutcome::default());
     }
-    let (sections, in_memory) = load_sources(attempt, reader.expr.clone(), reader.range).await?;
+    let (sections, in_memory, imports) = load_sources(attempt, reader.expr.clone(), reader.range).await?;
     let mut unique_times = TimeSet::union([reader.range]);
     if S::COUNTS {
-        (reader, unique_times) = reader.merge_duplicates(&sections, in_memory, unique_times).await?;
+        (reader, unique_times) = reader.merge_duplicates(&sections, in_memory, &imports, unique_times).await?;
     } else {
-        let each = task.bytes_max / INGESTERS_IN_FULL.max(in_memory.len() as u64) * INGESTERS_IN_FULL;
-        for (id, rows) in in_memory {
+        let each = task.bytes_max / INGESTERS_IN_FULL.max(in_memory.rows.len() as u64) * INGESTERS_IN_FULL;
+        for (id, rows) in in_memory.rows {
             let mut fetching = Fetching::new(Content::Whole, &attempt.workers);
             reader = reader.drain(fetching.ingester(&attempt.counters, &id, rows), each).await?;
         }
@@ -86,12 +87,12 @@ pub(super) async fn read<S: Survey>(
     Ok(pb::SurveyOutcome { sampled: sampled || outcome.sampled, stored_bytes, ..outcome })
 }
 
-/// Returns the sections and ingesters that have rows for the query.
+/// Returns the sections and ingesters that have rows for the query, and the imports that these may have copies of.
 async fn load_sources(
     attempt: &Attempt,
     expr: Arc<LogExpr>,
     (from, to): (Timestamp, Timestamp),
-) -> Result<(Arc<Vec<Selected>>, Vec<(String, IngesterRows)>), Failure> {
+) -> Result<(Arc<Vec<Selected>>, InMemory, Imports), Failure> {
     let (tenant, matchers) = (attempt.tenant.as_str().to_owned(), selector(&expr.matchers));
     let request = pb::QueryRows {
         selection: Some(pb::Selection { tenant, matchers, from_ns: from.0, to_ns: to.0, labels: None }),
@@ -102,20 +103,15 @@ async fn load_sources(
     };
     let responses = attempt.ingester_rows(&request).await?;
     let listed = section::entries(attempt.view((from.0, to.0), &expr.matchers, &responses.need).await?.sections)?;
+    let in_memory = InMemory::of(responses.by_ingester, &TimeSet::union([(from, to)])).await?;
+    let imports = Imports::load(attempt, &listed, &in_memory.times).await?;
     let (considered, all) = (listed.len(), StreamRange::all());
     let sections = attempt.load_sections(listed, &expr.matchers, &all).await?;
     let sections =
         on_thread(&attempt.workers, move |time_slice| section::select(sections, &expr.matchers, &all, time_slice))
             .await?;
     section::count(&attempt.counters, considered, &sections);
-    let mut in_memory = Vec::new();
-    for (instance, mut rows) in responses.by_ingester {
-        let id = instance.id.clone();
-        if !rows.is_empty().await.map_err(|e| Failure::IngesterLost { id: id.clone(), reason: e.to_string() })? {
-            in_memory.push((id, rows));
-        }
-    }
-    Ok((Arc::new(sections), in_memory))
+    Ok((Arc::new(sections), in_memory, imports))
 }
 
 impl<S: Survey> Reader<S> {
@@ -132,17 +128,13 @@ impl<S: Survey> Reader<S> {
     async fn merge_duplicates(
         mut self,
         sections: &Arc<Vec<Selected>>,
-        mut in_memory: Vec<(String, IngesterRows)>,
+        InMemory { rows: mut in_memory, times: memory_times }: InMemory,
+        imports: &Imports,
         range: TimeSet,
     ) -> Result<(Self, TimeSet), Failure> {
-        let mut memory_times = Vec::new();
-        for (_, rows) in &in_memory {
-            // Older ingesters do not report the times of their rows.
-            memory_times.extend_from_slice(if rows.times.is_empty() { &range } else { &rows.times }.stretches());
-        }
-        let (attempt, all, memory_times) = (self.attempt.clone(), sections.clone(), TimeSet::union(memory_times));
+        let (attempt, all, all_imports) = (self.attempt.clone(), sections.clone(), imports.clone());
         let plan = move |_: &TimeSlice| {
-            let duplicate_times = duplicates::possible_times(&all, &memory_times).intersection(&range);
+            let duplicate_times = duplicates::possible_times(&all, &memory_times, &all_imports).intersection(&range);
             // An ingester sends its rows stream by stream over the whole range, so they all need a single merge.
             let mut merges = vec![memory_times.intersection(&range)];
             merges.extend(duplicates::merge_batches(&all, &duplicate_times.without(&memory_times)));
@@ -151,7 +143,7 @@ impl<S: Survey> Reader<S> {
         let (merges, unique_times) = on_thread(&attempt.workers, plan).await?;
         for times in merges {
             let remaining = prune::pages(&attempt, &self.page_filter, parts(sections, &times), &Columns::ALL).await?;
-            let mut fetching = Fetching::new(Content::Whole, &attempt.workers);
+            let mut fetching = Fetching::new(Content::Whole, &attempt.workers).without_copies(&attempt, imports);
             let mut sources = fetching.sections(&attempt, remaining);
             sources.extend(in_memory.drain(..).map(|(id, rows)| fetching.ingester(&attempt.counters, &id, rows)));
             self = self.drain(merge(sources), u64::MAX).await?;

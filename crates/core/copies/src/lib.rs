@@ -1,0 +1,17 @@
+//! Finds the copies of rows in stored sections.
+//!
+//! A merge recognises only equal rows in the sections that it reads. This crate is for the other cases: late rows that
+//! join a run, and lines that agents pushed to both Loki and Skald, of which each server stored its own version.
+//!
+//! - [`Identity`]: the rule by which a pushed row and an imported one are the same line.
+//! - [`Search`]: drops those rows of a batch that sections already hold. The caller fetches the bytes.
+//!
+//! The crate is pure.
+
+mod identity;
+mod search;
+#[cfg(test)]
+mod tests;
+
+pub use identity::Identity;
+pub use search::{Origin, Search};

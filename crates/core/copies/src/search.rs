@@ -1,0 +1,199 @@
+//! The search for a batch of rows in stored sections.
+//!
+//! Copies share stream and timestamp, and a new row seldom has the same nanosecond as another row of its stream. So
+//! only the timestamps of the stored pages are read at first, a small part of their bytes. Whole rows are read only from
+//! pages with a colliding timestamp.
+
+use std::{
+    collections::{HashSet, VecDeque},
+    ops::Range,
+};
+
+use bytes::Bytes;
+use skald_logql::demoted;
+use skald_model::{Labels, Rows, SERVICE_NAME_LABEL, Stretch, TimeSet, imported};
+use skald_segment::{Columns, LineSelection, MetadataSelection, PageRead, SectionEntry, SectionIndex, plan_streams};
+
+use crate::identity::{Candidate, Form, Identity};
+
+/// Pages in one read, whose stored bytes are in memory together: of timestamps, and of whole rows.
+const TIMESTAMP_PAGES_MAX: usize = 64;
+const WHOLE_PAGES_MAX: usize = 16;
+
+/// The origin of the searched rows, which determines the stored rows that count as their copies.
+#[derive(Clone, Debug)]
+pub enum Origin {
+    /// Any. A copy is equal in stream, timestamp, line and metadata.
+    Any,
+    /// Agents. A copy is an imported row of the same line. Imported rows in the batch are left alone.
+    Pushed(Identity),
+    /// Loki's bucket. A copy is an equal imported row, or a pushed row of the same line.
+    Imported(Identity),
+}
+
+/// A form, and the rows that are hashed in it: the pushed ones, the imported ones, or all (`None`).
+type Side = &'static [(Form, Option<bool>)];
+
+/// A search in progress. Methods other than [`Search::may_be_in`] and [`Search::ranges`] take CPU time.
+///
+/// For each section that [`Search::may_be_in`] accepts, call [`Search::open`], then fetch [`Search::ranges`] and pass
+/// them to [`Search::read`] until there are none. [`Search::finish`] returns the rows without a copy.
+#[derive(Debug)]
+pub struct Search {
+    rows: Vec<Rows>,
+    identity: Identity,
+    searched: Side,
+    stored: Side,
+    times: Option<Stretch>,
+    /// The least and the greatest service name of the rows.
+    services: (String, String),
+    streams: HashSet<u64>,
+    /// Stream hash and timestamp of each row.
+    instants: HashSet<(u64, i64)>,
+    /// Stream hash, timestamp and content hash of the stored rows at those instants.
+    found: HashSet<(u64, i64, u64)>,
+    /// Unread pages of the open section: the read of their timestamps, and that of their whole rows.
+    unread: VecDeque<(PageRead, PageRead)>,
+    /// Reads of whole rows that are due.
+    colliding: VecDeque<PageRead>,
+}
+
+impl Search {
+    /// Begins the search for `rows`.
+    pub fn new(origin: &Origin, rows: Vec<Rows>) -> Self {
+        const PUSHED: Option<bool> = Some(true);
+        const IMPORTED: Option<bool> = Some(false);
+        let (identity, searched, stored): (_, Side, Side) = match origin.clone() {
+            Origin::Any => (Identity::default(), &[(Form::Exact, None)], &[(Form::Exact, None)]),
+            Origin::Pushed(identity) => (identity, &[(Form::Pushed, PUSHED)], &[(Form::Imported, IMPORTED)]),
+            Origin::Imported(identity) => (
+                identity,
+                &[(Form::Exact, None), (Form::Imported, None)],
+                &[(Form::Exact, IMPORTED), (Form::Pushed, PUSHED)],
+            ),
+        };
+        let (mut streams, mut instants) = (HashSet::new(), HashSet::new());
+        for rows in &rows {
+            visit(&identity, searched, rows, |Candidate { stream, row, .. }| {
+                streams.insert(stream);
+                instants.insert((stream, rows.timestamps[row]));
+            });
+        }
+        let times = rows.iter().filter_map(Rows::time_range).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
+        let times = times.filter(|_| !instants.is_empty()).map(|(from, last)| (from, last.saturating_add(1)));
+        let names = rows.iter().flat_map(|rows| &rows.runs).map(|run| service(&run.labels));
+        let services = (names.clone().min().unwrap_or_default().into(), names.max().unwrap_or_default().into());
+        let (found, unread, colliding) = Default::default();
+        Self { rows, identity, searched, stored, times, services, streams, instants, found, unread, colliding }
+    }
+
+    /// Returns false if the catalog's entry shows that a section has no copies.
+    pub fn may_be_in(&self, section: &SectionEntry) -> bool {
+        // Streams sort by service first, which is the only part of their order that shard labels cannot change. Skald
+        // may have added any service name to a stream without one.
+        let ((least, greatest), first, last) = (&self.services, service(&section.first), service(&section.last));
+        let is_unknown = least.is_empty() || first.is_empty() || self.identity.may_rename_services();
+        self.times.is_some_and(|(from, to)| section.overlaps(from, to))
+            && (is_unknown || (first <= greatest.as_str() && last >= least.as_str()))
+    }
+
+    /// Plans the reads of the section with this `index`.
+    #[must_use]
+    pub fn open(mut self, index: &SectionIndex) -> Self {
+        let times = TimeSet::union(self.times);
+        let may_have_copies = |labels: &Labels| {
+            self.stored.iter().any(|&(form, _)| {
+                (form == Form::Pushed && demoted::is_in(labels))
+                    || self.identity.streams(form, labels).iter().any(|stream| self.streams.contains(stream))
+            })
+        };
+        let streams = index.streams().iter();
+        let selected: Vec<bool> =
+            streams.map(|s| times.overlaps(s.tmin, s.tmax) && may_have_copies(&s.labels)).collect();
+        let arrivals = self.stored.iter().any(|(_, is_pushed)| is_pushed.is_some());
+        let timestamps = Columns { lines: LineSelection::None, metadata: MetadataSelection::None, arrivals };
+        let plan = |columns: &Columns| plan_streams(index, &selected, &times, columns).pages;
+        self.unread = plan(&timestamps).into_iter().zip(plan(&Columns::ALL)).collect();
+        self
+    }
+
+    /// Returns the ascending ranges of the open section's object to fetch next, or `None` if it has been searched.
+    pub fn ranges(&self) -> Option<Vec<Range<u64>>> {
+        let pages: Vec<&PageRead> = match self.colliding.is_empty() {
+            true => self.unread.iter().take(TIMESTAMP_PAGES_MAX).map(|(timestamps, _)| timestamps).collect(),
+            false => self.colliding.iter().take(WHOLE_PAGES_MAX).collect(),
+        };
+        (!pages.is_empty()).then(|| pages.iter().flat_map(|page| page.ranges.iter().cloned()).collect())
+    }
+
+    /// Examines the bytes of the last [`Search::ranges`]. `decode` is [`PageRead::decode`] with the caller's handling of
+    /// damage.
+    ///
+    /// # Errors
+    /// Those of `decode`.
+    pub fn read<E>(
+        mut self,
+        mut fetched: &[Bytes],
+        decode: impl Fn(&PageRead, &[Bytes]) -> Result<Rows, E>,
+    ) -> Result<Self, E> {
+        let mut next = |page: &PageRead| {
+            let own;
+            (own, fetched) = fetched.split_at(page.ranges.len());
+            decode(page, own)
+        };
+        if self.colliding.is_empty() {
+            for (timestamps, whole) in self.unread.drain(..self.unread.len().min(TIMESTAMP_PAGES_MAX)) {
+                let (rows, mut collides) = (next(&timestamps)?, false);
+                visit(&self.identity, self.stored, &rows, |Candidate { stream, row, .. }| {
+                    collides = collides || self.instants.contains(&(stream, rows.timestamps[row]));
+                });
+                self.colliding.extend(collides.then_some(whole));
+            }
+            return Ok(self);
+        }
+        for page in self.colliding.drain(..self.colliding.len().min(WHOLE_PAGES_MAX)) {
+            let rows = next(&page)?;
+            visit(&self.identity, self.stored, &rows, |Candidate { stream, row, content }| {
+                if self.instants.contains(&(stream, rows.timestamps[row])) {
+                    self.found.insert((stream, rows.timestamps[row], content(row)));
+                }
+            });
+        }
+        Ok(self)
+    }
+
+    /// Returns the batches without the rows whose copies were found, and the number of those rows.
+    pub fn finish(mut self) -> (Vec<Rows>, u64) {
+        let mut copies = 0;
+        for rows in self.rows.iter_mut().filter(|_| !self.found.is_empty()) {
+            let mut is_copy = vec![false; rows.len()];
+            visit(&self.identity, self.searched, rows, |Candidate { stream, row, content }| {
+                is_copy[row] = is_copy[row] || self.found.contains(&(stream, rows.timestamps[row], content(row)));
+            });
+            let new: Vec<u32> = (0..).zip(is_copy).filter_map(|(row, is_copy)| (!is_copy).then_some(row)).collect();
+            if new.len() < rows.len() {
+                copies += (rows.len() - new.len()) as u64;
+                *rows = rows.gather(&new);
+            }
+        }
+        (self.rows, copies)
+    }
+}
+
+/// Calls `each` with every hash that `side` gives to `rows`.
+fn visit(identity: &Identity, side: Side, rows: &Rows, mut each: impl FnMut(Candidate<'_>)) {
+    for &(form, is_pushed) in side {
+        let applies = |row: usize| is_pushed.is_none_or(|pushed| pushed == imported::is_pushed(rows.arrivals[row]));
+        for stream in rows.streams().filter(|(_, range)| range.clone().any(applies)) {
+            identity.candidates(form, rows, stream, &mut |candidate| {
+                if applies(candidate.row) {
+                    each(candidate);
+                }
+            });
+        }
+    }
+}
+
+fn service(labels: &Labels) -> &str {
+    labels.get(SERVICE_NAME_LABEL).unwrap_or_default()
+}

@@ -1,0 +1,117 @@
+//! The effect that ingestion rules would have had on rows that bypassed them, such as those imported from Loki.
+//!
+//! Only changes are replayed. Rules that drop lines leave nothing to compare with.
+
+use std::{borrow::Cow, collections::BTreeMap};
+
+use skald_go_compat::text::text;
+use skald_limits::Limits;
+use skald_model::{Labels, LabelsBuilder, SERVICE_NAME_LABEL};
+
+use crate::{
+    labels::{relabel, with_service_name},
+    replace::Replacer,
+    rules::{Action, Rule},
+};
+
+/// Bytes by which one replacement may enlarge a text. Such a line is far above any `max_line_size` in use.
+const GROWTH_BYTES_MAX: usize = 1 << 20;
+
+/// The effect of rules on one stream.
+#[derive(Debug)]
+pub struct Replay<'r> {
+    labels: Labels,
+    /// The rules that select the stream, each with the labels that it sees.
+    steps: Vec<(&'r Rule, Labels)>,
+}
+
+/// A row after the rules.
+#[derive(Debug)]
+pub struct ReplayedRow<'a> {
+    /// Its line.
+    pub line: Cow<'a, [u8]>,
+    /// Its structured metadata.
+    pub metadata: Vec<(&'a str, Cow<'a, [u8]>)>,
+}
+
+impl<'r> Replay<'r> {
+    /// Applies `rules` to the labels of a stored `stream`. `None` if no rule can change its rows.
+    pub fn new(rules: &'r [Rule], stream: &Labels, limits: &Limits) -> Option<Self> {
+        let with_name = |pairs: &BTreeMap<String, String>| {
+            let mut builder = LabelsBuilder::new();
+            pairs.iter().for_each(|(name, value)| builder.push(name, value));
+            with_service_name(&mut builder, limits)
+        };
+        // The pairs that the agent sent. A service name is taken as derived if it could be.
+        let mut pairs: BTreeMap<_, _> = stream.iter().map(|(n, v)| (n.to_owned(), v.to_owned())).collect();
+        if let Some(service) = pairs.remove(SERVICE_NAME_LABEL)
+            && with_name(&pairs) != *stream
+        {
+            pairs.insert(SERVICE_NAME_LABEL.to_owned(), service);
+        }
+        let (sent, mut steps) = (pairs.clone(), Vec::new());
+        for rule in rules.iter().filter(|rule| rule.action.changes_rows()) {
+            let labels = with_name(&pairs);
+            if !rule.selector.matches_stream(&labels) {
+                continue;
+            }
+            match &rule.action {
+                Action::Replace(replacer) if !rule.selector.has_filters() => {
+                    for (_, value) in pairs.iter_mut().filter(|(name, _)| replacer.covers_field(name)) {
+                        *value = replaced(replacer, value.as_bytes()).unwrap_or_else(|| std::mem::take(value));
+                    }
+                }
+                Action::Rename { from, to } => {
+                    let renamed = pairs.remove(from).map(|value| (to.clone(), value));
+                    pairs.extend(renamed);
+                }
+                Action::Relabel(steps) => pairs = relabel(steps, &labels, !pairs.contains_key(SERVICE_NAME_LABEL))?,
+                Action::Replace(_) | Action::Drop | Action::Sample(_) | Action::Throttle(_) => {}
+            }
+            steps.push((rule, labels));
+        }
+        let labels = if pairs == sent { stream.clone() } else { Labels::from_pairs(pairs) };
+        (!steps.is_empty()).then_some(Self { labels, steps })
+    }
+
+    /// The labels after the rules. If they have changed, a derived `service_name` is left out.
+    pub fn labels(&self) -> &Labels {
+        &self.labels
+    }
+
+    /// Applies the rules to a row of the stream.
+    pub fn row<'a>(&'a self, line: &'a [u8], metadata: impl Iterator<Item = (&'a str, &'a [u8])>) -> ReplayedRow<'a> {
+        let metadata = metadata.map(|(name, value)| (name, Cow::Borrowed(value))).collect();
+        let mut row = ReplayedRow { line: Cow::Borrowed(line), metadata };
+        for (rule, labels) in &self.steps {
+            match &rule.action {
+                Action::Replace(replacer) if rule.selector.matches_line(&row.line, |name| row.field(labels, name)) => {
+                    let values = row.metadata.iter_mut().filter(|(name, _)| replacer.covers_field(name));
+                    let line = replacer.covers_lines().then_some(&mut row.line);
+                    for old in values.map(|(_, value)| value).chain(line) {
+                        if let Some(new) = replaced(replacer, old) {
+                            *old = Cow::Owned(new.into_bytes());
+                        }
+                    }
+                }
+                Action::Rename { from, to } => {
+                    row.metadata.iter_mut().filter(|(name, _)| name == from).for_each(|(name, _)| *name = to);
+                }
+                Action::Replace(_) | Action::Relabel(_) | Action::Drop | Action::Sample(_) | Action::Throttle(_) => {}
+            }
+        }
+        row
+    }
+}
+
+impl ReplayedRow<'_> {
+    /// The value that a label filter sees.
+    fn field<'v>(&'v self, labels: &'v Labels, name: &str) -> Cow<'v, str> {
+        let of_metadata = || self.metadata.iter().find(|(own, _)| *own == name).map(|(_, value)| text(value));
+        labels.get(name).map(Cow::Borrowed).or_else(of_metadata).unwrap_or_default()
+    }
+}
+
+fn replaced(replacer: &Replacer, old: &[u8]) -> Option<String> {
+    replacer.replace(old, GROWTH_BYTES_MAX).ok().flatten()
+}
