@@ -11,7 +11,7 @@ mod tally;
 
 use skald_logql::LogEntries;
 use skald_model::Rows;
-use skald_segment::ColumnPage;
+use skald_segment::{ColumnPage, PageRead};
 use skald_wire::{
     pb,
     task::{SurveyKind, SurveyTask},
@@ -31,6 +31,9 @@ trait Survey: Send + 'static {
 
     /// Consumes the selected rows of a page. Returns the rows that it also needs as entries, with their weight.
     fn columns(&mut self, page: &mut ColumnPage<'_>, weight: f64) -> Result<(Rows, f64), Failure>;
+
+    /// Consumes the head of a page that the sample leaves out, and none of whose rows is hidden.
+    fn head(&mut self, _page: &PageRead) {}
 
     fn finish(self) -> pb::SurveyOutcome;
 }

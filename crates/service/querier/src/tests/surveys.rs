@@ -1,6 +1,6 @@
 //! Fields, examples and pattern counts are independent of where rows are stored, and never reveal hidden rows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use skald_limits::{Limits, Period, StreamRetention};
 use skald_logql::PatternFilter;
@@ -176,6 +176,27 @@ async fn heads_lead_to_rare_fields_and_values_where_few_pages_are_read() {
     assert!([SECRET, RARE].iter().all(|&i| examples.iter().any(|example| example.line == line(i).1)));
     let scaled = run_query(&world, few(counts(&["u=<_>"]))).await;
     assert_eq!((scaled.sampled, scaled.counts[0].lines.iter().sum::<f64>().round()), (true, 2000.0));
+}
+
+#[tokio::test]
+async fn the_heads_of_unread_pages_give_all_values_of_their_dictionaries() {
+    let value = |i: usize| format!("v{:03}{}", i / 20, ["x", "y"][i % 2]);
+    let one = |i: usize| (row("a", time(i), 0, &format!("k={} n={i}", value(i))), vec![Location::Folded]);
+    let world = World::new(&(0..ROWS).map(one).collect::<Vec<_>>()).await;
+    let few = pb::SurveyTask { bytes_max: 700, ..task(ALL, fields(Some("k"))) };
+    let all = world.stats(Task::Survey(task(ALL, fields(Some("k"))))).await.pages_read;
+    let read = world.stats(Task::Survey(few.clone())).await.pages_read;
+    assert!(read * 4 < all, "{read} of {all}");
+    let values = async |task| run_query(&world, task).await.fields.remove(0).values;
+    assert_eq!(values(few.clone()).await, Vec::from_iter((0..ROWS).map(value).collect::<BTreeSet<_>>()));
+
+    // A head also lists the values of rows that the query does not see.
+    for cut in (1000..1100).step_by(20) {
+        let found = values(pb::SurveyTask { to_ns: time(cut), ..few.clone() }).await;
+        assert!(found.iter().all(|found| *found < value(cut)), "{cut}");
+    }
+    world.delete(ALL, time(3000), time(3019));
+    assert!(!values(few).await.contains(&value(3000)));
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::{collections::HashSet, sync::Arc};
 use skald_logql::LogEntries;
 use skald_model::{Labels, LineKind, Rows};
 use skald_patterns::{Examples, Line, fields::Fields};
-use skald_segment::{ColumnPage, ValueSink};
+use skald_segment::{ColumnPage, PageRead, ValueSink};
 use skald_wire::pb;
 
 use super::Survey;
@@ -100,6 +100,10 @@ impl Survey for FieldSurvey {
     fn columns(&mut self, page: &mut ColumnPage<'_>, _: f64) -> Result<(Rows, f64), Failure> {
         page.values(self)?;
         self.restored.rows(page)
+    }
+
+    fn head(&mut self, page: &PageRead) {
+        page.listed_values(self);
     }
 
     fn finish(self) -> pb::SurveyOutcome {

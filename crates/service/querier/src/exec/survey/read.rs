@@ -198,7 +198,8 @@ impl<S: Survey> Reader<S> {
         Ok(reader)
     }
 
-    /// Returns the sampled pages of each section, and the weights of all these pages in order.
+    /// Returns the sampled pages of each section, and the weights of all these pages in order. The survey gets the
+    /// heads of the others.
     fn choose(
         &mut self,
         mut sections: Vec<Vec<PageRead>>,
@@ -214,6 +215,12 @@ impl<S: Survey> Reader<S> {
         let mut weights = choose::weights(&sizes, budget, |page| time_slice.check().map(|()| pages[page].features()))?;
         self.stored_bytes = pages.iter().map(|page| page.line_bytes().max(page.bytes())).sum();
         self.sampled |= weights.contains(&0.0);
+        for (page, _) in pages.into_iter().zip(&weights).filter(|(_, weight)| **weight == 0.0) {
+            time_slice.check()?;
+            if self.takes_columns(page) {
+                self.survey.head(page);
+            }
+        }
         let mut is_read = weights.iter().map(|&weight| weight > 0.0);
         sections.iter_mut().for_each(|pages| pages.retain(|_| is_read.next() == Some(true)));
         weights.retain(|&weight| weight > 0.0);
