@@ -13,7 +13,6 @@ use crate::{
     attempt::Attempt,
     counters::add,
     cpu::on_thread,
-    duplicates::after,
     error::Failure,
     section::{Listed, Section, Selected},
 };
@@ -91,7 +90,7 @@ fn with_possible_copies(listed: &[Listed], memory: &TimeSet) -> Vec<Listed> {
     let mut runs: HashMap<Option<u128>, Vec<Stretch>> = HashMap::from([(None, memory.stretches().to_vec())]);
     for (_, entry) in listed.iter().filter(|(_, entry)| imported::has_pushed(&entry.sources)) {
         let run = (entry.level >= Level::FOLDED).then_some(entry.run_id);
-        runs.entry(run).or_default().push((entry.tmin, after(entry.tmax)));
+        runs.entry(run).or_default().push((entry.tmin, entry.tmax.saturating_add(1)));
     }
     let runs: Vec<_> = runs.into_iter().map(|(run, times)| (run, TimeSet::union(times))).collect();
     let is_overlapped = |(_, entry): &&Listed| {
