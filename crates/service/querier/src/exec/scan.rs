@@ -34,7 +34,7 @@ pub(super) struct Scan {
     /// Whether delete requests depend on lines, and on metadata.
     pub(super) deleted_by_line: bool,
     pub(super) deleted_by_metadata: bool,
-    /// Whether rows are compared with imported ones, which takes their whole lines.
+    /// True if rows are compared with imported ones, which takes their whole lines.
     pub(super) meets_imports: bool,
 }
 
