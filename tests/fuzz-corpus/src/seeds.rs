@@ -205,6 +205,9 @@ fn objects() -> Vec<Vec<u8>> {
     out.push(directory.sections[0].encode());
     out.push(columnar(TextFilters::None));
     out.push(columnar(TextFilters::Full));
+    // Sketches with one example: of one hash, and with a HyperLogLog of 514 bytes that has one escaped register.
+    out.push([&b"\x01\x037ms\x01"[..], &[7; 8]].concat());
+    out.push([&b"\x01\x037ms\x00\x82\x04\x02\x0f"[..], &[0x21; 511], &[40]].concat());
     out
 }
 

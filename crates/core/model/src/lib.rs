@@ -11,6 +11,7 @@
 //!   memtable.
 //! - [`LineCondition`]: a necessary condition on lines, used to prune pages before they are read.
 //! - [`FieldReader`], [`LineShape`]: the fields of lines that a query reads, where these are stored as columns.
+//! - [`HyperLogLog`], [`escapes`]: the number of a field's values and their text, on which segments and queries agree.
 //! - [`StreamRange`]: a range of streams, used to shard large queries.
 //! - [`Writer`], [`CommitVector`]: positions in the ingesters' logs, which readers and the catalog exchange.
 //! - [`imported`]: the marks of rows and sections that were imported from Loki.
@@ -20,7 +21,9 @@
 mod batch;
 mod commit;
 mod condition;
+pub mod escapes;
 mod fields;
+mod hyper_log_log;
 pub mod imported;
 mod label_texts;
 mod labels;
@@ -39,6 +42,7 @@ pub use batch::{BatchEncoder, BatchError, BatchId, StreamBatch, StreamBatchBuild
 pub use commit::{CommitVector, LogPosition, Writer};
 pub use condition::LineCondition;
 pub use fields::{ExampleLine, ExampleValue, FieldReader, GroupedRows, LineKind, LineShape, SampleCache, ShapeUse};
+pub use hyper_log_log::HyperLogLog;
 pub use label_texts::LabelTexts;
 pub use labels::{Labels, LabelsBuilder, is_label_name, write_pairs};
 pub use lines::{ColumnBuilder, LineColumn};

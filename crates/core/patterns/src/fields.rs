@@ -20,7 +20,7 @@ pub use distinct::Distinct;
 pub use kind::Kind;
 pub use parse::PARSERS;
 
-/// Maximum number of fields in a response, regardless of the requested limit. Each takes up to 8 KiB.
+/// Maximum number of fields in a response, regardless of the requested limit. Each takes up to 9 KiB.
 const FIELDS_MAX: usize = 10_000;
 /// Bytes of the values that are listed.
 const LISTED_BYTES_MAX: usize = 16 << 20;
@@ -75,7 +75,20 @@ impl Fields {
         if field.json_path.is_empty() {
             field.json_path = other.json_path;
         }
-        other.distinct.hashes().iter().for_each(|&hash| _ = field.distinct.insert(hash));
+        field.distinct.merge(&other.distinct);
+    }
+
+    /// Adds values that are known only by their hashes, and by `examples` of all their types. No examples means that
+    /// they are strings. Returns false without adding them if the values must be listed.
+    pub fn add_sketch(&mut self, number: u32, examples: &[&str], add_hashes: impl FnOnce(&mut Distinct)) -> bool {
+        if self.lists_more(number) {
+            return false;
+        }
+        let field = &mut self.fields[number as usize];
+        let kind = examples.iter().map(|example| Kind::of(example)).reduce(Kind::with).unwrap_or(Kind::String);
+        field.kind = field.kind.with(kind);
+        add_hashes(&mut field.distinct);
+        true
     }
 
     /// The fields by name.
@@ -110,7 +123,8 @@ impl Fields {
         self.only.is_some() && listed < self.limit && self.listed_bytes < LISTED_BYTES_MAX
     }
 
-    fn add(&mut self, number: u32, value: &str) {
+    /// Adds a value as a parser extracts it.
+    pub fn add(&mut self, number: u32, value: &str) {
         let lists = self.lists_more(number);
         let field = &mut self.fields[number as usize];
         if field.distinct.insert(xxh3_64(value.as_bytes())) && field.kind != Kind::String {

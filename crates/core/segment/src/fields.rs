@@ -13,7 +13,7 @@
 //! - `template`, `restore`: restore the original lines, or only their lengths.
 //! - `literal`, `search`: find the rows that may contain a text, without restoring them.
 //! - `projection`, `group`, `partition`: the columns that a query reads, and grouping of rows by them.
-//! - `summary`, `sink`: the features and values of a page, without its lines.
+//! - `summary`, `listed`, `sink`: the features and values of a page, without its lines.
 //! - `directory`: the shapes and page heads in a section's index.
 //!
 //! Irregular lines are kept whole, and pages of prose are left to `extract`. The writer verifies each page by restoring
@@ -28,6 +28,7 @@ mod ending;
 mod group;
 mod heads;
 mod instant;
+mod listed;
 mod literal;
 mod open;
 mod packed;
@@ -54,6 +55,7 @@ use hashbrown::HashMap;
 use crate::hasher::BuildSliceHasher;
 pub(crate) use directory::{FieldsDirectory, PlannedFields};
 pub(crate) use encode::Encoder;
+pub(crate) use listed::{Destination, HeadSummary};
 pub(crate) use open::OpenPage;
 pub(crate) use page_head::PageFields;
 pub(crate) use partition::Partition;

@@ -4,24 +4,26 @@
 //! support them skip them.
 
 mod blocks;
+mod encode;
 
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 
 use crate::{
-    codec::{Codec, Compressor},
     entry::{SectionEntry, SectionKey},
-    error::{Fault, SegmentError, WriteError},
-    fields::{FieldsDirectory, PlannedFields, SectionShapes},
+    error::{Fault, SegmentError},
+    fields::{FieldsDirectory, PlannedFields},
     filter::FilterDirectory,
     format,
     histogram::Histogram,
     labels::LabelTable,
     page::{self, Column, PAGE_FIELDS, PageMeta},
+    sketch::SketchDirectory,
     streams::{self, StreamMeta},
 };
 use blocks::Block;
+pub(crate) use encode::{Tables, encode_index};
 
 const STREAMS: u64 = 1;
 const PAGES: u64 = 2;
@@ -30,6 +32,7 @@ const FIELDS: u64 = 3;
 const HISTOGRAM: u64 = 129;
 const FILTERS: u64 = 131;
 const VALUE_FILTERS: u64 = 132;
+const SKETCHES: u64 = 133;
 /// Same layout as `FILTERS`, with additional word keys that are never looked up.
 const FILTERS_WITH_MORE_KEYS: u64 = 130;
 
@@ -48,6 +51,7 @@ pub struct SectionIndex {
     keys_by_name: Vec<u32>,
     labels: LabelTable,
     pub(crate) filters: Option<Arc<FilterDirectory>>,
+    pub(crate) sketches: Option<SketchDirectory>,
     fields: Option<FieldsDirectory>,
     histogram: Option<LazyHistogram>,
     index_offset: u64,
@@ -63,7 +67,7 @@ impl SectionIndex {
         let fail = |fault: Fault, part: &str| fault.within(&entry.key, part, entry.index.start);
         let blocks = blocks::decode(bytes).map_err(|fault| fail(fault, "index region"))?;
         let (mut streams, mut pages, mut fields, mut filters, mut histogram) = (None, None, None, None, None);
-        let (mut damage, mut values) = (Vec::new(), None);
+        let (mut damage, mut values, mut sketches) = (Vec::new(), None, None);
         for block in blocks {
             let raw = || block.content().map_err(|fault| fail(fault, "index block"));
             match block.tag {
@@ -76,6 +80,7 @@ impl SectionIndex {
                     }
                 }
                 VALUE_FILTERS => values = Some(block),
+                SKETCHES => sketches = Some(block),
                 STREAMS => {
                     streams = Some(streams::decode_streams(&raw()?).map_err(|fault| fail(fault, "streams table"))?)
                 }
@@ -94,6 +99,10 @@ impl SectionIndex {
             let add = |content: Bytes| filters.decode_values(&content).ok_or(Fault::Malformed("tables"));
             damage.extend(block.content().and_then(add).err().map(|fault| fail(fault, "filter of metadata values")));
         }
+        let sketches = sketches.and_then(|block| {
+            let decode = |content: Bytes| SketchDirectory::decode(&content, &pages).ok_or(Fault::Malformed("batches"));
+            block.content().and_then(decode).map_err(|fault| damage.push(fail(fault, "sketches"))).ok()
+        });
         let mut keys_by_name: Vec<u32> = (0..keys.len() as u32).collect();
         keys_by_name.sort_unstable_by(|a, b| keys[*a as usize].cmp(&keys[*b as usize]));
         let index = Self {
@@ -106,6 +115,7 @@ impl SectionIndex {
             keys_by_name,
             labels,
             filters: filters.map(Arc::new),
+            sketches,
             fields,
             histogram,
             index_offset: entry.index.start,
@@ -203,6 +213,7 @@ impl SectionIndex {
             + self.labels.heap_bytes()
             + self.page_table_bytes()
             + filters
+            + self.sketches.as_ref().map_or(0, |sketches| size_of_val(&*sketches.batches))
             + fields
             + histogram
             + self.keys.iter().map(|k| k.len() + 36).sum::<usize>()
@@ -255,44 +266,4 @@ const CELL_GROWTH: usize = 5;
 struct LazyHistogram {
     block: Block,
     decoded: OnceLock<Result<Arc<Histogram>, Fault>>,
-}
-
-/// The contents of an index region.
-pub(crate) struct Tables<'a> {
-    pub(crate) streams: &'a [StreamMeta],
-    pub(crate) keys: &'a [Arc<str>],
-    pub(crate) pages: &'a [PageMeta],
-    pub(crate) filters: Option<&'a FilterDirectory>,
-    pub(crate) histogram: Option<&'a [u8]>,
-    /// The shapes of lines, and the heads of the columnar pages.
-    pub(crate) fields: (&'a SectionShapes, &'a [Vec<u8>]),
-}
-
-/// Encodes the index region of a section.
-pub(crate) fn encode_index(
-    tables: &Tables<'_>,
-    codec: Codec,
-    compressor: &mut Compressor,
-) -> Result<Vec<u8>, WriteError> {
-    let mut blocks = Vec::new();
-    let mut add = |tag: u64, encode: &dyn Fn(&mut Vec<u8>)| {
-        let mut content = Vec::new();
-        encode(&mut content);
-        blocks.push((tag, content));
-    };
-    add(STREAMS, &|out| streams::encode_streams(out, tables.streams));
-    add(PAGES, &|out| page::encode_pages(out, tables.keys, tables.pages));
-    if !tables.fields.1.is_empty() {
-        add(FIELDS, &|out| FieldsDirectory::encode(out, tables.fields.0, tables.fields.1));
-    }
-    if let Some(filters) = tables.filters {
-        add(FILTERS, &|out| filters.encode(out));
-        if filters.value_bytes() > 0 {
-            add(VALUE_FILTERS, &|out| filters.encode_values(out));
-        }
-    }
-    if let Some(histogram) = tables.histogram {
-        add(HISTOGRAM, &|out| out.extend_from_slice(histogram));
-    }
-    blocks::encode(&blocks, codec, compressor)
 }

@@ -8,6 +8,7 @@
 //! - [`SectionIndex`], [`plan_read`], [`PageRead`]: plan the byte ranges of a query and decode rows from them.
 //! - [`ColumnPage`]: searches and groups rows by their fields, without restoring the lines.
 //! - [`FilterPlan`]: finds the pages that can contain a matching line.
+//! - [`SketchPlan`]: the fields of pages with their types and numbers of values, without reading the pages.
 //! - [`Histogram`]: rows and bytes by stream, minute and level, from the index alone.
 //! - [`sort_rows`], [`merge()`]: sort and deduplicate rows.
 //! - [`verify()`], [`describe()`]: check a whole object, and describe it for people.
@@ -43,6 +44,7 @@ mod merge;
 mod page;
 mod plan;
 mod read;
+mod sketch;
 mod sort;
 mod streams;
 mod verify;
@@ -63,7 +65,8 @@ pub use labels::{LabelTable, LabelTest};
 pub use merge::{Merge, MergeStats, RowSource, merge};
 pub use page::{Chunk, Column, PageMeta};
 pub use plan::{Columns, LineSelection, MetadataSelection, ReadPlan, plan_read, plan_streams};
-pub use read::{ColumnPage, PageFeatures, PageRead, RowTest};
+pub use read::{ColumnPage, PageFeatures, PageRead, RowTest, SketchPlan};
+pub use sketch::{SketchHashes, ValueSketch};
 pub use sort::{SortedRows, sort_rows};
 pub use streams::StreamMeta;
 pub use verify::{Verification, verify};

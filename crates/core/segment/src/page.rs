@@ -46,6 +46,8 @@ pub(crate) const PAGE_FIELDS: u8 = 1;
 impl Column {
     /// The filter of a whole section's metadata values, stored in its last page.
     pub const VALUE_FILTER: Self = Self::Other(7);
+    /// The sketches of a whole section's values, stored in its last page.
+    pub const SKETCHES: Self = Self::Other(8);
 
     fn code(self) -> u64 {
         match self {
@@ -88,6 +90,7 @@ impl fmt::Display for Column {
             Self::Fields => f.write_str("fields"),
             Self::Metadata(key) => write!(f, "metadata {key}"),
             &Self::VALUE_FILTER => f.write_str("filter of metadata values"),
+            &Self::SKETCHES => f.write_str("sketches of values"),
             Self::Other(code) => write!(f, "column {code}"),
         }
     }

@@ -115,6 +115,7 @@ pub fn plan_streams(index: &SectionIndex, selected: &[bool], times: &TimeSet, co
             times: times.clone(),
             tests: Vec::new(),
             blank_lines: columns.lines == LineSelection::Lengths,
+            is_summarised: false,
             chunks,
         });
     }

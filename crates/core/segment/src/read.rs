@@ -3,6 +3,7 @@
 mod columns;
 mod demoted;
 mod narrow;
+mod sketches;
 mod summary;
 mod text;
 
@@ -24,6 +25,7 @@ use crate::{
 pub use columns::ColumnPage;
 pub use demoted::RowTest;
 use demoted::true_ranges;
+pub use sketches::SketchPlan;
 pub use summary::PageFeatures;
 use text::TextPage;
 
@@ -57,6 +59,8 @@ pub struct PageRead {
     pub(crate) tests: Vec<RowTest>,
     /// Whether only line lengths are read. Lines are then filled with zeros.
     pub(crate) blank_lines: bool,
+    /// See [`PageRead::is_summarised`].
+    pub(crate) is_summarised: bool,
     pub(crate) chunks: Vec<PlannedChunk>,
 }
 

@@ -10,6 +10,7 @@ use crate::{
     format::HEADER,
     index::SectionIndex,
     plan::{Columns, plan_read},
+    sketch,
 };
 
 /// Result of [`verify`].
@@ -55,6 +56,7 @@ pub fn verify(object: &Bytes) -> Verification {
             found.faults.push(fault);
         }
         check_filters(object, entry, &index, &mut found.faults);
+        check_sketches(object, entry, &index, &mut found.faults);
         for page in plan_read(&index, &|_| true, Timestamp::MIN, Timestamp::MAX, &Columns::ALL).pages {
             let fetched: Vec<Bytes> = page.ranges.iter().map(cut).collect();
             match page.decode(&fetched) {
@@ -78,5 +80,14 @@ fn check_filters(object: &Bytes, entry: &SectionEntry, index: &SectionIndex, fau
         if crc32fast::hash(&object[start as usize..end as usize]) != crc {
             faults.push(Fault::Checksum.within(&entry.key, part, start));
         }
+    }
+}
+
+/// Checks the checksums and the contents of a section's sketches.
+fn check_sketches(object: &Bytes, entry: &SectionEntry, index: &SectionIndex, faults: &mut Vec<SegmentError>) {
+    for batch in index.sketches.iter().flat_map(|sketches| &sketches.batches) {
+        let (start, end) = (entry.data.start + batch.bytes.start, entry.data.start + batch.bytes.end);
+        let fault = sketch::decode_batch(&object[start as usize..end as usize], batch.crc).err();
+        faults.extend(fault.map(|fault| fault.within(&entry.key, "sketches", start)));
     }
 }

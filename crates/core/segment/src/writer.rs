@@ -6,6 +6,7 @@
 mod options;
 mod page;
 mod section;
+mod tables;
 
 use std::{io::Write, ops::Range};
 
@@ -23,8 +24,6 @@ use crate::{
     filter::FilterWriter,
     format::{HEADER, PAGE_ROWS_MAX, VALUE_BYTES_MAX},
     histogram::CellWriter,
-    index,
-    label_filter::LabelFilter,
 };
 pub use options::{Arrivals, WriterOptions};
 use page::RowHash;
@@ -133,70 +132,6 @@ impl<W: Write> ObjectWriter<W> {
             self.duplicates += (before - kept.iter().map(|r| r.len()).sum::<usize>()) as u64;
             kept.into_iter().try_for_each(|range| self.append(labels, rows, range))?;
         }
-        Ok(())
-    }
-
-    /// Ends the section and writes its last page. A section without rows is omitted.
-    ///
-    /// # Errors
-    /// If the output fails.
-    pub fn end_section(&mut self) -> Result<(), WriteError> {
-        self.write_page(None)?;
-        let Some(section) = self.open.take().filter(|section| !section.streams.is_empty()) else {
-            return Ok(());
-        };
-        let OpenSection { key, level, run_id, sources, data_start, streams, mut pages, keys, shapes, heads, .. } =
-            section;
-        let filters = match &mut self.filters {
-            Some(filters) => filters.finish(self.position - data_start, |stripe| {
-                self.out.write_all(stripe)?;
-                self.position += stripe.len() as u64;
-                Ok(())
-            })?,
-            None => None,
-        };
-        if let Some((page, filters)) = pages.last_mut().zip(filters.as_ref()) {
-            page.chunks.extend(filters.value_chunk());
-        }
-        let histogram = match &mut self.cells {
-            Some(cells) => {
-                let (codec, compressor) = (self.options.codec.for_numbers(), &mut self.compressor);
-                cells.finish(|block| Ok(compressor.compress(codec, block)?.1.len()))?
-            }
-            None => None,
-        };
-        let tables = index::Tables {
-            streams: &streams,
-            keys: &keys,
-            pages: &pages,
-            filters: filters.as_ref(),
-            histogram: histogram.as_deref(),
-            fields: (&shapes, &heads),
-        };
-        let region = index::encode_index(&tables, self.options.codec, &mut self.compressor)?;
-        let (Some(first), Some(last)) = (streams.first(), streams.last()) else { return Ok(()) };
-        let entry = SectionEntry {
-            key,
-            level,
-            run_id,
-            data: data_start..self.position,
-            index: 0..0,
-            tmin: streams.iter().map(|s| s.tmin).min().unwrap_or_default(),
-            tmax: streams.iter().map(|s| s.tmax).max().unwrap_or_default(),
-            rows: last.first_row + last.rows,
-            raw_bytes: streams.iter().map(|s| s.raw_bytes).sum(),
-            stored_bytes: self.position - data_start + region.len() as u64,
-            streams: streams.len() as u64,
-            first: first.labels.clone(),
-            last: last.labels.clone(),
-            sources,
-            labels: if level == Level::FLUSHED {
-                LabelFilter::default()
-            } else {
-                LabelFilter::of(streams.iter().map(|stream| &stream.labels))
-            },
-        };
-        self.ended.push((entry, region));
         Ok(())
     }
 

@@ -170,6 +170,8 @@ pub enum SurveyKind {
         name: Option<String>,
         /// Maximum number of fields, or of values of the named field.
         limit: u64,
+        /// True if the caller reads the HyperLogLog sketches of fields with many values.
+        accepts_sketches: bool,
     },
     /// Representative lines.
     Examples {
@@ -246,7 +248,10 @@ mod tests {
             check(Task::Streams(task), Message::Streams(pb::Selection { labels, ..all.clone() }));
         }
         for (kind, question) in [
-            (SurveyKind::Fields { name: None, limit: 4 }, Question::Fields(pb::FieldsRequest { name: None, limit: 4 })),
+            (
+                SurveyKind::Fields { name: None, limit: 4, accepts_sketches: true },
+                Question::Fields(pb::FieldsRequest { name: None, limit: 4, accepts_sketches: true }),
+            ),
             (SurveyKind::Examples { limit: 4 }, Question::Examples(4)),
             (
                 SurveyKind::Counts { patterns: vec!["p".into()], step_ns: 4 },

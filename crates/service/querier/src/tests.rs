@@ -9,6 +9,7 @@ mod fields;
 mod hidden;
 mod imports;
 mod live;
+mod sketches;
 mod surveys;
 mod tail_ends;
 

@@ -1,48 +1,92 @@
-//! The number of distinct values in bounded memory: a sketch of the k minimum hashes.
+//! The number of distinct values in bounded memory: exact for a small set, and an estimate for a large one.
 
-/// Number of hashes kept. Smaller sets are counted exactly, larger ones with a standard error of 3 %.
-const KEPT: usize = 1024;
+use skald_model::HyperLogLog;
 
-/// The smallest hashes of a set of values. Duplicates and order do not matter.
+/// Number of hashes kept. Smaller sets are counted exactly.
+const KEPT: usize = HyperLogLog::VALUES_MIN;
+
+/// A sketch of a set of hashes. Duplicates and order do not matter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Distinct(Vec<u64>);
+pub struct Distinct {
+    /// The smallest hashes that were inserted one by one, ascending.
+    least: Vec<u64>,
+    /// The sketch of a set of at least [`KEPT`] hashes.
+    large: Option<HyperLogLog>,
+    /// True if only the smallest hashes of some large part are known, so that `large` lacks the others.
+    is_partial: bool,
+}
 
 impl Distinct {
-    /// Adds the hash of a value. Returns false if the sketch already contains it.
+    /// Creates the set that a querier reports. Without a sketch, it reports only the smallest hashes of a large set.
+    pub fn from_parts(least: &[u64], large: Option<HyperLogLog>) -> Self {
+        let mut distinct = Self { least: Vec::new(), is_partial: large.is_none() && least.len() >= KEPT, large };
+        least.iter().for_each(|&hash| _ = distinct.insert(hash));
+        distinct
+    }
+
+    /// Adds the hash of a value. Returns false if the sketch is known to contain it.
     pub fn insert(&mut self, hash: u64) -> bool {
-        if hash > self.hash_max() {
+        if let Some(large) = &mut self.large {
+            large.insert(hash);
+        }
+        if hash > self.least_max() {
             return true;
         }
-        let Err(place) = self.0.binary_search(&hash) else { return false };
-        self.0.truncate(KEPT - 1);
-        self.0.insert(place, hash);
+        let Err(place) = self.least.binary_search(&hash) else { return false };
+        self.least.truncate(KEPT - 1);
+        self.least.insert(place, hash);
+        if self.least.len() == KEPT {
+            self.make_large();
+        }
         true
     }
 
-    /// The greatest hash that can still change the sketch.
-    pub fn hash_max(&self) -> u64 {
-        self.0.get(KEPT - 1).copied().unwrap_or(u64::MAX)
+    /// Adds a set of at least [`HyperLogLog::VALUES_MIN`] hashes.
+    pub fn insert_large(&mut self, other: &HyperLogLog) {
+        self.make_large().merge(other);
     }
 
-    /// The hashes, ascending. Inserting them into another sketch yields the sketch of the union.
-    pub fn hashes(&self) -> &[u64] {
-        &self.0
+    /// Adds all hashes of `other`.
+    pub fn merge(&mut self, other: &Self) {
+        other.least.iter().for_each(|&hash| _ = self.insert(hash));
+        other.large.iter().for_each(|large| self.insert_large(large));
+        self.is_partial |= other.is_partial;
+    }
+
+    /// An upper bound on the hashes that can still change the sketch.
+    pub fn hash_max(&self) -> u64 {
+        self.large.as_ref().map_or(u64::MAX, HyperLogLog::hash_max).max(self.least_max())
+    }
+
+    /// The smallest inserted hashes, ascending. A small set has no others.
+    pub fn least(&self) -> &[u64] {
+        &self.least
+    }
+
+    /// The sketch of a large set.
+    pub fn large(&self) -> Option<&HyperLogLog> {
+        self.large.as_ref()
+    }
+
+    /// Returns whether the count may be too low, because a large part came without a sketch.
+    pub fn is_partial(&self) -> bool {
+        self.is_partial
     }
 
     /// The number of values.
     pub fn count(&self) -> u64 {
-        match self.0.get(KEPT - 1) {
-            Some(&greatest) => ((KEPT - 1) as f64 * (u64::MAX as f64 / greatest as f64)).max(KEPT as f64) as u64,
-            None => self.0.len() as u64,
-        }
+        let Some(large) = &self.large else { return self.least.len() as u64 };
+        // Hashes are uniform, so the density of the smallest ones is an estimate, too.
+        let by_least = (KEPT - 1) as f64 * (u64::MAX as f64 / self.least_max() as f64);
+        large.estimate().max(if self.is_partial { by_least as u64 } else { 0 }).max(KEPT as u64)
     }
-}
 
-impl FromIterator<u64> for Distinct {
-    fn from_iter<I: IntoIterator<Item = u64>>(hashes: I) -> Self {
-        let mut distinct = Self::default();
-        hashes.into_iter().for_each(|hash| _ = distinct.insert(hash));
-        distinct
+    fn least_max(&self) -> u64 {
+        self.least.get(KEPT - 1).copied().unwrap_or(u64::MAX)
+    }
+
+    fn make_large(&mut self) -> &mut HyperLogLog {
+        self.large.get_or_insert_with(|| self.least.iter().copied().collect())
     }
 }
 
@@ -52,12 +96,28 @@ mod tests {
 
     use super::*;
 
+    fn of(values: std::ops::Range<u32>) -> Distinct {
+        let mut distinct = Distinct::default();
+        values.for_each(|n| _ = distinct.insert(xxh3_64(&n.to_le_bytes())));
+        distinct
+    }
+
     #[test]
     fn few_values_are_counted_and_many_estimated() {
-        let of = |values: std::ops::Range<u32>| values.map(|n| xxh3_64(&n.to_le_bytes())).collect::<Distinct>();
         assert_eq!(of(0..1023).count(), 1023);
-        let union: Distinct = [of(0..70_000).hashes(), of(30_000..100_000).hashes()].concat().into_iter().collect();
-        assert_eq!(union, of(0..100_000));
-        assert!(union.count().abs_diff(100_000) < 9000, "{}", union.count());
+        for (first, second) in [(0..70_000, 30_000..100_000), (0..900, 500..100_000), (0..99_500, 99_000..100_000)] {
+            let (mut union, other) = (of(first), of(second));
+            let least = if other.large().is_some() { &[] } else { other.least() };
+            union.merge(&Distinct::from_parts(least, other.large().cloned()));
+            assert_eq!((union.count(), union.is_partial()), (of(0..100_000).count(), false));
+            assert!(union.count().abs_diff(100_000) < 9000, "{}", union.count());
+        }
+    }
+
+    #[test]
+    fn large_parts_without_a_sketch_are_estimated_from_their_smallest_hashes() {
+        let mut union = Distinct::from_parts(of(0..70_000).least(), None);
+        union.merge(&Distinct::from_parts(of(30_000..100_000).least(), None));
+        assert!(union.is_partial() && union.count().abs_diff(100_000) < 9000, "{}", union.count());
     }
 }

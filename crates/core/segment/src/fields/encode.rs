@@ -1,12 +1,14 @@
 //! Encodes a page of lines as columns.
 
+mod sketch;
+
 use std::borrow::Cow;
 
 use skald_model::{ColumnBuilder, varint};
 
 use super::{
     CELLS_MAX, SHAPES_MAX,
-    column::Values,
+    column::{TEXTS, Values},
     parse::{Found, Kind, parse},
     payload::Output,
     sample::{Sampled, sample},
@@ -36,6 +38,22 @@ struct Members {
     values: Vec<(u32, u32)>,
 }
 
+impl Members {
+    /// Returns the byte ranges of the values in `slot`, row by row.
+    fn slot(&self, slot: usize) -> impl Iterator<Item = &(u32, u32)> {
+        self.values.chunks_exact(self.values.len() / self.rows.len()).map(move |values| &values[slot])
+    }
+}
+
+/// A column of the current page.
+#[derive(Debug)]
+struct PageColumn {
+    key: u32,
+    /// The (shape, slot) pairs that have the key.
+    users: Vec<(usize, usize)>,
+    encoding: u8,
+}
+
 /// Encodes pages as columns. Reuses its buffers between pages.
 #[derive(Debug, Default)]
 pub(crate) struct Encoder {
@@ -44,6 +62,7 @@ pub(crate) struct Encoder {
     members: Vec<Members>,
     /// Rows that are kept as whole lines.
     whole: Vec<u32>,
+    columns: Vec<PageColumn>,
     found: Vec<Found>,
     written: Vec<u8>,
     /// Plain-text formats whose columns turned out to be mostly text, as in access logs. They are not tried again.
@@ -99,9 +118,11 @@ impl Encoder {
             let texts = self.whole.iter().map(|&row| line(lines, row as usize)).collect();
             text_bytes += Values { texts, timestamps: vec![0; self.whole.len()].into() }.put(&mut out, extractor)?;
         }
-        let columns = columns(&kept, section);
-        for users in &columns {
-            text_bytes += values(&self.members, users, lines, timestamps).put(&mut out, extractor)?;
+        self.columns = columns(&kept, section);
+        for column in &mut self.columns {
+            let start = out.head.len();
+            text_bytes += values(&self.members, &column.users, lines, timestamps).put(&mut out, extractor)?;
+            column.encoding = out.head[start];
         }
         // Typed columns always save space. Text columns lose their surrounding context, so they may not.
         if text_bytes * 2 <= self.data.len() {
@@ -199,17 +220,17 @@ impl Encoder {
     }
 }
 
-/// Returns the (shape, slot) pairs of each column. Columns are in the order their keys first appear.
-fn columns(kept: &[(usize, usize)], section: &SectionShapes) -> Vec<Vec<(usize, usize)>> {
-    let mut columns: Vec<Vec<(usize, usize)>> = Vec::new();
+/// Returns the columns, in the order their keys first appear.
+fn columns(kept: &[(usize, usize)], section: &SectionShapes) -> Vec<PageColumn> {
+    let mut columns = Vec::new();
     let mut of_key = super::ColumnNumbers::default();
     for &(shape, number) in kept {
         for (slot, &key) in section.keys(number).iter().enumerate() {
             let column = of_key.number(key);
             if column == columns.len() {
-                columns.push(Vec::new());
+                columns.push(PageColumn { key, users: Vec::new(), encoding: TEXTS });
             }
-            columns[column].push((shape, slot));
+            columns[column].users.push((shape, slot));
         }
     }
     columns
@@ -222,11 +243,7 @@ fn values<'a>(
     lines: &'a ColumnBuilder,
     timestamps: &'a [i64],
 ) -> Values<'a> {
-    let of_user = |&(shape, slot): &(usize, usize)| {
-        let Members { rows, values } = &members[shape];
-        let width = values.len() / rows.len();
-        rows.iter().zip(values.chunks_exact(width).map(move |values| &values[slot]))
-    };
+    let of_user = |&(shape, slot): &(usize, usize)| members[shape].rows.iter().zip(members[shape].slot(slot));
     let text = |&(start, end): &(u32, u32)| &lines.bytes[start as usize..end as usize];
     if users.iter().map(|&(shape, _)| members[shape].rows.len()).sum::<usize>() == timestamps.len() {
         let mut texts = vec![&[][..]; timestamps.len()];

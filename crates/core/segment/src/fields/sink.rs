@@ -12,7 +12,7 @@ use super::{
     selection::Selection,
     values::Column,
 };
-use crate::{buffer::OutputBuffer, error::Fault};
+use crate::{buffer::OutputBuffer, error::Fault, sketch::ValueSketch};
 
 /// Numbers below this value, and all dictionary codes, are emitted only once per page.
 const REPEATING: usize = 1 << 13;
@@ -28,6 +28,12 @@ pub trait ValueSink {
 
     /// Accepts a value in its stored form. Returns false if the sink needs the whole row.
     fn value(&mut self, field: u32, value: &[u8]) -> bool;
+
+    /// Accepts a value as a parser extracts it.
+    fn parsed(&mut self, field: u32, value: &str);
+
+    /// Accepts the sketch of some values. Returns false if the sink needs the values themselves.
+    fn sketch(&mut self, field: u32, sketch: &ValueSketch<'_>) -> bool;
 
     /// Returns the largest xxh3-64 of a value that `field` still needs. Numbers, instants, addresses and identifiers
     /// with a larger hash are skipped once the sink has seen one value of their column, and thus its type.

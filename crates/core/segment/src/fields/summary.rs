@@ -23,14 +23,19 @@ impl PageHead<'_> {
     }
 
     /// Returns the field of each slot of the shape with this `code`, or `None` if the sink needs such lines whole.
-    fn slot_fields(&self, code: usize, labels: &Labels, sink: &mut dyn ValueSink) -> Option<Arc<[Option<u32>]>> {
+    pub(super) fn slot_fields(
+        &self,
+        code: usize,
+        labels: &Labels,
+        sink: &mut dyn ValueSink,
+    ) -> Option<Arc<[Option<u32>]>> {
         let shape = self.shape(code)?;
         let texts = (0..shape.slots.len()).map(|slot| shape.before(slot)).chain([shape.after()]);
         sink.slots(labels, shape.kind, &texts.collect::<Vec<_>>())
     }
 
     /// Returns the values of a column if the head lists them.
-    fn listed(&self, column: usize) -> Option<impl Iterator<Item = &[u8]>> {
+    pub(super) fn listed(&self, column: usize) -> Option<impl Iterator<Item = &[u8]>> {
         let texts = match &self.columns[column] {
             ColumnHead::Constant(text) => std::slice::from_ref(text),
             ColumnHead::Dictionary { texts, .. } => texts,
@@ -73,30 +78,14 @@ impl PageFields<'_> {
         shapes.extend((!head.slot_columns[0].is_empty()).then(|| xxh3_64(self.head)));
         Some((shapes, head.value_features().concat()))
     }
-
-    /// Feeds `sink` the values that the head lists, for the columns that are one field in all of `streams`.
-    pub(crate) fn listed_values(self, data_len: usize, streams: &[&Labels], sink: &mut dyn ValueSink) -> Option<()> {
-        let head = PageHead::read(self, data_len)?;
-        let mut fields: Vec<Option<Option<u32>>> = vec![None; head.columns.len()];
-        for (code, columns) in head.slot_columns.iter().enumerate() {
-            for labels in streams {
-                let named = head.slot_fields(code, labels, sink);
-                for (slot, &column) in columns.iter().enumerate() {
-                    let field = named.as_ref().and_then(|named| *named.get(slot)?);
-                    fields[column] = Some(field.filter(|_| fields[column].is_none_or(|known| known == field)));
-                }
-            }
-        }
-        for (column, field) in fields.into_iter().enumerate() {
-            if let Some((field, values)) = field.flatten().zip(head.listed(column)) {
-                values.for_each(|value| _ = sink.value(field, value));
-            }
-        }
-        Some(())
-    }
 }
 
 impl OpenPage<'_> {
+    /// Returns whether `row` is stored as a whole line.
+    pub(crate) fn is_whole(&self, row: u32) -> bool {
+        self.code(row) == 0
+    }
+
     /// Marks the selected rows that are whole lines, or are the first to have a feature for which `is_new` is true.
     pub(crate) fn novel(
         &mut self,

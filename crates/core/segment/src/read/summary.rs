@@ -36,20 +36,30 @@ impl PageRead {
 
     /// Feeds `sink` the values that the page's head lists, if all its rows are selected. Needs no fetch.
     pub fn listed_values(&self, sink: &mut dyn ValueSink) {
-        let selected: usize = self.selection.iter().map(|(_, rows)| rows.len()).sum();
-        if selected < self.rows
-            || !self.tests.is_empty()
-            || !self.times.contains(self.span.0, self.span.1.saturating_add(1))
+        if self.selects_every_row()
+            && let Some((fields, planned)) = self.fields.as_ref().zip(self.chunk(Column::Fields))
         {
-            return;
-        }
-        // Only the names of labels affect the names of fields.
-        let by_names = self.selection.iter().map(|(labels, _)| (labels.iter().map(|(name, _)| name).collect(), labels));
-        let streams: Vec<&Labels> = by_names.collect::<BTreeMap<Vec<&str>, _>>().into_values().collect();
-        if let Some((fields, planned)) = self.fields.as_ref().zip(self.chunk(Column::Fields)) {
-            fields.page().listed_values(planned.chunk.stored_len as usize, &streams, sink);
+            fields.page().summarise(planned.chunk.stored_len as usize, &self.streams_by_names(), sink);
         }
     }
+
+    pub(super) fn selects_every_row(&self) -> bool {
+        self.selection.iter().map(|(_, rows)| rows.len()).sum::<usize>() == self.rows
+            && self.tests.is_empty()
+            && self.times.contains(self.span.0, self.span.1.saturating_add(1))
+    }
+
+    /// Returns one selected stream for each distinct result of [`label_names`].
+    pub(super) fn streams_by_names(&self) -> Vec<&Labels> {
+        let by_names = self.selection.iter().map(|(labels, _)| (label_names(labels), labels));
+        by_names.collect::<BTreeMap<_, _>>().into_values().collect()
+    }
+}
+
+/// Returns all that a stream contributes to the names of fields: the names of its labels, and which are demoted. A label
+/// renames a field of the same name, and a demoted label also hides its metadata.
+fn label_names(labels: &Labels) -> Vec<(&str, bool)> {
+    labels.iter().map(|(name, value)| (name, value == DEMOTED_VALUE)).collect()
 }
 
 impl ColumnPage<'_> {
@@ -73,15 +83,16 @@ impl ColumnPage<'_> {
     /// As [`PageRead::decode`].
     pub fn values(&mut self, sink: &mut dyn ValueSink) -> Result<(), SegmentError> {
         let rows = self.selection.rows().to_vec();
-        // A label renames a field of the same name, so group the streams by their label names. A demoted label
-        // also hides its metadata.
+        if self.read.is_summarised {
+            self.selection.retain(|index, _| self.fields.is_whole(rows[index]));
+            return Ok(());
+        }
         let mut by_names: BTreeMap<Vec<(&str, bool)>, (&Labels, Vec<u32>)> = BTreeMap::new();
         for (labels, range) in &self.read.selection {
             let [start, end] =
                 [range.start, range.end].map(|at| rows.partition_point(|&row| (row as usize) < at) as u32);
             if start < end {
-                let names = labels.iter().map(|(name, value)| (name, value == DEMOTED_VALUE)).collect();
-                by_names.entry(names).or_insert((labels, Vec::new())).1.extend(start..end);
+                by_names.entry(label_names(labels)).or_insert((labels, Vec::new())).1.extend(start..end);
             }
         }
         let (metadata, mut whole) = (self.metadata(|_| true)?, vec![false; self.read.rows]);

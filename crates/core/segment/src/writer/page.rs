@@ -57,7 +57,8 @@ impl<W: Write> ObjectWriter<W> {
         };
         let scratch = &mut self.scratch;
         chunks.put_numbers(Column::Timestamps, &page.timestamps, numbers, scratch, &mut self.packed)?;
-        let has_fields = self.options.fields && section.level >= Level::FOLDED && {
+        let uses_fields = self.options.fields && section.level >= Level::FOLDED;
+        let has_fields = uses_fields && {
             let tools = (codec, &mut *chunks.compressor);
             let encoded =
                 self.fields.encode(&page.lines, &page.timestamps, &mut section.shapes, tools, &mut self.extractor)?;
@@ -79,16 +80,21 @@ impl<W: Write> ObjectWriter<W> {
             if let Some(keys) = self.filters.as_mut().and_then(FilterWriter::value_keys) {
                 keys.add((number, name), values, encoded, scratch);
             }
+            if uses_fields {
+                section.sketches.add_metadata(number, values, encoded.0, scratch);
+            }
             chunks.put_values(Column::Metadata(number), encoded, codec, scratch)?;
         }
         if has_fields {
             chunks.put(Column::Fields, column::FIELDS, Codec::None, &self.fields.data)?;
             section.heads.push(self.fields.head.clone());
+            self.fields.sketch(&page.lines, &mut section.sketches);
         } else {
             put_text(&mut chunks, &page.lines.bytes, codec, &mut self.extractor)?;
         }
         let chunks = chunks.stored.chunks;
         self.chunks += chunks.len();
+        section.sketches.end_page(self.position - section.data_start);
         if let Some(filters) = &mut self.filters {
             filters.add(&page.lines);
         }

@@ -12,6 +12,7 @@ use crate::{
     fields::SectionShapes,
     hasher::BuildSliceHasher,
     page::PageMeta,
+    sketch::SketchWriter,
     streams::StreamMeta,
 };
 
@@ -30,6 +31,7 @@ pub(super) struct OpenSection {
     pub(super) shapes: SectionShapes,
     /// The head of each columnar page, for the index.
     pub(super) heads: Vec<Vec<u8>>,
+    pub(super) sketches: SketchWriter,
     key_numbers: HashMap<Arc<str>, u32, BuildSliceHasher>,
     /// The stream of the first row in the page buffer.
     pub(super) first_stream: u32,
@@ -53,6 +55,7 @@ impl OpenSection {
             keys: Vec::new(),
             shapes: SectionShapes::default(),
             heads: Vec::new(),
+            sketches: SketchWriter::default(),
             key_numbers: HashMap::default(),
             first_stream: 0,
             last: (i64::MIN, 0),

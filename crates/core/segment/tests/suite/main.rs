@@ -8,5 +8,6 @@ mod golden;
 mod histogram;
 mod order;
 mod round_trip;
+mod sketches;
 mod support;
 mod values;

@@ -49,7 +49,9 @@ fn freshness(FreshnessTask { from, to }: FreshnessTask) -> pb::Selection {
 fn survey(task: SurveyTask) -> pb::SurveyTask {
     let SurveyTask { query, range, bytes_max, kind } = task;
     let question = match kind {
-        SurveyKind::Fields { name, limit } => Question::Fields(pb::FieldsRequest { name, limit }),
+        SurveyKind::Fields { name, limit, accepts_sketches } => {
+            Question::Fields(pb::FieldsRequest { name, limit, accepts_sketches })
+        }
         SurveyKind::Examples { limit } => Question::Examples(limit),
         SurveyKind::Counts { patterns, step_ns } => Question::Counts(pb::CountsRequest { patterns, step_ns }),
     };

@@ -11,7 +11,7 @@ mod tally;
 
 use skald_logql::LogEntries;
 use skald_model::Rows;
-use skald_segment::{ColumnPage, PageRead};
+use skald_segment::{ColumnPage, PageRead, ValueSink};
 use skald_wire::{
     pb,
     task::{SurveyKind, SurveyTask},
@@ -35,14 +35,19 @@ trait Survey: Send + 'static {
     /// Consumes the head of a page that the sample leaves out, and none of whose rows is hidden.
     fn head(&mut self, _page: &PageRead) {}
 
+    /// Returns a sink for the heads and sketches of pages, if the survey can take these in place of the pages.
+    fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink> {
+        None
+    }
+
     fn finish(self) -> pb::SurveyOutcome;
 }
 
 /// Runs a survey task.
 pub(crate) async fn survey(attempt: &Attempt, task: &SurveyTask) -> Result<pb::SurveyOutcome, Failure> {
     match task.kind.clone() {
-        SurveyKind::Fields { name, limit } => {
-            read::read(attempt, task, detect::FieldSurvey::new(name, limit, task.bytes_max)).await
+        SurveyKind::Fields { name, limit, accepts_sketches } => {
+            read::read(attempt, task, detect::FieldSurvey::new(name, limit, accepts_sketches, task.bytes_max)).await
         }
         SurveyKind::Examples { limit } => {
             read::read(attempt, task, detect::ExampleSurvey::new(limit, task.bytes_max)).await

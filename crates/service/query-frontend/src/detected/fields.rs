@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use skald_logql::LogExpr;
-use skald_patterns::fields::{Field, Fields, Kind, PARSERS};
+use skald_model::HyperLogLog;
+use skald_patterns::fields::{Distinct, Field, Fields, Kind, PARSERS};
 use skald_wire::task::SurveyKind;
 
 use crate::{context::RequestContext, engine::Engine, error::QueryError, request::FieldsRequest, survey};
 
 const SAMPLED: &str = "not every line of the range was read: fields may have more values; a shorter range has all";
+const PARTIAL: &str = "fields may have more values: a querier or query scheduler is of an earlier version";
 const NEWEST_ONLY: &str = "only the newest lines were read: a querier or query scheduler is of an earlier version";
 
 /// The fields of a selection's lines.
@@ -34,7 +36,7 @@ impl Engine {
         let outcomes = if stats.entries < lines.limit {
             Some(Vec::new())
         } else {
-            let kind = SurveyKind::Fields { name: name.clone(), limit };
+            let kind = SurveyKind::Fields { name: name.clone(), limit, accepts_sketches: true };
             self.survey(request, &lines.query, &survey::parts(&lines), kind).await?
         };
         let warning = match &outcomes {
@@ -54,12 +56,14 @@ impl Engine {
                         .filter(|parser| found.parsers.iter().any(|name| name == parser))
                         .collect(),
                     json_path: found.json_path,
-                    distinct: found.least_hashes.into_iter().collect(),
+                    distinct: Distinct::from_parts(&found.least_hashes, HyperLogLog::decode(&found.hyper_log_log)),
                     values: found.values.into_iter().collect(),
                 };
                 fields.merge(&found.name, field);
             }
-            Ok(Detected { fields: fields.finish(), limit, warnings: warning.into_iter().map(str::to_owned).collect() })
+            let fields = fields.finish();
+            let warning = warning.or(fields.values().any(|field| field.distinct.is_partial()).then_some(PARTIAL));
+            Ok(Detected { fields, limit, warnings: warning.into_iter().map(str::to_owned).collect() })
         })
         .await
     }

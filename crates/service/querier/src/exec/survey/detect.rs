@@ -5,7 +5,7 @@ use std::{collections::HashSet, sync::Arc};
 use skald_logql::LogEntries;
 use skald_model::{Labels, LineKind, Rows};
 use skald_patterns::{Examples, Line, fields::Fields};
-use skald_segment::{ColumnPage, PageRead, ValueSink};
+use skald_segment::{ColumnPage, PageRead, SketchHashes, ValueSink, ValueSketch};
 use skald_wire::pb;
 
 use super::Survey;
@@ -58,14 +58,15 @@ impl Thinning {
 /// A survey of fields.
 pub(super) struct FieldSurvey {
     fields: Fields,
+    accepts_sketches: bool,
     restored: Thinning,
     parsed: Thinning,
 }
 
 impl FieldSurvey {
-    pub(super) fn new(name: Option<String>, limit: u64, bytes_max: u64) -> Self {
+    pub(super) fn new(name: Option<String>, limit: u64, accepts_sketches: bool, bytes_max: u64) -> Self {
         let fields = Fields::new(name, usize::try_from(limit).unwrap_or(usize::MAX));
-        Self { fields, restored: Thinning::new(bytes_max), parsed: Thinning::new(bytes_max) }
+        Self { fields, accepts_sketches, restored: Thinning::new(bytes_max), parsed: Thinning::new(bytes_max) }
     }
 }
 
@@ -80,6 +81,17 @@ impl ValueSink for FieldSurvey {
 
     fn value(&mut self, field: u32, value: &[u8]) -> bool {
         self.fields.add_stored(field, value)
+    }
+
+    fn parsed(&mut self, field: u32, value: &str) {
+        self.fields.add(field, value);
+    }
+
+    fn sketch(&mut self, field: u32, sketch: &ValueSketch<'_>) -> bool {
+        self.fields.add_sketch(field, &sketch.examples, |distinct| match &sketch.hashes {
+            SketchHashes::Exact(hashes) => hashes.iter().for_each(|&hash| _ = distinct.insert(hash)),
+            SketchHashes::Estimated(large) => distinct.insert_large(large),
+        })
     }
 
     fn hash_max(&self, field: u32) -> u64 {
@@ -106,14 +118,26 @@ impl Survey for FieldSurvey {
         page.listed_values(self);
     }
 
+    fn sketch_sink(&mut self) -> Option<&mut dyn ValueSink> {
+        self.accepts_sketches.then_some(self)
+    }
+
     fn finish(self) -> pb::SurveyOutcome {
-        let fields = self.fields.finish().into_iter().map(|(name, field)| pb::DetectedField {
-            name,
-            kind: field.kind as u32,
-            parsers: field.parsers.into_iter().map(str::to_owned).collect(),
-            json_path: field.json_path,
-            least_hashes: field.distinct.hashes().to_vec(),
-            values: field.values.into_iter().collect(),
+        let fields = self.fields.finish().into_iter().map(|(name, field)| {
+            let (mut least_hashes, mut hyper_log_log) = (Vec::new(), Vec::new());
+            match field.distinct.large().filter(|_| self.accepts_sketches) {
+                Some(large) => large.encode(&mut hyper_log_log),
+                None => least_hashes.extend(field.distinct.least()),
+            }
+            pb::DetectedField {
+                name,
+                kind: field.kind as u32,
+                parsers: field.parsers.into_iter().map(str::to_owned).collect(),
+                json_path: field.json_path,
+                least_hashes,
+                hyper_log_log: hyper_log_log.into(),
+                values: field.values.into_iter().collect(),
+            }
         });
         let sampled = self.restored.has_thinned || self.parsed.has_thinned;
         pb::SurveyOutcome { fields: fields.collect(), sampled, ..Default::default() }

@@ -3,6 +3,8 @@
 //! A page is passed as columns only if the query has no stages and none of its rows is expired or deleted. All other
 //! rows are restored, filtered for visibility and run through the stages.
 
+mod sketches;
+
 use std::sync::Arc;
 
 use skald_logql::{LogEvaluator, LogExpr, LogParams};
@@ -175,9 +177,10 @@ impl<S: Survey> Reader<S> {
     async fn pages(self, sections: &[Selected], times: &TimeSet, budget: u64) -> Result<Self, Failure> {
         let (attempt, columns) = (self.attempt.clone(), Columns { arrivals: false, ..Columns::ALL });
         let mut remaining = prune::pages(&attempt, &self.page_filter, parts(sections, times), &columns).await?;
+        let reader = self.summarise(&mut remaining).await?;
         let pages = remaining.iter_mut().map(|remaining| std::mem::take(&mut remaining.pages)).collect();
         let (mut reader, (pages, weights)) =
-            self.work(move |reader, time_slice| reader.choose(pages, budget, time_slice)).await?;
+            reader.work(move |reader, time_slice| reader.choose(pages, budget, time_slice)).await?;
         remaining.iter_mut().zip(pages).for_each(|(remaining, pages)| remaining.pages = pages);
         remaining.retain(|remaining| !remaining.pages.is_empty());
         let mut weights = weights.into_iter();
@@ -209,7 +212,12 @@ impl<S: Survey> Reader<S> {
         let pages: Vec<&PageRead> = sections.iter().flatten().collect();
         let cost = |page: &PageRead| {
             let bytes = page.line_bytes().max(page.bytes());
-            (if self.takes_columns(page) { bytes / S::COLUMN_BYTES } else { bytes }).max(budget / PAGES_MAX)
+            let cost = match self.takes_columns(page) {
+                true if page.is_summarised() => page.bytes(),
+                true => bytes / S::COLUMN_BYTES,
+                false => bytes,
+            };
+            cost.max(budget / PAGES_MAX)
         };
         let sizes: Vec<_> = pages.iter().map(|page| (cost(page), page.size().0)).collect();
         let mut weights = choose::weights(&sizes, budget, |page| time_slice.check().map(|()| pages[page].features()))?;
@@ -228,9 +236,11 @@ impl<S: Survey> Reader<S> {
     }
 
     fn takes_columns(&self, page: &PageRead) -> bool {
-        page.has_columns()
-            && takes_every_row(&self.expr)
-            && self.visible.shows_all(page.span.0, duplicates::after(page.span.1))
+        page.has_columns() && self.takes_all_rows(page)
+    }
+
+    fn takes_all_rows(&self, page: &PageRead) -> bool {
+        takes_every_row(&self.expr) && self.visible.shows_all(page.span.0, duplicates::after(page.span.1))
     }
 
     /// Passes a page to the survey as columns if allowed. Returns the rows still to consume, and their weight.

@@ -1,0 +1,58 @@
+//! Encodes the tables of a section as its index region.
+
+use std::sync::Arc;
+
+use super::{FIELDS, FILTERS, HISTOGRAM, PAGES, SKETCHES, STREAMS, VALUE_FILTERS, blocks};
+use crate::{
+    codec::{Codec, Compressor},
+    error::WriteError,
+    fields::{FieldsDirectory, SectionShapes},
+    filter::FilterDirectory,
+    page::{self, PageMeta},
+    sketch::SketchDirectory,
+    streams::{self, StreamMeta},
+};
+
+/// The contents of an index region.
+pub(crate) struct Tables<'a> {
+    pub(crate) streams: &'a [StreamMeta],
+    pub(crate) keys: &'a [Arc<str>],
+    pub(crate) pages: &'a [PageMeta],
+    pub(crate) filters: Option<&'a FilterDirectory>,
+    pub(crate) sketches: Option<&'a SketchDirectory>,
+    pub(crate) histogram: Option<&'a [u8]>,
+    /// The shapes of lines, and the heads of the columnar pages.
+    pub(crate) fields: (&'a SectionShapes, &'a [Vec<u8>]),
+}
+
+/// Encodes the index region of a section.
+pub(crate) fn encode_index(
+    tables: &Tables<'_>,
+    codec: Codec,
+    compressor: &mut Compressor,
+) -> Result<Vec<u8>, WriteError> {
+    let mut blocks = Vec::new();
+    let mut add = |tag: u64, encode: &dyn Fn(&mut Vec<u8>)| {
+        let mut content = Vec::new();
+        encode(&mut content);
+        blocks.push((tag, content));
+    };
+    add(STREAMS, &|out| streams::encode_streams(out, tables.streams));
+    add(PAGES, &|out| page::encode_pages(out, tables.keys, tables.pages));
+    if !tables.fields.1.is_empty() {
+        add(FIELDS, &|out| FieldsDirectory::encode(out, tables.fields.0, tables.fields.1));
+    }
+    if let Some(filters) = tables.filters {
+        add(FILTERS, &|out| filters.encode(out));
+        if filters.value_bytes() > 0 {
+            add(VALUE_FILTERS, &|out| filters.encode_values(out));
+        }
+    }
+    if let Some(sketches) = tables.sketches {
+        add(SKETCHES, &|out| sketches.encode(out));
+    }
+    if let Some(histogram) = tables.histogram {
+        add(HISTOGRAM, &|out| out.extend_from_slice(histogram));
+    }
+    blocks::encode(&blocks, codec, compressor)
+}

@@ -1,0 +1,143 @@
+//! Summarises whole pages from their heads and sketches, so that they need not be read.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use bytes::Bytes;
+use skald_model::DEMOTED_VALUE;
+
+use super::PageRead;
+use crate::{
+    entry::SectionKey,
+    error::SegmentError,
+    fields::{Destination, HeadSummary, ValueSink},
+    index::SectionIndex,
+    page::Column,
+    sketch::{self, SketchKey, ValueSketch},
+};
+
+/// Plan for reading the sketches that cover some pages of a section.
+#[derive(Clone, Debug)]
+pub struct SketchPlan {
+    /// The position of all sketches of the section in its object.
+    pub area: Range<u64>,
+    /// Byte ranges of the object to fetch, one per batch.
+    pub ranges: Vec<Range<u64>>,
+    /// For each range, its checksum and the positions of its pages among the planned ones.
+    batches: Vec<(u32, Range<usize>)>,
+    section: SectionKey,
+}
+
+impl SketchPlan {
+    /// Plans the batches of which `pages` select every row, and whose pages all pass `is_visible`. `pages` must be in
+    /// row order. Returns `None` if there is no such batch.
+    pub fn new(index: &SectionIndex, pages: &[PageRead], is_visible: impl Fn(&PageRead) -> bool) -> Option<Self> {
+        let directory = index.sketches.as_ref()?;
+        let in_object = |range: &Range<u64>| index.data_offset + range.start..index.data_offset + range.end;
+        let (mut ranges, mut batches) = (Vec::new(), Vec::new());
+        for batch in directory.batches.iter().filter(|batch| !batch.bytes.is_empty()) {
+            let [start, end] = [batch.pages.start, batch.pages.end]
+                .map(|number| pages.partition_point(|page| (page.page as usize) < number));
+            if end - start == batch.pages.len()
+                && pages[start..end].iter().all(|page| page.selects_every_row() && is_visible(page))
+            {
+                ranges.push(in_object(&batch.bytes));
+                batches.push((batch.crc, start..end));
+            }
+        }
+        let (area, section) = (in_object(&directory.area()), index.key.clone());
+        (!ranges.is_empty()).then_some(Self { area, ranges, batches, section })
+    }
+
+    /// Feeds the heads and sketches of the batches to `sink`. `fetched` holds the bytes of [`SketchPlan::ranges`].
+    ///
+    /// Removes from `pages` those of which `sink` now has all values. Those of which it lacks only the whole lines are
+    /// narrowed to these. Returns the errors of damaged sketches, whose pages stay.
+    pub fn summarise(
+        &self,
+        fetched: &[Bytes],
+        pages: &mut Vec<PageRead>,
+        sink: &mut dyn ValueSink,
+    ) -> Vec<SegmentError> {
+        let (mut is_done, mut faults) = (vec![false; pages.len()], Vec::new());
+        for (((crc, batch), range), bytes) in self.batches.iter().zip(&self.ranges).zip(fetched) {
+            match sketch::decode_batch(bytes, *crc) {
+                Ok(sketches) => {
+                    summarise_batch(&sketches, &mut pages[batch.clone()], &mut is_done[batch.clone()], sink)
+                }
+                Err(fault) => faults.push(fault.within(&self.section, "sketches", range.start)),
+            }
+        }
+        let mut is_done = is_done.into_iter();
+        pages.retain(|_| is_done.next() == Some(false));
+        faults
+    }
+}
+
+fn summarise_batch(
+    sketches: &[(SketchKey, ValueSketch<'_>)],
+    pages: &mut [PageRead],
+    is_done: &mut [bool],
+    sink: &mut dyn ValueSink,
+) {
+    let summaries: Vec<HeadSummary> = pages.iter().map(|page| page.summarise_head(sink)).collect();
+    // A sketch mixes the values of all pages, so its key must be the same field in all of them.
+    let mut missing: BTreeMap<SketchKey, Destination> = BTreeMap::new();
+    for &(key, destination) in summaries.iter().flat_map(|summary| &summary.unlisted) {
+        missing.entry(key).and_modify(|known| *known = known.and(destination)).or_insert(destination);
+    }
+    missing.retain(|_, destination| *destination != Destination::Nowhere);
+    for (key, sketch) in sketches {
+        if let Some(&Destination::Field(field)) = missing.get(key)
+            && sink.sketch(field, sketch)
+        {
+            missing.remove(key);
+        }
+    }
+    for ((page, summary), is_done) in pages.iter_mut().zip(summaries).zip(is_done) {
+        let has = |(key, destination): &(SketchKey, Destination)| {
+            *destination == Destination::Nowhere || !missing.contains_key(key)
+        };
+        if summary.is_complete && summary.unlisted.iter().all(has) {
+            match summary.whole_lines_end {
+                Some(end) => page.narrow_to_whole_lines(end),
+                None => *is_done = true,
+            }
+        }
+    }
+}
+
+impl PageRead {
+    /// Returns whether a [`SketchPlan`] has left only the page's whole lines to be read.
+    pub fn is_summarised(&self) -> bool {
+        self.is_summarised
+    }
+
+    /// Feeds `sink` the values that the head lists. Returns the keys of the others, including all metadata.
+    fn summarise_head(&self, sink: &mut dyn ValueSink) -> HeadSummary {
+        let streams = self.streams_by_names();
+        let head = self.fields.as_ref().zip(self.chunk(Column::Fields));
+        let mut summary = head
+            .and_then(|(fields, planned)| fields.page().summarise(planned.chunk.stored_len as usize, &streams, sink))
+            .unwrap_or_default();
+        for planned in &self.chunks {
+            let (Column::Metadata(number), Some(key)) = (planned.chunk.column, &planned.key) else { continue };
+            let destinations = streams.iter().map(|labels| match labels.get(key) {
+                Some(DEMOTED_VALUE) => Destination::Nowhere,
+                _ => sink.metadata(labels, key).into(),
+            });
+            let destination = destinations.reduce(Destination::and).unwrap_or(Destination::Nowhere);
+            summary.unlisted.push((SketchKey::Metadata(number), destination));
+        }
+        summary
+    }
+
+    /// Drops the payloads of fields from `end` on.
+    fn narrow_to_whole_lines(&mut self, end: usize) {
+        let Some(planned) = self.chunk(Column::Fields) else { return };
+        let (end, chunk_end) = (planned.offset + end as u64, planned.offset + planned.chunk.stored_len);
+        if let Some(last) = self.ranges.last_mut().filter(|last| last.end == chunk_end && last.start < end) {
+            last.end = end;
+        }
+        self.is_summarised = true;
+    }
+}

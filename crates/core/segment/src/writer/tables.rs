@@ -1,0 +1,102 @@
+//! Ends a section: writes its sketches and filters, and encodes its index and its entry.
+
+use std::io::Write;
+
+use super::{ObjectWriter, section::OpenSection};
+use crate::{
+    chunks::{ChunkWriter, Stored},
+    codec::Codec,
+    column,
+    entry::{Level, SectionEntry},
+    error::WriteError,
+    index,
+    label_filter::LabelFilter,
+    page::Column,
+};
+
+impl<W: Write> ObjectWriter<W> {
+    /// Ends the section and writes its last page. A section without rows is omitted.
+    ///
+    /// # Errors
+    /// If the output fails.
+    pub fn end_section(&mut self) -> Result<(), WriteError> {
+        self.write_page(None)?;
+        let Some(section) = self.open.take().filter(|section| !section.streams.is_empty()) else {
+            return Ok(());
+        };
+        let OpenSection {
+            key,
+            level,
+            run_id,
+            sources,
+            data_start,
+            streams,
+            mut pages,
+            keys,
+            shapes,
+            heads,
+            sketches,
+            ..
+        } = section;
+        let sketches = sketches.finish(self.position - data_start);
+        if let Some((page, (_, data))) = pages.last_mut().zip(sketches.as_ref()) {
+            let chunks = std::mem::take(&mut page.chunks);
+            let stored = Stored { out: &mut self.out, position: &mut self.position, data_start, chunks };
+            let mut writer = ChunkWriter { compressor: &mut self.compressor, stored };
+            writer.put(Column::SKETCHES, column::RAW, Codec::None, data)?;
+            page.chunks = writer.stored.chunks;
+        }
+        let filters = match &mut self.filters {
+            Some(filters) => filters.finish(self.position - data_start, |stripe| {
+                self.out.write_all(stripe)?;
+                self.position += stripe.len() as u64;
+                Ok(())
+            })?,
+            None => None,
+        };
+        if let Some((page, filters)) = pages.last_mut().zip(filters.as_ref()) {
+            page.chunks.extend(filters.value_chunk());
+        }
+        let histogram = match &mut self.cells {
+            Some(cells) => {
+                let (codec, compressor) = (self.options.codec.for_numbers(), &mut self.compressor);
+                cells.finish(|block| Ok(compressor.compress(codec, block)?.1.len()))?
+            }
+            None => None,
+        };
+        let tables = index::Tables {
+            streams: &streams,
+            keys: &keys,
+            pages: &pages,
+            filters: filters.as_ref(),
+            sketches: sketches.as_ref().map(|(directory, _)| directory),
+            histogram: histogram.as_deref(),
+            fields: (&shapes, &heads),
+        };
+        let region = index::encode_index(&tables, self.options.codec, &mut self.compressor)?;
+        let (Some(first), Some(last)) = (streams.first(), streams.last()) else { return Ok(()) };
+        let entry = SectionEntry {
+            key,
+            level,
+            run_id,
+            data: data_start..self.position,
+            index: 0..0,
+            tmin: streams.iter().map(|s| s.tmin).min().unwrap_or_default(),
+            tmax: streams.iter().map(|s| s.tmax).max().unwrap_or_default(),
+            rows: last.first_row + last.rows,
+            raw_bytes: streams.iter().map(|s| s.raw_bytes).sum(),
+            stored_bytes: self.position - data_start + region.len() as u64,
+            streams: streams.len() as u64,
+            first: first.labels.clone(),
+            last: last.labels.clone(),
+            sources,
+            labels: if level == Level::FLUSHED {
+                LabelFilter::default()
+            } else {
+                LabelFilter::of(streams.iter().map(|stream| &stream.labels))
+            },
+        };
+        self.ended.push((entry, region));
+        Ok(())
+    }
+}
