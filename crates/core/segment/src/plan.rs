@@ -1,6 +1,7 @@
 //! Plans a read: the pages of a section that a query needs, and the byte ranges of each.
 
 mod filter;
+mod sketches;
 
 use std::{ops::Range, sync::Arc};
 
@@ -12,6 +13,7 @@ use crate::{
     page::{Chunk, Column, PageMeta},
     read::{PageRead, PlannedChunk, StreamRows},
 };
+pub use sketches::SketchPlan;
 
 /// The metadata columns to read.
 #[derive(Clone, Debug, PartialEq, Eq)]

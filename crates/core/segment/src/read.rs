@@ -3,7 +3,6 @@
 mod columns;
 mod demoted;
 mod narrow;
-mod sketches;
 mod summary;
 mod text;
 
@@ -25,7 +24,6 @@ use crate::{
 pub use columns::ColumnPage;
 pub use demoted::RowTest;
 use demoted::true_ranges;
-pub use sketches::SketchPlan;
 pub use summary::PageFeatures;
 use text::TextPage;
 

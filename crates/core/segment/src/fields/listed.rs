@@ -1,5 +1,7 @@
 //! Summarises a page from its head alone: the values that it lists, and the fields of the other columns.
 
+use std::borrow::Cow;
+
 use skald_model::Labels;
 
 use super::{
@@ -53,29 +55,59 @@ impl PageFields<'_> {
         let head = PageHead::read(self, data_len)?;
         let mut summary =
             HeadSummary { is_complete: true, unlisted: Vec::new(), whole_lines_end: head.whole_lines_end() };
-        let mut columns: Vec<Option<(u32, Destination)>> = vec![None; head.columns.len()];
-        for (code, shape) in head.shapes.iter().enumerate().filter_map(|(code, shape)| Some((code, (*shape)?))) {
+        let mut columns: Vec<Option<ColumnUse>> = vec![None; head.columns.len()];
+        for (code, number) in head.shapes.iter().enumerate() {
+            let Some((number, shape)) = number.zip(head.shape(code)) else { continue };
             for labels in streams {
                 let named = head.slot_fields(code, labels, sink);
                 summary.is_complete &= named.is_some();
-                for (slot, (&column, &key)) in head.slot_columns[code].iter().zip(self.shapes.keys(shape)).enumerate() {
-                    let own =
-                        named.as_ref().and_then(|named| named.get(slot)).map_or(Destination::Varies, |&f| f.into());
-                    columns[column] = Some((key, columns[column].map_or(own, |(_, known)| known.and(own))));
+                for (slot, (&column, &key)) in head.slot_columns[code].iter().zip(self.shapes.keys(number)).enumerate()
+                {
+                    let field = named.as_ref().and_then(|named| named.get(slot).copied());
+                    let destination = field.map_or(Destination::Varies, Destination::from);
+                    let is_quoted = shape.is_quoted(slot);
+                    let known =
+                        columns[column].get_or_insert(ColumnUse { key, destination, is_quoted: [is_quoted; 2] });
+                    known.destination = known.destination.and(destination);
+                    known.is_quoted = [known.is_quoted[0] && is_quoted, known.is_quoted[1] || is_quoted];
                 }
             }
         }
-        for (column, (key, destination)) in columns.into_iter().enumerate().filter_map(|(at, one)| Some((at, one?))) {
-            match (head.listed(column), destination) {
-                (None, _) => summary.unlisted.push((SketchKey::Field(key), destination)),
+        for (column, used) in columns.into_iter().enumerate().filter_map(|(column, used)| Some((column, used?))) {
+            match (head.listed(column), used.destination) {
+                (None, _) => summary.unlisted.push((SketchKey::Field(used.key), used.destination)),
                 (Some(values), Destination::Field(field)) => {
-                    values.for_each(|value| sink.parsed(field, &String::from_utf8_lossy(&parsed_value(value))));
+                    for value in values {
+                        match used.parsed(value) {
+                            Some(value) => sink.parsed(field, &String::from_utf8_lossy(&value)),
+                            None => summary.is_complete = false,
+                        }
+                    }
                 }
                 (Some(_), Destination::Nowhere) => {}
                 (Some(_), Destination::Varies) => summary.is_complete = false,
             }
         }
         Some(summary)
+    }
+}
+
+/// The use that the shapes of a page make of a column.
+#[derive(Clone, Copy)]
+struct ColumnUse {
+    key: u32,
+    destination: Destination,
+    /// True if all values are in quotes, and true if any is.
+    is_quoted: [bool; 2],
+}
+
+impl ColumnUse {
+    /// Returns a value as parsers extract it, or `None` if that depends on its row.
+    fn parsed<'v>(&self, stored: &'v [u8]) -> Option<Cow<'v, [u8]>> {
+        let [in_all, in_any] = self.is_quoted;
+        let parsed = parsed_value(stored, in_any)?;
+        // Only a quoted value can have a quote.
+        (in_all == in_any || !stored.contains(&b'\\') || stored.contains(&b'"')).then_some(parsed)
     }
 }
 

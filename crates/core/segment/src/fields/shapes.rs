@@ -58,6 +58,11 @@ impl<'a> Shape<'a> {
         &self.text[slot.start as usize..slot.end as usize]
     }
 
+    /// Returns whether value `slot` is in quotes, so that parsers resolve its escapes.
+    pub(super) fn is_quoted(&self, slot: usize) -> bool {
+        matches!(self.slots[slot].ending, Ending::Quoted | Ending::Filled)
+    }
+
     /// Returns the text after the last value.
     pub(super) fn after(&self) -> &'a [u8] {
         &self.text[self.tail.0 as usize..self.tail.1 as usize]

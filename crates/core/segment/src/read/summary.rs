@@ -6,7 +6,13 @@ use skald_model::{DEMOTED_VALUE, Labels};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{ColumnPage, PageRead};
-use crate::{column::MetadataValues, error::SegmentError, fields::ValueSink, page::Column};
+use crate::{
+    column::MetadataValues,
+    error::SegmentError,
+    fields::{Destination, HeadSummary, ValueSink},
+    page::Column,
+    sketch::SketchKey,
+};
 
 /// Hashes of a page's contents as visible in the index. They may come from unselected or deleted rows, so they serve
 /// only to choose pages and never enter a result.
@@ -43,14 +49,49 @@ impl PageRead {
         }
     }
 
-    pub(super) fn selects_every_row(&self) -> bool {
+    /// Returns whether a [`crate::SketchPlan`] has left only the page's whole lines to be read.
+    pub fn is_summarised(&self) -> bool {
+        self.is_summarised
+    }
+
+    /// Feeds `sink` the values that the head lists. Returns the keys of the others, including all metadata.
+    pub(crate) fn summarise_head(&self, sink: &mut dyn ValueSink) -> HeadSummary {
+        let streams = self.streams_by_names();
+        let head = self.fields.as_ref().zip(self.chunk(Column::Fields));
+        let mut summary = head
+            .and_then(|(fields, planned)| fields.page().summarise(planned.chunk.stored_len as usize, &streams, sink))
+            .unwrap_or_default();
+        for planned in &self.chunks {
+            let (Column::Metadata(number), Some(key)) = (planned.chunk.column, &planned.key) else { continue };
+            let destinations = streams.iter().map(|labels| match labels.get(key) {
+                Some(DEMOTED_VALUE) => Destination::Nowhere,
+                _ => sink.metadata(labels, key).into(),
+            });
+            let destination = destinations.reduce(Destination::and).unwrap_or(Destination::Nowhere);
+            summary.unlisted.push((SketchKey::Metadata(number), destination));
+        }
+        summary
+    }
+
+    /// Drops the payloads of fields from `end` on.
+    pub(crate) fn narrow_to_whole_lines(&mut self, end: usize) {
+        let Some(planned) = self.chunk(Column::Fields) else { return };
+        let (end, chunk_end) = (planned.offset + end as u64, planned.offset + planned.chunk.stored_len);
+        if let Some(last) = self.ranges.last_mut().filter(|last| last.end == chunk_end && last.start < end) {
+            last.end = end;
+        }
+        self.is_summarised = true;
+    }
+
+    /// Returns whether no row of the page is left out, by stream, time or demoted label.
+    pub(crate) fn selects_every_row(&self) -> bool {
         self.selection.iter().map(|(_, rows)| rows.len()).sum::<usize>() == self.rows
             && self.tests.is_empty()
             && self.times.contains(self.span.0, self.span.1.saturating_add(1))
     }
 
     /// Returns one selected stream for each distinct result of [`label_names`].
-    pub(super) fn streams_by_names(&self) -> Vec<&Labels> {
+    fn streams_by_names(&self) -> Vec<&Labels> {
         let by_names = self.selection.iter().map(|(labels, _)| (label_names(labels), labels));
         by_names.collect::<BTreeMap<_, _>>().into_values().collect()
     }

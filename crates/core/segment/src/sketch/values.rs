@@ -56,6 +56,8 @@ pub(crate) struct SketchBuilder {
     /// The examples, each with the hash of its form.
     examples: Vec<(u64, String)>,
     is_text: bool,
+    /// True if a value is missing, so that the sketch must not be stored.
+    pub(crate) is_incomplete: bool,
     /// The hashes, until there are enough for `estimated`.
     exact: HashTable<u64>,
     estimated: Option<HyperLogLog>,
@@ -103,8 +105,9 @@ impl SketchBuilder {
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.exact.is_empty() && self.estimated.is_none()
+    /// Returns whether the sketch has values, and lacks none.
+    pub(super) fn is_usable(&self) -> bool {
+        !self.is_incomplete && (!self.exact.is_empty() || self.estimated.is_some())
     }
 
     /// Returns the approximate length of the encoded sketch.
@@ -114,7 +117,7 @@ impl SketchBuilder {
         size_of::<u32>() + examples + self.exact.len() * size_of::<u64>() + estimated
     }
 
-    /// Appends the sketch, which must not be empty.
+    /// Appends the sketch, which must be usable.
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         varint::put_u64(out, self.examples.len() as u64);
         self.examples.iter().for_each(|(_, text)| varint::put_bytes(out, text.as_bytes()));
@@ -148,15 +151,15 @@ fn form(value: &[u8]) -> Option<u64> {
     }))
 }
 
-/// Returns a stored value as `json` and `logfmt` extract it: with its escapes resolved, and with a space for each U+FFFD.
-pub(crate) fn parsed_value(stored: &[u8]) -> Cow<'_, [u8]> {
-    // U+FFFD begins with this byte.
-    if memchr::memchr2(b'\\', 0xef, stored).is_none() {
-        return stored.into();
+/// Returns a stored value as `json` and `logfmt` extract it: with its escapes resolved if it is quoted. Returns `None` for
+/// an invalid escape, on which the parsers disagree.
+pub(crate) fn parsed_value(stored: &[u8], is_quoted: bool) -> Option<Cow<'_, [u8]>> {
+    if !is_quoted || memchr::memchr(b'\\', stored).is_none() {
+        return Some(stored.into());
     }
     let mut unescaped = Vec::with_capacity(stored.len());
-    let text = escapes::unescape(stored, &mut unescaped).map_or(stored, |()| &unescaped);
-    String::from_utf8_lossy(text).replace(char::REPLACEMENT_CHARACTER, " ").into_bytes().into()
+    escapes::unescape(stored, &mut unescaped).ok()?;
+    Some(unescaped.into())
 }
 
 #[cfg(test)]

@@ -43,7 +43,11 @@ impl SketchWriter {
     pub(crate) fn add_metadata(&mut self, key: u32, values: &ColumnBuilder, encoding: u8, encoded: &[u8]) {
         let sketch = self.sketch(SketchKey::Metadata(key));
         // An empty value means that the row lacks the key.
-        let mut add = |value: &[u8]| _ = (!value.is_empty()).then(|| sketch.add(value));
+        let mut add = |value: &[u8]| {
+            if !value.is_empty() {
+                sketch.add(value);
+            }
+        };
         if encoding == column::DICTIONARY {
             let mut reader = Reader::new(encoded);
             (0..reader.count().unwrap_or(0)).map_while(|_| reader.bytes()).for_each(add);
@@ -81,7 +85,7 @@ impl SketchWriter {
 
     fn end_batch(&mut self) {
         let start = self.data.len();
-        for (key, sketch) in std::mem::take(&mut self.open).into_iter().filter(|(_, sketch)| !sketch.is_empty()) {
+        for (key, sketch) in std::mem::take(&mut self.open).into_iter().filter(|(_, sketch)| sketch.is_usable()) {
             key.encode(&mut self.data);
             sketch.encode(&mut self.data);
         }

@@ -47,6 +47,14 @@ fn ambiguous(i: usize) -> Row {
     Row { labels, ..row(["a", "b", "c", "d"][i * 4 / ROWS], time(i), i as u64, &line) }
 }
 
+/// Returns `logfmt` whose backslashes are escapes only in quotes, and are invalid escapes in one row.
+fn backslashes(i: usize) -> Row {
+    let (n, quote) = (random(i), ["", "\""][i / 2 % 2]);
+    let said = if i == RARE { r"\x".to_owned() } else { format!(r"\t{}", n % 9) };
+    let line = format!(r#"id={n:016x} dir=C:\new user=corp\tom{} both={quote}a\tb{quote} said="{said}""#, n % 700);
+    row("a", time(i), i as u64, &line)
+}
+
 /// Returns the same rows in memory and folded.
 async fn worlds(row: fn(usize) -> Row) -> [World; 2] {
     let at = async |location| World::new(&(0..ROWS).map(|i| (row(i), vec![location])).collect::<Vec<_>>()).await;
@@ -139,5 +147,13 @@ async fn keys_that_are_several_fields_are_read_from_their_columns() {
     let worlds = worlds(ambiguous).await;
     for query in [ALL, "{app=\"b\"}", "{app=~\"a|d\"}"] {
         compare(&worlds, &task(query, None, true)).await;
+    }
+}
+
+#[tokio::test]
+async fn backslashes_are_read_as_parsers_read_them() {
+    let worlds = worlds(backslashes).await;
+    for name in [None, Some("dir"), Some("user"), Some("both"), Some("said")] {
+        compare(&worlds, &task(ALL, name, true)).await;
     }
 }

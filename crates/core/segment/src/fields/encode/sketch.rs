@@ -21,10 +21,14 @@ impl Encoder {
             for &(shape, slot) in &column.users {
                 let ranges = self.members[shape].slot(slot);
                 let mut values = ranges.map(|&(start, end)| &lines.bytes[start as usize..end as usize]).peekable();
+                let is_quoted = self.shapes.get(shape).is_some_and(|shape| shape.is_quoted(slot));
                 // A typed column can have escapes only in the prefix and suffix, which all its values share.
-                let has_escapes = values.peek().is_some_and(|first| matches!(parsed_value(first), Cow::Owned(_)));
-                if column.encoding == TEXTS || has_escapes {
-                    values.for_each(|value| sketch.add(&parsed_value(value)));
+                let is_plain = |first: &&[u8]| matches!(parsed_value(first, is_quoted), Some(Cow::Borrowed(_)));
+                if column.encoding == TEXTS || !values.peek().is_some_and(is_plain) {
+                    values.for_each(|value| match parsed_value(value, is_quoted) {
+                        Some(value) => sketch.add(&value),
+                        None => sketch.is_incomplete = true,
+                    });
                 } else {
                     values.by_ref().take(TYPED_EXAMPLES).for_each(|value| sketch.add(value));
                     values.for_each(|value| _ = sketch.count(value));

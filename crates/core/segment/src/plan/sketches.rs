@@ -3,15 +3,13 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use bytes::Bytes;
-use skald_model::DEMOTED_VALUE;
 
-use super::PageRead;
 use crate::{
     entry::SectionKey,
     error::SegmentError,
     fields::{Destination, HeadSummary, ValueSink},
     index::SectionIndex,
-    page::Column,
+    read::PageRead,
     sketch::{self, SketchKey, ValueSketch},
 };
 
@@ -103,41 +101,5 @@ fn summarise_batch(
                 None => *is_done = true,
             }
         }
-    }
-}
-
-impl PageRead {
-    /// Returns whether a [`SketchPlan`] has left only the page's whole lines to be read.
-    pub fn is_summarised(&self) -> bool {
-        self.is_summarised
-    }
-
-    /// Feeds `sink` the values that the head lists. Returns the keys of the others, including all metadata.
-    fn summarise_head(&self, sink: &mut dyn ValueSink) -> HeadSummary {
-        let streams = self.streams_by_names();
-        let head = self.fields.as_ref().zip(self.chunk(Column::Fields));
-        let mut summary = head
-            .and_then(|(fields, planned)| fields.page().summarise(planned.chunk.stored_len as usize, &streams, sink))
-            .unwrap_or_default();
-        for planned in &self.chunks {
-            let (Column::Metadata(number), Some(key)) = (planned.chunk.column, &planned.key) else { continue };
-            let destinations = streams.iter().map(|labels| match labels.get(key) {
-                Some(DEMOTED_VALUE) => Destination::Nowhere,
-                _ => sink.metadata(labels, key).into(),
-            });
-            let destination = destinations.reduce(Destination::and).unwrap_or(Destination::Nowhere);
-            summary.unlisted.push((SketchKey::Metadata(number), destination));
-        }
-        summary
-    }
-
-    /// Drops the payloads of fields from `end` on.
-    fn narrow_to_whole_lines(&mut self, end: usize) {
-        let Some(planned) = self.chunk(Column::Fields) else { return };
-        let (end, chunk_end) = (planned.offset + end as u64, planned.offset + planned.chunk.stored_len);
-        if let Some(last) = self.ranges.last_mut().filter(|last| last.end == chunk_end && last.start < end) {
-            last.end = end;
-        }
-        self.is_summarised = true;
     }
 }
