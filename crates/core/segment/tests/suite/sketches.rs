@@ -96,6 +96,14 @@ fn heads_and_sketches_have_all_values() {
     check_requests(&folded((0..30_000).map(request), 64 << 10), 30_000);
 }
 
+/// The sample was written by commit `e54d227`.
+#[test]
+fn stored_sketches_can_be_read() {
+    let object = Bytes::from_static(include_bytes!("../samples/e54d227.seg"));
+    check_requests(&object, 2200);
+    assert_eq!(read_all(&object), (0..2200).map(request).collect::<Vec<_>>());
+}
+
 #[test]
 fn sketches_take_at_most_a_64th_of_a_section() {
     let wide: fn(usize) -> Row = |i| {
