@@ -20,7 +20,7 @@ fn main() {
     print_codecs();
     println!("{:<28} {:>14} {:>7} {:>7}", "best of 5", "MB/CPU-second", "limit", "ratio");
     let bytes = bytes_of(&PARTS);
-    let flush = |parts: Vec<Rows>| write(sort_rows(parts), WriterOptions::default());
+    let flush = |parts: Vec<Rows>| write(sort_rows(parts), WriterOptions { fields: true, ..WriterOptions::default() });
     report("sort", 500.0, bytes, || PARTS.clone(), |parts| sort_rows(parts).count());
     report("flush", 250.0, bytes, || PARTS.clone(), flush);
     report(

@@ -54,7 +54,7 @@ use hashbrown::HashMap;
 
 use crate::hasher::BuildSliceHasher;
 pub(crate) use directory::{FieldsDirectory, PlannedFields};
-pub(crate) use encode::Encoder;
+pub(crate) use encode::{Encoder, is_structured};
 pub(crate) use listed::{Destination, HeadSummary};
 pub(crate) use open::OpenPage;
 pub(crate) use page_head::PageFields;

@@ -220,6 +220,11 @@ impl Encoder {
     }
 }
 
+/// Returns whether a sample of `lines` looks fit for columns.
+pub(crate) fn is_structured(lines: &ColumnBuilder) -> bool {
+    sample(lines.ends.len(), |row| line(lines, row)) != Sampled::Prose
+}
+
 /// Returns the columns, in the order their keys first appear.
 fn columns(kept: &[(usize, usize)], section: &SectionShapes) -> Vec<PageColumn> {
     let mut columns = Vec::new();

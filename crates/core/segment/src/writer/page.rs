@@ -15,7 +15,7 @@ use crate::{
     entry::Level,
     error::WriteError,
     extract::{Extracted, Extractor},
-    fields::{Encoder, OpenPage, PageFields, SectionShapes, Selection},
+    fields::{Encoder, OpenPage, PageFields, SectionShapes, Selection, is_structured},
     filter::FilterWriter,
     page::{Column, PAGE_FIELDS, PAGE_PLAIN, PageMeta},
 };
@@ -89,6 +89,9 @@ impl<W: Write> ObjectWriter<W> {
             chunks.put(Column::Fields, column::FIELDS, Codec::None, &self.fields.data)?;
             section.heads.push(self.fields.head.clone());
             self.fields.sketch(&page.lines, &mut section.sketches);
+        } else if self.options.fields && section.level == Level::FLUSHED && is_structured(&page.lines) {
+            // The fold will parse these lines within minutes, so extracting their values now would be wasted work.
+            chunks.put(Column::Lines, column::RAW, codec, &page.lines.bytes)?;
         } else {
             put_text(&mut chunks, &page.lines.bytes, codec, &mut self.extractor)?;
         }

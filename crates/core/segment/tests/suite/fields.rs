@@ -151,3 +151,18 @@ fn rows_are_grouped_by_one_column_without_fetching_the_others() {
     assert!(grouped.timestamps.iter().eq(rows[100..2000].iter().map(|row| &row.timestamp)));
     assert_eq!(examples.len(), 2 * 6, "five statuses and none, in two streams");
 }
+
+#[test]
+fn flushed_pages_extract_values_only_from_prose() {
+    let id = |i: u64| format!("{:016x}", xxhash_rust::xxh3::xxh3_64(&i.to_le_bytes()));
+    let extracts = |line: &dyn Fn(u64) -> String| {
+        let rows: Vec<Row> = (0..1000).map(|i| row("a", i as i64, 0, &line(i))).collect();
+        let object = write(&[to_rows(&rows)], WriterOptions { fields: true, ..WriterOptions::default() });
+        assert_eq!(read_all(&object), rows);
+        let index = index(&object, &directory(&object).sections[0]);
+        index.pages()[0].chunks.iter().any(|chunk| chunk.column == Column::Identifiers)
+    };
+    assert!(!extracts(&|i| format!("msg=paid order={}", id(i))));
+    let verbs = ["paid", "lost", "sent", "held", "split", "moved", "closed"];
+    assert!(extracts(&|i| format!("order {} was {}", id(i), verbs[i as usize % 7])));
+}

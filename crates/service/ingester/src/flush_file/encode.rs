@@ -26,7 +26,7 @@ pub(crate) fn encode<W: Write>(
     position: &LogPosition,
     flush_id: u128,
 ) -> Result<(W, Directory), WriteError> {
-    let mut writer = ObjectWriter::new(out, WriterOptions::default())?;
+    let mut writer = ObjectWriter::new(out, WriterOptions { fields: true, ..WriterOptions::default() })?;
     let sources: CommitVector = [(position.writer.clone(), position.seq)].into_iter().collect();
     for tenant in memtable.tenants() {
         let streams = memtable.select(tenant.as_str(), &|_| true, Timestamp::MIN, Timestamp::MAX);
