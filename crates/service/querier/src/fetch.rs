@@ -166,9 +166,9 @@ impl Fetcher {
             .collect()
     }
 
-    /// Returns `ranges` of a section's text filters, which occupy `area`. Blocks fetched in the gaps are cached too,
-    /// for later searches. The tasks of a query request the same ranges concurrently, so a lock lets only the first
-    /// fetch.
+    /// Returns `ranges` of a section's text filters or sketches, which occupy `area`. Blocks fetched in the gaps are
+    /// cached too, for later searches. The tasks of a query request the same ranges concurrently, so a lock lets only
+    /// the first fetch.
     pub(crate) async fn filters(
         &self,
         counters: &Counters,

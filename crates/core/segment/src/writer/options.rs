@@ -26,8 +26,8 @@ pub struct WriterOptions {
     /// Whether to count rows by stream, minute and level. For folded objects, whose counts are accurate because they
     /// are deduplicated.
     pub histogram: bool,
-    /// Whether structured lines of folded objects are stored as columns of their fields, with sketches of their
-    /// values. Flushed objects then store such lines as plain text, which is the cheapest input for a fold.
+    /// The switch for field columns. Folded objects then store structured lines as columns, with sketches of their
+    /// values. Flushed objects store them as plain text, which is the cheapest input for a fold.
     pub fields: bool,
 }
 
