@@ -4,7 +4,7 @@ use std::io::Write;
 
 use crate::{
     codec::{self, Codec, Compressor},
-    column::{numbers, range::ValueRange},
+    column::{DICTIONARY, numbers, range::ValueRange},
     error::WriteError,
     page::{Chunk, Column},
 };
@@ -61,7 +61,11 @@ impl<W: Write> ChunkWriter<'_, W> {
         codec: Codec,
         raw: &[u8],
     ) -> Result<(), WriteError> {
-        self.put(column, encoding, codec, raw)?;
+        let stored = match encoding {
+            DICTIONARY => self.compressor.compress_dictionary(codec, raw)?,
+            _ => self.compressor.compress(codec, raw)?,
+        };
+        self.stored.add(column, encoding, stored, raw.len())?;
         if let Some(chunk) = self.stored.chunks.last_mut() {
             chunk.range = range;
         }

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 
 use bytes::Bytes;
-use zstd::zstd_safe::CParameter;
+use zstd::zstd_safe::{self, CParameter, ParamSwitch};
 
 use crate::error::{Fault, WriteError};
 
@@ -64,9 +64,13 @@ pub(crate) fn name(tag: u8) -> &'static str {
 pub(crate) struct Compressor {
     zstd: zstd::bulk::Compressor<'static>,
     level: i32,
+    /// Finds only long, nearby matches.
     codes: zstd::bulk::Compressor<'static>,
+    /// Finds no matches, so that only zstd's entropy coding is left.
+    entropy: zstd::bulk::Compressor<'static>,
     snappy: snap::raw::Encoder,
     out: Vec<u8>,
+    other_out: Vec<u8>,
 }
 
 impl std::fmt::Debug for Compressor {
@@ -77,12 +81,23 @@ impl std::fmt::Debug for Compressor {
 
 impl Compressor {
     pub(crate) fn new() -> Result<Self, WriteError> {
-        let zstd = zstd::bulk::Compressor::new(NUMBERS_LEVEL).map_err(failed)?;
-        let mut codes = zstd::bulk::Compressor::new(NUMBERS_LEVEL).map_err(failed)?;
-        for parameter in [CParameter::MinMatch(7), CParameter::HashLog(6)] {
-            codes.set_parameter(parameter).map_err(failed)?;
-        }
-        Ok(Self { zstd, codes, level: NUMBERS_LEVEL, snappy: snap::raw::Encoder::new(), out: Vec::new() })
+        let zstd = |parameters: &[CParameter]| {
+            let mut zstd = zstd::bulk::Compressor::new(NUMBERS_LEVEL).map_err(failed)?;
+            parameters.iter().try_for_each(|&parameter| zstd.set_parameter(parameter)).map_err(failed)?;
+            Ok::<_, WriteError>(zstd)
+        };
+        // At this level the target length is the step between the positions at which matches are searched.
+        let skip_matches = CParameter::TargetLength(zstd_safe::BLOCKSIZE_MAX);
+        let code_literals = CParameter::LiteralCompressionMode(ParamSwitch::Enable);
+        Ok(Self {
+            zstd: zstd(&[])?,
+            level: NUMBERS_LEVEL,
+            codes: zstd(&[CParameter::MinMatch(7), CParameter::HashLog(6)])?,
+            entropy: zstd(&[skip_matches, code_literals, CParameter::HashLog(6)])?,
+            snappy: snap::raw::Encoder::new(),
+            out: Vec::new(),
+            other_out: Vec::new(),
+        })
     }
 
     /// Returns the codec tag and the bytes to store. Falls back to `raw` itself if compression does not shrink it.
@@ -116,9 +131,35 @@ impl Compressor {
     /// Compresses dictionary codes with zstd, looking only for long, nearby matches. Short matches are accidental: they
     /// take more bits than entropy coding alone, and several times as long to decode.
     pub(crate) fn compress_codes<'a>(&'a mut self, raw: &'a [u8]) -> Result<(u8, &'a [u8]), WriteError> {
-        self.out.clear();
-        self.out.reserve(zstd::zstd_safe::compress_bound(raw.len()));
-        self.codes.compress_to_buffer(raw, &mut self.out).map_err(failed)?;
+        run(&mut self.codes, raw, &mut self.out)?;
+        self.without_matches_if_smaller(raw)
+    }
+
+    /// Like [`Compressor::compress`], for a dictionary that is followed by its codes.
+    pub(crate) fn compress_dictionary<'a>(
+        &'a mut self,
+        codec: Codec,
+        raw: &'a [u8],
+    ) -> Result<(u8, &'a [u8]), WriteError> {
+        match codec {
+            Codec::Zstd(level) if raw.len() >= COMPRESS_FROM_BYTES => {
+                self.zstd(level, raw)?;
+                self.without_matches_if_smaller(raw)
+            }
+            _ => self.compress(codec, raw),
+        }
+    }
+
+    /// Returns the smallest of `raw`, its compressed form in `out`, and its entropy coding. If one code is much more
+    /// frequent than the others, even long matches are accidental.
+    fn without_matches_if_smaller<'a>(&'a mut self, raw: &'a [u8]) -> Result<(u8, &'a [u8]), WriteError> {
+        // Entropy coding takes at least one bit per code.
+        if self.out.len() > raw.len() / 8 {
+            run(&mut self.entropy, raw, &mut self.other_out)?;
+            if self.other_out.len() <= self.out.len() {
+                std::mem::swap(&mut self.out, &mut self.other_out);
+            }
+        }
         Ok(if self.out.len() < raw.len() { (ZSTD, &self.out) } else { (NONE, raw) })
     }
 
@@ -127,11 +168,15 @@ impl Compressor {
             self.zstd.set_compression_level(level).map_err(failed)?;
             self.level = level;
         }
-        self.out.clear();
-        self.out.reserve(zstd::zstd_safe::compress_bound(raw.len()));
-        self.zstd.compress_to_buffer(raw, &mut self.out).map_err(failed)?;
-        Ok(())
+        run(&mut self.zstd, raw, &mut self.out)
     }
+}
+
+/// Replaces the contents of `out` with the compressed form of `raw`.
+fn run(zstd: &mut zstd::bulk::Compressor<'_>, raw: &[u8], out: &mut Vec<u8>) -> Result<(), WriteError> {
+    out.clear();
+    out.reserve(zstd_safe::compress_bound(raw.len()));
+    zstd.compress_to_buffer(raw, out).map(drop).map_err(failed)
 }
 
 fn failed(error: std::io::Error) -> WriteError {
@@ -194,6 +239,27 @@ mod tests {
                 let stored = Bytes::copy_from_slice(stored);
                 assert_eq!(decompress(tag, &stored, raw.len() as u64).unwrap(), raw, "{codec:?}");
                 assert!(decompress(tag, &stored, raw.len() as u64 + 1).is_err(), "{codec:?}: wrong length");
+            }
+        }
+    }
+
+    #[test]
+    fn codes_use_matches_only_where_they_are_smaller() {
+        let random = |at: usize| xxhash_rust::xxh3::xxh3_64(&at.to_le_bytes());
+        // Each case has its limit in bits per 100 codes. With matches the skewed codes take 150.
+        let cases: [(&str, &dyn Fn(usize) -> u8, usize); 3] = [
+            ("skewed", &|at| (random(at) % 16).saturating_sub(13) as u8, 125),
+            ("runs", &|at| (random(at / 500) % 5) as u8, 15),
+            ("periodic", &|at| (at % 7) as u8, 15),
+        ];
+        let mut compressor = Compressor::new().unwrap();
+        for (name, code, bits_max) in cases {
+            let raw: Vec<u8> = (0..6000).map(code).collect();
+            let copy = |(tag, stored): (u8, &[u8])| (tag, Bytes::copy_from_slice(stored));
+            let codes = copy(compressor.compress_codes(&raw).unwrap());
+            for (tag, stored) in [codes, copy(compressor.compress_dictionary(Codec::default(), &raw).unwrap())] {
+                assert_eq!(decompress(tag, &stored, 6000).unwrap(), raw, "{name}");
+                assert!(stored.len() * 800 <= bits_max * raw.len(), "{name}: {} bytes", stored.len());
             }
         }
     }
