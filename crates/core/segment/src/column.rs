@@ -113,11 +113,10 @@ fn take_ends(reader: &mut Reader<'_>, rows: usize, constant: Option<u32>) -> Res
 /// Encodes byte strings: as a dictionary if few are distinct, otherwise by their type if they have one. Returns the
 /// encoding and the range of the values.
 pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder) -> (u8, Option<ValueRange>) {
-    let range = ValueRange::of(values);
-    if put_dictionary(out, values).is_some() {
-        return (DICTIONARY, range);
+    if let Some(distinct) = put_dictionary(out, values) {
+        return (DICTIONARY, ValueRange::of(distinct.into_iter()));
     }
-    out.clear();
+    let range = ValueRange::of(each_value(values));
     if let Some(encoding) = typed::put(out, values) {
         return (encoding, range);
     }
@@ -130,16 +129,20 @@ pub(crate) fn put_values(out: &mut Vec<u8>, values: &ColumnBuilder) -> (u8, Opti
     (PLAIN, range)
 }
 
-/// Returns `None` if a dictionary does not pay off. The contents of `out` are then unspecified.
-fn put_dictionary(out: &mut Vec<u8>, values: &ColumnBuilder) -> Option<()> {
+fn each_value(values: &ColumnBuilder) -> impl Iterator<Item = &[u8]> {
+    let mut start = 0;
+    values.ends.iter().map(move |&end| &values.bytes[std::mem::replace(&mut start, end as usize)..end as usize])
+}
+
+/// Writes a dictionary and returns its values. Returns `None` and writes nothing if it does not pay off.
+fn put_dictionary<'a>(out: &mut Vec<u8>, values: &'a ColumnBuilder) -> Option<Vec<&'a [u8]>> {
     let rows = values.ends.len();
     if values.bytes.len() > EXPANDED_BYTES_MAX {
         return None;
     }
-    let (mut distinct, mut codes, mut start) = (Distinct::new(), Vec::with_capacity(rows), 0);
-    for &end in &values.ends {
-        codes.push(distinct.code(&values.bytes[start..end as usize])?);
-        start = end as usize;
+    let (mut distinct, mut codes) = (Distinct::new(), Vec::with_capacity(rows));
+    for value in each_value(values) {
+        codes.push(distinct.code(value)?);
     }
     let distinct = distinct.values;
     if distinct.len() > 1 && distinct.len() * 2 > rows {
@@ -150,7 +153,7 @@ fn put_dictionary(out: &mut Vec<u8>, values: &ColumnBuilder) -> Option<()> {
     if distinct.len() > 1 {
         out.extend_from_slice(&codes);
     }
-    Some(())
+    Some(distinct)
 }
 
 /// Reads `rows` byte strings. Plain values share the buffer of `bytes`.

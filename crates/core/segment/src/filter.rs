@@ -27,6 +27,7 @@ mod needles;
 mod probe;
 mod ribbon;
 mod scan;
+mod starts;
 mod values;
 mod writer;
 

@@ -1,9 +1,6 @@
 //! The range of the values in a page's metadata column, used to skip pages without reading them.
 
-use skald_model::{
-    ColumnBuilder,
-    varint::{self, Reader},
-};
+use skald_model::varint::{self, Reader};
 
 use super::typed;
 
@@ -63,17 +60,11 @@ impl ValueRange {
     }
 
     /// Returns the range of the non-empty values, or `None` if there are none.
-    pub(crate) fn of(values: &ColumnBuilder) -> Option<Self> {
-        let mut start = 0;
-        let present = values.ends.iter().filter_map(|&end| {
-            let value = &values.bytes[start..end as usize];
-            start = end as usize;
-            (!value.is_empty()).then_some(value)
-        });
+    pub(crate) fn of<'a>(values: impl Iterator<Item = &'a [u8]>) -> Option<Self> {
         let mut last: &[u8] = &[];
         let mut bounds: Option<(&[u8], &[u8])> = None;
         let mut integers: Option<(i64, i64)> = Some((i64::MAX, i64::MIN));
-        for value in present {
+        for value in values.filter(|value| !value.is_empty()) {
             // Most values repeat their predecessor.
             if value == last {
                 continue;
@@ -146,12 +137,7 @@ mod tests {
             &["a", ""],
         ];
         for (inside, outside) in texts.iter().zip(outside) {
-            let mut values = ColumnBuilder::default();
-            for text in *inside {
-                values.bytes.extend_from_slice(text.as_bytes());
-                values.ends.push(values.bytes.len() as u32);
-            }
-            let range = ValueRange::of(&values).unwrap();
+            let range = ValueRange::of(inside.iter().map(|text| text.as_bytes())).unwrap();
             let mut out = Vec::new();
             put(&mut out, Some(range));
             assert_eq!(take(&mut Reader::new(&out)), Some(Some(range)));

@@ -84,7 +84,7 @@ impl Values<'_> {
         let Some((format, len)) = TimeFormat::of(first, timestamp) else { return Ok(false) };
         let suffix = &first[len..];
         let difference = |(text, timestamp): (&&[u8], &i64)| {
-            let instant = format.read(text.strip_suffix(suffix)?)?;
+            let instant = format.read(if suffix.is_empty() { text } else { text.strip_suffix(suffix)? })?;
             Some(zigzag(instant.wrapping_sub(format.to_units(*timestamp))))
         };
         let differences: Option<Vec<u64>> = all(self.texts.iter().zip(self.timestamps.iter()).map(difference));

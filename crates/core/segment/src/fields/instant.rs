@@ -2,7 +2,7 @@
 
 use skald_model::varint::Reader;
 
-use super::decimal::{decimal, last_digits};
+use super::decimal::{decimal, last_digits, parse_digits};
 use crate::{
     buffer::OutputBuffer,
     civil::{civil_from_days, days_from_civil},
@@ -198,11 +198,7 @@ fn shifted(number: i64, digits: u8) -> i64 {
 /// Parses a number of at most 19 digits.
 #[inline]
 fn number(text: &[u8]) -> Option<i64> {
-    let number = text.iter().try_fold(0u64, |number, byte| {
-        let digit = byte.wrapping_sub(b'0');
-        (digit < 10).then(|| number * 10 + u64::from(digit))
-    });
-    number?.try_into().ok()
+    parse_digits(text)?.try_into().ok()
 }
 
 /// Converts a date to days since the epoch, or returns `None` if it does not exist.

@@ -28,16 +28,28 @@ pub(super) fn number(text: &[u8]) -> Option<(u64, u8)> {
 /// Parses an IPv4 address.
 #[inline]
 pub(super) fn ipv4(text: &[u8]) -> Option<u64> {
-    let (mut address, mut parts) = (0u64, 0);
-    for part in text.split(|&byte| byte == b'.') {
-        let (value, fraction) = number(part)?;
-        if value > 255 || fraction > 0 {
-            return None;
-        }
-        address = address << 8 | value;
-        parts += 1;
+    let (mut address, mut rest) = (0, text);
+    for part in 0..4 {
+        let value;
+        (value, rest) = octet(if part == 0 { rest } else { rest.strip_prefix(b".")? })?;
+        address = address << 8 | u64::from(value);
     }
-    (parts == 4).then_some(address)
+    rest.is_empty().then_some(address)
+}
+
+/// Parses the number from 0 to 255 at the start of `text`. Returns it and the rest.
+#[inline(always)]
+fn octet(text: &[u8]) -> Option<(u8, &[u8])> {
+    let digit = |byte: &u8| u16::from(byte - b'0');
+    let (value, rest) = match text {
+        [a @ b'1'..=b'9', b @ b'0'..=b'9', c @ b'0'..=b'9', rest @ ..] => {
+            (digit(a) * 100 + digit(b) * 10 + digit(c), rest)
+        }
+        [a @ b'1'..=b'9', b @ b'0'..=b'9', rest @ ..] => (digit(a) * 10 + digit(b), rest),
+        [a @ b'0'..=b'9', rest @ ..] => (digit(a), rest),
+        _ => return None,
+    };
+    Some((value.try_into().ok()?, rest))
 }
 
 /// Minimum packed size of an identifier. Shorter ones are stored as dictionaries or text.
@@ -60,18 +72,24 @@ pub(super) fn identifier_kind(text: &[u8]) -> Option<u8> {
 pub(super) fn affix_lens(values: &[&[u8]], belongs: fn(u8) -> bool) -> (usize, usize) {
     let first = values.first().copied().unwrap_or_default();
     let (mut before, mut after) = (first.len(), first.len());
-    for value in values {
-        before = value.iter().zip(&first[..before]).take_while(|(a, b)| a == b).count();
-        after = value.iter().rev().zip(first.iter().rev().take(after)).take_while(|(a, b)| a == b).count();
-        if before + after == 0 {
-            return (0, 0);
+    let trim = |mut before: usize, mut after: usize| {
+        while before > 0 && belongs(first[before - 1]) {
+            before -= 1;
         }
-    }
-    while before > 0 && belongs(first[before - 1]) {
-        before -= 1;
-    }
-    while after > 0 && belongs(first[first.len() - after]) {
-        after -= 1;
+        while after > 0 && belongs(first[first.len() - after]) {
+            after -= 1;
+        }
+        (before, after)
+    };
+    for value in values {
+        // Trimming first lets the search end as soon as only the varying part is left in common.
+        (before, after) = trim(
+            value.iter().zip(&first[..before]).take_while(|(a, b)| a == b).count(),
+            value.iter().rev().zip(first.iter().rev().take(after)).take_while(|(a, b)| a == b).count(),
+        );
+        if before + after == 0 {
+            break;
+        }
     }
     (before, after)
 }
@@ -106,6 +124,9 @@ mod tests {
             ("10.0.0.07", None),
             ("10.0.0.", None),
             ("10.0.0.7.1", None),
+            ("10.0.0.1000", None),
+            ("10.00.0.1", None),
+            ("10..0.1", None),
         ] {
             assert_eq!(ipv4(text.as_bytes()), expect, "{text}");
         }

@@ -1,27 +1,23 @@
-//! Computes the keys of all lines of a page, in blocks of 64 bytes. Shifts and ANDs on the masks of a block find the
-//! positions that yield keys, without a branch per byte.
+//! Computes the keys of all lines of a page, in blocks of 64 bytes.
 
 use skald_model::ColumnBuilder;
 
 use super::{
-    blocks::{Classes, Lanes},
-    grams::{
-        FRACTION_DIGITS, ID_KEY_BITS, NUMBER_DIGITS, NUMBER_KINDS, WINDOW_BYTES, WORD_BYTES, WORD_KEY_BITS, id_key,
-        word_key,
-    },
+    blocks::Lanes,
+    grams::{ID_KEY_BITS, NUMBER_KINDS, WORD_BYTES, WORD_KEY_BITS, id_key, word_key},
     keys::KeySet,
+    starts::{BATCH, BatchClasses, PageStarts},
 };
-use crate::masks::{BLOCK, Positions, all_of};
+use crate::masks::{BLOCK, Positions};
 
 /// Finds the keys of pages, reusing its buffers.
 #[derive(Debug)]
 pub(super) struct Scanner {
-    /// The lines in lowercase, plus one block of padding for reads past the end.
+    /// The lines in lowercase, padded to whole batches and one more block, for reads past the end.
     text: Vec<u8>,
     /// One bit per byte, set at the start of each line and everywhere after the last line.
     breaks: Vec<u64>,
-    /// One entry per block.
-    starts: Vec<Starts>,
+    starts: PageStarts,
     positions: Positions,
     phrases: Phrases,
     word_keys: KeySet,
@@ -33,7 +29,7 @@ impl Scanner {
         Self {
             text: Vec::new(),
             breaks: Vec::new(),
-            starts: Vec::new(),
+            starts: PageStarts::default(),
             positions: Positions::default(),
             phrases: Phrases(Box::new([0; _])),
             word_keys: KeySet::new(WORD_KEY_BITS),
@@ -45,7 +41,7 @@ impl Scanner {
     #[inline(always)]
     pub(super) fn load(&mut self, lines: &ColumnBuilder, lanes: impl Lanes) {
         let len = lines.bytes.len();
-        let count = len.div_ceil(BLOCK);
+        let count = (len / BLOCK + 1).next_multiple_of(BATCH);
         self.text.resize((count + 1) * BLOCK, 0);
         self.breaks.clear();
         self.breaks.resize(len / BLOCK + 1, 0);
@@ -55,20 +51,18 @@ impl Scanner {
         self.breaks[len / BLOCK] |= u64::MAX << (len % BLOCK);
         self.breaks.resize(count + 1, u64::MAX);
         self.starts.clear();
-        self.starts.reserve(count);
         let (whole, rest) = lines.bytes.as_chunks::<BLOCK>();
+        // The blocks after this one repeat it, which is harmless because they are all breaks.
         let mut last = [0; BLOCK];
         last[..rest.len()].copy_from_slice(rest);
-        let mut here = Classes::default();
-        for (number, (from, to)) in whole.iter().chain([&last]).zip(self.text.as_chunks_mut().0).enumerate() {
-            let next = lanes.fold(from, to);
-            if number > 0 {
-                self.starts.push(Starts::new([here, next], [self.breaks[number - 1], self.breaks[number]]));
+        let (text, mut classes) = (self.text.as_chunks_mut().0, BatchClasses::new());
+        classes.set(BATCH, lanes.fold(whole.first().unwrap_or(&last), &mut text[0]));
+        for first in (0..count).step_by(BATCH) {
+            classes.set(0, classes.get(BATCH));
+            for block in 1..BATCH + 1 {
+                classes.set(block, lanes.fold(whole.get(first + block).unwrap_or(&last), &mut text[first + block]));
             }
-            here = next;
-        }
-        if !rest.is_empty() {
-            self.starts.push(Starts::new([here, Classes::default()], [self.breaks[count - 1], u64::MAX]));
+            self.starts.push(&classes, self.breaks[first..].first_chunk().expect("breaks cover the padding"));
         }
     }
 
@@ -78,10 +72,10 @@ impl Scanner {
         // Collect the alternating starts and ends of runs of grams.
         self.positions.clear();
         let mut before = 0;
-        for (number, starts) in self.starts.iter().enumerate() {
-            let changes = starts.words ^ (starts.words << 1 | before >> (BLOCK - 1));
+        for (number, &starts) in self.starts.words.iter().enumerate() {
+            let changes = starts ^ (starts << 1 | before >> (BLOCK - 1));
             self.positions.push::<8>(number * BLOCK, changes);
-            before = starts.words;
+            before = starts;
         }
         self.phrases.clear();
         for run in self.positions.as_slice().as_chunks().0 {
@@ -107,10 +101,10 @@ impl Scanner {
             |at: usize| u64::from_le_bytes(*text[at..].first_chunk().expect("the lines are padded with a block"));
         self.positions.clear();
         let mut grams = 0;
-        for (number, starts) in self.starts.iter().enumerate() {
+        for (number, &starts) in self.starts.windows.iter().enumerate() {
             let bytes = text[number * BLOCK..].first_chunk().expect("the lines are padded with a block");
-            if starts.windows != 0 || grams != 0 {
-                grams |= lanes.chosen_grams(bytes, starts.windows);
+            if starts != 0 || grams != 0 {
+                grams |= lanes.chosen_grams(bytes, starts);
                 self.positions.push::<8>(number * BLOCK, grams as u64);
             }
             grams >>= BLOCK;
@@ -121,60 +115,13 @@ impl Scanner {
             self.id_keys.insert(id_key(eight(at as usize), 0));
         }
         self.positions.clear();
-        for (number, starts) in self.starts.iter().enumerate() {
-            self.positions.push::<2>(number * BLOCK, starts.numbers);
+        for (number, &starts) in self.starts.numbers.iter().enumerate() {
+            self.positions.push::<2>(number * BLOCK, starts);
         }
         for &at in self.positions.as_slice() {
             NUMBER_KINDS.iter().for_each(|&kind| self.id_keys.insert(id_key(eight(at as usize), kind)));
         }
         self.id_keys.drain(keys);
-    }
-}
-
-/// Masks of the positions in a block at which key-yielding sequences begin.
-#[derive(Clone, Copy, Debug)]
-struct Starts {
-    words: u64,
-    /// Windows of identifiers.
-    windows: u64,
-    /// Anchored numbers.
-    numbers: u64,
-}
-
-impl Starts {
-    /// Computes the masks from the classes and line breaks of a block and its successor.
-    #[inline(always)]
-    fn new(classes: [Classes; 2], breaks: [u64; 2]) -> Self {
-        // A sequence is at most one window long, so two overlapping words cover a whole block.
-        const VALID_BITS: usize = BLOCK - WINDOW_BYTES;
-        let first = Self::within(classes, breaks, |here, _| here);
-        let last = Self::within(classes, breaks, |here, next| here >> VALID_BITS | next << WINDOW_BYTES);
-        let both = |first: u64, last: u64| first & u64::MAX >> WINDOW_BYTES | last << VALID_BITS;
-        Self {
-            words: both(first.words, last.words),
-            windows: both(first.windows, last.windows),
-            numbers: both(first.numbers, last.numbers),
-        }
-    }
-
-    /// Computes the masks within the word that `join` builds from the masks of both blocks.
-    #[inline(always)]
-    fn within([here, next]: [Classes; 2], breaks: [u64; 2], join: impl Fn(u64, u64) -> u64) -> Self {
-        // A sequence may begin at the start of a line, but must not span two lines.
-        let breaks = join(breaks[0], breaks[1]);
-        let in_line = |bytes: usize| all_of(!breaks >> 1, bytes - 1);
-        let digits = join(here.digits, next.digits);
-        let no_hex = all_of(!join(here.hex_letters, next.hex_letters), WORD_BYTES);
-        let no_far = all_of(!join(here.far_letters, next.far_letters), WORD_BYTES);
-        let words = all_of(!digits, WORD_BYTES) & (no_hex | !no_far) & in_line(WORD_BYTES);
-        let fractions = join(here.dots, next.dots) & all_of(digits, FRACTION_DIGITS) >> 1;
-        let windows = all_of(join(here.ids, next.ids), WINDOW_BYTES)
-            & !all_of(!digits, WINDOW_BYTES)
-            & all_of(!fractions, WINDOW_BYTES - FRACTION_DIGITS)
-            & in_line(WINDOW_BYTES);
-        let numbers =
-            join(here.anchors, next.anchors) & all_of(digits, NUMBER_DIGITS) >> 1 & in_line(1 + NUMBER_DIGITS);
-        Self { words, windows, numbers }
     }
 }
 

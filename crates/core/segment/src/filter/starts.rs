@@ -1,0 +1,121 @@
+//! The positions in a page at which sequences that yield keys begin. Shifts and ANDs on the masks of a block find them
+//! without a branch per byte.
+
+use super::{
+    blocks::Classes,
+    grams::{FRACTION_DIGITS, NUMBER_DIGITS, WINDOW_BYTES, WORD_BYTES},
+};
+use crate::masks::{BLOCK, all_of};
+
+/// Blocks whose masks are computed in one loop. Their classes stay in the L1 cache.
+pub(super) const BATCH: usize = 32;
+
+/// One mask per block, for each kind of sequence.
+#[derive(Debug, Default)]
+pub(super) struct PageStarts {
+    pub(super) words: Vec<u64>,
+    /// Windows of identifiers.
+    pub(super) windows: Vec<u64>,
+    /// Anchored numbers.
+    pub(super) numbers: Vec<u64>,
+}
+
+/// The classes of a batch of blocks and of the next block. Each class has its own array, so that a vector holds the
+/// masks of several blocks.
+pub(super) struct BatchClasses([[u64; BATCH + 1]; 6]);
+
+impl BatchClasses {
+    pub(super) fn new() -> Self {
+        Self([[0; _]; _])
+    }
+
+    #[inline(always)]
+    pub(super) fn set(
+        &mut self,
+        block: usize,
+        Classes { digits, hex_letters, far_letters, ids, dots, anchors }: Classes,
+    ) {
+        for (class, mask) in self.0.iter_mut().zip([digits, hex_letters, far_letters, ids, dots, anchors]) {
+            class[block] = mask;
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn get(&self, block: usize) -> Classes {
+        let [digits, hex_letters, far_letters, ids, dots, anchors] = &self.0;
+        Classes {
+            digits: digits[block],
+            hex_letters: hex_letters[block],
+            far_letters: far_letters[block],
+            ids: ids[block],
+            dots: dots[block],
+            anchors: anchors[block],
+        }
+    }
+}
+
+impl PageStarts {
+    pub(super) fn clear(&mut self) {
+        self.words.clear();
+        self.windows.clear();
+        self.numbers.clear();
+    }
+
+    /// Appends the masks of a batch, given the classes and line breaks of its blocks and of the next block.
+    #[inline(always)]
+    pub(super) fn push(&mut self, classes: &BatchClasses, breaks: &[u64; BATCH + 1]) {
+        let [mut words, mut windows, mut numbers] = [[0; BATCH]; 3];
+        for block in 0..BATCH {
+            let starts = Starts::new([classes.get(block), classes.get(block + 1)], [breaks[block], breaks[block + 1]]);
+            (words[block], windows[block], numbers[block]) = (starts.words, starts.windows, starts.numbers);
+        }
+        self.words.extend_from_slice(&words);
+        self.windows.extend_from_slice(&windows);
+        self.numbers.extend_from_slice(&numbers);
+    }
+}
+
+/// The masks of one block.
+#[derive(Clone, Copy, Debug)]
+struct Starts {
+    words: u64,
+    windows: u64,
+    numbers: u64,
+}
+
+impl Starts {
+    /// Computes the masks from the classes and line breaks of a block and its successor.
+    #[inline(always)]
+    fn new(classes: [Classes; 2], breaks: [u64; 2]) -> Self {
+        // A sequence is at most one window long, so two overlapping words cover a whole block.
+        const VALID_BITS: usize = BLOCK - WINDOW_BYTES;
+        let first = Self::within(classes, breaks, |here, _| here);
+        let last = Self::within(classes, breaks, |here, next| here >> VALID_BITS | next << WINDOW_BYTES);
+        let both = |first: u64, last: u64| first & u64::MAX >> WINDOW_BYTES | last << VALID_BITS;
+        Self {
+            words: both(first.words, last.words),
+            windows: both(first.windows, last.windows),
+            numbers: both(first.numbers, last.numbers),
+        }
+    }
+
+    /// Computes the masks within the word that `join` builds from the masks of both blocks.
+    #[inline(always)]
+    fn within([here, next]: [Classes; 2], breaks: [u64; 2], join: impl Fn(u64, u64) -> u64) -> Self {
+        // A sequence may begin at the start of a line, but must not span two lines.
+        let breaks = join(breaks[0], breaks[1]);
+        let in_line = |bytes: usize| all_of(!breaks >> 1, bytes - 1);
+        let digits = join(here.digits, next.digits);
+        let no_hex = all_of(!join(here.hex_letters, next.hex_letters), WORD_BYTES);
+        let no_far = all_of(!join(here.far_letters, next.far_letters), WORD_BYTES);
+        let words = all_of(!digits, WORD_BYTES) & (no_hex | !no_far) & in_line(WORD_BYTES);
+        let fractions = join(here.dots, next.dots) & all_of(digits, FRACTION_DIGITS) >> 1;
+        let windows = all_of(join(here.ids, next.ids), WINDOW_BYTES)
+            & !all_of(!digits, WINDOW_BYTES)
+            & all_of(!fractions, WINDOW_BYTES - FRACTION_DIGITS)
+            & in_line(WINDOW_BYTES);
+        let numbers =
+            join(here.anchors, next.anchors) & all_of(digits, NUMBER_DIGITS) >> 1 & in_line(1 + NUMBER_DIGITS);
+        Self { words, windows, numbers }
+    }
+}
