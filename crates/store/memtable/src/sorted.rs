@@ -75,7 +75,10 @@ impl SortedBatches {
         if let Some(batch) = self.joining.next() {
             match batch.line_bytes() >= PASS_BYTES || batch.len() >= PASS_ROWS {
                 true => self.passing = Some(batch.rows()),
-                false => self.joined.push_batch(&batch),
+                false => {
+                    prefetch(batch.bytes());
+                    self.joined.push_batch(&batch);
+                }
             }
             return Step::Again;
         }
@@ -147,6 +150,13 @@ impl RowSource for SortedBatches {
     fn next(&mut self) -> Result<Option<Rows>, Infallible> {
         Ok(Iterator::next(self))
     }
+}
+
+/// Loads `bytes` into the processor's cache. A batch was pushed long ago, and its columns are found one after the other,
+/// so decoding would wait for memory once per column. These loads all wait at the same time.
+fn prefetch(bytes: &[u8]) {
+    const CACHE_LINE_BYTES: usize = 64;
+    std::hint::black_box(bytes.iter().step_by(CACHE_LINE_BYTES).fold(0, |all, byte| all ^ byte));
 }
 
 /// Tries to order the `batches` of a stream by time. Returns whether their concatenation is entirely within `from..to`

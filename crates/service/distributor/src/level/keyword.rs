@@ -93,35 +93,55 @@ fn ends_with_colour(before: &[u8]) -> bool {
 
 /// Returns the level of the first standalone level word, as Loki does.
 pub(super) fn find(line: &[u8]) -> Option<&'static str> {
-    if line.is_empty() {
-        return None;
+    #[cfg(target_arch = "x86_64")]
+    if is_x86_feature_detected!("avx2") {
+        // SAFETY: the processor has the instructions.
+        return unsafe { scan_with_avx2(line) };
     }
+    scan(line)
+}
+
+/// [`scan`] with a whole window in one vector, which takes a third of the time.
+#[cfg(target_arch = "x86_64")]
+#[target_feature(enable = "avx2")]
+fn scan_with_avx2(line: &[u8]) -> Option<&'static str> {
+    scan(line)
+}
+
+/// The body of [`find`]. Inlined, so that it is compiled with the caller's target features.
+#[inline(always)]
+fn scan(line: &[u8]) -> Option<&'static str> {
+    let Some(last) = line.last_chunk() else { return (0..line.len()).find_map(|at| word_at::<true>(line, at)) };
     if let Some(level) = word_at::<true>(line, 0) {
         return Some(level);
     }
-    let scan = |from: usize, window: &[u8; LANES + 2], is_head: bool| match is_head {
-        true => in_window::<true>(line, from, &word_begins(window, ALL, b'm')),
-        false => in_window::<false>(line, from, &word_begins(window, PLAIN, 0)),
-    };
     let mut at = 1;
-    while let Some(window) = line[at - 1..].first_chunk() {
-        let found = scan(at, window, at < HEAD_BYTES);
-        if found.is_some() {
+    loop {
+        // The last window overlaps the previous one. No word can start at the last byte.
+        let next = line[at - 1..].first_chunk();
+        let (from, window) = next.map_or((line.len() - 1 - LANES, last), |window| (at, window));
+        let found = match at < HEAD_BYTES {
+            true => in_window::<true>(line, from, word_begins(window, ALL, b'm')),
+            false => in_window::<false>(line, from, word_begins(window, PLAIN, 0)),
+        };
+        if found.is_some() || next.is_none() {
             return found;
         }
         at += LANES;
     }
-    // The last window overlaps the previous one. No word can start at the last byte.
-    match line.last_chunk() {
-        Some(window) => scan(line.len() - 1 - LANES, window, at < HEAD_BYTES),
-        None => (at..line.len()).find_map(|at| word_at::<true>(line, at)),
-    }
 }
 
 /// Checks the candidate offsets in `begins`, which are relative to `at`, and returns the first level found.
-fn in_window<const HEAD: bool>(line: &[u8], at: usize, begins: &[u8; LANES]) -> Option<&'static str> {
-    for (word, lanes) in begins.chunks_exact(8).enumerate() {
-        let mut positions = u64::from_le_bytes(lanes.try_into().expect("chunks of eight"));
+#[inline(always)]
+fn in_window<const HEAD: bool>(line: &[u8], at: usize, begins: [u8; LANES]) -> Option<&'static str> {
+    if begins == [0; LANES] { None } else { first_candidate::<HEAD>(line, at, &begins) }
+}
+
+/// The rare part of [`in_window`]. Not inlined, so that the loop over windows keeps its constants in registers.
+#[inline(never)]
+fn first_candidate<const HEAD: bool>(line: &[u8], at: usize, begins: &[u8; LANES]) -> Option<&'static str> {
+    for (word, lanes) in begins.as_chunks().0.iter().enumerate() {
+        let mut positions = u64::from_le_bytes(*lanes);
         while positions != 0 {
             let position = word * 8 + positions.trailing_zeros() as usize / 8;
             if let Some(level) = word_at::<HEAD>(line, at + position) {
@@ -183,7 +203,11 @@ fn word_at<const HEAD: bool>(line: &[u8], at: usize) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use super::find;
+    /// Runs the search both as the processor allows and in portable form.
+    fn find(line: &[u8]) -> Option<&'static str> {
+        assert_eq!(super::find(line), super::scan(line));
+        super::find(line)
+    }
 
     #[test]
     fn words_stand_alone() {
