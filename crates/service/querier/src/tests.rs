@@ -8,6 +8,7 @@ mod fakes;
 mod fields;
 mod hidden;
 mod imports;
+mod latest;
 mod live;
 mod sketches;
 mod surveys;
@@ -298,35 +299,6 @@ async fn stored_bytes_are_fetched_once() {
     assert!(first.fetched_bucket_bytes > 0 && first.pages_read > 2, "{first:?}");
     assert_eq!((second.fetched_bucket_bytes, second.bucket_requests), (0, 0));
     assert_eq!(first.rows, second.rows);
-}
-
-/// Agents send a few lines of each stream every few minutes, and a page has the lines of one stream.
-#[tokio::test]
-async fn the_latest_lines_are_in_few_pages() {
-    const STREAMS: i64 = 50;
-    let burst = |at: i64| {
-        let app = format!("app-{:02}", at * 7 % STREAMS);
-        (0..25).map(move |i| (row(&app, WINDOW + (at * 10 * 25 + i) * SECOND / 25, 0, "x"), vec![Location::Folded]))
-    };
-    let rows: Vec<_> = (0..STREAMS * 12).flat_map(burst).collect();
-    let world = World::new(&rows).await;
-    let mut expected: Vec<i64> = rows.iter().map(|(row, _)| row.time).collect();
-    expected.sort_unstable();
-    let (first, last) = (&expected[..100], &expected[expected.len() - 100..]);
-    // With a delete request, the number of pages needed is unknown until they are read.
-    for deletes in [false, true] {
-        if deletes {
-            world.delete("{app=\"other\"}", WINDOW, WINDOW + 7_200 * SECOND);
-        }
-        for (backward, expected) in [(true, last), (false, first)] {
-            let task = log_task(backward, 100);
-            let mut times: Vec<i64> = lines(&world, task.clone()).await.into_iter().map(|(_, time, _)| time).collect();
-            times.sort_unstable();
-            assert_eq!(times, expected);
-            let read = world.stats(Task::Log(task)).await.pages_read;
-            assert!((4..=if deletes { 12 } else { 8 }).contains(&read), "{read} pages were read");
-        }
-    }
 }
 
 #[tokio::test]

@@ -142,17 +142,13 @@ fn take_from(encoding: u8, reader: &mut Reader<'_>, rows: usize) -> Result<Vec<i
         return Err(Fault::UnknownEncoding(encoding.into()));
     }
     let scale = reader.u64().ok_or(TRUNCATED)? as i64;
-    let mut last = reader.i64().ok_or(TRUNCATED)?;
-    let mut values = Vec::with_capacity(rows);
-    values.push(last);
-    let rest = rows.saturating_sub(1);
+    let first = reader.i64().ok_or(TRUNCATED)?;
     if encoding == DELTAS {
-        for _ in 0..rest {
-            last = last.wrapping_add(reader.i64().ok_or(TRUNCATED)?.wrapping_mul(scale));
-            values.push(last);
-        }
-        return Ok(values);
+        return take_deltas(reader, first, scale, rows.max(1)).ok_or(TRUNCATED);
     }
+    let mut values = Vec::with_capacity(rows);
+    values.push(first);
+    let rest = rows.saturating_sub(1);
     let mut unpacker = Unpacker::new();
     for start in (0..rest).step_by(BLOCK) {
         let count = BLOCK.min(rest - start);
@@ -167,13 +163,38 @@ fn take_from(encoding: u8, reader: &mut Reader<'_>, rows: usize) -> Result<Vec<i
             *above.get_mut(slot).ok_or(TRUNCATED)? |= upper.checked_shl(width as u32).unwrap_or(0);
         }
         // The closure owns the sum, so that it stays in a register.
-        let mut sum = values.last().copied().unwrap_or(last);
+        let mut sum = values.last().copied().unwrap_or(first);
         values.extend(above.iter().map(move |&above| {
             sum = sum.wrapping_add(least.wrapping_add(above as i64).wrapping_mul(scale));
             sum
         }));
     }
     Ok(values)
+}
+
+/// Decodes the deltas that follow `first`, up to `count` numbers in total.
+///
+/// The arrival numbers of a push are consecutive, so runs of deltas of 1 are decoded a word at a time.
+fn take_deltas(reader: &mut Reader<'_>, first: i64, scale: i64, count: usize) -> Option<Vec<i64>> {
+    const RUN_MAX: usize = 8;
+    const ONES: u64 = u64::from_le_bytes([varint::zigzag(1) as u8; RUN_MAX]);
+    let (mut values, mut last) = (Vec::with_capacity(count), first);
+    values.push(first);
+    while values.len() < count {
+        let word = { *reader }.take(RUN_MAX).and_then(<[u8]>::first_chunk).map_or(0, |word| u64::from_le_bytes(*word));
+        let run = (word ^ ONES).trailing_zeros() as usize / 8;
+        if run > 0 && values.len() + RUN_MAX <= count {
+            let after = |steps: usize| last.wrapping_add(scale.wrapping_mul(steps as i64));
+            values.extend_from_slice(&std::array::from_fn::<_, RUN_MAX, _>(|at| after(at + 1)));
+            values.truncate(values.len() - (RUN_MAX - run));
+            last = after(run);
+            reader.take(run)?;
+        } else {
+            last = last.wrapping_add(reader.i64()?.wrapping_mul(scale));
+            values.push(last);
+        }
+    }
+    Some(values)
 }
 
 #[cfg(test)]
@@ -183,6 +204,18 @@ mod tests {
     use super::*;
 
     proptest! {
+        #[test]
+        fn runs_of_consecutive_numbers_round_trip(
+            runs in prop::collection::vec((-300..300i64, 1..20i64), 1..20),
+            scale in prop::sample::select(vec![1, 1000]),
+        ) {
+            let values: Vec<i64> = runs.iter().flat_map(|&(from, len)| from..from + len).map(|n| n * scale).collect();
+            let mut out = Vec::new();
+            let encoding = put(&mut out, &values);
+            prop_assert_eq!(take(encoding, &out, values.len()), Ok(values.clone()));
+            prop_assert!(encoding == CONSTANT || take(encoding, &out, values.len() - 1).is_err());
+        }
+
         #[test]
         fn any_numbers_round_trip(few in prop::collection::vec(any::<i64>(), 1..300), bits in 0..64u32) {
             let values: Vec<i64> = few.iter().map(|value| value >> bits).collect();

@@ -128,10 +128,19 @@ impl<'a> ColumnHead<'a> {
         }
     }
 
-    /// Decodes the `count` values of the column.
-    pub(super) fn load(&self, payloads: &mut Payloads, count: usize) -> Result<Column, Fault> {
+    /// Decodes the `count` values of the column. Given ascending `positions`, the values at all others may be wrong.
+    pub(super) fn load(
+        &self,
+        payloads: &mut Payloads,
+        count: usize,
+        positions: Option<&[u32]>,
+    ) -> Result<Column, Fault> {
         let numbers = |payloads: &mut Payloads, payload: &Payload<'_>| {
-            packed::take(&payloads.load(payload)?, count).ok_or(MALFORMED)
+            let bytes = payloads.load(payload)?;
+            match positions {
+                Some(positions) => packed::take_at(&bytes, count, positions).ok_or(MALFORMED),
+                None => packed::take(&bytes, count).ok_or(MALFORMED),
+            }
         };
         Ok(match self {
             Self::Constant(_) => Column::Constant,
@@ -164,7 +173,7 @@ impl<'a> ColumnHead<'a> {
             Self::Texts { lengths, encoding, parts } => {
                 let mut end = 0u32;
                 let mut ends = Vec::with_capacity(count);
-                for length in numbers(payloads, lengths)? {
+                for length in packed::take(&payloads.load(lengths)?, count).ok_or(MALFORMED)? {
                     end = u32::try_from(length).ok().and_then(|length| end.checked_add(length)).ok_or(MALFORMED)?;
                     ends.push(end);
                 }

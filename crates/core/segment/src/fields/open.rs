@@ -113,9 +113,29 @@ impl<'a> OpenPage<'a> {
     /// Decodes a column if it is not loaded yet.
     pub(super) fn load(&mut self, column: usize) -> Result<(), Fault> {
         if self.columns[column].is_none() {
-            self.columns[column] = Some(self.head.columns[column].load(&mut self.payloads, self.column_rows[column])?);
+            let count = self.column_rows[column];
+            self.columns[column] = Some(self.head.columns[column].load(&mut self.payloads, count, None)?);
         }
         Ok(())
+    }
+
+    /// Runs `read`, which may read only the rows of `selection`. Columns of numbers that are not loaded yet are decoded
+    /// only around these rows, and are dropped afterwards.
+    pub(super) fn with_few_rows<T>(
+        &mut self,
+        selection: &Selection,
+        read: impl FnOnce(&mut Self) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
+        let is_partial = |&column: &usize| self.columns[column].is_none() && self.is_dense(column);
+        let partial: Vec<usize> = (0..self.columns.len()).filter(is_partial).collect();
+        let loaded = partial.iter().try_for_each(|&column| {
+            let values = self.head.columns[column].load(&mut self.payloads, self.rows, Some(selection.rows()))?;
+            self.columns[column] = Some(values);
+            Ok(())
+        });
+        let result = loaded.and_then(|()| read(self));
+        partial.into_iter().for_each(|column| self.columns[column] = None);
+        result
     }
 
     /// Returns a loaded column.

@@ -32,6 +32,20 @@ pub(super) fn put(out: &mut Vec<u8>, numbers: &[u64]) {
 
 /// Decodes `count` numbers, which must fill `bytes` exactly.
 pub(super) fn take(bytes: &[u8], count: usize) -> Option<Vec<u64>> {
+    take_blocks(bytes, count, |_| true)
+}
+
+/// Like [`take`], but only the numbers at the ascending `positions` are sure to be decoded. The others may be 0.
+pub(super) fn take_at(bytes: &[u8], count: usize, mut positions: &[u32]) -> Option<Vec<u64>> {
+    take_blocks(bytes, count, |end| {
+        let within = positions.iter().take_while(|&&position| (position as usize) < end).count();
+        positions = &positions[within..];
+        within > 0
+    })
+}
+
+/// Decodes the blocks for whose end position `is_needed` returns true, and fills the others with 0.
+fn take_blocks(bytes: &[u8], count: usize, mut is_needed: impl FnMut(usize) -> bool) -> Option<Vec<u64>> {
     let mut reader = Reader::new(bytes);
     let mut numbers = Vec::with_capacity(count);
     let mut unpacker = Unpacker::new();
@@ -40,7 +54,10 @@ pub(super) fn take(bytes: &[u8], count: usize) -> Option<Vec<u64>> {
         let least = reader.u64()?;
         let width = usize::from(reader.u8().filter(|&width| width <= 64)?);
         let packed = reader.take((len * width).div_ceil(8))?;
-        numbers.extend(unpacker.unpack(packed, width, len).iter().map(|&above| least.wrapping_add(above)));
+        match is_needed(numbers.len() + len) {
+            true => numbers.extend(unpacker.unpack(packed, width, len).iter().map(|&above| least.wrapping_add(above))),
+            false => numbers.resize(numbers.len() + len, 0),
+        }
     }
     (reader.remaining() == 0).then_some(numbers)
 }
@@ -63,6 +80,18 @@ mod tests {
                 assert_eq!(take(&[&out[..], &[0]].concat(), numbers.len()), None);
                 assert!(size(&numbers).abs_diff(out.len()) <= 3, "{} for {}", size(&numbers), out.len());
             }
+        }
+    }
+
+    #[test]
+    fn only_blocks_with_a_requested_position_are_decoded() {
+        let (numbers, mut out) = ((1..=400).collect::<Vec<u64>>(), Vec::new());
+        put(&mut out, &numbers);
+        let cases: [(&[u32], &[usize]); 4] = [(&[], &[]), (&[127], &[0]), (&[128, 255], &[1]), (&[0, 399], &[0, 3])];
+        for (positions, blocks) in cases {
+            let expect = (0..400).map(|at| if blocks.contains(&(at / BLOCK)) { numbers[at] } else { 0 });
+            assert_eq!(take_at(&out, 400, positions), Some(expect.collect()), "{positions:?}");
+            assert_eq!(take_at(&out[..out.len() - 1], 400, positions), None);
         }
     }
 

@@ -13,6 +13,9 @@ use super::{
 };
 use crate::{buffer::OutputBuffer, error::Fault};
 
+/// A selection of at most this part of a page's rows leaves most blocks of its columns unread.
+const FEW_ROWS_DIVISOR: usize = 8;
+
 /// A step of a template, with its loaded column.
 struct Piece<'p> {
     start: usize,
@@ -25,6 +28,9 @@ struct Piece<'p> {
 impl OpenPage<'_> {
     /// Restores the lines of the selected rows.
     pub(crate) fn lines(&mut self, selection: &Selection) -> Result<LineColumn, Fault> {
+        if (1..=self.rows / FEW_ROWS_DIVISOR).contains(&selection.len()) {
+            return self.with_few_rows(selection, |page| page.write(selection, |_, _| true));
+        }
         let lines = self.write(selection, |_, _| true)?;
         if selection.len() == self.rows && lines.buffer().len() != self.line_bytes {
             return Err(Fault::Malformed("fields and the length of lines disagree"));

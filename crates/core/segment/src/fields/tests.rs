@@ -71,6 +71,12 @@ fn check(lines: &[Vec<u8>], timestamps: &[i64]) -> Option<Stored> {
     let (from, to) = (lines.len() / 3, lines.len() / 2);
     let some = stored.restore(timestamps, &[0..from.min(1), from.max(1)..to.max(1)]).unwrap();
     assert!(some == [&lines[..from.min(1)], &lines[from.max(1)..to.max(1)]].concat());
+    // Few rows are restored from parts of the columns, which must not be left behind for the next read.
+    let (mut page, last) = (stored.open(lines.len()), lines.len() - 1..lines.len());
+    for rows in [last, all] {
+        let restored = page.lines(&Selection::of(timestamps.to_vec(), std::slice::from_ref(&rows))).unwrap();
+        assert!(restored.iter().eq(lines[rows].iter().map(Vec::as_slice)));
+    }
     check_search(lines, timestamps, &stored);
     Some(stored)
 }

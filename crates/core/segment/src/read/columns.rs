@@ -31,6 +31,14 @@ impl PageRead {
     /// # Errors
     /// As [`PageRead::decode`].
     pub fn open<'a>(&'a self, fetched: &'a [Bytes]) -> Result<Option<ColumnPage<'a>>, SegmentError> {
+        self.select(fetched)?.map(|selection| self.reopen(fetched, selection)).transpose()
+    }
+
+    /// Returns the selection with which [`PageRead::open`] opens the page, without reading any field.
+    ///
+    /// # Errors
+    /// As [`PageRead::decode`].
+    pub fn select(&self, fetched: &[Bytes]) -> Result<Option<Selection>, SegmentError> {
         self.check_encoding()?;
         if self.chunk(Column::Fields).is_none() {
             return Ok(None);
@@ -38,7 +46,7 @@ impl PageRead {
         let timestamps = self.all_timestamps(fetched)?;
         let selected = self.selected_ranges(&timestamps, self.passing(fetched)?.as_deref());
         let selected: Vec<_> = selected.into_iter().map(|(_, rows)| rows).collect();
-        self.reopen(fetched, Selection::of(timestamps, &selected)).map(Some)
+        Ok(Some(Selection::of(timestamps, &selected)))
     }
 
     /// Opens the page with a `selection` made from it earlier.

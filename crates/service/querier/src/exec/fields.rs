@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use skald_logql::{FieldQuery, MetricEvaluator};
 use skald_retention::Visible;
-use skald_segment::{ColumnPage, PageRead};
+use skald_segment::{PageRead, Selection};
 use skald_server::TimeSlice;
 
 use super::scan::Scan;
@@ -30,8 +30,8 @@ pub(super) fn is_all_visible(page: &PageRead, visible: &Visible) -> bool {
 }
 
 /// Counts the selected rows of a page as processed, with a proportional share of its bytes.
-pub(super) fn count_selected(attempt: &Attempt, page: &PageRead, columns: &ColumnPage<'_>) -> Result<(), Failure> {
-    let (rows, (all, bytes)) = (columns.selection.len() as u64, page.size());
+pub(super) fn count_selected(attempt: &Attempt, page: &PageRead, selection: &Selection) -> Result<(), Failure> {
+    let (rows, (all, bytes)) = (selection.len() as u64, page.size());
     count(&attempt.counters, &attempt.limits, rows, bytes * rows / all.max(1), 0)
 }
 
@@ -99,7 +99,7 @@ fn push_groups(
 ) -> Result<bool, Failure> {
     let opening = Timer::start(&attempt.counters.times.decode);
     let Some(mut columns) = page.page.open(&page.fetched)? else { return Ok(false) };
-    count_selected(attempt, &page.page, &columns)?;
+    count_selected(attempt, &page.page, &columns.selection)?;
     if scan.need.has_gaps() {
         // A row between windows must not fail the query.
         columns.selection.retain(|_, timestamp| scan.need.is_in_window(timestamp));

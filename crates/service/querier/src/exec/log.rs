@@ -5,7 +5,7 @@
 //! result.
 //!
 //! - `query`: the compiled query. `horizon`: the time beyond which reading can stop.
-//! - `pieces`: the read plan. `read`: its execution.
+//! - `pieces`: the read plan. `reach`: the pages that are worth fetching together. `read`: its execution.
 //! - `decode`, `columns`: pages without duplicates.
 
 mod columns;
@@ -13,6 +13,7 @@ mod decode;
 mod horizon;
 mod pieces;
 mod query;
+mod reach;
 mod read;
 
 use std::sync::Arc;

@@ -27,9 +27,14 @@ impl ColumnFilter {
         Some(Self { plan: Arc::new(FieldPlan::of_filters(&filters)?), filters, idle: Mutex::default() })
     }
 
+    /// Returns whether every row matches, so that no column need be read to select rows.
+    pub(super) fn passes_all(&self) -> bool {
+        self.filters.stages.is_empty()
+    }
+
     /// Narrows the page's selection to exactly the matching rows.
     pub(super) fn select(&self, page: &mut ColumnPage<'_>, condition: &LineCondition) -> Result<(), Failure> {
-        if self.filters.stages.is_empty() || page.selection.is_empty() {
+        if self.passes_all() || page.selection.is_empty() {
             return Ok(());
         }
         let idle = self.idle.lock().pop();

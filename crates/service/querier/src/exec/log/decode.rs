@@ -5,7 +5,10 @@ use std::sync::Arc;
 use skald_model::{LineCondition, Rows};
 use skald_segment::PageRead;
 
-use super::{columns::Candidates, query::Query};
+use super::{
+    columns::{Candidates, ColumnFilter},
+    query::Query,
+};
 use crate::{
     attempt::count,
     counters::{Timer, add},
@@ -55,20 +58,26 @@ impl Query {
     fn decode_page(&self, mut page: FetchedPage, decoded: &mut Decoded) -> Result<(), Failure> {
         let _timer = Timer::start(&self.attempt.counters.times.decode);
         page.page.narrow(&self.horizon.visible());
-        let Some(mut columns) = page.page.open(&page.fetched)? else {
+        let Some(mut selection) = page.page.select(&page.fetched)? else {
             decoded.rows.push(self.decode_text(page)?);
             return Ok(());
         };
         add(&self.attempt.counters.pages_read, 1);
-        count_selected(&self.attempt, &page.page, &columns)?;
-        match &self.filter {
-            Some(filter) => filter.select(&mut columns, &page.condition)?,
-            None => columns.search(&page.condition)?,
+        count_selected(&self.attempt, &page.page, &selection)?;
+        let is_deferred = self.filter.is_some() && self.may_bound_early;
+        if !is_deferred || !self.filter.as_ref().is_some_and(ColumnFilter::passes_all) {
+            let mut columns = page.page.reopen(&page.fetched, selection)?;
+            match &self.filter {
+                Some(filter) => filter.select(&mut columns, &page.condition)?,
+                None => columns.search(&page.condition)?,
+            }
+            if !is_deferred {
+                decoded.rows.push(columns.rows()?);
+                return Ok(());
+            }
+            selection = columns.selection;
         }
-        if self.filter.is_none() || !self.may_bound_early {
-            decoded.rows.push(columns.rows()?);
-        } else if !columns.selection.is_empty() {
-            let selection = columns.selection;
+        if !selection.is_empty() {
             self.horizon.observe(selection.timestamps());
             decoded.candidates.push(Candidates { page, selection });
         }

@@ -4,19 +4,22 @@
 //! all rows of a time range are merged, because the order of rows with equal timestamps depends on which duplicate
 //! comes first.
 
-use std::{cmp::Reverse, collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, sync::Arc};
 
-use skald_model::{Direction, LineCondition, Rows, TimeSet, Timestamp};
+use skald_model::{LineCondition, Rows, TimeSet, Timestamp};
 use skald_segment::{Columns, PageRead};
 use skald_wire::pb;
 
-use super::query::Query;
+use super::{
+    query::Query,
+    reach::{Reach, rank},
+};
 use crate::{
     cpu::on_thread,
     duplicates::{self, after},
     error::Failure,
     exec::takes_every_row,
-    prune::{self, Part},
+    prune::{self, Part, Remaining},
     section::Selected,
     source::next_fetch,
     time_spans::{self, Span},
@@ -67,29 +70,43 @@ impl Query {
             return Err(Failure::TooLarge(pb::ShardsOutcome { bytes, streams: Vec::new() }));
         }
 
+        let mut pieces = self.page_pieces(span, remaining);
+        pieces.extend(merged);
+        pieces.sort_by_key(|piece| rank(piece.span, self.horizon.direction));
+        Ok(pieces)
+    }
+
+    /// Groups the pages of `sections` into fetches.
+    ///
+    /// Without filters, few pages fill the limit, and adjacent pages usually cover other times. So only those within
+    /// reach share a fetch, and the others are fetched singly.
+    fn page_pieces(&self, span: Span, sections: Vec<Remaining<'_>>) -> Vec<Piece> {
+        let time = |page: &PageRead| (page.span.0.0.max(span.0), after(page.span.1).0.min(span.1));
+        let all = sections.iter().flat_map(|section| &section.pages).map(|page| (time(page), page.size().0));
+        let reach = takes_every_row(&self.expr).then(|| Reach::new(all, self.limit, self.horizon.direction));
         let mut pieces = Vec::new();
-        for remaining in remaining {
-            let time = |page: &PageRead| (page.span.0.0.max(span.0), after(page.span.1).0.min(span.1));
-            let mut pages = VecDeque::from(remaining.pages);
-            while let Some(first) = pages.pop_front() {
-                // Without filters, pages are fetched singly, because adjacent pages usually cover other times.
-                let mut batch = vec![first];
-                if !takes_every_row(&self.expr) {
-                    next_fetch(&mut batch, &mut pages);
-                }
+        for Remaining { section, pages, condition, .. } in sections {
+            let mut add = |batch: Vec<PageRead>| {
                 let pages: Vec<(Span, PageRead)> = batch.into_iter().map(|page| (time(&page), page)).collect();
                 let span =
                     pages.iter().fold((i64::MAX, i64::MIN), |(from, to), (span, _)| (from.min(span.0), to.max(span.1)));
-                let (object, condition) = (remaining.section.object.clone(), remaining.condition.clone());
+                let (object, condition) = (section.object.clone(), condition.clone());
                 pieces.push(Piece { span, content: Content::Pages { object, pages, condition } });
+            };
+            let (mut near, far): (VecDeque<_>, VecDeque<_>) =
+                pages.into_iter().partition(|page| reach.is_none_or(|reach| reach.includes(time(page))));
+            if reach.is_some() {
+                // Each page moves the horizon, which may spare the decoding of the next.
+                near.make_contiguous().sort_by_key(|page| rank(time(page), self.horizon.direction));
             }
+            while let Some(first) = near.pop_front() {
+                let mut batch = vec![first];
+                next_fetch(&mut batch, &mut near);
+                add(batch);
+            }
+            far.into_iter().for_each(|page| add(vec![page]));
         }
-        pieces.extend(merged);
-        match self.horizon.direction {
-            Direction::Forward => pieces.sort_by_key(|piece| piece.span.0),
-            Direction::Backward => pieces.sort_by_key(|piece| Reverse(piece.span.1)),
-        }
-        Ok(pieces)
+        pieces
     }
 
     /// Divides `span` into times without duplicates and pieces that must be merged.
