@@ -91,11 +91,9 @@ impl LabelTable {
             let without = test("");
             let mut cached = vec![Verdict::Untested; self.values.len()];
             for (stream, selected) in selected.iter_mut().enumerate().filter(|(_, selected)| **selected) {
-                let start = if stream == 0 { 0 } else { self.ends[stream - 1] };
-                let pairs = &self.pairs[start..self.ends[stream]];
-                *selected = match pairs.iter().find(|pair| pair.0 == number) {
+                *selected = match self.value(stream, number) {
                     None => without,
-                    Some(&(_, value)) => {
+                    Some(value) => {
                         let cached = &mut cached[value as usize];
                         if *cached == Verdict::Untested {
                             let value = &*self.values[value as usize];
@@ -109,10 +107,22 @@ impl LabelTable {
         selected
     }
 
+    /// Returns a test of whether two streams, given by their numbers, agree in all labels with these `names`.
+    pub fn agreement<'n>(&self, names: impl Iterator<Item = &'n str>) -> impl Fn(usize, usize) -> bool {
+        let numbers: Vec<u32> = names.filter_map(|name| self.number(name)).collect();
+        move |a, b| numbers.iter().all(|&name| self.value(a, name) == self.value(b, name))
+    }
+
     /// Returns the approximate heap size.
     pub(crate) fn heap_bytes(&self) -> usize {
         let texts = self.names.iter().chain(&self.values).map(|text| text.len() + 32).sum::<usize>();
         texts + self.pairs.len() * size_of::<(u32, u32)>() + self.ends.len() * size_of::<usize>()
+    }
+
+    /// Returns the number of a stream's value for the label with the number `name`.
+    fn value(&self, stream: usize, name: u32) -> Option<u32> {
+        let start = if stream == 0 { 0 } else { self.ends[stream - 1] };
+        self.pairs[start..self.ends[stream]].iter().find(|pair| pair.0 == name).map(|pair| pair.1)
     }
 
     fn number(&self, name: &str) -> Option<u32> {

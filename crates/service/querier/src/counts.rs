@@ -13,7 +13,7 @@ use std::{ops::Range, sync::Arc};
 use skald_logql::{RangeNeed, RowCounts};
 use skald_model::{DEMOTED_VALUE, Labels, Rows, RowsBuilder, TimeSet, Timestamp};
 use skald_retention::Visible;
-use skald_segment::{Histogram, SectionIndex};
+use skald_segment::{Histogram, SectionIndex, StreamMeta};
 
 use minutes::{CountQuery, Handling, Minutes};
 
@@ -116,7 +116,9 @@ fn count_streams(
     }
     let histogram = if handlings.contains(&Handling::Read) { histogram() } else { None };
     let levels = histogram.as_ref().filter(|_| by_level).map_or(&[][..], |histogram| histogram.levels());
-    let mut sums = Sums::new(&minutes, levels);
+    let agree = need.labels.as_ref().map(|used| index.labels().agreement(used.iter().map(|name| &**name)));
+    let are_alike = |a: usize, b: usize| agree.as_ref().is_some_and(|agree| agree(a, b));
+    let mut sums = Sums::new(&minutes, levels, index.streams());
     let (mut in_part, mut whole) = (vec![false; is_selected.len()], vec![false; is_selected.len()]);
     let mut cut = vec![false; minutes.list.len()];
     for group in 0..histogram.as_ref().map_or(handlings.len(), |histogram| histogram.groups()) {
@@ -125,21 +127,21 @@ fn count_streams(
             streams.start as usize..streams.end as usize
         });
         let cells = histogram.as_ref().filter(|_| handlings[streams.clone()].contains(&Handling::Read));
-        let Some(histogram) = cells.filter(|_| is_uniform(index, need, is_selected, streams.clone())) else {
+        let Some(histogram) = cells.filter(|_| is_uniform(is_selected, streams.clone(), are_alike)) else {
             for stream in streams {
                 let meta = &index.streams()[stream];
                 match handlings[stream] {
                     Handling::Unused => {}
                     Handling::Read => whole[stream] = true,
                     Handling::Counted(steps) => {
-                        sums.begin(need, &meta.labels);
+                        sums.begin(stream, are_alike);
                         sums.add(steps, 0, RowCounts { rows: meta.rows, line_bytes: meta.raw_bytes });
                     }
                 }
             }
             continue;
         };
-        sums.begin(need, &index.streams()[streams.start].labels);
+        sums.begin(streams.start, are_alike);
         for cell in histogram.cells(group) {
             let at = minutes.number(cell.until);
             match minutes.list[at] {
@@ -161,18 +163,10 @@ fn count_streams(
     SectionCounts { rows, counts, rest }
 }
 
-/// Returns whether two streams agree in all labels that the query uses.
-fn same_labels(need: &RangeNeed, a: &Labels, b: &Labels) -> bool {
-    need.labels.as_ref().is_some_and(|used| used.iter().all(|name| a.get(name) == b.get(name)))
-}
-
 /// Returns whether all streams of a group are selected and indistinguishable to the query.
-fn is_uniform(index: &SectionIndex, need: &RangeNeed, is_selected: &[bool], streams: Range<usize>) -> bool {
-    if streams.len() == 1 {
-        return true;
-    }
-    let (of_group, first) = (&index.streams()[streams.clone()], &index.streams()[streams.start].labels);
-    !is_selected[streams].contains(&false) && of_group.iter().all(|stream| same_labels(need, &stream.labels, first))
+fn is_uniform(is_selected: &[bool], mut streams: Range<usize>, are_alike: impl Fn(usize, usize) -> bool) -> bool {
+    let first = streams.start;
+    streams.len() == 1 || streams.all(|stream| is_selected[stream] && are_alike(stream, first))
 }
 
 /// Accumulator for the counts of consecutive streams that the query cannot distinguish.
@@ -185,32 +179,33 @@ struct Sums<'a> {
     instants: &'a [Timestamp],
     /// Indexes of the non-zero `sums`.
     used: Vec<usize>,
-    /// Labels of the current streams.
-    labels: Option<&'a Labels>,
+    streams: &'a [StreamMeta],
+    /// Number of the last of the current streams.
+    stream: Option<usize>,
     rows: RowsBuilder,
     counts: Vec<RowCounts>,
 }
 
 impl<'a> Sums<'a> {
-    fn new(minutes: &'a Minutes, levels: &'a [Arc<str>]) -> Self {
+    fn new(minutes: &'a Minutes, levels: &'a [Arc<str>], streams: &'a [StreamMeta]) -> Self {
         Self {
             sums: vec![RowCounts::default(); minutes.instants.len() * levels.len().max(1)],
             levels,
             instants: &minutes.instants,
             used: Vec::new(),
-            labels: None,
+            streams,
+            stream: None,
             rows: RowsBuilder::new(),
             counts: Vec::new(),
         }
     }
 
-    /// Switches to streams with `labels`. Streams are sorted by service, so those that a query groups together are
-    /// usually adjacent.
-    fn begin(&mut self, need: &RangeNeed, labels: &'a Labels) {
-        if self.labels.is_some_and(|last| !same_labels(need, last, labels)) {
+    /// Switches to `stream`. Streams are sorted by service, so those that a query groups together are usually adjacent.
+    fn begin(&mut self, stream: usize, are_alike: impl Fn(usize, usize) -> bool) {
+        if self.stream.is_some_and(|last| !are_alike(last, stream)) {
             self.emit();
         }
-        self.labels = Some(labels);
+        self.stream = Some(stream);
     }
 
     fn add(&mut self, steps: usize, level: u8, counts: RowCounts) {
@@ -228,7 +223,8 @@ impl<'a> Sums<'a> {
 
     /// Emits the sums as rows and resets them.
     fn emit(&mut self) {
-        let Some(labels) = self.labels else { return };
+        let Some(stream) = self.stream else { return };
+        let labels = &self.streams[stream].labels;
         self.used.sort_unstable();
         for at in self.used.drain(..) {
             let (steps, level) = (at / self.levels.len().max(1), at % self.levels.len().max(1));

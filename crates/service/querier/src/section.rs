@@ -70,8 +70,12 @@ pub(crate) fn select(
     for section in sections {
         time_slice.check()?;
         let mut is_selected = section.index.labels().select(&tests);
-        for (is_selected, stream) in is_selected.iter_mut().zip(section.index.streams()) {
-            *is_selected = *is_selected && range.contains(&stream.labels);
+        // Most tasks have all streams, and then need not load the labels of each.
+        let streams = section.index.streams();
+        if ![streams.first(), streams.last()].into_iter().flatten().all(|stream| range.contains(&stream.labels)) {
+            for (is_selected, stream) in is_selected.iter_mut().zip(streams) {
+                *is_selected = *is_selected && range.contains(&stream.labels);
+            }
         }
         if is_selected.contains(&true) {
             selected.push(Selected { section, is_selected });

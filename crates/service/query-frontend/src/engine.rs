@@ -31,6 +31,17 @@ impl Engine {
         self.work_cancellable(move |_| work()).await
     }
 
+    /// Like [`Engine::work`], for work whose time is proportional to its input of `bytes`. Small inputs are handled on
+    /// the calling thread, because the switch to a worker and back would take longer than the work.
+    pub(crate) async fn work_on<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        work: impl FnOnce() -> Result<T, QueryError> + Send + 'static,
+    ) -> Result<T, QueryError> {
+        const INLINE_BYTES_MAX: usize = 8 << 10;
+        if bytes <= INLINE_BYTES_MAX { work() } else { self.work(work).await }
+    }
+
     /// Like [`Engine::work`], for work longer than a few milliseconds, which must check for cancellation.
     pub(crate) async fn work_cancellable<T: Send + 'static>(
         &self,

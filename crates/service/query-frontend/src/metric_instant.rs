@@ -11,6 +11,7 @@ use crate::{
     error::QueryError,
     largest,
     merge::{MetricMerge, Order, Series},
+    output::TaskOutput,
     stats::Stats,
     tree,
 };
@@ -31,7 +32,7 @@ impl Engine {
         let outcome = self.metric_task(request, task, &mut stats).await?;
         let mut merge = MetricMerge::new(request.series_max());
         let order = if tree::keeps_order(expr) { Order::Unchanged } else { Order::Labels };
-        let context = request.clone();
+        let (context, bytes) = (request.clone(), outcome.memory_bytes());
         let merge = move || {
             merge.add(outcome)?;
             let scalar = merge.scalar;
@@ -39,7 +40,7 @@ impl Engine {
             let warning = largest::keep(&context, &mut series);
             Ok((series, scalar, warning))
         };
-        let (series, scalar, warning) = self.work(merge).await?;
+        let (series, scalar, warning) = self.work_on(bytes, merge).await?;
         stats.warnings.extend(warning);
         stats.entries = series.len() as u64;
         self.close(&mut stats, started);

@@ -2,6 +2,7 @@
 
 use hashbrown::HashMap;
 use skald_model::Labels;
+use smallvec::SmallVec;
 
 use crate::{
     budget::Account,
@@ -22,7 +23,7 @@ const SERIES_BYTES: usize = 128;
 const IDENTITIES_MAX: usize = 100_000;
 
 /// Overhead of an identity's map entry and allocation, excluding its bytes.
-const IDENTITY_BYTES: usize = 48;
+const IDENTITY_BYTES: usize = 64;
 
 /// The labels that identify a series.
 #[derive(Debug)]
@@ -105,10 +106,13 @@ impl SeriesTable {
     }
 }
 
+/// The values that identify a row. Inline if they are as short as the name of a pod.
+type Identity = SmallVec<[u8; 40]>;
+
 /// A cache from row identity to series, so that labels are built only once. Several identities may map to one series.
 #[derive(Debug, Default)]
 pub(super) struct Identities {
-    series: HashMap<Box<[u8]>, u32, rapidhash::fast::RandomState>,
+    series: HashMap<Identity, u32, rapidhash::fast::RandomState>,
     /// Bytes charged to the account for the cache.
     bytes: usize,
 }

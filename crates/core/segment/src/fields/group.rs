@@ -145,6 +145,10 @@ fn split_by_value(
         (values.number(position, selection.timestamps()[index]), values.bytes(position))
     };
     match (values, cells) {
+        // Without the lookup of rows, the loop is vectorised.
+        (Column::Dictionary { texts, codes }, Cells::All) if selection.len() == codes.len() => {
+            partition.split_all(texts.len(), codes.iter().map(|&code| code.into()));
+        }
         (Column::Dictionary { texts, codes }, Cells::All) => {
             let codes = &codes[..];
             partition.split_all(texts.len(), rows.map(|row| codes[row].into()));
@@ -157,8 +161,8 @@ fn split_by_value(
             partition.split_all(texts.len() + 1, keys.into_iter());
         }
         (Column::Numbers { numbers, .. } | Column::Addresses(numbers), Cells::All) => {
-            let (least, greatest) = numbers.iter().min().zip(numbers.iter().max()).ok_or(MALFORMED)?;
-            match u16::try_from(greatest - least) {
+            let (least, greatest) = numbers.iter().fold((u64::MAX, 0), |(a, b), &n| (a.min(n), b.max(n)));
+            match u16::try_from(greatest.checked_sub(least).ok_or(MALFORMED)?) {
                 Ok(span) => partition.split_all(usize::from(span) + 1, rows.map(|row| (numbers[row] - least) as u32)),
                 Err(_) => partition.split(rows.map(|row| numbers[row]).enumerate()),
             }

@@ -71,21 +71,31 @@ impl Partition {
     }
 
     pub(crate) fn finish(mut self) -> Groups {
-        // The new number and the size of each group.
-        let mut seen = vec![(0u32, 0u32); self.count];
-        let mut firsts = Vec::new();
+        const UNSEEN: u32 = u32::MAX;
+        let (mut numbers, mut firsts) = (vec![UNSEEN; self.count], Vec::new());
         for (group, row) in self.groups.iter_mut().zip(0..) {
-            let (number, size) = &mut seen[*group as usize];
-            if *size == 0 {
+            let number = &mut numbers[*group as usize];
+            if *number == UNSEEN {
                 *number = firsts.len() as u32;
-                firsts.push((row, *group));
+                firsts.push(row);
             }
-            *size += 1;
             *group = *number;
         }
-        let (firsts, sizes) = firsts.into_iter().map(|(row, group)| (row, seen[group as usize].1)).unzip();
-        Groups { of_rows: self.groups, firsts, sizes }
+        Groups { sizes: sizes(&self.groups, firsts.len()), of_rows: self.groups, firsts }
     }
+}
+
+/// Counts the rows in each of `count` groups. Neighbouring rows use separate counters, because they are often in the
+/// same group, and each increment of a counter has to wait for the previous one.
+fn sizes(groups: &[u32], count: usize) -> Vec<u32> {
+    const COUNTERS: usize = 4;
+    let mut sizes = vec![[0u32; COUNTERS]; count];
+    let (chunks, rest) = groups.as_chunks::<COUNTERS>();
+    for chunk in chunks {
+        chunk.iter().enumerate().for_each(|(counter, &group)| sizes[group as usize][counter] += 1);
+    }
+    rest.iter().for_each(|&group| sizes[group as usize][0] += 1);
+    sizes.iter().map(|counters| counters.iter().sum()).collect()
 }
 
 #[cfg(test)]

@@ -31,6 +31,8 @@ pub(super) struct CountQuery<'a> {
 pub(super) struct Minutes {
     first: Timestamp,
     pub(super) list: Vec<Handling>,
+    /// The handling of all rows, if they are all counted together. That is typical of instant queries.
+    whole: Option<Handling>,
     /// A representative timestamp for each group of rows counted together.
     pub(super) instants: Vec<Timestamp>,
     /// Index into `instants` for each set of steps.
@@ -49,8 +51,10 @@ impl Minutes {
         if count > MINUTES_MAX {
             return None;
         }
-        let list = Vec::with_capacity(count as usize);
-        let mut minutes = Self { first, list, instants: Vec::new(), groups: HashMap::new() };
+        let mut minutes = Self { first, list: Vec::new(), whole: None, instants: Vec::new(), groups: HashMap::new() };
+        if let counted @ Handling::Counted(_) = minutes.handling(query, tmin, tmax) {
+            return Some(Self { list: vec![counted; count as usize], whole: Some(counted), ..minutes });
+        }
         for at in 0..count as usize {
             let (from, to) = minutes.stretch(at);
             // A step boundary before the first row or after the last one does not divide the minute.
@@ -62,7 +66,7 @@ impl Minutes {
 
     /// Returns the handling of a whole stream, or [`Handling::Read`] if its rows need different handling.
     pub(super) fn of_stream(&mut self, query: &CountQuery<'_>, stream: &StreamMeta) -> Handling {
-        self.handling(query, stream.tmin, stream.tmax)
+        self.whole.unwrap_or_else(|| self.handling(query, stream.tmin, stream.tmax))
     }
 
     /// Returns the handling of the rows from `first` to `last`, inclusive.

@@ -77,11 +77,14 @@ pub(super) async fn read(
     }
     let sections = attempt.load_sections(listed, matchers, &scan.streams).await?;
     let scan = Arc::new(scan);
-    let selecting = scan.clone();
+    let InMemory { rows: in_memory, times: memory_times } = in_memory;
+    let (selecting, all_imports) = (scan.clone(), imports.clone());
     let select = move |time_slice: &TimeSlice| {
-        section::select(sections, &selecting.need.selector.matchers, &selecting.streams, time_slice)
+        let sections = section::select(sections, &selecting.need.selector.matchers, &selecting.streams, time_slice)?;
+        let times = Times::divide(&range, &sections, &memory_times, &all_imports);
+        Ok((Arc::new(sections), times))
     };
-    let sections = Arc::new(on_thread(&attempt.workers, select).await?);
+    let (sections, times) = on_thread(&attempt.workers, select).await?;
     if task.bytes_max > 0
         && let Some(shards) = shards::divide(attempt, &scan, &sections, task).await?
         && (task.divisible || shards.len() > 1)
@@ -91,27 +94,38 @@ pub(super) async fn read(
     }
     section::count(&attempt.counters, considered, &sections);
 
-    let InMemory { rows: in_memory, times: memory_times } = in_memory;
-    let (all, all_imports) = (sections.clone(), imports.clone());
-    let plan = move |_: &TimeSlice| {
-        let duplicate_times = duplicates::possible_times(&all, &memory_times, &all_imports).intersection(&range);
-        // An ingester sends its rows stream by stream over the whole range, so they all need a single merge.
+    let reader = Reader { attempt, scan, imports };
+    let evaluator = reader.unique(&sections, &times.unique, evaluator).await?;
+    let mut evaluator = reader.merged(&sections, &times.with_memory, in_memory, evaluator).await?;
+    for times in times.merges {
+        evaluator = reader.merged(&sections, &times, Vec::new(), evaluator).await?;
+    }
+    Ok(evaluator)
+}
+
+/// The range of a scan, divided by where duplicates may exist.
+struct Times {
+    unique: TimeSet,
+    /// Times to merge with the rows of ingesters. An ingester sends its rows stream by stream over the whole range, so
+    /// they all need a single merge.
+    with_memory: TimeSet,
+    /// The times of each other merge.
+    merges: Vec<TimeSet>,
+}
+
+impl Times {
+    fn divide(range: &TimeSet, sections: &[Selected], memory_times: &TimeSet, imports: &Imports) -> Self {
+        let duplicate_times = duplicates::possible_times(sections, memory_times, imports).intersection(range);
         let (with_memory, others): (Vec<_>, Vec<_>) = duplicate_times
             .stretches()
             .iter()
             .partition(|(from, to)| memory_times.overlaps(*from, Timestamp(to.0 - 1)));
-        let merges = duplicates::merge_batches(&all, &TimeSet::union(others));
-        Ok((range.without(&duplicate_times), TimeSet::union(with_memory), merges))
-    };
-    let (unique_times, with_memory, merges) = on_thread(&attempt.workers, plan).await?;
-
-    let reader = Reader { attempt, scan, imports };
-    let evaluator = reader.unique(&sections, &unique_times, evaluator).await?;
-    let mut evaluator = reader.merged(&sections, &with_memory, in_memory, evaluator).await?;
-    for times in merges {
-        evaluator = reader.merged(&sections, &times, Vec::new(), evaluator).await?;
+        Self {
+            unique: range.without(&duplicate_times),
+            with_memory: TimeSet::union(with_memory),
+            merges: duplicates::merge_batches(sections, &TimeSet::union(others)),
+        }
     }
-    Ok(evaluator)
 }
 
 /// State shared by the three methods of reading.

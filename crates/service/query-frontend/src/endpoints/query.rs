@@ -84,14 +84,16 @@ pub(super) async fn instant(engine: &Engine, call: &Call) -> Result<Bytes, Query
     }
     let (series, scalar, mut stats) = result?;
     let explain_bounds = call.explain_bounds();
-    encode(engine, move || {
+    // The cost of an explanation depends on the query, not on the result.
+    let bytes = if explain_bounds.is_some() { usize::MAX } else { series.iter().map(|s| s.labels.heap_bytes()).sum() };
+    let write = move || {
         add_explanation(explain_bounds, &expr, &mut stats)?;
         Ok(match series.first().and_then(|s| s.samples.first()) {
             Some(&(millis, value)) if scalar => response::scalar_body(millis, value, &stats),
             _ => response::vector_body(&series, &stats),
         })
-    })
-    .await
+    };
+    engine.work_on(bytes, write).await.map(Bytes::from)
 }
 
 pub(super) async fn legacy_query(engine: &Engine, call: &Call) -> Result<Bytes, QueryError> {

@@ -165,8 +165,15 @@ fn kept_rows<'a>(rows: &'a GroupedRows, kept: &[Option<(u32, f64)>]) -> (Cow<'a,
     if count * 2 > rows.groups.len() {
         return (Cow::Borrowed(&rows.timestamps), Cow::Borrowed(&rows.groups));
     }
-    let all = rows.timestamps.iter().zip(&rows.groups);
-    let (timestamps, groups): (Vec<i64>, Vec<u32>) = all.filter(|&(_, &group)| kept[group as usize].is_some()).unzip();
+    let is_kept: Vec<bool> = kept.iter().map(Option::is_some).collect();
+    let (mut indexes, mut len) = (vec![0u32; count + 1], 0);
+    // Branchless, because the results of filters are unpredictable.
+    for (index, &group) in rows.groups.iter().enumerate() {
+        indexes[len] = index as u32;
+        len += usize::from(is_kept[group as usize]);
+    }
+    let kept_row = |&index: &u32| (rows.timestamps[index as usize], rows.groups[index as usize]);
+    let (timestamps, groups): (Vec<i64>, Vec<u32>) = indexes[..len].iter().map(kept_row).unzip();
     (timestamps.into(), groups.into())
 }
 
