@@ -86,7 +86,8 @@ impl Writer {
                 }
                 Command::Close(reply) => {
                     self.sync_current();
-                    commands.close();
+                    // The writer holds the directory's lock, and the caller may open the directory again at once.
+                    drop((commands, self));
                     let _ = reply.send(());
                     return;
                 }
