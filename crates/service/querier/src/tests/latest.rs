@@ -16,7 +16,8 @@ async fn the_latest_pages_of_busy_streams_share_requests() {
     let at = |i: i64| (row(&format!("app-{:02}", i % STREAMS), WINDOW + i * SECOND, 0, "x"), vec![Location::Folded]);
     let world = World::new(&(0..STREAMS * 300).map(at).collect::<Vec<_>>()).await;
     let stats = world.stats(Task::Log(log_task(true, 100))).await;
-    assert!(stats.pages_read >= 20 && stats.bucket_requests <= 4, "{stats:?}");
+    // Pages have 512 rows, so each has the end of a stream. One request is for the index.
+    assert_eq!((stats.pages_read, stats.bucket_requests), (12, 2));
     let times = lines(&world, log_task(true, 100)).await.into_iter().map(|(_, time, _)| (time - WINDOW) / SECOND);
     assert!(times.collect::<BTreeSet<_>>().into_iter().eq(5900..6000));
 }
