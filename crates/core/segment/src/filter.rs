@@ -13,9 +13,11 @@
 //!
 //! A third table, **values**, stores the identifiers among the values of structured metadata (`values`).
 //!
-//! `scan` computes the keys of a page. `writer` interleaves the tables of all pages in stripes (`directory`), so that
-//! looking up one key in a whole section reads a few KB. `needles` turns a condition into keys, and `probe` turns those
-//! into the stripes to read and the pages that pass.
+//! `starts` finds the sequences of a page that yield keys, and `scan` computes these keys.
+//!
+//! `writer` interleaves the tables of all pages in stripes (`directory`), so that looking up one key in a whole section
+//! reads a few KB. `needles` turns a condition into keys, and `probe` turns those into the stripes to read and the
+//! pages that pass.
 
 #[cfg(target_arch = "x86_64")]
 mod avx2;

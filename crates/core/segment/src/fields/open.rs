@@ -119,8 +119,8 @@ impl<'a> OpenPage<'a> {
         Ok(())
     }
 
-    /// Runs `read`, which may read only the rows of `selection`. Columns of numbers that are not loaded yet are decoded
-    /// only around these rows, and are dropped afterwards.
+    /// Runs `read`, which may read only the rows of `selection`. The columns that every row has and that are not
+    /// loaded yet are loaded for this call alone, and their numbers are decoded only around these rows.
     pub(super) fn with_few_rows<T>(
         &mut self,
         selection: &Selection,

@@ -94,7 +94,7 @@ impl<'a> Shape<'a> {
             values.push((at as u32 + offset, end as u32 + offset));
             at = end;
         }
-        // A tail has a few bytes at most, which is too short to pay for a call to `memcmp`.
+        // Most tails have a few bytes, which is too short to pay for a call to `memcmp`.
         line[at..].iter().eq(text(self.tail.0, self.tail.1)).then_some(())
     }
 }

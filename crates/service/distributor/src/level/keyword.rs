@@ -101,7 +101,7 @@ pub(super) fn find(line: &[u8]) -> Option<&'static str> {
     scan(line)
 }
 
-/// [`scan`] with a whole window in one vector, which takes a third of the time.
+/// [`scan`] with a whole window in one vector, which takes about half the time.
 #[cfg(target_arch = "x86_64")]
 #[target_feature(enable = "avx2")]
 fn scan_with_avx2(line: &[u8]) -> Option<&'static str> {
