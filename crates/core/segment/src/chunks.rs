@@ -4,7 +4,7 @@ use std::io::Write;
 
 use crate::{
     codec::{self, Codec, Compressor},
-    column::{DICTIONARY, numbers, range::ValueRange},
+    column::{DICTIONARY, RAW, numbers, range::ValueRange},
     error::WriteError,
     page::{Chunk, Column},
 };
@@ -51,6 +51,18 @@ impl<W: Write> Stored<'_, W> {
 impl<W: Write> ChunkWriter<'_, W> {
     pub(crate) fn put(&mut self, column: Column, encoding: u8, codec: Codec, raw: &[u8]) -> Result<(), WriteError> {
         self.stored.add(column, encoding, self.compressor.compress(codec, raw)?, raw.len())
+    }
+
+    /// Writes the structured lines of a flushed page.
+    pub(crate) fn put_lines_quickly(&mut self, codec: Codec, lines: &[u8]) -> Result<(), WriteError> {
+        self.stored.add(Column::Lines, RAW, self.compressor.compress_quickly(codec, lines)?, lines.len())
+    }
+
+    /// Writes the timestamps of a flushed page bit-packed, without trying a codec. It rarely shrinks them.
+    pub(crate) fn put_timestamps_quickly(&mut self, values: &[i64], packed: &mut Vec<u8>) -> Result<(), WriteError> {
+        packed.clear();
+        let encoding = numbers::put_packed(packed, values);
+        self.stored.add(Column::Timestamps, encoding, (codec::NONE, packed), packed.len())
     }
 
     /// Writes a metadata column and records the range of its values.

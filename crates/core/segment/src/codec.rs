@@ -64,6 +64,8 @@ pub(crate) fn name(tag: u8) -> &'static str {
 pub(crate) struct Compressor {
     zstd: zstd::bulk::Compressor<'static>,
     level: i32,
+    /// Searches for matches at fewer positions, with a table that stays in the L1 cache.
+    quick: zstd::bulk::Compressor<'static>,
     /// Finds only long, nearby matches.
     codes: zstd::bulk::Compressor<'static>,
     /// Finds no matches, so that only zstd's entropy coding is left.
@@ -92,6 +94,7 @@ impl Compressor {
         Ok(Self {
             zstd: zstd(&[])?,
             level: NUMBERS_LEVEL,
+            quick: zstd(&[CParameter::TargetLength(2), code_literals, CParameter::HashLog(11)])?,
             codes: zstd(&[CParameter::MinMatch(7), CParameter::HashLog(6)])?,
             entropy: zstd(&[skip_matches, code_literals, CParameter::HashLog(6)])?,
             snappy: snap::raw::Encoder::new(),
@@ -128,6 +131,20 @@ impl Compressor {
         if self.out.len() < raw.len() { Ok((tag, &self.out)) } else { Ok((NONE, raw)) }
     }
 
+    /// Like [`Compressor::compress`], for structured lines that are stored only for minutes. They repeat long texts of
+    /// the lines just before them, so a brief search finds nearly all matches.
+    pub(crate) fn compress_quickly<'a>(
+        &'a mut self,
+        codec: Codec,
+        raw: &'a [u8],
+    ) -> Result<(u8, &'a [u8]), WriteError> {
+        if !matches!(codec, Codec::Zstd(_)) {
+            return self.compress(codec, raw);
+        }
+        run(&mut self.quick, raw, &mut self.out)?;
+        Ok(self.zstd_if_smaller(raw))
+    }
+
     /// Compresses dictionary codes with zstd, looking only for long, nearby matches. Short matches are accidental: they
     /// take more bits than entropy coding alone, and several times as long to decode.
     pub(crate) fn compress_codes<'a>(&'a mut self, raw: &'a [u8]) -> Result<(u8, &'a [u8]), WriteError> {
@@ -160,7 +177,12 @@ impl Compressor {
                 std::mem::swap(&mut self.out, &mut self.other_out);
             }
         }
-        Ok(if self.out.len() < raw.len() { (ZSTD, &self.out) } else { (NONE, raw) })
+        Ok(self.zstd_if_smaller(raw))
+    }
+
+    /// Returns the smaller of `raw` and its compressed form in `out`.
+    fn zstd_if_smaller<'a>(&'a self, raw: &'a [u8]) -> (u8, &'a [u8]) {
+        if self.out.len() < raw.len() { (ZSTD, &self.out) } else { (NONE, raw) }
     }
 
     fn zstd(&mut self, level: i32, raw: &[u8]) -> Result<(), WriteError> {

@@ -34,7 +34,7 @@ pub(crate) fn put(out: &mut Vec<u8>, values: &[i64]) -> u8 {
     DELTAS
 }
 
-/// Encodes non-constant numbers as bit-packed deltas. Suits numbers that a codec cannot shrink.
+/// Encodes numbers as bit-packed deltas. Suits numbers that a codec cannot shrink.
 pub(crate) fn put_packed(out: &mut Vec<u8>, values: &[i64]) -> u8 {
     let scale = scale(values);
     varint::put_u64(out, scale as u64);

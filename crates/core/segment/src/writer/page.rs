@@ -56,7 +56,13 @@ impl<W: Write> ObjectWriter<W> {
             },
         };
         let scratch = &mut self.scratch;
-        chunks.put_numbers(Column::Timestamps, &page.timestamps, numbers, scratch, &mut self.packed)?;
+        // The fold will parse such lines within minutes, so making the page as small as possible would be wasted work.
+        let awaits_fields = self.options.fields && section.level == Level::FLUSHED && is_structured(&page.lines);
+        if awaits_fields {
+            chunks.put_timestamps_quickly(&page.timestamps, &mut self.packed)?;
+        } else {
+            chunks.put_numbers(Column::Timestamps, &page.timestamps, numbers, scratch, &mut self.packed)?;
+        }
         let uses_fields = self.options.fields && section.level >= Level::FOLDED;
         let has_fields = uses_fields && {
             let tools = (codec, &mut *chunks.compressor);
@@ -89,9 +95,8 @@ impl<W: Write> ObjectWriter<W> {
             chunks.put(Column::Fields, column::FIELDS, Codec::None, &self.fields.data)?;
             section.heads.push(self.fields.head.clone());
             self.fields.sketch(&page.lines, &mut section.sketches);
-        } else if self.options.fields && section.level == Level::FLUSHED && is_structured(&page.lines) {
-            // The fold will parse these lines within minutes, so extracting their values now would be wasted work.
-            chunks.put(Column::Lines, column::RAW, codec, &page.lines.bytes)?;
+        } else if awaits_fields {
+            chunks.put_lines_quickly(codec, &page.lines.bytes)?;
         } else {
             put_text(&mut chunks, &page.lines.bytes, codec, &mut self.extractor)?;
         }

@@ -153,6 +153,25 @@ fn rows_are_grouped_by_one_column_without_fetching_the_others() {
 }
 
 #[test]
+fn flushed_structured_lines_come_back_and_stay_small() {
+    let options = WriterOptions { fields: true, ..WriterOptions::default() };
+    for count in [1, 2, 129, 5000] {
+        let mut rows = structured_rows(count);
+        assert_eq!(read_all(&write(&[to_rows(&rows)], options)), rows, "{count} rows");
+        rows.iter_mut().for_each(|row| row.timestamp = 7);
+        let rows = reference_sort(rows);
+        assert_eq!(read_all(&write(&[to_rows(&rows)], options)), rows, "{count} rows of one instant");
+    }
+    let rows = [to_rows(&structured_rows(5000))];
+    let object = write(&rows, options);
+    let index = index(&object, &directory(&object).sections[0]);
+    let lines = index.pages()[0].chunks.iter().find(|chunk| chunk.column == Column::Lines).unwrap();
+    let thorough = zstd::bulk::compress(rows[0].lines.buffer(), 1).unwrap().len() as u64;
+    assert_eq!(lines.raw_len, rows[0].lines.buffer().len() as u64);
+    assert!(lines.stored_len * 4 <= thorough * 5, "{} bytes, and {thorough} at level 1", lines.stored_len);
+}
+
+#[test]
 fn flushed_pages_extract_values_only_from_prose() {
     let id = |i: u64| format!("{:016x}", xxhash_rust::xxh3::xxh3_64(&i.to_le_bytes()));
     let extracts = |line: &dyn Fn(u64) -> String| {
