@@ -3,6 +3,7 @@
 //! All services reserve memory from the one [`Memory`] created here.
 
 mod allocator;
+mod by_size;
 mod limit;
 mod metrics;
 mod resident;

@@ -1,15 +1,16 @@
-//! Tuning of the C library's allocator, which retains some freed memory.
+//! Tuning of the allocators, which retain some freed memory.
 
-/// Uses one arena per core instead of eight, unless `MALLOC_ARENA_MAX` is set.
+/// Gives the C library's allocator one arena per four cores instead of eight per core, unless `MALLOC_ARENA_MAX` is set.
 ///
-/// Large jobs run on any of many threads, and each arena retains the memory freed in it. Pushing and folding 1 GB of
-/// lines on two cores peaks at 286 to 324 MB with eight arenas per core, and at 212 MB with one.
+/// Large jobs run on any of many threads, and each arena retains the memory freed in it. Only large blocks come from
+/// these arenas, so threads rarely wait for each other.
 pub(crate) fn share_arenas() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let arenas = cores.div_ceil(4);
         // SAFETY: `mallopt` takes two integers and rejects unknown ones.
-        unsafe { libc::mallopt(libc::M_ARENA_MAX, cores.try_into().unwrap_or(libc::c_int::MAX)) };
+        unsafe { libc::mallopt(libc::M_ARENA_MAX, arenas.try_into().unwrap_or(libc::c_int::MAX)) };
     }
 }
 
@@ -33,9 +34,10 @@ impl FreeMemory {
 
     /// Returns freed memory to the system. Blocks.
     ///
-    /// By itself the allocator trims only the end of an arena. Nearly all of a flushed memtable would stay resident,
+    /// By itself the C library trims only the end of an arena. Nearly all of a flushed memtable would stay resident,
     /// while a fold on other threads takes additional memory from another arena.
     pub(super) fn trim(&mut self) {
+        trim_small_blocks();
         #[cfg(all(target_os = "linux", target_env = "gnu"))]
         {
             // SAFETY: `malloc_trim` takes an integer and touches only unused pages.
@@ -47,6 +49,7 @@ impl FreeMemory {
     /// Trims if much was freed. This is cheap enough for frequent calls, but misses memory that was reused and freed
     /// again between two of them.
     pub(super) fn trim_if_grown(&mut self) {
+        trim_small_blocks();
         #[cfg(all(target_os = "linux", target_env = "gnu"))]
         {
             let free = free_bytes();
@@ -57,6 +60,12 @@ impl FreeMemory {
             }
         }
     }
+}
+
+/// Returns mimalloc's unused pages. By itself it waits for a second, and then for further allocations.
+fn trim_small_blocks() {
+    // SAFETY: `mi_collect` may be called on any thread, and touches only unused pages.
+    unsafe { libmimalloc_sys::mi_collect(true) };
 }
 
 #[cfg(all(target_os = "linux", target_env = "gnu"))]

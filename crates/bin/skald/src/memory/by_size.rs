@@ -1,0 +1,91 @@
+//! The global allocator: mimalloc for small blocks, the system's allocator for large ones.
+//!
+//! Pushes and queries allocate many small blocks and often free them on other threads, which mimalloc does much faster.
+//! Large blocks are most of the memory. They stay with the system's allocator, because any thread can make that return
+//! all freed memory at once. See `docs/decisions/allocator.md`.
+
+use std::alloc::{GlobalAlloc, Layout, System};
+
+use mimalloc::MiMalloc;
+
+/// Size of the largest small block.
+const SMALL_BYTES_MAX: usize = 8 << 10;
+
+#[global_allocator]
+static ALLOCATOR: BySize = BySize;
+
+struct BySize;
+
+fn is_small(bytes: usize) -> bool {
+    bytes <= SMALL_BYTES_MAX
+}
+
+// SAFETY: callers name a block's current size in every call, and that size alone selects the allocator. So each block
+// goes back to the allocator that it came from, which gets the caller's guarantees unchanged.
+unsafe impl GlobalAlloc for BySize {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: see above.
+        unsafe { if is_small(layout.size()) { MiMalloc.alloc(layout) } else { System.alloc(layout) } }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: see above.
+        unsafe { if is_small(layout.size()) { MiMalloc.alloc_zeroed(layout) } else { System.alloc_zeroed(layout) } }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: see above.
+        unsafe { if is_small(layout.size()) { MiMalloc.dealloc(block, layout) } else { System.dealloc(block, layout) } }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
+        // SAFETY: see above. The caller guarantees that `new_size` is valid with the alignment of `layout`. Both blocks
+        // have the bytes that are copied, and they do not overlap, because both are allocated.
+        unsafe {
+            match (is_small(layout.size()), is_small(new_size)) {
+                (true, true) => MiMalloc.realloc(block, layout, new_size),
+                (false, false) => System.realloc(block, layout, new_size),
+                _ => {
+                    let moved = self.alloc(Layout::from_size_align_unchecked(new_size, layout.align()));
+                    if !moved.is_null() {
+                        moved.copy_from_nonoverlapping(block, layout.size().min(new_size));
+                        self.dealloc(block, layout);
+                    }
+                    moved
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[repr(align(256))]
+    #[derive(Clone, Copy, PartialEq)]
+    struct Aligned(u32);
+
+    #[test]
+    fn blocks_keep_content_and_alignment_when_they_change_allocators() {
+        let boundary = SMALL_BYTES_MAX / size_of::<Aligned>();
+        let lens = [1, boundary - 1, boundary, boundary + 1, 100 * boundary];
+        for (from, to) in lens.into_iter().flat_map(|from| lens.map(|to| (from, to))) {
+            let values = |len: usize| (0..len as u32).map(Aligned);
+            let mut block: Vec<Aligned> = values(from).collect();
+            block.truncate(to);
+            block.shrink_to_fit();
+            block.reserve_exact(to - block.len());
+            assert_eq!(block.capacity(), to);
+            assert!(block.as_ptr().is_aligned() && block.into_iter().eq(values(from.min(to))), "{from} to {to}");
+        }
+    }
+
+    #[test]
+    fn reused_blocks_are_zeroed_on_request() {
+        for len in [1, SMALL_BYTES_MAX, SMALL_BYTES_MAX + 1] {
+            drop(std::hint::black_box(vec![u8::MAX; len]));
+            assert!(std::hint::black_box(vec![0u8; len]).iter().all(|&byte| byte == 0), "{len}");
+        }
+    }
+}
