@@ -52,10 +52,20 @@ impl OutputBuffer {
     /// Appends `from[start..end]`. Returns `None` if the buffer is full or `from` is too short.
     #[inline(always)]
     pub(crate) fn put(&mut self, from: &[u8], start: usize, end: usize) -> Option<()> {
-        let len = end - start;
-        match (from.get(start..start + SHORT), self.bytes.get_mut(self.at..self.at + SHORT)) {
-            (Some(from), Some(to)) if len <= SHORT => to.copy_from_slice(from),
-            _ => self.bytes.get_mut(self.at..self.at + len)?.copy_from_slice(from.get(start..end)?),
+        self.put_first(end - start, from.get(start..)?)
+    }
+
+    /// Appends the first `len` bytes of `from`. Returns `None` if the buffer is full or `from` is too short.
+    #[inline(always)]
+    pub(crate) fn put_first(&mut self, len: usize, from: &[u8]) -> Option<()> {
+        let room = self.bytes.get_mut(self.at..)?;
+        if len <= SHORT
+            && let Some(from) = from.first_chunk::<SHORT>()
+            && let Some(to) = room.first_chunk_mut()
+        {
+            *to = *from;
+        } else {
+            put_long(from.get(..len)?, room)?;
         }
         self.at += len;
         Some(())
@@ -76,4 +86,11 @@ impl OutputBuffer {
         self.bytes.truncate(len);
         Some(self.bytes)
     }
+}
+
+/// Copies `from` to the start of `room`. Cold, so that callers keep their registers for short pieces.
+#[cold]
+fn put_long(from: &[u8], room: &mut [u8]) -> Option<()> {
+    room.get_mut(..from.len())?.copy_from_slice(from);
+    Some(())
 }

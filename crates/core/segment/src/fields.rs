@@ -4,7 +4,7 @@
 //! identifiers are stored in binary rather than as text.
 //!
 //! - `shapes`: lines without their values. A shape is stored once per section and maps each value to a column.
-//! - `parse`, `ending`: find the values in a line.
+//! - `parse`, `matcher`, `ending`: find the values in a line.
 //! - `sample`, `encode`: turn a page of lines into columns, if that pays off.
 //! - `column`, `dictionary`, `typed`, `instant`, `decimal`, `packed`: encodings of one column.
 //! - `payload`: the stored bytes of columns.
@@ -30,6 +30,7 @@ mod heads;
 mod instant;
 mod listed;
 mod literal;
+mod matcher;
 mod open;
 mod packed;
 mod page_head;

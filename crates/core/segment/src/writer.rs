@@ -51,6 +51,8 @@ pub struct ObjectWriter<W> {
     ended: Vec<(SectionEntry, Vec<u8>)>,
     open: Option<OpenSection>,
     page: RowsAppender,
+    /// Bytes of lines at which the current page is full.
+    page_bytes: usize,
     filters: Option<FilterWriter>,
     cells: Option<CellWriter>,
     extractor: Extractor,
@@ -79,6 +81,7 @@ impl<W: Write> ObjectWriter<W> {
             ended: Vec::new(),
             open: None,
             page: RowsAppender::default(),
+            page_bytes: options.page_bytes,
             filters: FilterWriter::new(options.text_filters),
             cells: options.histogram.then(CellWriter::new),
             extractor: Extractor::default(),
@@ -103,6 +106,7 @@ impl<W: Write> ObjectWriter<W> {
         sources: CommitVector,
     ) -> Result<(), WriteError> {
         self.end_section()?;
+        self.page_bytes = self.options.page_bytes;
         self.open = Some(OpenSection::new(key, level, run_id, sources, self.position));
         Ok(())
     }
@@ -184,7 +188,7 @@ impl<W: Write> ObjectWriter<W> {
                 self.write_page(continues.then_some(rows.timestamps[at]))?;
             }
             let section = self.open.as_mut().expect("rows belong to a section");
-            let room = self.options.page_bytes - self.page.lines.bytes.len().min(self.options.page_bytes);
+            let room = self.page_bytes.saturating_sub(self.page.lines.bytes.len());
             let mut len = fitting(&rows.lines, at, range.end, room).min(PAGE_ROWS_MAX - self.page.len());
             for column in rows.metadata.columns() {
                 len = len.min(fitting(&column.values, at, range.end, self.options.page_bytes));
@@ -210,10 +214,9 @@ impl<W: Write> ObjectWriter<W> {
     }
 
     fn page_is_full(&self) -> bool {
-        let full = self.options.page_bytes;
         self.page.len() >= PAGE_ROWS_MAX
-            || self.page.lines.bytes.len() >= full
-            || self.page.metadata.has_reached(full)
+            || self.page.lines.bytes.len() >= self.page_bytes
+            || self.page.metadata.has_reached(self.options.page_bytes)
             || self.page.metadata.is_wide(PAGE_CELLS_MAX)
     }
 }

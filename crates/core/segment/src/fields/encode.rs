@@ -9,6 +9,7 @@ use skald_model::{ColumnBuilder, varint};
 use super::{
     CELLS_MAX, SHAPES_MAX,
     column::{TEXTS, Values},
+    matcher::Matcher,
     parse::{Found, Kind, parse},
     payload::Output,
     sample::{Sampled, sample},
@@ -32,8 +33,9 @@ const DECLINED_MAX: usize = 256;
 const TEXT_SHAPES: usize = 30;
 
 /// The rows of one shape, and the byte ranges of their values, row by row.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Members {
+    matcher: Matcher,
     rows: Vec<u32>,
     values: Vec<(u32, u32)>,
 }
@@ -156,8 +158,8 @@ impl Encoder {
     fn shape_of(&mut self, line: &[u8], start: u32, recent: &mut [usize; RECENT]) -> Option<usize> {
         for rank in 0..RECENT {
             let number = recent[rank];
-            if let Some(shape) = self.shapes.get(number)
-                && shape.match_line(line, start, &mut self.members[number].values)
+            if let Some(Members { matcher, values, .. }) = self.members.get_mut(number)
+                && matcher.matches(line, start, values)
             {
                 recent[..=rank].rotate_right(1);
                 return Some(number);
@@ -173,7 +175,8 @@ impl Encoder {
         }
         let (number, is_new) = self.shapes.number(&self.written)?;
         if is_new {
-            self.members.push(Members::default());
+            let matcher = Matcher::new(&self.shapes.get(number)?);
+            self.members.push(Members { matcher, rows: Vec::new(), values: Vec::new() });
         }
         let values = self.found.iter().map(|value| (value.start as u32 + start, value.end as u32 + start));
         self.members[number].values.extend(values);

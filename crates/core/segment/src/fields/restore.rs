@@ -1,6 +1,6 @@
 //! Restores lines, or only their lengths, from the columns of a page.
 
-use skald_model::LineColumn;
+use skald_model::{ColumnBuilder, LineColumn};
 
 use super::{
     CELLS_MAX,
@@ -16,10 +16,14 @@ use crate::{buffer::OutputBuffer, error::Fault};
 /// A selection of at most this part of a page's rows leaves most blocks of its columns unread.
 const FEW_ROWS_DIVISOR: usize = 8;
 
+/// Initial capacity for a single line.
+const LINE_BYTES: usize = 1 << 10;
+
 /// A step of a template, with its loaded column.
 struct Piece<'p> {
-    start: usize,
-    end: usize,
+    /// The template's text from this step on. The first `len` bytes precede the value.
+    text: &'p [u8],
+    len: usize,
     values: &'p Column,
     /// The column's number, if some rows have no value in it.
     sparse: Option<usize>,
@@ -43,7 +47,39 @@ impl OpenPage<'_> {
         self.write(selection, |code, slot| projection.reads(code, slot))
     }
 
+    /// Returns whether the page restores exactly `lines`. `all` must select all rows. Each line is compared as soon as it
+    /// is restored, while it is in the L1 cache.
+    pub(crate) fn restores(&mut self, all: &Selection, lines: &ColumnBuilder) -> bool {
+        let (mut ends, mut start) = (lines.ends.iter(), 0);
+        let compare = |out: &mut OutputBuffer| {
+            let end = *ends.next()? as usize;
+            let is_same = out.bytes() == &lines.bytes[std::mem::replace(&mut start, end)..end];
+            is_same.then(|| out.truncate(0))
+        };
+        let restored = self.write_each(all, |_, _| true, &mut OutputBuffer::new(LINE_BYTES), compare);
+        restored.is_ok() && ends.next().is_none()
+    }
+
     fn write(&mut self, selection: &Selection, is_read: impl Fn(usize, usize) -> bool) -> Result<LineColumn, Fault> {
+        let share = self.line_bytes * selection.len() / self.rows.max(1);
+        let mut out = OutputBuffer::new(self.line_bytes.min(share + share / 8));
+        let mut ends = Vec::with_capacity(selection.len());
+        self.write_each(selection, is_read, &mut out, |out| {
+            ends.push(out.len() as u32);
+            Some(())
+        })?;
+        let len = out.len();
+        LineColumn::new(out.finish(len).ok_or(MALFORMED)?.into(), ends).ok_or(MALFORMED)
+    }
+
+    /// Appends the selected lines to `out`, and calls `end_line` after each. Fails if that returns `None`.
+    fn write_each(
+        &mut self,
+        selection: &Selection,
+        is_read: impl Fn(usize, usize) -> bool,
+        out: &mut OutputBuffer,
+        mut end_line: impl FnMut(&mut OutputBuffer) -> Option<()>,
+    ) -> Result<(), Fault> {
         // A placeholder is at most one byte longer than the value.
         let bytes_max = self.line_bytes + CELLS_MAX;
         let mut budget = bytes_max;
@@ -55,9 +91,6 @@ impl OpenPage<'_> {
         }
         let pieces = templates.iter().map(|template| self.pieces(template)).collect::<Result<Vec<_>, _>>()?;
         let mut cursor = Cursor::new(self, |column| self.columns[column].is_some() && !self.is_dense(column));
-        let share = self.line_bytes * selection.len() / self.rows.max(1);
-        let mut out = OutputBuffer::new(self.line_bytes.min(share + share / 8));
-        let mut ends = Vec::with_capacity(selection.len());
         let head = self.head.fields.head;
         for (&row, &timestamp) in selection.rows().iter().zip(selection.timestamps()) {
             cursor.seek(row);
@@ -65,26 +98,24 @@ impl OpenPage<'_> {
             let Template { text, tail, .. } = &templates[code];
             let written = out.write_growing(bytes_max, |out| {
                 for piece in &pieces[code] {
-                    out.put(text, piece.start, piece.end)?;
+                    out.put_first(piece.len, piece.text)?;
                     let position = piece.sparse.map_or(row, |column| cursor.positions[column]);
                     piece.values.write(position as usize, timestamp, head, out)?;
                 }
                 out.put(text, tail.start, tail.end)
             });
-            written.ok_or(MALFORMED)?;
-            ends.push(out.len() as u32);
+            written.and_then(|()| end_line(out)).ok_or(MALFORMED)?;
         }
-        let len = out.len();
-        LineColumn::new(out.finish(len).ok_or(MALFORMED)?.into(), ends).ok_or(MALFORMED)
+        Ok(())
     }
 
-    fn pieces(&self, template: &Template) -> Result<Vec<Piece<'_>>, Fault> {
+    fn pieces<'p>(&'p self, template: &'p Template) -> Result<Vec<Piece<'p>>, Fault> {
         let mut pieces = Vec::with_capacity(template.steps.len());
         for step in &template.steps {
             let sparse = (!self.is_dense(step.column)).then_some(step.column);
             pieces.push(Piece {
-                start: step.before.start,
-                end: step.before.end,
+                text: &template.text[step.before.start..],
+                len: step.before.len(),
                 values: self.column(step.column)?,
                 sparse,
             });

@@ -67,47 +67,6 @@ impl<'a> Shape<'a> {
     pub(super) fn after(&self) -> &'a [u8] {
         &self.text[self.tail.0 as usize..self.tail.1 as usize]
     }
-
-    /// Returns whether `line` has this shape. If so, appends the ranges of its values, shifted by `offset`, to
-    /// `values`.
-    #[inline]
-    pub(super) fn match_line(&self, line: &[u8], offset: u32, values: &mut Vec<(u32, u32)>) -> bool {
-        let before = values.len();
-        let matched = self.match_to_end(line, offset, values).is_some();
-        if !matched {
-            values.truncate(before);
-        }
-        matched
-    }
-
-    #[inline(always)]
-    fn match_to_end(&self, line: &[u8], offset: u32, values: &mut Vec<(u32, u32)>) -> Option<()> {
-        let text = |start: u32, end: u32| &self.text[start as usize..end as usize];
-        let mut at = 0;
-        for slot in self.slots {
-            let before = text(slot.start, slot.end);
-            if !begins(&line[at..], &self.text[slot.start as usize..], before.len()) {
-                return None;
-            }
-            at += before.len();
-            let end = slot.ending.find(line, at)?;
-            values.push((at as u32 + offset, end as u32 + offset));
-            at = end;
-        }
-        // Most tails have a few bytes, which is too short to pay for a call to `memcmp`.
-        line[at..].iter().eq(text(self.tail.0, self.tail.1)).then_some(())
-    }
-}
-
-/// Returns whether `line` begins with the first `len` bytes of `text`. Compares short prefixes as one integer.
-#[inline(always)]
-fn begins(line: &[u8], text: &[u8], len: usize) -> bool {
-    match (line.first_chunk(), text.first_chunk()) {
-        (Some(line), Some(text)) if len <= 16 => {
-            (u128::from_le_bytes(*line) ^ u128::from_le_bytes(*text)).trailing_zeros() as usize >= len * 8
-        }
-        _ => line.starts_with(&text[..len]),
-    }
 }
 
 /// A set of numbered shapes.
@@ -303,68 +262,4 @@ fn keys(shape: &Shape<'_>) -> Vec<Vec<u8>> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::{super::parse::parse, *};
-
-    fn shape_of(line: &str) -> Vec<u8> {
-        let (mut found, mut written) = (Vec::new(), Vec::new());
-        let kind = parse(line.as_bytes(), &mut found);
-        write_shape(kind, line.as_bytes(), &found, &mut written);
-        written
-    }
-
-    #[test]
-    fn only_lines_of_a_shape_match_it() {
-        let mut shapes = Shapes::default();
-        let (number, is_new) = shapes.number(&shape_of(r#"{"status":200,"path":"/a"}"#)).unwrap();
-        assert!(is_new);
-        assert_eq!(shapes.number(&shape_of(r#"{"status":404,"path":""}"#)), Some((number, false)));
-        let matched = |line: &str| {
-            let mut values = vec![(0, 0)];
-            let matched = shapes.get(number).unwrap().match_line(line.as_bytes(), 10, &mut values);
-            assert_eq!(values.len(), if matched { 3 } else { 1 }, "{line}");
-            let text = |&(start, end): &(u32, u32)| line[start as usize - 10..end as usize - 10].to_owned();
-            matched.then(|| values[1..].iter().map(text).collect::<Vec<_>>())
-        };
-        assert_eq!(matched(r#"{"status":-1.5,"path":"/\"b"}"#), Some(vec!["-1.5".to_owned(), "/\\\"b".to_owned()]));
-        for line in
-            [r#"{"status":"200","path":"/a"}"#, r#"{"status":200,"path":"/a"} "#, r#"{"status":200,"path":"#, ""]
-        {
-            assert_eq!(matched(line), None, "{line}");
-        }
-    }
-
-    #[test]
-    fn shapes_share_the_columns_of_their_keys() {
-        let (mut page, mut section) = (Shapes::default(), SectionShapes::default());
-        let lines = [
-            r#"{"a":1,"b":{"a":2},"c":[3,4]}"#,
-            r#"{"c":[3,4],"b":{"a":2}}"#,
-            "a=1 b=2 a=3",
-            "b=1 a=2",
-            "took 5 of 7",
-            "took 5 of x",
-        ];
-        let keys = lines.map(|line| {
-            let (number, _) = page.number(&shape_of(line)).unwrap();
-            let adopted = section.adopt(&page, number).unwrap();
-            section.keys(adopted).to_vec()
-        });
-        let expect: [&[u32]; 6] = [&[0, 1, 2, 3], &[2, 3, 0], &[4, 5, 6], &[5, 4], &[7, 8], &[7]];
-        assert_eq!(keys, expect.map(<[u32]>::to_vec));
-        let mut out = Vec::new();
-        section.encode(&mut out);
-        let decoded = SectionShapes::decode(&mut Reader::new(&out)).unwrap();
-        assert!((0..lines.len()).all(|shape| decoded.keys(shape) == section.keys(shape)));
-        for len in 0..out.len() {
-            assert!(SectionShapes::decode(&mut Reader::new(&out[..len])).is_none(), "cut at {len}");
-        }
-    }
-
-    #[test]
-    fn invalid_shapes_are_rejected() {
-        for written in [&b""[..], b"\0text", b"\x01text\xff", b"\x01text\xff\x09"] {
-            assert_eq!(Shapes::default().number(written), None, "{written:?}");
-        }
-    }
-}
+mod tests;

@@ -77,8 +77,34 @@ fn check(lines: &[Vec<u8>], timestamps: &[i64]) -> Option<Stored> {
         let restored = page.lines(&Selection::of(timestamps.to_vec(), std::slice::from_ref(&rows))).unwrap();
         assert!(restored.iter().eq(lines[rows].iter().map(Vec::as_slice)));
     }
+    assert!(page.restores(&Selection::all(timestamps.to_vec()), &column(lines)));
     check_search(lines, timestamps, &stored);
     Some(stored)
+}
+
+#[test]
+fn verification_notices_any_difference() {
+    // The last line is longer than the initial buffer.
+    let line = |row: usize| format!("id={row} msg=a{}", "b".repeat(if row == 49 { 3000 } else { 0 })).into_bytes();
+    let (lines, timestamps): (Vec<_>, Vec<_>) = (0..50).map(|row| (line(row), row as i64)).unzip();
+    let stored = check(&lines, &timestamps).unwrap();
+    type Change = fn(&mut Vec<Vec<u8>>);
+    let changes: [(&str, Change); 6] = [
+        ("first byte", |lines| lines[0][0] ^= 1),
+        ("last byte", |lines| *lines[49].last_mut().unwrap() ^= 1),
+        ("longer line", |lines| lines[20].push(b'a')),
+        ("moved break", |lines| {
+            let byte = lines[21].remove(0);
+            lines[20].push(byte);
+        }),
+        ("missing line", |lines| lines.truncate(49)),
+        ("extra line", |lines| lines.push(Vec::new())),
+    ];
+    for (name, change) in changes {
+        let mut changed = lines.clone();
+        change(&mut changed);
+        assert!(!stored.open(lines.len()).restores(&Selection::all(timestamps.clone()), &column(&changed)), "{name}");
+    }
 }
 
 /// Checks that a search never drops a line that contains the literal.

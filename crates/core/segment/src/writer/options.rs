@@ -15,7 +15,8 @@ pub enum Arrivals {
 #[derive(Clone, Copy, Debug)]
 pub struct WriterOptions {
     /// Bytes of lines, or of one metadata key's values, that fill a page. At most 64 MiB. Larger pages compress
-    /// slightly better, and smaller ones make reading a single row cheaper.
+    /// slightly better, and smaller ones make reading a single row cheaper. Structured lines that are flushed
+    /// with `fields` get smaller pages.
     pub page_bytes: usize,
     /// Codec for lines and metadata.
     pub codec: Codec,

@@ -20,6 +20,10 @@ use crate::{
     page::{Column, PAGE_FIELDS, PAGE_PLAIN, PageMeta},
 };
 
+/// Bytes of lines in a flushed page that follows one of structured lines. Such a page stays in a core's cache while it is
+/// written and folded. Unlike prose, it compresses nearly as well as a large one.
+const STRUCTURED_PAGE_BYTES: usize = 256 << 10;
+
 /// Running hash of all rows. The wrapper exists to implement `Debug`.
 pub(super) struct RowHash(pub(super) Xxh3);
 
@@ -119,6 +123,7 @@ impl<W: Write> ObjectWriter<W> {
         });
         section.before_page = next.and(page.timestamps.last().copied());
         page.clear();
+        self.page_bytes = self.options.page_bytes.min(if awaits_fields { STRUCTURED_PAGE_BYTES } else { usize::MAX });
         Ok(())
     }
 }
@@ -151,9 +156,8 @@ fn round_trips(encoded: &Encoder, shapes: &SectionShapes, page: &RowsAppender) -
     let fields = PageFields { shapes, head: &encoded.head };
     let data = Bytes::copy_from_slice(&encoded.data);
     let all = Selection::all(page.timestamps.clone());
-    let restored =
-        OpenPage::whole(fields, data, all.len(), page.lines.bytes.len() as u64).and_then(|mut open| open.lines(&all));
-    restored.is_ok_and(|lines| lines.buffer()[..] == page.lines.bytes && lines.ends() == page.lines.ends)
+    OpenPage::whole(fields, data, all.len(), page.lines.bytes.len() as u64)
+        .is_ok_and(|mut open| open.restores(&all, &page.lines))
 }
 
 /// Sets arrivals to 0 where neither neighbour in the stream has the same timestamp.

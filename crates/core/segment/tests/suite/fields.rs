@@ -81,6 +81,20 @@ fn flushed_objects_stay_text() {
 }
 
 #[test]
+fn only_structured_lines_get_small_flushed_pages() {
+    let structured = structured_rows(60_000);
+    let word = |bits: i64| (0..6).map(move |at| b'g' + (bits >> (4 * at) & 15) as u8).chain([b' ']);
+    let words = |row: &Row| (1..7).flat_map(|factor| word(row.timestamp / factor)).collect();
+    let prose: Vec<Row> = structured.iter().map(|row| Row { line: words(row), ..row.clone() }).collect();
+    for (rows, expect) in [(structured, [1024, 256]), (prose, [1024, 1024])] {
+        let object = write(&[to_rows(&rows)], WriterOptions { fields: true, ..WriterOptions::default() });
+        let index = index(&object, &directory(&object).sections[0]);
+        assert_eq!([0, 1].map(|page| index.pages()[page].line_bytes >> 10), expect);
+        assert!(read_all(&object) == rows);
+    }
+}
+
+#[test]
 fn damage_costs_its_page_and_is_named() {
     let rows = structured_rows(2000);
     let object = folded(&[to_rows(&rows)], 40_000, true);

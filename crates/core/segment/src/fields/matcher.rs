@@ -1,0 +1,124 @@
+//! Matches lines against a known shape, which is several times faster than parsing them.
+
+use super::{ending::Ending, shapes::Shape};
+
+/// Texts up to this length are compared as one integer.
+const HEAD_BYTES: usize = size_of::<u128>();
+
+/// A shape, prepared for matching.
+#[derive(Debug)]
+pub(super) struct Matcher {
+    steps: Vec<Step>,
+    /// The text after the last value.
+    tail: Box<[u8]>,
+}
+
+/// The text before a value, and the value's ending.
+#[derive(Debug)]
+struct Step {
+    text: Box<[u8]>,
+    /// The first bytes of `text`, and a mask of the bits that they fill.
+    head: u128,
+    mask: u128,
+    ending: Ending,
+}
+
+impl Matcher {
+    pub(super) fn new(shape: &Shape<'_>) -> Self {
+        let steps = shape.slots.iter().enumerate().map(|(at, slot)| Step::new(shape.before(at), slot.ending));
+        Self { steps: steps.collect(), tail: shape.after().into() }
+    }
+
+    /// Returns whether `line` has the shape. If so, appends the ranges of its values, shifted by `offset`, to `values`.
+    #[inline]
+    pub(super) fn matches(&self, line: &[u8], offset: u32, values: &mut Vec<(u32, u32)>) -> bool {
+        let before = values.len();
+        values.resize(before + self.steps.len(), (0, 0));
+        let matched = self.find_values(line, offset, &mut values[before..]).is_some();
+        if !matched {
+            values.truncate(before);
+        }
+        matched
+    }
+
+    /// Not inlined, so that the loop has the registers to itself.
+    #[inline(never)]
+    fn find_values(&self, line: &[u8], offset: u32, values: &mut [(u32, u32)]) -> Option<()> {
+        let mut at = 0;
+        for (step, value) in self.steps.iter().zip(values) {
+            if !step.begins(line.get(at..)?) {
+                return None;
+            }
+            let start = at + step.text.len();
+            at = step.ending.find(line, start)?;
+            *value = (start as u32 + offset, at as u32 + offset);
+        }
+        // Most tails have a few bytes, which is too short to pay for a call to `memcmp`.
+        line[at..].iter().eq(&self.tail).then_some(())
+    }
+}
+
+impl Step {
+    fn new(text: &[u8], ending: Ending) -> Self {
+        let (mut head, mut mask, len) = ([0; HEAD_BYTES], [0; HEAD_BYTES], text.len().min(HEAD_BYTES));
+        head[..len].copy_from_slice(&text[..len]);
+        mask[..len].fill(u8::MAX);
+        Self { text: text.into(), head: u128::from_le_bytes(head), mask: u128::from_le_bytes(mask), ending }
+    }
+
+    /// Returns whether `rest` begins with the step's text.
+    #[inline(always)]
+    fn begins(&self, rest: &[u8]) -> bool {
+        match rest.first_chunk() {
+            Some(head) if self.text.len() <= HEAD_BYTES => u128::from_le_bytes(*head) & self.mask == self.head,
+            _ => rest.starts_with(&self.text),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::{
+            parse::parse,
+            shapes::{Shapes, write_shape},
+        },
+        *,
+    };
+
+    /// Returns the values of `line` if it has the shape of `example`.
+    fn values(example: &str, line: &str) -> Option<Vec<String>> {
+        let (mut found, mut written, mut shapes) = (Vec::new(), Vec::new(), Shapes::default());
+        write_shape(parse(example.as_bytes(), &mut found), example.as_bytes(), &found, &mut written);
+        let (number, _) = shapes.number(&written).unwrap();
+        let mut values = vec![(0, 0)];
+        let matched = Matcher::new(&shapes.get(number).unwrap()).matches(line.as_bytes(), 10, &mut values);
+        assert_eq!(values.len(), if matched { 1 + found.len() } else { 1 }, "{line}");
+        let text = |&(start, end): &(u32, u32)| line[start as usize - 10..end as usize - 10].to_owned();
+        matched.then(|| values[1..].iter().map(text).collect())
+    }
+
+    #[test]
+    fn only_lines_of_a_shape_match_it() {
+        let example = r#"{"status":200,"path":"/a"}"#;
+        assert_eq!(values(example, r#"{"status":-1.5,"path":"/\"b"}"#).unwrap(), ["-1.5", "/\\\"b"]);
+        for line in
+            [r#"{"status":"200","path":"/a"}"#, r#"{"status":200,"path":"/a"} "#, r#"{"status":200,"path":"#, ""]
+        {
+            assert_eq!(values(example, line), None, "{line}");
+        }
+    }
+
+    #[test]
+    fn every_byte_of_a_key_is_compared() {
+        for len in 1..2 * HEAD_BYTES {
+            let line = |key: &str| format!("a=1 {key}=2 b=0123456789abcdef");
+            let key = "k".repeat(len);
+            assert_eq!(values(&line(&key), &line(&key)).unwrap(), ["1", "2", "0123456789abcdef"]);
+            for at in 0..len {
+                let other = format!("{}j{}", &key[..at], &key[at + 1..]);
+                assert_eq!(values(&line(&key), &line(&other)), None, "{other}");
+            }
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Tests of numbering, sharing and decoding shapes.
+
+use super::{super::parse::parse, *};
+
+fn shape_of(line: &str) -> Vec<u8> {
+    let (mut found, mut written) = (Vec::new(), Vec::new());
+    let kind = parse(line.as_bytes(), &mut found);
+    write_shape(kind, line.as_bytes(), &found, &mut written);
+    written
+}
+
+#[test]
+fn lines_of_a_shape_get_the_same_number() {
+    let mut shapes = Shapes::default();
+    let (number, is_new) = shapes.number(&shape_of(r#"{"status":200,"path":"/a"}"#)).unwrap();
+    assert!(is_new);
+    assert_eq!(shapes.number(&shape_of(r#"{"status":404,"path":""}"#)), Some((number, false)));
+}
+
+#[test]
+fn shapes_share_the_columns_of_their_keys() {
+    let (mut page, mut section) = (Shapes::default(), SectionShapes::default());
+    let lines = [
+        r#"{"a":1,"b":{"a":2},"c":[3,4]}"#,
+        r#"{"c":[3,4],"b":{"a":2}}"#,
+        "a=1 b=2 a=3",
+        "b=1 a=2",
+        "took 5 of 7",
+        "took 5 of x",
+    ];
+    let keys = lines.map(|line| {
+        let (number, _) = page.number(&shape_of(line)).unwrap();
+        let adopted = section.adopt(&page, number).unwrap();
+        section.keys(adopted).to_vec()
+    });
+    let expect: [&[u32]; 6] = [&[0, 1, 2, 3], &[2, 3, 0], &[4, 5, 6], &[5, 4], &[7, 8], &[7]];
+    assert_eq!(keys, expect.map(<[u32]>::to_vec));
+    let mut out = Vec::new();
+    section.encode(&mut out);
+    let decoded = SectionShapes::decode(&mut Reader::new(&out)).unwrap();
+    assert!((0..lines.len()).all(|shape| decoded.keys(shape) == section.keys(shape)));
+    for len in 0..out.len() {
+        assert!(SectionShapes::decode(&mut Reader::new(&out[..len])).is_none(), "cut at {len}");
+    }
+}
+
+#[test]
+fn invalid_shapes_are_rejected() {
+    for written in [&b""[..], b"\0text", b"\x01text\xff", b"\x01text\xff\x09"] {
+        assert_eq!(Shapes::default().number(written), None, "{written:?}");
+    }
+}
