@@ -15,6 +15,7 @@
 //! - [`StreamRange`]: a range of streams, used to shard large queries.
 //! - [`Writer`], [`CommitVector`]: positions in the ingesters' logs, which readers and the catalog exchange.
 //! - [`imported`]: the marks of rows and sections that were imported from Loki.
+//! - [`masks`], [`prefetch()`]: fast scans of lines, for pushes and segments.
 //!
 //! Not here: matchers (they belong to LogQL), on-disk layouts (they belong to `segment`, `wal`, `catalog`).
 
@@ -28,7 +29,9 @@ pub mod imported;
 mod label_texts;
 mod labels;
 mod lines;
+pub mod masks;
 mod metadata;
+mod prefetch;
 mod rows;
 mod rows_codec;
 mod stream_range;
@@ -47,6 +50,7 @@ pub use label_texts::LabelTexts;
 pub use labels::{Labels, LabelsBuilder, is_label_name, write_pairs};
 pub use lines::{ColumnBuilder, LineColumn};
 pub use metadata::{MetadataBuilder, MetadataCollector, MetadataColumn, MetadataColumns, SparseValue, SparseValues};
+pub use prefetch::{prefetch, prefetch_ahead};
 pub use rows::{Direction, RowKey, Rows, RowsBuilder, StreamRun};
 pub use rows_codec::RowsError;
 pub use stream_range::StreamRange;

@@ -10,13 +10,12 @@ mod numbers;
 mod search;
 
 use bytes::Bytes;
-use skald_model::varint::{self, Reader};
-
-use crate::{
-    buffer::OutputBuffer,
-    error::Fault,
+use skald_model::{
     masks::{BLOCK, mask},
+    varint::{self, Reader},
 };
+
+use crate::{buffer::OutputBuffer, error::Fault};
 use ids::{Found, Seen};
 use numbers::NumberExtractor;
 pub(crate) use search::may_match;

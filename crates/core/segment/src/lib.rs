@@ -39,7 +39,6 @@ mod histogram;
 mod index;
 mod label_filter;
 mod labels;
-mod masks;
 mod merge;
 mod page;
 mod plan;

@@ -8,8 +8,8 @@ mod json;
 mod keyword;
 mod logfmt;
 
-use memchr::memchr_iter;
 use skald_limits::Limits;
+use skald_model::masks::find_map_byte;
 
 /// The metadata key that carries the level.
 pub(crate) const DETECTED_LEVEL: &str = "detected_level";
@@ -81,14 +81,16 @@ impl<'n> LevelDetector<'n> {
     /// Returns false if no quoted level name precedes a colon. This rules out most JSON lines without a level, with no
     /// need to walk their structure.
     fn may_have_key(&self, line: &[u8]) -> bool {
-        memchr_iter(b':', line).any(|colon| {
-            let key = line[..colon].trim_ascii_end();
-            let Some(key) = key.strip_suffix(b"\"") else { return false };
-            let Some(&last) = key.last() else { return false };
+        let level_key = |colon: usize| {
+            let key = line[..colon].trim_ascii_end().strip_suffix(b"\"")?;
+            if !self.endings[usize::from(*key.last()?)] {
+                return None;
+            }
             // The key starts after the previous quote.
-            let whole = |key: &[u8]| key.iter().rposition(|&byte| byte == b'"').map(|at| at + 1);
-            self.endings[usize::from(last)] && whole(key).is_some_and(|start| self.is_level_name(&key[start..]))
-        })
+            let quote = key.iter().rposition(|&byte| byte == b'"')?;
+            self.is_level_name(&key[quote + 1..]).then_some(())
+        };
+        find_map_byte(line, b':', level_key).is_some()
     }
 
     /// Returns false if no name has `len` bytes.

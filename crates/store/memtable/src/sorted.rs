@@ -6,7 +6,7 @@
 
 use std::{convert::Infallible, vec};
 
-use skald_model::{Rows, RowsBuilder, StreamBatch, Timestamp};
+use skald_model::{Rows, RowsBuilder, StreamBatch, Timestamp, prefetch};
 use skald_segment::{RowSource, SortedRows, sort_rows};
 
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
 
 /// Encoded bytes that are decoded and sorted at a time. Streams are never split.
 const SORT_BYTES: usize = 4 << 20;
-/// Bytes of lines at which joined batches are emitted.
+/// Bytes of lines at which joined batches are emitted by default.
 const JOINED_BYTES: usize = 1 << 20;
 /// Rows at which joined batches are emitted.
 const JOINED_ROWS: usize = 1 << 16;
@@ -36,6 +36,7 @@ pub struct SortedBatches {
     /// The remaining batches of the current stream, if they only need joining.
     joining: smallvec::IntoIter<[StreamBatch; 1]>,
     joined: RowsBuilder,
+    joined_bytes: usize,
     /// A batch to emit unchanged, after the rows in `joined`.
     passing: Option<Rows>,
     /// A stream taken from `streams` that must be sorted.
@@ -52,10 +53,17 @@ impl SortedBatches {
             to,
             joining: Batches::new().into_iter(),
             joined: RowsBuilder::new(),
+            joined_bytes: JOINED_BYTES,
             passing: None,
             unordered: None,
             sorting: None,
         }
+    }
+
+    /// Emits joined batches as soon as they have `bytes` of lines.
+    #[must_use]
+    pub fn joined_up_to(self, bytes: usize) -> Self {
+        Self { joined_bytes: bytes.max(1), ..self }
     }
 
     /// Does one step of work, and returns rows if any are ready.
@@ -64,7 +72,7 @@ impl SortedBatches {
             return Step::Ready(rows);
         }
         self.sorting = None;
-        let full = self.joined.line_bytes() >= JOINED_BYTES || self.joined.len() >= JOINED_ROWS;
+        let full = self.joined.line_bytes() >= self.joined_bytes || self.joined.len() >= JOINED_ROWS;
         let waiting = self.passing.is_some() || self.unordered.is_some();
         if full || (waiting && !self.joined.is_empty()) {
             return Step::Ready(self.joined.take_batch());
@@ -76,7 +84,10 @@ impl SortedBatches {
             match batch.line_bytes() >= PASS_BYTES || batch.len() >= PASS_ROWS {
                 true => self.passing = Some(batch.rows()),
                 false => {
-                    prefetch(batch.bytes());
+                    // The batches were pushed long ago, so they are in no cache.
+                    if let Some(next) = self.joining.as_slice().first().filter(|next| next.line_bytes() < PASS_BYTES) {
+                        prefetch(next.bytes());
+                    }
                     self.joined.push_batch(&batch);
                 }
             }
@@ -150,13 +161,6 @@ impl RowSource for SortedBatches {
     fn next(&mut self) -> Result<Option<Rows>, Infallible> {
         Ok(Iterator::next(self))
     }
-}
-
-/// Loads `bytes` into the processor's cache. A batch was pushed long ago, and its columns are found one after the other,
-/// so decoding would wait for memory once per column. These loads all wait at the same time.
-fn prefetch(bytes: &[u8]) {
-    const CACHE_LINE_BYTES: usize = 64;
-    std::hint::black_box(bytes.iter().step_by(CACHE_LINE_BYTES).fold(0, |all, byte| all ^ byte));
 }
 
 /// Tries to order the `batches` of a stream by time. Returns whether their concatenation is entirely within `from..to`

@@ -34,7 +34,11 @@ fn read(table: &Memtable, owner: &str, app: Option<&str>, from: i64, to: i64) ->
     let matches = |labels: &Labels| app.is_none_or(|a| labels.get("app") == Some(a));
     let found = table.select(owner, &matches, Timestamp(from), Timestamp(to));
     assert!(found.windows(2).all(|w| w[0].labels < w[1].labels));
-    SortedBatches::new(found, Timestamp(from), Timestamp(to)).flat_map(|rows| flatten(&rows)).collect()
+    let sorted = |streams| SortedBatches::new(streams, Timestamp(from), Timestamp(to));
+    let all = |batches: SortedBatches| batches.flat_map(|rows| flatten(&rows)).collect::<Vec<Row>>();
+    let rows = all(sorted(found.clone()));
+    assert_eq!(all(sorted(found).joined_up_to(0)), rows);
+    rows
 }
 
 #[test]

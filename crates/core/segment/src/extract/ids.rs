@@ -7,7 +7,7 @@
 
 use std::ops::Range;
 
-use crate::masks::{BLOCK, Block, all_of, for_each_block, mask};
+use skald_model::masks::{BLOCK, Block, all_of, for_each_block, mask};
 
 /// Minimum digits of an identifier. Shorter runs save less than their marker costs.
 pub(super) const DIGITS_MIN: usize = 16;

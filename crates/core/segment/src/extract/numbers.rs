@@ -8,13 +8,13 @@
 use std::cmp::Reverse;
 
 use hashbrown::HashMap;
-use skald_model::varint;
+use skald_model::{
+    masks::{BLOCK, mask},
+    varint,
+};
 
 use super::{ids::is_digit as is_hex, put};
-use crate::{
-    hasher::BuildSliceHasher,
-    masks::{BLOCK, mask},
-};
+use crate::hasher::BuildSliceHasher;
 
 /// Longer runs of digits stay in the text.
 const DIGITS_MAX: usize = 255;

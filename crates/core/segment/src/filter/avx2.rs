@@ -6,13 +6,12 @@ use std::arch::x86_64::{
     _mm256_or_si256, _mm256_set1_epi16, _mm256_slli_epi16,
 };
 
-use skald_model::ColumnBuilder;
+use skald_model::{ColumnBuilder, masks::Block};
 
 use super::{
     blocks::{self, Classes, Lanes, PageSink, REACH},
     grams::{GRAM_OF_PAIR, PAIR_FACTOR},
 };
-use crate::masks::Block;
 
 /// Proof that the processor has the required features. Only [`Avx2::detect`] can create one.
 #[derive(Clone, Copy, Debug)]

@@ -2,10 +2,12 @@
 //!
 //! They are plain loops over arrays, which the compiler vectorises for the target features of the caller.
 
-use skald_model::ColumnBuilder;
+use skald_model::{
+    ColumnBuilder,
+    masks::{BLOCK, Block, gather},
+};
 
 use super::grams::{GRAM_OF_PAIR, WINDOW_BYTES, pair_order};
-use crate::masks::{BLOCK, Block, gather};
 
 /// The block operations, compiled for a particular instruction set.
 pub(super) trait Lanes: Copy {

@@ -3,21 +3,26 @@
 /// Number of low key bits that index a bucket's bitmap. The bitmap takes 8 KB and stays in the L1 cache.
 const LOWER_BITS: u32 = 16;
 
-/// Keys of up to 24 bits, collected in buckets by their upper bits.
+/// Keys of `KEY_BITS` bits, at most 24, collected in buckets by their upper bits.
 #[derive(Debug)]
-pub(super) struct KeySet {
+pub(super) struct KeySet<const KEY_BITS: u32> {
     buckets: Vec<Vec<u16>>,
     bitmap: Box<[u64; 1 << (LOWER_BITS - 6)]>,
 }
 
-impl KeySet {
-    pub(super) fn new(key_bits: u32) -> Self {
-        Self { buckets: vec![Vec::new(); 1 << (key_bits - LOWER_BITS)], bitmap: Box::new([0; _]) }
+impl<const KEY_BITS: u32> KeySet<KEY_BITS> {
+    const BUCKETS: usize = 1 << (KEY_BITS - LOWER_BITS);
+
+    pub(super) fn new() -> Self {
+        Self { buckets: vec![Vec::new(); Self::BUCKETS], bitmap: Box::new([0; _]) }
     }
 
     #[inline(always)]
-    pub(super) fn insert(&mut self, key: u32) {
-        self.buckets[(key >> LOWER_BITS) as usize].push(key as u16);
+    pub(super) fn extend(&mut self, keys: impl Iterator<Item = u32>) {
+        let buckets = &mut self.buckets[..Self::BUCKETS];
+        for key in keys {
+            buckets[(key >> LOWER_BITS) as usize].push(key as u16);
+        }
     }
 
     /// Moves the distinct keys to `keys`, bucket by bucket. Within a bucket they are in insertion order.

@@ -9,14 +9,15 @@
 //! See Dillinger, Hübschle-Schneider, Sanders, Walzer 2022: "Fast succinct retrieval and approximate membership using
 //! ribbon", section on homogeneous ribbon filters.
 
-use std::hint::select_unpredictable;
-
 use super::grams::mix;
 
 /// Number of slots that a key's pattern spans: one machine word.
 const WIDTH: u32 = 64;
 /// Slots per 100 keys. 105 gives the same false-positive rate, but placing the equations takes 50% longer.
 const SLOTS_PER_100_KEYS: u64 = 110;
+
+/// Equations in one round of elimination. They stay in the L1 cache.
+const ROUND_EQUATIONS: usize = 256;
 
 /// Maximum planes of a text table, for a false-positive rate of 1 in 64.
 pub(super) const PLANES_MAX: u8 = 6;
@@ -90,16 +91,8 @@ fn pattern(key: u32) -> u64 {
 /// Builds tables, reusing its buffers.
 #[derive(Debug, Default)]
 pub(super) struct Builder {
-    rows: Vec<Row>,
     /// For each slot, the pattern of the equation solved there, or 0 if there is none.
     slots: Vec<u64>,
-}
-
-/// A key's equation: the slots that its pattern selects, starting at `slot`, sum to 0.
-#[derive(Clone, Copy, Debug, Default)]
-struct Row {
-    pattern: u64,
-    slot: u32,
 }
 
 impl Builder {
@@ -113,9 +106,7 @@ impl Builder {
         let per_100_keys = if bits == VALUE_PLANES { VALUE_SLOTS_PER_100_KEYS } else { SLOTS_PER_100_KEYS };
         let slots = keys.len() as u64 * per_100_keys / 100;
         let shape = Shape { bits, groups: (slots / u64::from(WIDTH)) as u32 + 2 };
-        self.rows.clear();
-        self.rows.extend(keys.iter().map(|&key| Row { pattern: pattern(key), slot: shape.slot(key, key_bits) }));
-        self.eliminate(shape);
+        self.eliminate(keys, key_bits, shape);
         match bits {
             1 => self.solve::<1>(shape, out),
             2 => self.solve::<2>(shape, out),
@@ -127,30 +118,24 @@ impl Builder {
         shape
     }
 
-    /// Brings the equations into echelon form.
+    /// Brings the equations of `keys` into echelon form.
+    ///
+    /// Each round takes one step for every pending equation, and new ones take the place of those that are done. The
+    /// steps of a round do not wait for each other, and their slots are close together.
     #[inline(always)]
-    fn eliminate(&mut self, shape: Shape) {
+    fn eliminate(&mut self, mut keys: &[u32], key_bits: u32, shape: Shape) {
         self.slots.clear();
         self.slots.resize((shape.groups * WIDTH) as usize, 0);
-        let count = self.rows.len();
-        // A sentinel, so that a lane may read the row after its last.
-        self.rows.push(Row::default());
-        let (rows, slots) = (&self.rows[..], &mut self.slots[..]);
-        let mut lanes: [Lane; LANES] = std::array::from_fn(|lane| {
-            let first = count * lane / LANES;
-            Lane { row: rows[first], next: first + 1 }
-        });
-        let left = |lanes: &[Lane; LANES], lane: usize| count * (lane + 1) / LANES + 1 - lanes[lane].next;
-        // A step places at most one equation.
-        while let rounds @ 1.. = (0..LANES).map(|lane| left(&lanes, lane)).min().unwrap_or(0) {
-            for _ in 0..rounds {
-                lanes.iter_mut().for_each(|lane| lane.step(rows, slots));
+        let mut pending = Equations { patterns: [0; _], starts: [0; _], len: 0 };
+        while pending.len > 0 || !keys.is_empty() {
+            let new;
+            (new, keys) = keys.split_at(keys.len().min(ROUND_EQUATIONS - pending.len));
+            let room = pending.patterns[pending.len..].iter_mut().zip(&mut pending.starts[pending.len..]);
+            for ((selected, start), &key) in room.zip(new) {
+                (*selected, *start) = (pattern(key), shape.slot(key, key_bits));
             }
-        }
-        for lane in 0..LANES {
-            while left(&lanes, lane) > 0 {
-                lanes[lane].step(rows, slots);
-            }
+            pending.len += new.len();
+            pending.round(&mut self.slots);
         }
     }
 
@@ -181,32 +166,30 @@ impl Builder {
     }
 }
 
-/// Number of equations placed concurrently, so that one lane works while the other waits for memory. More lanes do not
-/// fit in the registers.
-const LANES: usize = 2;
-
-/// The equation being placed, and a cursor over the remaining ones.
-#[derive(Clone, Copy, Debug)]
-struct Lane {
-    row: Row,
-    /// Index of the next equation.
-    next: usize,
+/// Equations that have no slot yet. Each says that the slots which its pattern selects, from its start on, sum to 0.
+struct Equations {
+    patterns: [u64; ROUND_EQUATIONS],
+    starts: [u32; ROUND_EQUATIONS],
+    len: usize,
 }
 
-impl Lane {
-    /// Stores the equation in its slot, and continues with its sum with the displaced equation, if any. Branchless,
-    /// because the number of steps per equation is unpredictable.
+impl Equations {
+    /// Stores each equation in the slot at its start. If that displaces another equation, their sum remains to be stored.
     #[inline(always)]
-    fn step(&mut self, rows: &[Row], slots: &mut [u64]) {
-        let (Row { pattern, slot }, following) = (self.row, rows[self.next]);
-        let previous = std::mem::replace(&mut slots[slot as usize], pattern);
-        let sum = pattern ^ previous;
-        // Identical equations cancel out.
-        let done = previous.min(sum) == 0;
-        let skip = sum.trailing_zeros();
-        self.row.pattern = select_unpredictable(done, following.pattern, sum.wrapping_shr(skip));
-        self.row.slot = select_unpredictable(done, following.slot, slot + skip);
-        self.next += usize::from(done);
+    fn round(&mut self, slots: &mut [u64]) {
+        let mut left = 0;
+        for at in 0..self.len.min(ROUND_EQUATIONS) {
+            let (pattern, start) = (self.patterns[at], self.starts[at]);
+            let displaced = std::mem::replace(&mut slots[start as usize], pattern);
+            let sum = pattern ^ displaced;
+            let skip = sum.trailing_zeros();
+            // Branchless, because slots are free at random. The remainder only saves a bounds check.
+            self.patterns[left % ROUND_EQUATIONS] = sum.wrapping_shr(skip);
+            self.starts[left % ROUND_EQUATIONS] = start + skip;
+            // Identical equations cancel out.
+            left += usize::from(displaced.min(sum) != 0);
+        }
+        self.len = left;
     }
 }
 

@@ -1,128 +1,149 @@
 //! Computes the keys of all lines of a page, in blocks of 64 bytes.
 
-use skald_model::ColumnBuilder;
+use skald_model::{
+    ColumnBuilder,
+    masks::{BLOCK, Positions},
+};
 
 use super::{
     blocks::Lanes,
     grams::{ID_KEY_BITS, NUMBER_KINDS, WORD_BYTES, WORD_KEY_BITS, id_key, word_key},
     keys::KeySet,
-    starts::{BATCH, BatchClasses, PageStarts},
+    starts::{BATCH, BatchClasses, BatchStarts},
 };
-use crate::masks::{BLOCK, Positions};
+
+/// Bytes of a batch of blocks.
+const BATCH_BYTES: usize = BATCH * BLOCK;
+
+/// A batch of blocks in lowercase, and the next block for reads past the end.
+type Text = [u8; BATCH_BYTES + BLOCK];
 
 /// Finds the keys of pages, reusing its buffers.
+///
+/// A page is larger than a core's cache, so all steps are taken for one batch of blocks before the next is read.
 #[derive(Debug)]
 pub(super) struct Scanner {
-    /// The lines in lowercase, padded to whole batches and one more block, for reads past the end.
-    text: Vec<u8>,
     /// One bit per byte, set at the start of each line and everywhere after the last line.
     breaks: Vec<u64>,
-    starts: PageStarts,
     positions: Positions,
     phrases: Phrases,
-    word_keys: KeySet,
-    id_keys: KeySet,
+    pub(super) words: KeySet<WORD_KEY_BITS>,
+    pub(super) ids: KeySet<ID_KEY_BITS>,
 }
 
 impl Scanner {
     pub(super) fn new() -> Self {
         Self {
-            text: Vec::new(),
             breaks: Vec::new(),
-            starts: PageStarts::default(),
             positions: Positions::default(),
             phrases: Phrases(Box::new([0; _])),
-            word_keys: KeySet::new(WORD_KEY_BITS),
-            id_keys: KeySet::new(ID_KEY_BITS),
+            words: KeySet::new(),
+            ids: KeySet::new(),
         }
     }
 
-    /// Loads the lines of a page, replacing the previous page.
+    /// Adds the keys of a page to `words` and, if `with_ids` is true, to `ids`.
     #[inline(always)]
-    pub(super) fn load(&mut self, lines: &ColumnBuilder, lanes: impl Lanes) {
+    pub(super) fn scan(&mut self, lines: &ColumnBuilder, with_ids: bool, lanes: impl Lanes) {
+        let count = (lines.bytes.len() / BLOCK + 1).next_multiple_of(BATCH);
+        self.find_breaks(lines, count + 1);
+        self.phrases.clear();
+        let (whole, rest) = lines.bytes.as_chunks::<BLOCK>();
+        // The blocks after this one repeat it, which is harmless because they are all breaks.
+        let mut last = [0; BLOCK];
+        last[..rest.len()].copy_from_slice(rest);
+        let (mut text, mut classes, mut grams) = ([0; _], BatchClasses::new(), 0);
+        for first in (0..count).step_by(BATCH) {
+            for (block, lower) in Text::as_mut_slice(&mut text).as_chunks_mut().0.iter_mut().enumerate() {
+                classes.set(block, lanes.fold(whole.get(first + block).unwrap_or(&last), lower));
+            }
+            let starts =
+                BatchStarts::new(&classes, self.breaks[first..].first_chunk().expect("breaks cover the padding"));
+            self.add_words(&text, &starts.words);
+            if with_ids {
+                grams = self.add_windows(&text, &starts.windows, grams, lanes);
+                self.add_numbers(&text, &starts.numbers);
+            }
+        }
+        // Bits left over would be grams that begin in the padding block.
+        debug_assert_eq!(grams, 0, "a window ends within the lines");
+    }
+
+    /// Fills `breaks` for `blocks` blocks.
+    fn find_breaks(&mut self, lines: &ColumnBuilder, blocks: usize) {
         let len = lines.bytes.len();
-        let count = (len / BLOCK + 1).next_multiple_of(BATCH);
-        self.text.resize((count + 1) * BLOCK, 0);
         self.breaks.clear();
         self.breaks.resize(len / BLOCK + 1, 0);
         for &end in &lines.ends {
             self.breaks[end as usize / BLOCK] |= 1 << (end as usize % BLOCK);
         }
         self.breaks[len / BLOCK] |= u64::MAX << (len % BLOCK);
-        self.breaks.resize(count + 1, u64::MAX);
-        self.starts.clear();
-        let (whole, rest) = lines.bytes.as_chunks::<BLOCK>();
-        // The blocks after this one repeat it, which is harmless because they are all breaks.
-        let mut last = [0; BLOCK];
-        last[..rest.len()].copy_from_slice(rest);
-        let (text, mut classes) = (self.text.as_chunks_mut().0, BatchClasses::new());
-        classes.set(BATCH, lanes.fold(whole.first().unwrap_or(&last), &mut text[0]));
-        for first in (0..count).step_by(BATCH) {
-            classes.set(0, classes.get(BATCH));
-            for block in 1..BATCH + 1 {
-                classes.set(block, lanes.fold(whole.get(first + block).unwrap_or(&last), &mut text[first + block]));
-            }
-            self.starts.push(&classes, self.breaks[first..].first_chunk().expect("breaks cover the padding"));
-        }
+        self.breaks.resize(blocks, u64::MAX);
     }
 
-    /// Writes the word keys of the page to `keys`, nearly sorted.
+    /// Adds the keys of the word grams that begin at `starts`.
     #[inline(always)]
-    pub(super) fn words(&mut self, keys: &mut Vec<u32>) {
+    fn add_words(&mut self, text: &Text, starts: &[u64; BATCH]) {
         // Collect the alternating starts and ends of runs of grams.
         self.positions.clear();
         let mut before = 0;
-        for (number, &starts) in self.starts.words.iter().enumerate() {
-            let changes = starts ^ (starts << 1 | before >> (BLOCK - 1));
-            self.positions.push::<8>(number * BLOCK, changes);
-            before = starts;
+        for (number, &starts) in starts.iter().enumerate() {
+            self.positions.push::<8>(number * BLOCK, starts ^ (starts << 1 | before));
+            before = starts >> (BLOCK - 1);
         }
-        self.phrases.clear();
-        for run in self.positions.as_slice().as_chunks().0 {
-            let [start, end] = run.map(|at| at as usize);
-            for at in (start..end).step_by(PHRASE_GRAMS) {
-                let grams = (end - at).min(PHRASE_GRAMS);
-                let bytes = self.text[at..].first_chunk().expect("the lines are padded with a block");
+        self.positions.push::<1>(BATCH_BYTES, before);
+        for &[mut at, end] in self.positions.as_slice().as_chunks().0 {
+            while at < end {
+                let (bytes, grams) = (bytes_at(text, at), PHRASE_GRAMS.min((end - at) as usize));
                 if self.phrases.is_new(bytes, grams) {
-                    for gram in bytes.windows(WORD_BYTES).take(grams) {
-                        self.word_keys.insert(word_key(u32::from_le_bytes([gram[0], gram[1], gram[2], gram[3]])));
-                    }
+                    add_phrase(&mut self.words, &bytes[..grams + WORD_BYTES - 1]);
                 }
+                at += PHRASE_GRAMS as u32;
             }
         }
-        self.word_keys.drain(keys);
     }
 
-    /// Writes the identifier keys of the page to `keys`, nearly sorted.
+    /// Adds the keys of the windows that begin at `starts`, and of the `grams` that windows of the previous batch have
+    /// chosen in the first block. Returns the grams chosen in the next batch.
     #[inline(always)]
-    pub(super) fn ids(&mut self, keys: &mut Vec<u32>, lanes: impl Lanes) {
-        let text = &self.text[..];
-        let eight =
-            |at: usize| u64::from_le_bytes(*text[at..].first_chunk().expect("the lines are padded with a block"));
+    fn add_windows(&mut self, text: &Text, starts: &[u64; BATCH], mut grams: u128, lanes: impl Lanes) -> u128 {
         self.positions.clear();
-        let mut grams = 0;
-        for (number, &starts) in self.starts.windows.iter().enumerate() {
-            let bytes = text[number * BLOCK..].first_chunk().expect("the lines are padded with a block");
+        for (number, &starts) in starts.iter().enumerate() {
             if starts != 0 || grams != 0 {
+                let bytes = text[number * BLOCK..].first_chunk().expect("a block follows the batch");
                 grams |= lanes.chosen_grams(bytes, starts);
                 self.positions.push::<8>(number * BLOCK, grams as u64);
             }
             grams >>= BLOCK;
         }
-        // Bits left over would be grams that begin in the padding block.
-        debug_assert_eq!(grams, 0, "a window ends within the lines");
-        for &at in self.positions.as_slice() {
-            self.id_keys.insert(id_key(eight(at as usize), 0));
-        }
+        self.ids.extend(self.positions.as_slice().iter().map(|&at| id_key(u64::from_le_bytes(*bytes_at(text, at)), 0)));
+        grams
+    }
+
+    /// Adds the keys of the anchored numbers that begin at `starts`.
+    #[inline(always)]
+    fn add_numbers(&mut self, text: &Text, starts: &[u64; BATCH]) {
         self.positions.clear();
-        for (number, &starts) in self.starts.numbers.iter().enumerate() {
+        for (number, &starts) in starts.iter().enumerate() {
             self.positions.push::<2>(number * BLOCK, starts);
         }
-        for &at in self.positions.as_slice() {
-            NUMBER_KINDS.iter().for_each(|&kind| self.id_keys.insert(id_key(eight(at as usize), kind)));
+        let numbers = self.positions.as_slice().iter().map(|&at| u64::from_le_bytes(*bytes_at(text, at)));
+        for kind in NUMBER_KINDS {
+            self.ids.extend(numbers.clone().map(|bytes| id_key(bytes, kind)));
         }
-        self.id_keys.drain(keys);
     }
+}
+
+/// Returns the bytes from position `at` of a batch. The remainder only saves a bounds check.
+#[inline(always)]
+fn bytes_at<const N: usize>(text: &Text, at: u32) -> &[u8; N] {
+    text[at as usize % BATCH_BYTES..].first_chunk().expect("a block follows the batch")
+}
+
+/// Adds the keys of all grams of `phrase`. Not inlined, so that the loop over phrases keeps its values in registers.
+#[inline(never)]
+fn add_phrase(words: &mut KeySet<WORD_KEY_BITS>, phrase: &[u8]) {
+    words.extend(phrase.array_windows().map(|&gram| word_key(u32::from_le_bytes(gram))));
 }
 
 /// Number of word grams in a phrase of 16 bytes.

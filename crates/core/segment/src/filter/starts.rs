@@ -1,23 +1,23 @@
 //! The positions in a page at which sequences that yield keys begin. Shifts and ANDs on the masks of a block find them
 //! without a branch per byte.
 
+use skald_model::masks::{BLOCK, all_of};
+
 use super::{
     blocks::Classes,
     grams::{FRACTION_DIGITS, NUMBER_DIGITS, WINDOW_BYTES, WORD_BYTES},
 };
-use crate::masks::{BLOCK, all_of};
 
 /// Blocks whose masks are computed in one loop. Their classes stay in the L1 cache.
-pub(super) const BATCH: usize = 32;
+pub(super) const BATCH: usize = 128;
 
-/// One mask per block, for each kind of sequence.
-#[derive(Debug, Default)]
-pub(super) struct PageStarts {
-    pub(super) words: Vec<u64>,
+/// One mask per block of a batch, for each kind of sequence.
+pub(super) struct BatchStarts {
+    pub(super) words: [u64; BATCH],
     /// Windows of identifiers.
-    pub(super) windows: Vec<u64>,
+    pub(super) windows: [u64; BATCH],
     /// Anchored numbers.
-    pub(super) numbers: Vec<u64>,
+    pub(super) numbers: [u64; BATCH],
 }
 
 /// The classes of a batch of blocks and of the next block. Each class has its own array, so that a vector holds the
@@ -41,7 +41,7 @@ impl BatchClasses {
     }
 
     #[inline(always)]
-    pub(super) fn get(&self, block: usize) -> Classes {
+    fn get(&self, block: usize) -> Classes {
         let [digits, hex_letters, far_letters, ids, dots, anchors] = &self.0;
         Classes {
             digits: digits[block],
@@ -54,24 +54,16 @@ impl BatchClasses {
     }
 }
 
-impl PageStarts {
-    pub(super) fn clear(&mut self) {
-        self.words.clear();
-        self.windows.clear();
-        self.numbers.clear();
-    }
-
-    /// Appends the masks of a batch, given the classes and line breaks of its blocks and of the next block.
+impl BatchStarts {
+    /// Computes the masks of a batch, given the classes and line breaks of its blocks and of the next block.
     #[inline(always)]
-    pub(super) fn push(&mut self, classes: &BatchClasses, breaks: &[u64; BATCH + 1]) {
+    pub(super) fn new(classes: &BatchClasses, breaks: &[u64; BATCH + 1]) -> Self {
         let [mut words, mut windows, mut numbers] = [[0; BATCH]; 3];
         for block in 0..BATCH {
             let starts = Starts::new([classes.get(block), classes.get(block + 1)], [breaks[block], breaks[block + 1]]);
             (words[block], windows[block], numbers[block]) = (starts.words, starts.windows, starts.numbers);
         }
-        self.words.extend_from_slice(&words);
-        self.windows.extend_from_slice(&windows);
-        self.numbers.extend_from_slice(&numbers);
+        Self { words, windows, numbers }
     }
 }
 

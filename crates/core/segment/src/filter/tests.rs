@@ -208,20 +208,20 @@ fn absent_identifiers_and_words_pass_next_to_no_page() {
 fn scanner_matches_the_reference() {
     let mut random = Random(99);
     let mut scanner = Scanner::new();
-    for round in 0..300 {
-        let lines: Vec<Vec<u8>> = (0..random.below(30)).map(|_| line(&mut random)).collect();
+    for round in 0..100 {
+        let lines: Vec<Vec<u8>> = (0..random.below(500)).map(|_| line(&mut random)).collect();
         let keys_of = |keys: &dyn Fn(&[u8]) -> Vec<u32>| {
             let mut keys: Vec<u32> = lines.iter().flat_map(|line| keys(&line.to_ascii_lowercase())).collect();
             keys.sort_unstable();
             keys.dedup();
             keys
         };
-        scanner.load(&page(&lines), Portable);
+        scanner.scan(&page(&lines), true, Portable);
         let mut found = Vec::new();
-        scanner.words(&mut found);
+        scanner.words.drain(&mut found);
         found.sort_unstable();
         assert_eq!(found, keys_of(&|line| grams::words(line).collect()), "words, round {round}");
-        scanner.ids(&mut found, Portable);
+        scanner.ids.drain(&mut found);
         found.sort_unstable();
         let ids = keys_of(&|line| grams::ids(line).chain(grams::numbers(line)).collect());
         assert_eq!(found, ids, "identifiers, round {round}");

@@ -111,14 +111,14 @@ impl PageSink for FilterWriter {
         let line_bytes = lines.bytes.len();
         if line_bytes >= PAGE_BYTES_MIN {
             let per_mib = |keys: usize| ((keys as u64) << 20) / line_bytes as u64;
-            self.scanner.load(lines, lanes);
-            self.scanner.words(&mut self.keys);
+            self.scanner.scan(lines, self.kinds == TextFilters::Full, lanes);
+            self.scanner.words.drain(&mut self.keys);
             let density = per_mib(self.keys.len());
             if let Some(&(_, bits)) = WORD_BITS.iter().find(|(keys, _)| density <= *keys) {
                 tables.words = self.builder.build(&self.keys, Table::Words.key_bits(), bits, &mut self.words);
             }
             if self.kinds == TextFilters::Full {
-                self.scanner.ids(&mut self.keys, lanes);
+                self.scanner.ids.drain(&mut self.keys);
                 tables.ids_kept = (ID_KEYS_PER_MIB * 256 / per_mib(self.keys.len()).max(1)).clamp(1, 256) as u16;
                 if !tables.keeps(u32::MAX) {
                     self.keys.retain(|&key| tables.keeps(key));

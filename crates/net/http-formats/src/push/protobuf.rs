@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use skald_model::Timestamp;
+use skald_model::{Timestamp, prefetch_ahead};
 
 use super::{
     Pair, PushBody, PushBodyError, PushEntry, PushStream, UnreadableEntries,
@@ -20,6 +20,9 @@ const LABEL_TEXT_BYTES_MAX: usize = 16 << 20;
 
 /// Encoded size of an entry with a short line. Reserving by this estimate means that few entry lists have to grow.
 const ENTRY_BYTES: usize = 128;
+
+/// Distance at which the body is prefetched: about ten entries.
+const PREFETCH_BYTES: usize = 2 << 10;
 
 pub(super) fn parse(bytes: &[u8]) -> Result<PushBody<'_>, PushBodyError> {
     let mut body = PushBody::default();
@@ -71,8 +74,12 @@ fn read_stream<'a>(
     let mut fields = Fields::new(bytes);
     while let Some((number, value)) = fields.next()? {
         match (number, value) {
-            (1, Value::Bytes(bytes)) => text = bytes,
+            (1, Value::Bytes(bytes)) => {
+                prefetch_ahead(bytes, PREFETCH_BYTES);
+                text = bytes;
+            }
             (2, Value::Bytes(bytes)) => {
+                prefetch_ahead(bytes, PREFETCH_BYTES);
                 let metadata = out.metadata.len();
                 if let Err(error) = entry(bytes, out) {
                     out.metadata.truncate(metadata);

@@ -1,6 +1,7 @@
 //! Lookup of a field in a logfmt line, by checking the key before each `=`.
 
-use memchr::{memchr, memchr_iter};
+use memchr::memchr;
+use skald_model::masks::find_map_byte;
 
 /// Maximum length of an unquoted value. A level with colour codes has about twenty bytes.
 const VALUE_BYTES_MAX: usize = 64;
@@ -14,7 +15,7 @@ pub(super) fn find<T>(
     read: impl Fn(&[u8]) -> Option<T>,
 ) -> Option<T> {
     let mut after_previous = 0;
-    memchr_iter(b'=', line).find_map(|equals| {
+    find_map_byte(line, b'=', |equals| {
         // A key cannot contain `=`. Searching further back would be quadratic on a line full of them.
         let start = std::mem::replace(&mut after_previous, equals + 1);
         let before = &line[start..equals];

@@ -13,6 +13,8 @@ use skald_segment::{CommitInfo, Directory, Level, ObjectWriter, Receipt, Section
 /// Length of a window (2 h). Sections never cross a window boundary, so later merges never have to split one.
 const WINDOW_NS: i64 = 2 * 3600 * 1_000_000_000;
 
+/// Bytes of lines passed to the writer at a time. They are still in the core's cache when it copies them.
+const BATCH_BYTES: usize = 128 << 10;
 /// The catalog's only shard.
 const SHARD: u32 = 0;
 
@@ -36,7 +38,7 @@ pub(crate) fn encode<W: Write>(
             let key =
                 SectionKey { shard: SHARD, tenant: tenant.clone(), window_start: start, window_len: WINDOW_NS as u64 };
             writer.begin_section(key, Level::FLUSHED, flush_id, sources.clone())?;
-            for rows in SortedBatches::new(streams, start, end) {
+            for rows in SortedBatches::new(streams, start, end).joined_up_to(BATCH_BYTES) {
                 writer.push(&rows)?;
             }
         }

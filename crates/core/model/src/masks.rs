@@ -6,14 +6,14 @@
 use std::ops::{BitAnd, Shr};
 
 /// Bytes per block.
-pub(crate) const BLOCK: usize = 64;
+pub const BLOCK: usize = 64;
 
 /// The bytes of a block, or one value for each of them.
-pub(crate) type Block = [u8; BLOCK];
+pub type Block = [u8; BLOCK];
 
 /// Visits the whole blocks of `text`, then a final block with the remainder and at least one byte of `padding`.
 #[inline(always)]
-pub(crate) fn for_each_block(text: &[u8], padding: u8, mut visit: impl FnMut(usize, &Block)) {
+pub fn for_each_block(text: &[u8], padding: u8, mut visit: impl FnMut(usize, &Block)) {
     let (whole, rest) = text.as_chunks::<BLOCK>();
     let mut last = [padding; BLOCK];
     last[..rest.len()].copy_from_slice(rest);
@@ -22,9 +22,37 @@ pub(crate) fn for_each_block(text: &[u8], padding: u8, mut visit: impl FnMut(usi
     }
 }
 
+/// Returns the first result of `visit` for a position of `byte` in `text`. If the byte is frequent, this is faster than
+/// a call of `memchr` for each position.
+#[inline(always)]
+pub fn find_map_byte<T>(text: &[u8], byte: u8, mut visit: impl FnMut(usize) -> Option<T>) -> Option<T> {
+    let in_block = |block: &Block| mask(block, |other| other == byte);
+    let mut start = 0;
+    while start < text.len() {
+        let mut bits = match (text[start..].first_chunk(), text.last_chunk()) {
+            (Some(block), _) => in_block(block),
+            // The last block overlaps the previous one.
+            (None, Some(last)) => in_block(last) >> (start + BLOCK - text.len()),
+            (None, None) => {
+                let mut padded = [!byte; BLOCK];
+                padded[..text.len()].copy_from_slice(text);
+                in_block(&padded)
+            }
+        };
+        while bits != 0 {
+            if let Some(found) = visit(start + bits.trailing_zeros() as usize) {
+                return Some(found);
+            }
+            bits &= bits - 1;
+        }
+        start += BLOCK;
+    }
+    None
+}
+
 /// Returns a mask of the bytes that pass `test`. The test should be branchless, so that the loop is vectorised.
 #[inline(always)]
-pub(crate) fn mask(block: &Block, test: impl Fn(u8) -> bool) -> u64 {
+pub fn mask(block: &Block, test: impl Fn(u8) -> bool) -> u64 {
     let mut passed = [0; BLOCK];
     for (passed, &byte) in passed.iter_mut().zip(block) {
         *passed = u8::from(test(byte)).wrapping_neg();
@@ -35,7 +63,7 @@ pub(crate) fn mask(block: &Block, test: impl Fn(u8) -> bool) -> u64 {
 /// Returns the highest bit of each byte. One instruction gathers 16 bits, but compilers do not emit it on their own.
 #[cfg(all(target_arch = "x86_64", target_feature = "sse2"))]
 #[inline(always)]
-pub(crate) fn gather(bytes: &Block) -> u64 {
+pub fn gather(bytes: &Block) -> u64 {
     use std::arch::x86_64::{_mm_loadu_si128, _mm_movemask_epi8};
     // SAFETY: the program is compiled for SSE2, and the unaligned load reads the 16 bytes of an array.
     let sixteen = |bytes: &[u8; 16]| unsafe { _mm_movemask_epi8(_mm_loadu_si128(bytes.as_ptr().cast())) };
@@ -45,7 +73,7 @@ pub(crate) fn gather(bytes: &Block) -> u64 {
 /// Returns the highest bit of each byte.
 #[cfg(not(all(target_arch = "x86_64", target_feature = "sse2")))]
 #[inline(always)]
-pub(crate) fn gather(bytes: &Block) -> u64 {
+pub fn gather(bytes: &Block) -> u64 {
     gather_by_words(bytes)
 }
 
@@ -61,7 +89,7 @@ fn gather_by_words(bytes: &Block) -> u64 {
 
 /// Returns a mask of the positions at which `count` consecutive set bits begin. Bits past the end count as unset.
 #[inline(always)]
-pub(crate) fn all_of<Bits>(mut bits: Bits, count: usize) -> Bits
+pub fn all_of<Bits>(mut bits: Bits, count: usize) -> Bits
 where
     Bits: Copy + BitAnd<Output = Bits> + Shr<usize, Output = Bits>,
 {
@@ -77,25 +105,27 @@ where
 
 /// Positions in a text of less than 4 GiB, collected from the masks of its blocks.
 #[derive(Debug, Default)]
-pub(crate) struct Positions {
+pub struct Positions {
     /// The positions, followed by spare capacity for one more block.
     room: Vec<u32>,
     len: usize,
 }
 
 impl Positions {
-    pub(crate) fn clear(&mut self) {
+    /// Removes the positions.
+    pub fn clear(&mut self) {
         self.len = 0;
     }
 
-    pub(crate) fn as_slice(&self) -> &[u32] {
+    /// Returns the positions in the order they were added.
+    pub fn as_slice(&self) -> &[u32] {
         &self.room[..self.len]
     }
 
     /// Adds the set bits of the block at `start`. Positions are written in groups of `GROUP`, even if fewer are needed,
     /// so most blocks should have at most `GROUP` bits set.
     #[inline(always)]
-    pub(crate) fn push<const GROUP: usize>(&mut self, start: usize, mut bits: u64) {
+    pub fn push<const GROUP: usize>(&mut self, start: usize, mut bits: u64) {
         if self.room.len() < self.len + BLOCK {
             self.room.resize((self.len + BLOCK) * 2, 0);
         }
@@ -130,6 +160,22 @@ mod tests {
             });
             let slowly: Vec<u32> = (0..).zip(&text).filter(|(_, byte)| **byte >= least).map(|(at, _)| at).collect();
             prop_assert_eq!(positions.as_slice(), slowly);
+        }
+
+        #[test]
+        fn each_position_of_a_byte_is_visited_until_one_is_found(
+            text in prop::collection::vec(0..3u8, 0..300),
+            byte in 0..3u8,
+            skipped in 0..120usize,
+        ) {
+            let mut visited = Vec::new();
+            let found = find_map_byte(&text, byte, |at| {
+                visited.push(at);
+                (visited.len() > skipped).then_some(at)
+            });
+            let slowly: Vec<usize> = (0..text.len()).filter(|&at| text[at] == byte).take(skipped + 1).collect();
+            prop_assert_eq!(found, slowly.get(skipped).copied());
+            prop_assert_eq!(visited, slowly);
         }
     }
 }
