@@ -6,6 +6,7 @@ mod allocator;
 mod by_size;
 mod limit;
 mod metrics;
+mod pressure;
 mod resident;
 mod trim_policy;
 
@@ -16,6 +17,7 @@ use skald_memory::{Memory, Part};
 use skald_server::Metrics;
 
 pub(crate) use allocator::share_arenas;
+use pressure::{Pressure, PressurePolicy, Trim};
 use trim_policy::{Sample, TrimPolicy};
 
 /// Interval between samples of memory usage. Two cores can fill about 50 MB in this time, and every allowed limit has
@@ -43,19 +45,17 @@ pub(crate) fn watch(memory: Memory) {
 
 fn sample_forever(memory: &Memory) {
     let (mut free, resident) = (allocator::FreeMemory::new(), resident::Resident::open());
-    let (mut policy, mut short_samples) = (TrimPolicy::default(), 0u32);
+    let (mut policy, mut pressure_policy) = (TrimPolicy::default(), PressurePolicy::default());
     let take = || Sample { resident: resident.bytes(), is_folding: memory.reserved(Part::Folds) > 0 };
     loop {
         std::thread::sleep(SAMPLE_INTERVAL);
         let mut sample = take();
         // Return freed memory first, so that it does not cause a query to be cancelled.
-        let is_short = sample.resident.is_some_and(|bytes| memory.is_short_with(bytes));
-        short_samples = if is_short { short_samples.wrapping_add(1) } else { 0 };
-        let is_due = policy.is_due(sample) || short_samples == 1;
-        if is_due || short_samples % 2 == 1 {
-            match is_due {
-                true => free.trim(),
-                false => free.trim_if_grown(),
+        let for_pressure = pressure_policy.trim_at(Pressure::of(sample.resident, |bytes| memory.is_short_with(bytes)));
+        if let Some(trim) = policy.is_due(sample).then_some(Trim::All).or(for_pressure) {
+            match trim {
+                Trim::All => free.trim(),
+                Trim::IfGrown => free.trim_if_grown(),
             }
             sample = take();
             policy.record_trim(sample);
