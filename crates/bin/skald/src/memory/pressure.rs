@@ -3,10 +3,10 @@
 //! Freed memory counts against the budget until it is returned. Queries and pushes reserve memory between two samples,
 //! so it must be returned before the budget is short. Otherwise they would be refused although there is room.
 
-/// Distance from a short budget at which freed memory is returned: more than a query reserves between two samples.
+/// Margin for reservations between two samples. Freed memory is returned this far before the budget is short.
 const NEAR_BYTES: u64 = 32 << 20;
 
-/// How close the process is to its limit.
+/// Level of memory pressure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Pressure {
     #[default]
@@ -26,15 +26,15 @@ impl Pressure {
     }
 }
 
-/// The ways to return freed memory.
+/// Kind of trim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Trim {
     All,
-    /// Only if much was freed, which is cheap to find out.
+    /// A trim only if much was freed, which is cheap to find out.
     IfGrown,
 }
 
-/// The pressure at the previous sample, and whether that sample caused a trim.
+/// Schedule of trims under pressure, based on the previous sample.
 #[derive(Debug, Default)]
 pub(super) struct PressurePolicy {
     previous: Pressure,
