@@ -15,7 +15,6 @@ use super::{
     reach::{Reach, rank},
 };
 use crate::{
-    cpu::on_thread,
     duplicates::{self, after},
     error::Failure,
     exec::takes_every_row,
@@ -39,7 +38,7 @@ pub(super) enum Content {
 }
 
 /// Division of a span by possible duplicates, from which the plan is built.
-struct Layout {
+pub(super) struct Layout {
     /// Times without duplicates.
     unique_times: TimeSet,
     /// Pieces for all other times.
@@ -54,14 +53,12 @@ impl Query {
     /// # Errors
     /// [`Failure::TooLarge`] if they exceed the task's read limit and the task is `divisible`.
     pub(super) async fn plan(
-        self: &Arc<Self>,
+        &self,
         span: Span,
-        sections: &Arc<Vec<Selected>>,
+        sections: &[Selected],
+        Layout { unique_times, merged, unfolded_bytes }: Layout,
         divisible: bool,
     ) -> Result<Vec<Piece>, Failure> {
-        let (query, all) = (self.clone(), sections.clone());
-        let Layout { unique_times, merged, unfolded_bytes } =
-            on_thread(&self.attempt.workers, move |_| Ok(query.layout(span, &all))).await?;
         let parts = sections.iter().map(|selected| Part::new(selected, &unique_times));
         let remaining = prune::pages(&self.attempt, &self.page_filter, parts.collect(), &Columns::ALL).await?;
         let pages = remaining.iter().flat_map(|remaining| &remaining.pages).map(|page| page.size().1);
@@ -110,7 +107,7 @@ impl Query {
     }
 
     /// Divides `span` into times without duplicates and pieces that must be merged.
-    fn layout(&self, span: Span, sections: &[Selected]) -> Layout {
+    pub(super) fn layout(&self, span: Span, sections: &[Selected]) -> Layout {
         let all = TimeSet::union([(Timestamp(span.0), Timestamp(span.1))]);
         let memory_times = self.in_memory.iter().filter_map(Rows::time_range).map(|(first, last)| (first, after(last)));
         let duplicate_times =

@@ -60,11 +60,13 @@ impl Query {
         let considered = listed.len();
         let sections = attempt.load_sections(listed, matchers, &streams).await?;
         let query = self.clone();
-        let select =
-            move |time_slice: &TimeSlice| section::select(sections, &query.expr.matchers, &streams, time_slice);
-        let sections = Arc::new(on_thread(&attempt.workers, select).await?);
+        let select = move |time_slice: &TimeSlice| {
+            let sections = section::select(sections, &query.expr.matchers, &streams, time_slice)?;
+            Ok((query.layout(span, &sections), Arc::new(sections)))
+        };
+        let (layout, sections) = on_thread(&attempt.workers, select).await?;
         section::count(&attempt.counters, considered, &sections);
-        let pieces = self.plan(span, &sections, divisible).await?;
+        let pieces = self.plan(span, &sections, layout, divisible).await?;
         let merges = pieces.iter().any(|piece| matches!(piece.content, Content::Merged(_)));
         // Without filters the first merge usually fills the limit.
         let ahead = if merges && takes_every_row(&self.expr) { 1 } else { PIECES_AHEAD };
