@@ -17,6 +17,7 @@ mod limits;
 mod links;
 mod membership;
 mod memcached;
+mod memory;
 mod reading;
 mod ring_stores;
 mod rollout;

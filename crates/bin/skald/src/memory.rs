@@ -51,7 +51,9 @@ fn sample_forever(memory: &Memory) {
         std::thread::sleep(SAMPLE_INTERVAL);
         let mut sample = take();
         // Return freed memory first, so that it does not cause a query to be cancelled.
-        let for_pressure = pressure_policy.trim_at(Pressure::of(sample.resident, |bytes| memory.is_short_with(bytes)));
+        let pressure = Pressure::of(sample.resident, |bytes| memory.is_short_with(bytes));
+        let for_pressure =
+            pressure_policy.trim_at(if memory.in_grace_period() { pressure.max(Pressure::Near) } else { pressure });
         if let Some(trim) = policy.is_due(sample).then_some(Trim::All).or(for_pressure) {
             match trim {
                 Trim::All => free.trim(),

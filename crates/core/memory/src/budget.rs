@@ -26,12 +26,17 @@ impl Memory {
 
     /// Records the bytes that the process uses. The excess over all shares counts against the budget until the next
     /// call. Evicts the largest query if the total is too high.
+    ///
+    /// In a [grace period](Memory::in_grace_period), a rise of the excess counts only if the process uses more
+    /// than all shares together may hold.
     pub fn observe(&self, in_use: u64) {
-        self.0.with(|pool| {
-            pool.uncounted = in_use.saturating_sub(pool.reserved.iter().sum());
-            pool.evict_if_full();
-            pool.wake_waiters();
-        });
+        self.0.with(|pool| pool.observe(in_use));
+    }
+
+    /// Whether queries have just released a large part of the budget, and most of what they held. That memory should be
+    /// returned to the system now, because it counts again after a few observations.
+    pub fn in_grace_period(&self) -> bool {
+        self.0.with(|pool| pool.grace_period.is_active())
     }
 
     /// Whether [`Memory::observe`] would find too much in use.

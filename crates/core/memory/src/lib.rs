@@ -8,6 +8,7 @@
 //!
 //! Not here: clocks (callers set their own timeouts), the source of the limit, and the allocator.
 mod budget;
+mod grace_period;
 mod part;
 mod pool;
 mod share;

@@ -11,7 +11,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-use crate::{Part, Shortage};
+use crate::{Part, Shortage, grace_period::GracePeriod};
 
 /// Shares up to this size may take the last eighth of the budget.
 pub(crate) const SMALL_BYTES: u64 = 4 << 20;
@@ -69,6 +69,7 @@ pub(crate) struct Pool {
     max: u64,
     pub(crate) reserved: [u64; Part::ALL.len()],
     pub(crate) uncounted: u64,
+    pub(crate) grace_period: GracePeriod,
     /// Queries that can be ended, by the numbers of their accounts.
     queries: BTreeMap<u64, Query>,
     /// Waiting shares, by requested size and account number.
@@ -124,6 +125,9 @@ impl Pool {
         let reserved = &mut self.reserved[account.part as usize];
         *reserved = *reserved - before + bytes;
         if bytes < before {
+            if account.part == Part::Queries {
+                self.grace_period.release(before - bytes);
+            }
             self.wake_waiters();
         }
     }
@@ -153,6 +157,16 @@ impl Pool {
         };
         self.set(account, before);
         Err(shortage)
+    }
+
+    /// See [`Memory::observe`](crate::Memory::observe).
+    pub(crate) fn observe(&mut self, in_use: u64) {
+        self.grace_period.observe(self.reserved[Part::Queries as usize], self.max);
+        let excess = in_use.saturating_sub(self.reserved.iter().sum());
+        let is_tolerated = self.grace_period.is_active() && in_use <= self.max;
+        self.uncounted = if is_tolerated { excess.min(self.uncounted) } else { excess };
+        self.evict_if_full();
+        self.wake_waiters();
     }
 
     /// Evicts the largest query if too much memory is in use.

@@ -125,6 +125,59 @@ fn untracked_memory_counts_as_used() {
     assert!(memory.share(Part::Queries).hold(40 * MIB).is_ok());
 }
 
+/// Returns a budget with 10 MiB of untracked memory, whose process still uses the 40 MiB of a query that has just ended.
+fn after_a_large_query() -> Memory {
+    let memory = memory();
+    let large = sizes(&memory, Part::Queries, [40]);
+    memory.observe(50 * MIB);
+    drop(large);
+    memory.observe(50 * MIB);
+    memory
+}
+
+#[test]
+fn a_query_is_not_evicted_for_the_memory_of_the_one_before() {
+    let memory = after_a_large_query();
+    let [next] = sizes(&memory, Part::Queries, [20]);
+    memory.observe(60 * MIB);
+    assert_eq!((memory.uncounted(), memory.queries_ended()), (10 * MIB, 0));
+    // Beyond the 64 MiB that may be given out, all memory counts.
+    memory.observe(65 * MIB);
+    assert!(next.hold(20 * MIB).is_err());
+}
+
+#[test]
+fn all_memory_counts_when_queries_hold_much_again() {
+    let memory = after_a_large_query();
+    let [small, large] = sizes(&memory, Part::Queries, [5, 16]);
+    memory.observe(60 * MIB);
+    assert_eq!((memory.in_grace_period(), memory.uncounted()), (false, 39 * MIB));
+    assert!(large.hold(16 * MIB).is_err() && small.hold(5 * MIB).is_ok());
+}
+
+#[test]
+fn released_memory_that_stays_in_use_counts_again() {
+    let memory = after_a_large_query();
+    for _ in 0..grace_period::OBSERVATIONS_MAX {
+        assert_eq!((memory.in_grace_period(), memory.uncounted()), (true, 10 * MIB));
+        memory.observe(50 * MIB);
+    }
+    assert_eq!((memory.in_grace_period(), memory.uncounted()), (false, 50 * MIB));
+}
+
+#[test]
+fn only_large_releases_of_queries_begin_a_grace_period() {
+    for (part, released, in_grace_period) in
+        [(Part::Queries, 5, true), (Part::Queries, 3, false), (Part::Rows, 20, false)]
+    {
+        let memory = memory();
+        drop(sizes(&memory, part, [released]));
+        memory.observe(30 * MIB);
+        assert_eq!(memory.in_grace_period(), in_grace_period, "{part:?} {released}");
+        assert_eq!(memory.uncounted(), if in_grace_period { 0 } else { 30 * MIB });
+    }
+}
+
 /// Shares are created, resized and dropped at random. The pool's totals match them, and only the largest queries are
 /// evicted.
 #[test]
