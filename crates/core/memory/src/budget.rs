@@ -33,8 +33,8 @@ impl Memory {
         self.0.with(|pool| pool.observe(in_use));
     }
 
-    /// Whether queries have just released a large part of the budget, and most of what they held. That memory should be
-    /// returned to the system now, because it counts again after a few observations.
+    /// Returns true during the grace period after a large query. The caller should return freed memory to the system
+    /// now, because that memory counts again when the period ends.
     pub fn in_grace_period(&self) -> bool {
         self.0.with(|pool| pool.grace_period.is_active())
     }

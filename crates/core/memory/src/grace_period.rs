@@ -6,16 +6,17 @@
 /// Maximum number of observations in a grace period.
 pub(crate) const OBSERVATIONS_MAX: u32 = 10;
 
-/// The part of the budget that queries must release between two observations. Less than that evicts no query.
+/// Threshold for a grace period: the part of the budget that queries must release between two observations.
 const BUDGET_DIVISOR: u64 = 16;
 
-/// The recent releases of queries.
+/// State of the grace period.
 #[derive(Debug, Default)]
 pub(crate) struct GracePeriod {
     /// Bytes released since the last observation.
     released: u64,
-    /// Bytes of the release that began the period, and the observations that remain of it.
+    /// Bytes of the largest release in the period.
     large_release: u64,
+    /// Remaining observations of the period, or 0 outside one.
     observations: u32,
 }
 
