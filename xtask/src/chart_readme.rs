@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn the_readme_is_current() {
-        let root = crate::test::workspace().expect("the workspace");
+        let root = crate::cargo::workspace();
         let chart = root.join(CHART);
         let values = fs::read_to_string(chart.join("values.yaml")).expect("values.yaml");
         let current = fs::read_to_string(chart.join("README.md")).unwrap_or_default();

@@ -1,11 +1,7 @@
 //! Installs the Azure and Google object store emulators below the target directory: Azurite from npm and
 //! `gcp-storage-emulator` from PyPI.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{fs, path::Path, process::Command};
 
 use anyhow::{Context, Result};
 
@@ -23,12 +19,11 @@ const NPM_DAY: &str = "2026-12-01";
 /// Pinned packages of the Google emulator.
 const PYTHON_PACKAGES: &str = "tests/testkit/emulators.txt";
 
-/// Installs both emulators if needed and returns their directory.
-pub(crate) fn ensure(root: &Path) -> Result<PathBuf> {
+/// Installs both emulators if needed.
+pub(crate) fn ensure(root: &Path) -> Result<()> {
     let folder = target(root).join("emulators");
     azurite(&folder.join("azurite"))?;
-    ensure_python_packages(root, PYTHON_PACKAGES, &folder.join("google"), "gcp-storage-emulator")?;
-    Ok(folder)
+    ensure_python_packages(root, PYTHON_PACKAGES, &folder.join("google"), "gcp-storage-emulator")
 }
 
 fn azurite(folder: &Path) -> Result<()> {
@@ -42,6 +37,6 @@ fn azurite(folder: &Path) -> Result<()> {
     let mut command = Command::new("npm");
     command.args(["install", "--no-audit", "--no-fund", "--ignore-scripts", "--omit=dev", "--loglevel=error"]);
     command.args(["--before", NPM_DAY, "--prefix"]).arg(folder).arg(AZURITE);
-    succeed(command).context("npm could not install it; is its registry reachable?")?;
+    succeed(&mut command).context("npm could not install it; is its registry reachable?")?;
     fs::write(&stamp, AZURITE).with_context(|| stamp.display().to_string())
 }

@@ -9,16 +9,15 @@
 //!
 //! This crate has few dependencies, because it is compiled on its own before anything else.
 
-mod artifacts;
+mod cargo;
 mod chart_readme;
-mod counts;
 mod dev_cluster;
 mod doc_tests;
 mod emulators;
+mod nextest;
 mod page_tools;
-mod phase;
+mod phases;
 mod senders;
-mod summary;
 mod system;
 mod test;
 #[cfg(test)]
@@ -72,18 +71,18 @@ enum Command {
 }
 
 fn main() -> ExitCode {
+    let root = cargo::workspace();
     let outcome = match Arguments::parse().command {
-        Command::Test { long } => test::run(long),
+        Command::Test { long } => test::run(root, long),
         Command::DevCluster { debug, tenant, closed, .. } => dev_cluster::run(debug, &tenant, closed),
-        Command::DeployTools => test::workspace().and_then(|root| tools::ensure_deploy_tools(&root)).map(|_| true),
-        Command::PageTools => test::workspace().and_then(|root| page_tools::ensure(&root)).map(|_| true),
-        Command::Emulators => test::workspace().and_then(|root| emulators::ensure(&root)).map(|_| true),
-        Command::Senders => test::workspace().and_then(|root| senders::ensure(&root)).map(|_| true),
-        Command::ChartReadme => test::workspace().and_then(|root| chart_readme::write(&root)).map(|()| true),
+        Command::DeployTools => tools::ensure_deploy_tools(root),
+        Command::PageTools => page_tools::ensure(root),
+        Command::Emulators => emulators::ensure(root),
+        Command::Senders => senders::ensure(root),
+        Command::ChartReadme => chart_readme::write(root),
     };
     match outcome {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
+        Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("xtask: {error:#}");
             ExitCode::FAILURE

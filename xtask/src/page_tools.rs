@@ -1,7 +1,7 @@
 //! Installs the tools for the search page tests. Chromium and its driver come from the distribution. A type checker and
 //! a linter come from npm and go below the target directory.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Result;
 
@@ -10,11 +10,10 @@ use crate::{
     tools::{ensure_npm_packages, target},
 };
 
-/// Installs the tools if they are missing or outdated, and returns their directory.
-pub(crate) fn ensure(root: &Path) -> Result<PathBuf> {
+/// Installs the tools if they are missing or outdated.
+pub(crate) fn ensure(root: &Path) -> Result<()> {
     // The driver's package depends on the browser.
     ensure_program("chromedriver", "chromium-driver")?;
     let folder = target(root).join("page-tools");
-    ensure_npm_packages(&root.join("tests/page"), &folder, "tsc, biome")?;
-    Ok(folder.join("node_modules/.bin"))
+    ensure_npm_packages(&root.join("tests/page"), &folder, "tsc, biome")
 }

@@ -10,10 +10,13 @@ use crate::tools::{ensure_npm_packages, ensure_python_packages, target};
 /// The programs' directory, with the files that pin their packages.
 const SOURCE: &str = "tests/cluster/senders";
 
-/// Installs the packages if they are missing or outdated, and returns their directory.
-pub(crate) fn ensure(root: &Path) -> Result<PathBuf> {
-    let folder = target(root).join("senders");
-    ensure_python_packages(root, &format!("{SOURCE}/requirements.txt"), &folder.join("python"), "senders for Python")?;
-    ensure_npm_packages(&root.join(SOURCE), &folder.join("node"), "senders for Node")?;
-    Ok(folder)
+/// Installs the packages if they are missing or outdated.
+pub(crate) fn ensure(root: &Path) -> Result<()> {
+    ensure_python_packages(root, &format!("{SOURCE}/requirements.txt"), &python(root), "senders for Python")?;
+    ensure_npm_packages(&root.join(SOURCE), &target(root).join("senders/node"), "senders for Node")
+}
+
+/// The virtual environment of the Python libraries and linters.
+pub(crate) fn python(root: &Path) -> PathBuf {
+    target(root).join("senders/python")
 }

@@ -2,7 +2,7 @@
 
 use std::{env, ffi::OsString, path::Path, process::Command};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 
 /// The programs that tests run or that build librdkafka, each with its Debian package. The driver's package depends on
 /// the browser.
@@ -47,7 +47,8 @@ pub(crate) fn path() -> OsString {
     path
 }
 
-fn is_found(program: &str) -> bool {
+/// Returns whether `program` is on the path.
+pub(crate) fn is_found(program: &str) -> bool {
     env::split_paths(&path()).any(|folder| folder.join(program).is_file())
 }
 
@@ -108,7 +109,7 @@ fn disable(service: &str) -> Result<()> {
         let mut helper = Command::new("deb-systemd-helper");
         // The helper runs only on behalf of a package.
         helper.args(["disable", &format!("{service}.service")]).env("DPKG_MAINTSCRIPT_PACKAGE", service);
-        return succeed(helper);
+        return succeed(&mut helper);
     }
     // This also removes the links that systemd would use.
     run("update-rc.d", &[service, "disable"])?;
@@ -118,15 +119,16 @@ fn disable(service: &str) -> Result<()> {
 fn run(program: &str, arguments: &[&str]) -> Result<()> {
     let mut command = Command::new(program);
     command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive").env("PATH", path());
-    succeed(command)
+    succeed(&mut command)
 }
 
 /// Runs `command` and fails unless it succeeds.
-pub(crate) fn succeed(mut command: Command) -> Result<()> {
-    match command.status().with_context(|| format!("{command:?} cannot be started"))?.success() {
-        true => Ok(()),
-        false => bail!("{command:?} failed"),
-    }
+pub(crate) fn succeed(command: &mut Command) -> Result<()> {
+    let words: Vec<_> = [command.get_program()].into_iter().chain(command.get_args()).collect();
+    let line = words.join(" ".as_ref());
+    let status = command.status().with_context(|| format!("`{}` cannot be started", line.display()))?;
+    ensure!(status.success(), "`{}` failed", line.display());
+    Ok(())
 }
 
 #[cfg(test)]

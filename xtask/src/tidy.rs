@@ -2,20 +2,18 @@
 //!
 //! - `edges`: the allowed dependencies between crates.
 //! - `cycles`: no import cycles within a crate; `imports` reads the imports.
-//! - `comments`: the style of comments.
 //! - `dependencies`: a documented reason for each external crate.
 //! - `reading_path`: the files and functions that `ARCHITECTURE.md` names.
 //! - `pages`: commands and links in the documents.
-//! - `one_build`: documented commands reuse the release build.
+//! - `features`: selections of packages share their dependencies.
 //! - `machine_paths`: no file contains a path of a developer's machine.
 
-mod comments;
 mod cycles;
 mod dependencies;
 mod edges;
+mod features;
 mod imports;
 mod machine_paths;
-mod one_build;
 mod pages;
 mod reading_path;
 
@@ -25,9 +23,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the workspace").to_owned()
-}
+use crate::cargo::workspace as root;
 
 fn read(path: impl AsRef<Path>) -> String {
     let path = root().join(path);

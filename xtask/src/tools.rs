@@ -17,8 +17,8 @@ const REQUIREMENTS: &str = "tests/deploy/requirements.txt";
 /// Their dependencies, pinned by version.
 const CONSTRAINTS: &str = "tests/deploy/constraints.txt";
 
-/// Installs helm and kubernetes-validate if they are missing or outdated, and returns their directory.
-pub(crate) fn ensure_deploy_tools(root: &Path) -> Result<PathBuf> {
+/// Installs helm and kubernetes-validate if they are missing or outdated.
+pub(crate) fn ensure_deploy_tools(root: &Path) -> Result<()> {
     let folder = target(root).join("deploy-tools");
     let read = |path: &str| fs::read_to_string(root.join(path)).with_context(|| path.to_owned());
     let required = format!("{}{}", read(REQUIREMENTS)?, read(CONSTRAINTS)?);
@@ -29,12 +29,12 @@ pub(crate) fn ensure_deploy_tools(root: &Path) -> Result<PathBuf> {
         pip(root, &folder, &["-r", CONSTRAINTS])?;
         fs::write(&stamp, required).with_context(|| stamp.display().to_string())?;
     }
-    Ok(folder.join("bin"))
+    Ok(())
 }
 
 /// The target directory, for builds and installed tools.
 pub(crate) fn target(root: &Path) -> PathBuf {
-    env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from)
+    root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
 /// Returns whether `stamp` records the `wanted` versions, and prints the outcome.
@@ -62,7 +62,7 @@ fn virtual_environment(folder: &Path) -> Result<()> {
 fn pip(root: &Path, folder: &Path, arguments: &[&str]) -> Result<()> {
     let mut command = Command::new(folder.join("bin/pip"));
     command.args(["--quiet", "--disable-pip-version-check", "install"]).args(arguments).current_dir(root);
-    succeed(command).context("pip could not install them; is its package index reachable?")
+    succeed(&mut command).context("pip could not install them; is its package index reachable?")
 }
 
 /// Installs the npm packages that `package-lock.json` in `source` pins into `folder`, unless they are current. `name`
@@ -82,7 +82,7 @@ pub(crate) fn ensure_npm_packages(source: &Path, folder: &Path, name: &str) -> R
     let mut npm = Command::new("npm");
     // None of the packages needs a script to be installed.
     npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"]).current_dir(folder);
-    succeed(npm).context("npm could not install them; is its registry reachable?")?;
+    succeed(&mut npm).context("npm could not install them; is its registry reachable?")?;
     fs::write(&stamp, required).with_context(|| stamp.display().to_string())
 }
 
@@ -102,5 +102,5 @@ pub(crate) fn ensure_python_packages(root: &Path, requirements: &str, folder: &P
 fn python(arguments: &[&str], folder: &Path) -> Result<()> {
     let mut command = Command::new("python3");
     command.args(arguments).arg(folder);
-    succeed(command).context("python3 could not make a virtual environment")
+    succeed(&mut command).context("python3 could not make a virtual environment")
 }

@@ -4,13 +4,14 @@ import json
 import os
 import sys
 from datetime import datetime, timedelta, timezone
+from typing import Any
 
 from elasticsearch import Elasticsearch, helpers
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 
 
-def action(record):
+def action(record: dict[str, Any]) -> dict[str, Any]:
     document = {
         "@timestamp": EPOCH + timedelta(milliseconds=record["millis"]),
         "message": record["message"],
@@ -21,7 +22,7 @@ def action(record):
     return {"_op_type": "create", "_index": "logs-shop-default", "_source": document}
 
 
-tls = {"ca_certs": os.environ["CA_FILE"]} if "CA_FILE" in os.environ else {}
+tls: dict[str, Any] = {"ca_certs": os.environ["CA_FILE"]} if "CA_FILE" in os.environ else {}
 client = Elasticsearch(os.environ["URL"], headers=json.loads(os.environ["HEADERS"]), http_compress=True, **tls)
 
 for line in sys.stdin:

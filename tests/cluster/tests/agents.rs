@@ -97,7 +97,7 @@ async fn check(client: &Client, body: Vec<u8>, content_type: &str, query: &str, 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_record_of_opentelemetry_comes_back_once() -> Result<()> {
-    let (_lock, cluster) = cluster().await;
+    let cluster = cluster().await;
     let client = cluster.client("opentelemetry")?;
     let time = now();
     let lines: Vec<_> = (0..200).map(|i| Line { timestamp: time + i, text: format!("record {i}") }).collect();
@@ -119,7 +119,7 @@ async fn every_record_of_opentelemetry_comes_back_once() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_line_of_fluent_bit_and_promtail_comes_back_once() -> Result<()> {
-    let (_lock, cluster) = cluster().await;
+    let cluster = cluster().await;
     let client = cluster.client("agents")?;
     let time = now();
     let lines: Vec<_> = (0..200)

@@ -14,7 +14,7 @@ const QUERY_TIME_MAX: Duration = Duration::from_secs(20);
 /// ingester replays its WAL and rejoins.
 #[tokio::test(flavor = "multi_thread")]
 async fn kill_one_ingester_during_load() -> Result<()> {
-    let (_lock, mut cluster) = cluster().await;
+    let mut cluster = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     load.wait_for(200, TIMEOUT).await?;
@@ -38,7 +38,7 @@ async fn kill_one_ingester_during_load() -> Result<()> {
 /// Restarts all ingesters one at a time under load.
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_restart_of_all_ingesters() -> Result<()> {
-    let (_lock, mut cluster) = cluster().await;
+    let mut cluster = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     load.wait_for(200, TIMEOUT).await?;
@@ -55,7 +55,7 @@ async fn rolling_restart_of_all_ingesters() -> Result<()> {
 /// With one of three ingesters down, results are complete. With two down, queries fail with an error.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_dead_is_tolerated_two_are_not() -> Result<()> {
-    let (_lock, mut cluster) = cluster().await;
+    let mut cluster = cluster().await;
     let client = cluster.client("t")?;
     let time = now();
     let lines: Vec<_> = (0..50).map(|i| Line { timestamp: time + i, text: format!("line {i}") }).collect();
@@ -80,7 +80,7 @@ async fn one_dead_is_tolerated_two_are_not() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_disk_counts_until_the_others_have_flushed() -> Result<()> {
     // Prevent flushes by age.
-    let (_lock, mut cluster) = cluster_of(Topology::quick().with("ingester.memtable_age", "1h")).await;
+    let mut cluster = cluster_of(Topology::quick().with("ingester.memtable_age", "1h")).await;
     let client = cluster.client("t")?;
     let time = now();
     let lines: Vec<_> = (0..50).map(|i| Line { timestamp: time + i, text: format!("line {i}") }).collect();
@@ -111,7 +111,7 @@ async fn a_lost_disk_counts_until_the_others_have_flushed() -> Result<()> {
 /// Pushes and queries succeed throughout. No line is lost or duplicated, even if another ingester then dies.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_ingester_that_was_cut_off_comes_back() -> Result<()> {
-    let (_lock, mut cluster) = cluster().await;
+    let mut cluster = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     load.wait_for(200, TIMEOUT).await?;
@@ -152,7 +152,7 @@ async fn an_ingester_that_was_cut_off_comes_back() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_whole_zone_may_die() -> Result<()> {
     let topology = Topology { ingesters: 6, zones: 3, ..Topology::quick() };
-    let (_lock, mut cluster) = cluster_of(topology).await;
+    let mut cluster = cluster_of(topology).await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     load.wait_for(300, TIMEOUT).await?;

@@ -38,7 +38,7 @@ async fn reloaded(cluster: &Cluster, settings: &[&str], count: usize) -> Result<
 /// Rotates the authority, certificate and gossip key as `docs/security.md` describes. Pushes are not retried.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<()> {
-    let (_lock, mut cluster) = cluster_of(Topology { closed: true, ..Topology::quick() }).await;
+    let mut cluster = cluster_of(Topology { closed: true, ..Topology::quick() }).await;
     let (start, kept) = (now(), cluster.client("t")?);
     let mut tail = kept.tail(r#"{app="closed"}"#, start).await?;
     let secrets = cluster.secrets().context("a closed cluster")?;
@@ -87,7 +87,7 @@ async fn every_secret_is_replaced_under_load_without_a_failed_push() -> Result<(
 /// Rulers call frontends and each other over HTTP. They are the only role that a push and a query do not exercise.
 #[tokio::test(flavor = "multi_thread")]
 async fn rulers_connect_and_untrusted_clients_are_rejected() -> Result<()> {
-    let (_lock, mut cluster) = cluster_of(Topology { closed: true, rulers: 2, ..Topology::quick() }).await;
+    let mut cluster = cluster_of(Topology { closed: true, rulers: 2, ..Topology::quick() }).await;
     let http = cluster.http()?;
     let rulers = [cluster.process("ruler-0")?.http_url(), cluster.process("ruler-1")?.http_url()];
     let group = "{name: g, interval: 1s, rules: [{alert: Always, expr: 'vector(1)'}]}";
@@ -127,7 +127,7 @@ async fn rulers_connect_and_untrusted_clients_are_rejected() -> Result<()> {
 async fn a_running_cluster_is_closed_in_three_rollouts() -> Result<()> {
     let topology =
         Topology { distributors: 1, queriers: 1, rulers: 0, redis: false, closed: false, ..Topology::quick() };
-    let (_lock, mut cluster) =
+    let mut cluster =
         crate::start_unchanged(topology.with("ingester.lifecycler.unregister_on_shutdown", "false")).await;
     let mut client = cluster.client("t")?;
     let mut load = Load::start(cluster.client("t")?);

@@ -6,10 +6,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use skald_testkit::load::now;
 
-use crate::{
-    CLUSTER_LOCK,
-    users::{Caller, Skald, Tail, until, user},
-};
+use crate::users::{Caller, Skald, Tail, until, user};
 
 const TENANTS: [&str; 2] = ["ordinary", "demoted"];
 const MINUTE_NS: i64 = 60_000_000_000;
@@ -136,7 +133,6 @@ async fn demoted_labels_behave_like_ordinary_ones() -> Result<()> {
         "-compactor.delete_request_cancel_period=0s",
         "-limits_config.tsdb_max_bytes_per_shard=500",
     ];
-    let _lock = CLUSTER_LOCK.lock().await;
     let skald = Skald::start(vec![restricted], &settings).await?;
     let start_ns = (now() / (60 * MINUTE_NS) - 5) * 60 * MINUTE_NS + 30 * MINUTE_NS;
     let pushed = PODS * LINES_PER_POD;

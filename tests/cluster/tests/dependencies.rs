@@ -16,7 +16,7 @@ const VOLUME_BYTES: u64 = 64 << 20;
 /// A Redis outage causes no failures.
 #[tokio::test(flavor = "multi_thread")]
 async fn redis_down() -> Result<()> {
-    let (_lock, mut cluster) = cluster().await;
+    let mut cluster = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     load.wait_for(200, TIMEOUT).await?;
@@ -40,7 +40,7 @@ const LATENCY: Duration = Duration::from_millis(100);
 /// slow.
 #[tokio::test(flavor = "multi_thread")]
 async fn object_store_down() -> Result<()> {
-    let (_lock, cluster) = cluster().await;
+    let cluster = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     load.wait_for(200, TIMEOUT).await?;
@@ -69,7 +69,7 @@ async fn object_store_down() -> Result<()> {
 /// acknowledged line is lost, even after kill -9, and the cluster recovers once the object store returns.
 #[tokio::test(flavor = "multi_thread")]
 async fn disks_full() -> Result<()> {
-    let (_lock, mut cluster) = cluster_of(Topology { volume_bytes: Some(VOLUME_BYTES), ..Topology::quick() }).await;
+    let mut cluster = cluster_of(Topology { volume_bytes: Some(VOLUME_BYTES), ..Topology::quick() }).await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     load.wait_for(200, TIMEOUT).await?;

@@ -23,7 +23,7 @@ use skald_testkit::{
 };
 use tokio::{process::Command, sync::Notify, time::timeout};
 
-use crate::{CLUSTER_LOCK, TIMEOUT, cluster_of, laptop::Started};
+use crate::{TIMEOUT, cluster_of, laptop::Started};
 
 const KILLS: i64 = 20;
 
@@ -76,7 +76,7 @@ fn s3_block(address: SocketAddr, bucket: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_imports_into_a_busy_cluster_lose_and_duplicate_nothing() -> Result<()> {
-    let (_lock, cluster) = cluster_of(
+    let cluster = cluster_of(
         Topology::quick().with("query_range.cache_results", "true").with("limits_config.discover_log_levels", "false"),
     )
     .await;
@@ -153,7 +153,6 @@ async fn killed_imports_into_a_busy_cluster_lose_and_duplicate_nothing() -> Resu
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lines_pushed_before_or_after_their_import_appear_once() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let (folder, address) = (tempfile::tempdir().context("a folder")?, own_address());
     let (url, start) = (format!("http://{address}:3100"), (now() / DAY_NS - 2) * DAY_NS);
     let mut command = Command::new(Binaries::locate()?.all_in_one());
@@ -234,7 +233,6 @@ async fn import_from(kind: Store, store: StoreConfig, storage: &str, emulator: &
 
 #[tokio::test(flavor = "multi_thread")]
 async fn azure_is_imported() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let emulator = Emulator::azure().await?;
     let store = StoreConfig::Azure(AzureConfig {
         account: ACCOUNT.to_owned(),
@@ -249,7 +247,6 @@ async fn azure_is_imported() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn google_is_imported() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let emulator = Emulator::google().await?;
     let store =
         StoreConfig::Gcs(GcsConfig { bucket: BUCKET.to_owned(), endpoint: emulator.url(), login: GcsLogin::Anonymous });

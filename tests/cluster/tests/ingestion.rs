@@ -9,7 +9,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{CLUSTER_LOCK, TIMEOUT, laptop::Started};
+use crate::{TIMEOUT, laptop::Started};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const HOUR: i64 = 3_600_000_000_000;
@@ -30,7 +30,6 @@ overrides:
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_demotion_and_catch_up() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let folder = tempfile::tempdir().context("a folder")?;
     let overrides = folder.path().join("overrides.yaml");
     std::fs::write(&overrides, OVERRIDES).context("overrides")?;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use skald_testkit::{Binaries, Client, Line, Service, Topology, cluster::own_address, load::now};
 use tokio::{io::AsyncWriteExt, process::Command};
 
-use crate::{CLUSTER_LOCK, cluster_of, laptop::Started, users::until};
+use crate::{cluster_of, laptop::Started, users::until};
 
 const LINES: usize = 10_000;
 const PARTITIONS: i32 = 4;
@@ -69,7 +69,7 @@ async fn every_line_comes_back_once_after_kills_of_ingesters_and_consumers() -> 
     kafka.create_topic("logs", PARTITIONS, 3)?;
     let brokers = kafka.bootstrap_servers();
     let topology = Topology { distributors: 1, queriers: 1, rulers: 0, redis: false, ..Topology::quick() };
-    let (_lock, mut cluster) = cluster_of(topology).await;
+    let mut cluster = cluster_of(topology).await;
     let (http, client, start) = (cluster.http()?, cluster.client("shop")?, now() - 60_000_000_000);
     let sent = (0..LINES + 500).map(|n| line(start, n)).collect::<Result<Vec<_>>>()?;
     let produce = async |lines: &[Line]| {
@@ -128,7 +128,6 @@ async fn every_line_comes_back_once_after_kills_of_ingesters_and_consumers() -> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_process_consumes_every_format() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let kafka = MockCluster::new(1)?;
     let (brokers, start) = (kafka.bootstrap_servers(), now() - 1_000_000_000);
     let time = (start + 7).to_string();

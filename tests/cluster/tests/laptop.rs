@@ -16,7 +16,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{CLUSTER_LOCK, TIMEOUT};
+use crate::TIMEOUT;
 
 /// Polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -63,7 +63,6 @@ impl Started {
 /// Sets only the listen address, to leave the port free for others, and the disk threshold.
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_configuration_nothing_is_lost_by_a_restart() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let folder = tempfile::tempdir().context("a folder")?;
     let address = own_address();
     let url = format!("http://{address}:3100");
@@ -102,7 +101,6 @@ async fn without_a_configuration_nothing_is_lost_by_a_restart() -> Result<()> {
 /// Loki's simple scalable deployment: one process for each group of roles.
 #[tokio::test(flavor = "multi_thread")]
 async fn read_write_and_backend_are_a_cluster() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let folder = tempfile::tempdir().context("a folder")?;
     let addresses = [own_address(), own_address(), own_address()];
     let [read, write, backend] = addresses.map(|address| format!("http://{address}:3100"));
@@ -161,7 +159,6 @@ async fn read_write_and_backend_are_a_cluster() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_cluster_on_a_laptop_leaves_nothing_behind() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let program = Binaries::locate()?.all_in_one().with_file_name("skald-dev-cluster");
     let mut command = Command::new(&program);
     command.env("SKALD_BIN_DIR", program.parent().context("a folder")?);

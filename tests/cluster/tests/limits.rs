@@ -11,7 +11,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{CLUSTER_LOCK, TIMEOUT, laptop::Started};
+use crate::{TIMEOUT, laptop::Started};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const HOUR: i64 = 3_600_000_000_000;
@@ -175,7 +175,6 @@ const NEVER_ZERO: [&str; 5] =
 
 #[tokio::test(flavor = "multi_thread")]
 async fn small_limits_refuse_by_name_and_zero_is_none() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let folder = tempfile::tempdir().context("a folder")?;
     let tenants = CASES.iter().map(|(name, settings, small, ..)| {
         let with = |value: &str| settings.replace(": _", &format!(": {value}"));

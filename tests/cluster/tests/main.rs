@@ -1,7 +1,7 @@
 //! End-to-end tests of a cluster with real processes, replication factor 3, an S3 endpoint and Redis, under the
 //! failures and operations of production. The oracle is always the list of acknowledged lines.
 //!
-//! Each test starts its own cluster. Tests run one at a time, because one cluster saturates the machine. With
+//! Each test starts its own cluster on its own addresses, so tests can run at the same time. With
 //! `SKALD_TEST_CLOSED=1`, all clusters are closed (TLS and authentication).
 
 mod agents;
@@ -33,26 +33,21 @@ mod users;
 use std::time::Duration;
 
 use skald_testkit::{Cluster, Topology};
-use tokio::sync::{Mutex, MutexGuard};
 
 /// Timeout for every wait. Waits take seconds unless something is broken.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-static CLUSTER_LOCK: Mutex<()> = Mutex::const_new(());
-
-/// Takes the test lock and starts a cluster with short timers. The tuple is ordered so that, once destructured, the
-/// cluster is dropped before the lock.
-async fn cluster() -> (MutexGuard<'static, ()>, Cluster) {
+/// Starts a cluster with short timers.
+async fn cluster() -> Cluster {
     cluster_of(Topology::quick()).await
 }
 
-async fn cluster_of(topology: Topology) -> (MutexGuard<'static, ()>, Cluster) {
+async fn cluster_of(topology: Topology) -> Cluster {
     let closed = topology.closed || std::env::var_os("SKALD_TEST_CLOSED").is_some_and(|value| value == "1");
     start_unchanged(Topology { closed, ..topology }).await
 }
 
 /// Starts `topology` unchanged, ignoring `SKALD_TEST_CLOSED`.
-async fn start_unchanged(topology: Topology) -> (MutexGuard<'static, ()>, Cluster) {
-    let lock = CLUSTER_LOCK.lock().await;
-    (lock, Cluster::start(topology).await.expect("a cluster starts"))
+async fn start_unchanged(topology: Topology) -> Cluster {
+    Cluster::start(topology).await.expect("a cluster starts")
 }

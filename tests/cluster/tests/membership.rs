@@ -8,7 +8,7 @@ use crate::{TIMEOUT, cluster};
 /// Scales from three ingesters to four and back, with queries throughout.
 #[tokio::test(flavor = "multi_thread")]
 async fn scale_out_and_in() -> Result<()> {
-    let (_lock, mut cluster) = cluster().await;
+    let mut cluster = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     load.wait_for(200, TIMEOUT).await?;

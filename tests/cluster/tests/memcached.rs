@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use skald_testkit::{Binaries, Client, Line, Memcached, cluster::own_address, load::now, until};
 use tokio::process::Command;
 
-use crate::{CLUSTER_LOCK, laptop::Started};
+use crate::laptop::Started;
 
 const MINUTE: i64 = 60_000_000_000;
 
@@ -21,7 +21,6 @@ async fn shows(client: &Client, text: &str) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lokis_caches_are_used_and_may_fail() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let mut chunks = [Memcached::start(&[]).await?, Memcached::start(&[]).await?];
     let mut results = Memcached::start(&[]).await?;
     let (folder, address) = (tempfile::tempdir()?, own_address());

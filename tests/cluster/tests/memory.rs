@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use skald_testkit::{Binaries, Client, Line, cluster::own_address, load::now, until};
 use tokio::process::Command;
 
-use crate::{CLUSTER_LOCK, laptop::Started};
+use crate::laptop::Started;
 
 /// Lines of the stream whose query exceeds the budget, and of the one whose query fits.
 const LARGE_LINES: i64 = 20_000;
@@ -23,7 +23,6 @@ fn count_series(app: &str, bytes: usize) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_query_beyond_the_budget_is_cancelled_and_the_next_one_is_answered() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let folder = tempfile::tempdir().context("a folder")?;
     let address = own_address();
     let mut command = Command::new(Binaries::locate()?.all_in_one());

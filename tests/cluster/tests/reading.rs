@@ -23,7 +23,7 @@ async fn wait_for_object(cluster: &Cluster, prefix: &str) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn equal_timestamps_keep_their_order() -> Result<()> {
     let topology = Topology::quick().with("ingester.memtable_age", "4s");
-    let (_lock, cluster) = cluster_of(topology).await;
+    let cluster = cluster_of(topology).await;
     let client = cluster.client("t")?;
     let time = now();
     let lines: Vec<_> =
@@ -46,7 +46,7 @@ async fn equal_timestamps_keep_their_order() -> Result<()> {
 /// deduplicated.
 #[tokio::test(flavor = "multi_thread")]
 async fn exact_across_memory_and_segments() -> Result<()> {
-    let (_lock, cluster) = cluster().await;
+    let cluster = cluster().await;
     let client = cluster.client("t")?;
     let start = now();
     let mut all = Vec::new();

@@ -45,7 +45,7 @@ async fn cluster_on_etcd_survives_an_ingester_and_etcd() -> Result<()> {
     let mut etcd = Etcd::start(&[]).await?;
     let topology = topology().with(JOIN_MEMBERS, "").with(STORE, "etcd");
     let topology = topology.with("common.ring.kvstore.etcd.endpoints", &etcd.address().to_string());
-    let (_lock, mut cluster) = cluster_of(topology).await;
+    let mut cluster = cluster_of(topology).await;
     let (load, client) = (Load::start(cluster.client("t")?), cluster.client("t")?);
     load.wait_for(200, TIMEOUT).await?;
     shows(&mut cluster, "querier-0", "/metrics", "loki_memberlist_client_cluster_members_count 0").await?;
@@ -91,7 +91,7 @@ async fn change_over_to_consul_and_back() -> Result<()> {
         .with("common.ring.kvstore.consul.acl_token", Consul::TOKEN)
         .with("common.ring.kvstore.multi.primary", "memberlist")
         .with("common.ring.kvstore.multi.secondary", "consul");
-    let (_lock, mut cluster) = cluster_of(topology).await;
+    let mut cluster = cluster_of(topology).await;
     let (load, client) = (Load::start(cluster.client("t")?), cluster.client("t")?);
     for (store, gossips) in [("multi", true), ("consul", false), ("multi", true), ("memberlist", true)] {
         cluster.set(STORE, store);

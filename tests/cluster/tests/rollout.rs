@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use skald_testkit::{Cluster, Load, Service, Topology};
-use tokio::sync::MutexGuard;
 
 use crate::{TIMEOUT, cluster_of};
 
 /// Interval between polls of the ring.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-async fn cluster() -> (MutexGuard<'static, ()>, Cluster) {
+async fn cluster() -> Cluster {
     cluster_of(Topology::quick().with("ingester.lifecycler.unregister_on_shutdown", "false")).await
 }
 
@@ -21,7 +20,7 @@ async fn cluster() -> (MutexGuard<'static, ()>, Cluster) {
 /// the next one stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn rollout_of_every_service() -> Result<()> {
-    let (_lock, mut cluster) = cluster().await;
+    let mut cluster = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     load.wait_for(200, TIMEOUT).await?;
@@ -47,7 +46,7 @@ async fn rollout_of_every_service() -> Result<()> {
 /// is deleted. A cancelled preparation has no effect.
 #[tokio::test(flavor = "multi_thread")]
 async fn scale_down_with_prepare_shutdown() -> Result<()> {
-    let (_lock, mut cluster) = cluster().await;
+    let mut cluster = cluster().await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     let newest = cluster.add(Service::Ingester)?;

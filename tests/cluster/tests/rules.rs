@@ -29,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 async fn alerts_and_series_survive_a_ruler() -> Result<()> {
     // Disable authentication, under which only rulers may list a ruler's own groups.
     let topology = Topology { rulers: 0, ..Topology::quick() }.with("auth.users_file", "");
-    let (_lock, mut cluster) = cluster_of(topology).await;
+    let mut cluster = cluster_of(topology).await;
     let alertmanager = cluster.receiver(Receiver::Alertmanager).await?;
     let prometheus = cluster.receiver(Receiver::Prometheus).await?;
     for (path, value) in [

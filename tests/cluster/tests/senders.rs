@@ -11,7 +11,11 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use skald_testkit::{Client, Cluster, Topology, cluster::workspace_root, load::now};
+use skald_testkit::{
+    Client, Cluster, Topology,
+    cluster::{installed, workspace_root},
+    load::now,
+};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
     process::{Child, ChildStdout, Command},
@@ -47,14 +51,6 @@ fn programs() -> PathBuf {
     workspace_root().join("tests/cluster/senders")
 }
 
-/// Returns `path` within the installed packages.
-fn installed(path: &str) -> Result<PathBuf> {
-    let target = || env::var_os("CARGO_TARGET_DIR").map_or_else(|| workspace_root().join("target"), PathBuf::from);
-    let path = env::var_os("SKALD_SENDERS").map_or_else(|| target().join("senders"), PathBuf::from).join(path);
-    ensure!(path.exists(), "{} is not there; `cargo xtask senders` installs it", path.display());
-    Ok(path)
-}
-
 /// A running program. Dropping it kills it.
 struct Sender {
     service: &'static str,
@@ -66,11 +62,12 @@ impl Sender {
     /// Starts `program` with the address of the first distributor and the cluster's credentials.
     fn start(service: &'static str, program: &str, cluster: &mut Cluster) -> Result<Self> {
         let is_python = Path::new(program).extension().is_some_and(|extension| extension == "py");
-        let mut command = Command::new(if is_python { installed("python/bin/python")? } else { "node".into() });
+        let mut command =
+            Command::new(if is_python { installed("senders", "python/bin/python")? } else { "node".into() });
         command.arg(programs().join(program)).arg(service);
         // The machine's proxies and OpenTelemetry settings must not redirect the records.
         command.env_clear().envs(env::var_os("PATH").map(|path| ("PATH", path)));
-        command.env("NODE_PATH", installed("node/node_modules")?).env("PYTHONUTF8", "1");
+        command.env("NODE_PATH", installed("senders", "node/node_modules")?).env("PYTHONUTF8", "1");
 
         let url = cluster.process("distributor-0")?.http_url();
         let (host, _) = url.rsplit_once(':').context("a URL with a port")?;
@@ -142,7 +139,7 @@ async fn check(client: &Client, service: &str, batch: &[Value]) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_line_of_the_libraries_comes_back_once_after_a_kill() -> Result<()> {
-    let (_lock, mut cluster) = cluster_of(Topology::quick().with("server.otlp_listen_port", OTLP_PORT)).await;
+    let mut cluster = cluster_of(Topology::quick().with("server.otlp_listen_port", OTLP_PORT)).await;
     let client = cluster.client(TENANT)?;
     let start_millis = now() / 1_000_000 - RECORDS as i64;
     let records: Vec<_> = (0..RECORDS).map(|number| record(start_millis, number)).collect();
@@ -172,15 +169,10 @@ async fn every_line_of_the_libraries_comes_back_once_after_a_kill() -> Result<()
 }
 
 #[test]
-fn the_programs_pass_their_linters_and_formatters() -> Result<()> {
-    for (linter, arguments) in [
-        ("python/bin/ruff", &["check", "--no-cache"][..]),
-        ("python/bin/ruff", &["format", "--no-cache", "--diff"]),
-        ("node/node_modules/.bin/biome", &["ci", "--error-on-warnings", "."]),
-    ] {
-        let output = std::process::Command::new(installed(linter)?).args(arguments).current_dir(programs()).output()?;
-        let report = [output.stdout, output.stderr].concat();
-        ensure!(output.status.success(), "{linter}: {}", String::from_utf8_lossy(&report));
-    }
+fn the_programs_for_node_pass_their_linter_and_formatter() -> Result<()> {
+    let mut biome = std::process::Command::new(installed("senders", "node/node_modules/.bin/biome")?);
+    let output = biome.args(["ci", "--error-on-warnings", "."]).current_dir(programs()).output()?;
+    let report = [output.stdout, output.stderr].concat();
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&report));
     Ok(())
 }

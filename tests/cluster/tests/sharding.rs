@@ -50,7 +50,7 @@ async fn sharded_queries_have_the_same_results() -> Result<()> {
     // machine.
     fs::write(&overrides, "overrides:\n  divided:\n    tsdb_max_bytes_per_shard: 1KB\n")?;
     let topology = Topology::quick().with("runtime_config.file", &overrides.to_string_lossy());
-    let (_lock, cluster) = cluster_of(topology).await;
+    let cluster = cluster_of(topology).await;
     let (whole, divided) = (cluster.client("whole")?, cluster.client("divided")?);
     let start = now();
     for prefix in ["seg/", "log/", ""] {

@@ -16,7 +16,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{CLUSTER_LOCK, TIMEOUT, cluster_of, laptop::Started};
+use crate::{TIMEOUT, cluster_of, laptop::Started};
 
 /// Interval between polls of the bucket.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -47,7 +47,7 @@ async fn azure_serves_a_cluster() -> Result<()> {
         .with("storage_config.backend", "azure")
         .with("storage_config.azure.container_name", BUCKET)
         .with("storage_config.azure.connection_string", &emulator.connection_string());
-    let (_lock, mut cluster) = cluster_of(topology).await;
+    let mut cluster = cluster_of(topology).await;
     let load = Load::start(cluster.client("t")?);
     let client = cluster.client("t")?;
     load.wait_for(300, TIMEOUT).await?;
@@ -64,7 +64,6 @@ async fn azure_serves_a_cluster() -> Result<()> {
 /// Uses a single process, because the emulator ignores create-only conditions. For one process that is only a warning.
 #[tokio::test(flavor = "multi_thread")]
 async fn google_serves_a_process() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let emulator = Emulator::google().await?;
     let (endpoint, login) = (emulator.url(), GcsLogin::Anonymous);
     let store = open(&StoreConfig::Gcs(GcsConfig { bucket: BUCKET.to_owned(), endpoint, login }))?;

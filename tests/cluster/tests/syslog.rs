@@ -14,7 +14,7 @@ use skald_certificates::{Authority, Issued, handshake_error};
 use skald_testkit::{Binaries, Client, Service, Topology, cluster::own_address, load::now};
 use tokio::{io::AsyncWriteExt, process::Command};
 
-use crate::{CLUSTER_LOCK, cluster_of, laptop::Started, users::until};
+use crate::{cluster_of, laptop::Started, users::until};
 
 const LINES: usize = 10_000;
 
@@ -51,7 +51,7 @@ async fn rsyslog_loses_nothing_while_an_ingester_is_killed() -> Result<()> {
         {"listen_address": format!("{address}:1515"), "tenant": "u", "labels": {"format": "3164"}},
     ]);
     let small = Topology { distributors: 1, queriers: 1, rulers: 0, redis: false, ..Topology::quick() };
-    let (_lock, mut cluster) = cluster_of(small.with("syslog.listeners", &listeners.to_string())).await;
+    let mut cluster = cluster_of(small.with("syslog.listeners", &listeners.to_string())).await;
     let (new, old) = (cluster.client("t")?, cluster.client("u")?);
     let _rsyslog = rsyslog(folder.path(), address)?;
     let socket = folder.path().join("in");
@@ -105,7 +105,6 @@ async fn rsyslog_loses_nothing_while_an_ingester_is_killed() -> Result<()> {
 /// One process receives over UDP, TCP and TLS, reloads its CA, and stores the last messages when it stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn logger_and_tls_clients() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let (address, folder) = (own_address(), tempfile::tempdir()?);
     let (trusted, other, ca_file) =
         (Authority::new("trusted")?, Authority::new("other")?, folder.path().join("ca.crt"));

@@ -9,7 +9,7 @@ use crate::cluster;
 /// arrive.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_tail_through_the_frontend_gets_every_line_once() -> Result<()> {
-    let (_lock, cluster) = cluster().await;
+    let cluster = cluster().await;
     let client = cluster.client("t")?;
     let start = now();
     let push = async |from: i64, to: i64| -> Result<Vec<Line>> {

@@ -9,7 +9,7 @@ use super::{TIMEOUT, cluster};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tenants_do_not_mix() -> Result<()> {
-    let (_lock, mut cluster) = cluster().await;
+    let mut cluster = cluster().await;
     let time = now();
     let line = |tenant: &str| Line { timestamp: time, text: format!("of {tenant}") };
     let tenants = ["alpha", "beta"];

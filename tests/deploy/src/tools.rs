@@ -2,30 +2,21 @@
 //! them from PyPI below the target directory.
 
 use std::{
-    env,
     path::{Path, PathBuf},
     process::Command,
 };
 
 use anyhow::{Context, Result, ensure};
+use skald_testkit::cluster::installed;
 
 use crate::root;
-
-/// Environment variable with the tools' directory, set by `cargo xtask test`.
-const FOLDER: &str = "SKALD_DEPLOY_TOOLS";
 
 /// Returns the tools' directory.
 ///
 /// # Errors
-/// If a tool is missing. The error explains how to install it.
+/// If it is missing. The error explains how to install the tools.
 pub fn folder() -> Result<PathBuf> {
-    let target = || env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from);
-    let folder = env::var_os(FOLDER).map_or_else(|| target().join("deploy-tools/bin"), PathBuf::from);
-    for program in ["helm", "kubernetes-validate"] {
-        let found = folder.join(program).is_file();
-        ensure!(found, "{} is not there; `cargo xtask deploy-tools` installs it", folder.join(program).display());
-    }
-    Ok(folder)
+    installed("deploy-tools", "bin")
 }
 
 /// Runs helm in the workspace root, isolated from the user's settings, and returns its output.

@@ -1,17 +1,13 @@
 //! Tests the pages of `docs/`. Commands are run where possible, and otherwise the names in them are checked.
 
-use std::{
-    collections::BTreeSet,
-    net::{Ipv4Addr, TcpListener},
-    path::PathBuf,
-};
+use std::{collections::BTreeSet, net::TcpListener, path::PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use skald_deploy_tests::{
     chart::{CHART, Object, cases, render},
     pages, read, root, tools,
 };
-use skald_testkit::Binaries;
+use skald_testkit::{Binaries, cluster::own_address};
 
 /// Third-party chart repositories, for agents and Grafana.
 const EXTERNAL: [&str; 2] = ["grafana-community/", "fluent/"];
@@ -25,21 +21,15 @@ fn blocks() -> Result<Vec<(String, pages::Block)>> {
     Ok(out)
 }
 
-/// Returns a loopback address unique to this page and process.
-fn address(number: usize) -> Ipv4Addr {
-    let pid = std::process::id();
-    Ipv4Addr::new(127, 230 + (pid % 20) as u8, (pid / 20 % 250) as u8, 1 + number as u8)
-}
-
 #[test]
 fn commands_that_can_run_do() -> Result<()> {
     let binaries = Binaries::locate()?.all_in_one();
     let path: Vec<PathBuf> = vec![binaries.parent().context("a folder")?.to_owned(), tools::folder()?];
     let mut ran = Vec::new();
-    for (number, name) in pages::names()?.into_iter().enumerate() {
+    for name in pages::names()? {
         let page = read(&name)?;
         if pages::blocks(&page).iter().any(|block| block.runs) {
-            pages::run(&page, &path, address(number)).with_context(|| name.clone())?;
+            pages::run(&page, &path, own_address()).with_context(|| name.clone())?;
             ran.push(name);
         }
     }
@@ -54,7 +44,7 @@ fn commands_that_can_run_do() -> Result<()> {
 fn pages_leave_a_running_server_alone() -> Result<()> {
     let binaries = Binaries::locate()?.all_in_one();
     let path = [binaries.parent().context("a folder")?.to_owned()];
-    let address = address(200);
+    let address = own_address();
     let running = TcpListener::bind((address, 3100))?;
     running.set_nonblocking(true)?;
     for name in ["getting-started", "retention-and-deletes", "rules", "upgrade-and-scale-down"] {

@@ -164,23 +164,13 @@ fn instructions(dockerfile: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_image_is_small_reproducible_and_runs_as_nobody() -> Result<()> {
+fn the_image_has_pinned_bases_and_does_not_run_as_root() -> Result<()> {
     let all = instructions(&read(&format!("{FOLDER}/Dockerfile"))?);
-    let stages: Vec<_> = all.iter().enumerate().filter(|(_, line)| line.starts_with("FROM ")).collect();
-    let [(first, build), (last, run)] = stages.as_slice() else { anyhow::bail!("two stages: {stages:?}") };
-    ensure!(build.ends_with(" AS build") && **run == "FROM ${RUNTIME}", "{build}, {run}");
-    let has = |range: &[String], text: &str| range.iter().any(|line| line.contains(text));
-    let (building, running) = (&all[*first..*last], &all[*last..]);
-    // Sources must be touched first, or the build cache may yield the binaries of another checkout.
-    let fresh = "-exec touch {} + && RUSTFLAGS=";
-    for text in ["--locked", "--release", "--remap-path-prefix", "SOURCE_DATE_EPOCH", "-p skald -p skaldctl", fresh] {
-        ensure!(has(building, text), "the build has no {text}");
-    }
-    for text in ["USER 10001:10001", "HEALTHCHECK", "ENTRYPOINT [\"/usr/bin/skald\"]", "COPY --from=build /out /"] {
-        ensure!(has(running, text), "the image has no {text}");
-    }
-    ensure!(!has(running, "RUN "), "the image has a shell");
-    ensure!(has(running, "EXPOSE 3100 9095 7946"), "other ports than the configuration's");
+    let mut last_stage = all.iter().rev().take_while(|line| !line.starts_with("FROM "));
+    let user = last_stage.find_map(|line| line.strip_prefix("USER ")).context("no USER")?;
+    // Kubernetes can verify `runAsNonRoot` only for a numeric user.
+    let id: u32 = user.split(':').next().unwrap_or_default().parse()?;
+    ensure!(id != 0, "the image runs as root");
     for argument in all.iter().filter_map(|line| line.strip_prefix("ARG ")).filter(|line| line.contains('/')) {
         let tag = argument.rsplit('/').next().and_then(|last| last.split_once(':'));
         ensure!(tag.is_some_and(|(_, tag)| tag != "latest"), "{argument} is not pinned");

@@ -10,6 +10,7 @@
 //! log. The cluster tests and `cargo xtask dev-cluster` use this module.
 
 mod binaries;
+mod network;
 mod ports;
 mod process;
 mod receivers;
@@ -22,13 +23,13 @@ mod volume;
 use std::{
     net::{Ipv4Addr, SocketAddr, SocketAddrV4},
     path::PathBuf,
-    sync::atomic::{AtomicU8, Ordering},
     time::Duration,
 };
 
 use anyhow::{Context, Result, ensure};
 
-pub use binaries::{Binaries, workspace_root};
+pub use binaries::{Binaries, installed, workspace_root};
+pub use network::own_address;
 pub use ports::own_socket;
 pub use process::Process;
 pub use receivers::{Receiver, ReceiverProcess};
@@ -37,7 +38,7 @@ pub use secrets::Secrets;
 pub use service::Service;
 pub use topology::Topology;
 
-use self::ports::Ports;
+use self::{network::Network, ports::Ports};
 use crate::{
     Access,
     access::prepare_tls,
@@ -50,9 +51,6 @@ const READY_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Number of addresses that a cluster's certificate covers.
 const ADDRESSES_MAX: u8 = 64;
-
-/// Counts the clusters of this process, to give each its own addresses.
-static CLUSTERS: AtomicU8 = AtomicU8::new(0);
 
 /// A running cluster. Dropping it kills its processes and deletes its directory.
 pub struct Cluster {
@@ -68,34 +66,6 @@ pub struct Cluster {
     processes: Vec<Process>,
 }
 
-/// Hands out loopback addresses `127.a.b.1` upwards.
-#[derive(Clone, Copy, Debug)]
-struct Network {
-    a: u8,
-    b: u8,
-    next: u8,
-}
-
-impl Network {
-    /// Picks an address range from the process ID and a counter, so that concurrent clusters are unlikely to collide.
-    fn new() -> Self {
-        let pid = std::process::id();
-        let cluster = CLUSTERS.fetch_add(1, Ordering::Relaxed);
-        Self { a: 16 + (pid % 200) as u8, b: (pid / 200 % 8 * 32) as u8 + cluster % 32, next: 1 }
-    }
-
-    fn take(&mut self) -> Ipv4Addr {
-        let address = Ipv4Addr::new(127, self.a, self.b, self.next);
-        self.next += 1;
-        address
-    }
-}
-
-/// Returns a new loopback address outside all clusters, for a standalone server.
-pub fn own_address() -> Ipv4Addr {
-    Network::new().take()
-}
-
 impl Cluster {
     /// Starts everything and waits until all processes are ready.
     pub async fn start(topology: Topology) -> Result<Self> {
@@ -106,7 +76,7 @@ impl Cluster {
     /// Like [`Cluster::start`], with the given binaries.
     pub async fn start_with(topology: Topology, binaries: Binaries) -> Result<Self> {
         prepare_tls();
-        let mut network = Network::new();
+        let mut network = Network::reserve();
         let ports = Ports::find(network.take())?;
         let folder = tempfile::Builder::new().prefix("skald-cluster-").tempdir().context("a temporary folder")?;
         let s3 = S3Server::start(SocketAddr::from((network.take(), ports.s3))).await?;
@@ -147,8 +117,7 @@ impl Cluster {
 
     /// Enables TLS and authentication for processes that are added or reconfigured later.
     pub fn close(&mut self) -> Result<()> {
-        let Network { a, b, .. } = self.network;
-        let addresses = (1..=ADDRESSES_MAX).map(|last| Ipv4Addr::new(127, a, b, last).to_string()).collect();
+        let addresses = (1..=ADDRESSES_MAX).map(|last| self.network.address(last).to_string()).collect();
         self.secrets = Some(Secrets::new(self.folder.path().join("secrets"), addresses)?);
         Ok(())
     }

@@ -2,9 +2,8 @@
 //! xtask emulators` install them.
 
 use std::{
-    env,
     net::SocketAddr,
-    path::{Path, PathBuf},
+    path::Path,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
@@ -17,11 +16,8 @@ use object_store::{
 
 use crate::{
     access::prepare_tls,
-    cluster::{own_address, workspace_root},
+    cluster::{installed, own_address},
 };
-
-/// Environment variable with the emulators' directory, set by `cargo xtask test`.
-const FOLDER: &str = "SKALD_EMULATORS";
 
 /// Timeout for startup, allowing for a concurrent build.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -48,7 +44,7 @@ pub struct Emulator {
 impl Emulator {
     /// Azure Blob Storage: npm's `azurite`, with a container.
     pub async fn azure() -> Result<Self> {
-        let program = installed("azurite/node_modules/azurite/dist/src/blob/main.js")?;
+        let program = installed("emulators", "azurite/node_modules/azurite/dist/src/blob/main.js")?;
         let address = SocketAddr::from((own_address(), 10000));
         let mut command = Command::new("node");
         command.arg(program).args(["--inMemoryPersistence", "--silent", "--disableTelemetry"]);
@@ -60,7 +56,7 @@ impl Emulator {
 
     /// Google Cloud Storage: PyPI's `gcp-storage-emulator`, with a bucket.
     pub async fn google() -> Result<Self> {
-        let program = installed("google/bin/gcp-storage-emulator")?;
+        let program = installed("emulators", "google/bin/gcp-storage-emulator")?;
         let address = SocketAddr::from((own_address(), 9023));
         let mut command = Command::new(program);
         command.args(["start", "--quiet", "--in-memory", "--default-bucket", BUCKET]);
@@ -116,13 +112,4 @@ impl Drop for Emulator {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
-}
-
-/// Returns the path of `program` in the emulators' directory, or an error if it is not installed.
-fn installed(program: &str) -> Result<PathBuf> {
-    let target = || env::var_os("CARGO_TARGET_DIR").map_or_else(|| workspace_root().join("target"), PathBuf::from);
-    let folder = env::var_os(FOLDER).map_or_else(|| target().join("emulators"), PathBuf::from);
-    let program = folder.join(program);
-    ensure!(program.is_file(), "{} is not there; `cargo xtask emulators` installs it", program.display());
-    Ok(program)
 }

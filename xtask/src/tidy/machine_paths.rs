@@ -40,7 +40,7 @@ fn check(folder: &Path) {
 
 #[test]
 fn no_file_names_a_folder_of_a_machine() {
-    check(&root());
+    check(root());
 }
 
 #[test]

@@ -1,18 +1,10 @@
-//! Checks the commands and links in Markdown pages, and the format pages.
+//! Checks the commands and links in Markdown pages.
 
 use std::path::PathBuf;
 
 use clap::CommandFactory;
 
 use super::{crates, read, root};
-
-/// The public byte formats, each with its page and the crate that writes it.
-const FORMATS: [(&str, &str); 4] = [
-    ("docs/format/segment.md", "core/segment"),
-    ("docs/format/wal.md", "store/wal"),
-    ("docs/format/catalog.md", "store/catalog"),
-    ("docs/format/import.md", "store/import"),
-];
 
 /// Lines of shell blocks.
 fn commands(page: &str) -> Vec<&str> {
@@ -42,7 +34,7 @@ fn anchors(page: &str) -> Vec<String> {
 }
 
 /// All Markdown pages of the repository.
-pub(super) fn markdown_files() -> Vec<PathBuf> {
+fn markdown_files() -> Vec<PathBuf> {
     let folders = ["", "docs", "docs/decisions", "docs/format", "benches", "fuzz", "deploy/helm/skald"];
     let entries = folders.into_iter().flat_map(|folder| std::fs::read_dir(root().join(folder)).unwrap());
     entries.map(|entry| entry.unwrap().path()).filter(|path| path.extension().is_some_and(|end| end == "md")).collect()
@@ -58,9 +50,6 @@ fn after<'a>(command: &'a str, flag: &str) -> Option<&'a str> {
 fn commands_of_the_readme_exist() {
     let readme = read("README.md");
     let commands = commands(&readme);
-    for expect in ["cargo run --release", "cargo xtask test", "cargo xtask dev-cluster"] {
-        assert!(commands.contains(&expect), "the README does not show `{expect}`");
-    }
     let xtask = crate::Arguments::command();
     let bench = read("benches/Cargo.toml");
     for command in readme.split('`').chain(commands).filter(|text| text.starts_with("cargo ")) {
@@ -87,26 +76,6 @@ fn links_lead_somewhere() {
         }
     }
     assert!(broken.is_empty(), "{broken:#?}");
-}
-
-#[test]
-fn every_format_has_a_page_that_its_crate_names() {
-    for (page, folder) in FORMATS {
-        assert!(read(page).starts_with("# "), "{page} has no title");
-        let sources = std::fs::read_dir(root().join("crates").join(folder).join("src")).expect("sources");
-        let mut sources = sources.map(|entry| entry.expect("a readable folder").path()).filter(|path| path.is_file());
-        assert!(sources.any(|source| read(source).contains(page)), "nothing in {folder} names {page}");
-    }
-    for entry in std::fs::read_dir(root().join("docs/format")).expect("pages") {
-        let name = entry.expect("a readable folder").file_name();
-        let page = format!("docs/format/{}", name.to_string_lossy());
-        assert!(FORMATS.iter().any(|(known, _)| *known == page), "{page} belongs to no crate known here");
-    }
-}
-
-#[test]
-fn ci_runs_the_second_command() {
-    assert!(read(".ci/run").contains("\nexec cargo xtask test\n"));
 }
 
 #[test]

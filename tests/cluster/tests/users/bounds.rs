@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 use skald_testkit::load::now;
 
 use super::{Caller, Skald, lines, user};
-use crate::CLUSTER_LOCK;
 
 const USERS: usize = 12;
 const TENANTS: [&str; 3] = ["t0", "t1", "t2"];
@@ -170,7 +169,6 @@ async fn users_get_the_answers_of_a_tenant_with_only_their_streams() -> Result<(
     let rng = &mut StdRng::seed_from_u64(seed);
     let cases: Vec<Case> = (0..USERS).map(|number| Case::random(rng, number)).collect();
     let users = cases.iter().enumerate().map(|(number, case)| case.entry(&format!("u{number}"), rng)).collect();
-    let _lock = CLUSTER_LOCK.lock().await;
     // Use small shards, so that some queries are sharded.
     let settings = ["-querier.multi_tenant_queries_enabled=true", "-limits_config.tsdb_max_bytes_per_shard=1500"];
     let skald = Skald::start(users, &settings).await?;

@@ -17,7 +17,7 @@ async fn rules_and_tails_work_across_processes() -> Result<()> {
     let dev = user("dev", &["t"], &["push", "query", "rules"], &json!({"*": "{env=\"dev\"}"}));
     let file = users_file(folder.path(), vec![dev])?;
     let small = Topology { distributors: 1, queriers: 1, rulers: 2, redis: false, ..Topology::quick() };
-    let (_lock, mut cluster) = start_unchanged(small.with("auth.users_file", &file)).await;
+    let mut cluster = start_unchanged(small.with("auth.users_file", &file)).await;
     // Add a querier without a users file, as during a rollout, behind its own frontend.
     cluster.set("auth.users_file", "");
     let querier = cluster.add(Service::Querier)?;

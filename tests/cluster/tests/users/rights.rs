@@ -6,13 +6,11 @@ use serde_json::{Value, json};
 use skald_testkit::load::now;
 
 use super::{Skald, answer, line_of, lines, token, until, user};
-use crate::CLUSTER_LOCK;
 
 const RIGHTS: [&str; 5] = ["push", "query", "rules", "delete", "operate"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_refuses_those_without_its_right() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let all_but = |lacking: &str| RIGHTS.into_iter().filter(|right| *right != lacking).collect::<Vec<_>>();
     let mut users = RIGHTS.map(|right| user(&format!("no-{right}"), &["t"], &all_but(right), &json!({}))).to_vec();
     users.extend(RIGHTS.map(|right| user(right, &["t"], &[right], &json!({}))));
@@ -53,7 +51,6 @@ async fn every_route_refuses_those_without_its_right() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deletes_and_rules_stay_within_the_selector_and_are_logged() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let users = vec![user("dev", &["t"], &RIGHTS[..4], &json!({"t": "{env=\"dev\"}"}))];
     let skald = Skald::start(users, &["-compactor.retention_enabled=true", "-log.level=debug"]).await?;
     let (admin, dev) = (skald.as_user("admin", "t"), skald.as_user("dev", ""));
@@ -120,7 +117,6 @@ async fn deletes_and_rules_stay_within_the_selector_and_are_logged() -> Result<(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn operators_may_have_a_port_of_their_own() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let skald = Skald::start(Vec::new(), &["-server.admin_listen_port=3101"]).await?;
     let operators = skald.url.replace(":3100", ":3101");
     // User, path, and expected status on the HTTP port and on the admin port.

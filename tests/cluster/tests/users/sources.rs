@@ -4,7 +4,6 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use super::{Caller, Skald, lines, user};
-use crate::CLUSTER_LOCK;
 
 const EXPORT: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
 
@@ -35,7 +34,6 @@ async fn call(caller: Caller, path: &str, line: &str) -> Result<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn otlp_over_grpc_needs_the_right_to_push_on_every_port() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let skald = Skald::start(users(), &["-server.otlp_listen_port=4317"]).await?;
     let at = |port: &str, user, tenant| Caller::new(&skald.url.replace(":3100", &format!(":{port}")), user, tenant);
     let ports = ["3100", "4317", "9095"];
@@ -64,7 +62,6 @@ async fn otlp_over_grpc_needs_the_right_to_push_on_every_port() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn documents_of_a_bulk_request_come_back_with_labels_level_and_fields() -> Result<()> {
-    let _lock = CLUSTER_LOCK.lock().await;
     let skald = Skald::start(users(), &[]).await?;
     let document = json!({"message": "paid", "service": {"name": "shop"}, "log": {"level": "WARN"}, "user": {"id": 7}});
     let body = format!("{{\"create\":{{}}}}\n{document}\n");

@@ -1,4 +1,4 @@
-//! Locates and builds the binaries.
+//! Locates the binaries and the installed tools, and builds the binaries.
 
 use std::{
     env,
@@ -54,12 +54,10 @@ impl Binaries {
     }
 }
 
-/// Builds the binaries. Selects the whole workspace and `--examples` (there are none), so that cargo includes the
-/// features of dev-dependencies. Any other selection would unify features differently from the test build and recompile
-/// every dependency.
+/// Builds the binaries from the same selection as `cargo xtask test`, so that nothing is compiled twice.
 fn build() -> Result<PathBuf> {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command.args(["build", "--quiet", "--workspace", "--bins", "--examples", "--features=skald/kafka"]);
+    command.args(["build", "--quiet", "--workspace", "--exclude=skald-fuzz", "--bins", "--features=skald/kafka"]);
     command.current_dir(workspace_root());
     // `cargo test` sets these. The build script of `ring` watches them, so passing them on would compile it again.
     for (name, _) in env::vars_os() {
@@ -72,6 +70,16 @@ fn build() -> Result<PathBuf> {
     Ok(target_folder().join("debug"))
 }
 
+/// Returns `path` within the tools that `cargo xtask <command>` installs.
+///
+/// # Errors
+/// If it is not there. The error names the command.
+pub fn installed(command: &str, path: &str) -> Result<PathBuf> {
+    let path = target_folder().join(command).join(path);
+    ensure!(path.exists(), "{} is not there; `cargo xtask {command}` installs it", path.display());
+    Ok(path)
+}
+
 fn target_folder() -> PathBuf {
-    env::var_os("CARGO_TARGET_DIR").map_or_else(|| workspace_root().join("target"), PathBuf::from)
+    workspace_root().join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }

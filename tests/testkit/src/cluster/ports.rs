@@ -1,11 +1,10 @@
 //! Chooses a cluster's ports: the defaults, unless another server has bound them on all addresses.
 
-use std::{
-    net::{Ipv4Addr, SocketAddr, TcpListener},
-    sync::atomic::{AtomicU8, Ordering},
-};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use anyhow::{Context, Result};
+
+use super::network::own_address;
 
 /// Number of ports tried from the default upwards, small enough that the ranges do not overlap.
 const TRIES: u16 = 50;
@@ -30,10 +29,7 @@ impl Ports {
 
 /// Returns a new loopback address outside all clusters, with a free port from `usual` on.
 pub fn own_socket(usual: u16) -> Result<SocketAddr> {
-    static TAKEN: AtomicU8 = AtomicU8::new(0);
-    let (pid, number) = (std::process::id(), TAKEN.fetch_add(1, Ordering::Relaxed));
-    // The addresses of clusters end at 127.215.
-    let address = Ipv4Addr::new(127, 216 + (pid % 32) as u8, (pid / 32) as u8, 1 + number % 254);
+    let address = own_address();
     Ok((address, free(address, usual)?).into())
 }
 
@@ -50,7 +46,7 @@ mod tests {
     fn a_port_that_is_taken_on_all_addresses_is_passed_over() -> Result<()> {
         let other = TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0))?;
         let taken = other.local_addr()?.port();
-        assert!(free(crate::cluster::own_address(), taken)? > taken);
+        assert!(free(own_address(), taken)? > taken);
         Ok(())
     }
 }

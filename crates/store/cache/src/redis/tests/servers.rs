@@ -1,10 +1,9 @@
 //! Real servers for the tests: one `redis-server` process each, alone, as Sentinel or in a cluster.
 
 use std::{
-    net::TcpListener,
+    net::{TcpListener, UdpSocket},
     ops::Range,
     process::{Child, Command, Stdio},
-    sync::atomic::{AtomicUsize, Ordering},
     time::Duration,
 };
 
@@ -25,14 +24,17 @@ pub(super) struct Server {
     pub(super) authorities: Option<Vec<u8>>,
 }
 
-/// A free port, different for every call.
+/// A free port, different for every call in every process.
 pub(super) fn free_port() -> u16 {
-    static CALLS: AtomicUsize = AtomicUsize::new(0);
-    // Concurrent test processes start at different ports.
-    let begin = std::process::id() as usize * 100;
-    let next = || PORTS.start + ((begin + CALLS.fetch_add(1, Ordering::Relaxed)) % PORTS.len()) as u16;
-    let free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
-    std::iter::repeat_with(next).take(PORTS.len()).find(free).expect("a free port")
+    // Processes begin far apart, so that a port is not reused at once.
+    let first = std::process::id() as usize * 101 % PORTS.len();
+    PORTS.cycle().skip(first).take(PORTS.len()).find(|port| reserve(*port).is_ok()).expect("a free port")
+}
+
+/// Reserves a TCP port by holding the UDP port of the same number until the process ends.
+fn reserve(port: u16) -> std::io::Result<()> {
+    std::mem::forget(UdpSocket::bind(("127.0.0.1", port))?);
+    TcpListener::bind(("127.0.0.1", port)).map(drop)
 }
 
 impl Server {

@@ -1,0 +1,53 @@
+//! Runs cargo from within `cargo xtask`, and finds its directories.
+
+use std::{
+    env,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+/// The packages and features that the tests are built from. The fuzz targets are left out, because each would link a
+/// program that no test runs.
+pub(crate) const TESTED: [&str; 3] = ["--workspace", "--exclude=skald-fuzz", "--features=skald/kafka"];
+
+/// Variable with the binaries' directory, so that the test kit need not run cargo.
+pub(crate) const BINARIES: &str = "SKALD_BIN_DIR";
+
+/// Returns a cargo command that runs in the workspace root.
+pub(crate) fn cargo(arguments: &[&str]) -> Command {
+    let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    command.args(arguments).current_dir(workspace());
+    // `cargo run` sets these for xtask. The build script of `ring` watches them, so passing them on would compile it
+    // and everything above it again after a build from a shell.
+    for (name, _) in env::vars_os() {
+        if name.to_str().is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
+            command.env_remove(name);
+        }
+    }
+    command
+}
+
+/// The workspace root.
+pub(crate) fn workspace() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the workspace")
+}
+
+/// The directory of the programs that are built with `profile`, which is `debug` or `release`.
+pub(crate) fn binaries(profile: &str) -> anyhow::Result<PathBuf> {
+    // This program lies in `debug`, wherever cargo's configuration has put that.
+    let mut folder = env::current_exe()?;
+    folder.pop();
+    Ok(folder.with_file_name(profile))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nested_cargo_does_not_inherit_the_package_variables() {
+        // Both cargo and nextest set this variable for test programs.
+        let command = cargo(&["build"]);
+        assert!(command.get_envs().any(|(name, value)| name == "CARGO_MANIFEST_DIR" && value.is_none()));
+    }
+}
