@@ -31,11 +31,6 @@ impl LimitsTable {
         self.tenants.get(tenant).unwrap_or(&self.default)
     }
 
-    /// The limits of tenants without a set of their own.
-    pub fn default_limits(&self) -> &Arc<Limits> {
-        &self.default
-    }
-
     /// Tenants with a set of their own, in no order.
     pub fn tenants(&self) -> impl Iterator<Item = (&TenantId, &Arc<Limits>)> {
         self.tenants.iter()
