@@ -66,8 +66,10 @@ pub fn operations(document: &Value) -> Vec<Operation<'_>> {
 pub fn page() -> Result<String> {
     let document = document()?;
     let operations = operations(&document);
-    let mut out =
-        format!("{HEAD}{}\n\nPrograms find all of this at `/openapi.json`.\n", text(&document["info"], "description")?);
+    let mut out = format!(
+        "{HEAD}{}\n\n`/openapi.json` serves this reference as an OpenAPI document.\n",
+        text(&document["info"], "description")?
+    );
     for tag in document["tags"].as_sequence().context("no tags")? {
         let tag = text(tag, "name")?;
         write!(out, "\n## {tag}\n")?;
@@ -132,7 +134,7 @@ fn describe(out: &mut String, document: &Value, operation: &Operation<'_>) -> Re
     }
     out.push('\n');
     parameters(out, document, operation)?;
-    out.push_str("\n| status | |\n|---|---|\n");
+    out.push_str("\n| Status | Meaning |\n|---|---|\n");
     for (status, response) in node["responses"].as_mapping().context("no responses")? {
         let status = status.as_str().context("a status is a text")?;
         writeln!(out, "| {status} | {} |", text(resolved(document, response)?, "description")?)?;
@@ -148,14 +150,14 @@ fn parameters(out: &mut String, document: &Value, operation: &Operation<'_>) -> 
     let mut rows = String::new();
     for parameter in lists.into_iter().filter_map(Value::as_sequence).flatten() {
         let parameter = resolved(document, parameter)?;
-        let needed = if parameter["required"].as_bool() == Some(true) { ", needed" } else { "" };
+        let needed = if parameter["required"].as_bool() == Some(true) { ", required" } else { "" };
         writeln!(rows, "| `{}`{needed} | {} |", text(parameter, "name")?, text(parameter, "description")?)?;
     }
     for (name, schema) in form(operation.node) {
         writeln!(rows, "| `{name}`, in a form | {} |", schema["description"].as_str().unwrap_or_default())?;
     }
     if !rows.is_empty() {
-        write!(out, "\n| parameter | |\n|---|---|\n{rows}")?;
+        write!(out, "\n| Parameter | Meaning |\n|---|---|\n{rows}")?;
     }
     Ok(())
 }

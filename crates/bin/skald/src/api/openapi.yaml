@@ -239,7 +239,7 @@ paths:
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/direction"}
         - {$ref: "#/components/parameters/step"}
-        - {name: interval, in: query, schema: {type: string}, description: "Returns at most one line per stream in each interval of this duration."}
+        - {name: interval, in: query, schema: {type: string}, description: "Thins out the result of a log query, so that its lines are at least this far apart in time, across all streams."}
         - {$ref: "#/components/parameters/explain"}
       responses:
         "200": {$ref: "#/components/responses/lines"}

@@ -28,7 +28,7 @@ pub(crate) struct QueryArgs {
     /// Time between the points of a metric query
     #[arg(long, value_name = "DURATION", value_parser = values::parse_duration)]
     pub(crate) step: Option<Duration>,
-    /// Return at most one line per stream and interval
+    /// Return only lines that are at least this far apart, across all streams
     #[arg(long, value_name = "DURATION", value_parser = values::parse_duration)]
     pub(crate) interval: Option<Duration>,
     /// Evaluate a metric query at one instant, --to
